@@ -1,12 +1,24 @@
-// Declares the cluster record: the machines of a cluster, their addresses and roles, and the erasure code of
-// new objects. It is stored in the metadata, and each node keeps a copy in its data directory.
+// Declares the cluster record: the machines of a cluster, their addresses and roles, the erasure code of new
+// objects, and the settings for all nodes. It is stored in the metadata, and each node keeps a copy in its
+// data directory.
 //
 // The record is absent until the first command changes the layout. Until then the configuration file rules.
 
 import { NODE_ID_MAX, type NodeId } from '../base/core/ids.ts';
 import { SHARDS_MAX } from '../base/core/limits.ts';
 import { memberStateFields } from './metadata-members.ts';
-import { count, fields, flag, is, list, text, that, type Check, type TypeOf } from './stored-fields.ts';
+import {
+  anyFields,
+  count,
+  fields,
+  flag,
+  is,
+  list,
+  text,
+  that,
+  type Check,
+  type TypeOf,
+} from './stored-fields.ts';
 
 export const CLUSTER_ID_PATTERN = /^[0-9a-f]{32}$/;
 
@@ -75,6 +87,11 @@ export const clusterFields = that(
       reencoding: fields({ started: text }, { paused: flag, bytesPerSecond: count }),
       /** Absent until the metadata members change for the first time. */
       metadata: memberStateFields,
+      /**
+       * The values of `predastore config set` by dotted key, as a file would have them. A later release may
+       * have added keys, so each node validates them when it applies them (config/stored-settings.ts).
+       */
+      settings: anyFields,
     },
   ),
   ({ machines, removed }) =>
@@ -82,5 +99,6 @@ export const clusterFields = that(
     new Set([...machines.map((machine) => machine.id), ...removed]).size === machines.length + removed.length,
 );
 
+export type StoredSettings = Readonly<Record<string, unknown>>;
 export type Machine = TypeOf<typeof machineFields>;
 export type ClusterRecord = { readonly v: 1 } & TypeOf<typeof clusterFields>;

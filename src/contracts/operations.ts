@@ -40,6 +40,7 @@ import * as publicAccess from './operations/public-access.ts';
 import * as replication from './operations/replication.ts';
 import * as replicationStatus from './operations/replication-status.ts';
 import * as roles from './operations/roles.ts';
+import * as settings from './operations/settings.ts';
 import * as signIn from './operations/sign-in.ts';
 import * as snapshotRestore from './operations/snapshot-restore.ts';
 import * as snapshots from './operations/snapshots.ts';
@@ -91,6 +92,7 @@ const declared = [
   ...Object.values(replication),
   ...Object.values(replicationStatus),
   ...Object.values(roles),
+  ...Object.values(settings),
   ...Object.values(signIn),
   ...Object.values(snapshotRestore),
   ...Object.values(snapshots),

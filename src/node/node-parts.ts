@@ -33,6 +33,8 @@ import { MetadataMembers } from '../cluster/members/metadata-members.ts';
 import { hasPublishedEvents } from '../features/events/start-events.ts';
 import { startIdentities, type Identities, type IdentityPlan } from '../cluster/start-identities.ts';
 import { startGatewayLink, startGatewayRegistry } from '../cluster/gateways/start-gateway-reports.ts';
+import { describeFile } from '../cluster/settings/file-differences.ts';
+import { serveSettings } from '../cluster/settings/serve-settings.ts';
 import { startKeys } from '../features/keys/start-keys.ts';
 import { keepRollbackEvidence, rollbackPlanOf } from '../cluster/disks/history/start-rollback-check.ts';
 import { startMetadata } from './start/start-metadata.ts';
@@ -112,6 +114,9 @@ export class NodeParts {
       () => this.#layout.follow(metadata.members),
       () => this.#layout.stop(),
     );
+    // A recovery is not interrupted. The node then reports that it needs a restart.
+    await this.#layout.requireCurrentSettings({ mayRestart: this.#recovery === undefined });
+    await this.#serveSettings(bus, { layout: this.#layout, members: metadata.members });
     const tables = { accessKeys: metadata.accessKeys, sessionTables: metadata };
     const identities = await this.#startIdentities({ bus, clusterKey: keys.clusterKey, ...tables });
     if ((await metadata.status()).fenced) {
@@ -184,15 +189,27 @@ export class NodeParts {
 
   async #startWithoutStorage(services: NodeServices, bus: Bus, { clusterKey }: NodeKeys): Promise<void> {
     if (this.#settings.node.gateway !== undefined) {
+      const layout = this.#layout;
+      const file = describeFile(layout.file, layout.node, clusterKey);
+      await layout.requireCurrentSettings();
+      await this.#serveSettings(bus, { layout, file });
       const link = await this.#parts.start(
         'gateway link',
-        () => startGatewayLink({ ...this.#resources, bus }, this.#runtime),
+        () => startGatewayLink({ ...this.#resources, bus, file }, this.#runtime),
         async (started) => started?.stop(),
       );
       await services.startGatewayOnly(bus, await this.#startIdentities({ bus, clusterKey }), link);
     }
     const leader = observeThroughPeers(this.#settings.config, bus);
     await this.#answerProbes(leader, { checks: checksThroughPeers({ layout: this.#layout, leader }, bus) });
+  }
+
+  async #serveSettings(bus: Bus, source: Parameters<typeof serveSettings>[1]): Promise<void> {
+    await this.#parts.start(
+      'settings reports',
+      () => serveSettings(bus.control, source),
+      (subscription) => Promise.resolve().then(() => subscription.unsubscribe()),
+    );
   }
 
   async #answerProbes(observer: LeaderObserver, host: HostObserver): Promise<void> {

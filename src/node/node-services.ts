@@ -29,6 +29,7 @@ import type { GatewayRegistry } from '../cluster/gateways/gateway-registry.ts';
 import { askOverBus } from '../cluster/health/observe.ts';
 import type { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
 import { finalizeUpgrade } from '../cluster/upgrade/finalize-upgrade.ts';
+import { settingsHandlers } from '../cluster/settings/settings-admin.ts';
 import { ClusterMembership } from '../cluster/membership.ts';
 import { adminStatusOf, gatewayReadiness, readinessOf, type StatusSources } from '../cluster/node-status.ts';
 import { readinessWithReach, statusWithReach, type ReachSources } from '../cluster/peer-reach.ts';
@@ -294,6 +295,7 @@ export class NodeServices {
       AdminTraffic: () => this.#traffic.answer(),
       ...enrollment.admin,
       ...lost.admin,
+      ...settingsHandlers({ layout, members: metadata.members, connection: bus.control }, this.#runtime),
       AdminDisks: disks.answer,
       AdminMetadata: members.answer,
       AdminFinalizeUpgrade: () =>
@@ -351,7 +353,7 @@ export class NodeServices {
     const { clock, metrics } = this.#runtime;
     const self = node.id;
     const logger = this.#runtime.logger.child({ part: 'reclaimer' });
-    const { graceMs } = config.reclaim;
+    const graceMs = (): number => config.reclaim.graceMs;
     const timing = { graceMs, intervalMs: RECLAIM_INTERVAL_MS, isPaused: disks.pausesReclaim };
     await this.#parts.start(
       'reclaimer',

@@ -14,7 +14,7 @@ import {
   whileClaimed,
   type DataDirectory,
 } from '../storage/data-directory/data-directory.ts';
-import { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
+import { ClusterLayout, SettingsOutdated } from '../cluster/layout/cluster-layout.ts';
 import { requireFreeAddresses } from '../cluster/free-addresses.ts';
 import { DRAIN_LIMIT_MS, Lifecycle } from './lifecycle.ts';
 import {
@@ -68,6 +68,10 @@ export async function startNode(settings: NodeSettings, runtime: Runtime): Promi
   try {
     return await startOnce(settings, runtime);
   } catch (error) {
+    if (error instanceof SettingsOutdated) {
+      runtime.logger.info('starting again with the current settings', { reason: error.message });
+      return startNode(settings, runtime);
+    }
     if (!(error instanceof StreamDiscarded)) throw error;
     runtime.logger.warn('the metadata stream is outdated: starting again without it', {
       reason: error.message,
@@ -116,7 +120,8 @@ class NodeBuilder {
   }
 
   async start(): Promise<void> {
-    for (const notice of this.#settings.config.notices) this.#runtime.logger.warn(notice);
+    const { file, settings } = this.#layout;
+    for (const notice of [...file.notices, ...settings.notices()]) this.#runtime.logger.warn(notice);
     const keys = await loadNodeKeys(this.#settings, this.#directory);
     try {
       await this.#startWith(keys);
@@ -188,8 +193,8 @@ class NodeBuilder {
   }
 
   #startAdminPort(): Promise<AdminPort | undefined> {
-    const { file, self } = this.#layout;
-    const exposed = file.s3.metrics && !file.hostEntries ? this.#runtime.metrics : undefined;
+    const { file, config, self } = this.#layout;
+    const exposed = config.s3.metrics && !file.hostEntries ? this.#runtime.metrics : undefined;
     return this.#parts.start(
       'admin port',
       () => AdminPort.start(nodeOf(file, self).adminListener, { ...this.#runtime, exposed }),

@@ -6,6 +6,9 @@ import type { Clock } from './clock.ts';
 const BURST_MS = 250;
 const MS_PER_SECOND = 1000;
 
+/** A rate that may change while it is in use is a function. */
+export type Rate = number | (() => number);
+
 /**
  * Any number of workers can share one rate, in bytes (or other units) per second. In any period, they are
  * granted at most what the rate allows, plus BURST_MS of unused allowance and one request. A request is
@@ -13,14 +16,22 @@ const MS_PER_SECOND = 1000;
  */
 export class Throttle {
   readonly #clock: Clock;
-  bytesPerSecond: number;
+  #rate: Rate;
   /** The time at which the rate covers all bytes granted so far. */
   #paidUntilMs: number;
 
-  constructor(clock: Clock, bytesPerSecond: number) {
+  constructor(clock: Clock, bytesPerSecond: Rate) {
     this.#clock = clock;
-    this.bytesPerSecond = bytesPerSecond;
+    this.#rate = bytesPerSecond;
     this.#paidUntilMs = clock.monotonicMs();
+  }
+
+  get bytesPerSecond(): number {
+    return typeof this.#rate === 'number' ? this.#rate : this.#rate();
+  }
+
+  set bytesPerSecond(rate: number) {
+    this.#rate = rate;
   }
 
   /** Resolves when the rate allows these bytes, or when `signal` fires. */

@@ -69,7 +69,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     watermarks: { nearFull: config.watermark.nearFullFraction, full: config.watermark.fullFraction },
   };
   const owner = { cluster: clusterFingerprint(keys.clusterKey), node: node.id };
-  const { bytesPerSecondMax } = config.maintenance;
+  const bytesPerSecondMax = (): number => config.maintenance.bytesPerSecondMax;
   const publish = (capacity: Capacity): void => void plan.weights.publishCapacity(capacity);
   const configuredPath = await configuredDiskPath(node, directory);
   const disks = await NodeDisks.open(

@@ -142,5 +142,5 @@ function checkConflicts(
 }
 
 export function conflictWarning(conflict: string): Check {
-  return warning('configuration', conflict, 'If you change the file, restart the node afterwards.');
+  return warning('configuration', conflict, 'Afterwards, confirm it with `predastore config check`.');
 }

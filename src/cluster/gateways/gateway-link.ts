@@ -9,12 +9,14 @@ import { RUNNING_RELEASE } from '../../base/platform/version.ts';
 import { Task } from '../../base/platform/task.ts';
 import { followingRecord, type ClusterLayout } from '../layout/cluster-layout.ts';
 import { machineOf } from '../layout/machines.ts';
+import type { FileDescription } from '../settings/file-differences.ts';
 import { GATEWAY_REPORT, REPORT_INTERVAL_MS, type GatewayReport } from './gateway-messages.ts';
 
 interface LinkParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly layout: ClusterLayout;
   readonly connection: Pick<BusConnection, 'ask'>;
   readonly peerId: string;
+  readonly file: FileDescription;
 }
 
 export class GatewayLink {
@@ -57,13 +59,14 @@ export class GatewayLink {
   }
 
   async #report(): Promise<number> {
-    const { layout, connection, peerId, logger } = this.#parts;
+    const { layout, connection, peerId, file, logger } = this.#parts;
     const { record: own } = layout;
     const report: GatewayReport = {
       ...RUNNING_RELEASE,
       machine: machineOf(layout.node),
       peerId,
       announces: !this.#hasAnnounced || !this.#isListed,
+      settings: { file, problems: layout.settings.problems() },
       ...(own && { copy: { id: own.id, epoch: own.epoch, changed: own.changed } }),
     };
     const { record, problem } = await GATEWAY_REPORT.ask(connection, report);

@@ -3,7 +3,7 @@
 
 import { json, PeerEndpoint } from '../../net/bus/peer-endpoint.ts';
 import { clusterFields, machineFields } from '../../contracts/cluster-record.ts';
-import { count, fields, flag, text, type TypeOf } from '../../contracts/stored-fields.ts';
+import { count, fields, flag, list, mapOf, text, type TypeOf } from '../../contracts/stored-fields.ts';
 
 export const REPORT_INTERVAL_MS = 1_000;
 
@@ -19,6 +19,8 @@ const reportFields = fields(
     commit: text,
     /** Identifies the gateway's copy of the cluster record. */
     copy: fields({ id: text, epoch: count, changed: text }, {}),
+    /** The settings of its file, and why it does not run with those of the cluster. */
+    settings: fields({ file: mapOf(text), problems: list(text) }, {}),
   },
 );
 

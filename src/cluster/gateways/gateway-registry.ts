@@ -19,7 +19,9 @@ import { isPredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
+import { withinReplyLimits } from '../layout/config-conflicts.ts';
 import { machineOf, withMachine } from '../layout/machines.ts';
+import { fileDifferences } from '../settings/file-differences.ts';
 import {
   GATEWAY_REPORT,
   REPORT_INTERVAL_MS,
@@ -81,7 +83,7 @@ export class GatewayRegistry {
     for (const [id, { report, atMs }] of this.#lastReports) {
       const isGone = clock.monotonicMs() - atMs > SILENCE_MS || layout.record?.removed.includes(id) === true;
       if (isGone || this.#problemOf(report) !== undefined) this.#lastReports.delete(id);
-      else entries.set(id, entryOf(report.machine, report));
+      else entries.set(id, { ...entryOf(report.machine, report), ...this.#conflictsOf(report) });
     }
     return entries.size === 0 ? {} : { gateways: [...entries.values()].sort((a, b) => a.node - b.node) };
   }
@@ -92,6 +94,13 @@ export class GatewayRegistry {
     const { record } = this.#parts.layout;
     const isKnown = record?.epoch === report.copy?.epoch && record?.changed === report.copy?.changed;
     return record === undefined || isKnown ? {} : { record };
+  }
+
+  #conflictsOf({ settings }: GatewayReport): Pick<Entry, 'config_conflicts'> {
+    const { layout, members } = this.#parts;
+    const differences = fileDifferences(settings?.file, members.list(), layout.record);
+    const conflicts = withinReplyLimits([...(settings?.problems ?? []), ...differences]);
+    return conflicts.length === 0 ? {} : { config_conflicts: conflicts };
   }
 
   #respond(report: GatewayReport): Promise<ReportReply | undefined> | undefined {

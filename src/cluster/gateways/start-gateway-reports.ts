@@ -9,6 +9,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { requireUnreservedId } from '../enrollment/activation.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { FileDescription } from '../settings/file-differences.ts';
 import { loadOrCreateNodeKey } from '../../net/transport/node-key.ts';
 
 interface Plan {
@@ -41,11 +42,23 @@ export function startGatewayRegistry(
 
 /** On a gateway without storage. The gates of `[[host]]` entries follow their files and send no reports. */
 export async function startGatewayLink(
-  { bus, layout, directory }: Plan & { readonly directory: DataDirectory },
+  {
+    bus,
+    layout,
+    directory,
+    file,
+  }: Plan & { readonly directory: DataDirectory; readonly file: FileDescription },
   { clock, logger }: Runtime,
 ): Promise<GatewayLink | undefined> {
   if (layout.file.hostEntries) return undefined;
   const { peerId } = await loadOrCreateNodeKey(directory.nodeKeyFile);
   const connection = bus.control;
-  return new GatewayLink({ layout, connection, peerId, clock, logger: logger.child({ part: 'gateways' }) });
+  return new GatewayLink({
+    layout,
+    connection,
+    peerId,
+    file,
+    clock,
+    logger: logger.child({ part: 'gateways' }),
+  });
 }

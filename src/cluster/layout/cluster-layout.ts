@@ -24,6 +24,8 @@ import { compareAndSet } from '../../metadata/tables/record-table.ts';
 import type { Timer } from '../../base/platform/clock.ts';
 import { supervise, type TaskOptions } from '../../base/platform/task.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
+import { isActivationPending } from '../enrollment/activation.ts';
+import { AppliedSettings } from '../settings/applied-settings.ts';
 import { layoutCopyFile, readLayoutCopy, writeLayoutCopy } from './layout-copy.ts';
 import {
   machineOf,
@@ -45,6 +47,13 @@ export class RemovedNodeError extends PredastoreError {
   }
 }
 
+/** The settings of the cluster have changed since this node last ran. It starts again with the new ones. */
+export class SettingsOutdated extends PredastoreError {
+  constructor(keys: readonly string[]) {
+    super('invalid-config', `the cluster has changed ${keys.join(', ')}`);
+  }
+}
+
 /** The schedule of a task that acts on the cluster record: it takes a step whenever the record changes. */
 export function followingRecord(
   layout: Pick<ClusterLayout, 'onChange'>,
@@ -55,8 +64,12 @@ export function followingRecord(
 export class ClusterLayout {
   /** The configuration as the file has it. */
   readonly file: Config;
-  /** The configuration in force. Its `nodes` and `erasure` are getters, so read them when you need them. */
+  /**
+   * The configuration in force. Its `nodes`, `erasure` and the tables with live settings are getters, so read
+   * them when you need them.
+   */
   readonly config: Config;
+  readonly settings: AppliedSettings;
   readonly self: NodeId;
   readonly #directory: DataDirectory;
   readonly #runtime: Pick<Runtime, 'clock' | 'random' | 'logger'>;
@@ -70,12 +83,14 @@ export class ClusterLayout {
   #unfollow: (() => void) | undefined;
   /** The `changed` of the record in which this node has last announced its address. */
   #announcedIn: string | undefined;
+  #hasCheckedSettings = false;
 
   /** Applies the local copy. Throws `invalid-config` if it is unusable or the node was removed. */
   constructor(
-    { config, node, basePath }: Pick<NodeSettings, 'config' | 'node' | 'basePath'>,
+    given: Pick<NodeSettings, 'config' | 'node' | 'basePath' | 'ignoresClusterSettings'>,
     runtime: Pick<Runtime, 'clock' | 'random' | 'logger'>,
   ) {
+    const { config, node, basePath } = given;
     this.file = config;
     this.self = node.id;
     this.#directory = dataDirectoryOf(basePath, node.id);
@@ -84,8 +99,15 @@ export class ClusterLayout {
     if (this.isRemoved) throw new RemovedNodeError(node.id);
     this.#inForce = this.#record === undefined ? config : overlay(config, this.#record, node.id);
     const inForce = (): Config => this.#inForce;
+    const settings = (this.settings = new AppliedSettings(given, this.#record?.settings));
     this.config = Object.freeze({
-      ...config,
+      ...settings.config,
+      get reclaim() {
+        return settings.config.reclaim;
+      },
+      get maintenance() {
+        return settings.config.maintenance;
+      },
       get nodes() {
         return inForce().nodes;
       },
@@ -108,6 +130,25 @@ export class ClusterLayout {
 
   get isRemoved(): boolean {
     return this.#record?.removed.includes(this.self) === true;
+  }
+
+  /** The node has joined with a token, and is about to enter the record. */
+  get isJoining(): boolean {
+    return isActivationPending(this.#directory);
+  }
+
+  /**
+   * Rejects with `SettingsOutdated` if the node has learned of other settings during its first start. Call it
+   * before the node serves. If the copy cannot be written, another start would not help.
+   */
+  async requireCurrentSettings({ mayRestart } = { mayRestart: true }): Promise<void> {
+    const { pending } = this.settings;
+    if (mayRestart && !this.#hasCheckedSettings && pending.length > 0) {
+      // `#saveInBackground` logs a failure.
+      const [saving] = await Promise.allSettled([this.saved()]);
+      if (saving.status === 'fulfilled') throw new SettingsOutdated(pending);
+    }
+    this.#hasCheckedSettings = true;
   }
 
   /** Calls `listener` after every change of the record. The returned function ends that. */
@@ -255,6 +296,7 @@ export class ClusterLayout {
     const { logger } = this.#runtime;
     this.#record = record;
     this.#inForce = overlay(this.file, record, this.self);
+    this.settings.take(record.settings);
     logger.info('the cluster layout changed', { epoch: record.epoch, machines: record.machines.length });
     if (this.isRemoved) logger.error('this node was removed from the cluster: stop it');
     this.#saveInBackground();

@@ -1,27 +1,22 @@
-// Finds where the configuration file of this node disagrees with the cluster, as sentences for the log and
-// for the status.
+// Finds where the configuration of this node disagrees with the cluster, as sentences for the log and for the
+// status.
 //
-// Nodes, weights and the erasure code are compared with the metadata, which wins. The other cluster-wide
-// settings still come from each node's file, so they are compared with what the other nodes have published.
-// Settings that may contain secrets are published as digests keyed with the cluster key.
+// Nodes, weights and the erasure code are compared with the metadata, which wins. The other settings of the
+// file are compared with what the other nodes have published (settings/file-differences.ts).
 
-import { createHmac } from 'node:crypto';
 import { storageNodes, type Config, type NodeConfig } from '../../contracts/config/config.ts';
 import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { deriveSecret } from '../../base/platform/master-key.ts';
+import { codeText, describeFile, fileDifferences } from '../settings/file-differences.ts';
 import type { ClusterLayout } from './cluster-layout.ts';
 import { fileDecidesErasure, machineOf } from './machines.ts';
 
-/** The limits of the status reply. */
 const CONFLICTS_MAX = 100;
 const SENTENCE_CHARACTERS_MAX = 1024;
-const DIGEST_CHARACTERS = 16;
-const ERASURE = '[rs]';
 
-type Layout = Pick<ClusterLayout, 'file' | 'record' | 'self'>;
+type Layout = Pick<ClusterLayout, 'file' | 'record' | 'self' | 'settings' | 'isJoining'>;
 type Members = Pick<MemberTable, 'list' | 'ring'>;
 
 /** What a node publishes about itself and its file in its member record. */
@@ -30,38 +25,29 @@ export function selfDescription(
   clusterKey: Uint8Array,
 ): Pick<NodeRecord, 'machine' | 'weight' | 'domain' | 'settings'> {
   const { weight = 1, domain } = node.storage ?? {};
-  const key = deriveSecret(clusterKey, 'settings digest v1');
-  const digestOf = (entries: readonly object[]): string => {
-    const sorted = entries.map((entry) => JSON.stringify(entry)).sort();
-    return createHmac('sha256', key).update(sorted.join('\n')).digest('hex').slice(0, DIGEST_CHARACTERS);
-  };
-  const settings = {
-    region: file.region,
-    transport: file.transport,
-    '[nats] trust': file.nats.trust,
-    '[[auth]]': digestOf(file.credentials),
-    '[[bucket]]': digestOf(file.buckets),
-    ...(file.namesErasure && { [ERASURE]: codeText(file.erasure) }),
-  };
-  key.fill(0);
   return {
     machine: machineOf(node),
     ...(weight !== 1 && { weight }),
     ...(domain !== undefined && { domain }),
-    settings,
+    settings: describeFile(file, node, clusterKey),
   };
 }
 
 export function configConflicts(layout: Layout, members: Members): string[] {
-  const { file, record } = layout;
+  const { file, record, self } = layout;
   const ring = members.ring?.record;
-  return [
+  const all = members.list();
+  return withinReplyLimits([
     ...(record === undefined ? [] : [...erasureConflicts(file, record), ...nodeConflicts(layout, record)]),
     ...(ring === undefined ? [] : ringConflicts(file, ring)),
-    ...settingConflicts(layout, members.list()),
-  ]
-    .slice(0, CONFLICTS_MAX)
-    .map((sentence) => sentence.slice(0, SENTENCE_CHARACTERS_MAX));
+    ...layout.settings.problems(),
+    ...fileDifferences(all.find(({ id }) => id === self)?.settings, all, record),
+  ]);
+}
+
+/** Cuts a list of sentences to what the replies of the admin operations may hold. */
+export function withinReplyLimits(sentences: readonly string[]): string[] {
+  return sentences.slice(0, CONFLICTS_MAX).map((sentence) => sentence.slice(0, SENTENCE_CHARACTERS_MAX));
 }
 
 /** Logs each conflict when it appears. The returned function ends that. */
@@ -70,15 +56,11 @@ export function logConfigConflicts(layout: Layout, members: MemberTable, logger:
   const look = (): void => {
     const conflicts = configConflicts(layout, members);
     for (const conflict of conflicts.filter((sentence) => !logged.includes(sentence)))
-      logger.warn('the configuration file disagrees with the cluster', { file: layout.file.file, conflict });
+      logger.warn('the configuration disagrees with the cluster', { file: layout.file.file, conflict });
     logged = conflicts;
   };
   look();
   return members.onChange(look);
-}
-
-function codeText({ dataShards, parityShards, writeFloor }: Config['erasure']): string {
-  return `${dataShards}+${parityShards} with write floor ${writeFloor}`;
 }
 
 function erasureConflicts(file: Config, record: ClusterRecord): readonly string[] {
@@ -89,7 +71,8 @@ function erasureConflicts(file: Config, record: ClusterRecord): readonly string[
   ];
 }
 
-function nodeConflicts({ file, self }: Layout, record: ClusterRecord): readonly string[] {
+function nodeConflicts(layout: Layout, record: ClusterRecord): readonly string[] {
+  const { file, self } = layout;
   const listed = file.nodes.flatMap((node) => {
     const machine = record.machines.find(({ id }) => id === node.id);
     if (machine !== undefined)
@@ -99,6 +82,7 @@ function nodeConflicts({ file, self }: Layout, record: ClusterRecord): readonly 
       ];
     const isRemoved = record.removed.includes(node.id);
     if (isRemoved) return `The file lists node ${node.id}, which was removed. Delete its entries.`;
+    if (node.id === self && layout.isJoining) return [];
     const remedy =
       node.storage && ` Start it and run "predastore node add ${node.id}", or delete its entries.`;
     return `The file lists node ${node.id}, which is not part of the cluster.${remedy ?? ''}`;
@@ -142,16 +126,5 @@ function ringConflicts(file: Config, ring: RingRecord): readonly string[] {
       ([name, ours, theirs]) =>
         `The file gives node ${id} the ${name} ${ours}, but the cluster uses ${theirs}. Change it with "predastore node set ${id} --${name}", or correct the file.`,
     );
-  });
-}
-
-function settingConflicts({ self, record }: Layout, members: readonly NodeRecord[]): readonly string[] {
-  const own = members.find(({ id }) => id === self)?.settings ?? {};
-  return Object.entries(own).flatMap(([name, value]) => {
-    if (name === ERASURE && record !== undefined && record.erasureFromFiles !== true) return [];
-    const others = members.filter(({ settings }) => (settings?.[name] ?? value) !== value);
-    if (others.length === 0) return [];
-    const ids = others.map(({ id }) => id).join(', ');
-    return `The file differs in ${name} from the file with which node ${ids} last started. Make the files agree, and restart the nodes whose file changes.`;
   });
 }

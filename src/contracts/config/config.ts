@@ -5,12 +5,18 @@
 
 import { PredastoreError } from '../../base/core/errors.ts';
 import { isLoopback } from './address.ts';
-import type { ValueOf } from './schema.ts';
+import type { ConfigSource, TomlTable, ValueOf } from './schema.ts';
 import type { CONFIG_FILE } from './settings/config-file.ts';
 
 export interface Config extends ValueOf<typeof CONFIG_FILE> {
   /** Warnings for the operator about settings that have no effect or are questionable. */
   readonly notices: readonly string[];
+  /** What it was parsed from, so that it can be parsed again with the settings of the cluster. */
+  readonly input: Pick<ConfigSource, 'directory' | 'overrides'> & {
+    readonly table: TomlTable;
+    /** The contents of the secret files, with the paths that the table names. */
+    readonly secrets: readonly { readonly path: string; readonly secret: string }[];
+  };
 }
 
 export type NodeConfig = Config['nodes'][number];

@@ -82,7 +82,13 @@ type ReadExtra = (path: string) => string | undefined;
 
 /** The part of `loadConfig` that needs no disk. */
 export function parseConfig(text: string, source: ConfigSource, readExtra?: ReadExtra): Config {
-  const main = new Section(source, parseToml(text, source.file));
+  const secrets: Config['input']['secrets'][number][] = [];
+  const readSecret = (path: string): string => {
+    const secret = source.readSecret(path);
+    secrets.push({ path, secret });
+    return secret;
+  };
+  const main = new Section({ ...source, readSecret }, parseToml(text, source.file));
   if (!isHostFile(main)) refuseUnknownKeys(main, SETTINGS);
   const root = isHostFile(main) ? readHostFile(main, readExtra) : main;
   if (!root.has('version')) root.refuse('version', 'is missing', 'Write version = 1.');
@@ -91,7 +97,13 @@ export function parseConfig(text: string, source: ConfigSource, readExtra?: Read
   checkTopology(
     root === main ? config : { ...config, file: `${source.file} with ${extraFileOf(source.file)}` },
   );
-  return deepFreeze({ ...config, notices: [...root.notices, ...noticesOfNodes(config)] });
+  const input = {
+    table: root.table,
+    secrets,
+    directory: source.directory,
+    overrides: { ...source.overrides },
+  };
+  return deepFreeze({ ...config, input, notices: [...root.notices, ...noticesOfNodes(config)] });
 }
 
 /** Adapts a file with `[[host]]` entries, and merges its extra file into it. */
@@ -121,7 +133,7 @@ export function parseSiteSettings(settings: TomlTable, region: string): SiteConf
 }
 
 /** Warnings that depend on the nodes as well as on a setting. */
-function noticesOfNodes({ nodes, nats, s3 }: Omit<Config, 'notices'>): readonly string[] {
+function noticesOfNodes({ nodes, nats, s3 }: Pick<Config, 'nodes' | 'nats' | 's3'>): readonly string[] {
   const notices: string[] = [];
   const exposed = nodes.flatMap(({ gateway }) => gateway?.host ?? []).find((host) => !isLoopback(host));
   if (!s3.tls && exposed !== undefined)
@@ -162,7 +174,7 @@ function blank(text: string): string {
 }
 
 /** Freezes a plain value with everything in it. */
-function deepFreeze<T>(value: T): T {
+export function deepFreeze<T>(value: T): T {
   if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;
   Object.freeze(value);
   for (const part of Object.values(value)) deepFreeze(part);

@@ -21,6 +21,8 @@ export interface NodeSettings {
   readonly usesIamKey?: boolean;
   /** Starts empty even if `basePath` contains data of the Go version. */
   readonly besideGoData?: boolean;
+  /** Runs with the file alone, in case a setting of the cluster prevents the start. */
+  readonly ignoresClusterSettings?: boolean;
   /** Give Spinifex's volume bucket the fast-read options for Viperblock, if it has none. */
   readonly viperblock?: boolean;
   /** Buckets to create at the start if they are missing. */

@@ -168,7 +168,7 @@ export const adminStatus = operation('AdminStatus', {
     config_conflicts: list(
       100,
       text(1024),
-      'Where the configuration file of this node disagrees with the cluster; absent if it does not.',
+      'Where the configuration of this node disagrees with the cluster, and pending restarts; absent if there are none.',
     ).optional(),
     vault_up: flag(
       'Whether it last found Vault reachable and unsealed; absent without `[vault]`.',
@@ -437,6 +437,7 @@ export const adminMembership = operation('AdminMembership', {
         connected: flag('It has reported to the replying node in the last ten seconds.'),
         version: text(64, 'Its release; only while it is connected.').optional(),
         commit: text(64, 'The commit of that release.').optional(),
+        config_conflicts: list(100, text(1024), 'As in the status of a storage node.').optional(),
       }),
       'The gateways without storage. Absent if there are none, or the files have `[[host]]` entries.',
     ).optional(),

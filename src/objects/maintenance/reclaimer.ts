@@ -16,7 +16,7 @@ export interface ReclaimerOptions extends Pick<Runtime, 'clock' | 'logger' | 'me
   readonly metadata: Pick<MetadataPlane, 'reclaimable' | 'confirmUnused' | 'reclaimed'>;
   readonly shards: Pick<ShardClient, 'remove'>;
   /** How long a replaced blob is kept for readers that found it in an older record. */
-  readonly graceMs: number;
+  readonly graceMs: number | (() => number);
   /** The pause between two checks of the queue. */
   readonly intervalMs: number;
   /** True while a metadata mirror that is behind may still name the blobs. Default: never. */
@@ -49,7 +49,8 @@ export function startReclaimer(options: ReclaimerOptions): Reclaimer {
 /** True when the batch was full and the next one should follow at once. */
 async function reclaimBatch(options: ReclaimerOptions, count: (shards: number) => void): Promise<boolean> {
   if (options.isPaused?.() === true) return false;
-  const entries = await options.metadata.reclaimable(options.graceMs, BATCH_ENTRIES);
+  const graceMs = typeof options.graceMs === 'number' ? options.graceMs : options.graceMs();
+  const entries = await options.metadata.reclaimable(graceMs, BATCH_ENTRIES);
   if (entries.length === 0) return false;
   // A shard that is not confirmed leaves the queue too. If it is unused after all, it is collected as an
   // orphan.

@@ -48,7 +48,7 @@ export async function startMaintenance(parts: MaintenanceParts, runtime: Runtime
     objects,
     ring,
     state: await MaintenanceState.open(parts.stateFile, logger),
-    pace: new Throttle(clock, config.maintenance.bytesPerSecondMax),
+    pace: new Throttle(clock, () => config.maintenance.bytesPerSecondMax),
     cpuUtilization,
     clock,
     logger,
@@ -64,7 +64,14 @@ export async function startMaintenance(parts: MaintenanceParts, runtime: Runtime
       share: shareOf(config, objects.self),
     },
   );
-  return new Maintenance(context, { objects: objectStore, multipart, random, copies }, config.maintenance);
+  const scrub = {
+    ...config.maintenance.scrub,
+    get bytesPerSecondMax() {
+      return config.maintenance.scrub.bytesPerSecondMax;
+    },
+  };
+  const plan = { ...config.maintenance, scrub };
+  return new Maintenance(context, { objects: objectStore, multipart, random, copies }, plan);
 }
 
 /** Where this node stands among those that have a view, 0 … 1. */

@@ -19,7 +19,7 @@ import { nextTurn } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
-import { Throttle } from '../../base/platform/throttle.ts';
+import { Throttle, type Rate } from '../../base/platform/throttle.ts';
 import { compareKeys } from '../segments/index/shard-index.ts';
 import type { Disk } from './disk.ts';
 import type { DiskAllocator } from './disk-allocator.ts';
@@ -44,7 +44,7 @@ export interface MoverParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'
   readonly disks: () => readonly Disk[];
   readonly allocator: DiskAllocator;
   readonly locks: KeyLocks;
-  readonly bytesPerSecondMax: number;
+  readonly bytesPerSecondMax: Rate;
   readonly fullFraction: number;
   readonly tickMs: number;
   /** Resolves when the list of disks says that this one may have duplicates. */

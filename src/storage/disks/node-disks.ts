@@ -6,6 +6,7 @@
 //      without it is durable.
 //   2. A failed disk stays in the list until an operator removes or replaces it.
 
+import type { Rate } from '../../base/platform/throttle.ts';
 import { isDeepStrictEqual } from 'node:util';
 import { sumOf } from '../../base/core/amounts.ts';
 import { errorOf, messageOf } from '../../base/core/errors.ts';
@@ -30,7 +31,7 @@ export interface NodeDisksPlan extends InitialPlan {
   readonly keys: MasterKeys;
   readonly storeOptions: DiskParts['storeOptions'] & { readonly watermarks: Watermarks };
   /** The rate at which shards move between disks. */
-  readonly bytesPerSecondMax: number;
+  readonly bytesPerSecondMax: Rate;
   /** Tells the cluster what the node offers. Failed disks count, so that a failure moves no shards. */
   readonly publish: (offer: { readonly capacityBytes: number; readonly disks: number }) => void;
   /** Whether the caller runs `startDiskMetadata`, which releases the disks. Default false. */

@@ -10,6 +10,7 @@
 import { EXIT, report, type Command, type FlagsOf } from './command.ts';
 import { ACCOUNT, USER } from './declarations/account.ts';
 import { BUCKET } from './declarations/bucket.ts';
+import { CONFIG } from './declarations/config.ts';
 import { DISK } from './declarations/disk.ts';
 import { DOCTOR } from './declarations/doctor.ts';
 import { INIT, JOIN, TOKEN } from './declarations/enrollment.ts';
@@ -279,6 +280,7 @@ Without --requests, --bytes and --lift the command lists the limits.`,
   disk: DISK,
   metadata: METADATA,
   rs: RS,
+  config: CONFIG,
   upgrade: UPGRADE,
   user: USER,
   account: ACCOUNT,

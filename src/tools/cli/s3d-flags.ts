@@ -25,6 +25,8 @@ from variables, as the image does (docs/containers.md)`,
   '--cluster-key-file FILE': `key of the embedded NATS servers, the same on every node;
 default: the encryption key, or the [iam] key with [[host]] entries`,
   '--beside-go-data': 'start an empty store next to data of the Go version',
+  '--ignore-cluster-settings':
+    'run with the file alone, to undo a `predastore config set`\nthat prevents the start',
   '--bind-system-key': "restrict Spinifex's system key to its policy and account",
   '--viperblock': `turn on write-once reads and full copies for Viperblock's chunks
 in the bucket predastore, unless it has fast-read options`,

@@ -153,6 +153,7 @@ function settingsOf(
     encryptionKeyFile: required('--encryption-key-file', keyFile),
     ...withoutUndefined({ previousEncryptionKeyFile, clusterKeyFile, metadataPath, tls }),
     besideGoData: isOn(textOf('beside-go-data')),
+    ...(isOn(textOf('ignore-cluster-settings')) && { ignoresClusterSettings: true }),
     ...(isOn(textOf('viperblock')) && { viperblock: true }),
   };
 }

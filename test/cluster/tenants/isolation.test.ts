@@ -82,6 +82,7 @@ const ADMIN_REQUESTS = {
   AdminDiscardLost: ({ Bucket }) => ({ bucket: Bucket }),
   AdminListLost: ({ Bucket }) => ({ bucket: Bucket }),
   AdminErasure: () => ({}),
+  AdminChangeSetting: () => ({ key: 'scrub.period_days' }),
   AdminFastReads: ({ Bucket }) => ({ bucket: Bucket, rules: [{ keys: '*', full_copy: true }] }),
   AdminMetadata: () => ({}),
   AdminFinalizeUpgrade: () => ({}),

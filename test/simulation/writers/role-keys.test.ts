@@ -269,6 +269,7 @@ describe('a session of a role', () => {
         'AdminAddOidcProvider',
         'AdminSetOidcProvider',
         'AdminCreateJoinToken',
+        'AdminChangeSetting',
       ];
       const table = requireValidSessions(
         node.parts,

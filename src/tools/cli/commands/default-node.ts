@@ -8,8 +8,9 @@ import { accessSync, constants, existsSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { readLayoutCopy } from '../../../cluster/layout/layout-copy.ts';
 import { overlay } from '../../../cluster/layout/machines.ts';
-import { processNodes } from '../../../contracts/config/config.ts';
+import { nodeOf, processNodes } from '../../../contracts/config/config.ts';
 import { loadConfig } from '../../../contracts/config/load-config.ts';
+import { withStoredSettings } from '../../../contracts/config/stored-settings.ts';
 import { systemCodeOf } from '../../../base/core/errors.ts';
 import { dataDirectoryOf } from '../../../storage/data-directory/data-directory.ts';
 import {
@@ -64,7 +65,7 @@ function readableNode(directory: string): InstalledNode | undefined {
   }
 }
 
-/** The cluster of an installed node, with the machines that the node has last seen. */
+/** The cluster of an installed node, with the machines and settings that the node has last seen. */
 export function clusterOfNode({ configFile, basePath, id: own }: InstalledNode): LocalCluster {
   const file = loadConfig(configFile);
   const ids = processNodes(file).map(({ id }) => id);
@@ -72,5 +73,7 @@ export function clusterOfNode({ configFile, basePath, id: own }: InstalledNode):
   const self = ids.find((id) => id === own) ?? ids.find(hasData) ?? ids[0];
   if (self === undefined) throw misuse(`${configFile} has no node. Add its [[storage]] entry.`);
   const record = readLayoutCopy(dataDirectoryOf(basePath, self), file);
-  return localCluster(record === undefined ? file : overlay(file, record, self), basePath);
+  if (record === undefined) return localCluster(file, basePath);
+  const { config } = withStoredSettings(file, nodeOf(file, self), record.settings);
+  return localCluster(overlay(config, record, self), basePath);
 }

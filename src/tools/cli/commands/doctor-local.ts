@@ -6,6 +6,8 @@ import { stat } from 'node:fs/promises';
 import { configConflicts } from '../../../cluster/layout/config-conflicts.ts';
 import { readLayoutCopy } from '../../../cluster/layout/layout-copy.ts';
 import { overlay } from '../../../cluster/layout/machines.ts';
+import { isActivationPending } from '../../../cluster/enrollment/activation.ts';
+import { AppliedSettings } from '../../../cluster/settings/applied-settings.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import { present } from '../../../base/core/assert.ts';
 import { messageOf } from '../../../base/core/errors.ts';
@@ -84,12 +86,21 @@ function settingsOf(access: ClusterAccess, flags: Flags): readonly NodeSettings[
 
 function withLayout(settings: NodeSettings): Pick<LocalNode, 'settings' | 'conflicts'> {
   const { config: file, node, basePath } = settings;
-  const record = readLayoutCopy(dataDirectoryOf(basePath, node.id), file);
+  const directory = dataDirectoryOf(basePath, node.id);
+  const record = readLayoutCopy(directory, file);
   if (record === undefined) return { settings, conflicts: [] };
-  const config = overlay(file, record, node.id);
+  const applied = new AppliedSettings(settings, record.settings);
+  const config = overlay(applied.config, record, node.id);
+  const layout = {
+    file,
+    record,
+    self: node.id,
+    settings: applied,
+    isJoining: isActivationPending(directory),
+  };
   return {
     settings: { ...settings, config, node: config.nodes.find(({ id }) => id === node.id) ?? node },
-    conflicts: configConflicts({ file, record, self: node.id }, { list: () => [], ring: undefined }),
+    conflicts: configConflicts(layout, { list: () => [], ring: undefined }),
   };
 }
 

@@ -5,7 +5,7 @@
 import type { Config } from '../../../contracts/config/config.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { messageOf } from '../../../base/core/errors.ts';
-import type { NodeId } from '../../../base/core/ids.ts';
+import { nodeId, type NodeId } from '../../../base/core/ids.ts';
 import {
   attempt,
   failed,
@@ -16,7 +16,12 @@ import {
   type Result,
 } from '../../../cluster/doctor/check.ts';
 import { checkSynchronization } from '../../../cluster/doctor/clocks.ts';
-import { checkCluster, notChecked, type NodeReport } from '../../../cluster/doctor/cluster-checks.ts';
+import {
+  checkCluster,
+  conflictWarning,
+  notChecked,
+  type NodeReport,
+} from '../../../cluster/doctor/cluster-checks.ts';
 import { checkPorts } from '../../../cluster/doctor/ports.ts';
 import type { InstalledNode } from '../../../cluster/enrollment/installed-node.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
@@ -98,7 +103,7 @@ async function surveyCluster(access: ClusterAccess, local: readonly LocalNode[])
   let calls: NodeCalls | undefined;
   try {
     const connected = (calls = await NodeCalls.connect(access, CONNECT_TIMEOUT_MS));
-    const ids = await connected.storageNodes();
+    const { ids, membership } = await connected.members();
     const reports = await checkCluster(
       ids,
       {
@@ -109,9 +114,14 @@ async function surveyCluster(access: ClusterAccess, local: readonly LocalNode[])
     );
     // Nodes that store no shards have no admin operations.
     const others = uncheckedOf(ids);
+    const gateways = (membership?.gateways ?? []).map(({ node, config_conflicts: conflicts = [] }) => ({
+      node: nodeId(node),
+      isSelfChecked: false,
+      checks: conflicts.map(conflictWarning),
+    }));
     return {
       connection: ok('cluster', 'This command is connected to NATS.'),
-      reports: [...reports, ...others],
+      reports: [...reports, ...others, ...gateways],
     };
   } catch (error) {
     return { ...notAsked(error), reports: uncheckedOf([]) };

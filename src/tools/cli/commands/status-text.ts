@@ -54,7 +54,9 @@ export function summaryOf({ nodes, health }: ClusterState): string {
 }
 
 function conflictsOf(nodes: readonly NodeState[]): readonly string[] {
-  const ids = nodes.filter(({ status }) => status?.config_conflicts?.length).map(({ id }) => id);
+  const ids = nodes
+    .filter(({ status, gateway }) => (status ?? gateway)?.config_conflicts?.length)
+    .map(({ id }) => id);
   return ids.length === 0
     ? []
     : [`  The configuration of ${nodeList(ids)} disagrees with the cluster; see below.`];
@@ -151,7 +153,8 @@ function domainOf(member: Membership['nodes'][number] | undefined): string | und
 }
 
 function detailsOf(node: NodeState, cluster: ClusterState): readonly string[] {
-  const { disks = [], config_conflicts: conflicts = [] } = node.status ?? {};
+  const { disks = [] } = node.status ?? {};
+  const { config_conflicts: conflicts = [] } = node.status ?? node.gateway ?? {};
   const commit = node.status === undefined ? node.gateway?.commit : (node.status.commit ?? 'unknown');
   const place = Object.entries({ ...placeOf(node, cluster), commit }).flatMap(([name, value]) =>
     value === undefined ? [] : `${name.replace('_', ' ')} ${value}`,

@@ -8,8 +8,11 @@ import { NORTHSTAR_KEY, spinifexFile } from '../../../support/spinifex-files.ts'
 const FILE = spinifexFile({ machines: ['10.0.0.1', '10.0.0.2', '10.0.0.3'] });
 const RULE = '{ bucket = "northstar", actions = ["s3:ListBucket", "s3:GetObject"] }';
 
+/** Without the tables that it was parsed from. */
 function parse(text: string) {
-  return parseConfig(text, { file: 'p.toml', directory: '/', overrides: {}, readSecret: () => '' });
+  const source = { file: 'p.toml', directory: '/', overrides: {}, readSecret: () => '' };
+  const { input: _, ...config } = parseConfig(text, source);
+  return config;
 }
 
 function edited(from: string, to: string) {

@@ -1,0 +1,103 @@
+// `predastore config` shows, changes and checks the settings of the nodes.
+
+import { loadConfig } from '../../../contracts/config/load-config.ts';
+import type { Config } from '../../../contracts/config/config.ts';
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { isPredastoreError } from '../../../base/core/errors.ts';
+import type { Input } from '../command-table.ts';
+import { CommandError, EXIT, misuse, report } from '../command.ts';
+import { configFileOf } from '../local/config-file.ts';
+import { clusterAccess, variable } from './cluster-access.ts';
+import { clusterNamed } from './clusters.ts';
+import {
+  changeLines,
+  checkLines,
+  fileLines,
+  hasFindings,
+  nodesWithoutStoredValue,
+  settingLines,
+} from './config-text.ts';
+import { defaultNode } from './default-node.ts';
+import { withCalls, type NodeCalls } from './node-calls.ts';
+
+type Overview = ReplyOf<'AdminSettings'>;
+
+export function config(input: Input<'config'>): Promise<number> {
+  if (input.subcommand === 'check') return check(input);
+  const [first = '', value = ''] = input.args;
+  // A key may be written as in a file: ratelimit.action."s3:PutObject".rate.
+  const key = first.replaceAll('"', '');
+  if (input.subcommand === 'get') {
+    const isCluster = input.args.length === 1 && configFileOf(first) !== undefined;
+    return isCluster ? get({ ...input, cluster: first }, '') : get(input, key);
+  }
+  if (key === '') throw misuse('KEY is empty. "predastore config get --all" lists the settings.');
+  return change(input, input.subcommand === 'set' ? { key, value } : { key });
+}
+
+function get(input: Input<'config'>, key: string): Promise<number> {
+  return withCalls(input, async (calls) => {
+    const all = await fromNodes(calls, calls.askAny('AdminSettings', key === '' ? {} : { key }));
+    const isShown = ({ stored, values }: Overview['settings'][number]): boolean =>
+      stored !== undefined || values.some(({ source }) => source !== 'default');
+    const showsAll = key !== '' || input.flags.all === true;
+    const overview = showsAll ? all : { ...all, settings: all.settings.filter(isShown) };
+    report(input.flags, overview, settingLines(overview));
+    return EXIT.ok;
+  });
+}
+
+function change(input: Input<'config'>, request: RequestOf<'AdminChangeSetting'>): Promise<number> {
+  return withCalls(input, async (calls) => {
+    const reply = await fromNodes(calls, calls.askAny('AdminChangeSetting', request));
+    report(input.flags, reply, changeLines(reply));
+    return nodesWithoutStoredValue(reply).length === 0 ? EXIT.ok : EXIT.failed;
+  });
+}
+
+/** An invalid file is thrown, with the message that `s3d` would give. */
+async function check(input: Input<'config'>): Promise<number> {
+  const isLocal = input.flags.local === true;
+  const own = isLocal ? localFile(input) : clusterAccess(input).config;
+  const file = own && { file: own.file, file_notices: own.notices };
+  const lines = own === undefined ? [] : fileLines(own);
+  if (isLocal) {
+    report(input.flags, file, lines);
+    return EXIT.ok;
+  }
+  try {
+    return await withCalls(input, async (calls) => {
+      const { nodes } = await fromNodes(calls, calls.askAny('AdminSettings', {}));
+      report(input.flags, { ...file, nodes }, [...lines, ...checkLines(nodes)]);
+      return hasFindings(nodes) ? EXIT.failed : EXIT.ok;
+    });
+  } catch (error) {
+    if (own === undefined || !isPredastoreError(error) || error.code === 'invalid-config') throw error;
+    report(input.flags, file, lines);
+    const remedy = 'Start the nodes, or use --local to check only the file';
+    const problem = `the nodes were not compared: ${error.message.replace(/\.$/, '')}. ${remedy}.`;
+    throw new CommandError(EXIT.unavailable, problem, error);
+  }
+}
+
+/** It reads neither the keys nor the data directory, so that a systemd unit can run it before every start. */
+function localFile({ flags, cluster = variable('config') }: Input<'config'>): Config {
+  const configDir = flags['config-dir'];
+  if (configDir === undefined && cluster !== undefined) return clusterNamed(cluster).config;
+  const node = defaultNode({ configDir, cluster: undefined, environment: process.env });
+  return node === undefined ? clusterNamed().config : loadConfig(node.configFile);
+}
+
+/** Nodes of earlier releases do not answer these operations, which would look like an outage. */
+async function fromNodes<Reply>(calls: NodeCalls, request: Promise<Reply>): Promise<Reply> {
+  try {
+    return await request;
+  } catch (error) {
+    if (!isPredastoreError(error) || error.code !== 'peer-unreachable') throw error;
+    const status = await calls.report(undefined, 'AdminStatus');
+    if (status === undefined || status.cluster_version_max !== undefined) throw error;
+    const remedy =
+      'Upgrade every node and run "predastore upgrade finalize", or edit the configuration files';
+    throw new CommandError(EXIT.failed, `the nodes run a release without stored settings. ${remedy}.`, error);
+  }
+}

@@ -1,0 +1,121 @@
+// `predastore config` with real processes: a first node, a second one and a gateway without storage.
+
+import { appendFile, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { CreateBucketCommand, GetPublicAccessBlockCommand } from '@aws-sdk/client-s3';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { Machines, type Machine } from '../../support/machines.ts';
+import { until } from '../../support/until.ts';
+
+jest.setTimeout(300_000);
+
+let machines: Machines;
+let first: Machine;
+let second: Machine;
+let gateway: Machine;
+
+beforeAll(async () => {
+  machines = await Machines.create();
+  [first, second, gateway] = [machines.add(), machines.add(), machines.add()];
+  await first.init();
+});
+afterAll(() => machines.close());
+
+const config = (...args: string[]) => first.predastore('config', ...args);
+const valuesOf = async (key: string) => (await first.json('config', 'get', key)).settings[0].values;
+const fileOf = (machine: Machine) => join(machine.configDir, 'cluster.toml');
+
+test('machines that join later run with the stored settings, and warn of nothing', async () => {
+  expect(await config('set', 's3.signature_v2', 'none')).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/A restart of node 1 is needed. Run "predastore restart"/),
+  });
+  await second.join(first);
+  await gateway.join(first, '--no-storage');
+  expect(await valuesOf('s3.signature_v2')).toEqual([
+    { value: 'all', source: 'default', after_restart: 'none', nodes: [1] },
+    { value: 'none', source: 'cluster', nodes: [2, 3] },
+  ]);
+  expect((await second.log()) + (await gateway.log())).not.toContain('disagrees with the cluster');
+});
+
+test('a typo or a contradiction changes nothing', async () => {
+  expect(await config('set', 's3.domian', 'a.org')).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('Did you mean s3.domains?'),
+  });
+  expect(await config('set', 'watermark.full_fraction', '0.5')).toMatchObject({
+    code: 2,
+    stderr: expect.stringMatching(/nothing was changed.* nodes 1, 2: .*above near_full_fraction/),
+  });
+});
+
+test('a live setting applies on every storage node at once', async () => {
+  expect((await config('set', 'reclaim.grace_seconds', '900')).stdout).toMatch(
+    /= 900 {2}\(cluster, on nodes 1, 2\)\nThis change needs no restart/,
+  );
+});
+
+test('a node that was down serves with the change, and the others report the pending restart', async () => {
+  await second.stop();
+  const { stdout } = await config('set', 's3.block_public_access', 'true');
+  expect(stdout).toMatch(
+    /Node 2 does not answer.*\nA restart of node 1 is needed.*\nA restart of node 3 .*systemctl/,
+  );
+  await appendFile(fileOf(second), '\n[scrub]\nperiod_days = 7\n');
+  await second.start();
+  await second.s3(5).send(new CreateBucketCommand({ Bucket: 'blocked' }));
+  const block = await second.s3(5).send(new GetPublicAccessBlockCommand({ Bucket: 'blocked' }));
+  expect(block.PublicAccessBlockConfiguration.BlockPublicPolicy).toBe(true);
+  for (const command of [['config', 'check'], ['status'], ['doctor']]) {
+    const said = (await first.predastore(...command)).stdout;
+    expect(said).toContain('restart to apply s3.block_public_access, s3.signature_v2.');
+    expect(said).toContain('restart to apply s3.block_public_access.');
+    expect(said).toContain('differs in [scrub] period_days');
+  }
+});
+
+test('a stored value ends a difference, and unset ends a pending restart', async () => {
+  expect((await config('set', 'scrub.period_days', '30')).stdout).toMatch(
+    /node 2: \[scrub\] period_days = 7 in .* has no effect/,
+  );
+  await config('unset', 's3.block_public_access');
+  const { code, stdout } = await config('check', '--json');
+  expect(code).toBe(1);
+  expect(JSON.parse(stdout).nodes.map(({ conflicts }) => conflicts)).toEqual([
+    [expect.stringContaining('restart to apply s3.signature_v2.')],
+    [expect.stringContaining('restart to apply s3.block_public_access, scrub.period_days.')],
+    [],
+  ]);
+});
+
+test("the unit's checks need no running node, and fail with an invalid file", async () => {
+  await gateway.kill();
+  // It has the only NATS server, so the cluster does not answer without it.
+  await first.stop();
+  const unit = await readFile(new URL('../../../config/predastore.service', import.meta.url), 'utf8');
+  const [start, reload] = ['ExecStartPre', 'ExecReload'].map(
+    (name) => new RegExp(`^${name}=(.*)$`, 'm').exec(unit)[1],
+  );
+  expect(reload).toBe(start);
+  const check = () => first.run(['env', `PREDASTORE_CONFIG=${fileOf(first)}`, ...start.split(' ')]);
+  const valid = await readFile(fileOf(first), 'utf8');
+  expect(await check()).toMatchObject({ code: 0, stdout: expect.stringContaining('is valid') });
+  expect(await config('check')).toMatchObject({ code: 5, stdout: expect.stringContaining('is valid') });
+  await writeFile(fileOf(first), `${valid}\n[scrub]\nperiod_dais = 7\n`);
+  expect(await check()).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining('Did you mean period_days?'),
+  });
+  await writeFile(fileOf(first), valid);
+});
+
+test('a node can start without the stored settings, so that one can be removed', async () => {
+  await appendFile(join(first.configDir, 'environment'), 'PREDASTORE_IGNORE_CLUSTER_SETTINGS=1\n');
+  await first.start();
+  await until(async () => (await config('unset', 's3.signature_v2')).code === 0, 60_000);
+  expect(await config('set', 'repair.workers', '3')).toMatchObject({
+    code: 1,
+    stdout: expect.stringContaining('The value is not used by node 1.'),
+  });
+});
