@@ -121,7 +121,7 @@ async function openDeletion(session: Session, key: Key, reload: () => void): Pro
   const use = await useOf(session, key);
   const days = h('input', { type: 'number', required: true, min: '7', max: '30', value: '30' });
   const effect =
-    'The key is disabled now. After the waiting period, everything that is encrypted with it is unreadable forever.';
+    'The key will be disabled at once. After the waiting period, everything that is encrypted with it is unreadable forever.';
   const fields = [
     h('div', {}, use, h('p', { class: 'problem' }, effect)),
     field('Waiting period, in days', days, '7 to 30'),

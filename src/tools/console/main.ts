@@ -8,6 +8,7 @@ import { tasksView } from './cluster/tasks-view.ts';
 import { note } from './dialog.ts';
 import { fill, button, h } from './dom.ts';
 import { clockText, nameText } from './format.ts';
+import { accountsView } from './identities/accounts-view.ts';
 import { keysView } from './identities/keys-view.ts';
 import { ownKeysView } from './identities/own-keys-view.ts';
 import { providersView } from './identities/providers-view.ts';
@@ -28,7 +29,16 @@ const ENDPOINT_FILE = '/-/console/endpoint.json';
 const EXPIRY_CHECK_MS = 1000;
 const EXPIRED = 'Your session has expired. Sign in again.';
 const TENANT_TABS = ['buckets', 'snapshots', 'keys'];
-const OPERATOR_TABS = ['cluster', ...TENANT_TABS, 'roles', 'providers', 'webhooks', 'kms', 'tasks'];
+const OPERATOR_TABS = [
+  'cluster',
+  ...TENANT_TABS,
+  'accounts',
+  'roles',
+  'providers',
+  'webhooks',
+  'kms',
+  'tasks',
+];
 
 async function signIn(login: Login): Promise<void> {
   const answer = await fetch(ENDPOINT_FILE);
@@ -139,6 +149,7 @@ const TENANT_VIEWS = new Map<string, (app: App, first: string, second: string) =
 ]);
 
 const OPERATOR_VIEWS = new Map([
+  ['accounts', accountsView],
   ['roles', rolesView],
   ['providers', providersView],
   ['webhooks', webhooksView],

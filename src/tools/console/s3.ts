@@ -121,6 +121,13 @@ export async function listKeys(session: Session): Promise<ReplyOf<'AdminListKeys
   return (await allPages((cursor) => session.admin('AdminListKeys', cursor))).flatMap(({ keys }) => keys);
 }
 
+/** The accounts that have a name or own something. Only operators may list them. */
+export async function listAccounts(session: Session): Promise<ReplyOf<'AdminAccounts'>['accounts']> {
+  return (await allPages((cursor) => session.admin('AdminAccounts', cursor))).flatMap(
+    ({ accounts }) => accounts,
+  );
+}
+
 /** Reads all pages of an admin operation. */
 export async function allPages<Reply extends { readonly next: string }>(
   read: (cursor: { readonly after?: string }) => Promise<Reply>,

@@ -339,4 +339,56 @@ account_id = "000000000000"`;
     },
     LIMIT_MS,
   );
+
+  test(
+    'an operator creates an account with a user, changes and removes it',
+    async () => {
+      await open('Accounts');
+      for (const name of ['acme', 'unused']) {
+        await click(page, 'New account');
+        await page.getByLabel('Name').fill(name);
+        await submit('Create account');
+        await row(name).waitFor();
+      }
+      await click(row('unused'), 'Delete');
+      await submit('Delete');
+      await page.getByText('The account was deleted.').waitFor();
+      await click(row(TENANT), 'Set name');
+      await page.getByRole('textbox', { name: 'Name' }).fill('studio');
+      await submit('Save name');
+      await row(/^studio/).waitFor();
+
+      await click(page, 'New user');
+      await page.getByRole('textbox', { name: /^Name/ }).fill('shop');
+      await page.getByLabel('Only these buckets').fill('orders');
+      const acme = await page.getByRole('option', { name: /^acme, / }).getAttribute('value');
+      await page.getByRole('combobox', { name: 'Account', exact: true }).selectOption(acme);
+      await inspect('new-user');
+      await submit('Add user');
+      const first = await shownKey();
+      const client = cluster.s3(1, 1, first);
+      await submit('Done');
+      await put(client, 'orders');
+      await expect(put(client, 'photos')).rejects.toMatchObject({ name: 'AccessDenied' });
+      await click(row(/^acme/), 'Delete');
+      await submit('Delete');
+      await page.locator('.notes .bad', { hasText: /acme.*bucket/ }).waitFor();
+
+      const user = row('read-');
+      await click(user, 'Add key');
+      expect((await shownKey()).accessKeyId).not.toBe(first.accessKeyId);
+      await submit('Done');
+      await click(user, 'Change');
+      await page.getByLabel('Read-only').check();
+      await submit('Save changes');
+      await user.getByText('read-only in orders').waitFor();
+      await inspect('accounts');
+      await expect(put(client, 'orders')).rejects.toMatchObject({ name: 'AccessDenied' });
+      await click(user, 'Remove');
+      await submit('Remove');
+      await page.getByText('No users have been added yet.').waitFor();
+      await expect(put(client, 'orders')).rejects.toMatchObject({ name: 'InvalidAccessKeyId' });
+    },
+    LIMIT_MS,
+  );
 });

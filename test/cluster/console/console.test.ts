@@ -305,7 +305,7 @@ account_id = "000000000000"`;
       await page.getByText('This page requires an operator key and HTTPS.').waitFor();
       await signIn(OPERATOR, '#cluster');
       expect((await tabs.allTextContents()).join(' ')).toBe(
-        'Cluster Buckets Snapshots Keys Roles Providers Webhooks KMS Tasks',
+        'Cluster Buckets Snapshots Keys Accounts Roles Providers Webhooks KMS Tasks',
       );
       const { hostname } = new URL(cluster.endpoint(3));
       await page

@@ -153,7 +153,7 @@ function stockText(nodes: readonly ObservedNode[]): string {
     most(({ status }) => status?.objects),
     'object',
   );
-  return `There are ${objects} in ${countText(
+  return `The cluster has ${objects} in ${countText(
     most(({ status }) => status?.buckets),
     'bucket',
   )}.`;

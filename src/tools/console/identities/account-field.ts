@@ -1,11 +1,9 @@
-// The choice of an account in the forms for a new access key, role or provider.
-//
-// The cluster has no list of accounts. An account is offered if it owns a bucket or a key, or is the user's.
+// The choice of an account, and of its buckets, in the forms that create something for an account.
 
 import { h } from '../dom.ts';
 import { field, partsOf, PLAIN, type Fields } from '../form-parts.ts';
 import { countText } from '../format.ts';
-import { listAllUsage, listBuckets, listKeys } from '../s3.ts';
+import { listAccounts, listAllUsage, listBuckets } from '../s3.ts';
 import { isRefusal, type Session } from '../session.ts';
 
 export const OPERATOR_ACCOUNT = '000000000000';
@@ -25,16 +23,21 @@ export interface AccountChoice {
 export function accountChoiceOf(
   own: string,
   bucketOwners: readonly string[],
-  keyOwners: readonly string[],
+  known: readonly { readonly account: string; readonly name: string }[],
 ): AccountChoice {
   const buckets = new Map<string, number>();
   for (const owner of bucketOwners) buckets.set(owner, (buckets.get(owner) ?? 0) + 1);
-  const accounts = [...new Set([own, ...buckets.keys(), ...keyOwners])]
+  const names = new Map(known.map(({ account, name }) => [account, name]));
+  const accounts = [...new Set([own, ...buckets.keys(), ...names.keys()])]
     .filter((one) => ACCOUNT.test(one))
     .sort();
   const options = accounts.map((account) => {
     const role = account === OPERATOR_ACCOUNT ? 'operators, ' : '';
-    return { account, label: `${account} (${role}${countText(buckets.get(account) ?? 0, 'bucket')})` };
+    const name = names.get(account) ?? '';
+    return {
+      account,
+      label: `${name === '' ? '' : `${name}, `}${account} (${role}${countText(buckets.get(account) ?? 0, 'bucket')})`,
+    };
   });
   const preselected = buckets.size === 1 ? (bucketOwners[0] ?? own) : own;
   return { options, preselected: accounts.includes(preselected) ? preselected : ANOTHER };
@@ -48,15 +51,17 @@ export interface AccountField extends Fields<string> {
 }
 
 export async function accountField(session: Session): Promise<AccountField> {
-  const [own, usage, keys] = await Promise.all([
+  const [own, usage, known] = await Promise.all([
     ownAccount(session),
     listAllUsage(session),
-    listKeys(session),
+    listAccounts(session),
   ]);
-  const ownersOf = (owned: readonly { readonly account: string }[]): string[] =>
-    owned.map(({ account }) => account);
   const existing = usage.filter(({ deletedBucket }) => deletedBucket === undefined);
-  const { options, preselected } = accountChoiceOf(own, ownersOf(existing), ownersOf(keys));
+  const { options, preselected } = accountChoiceOf(
+    own,
+    existing.map(({ account }) => account),
+    known,
+  );
   const select = h(
     'select',
     {},

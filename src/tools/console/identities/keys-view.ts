@@ -58,7 +58,8 @@ async function keyTable(session: Session, reload: () => void): Promise<Child> {
 }
 
 /** A key that a tenant created has no limits of its own. */
-function permissionsOf({ user, limited, scope }: Key): string {
+function permissionsOf({ user, limited, scope, is_admin: isAdmin }: Key): Child {
+  if (isAdmin === true) return h('span', { class: 'state careful' }, 'administrator');
   if (user !== undefined) return `those of ${user}`;
   if (scope !== undefined) return scopeText(scope);
   return limited ? 'as defined by its policy' : 'all permissions of its account';

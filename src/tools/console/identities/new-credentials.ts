@@ -37,8 +37,8 @@ function contentOf({ region, ca: clusterCa }: Session, key: NewKey, close: () =>
   const file = `predastore-${key.access_key_id}.env`;
   const usage =
     ca === undefined
-      ? `In a shell, run: . ./${file}`
-      : `Clients need the CA certificate to trust the endpoint. In the folder with both files, run: . ./${file}`;
+      ? 'To use the credentials in a shell, run:'
+      : 'Clients need the CA certificate to trust the endpoint. In the folder with both files, run:';
   return h(
     'div',
     {},
@@ -53,7 +53,7 @@ function contentOf({ region, ca: clusterCa }: Session, key: NewKey, close: () =>
       button('Download credentials', () => saveFile(file, lines.join(''))),
       ca === undefined ? undefined : button('Download CA certificate', () => saveFile(CA_FILE, ca)),
     ),
-    h('p', {}, h('small', {}, usage)),
+    h('p', {}, h('small', {}, usage), '\n', h('code', {}, `source ./${file}`)),
     h('footer', {}, button('Done', close, { class: 'primary' })),
   );
 }

@@ -55,7 +55,7 @@ export async function openRole(session: Session, { account, name }: Role, reload
 }
 
 function showWarnings(warnings: readonly string[], reload: () => void): void {
-  for (const warning of warnings) note(nameText(warning), 'bad');
+  for (const warning of warnings) note(`The role was saved with a warning. ${nameText(warning)}`, 'bad');
   reload();
 }
 

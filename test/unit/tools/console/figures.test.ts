@@ -70,9 +70,9 @@ test('sizes and times sort the largest first, and a second click reverses that',
 
 test('a new key defaults to the only account with buckets, and otherwise to the own account', () => {
   const [own, first, second] = ['0', '1', '2'].map((digit) => digit.repeat(12));
-  expect(accountChoiceOf(own, [first, first], [second])).toMatchObject({
+  expect(accountChoiceOf(own, [first, first], [{ account: second, name: 'acme' }])).toMatchObject({
     preselected: first,
-    options: [{ account: own }, { label: `${first} (2 buckets)` }, { account: second }],
+    options: [{ account: own }, { label: `${first} (2 buckets)` }, { label: `acme, ${second} (0 buckets)` }],
   });
   expect(accountChoiceOf(own, [first, second], []).preselected).toBe(own);
   expect(accountChoiceOf('', [], [])).toEqual({ options: [], preselected: 'another' });
