@@ -104,9 +104,13 @@ kept_files() { (cd "$root" && find etc/predastore var/lib/predastore mnt/disk -t
 
 test_deb() {
   unit=/usr/lib/systemd/system/predastore.service share=/usr/share
-  cp "$packages/$(grep -o 'predastore_.*\.deb' "$packages/SHA256SUMS")" "$root/predastore.deb"
+  local name install
+  name=$(grep -o 'predastore_.*\.deb' "$packages/SHA256SUMS")
+  cp "$packages/$name" "$root/"
+  ln -s "$name" "$root/predastore.deb"
   mock_systemd
-  inside dpkg --install /predastore.deb
+  install=$(grep '^dpkg -i ' "$(dirname "$0")/../README.md")
+  inside sh -ec "cd / && ${install/amd64/$(dpkg --print-architecture)}"
   expect_no_service_change 'the installation'
   [ -z "$(inside dpkg --verify predastore)" ] || fail 'files differ from their checksums'
   use_store

@@ -2,11 +2,19 @@
 
 import { readFileSync } from 'node:fs';
 
+/** The `sh` blocks of a page in docs/, by the heading above them. The title's own have the heading ''. */
+export function documentedSections(page: string): Map<string, string[]> {
+  const text = readFileSync(new URL(`../../docs/${page}`, import.meta.url), 'utf8');
+  const sections = `\n${text}`.split(/^#{2,} /m).map((section): [string, string[]] => {
+    const blocks = [...section.matchAll(/```sh\n(.*?)```/gs)].map((match) => match[1]!);
+    return [section.slice(0, section.indexOf('\n')), blocks];
+  });
+  return new Map(sections.filter(([, blocks]) => blocks.length > 0));
+}
+
 /** The `sh` blocks under a heading, up to the next heading. Throws unless there are exactly `count`. */
 export function documentedCommands(page: string, heading: string, count: number): string[] {
-  const text = readFileSync(new URL(`../../docs/${page}`, import.meta.url), 'utf8');
-  const section = text.split(/^#{2,} /m).find((part) => part.startsWith(`${heading}\n`)) ?? '';
-  const blocks = [...section.matchAll(/```sh\n(.*?)```/gs)].map((match) => match[1]!);
+  const blocks = documentedSections(page).get(heading) ?? [];
   if (blocks.length !== count)
     throw new Error(
       `"${heading}" in docs/${page} has ${blocks.length} blocks of commands, the test runs ${count}`,

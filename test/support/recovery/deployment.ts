@@ -1,6 +1,7 @@
 // A cluster of one shape, set up with `init` and `join`, and the procedures that the manual gives its operator.
 
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from '@jest/globals';
@@ -16,6 +17,7 @@ const POLL_MS = 1_000;
 const OTHER_FILE_SYSTEM = '/dev/shm';
 /** The shortest that the configuration allows, so that a wrong deletion happens within the test. */
 const SHORT_GRACES = '[reclaim]\ngrace_seconds = 10\n[orphans]\ngrace_seconds = 10\ninterval_seconds = 10\n';
+const SYSTEMCTL = /^ *systemctl (start|stop|restart|enable --now) predastore$/m;
 
 const recoverySteps = () => documentedCommands('recovery.md', 'Recover a node or a cluster', 4);
 
@@ -30,9 +32,10 @@ export class Deployment {
   readonly members: Machine[] = [];
   /** The disks beside the data directory. */
   readonly disks: string[] = [];
+  /** Stands for /mnt. */
+  readonly mountPoints = mkdtempSync(join(OTHER_FILE_SYSTEM, 'predastore-disks-'));
   ledger = new Ledger();
   readonly #machines: Machines;
-  readonly #scratch = mkdtempSync(join(OTHER_FILE_SYSTEM, 'predastore-disks-'));
 
   constructor(machines: Machines) {
     this.#machines = machines;
@@ -87,15 +90,26 @@ export class Deployment {
     return health;
   }
 
-  /** Runs shell commands as the manual prints them, with this machine's paths. Resolves with their output. */
+  /**
+   * Runs shell commands as the manual prints them, with this machine's paths and the user of the test.
+   * `systemctl` stops and starts the machine's node. Resolves with their output.
+   */
   async run(machine: Machine, commands: string): Promise<string> {
     const script = commands
+      .replaceAll(/(?<=[ =])\/mnt(?=\/)/g, this.mountPoints)
       .replaceAll('/var/lib/predastore', machine.dataDir)
       .replaceAll('/etc/predastore', machine.configDir)
-      .replaceAll('/backup/node.tar', join(machine.directory, 'node.tar'));
-    const { code, stdout, stderr } = await machine.run(['sh', '-ec', script]);
-    if (code !== 0) throw new Error(`${script.trim()} exited with ${code}: ${stdout}${stderr}`);
-    return stdout + stderr;
+      .replaceAll('/backup/node.tar', join(machine.directory, 'node.tar'))
+      .replaceAll(' -o predastore ', ` -o ${userInfo().uid} `);
+    let output = '';
+    for (const [index, part] of script.split(SYSTEMCTL).entries()) {
+      if (index % 2 === 0) output += await shell(machine, part);
+      else {
+        if (part === 'stop' || part === 'restart') await machine.stop();
+        if (part !== 'stop') await machine.start();
+      }
+    }
+    return output;
   }
 
   /** The machine must be stopped. Its second disk is not part of the archive. */
@@ -192,7 +206,7 @@ export class Deployment {
 
   async close(): Promise<void> {
     await this.#machines.close();
-    rmSync(this.#scratch, { recursive: true, force: true });
+    rmSync(this.mountPoints, { recursive: true, force: true });
   }
 
   #isSettled({ caught_up: isCaughtUp, shards_to_move: moves, metadata_nodes: members }): boolean {
@@ -200,7 +214,7 @@ export class Deployment {
   }
 
   async #addDisk(): Promise<string> {
-    const path = mkdtempSync(join(this.#scratch, 'disk-'));
+    const path = mkdtempSync(join(this.mountPoints, 'disk-'));
     await this.first.json('disk', 'add', path);
     return path;
   }
@@ -208,4 +222,10 @@ export class Deployment {
   #saved(machine: Machine): string {
     return join(machine.directory, 'saved-configuration');
   }
+}
+
+async function shell(machine: Machine, script: string): Promise<string> {
+  const { code, stdout, stderr } = await machine.run(['sh', '-ec', script]);
+  if (code !== 0) throw new Error(`${script.trim()} exited with ${code}: ${stdout}${stderr}`);
+  return stdout + stderr;
 }

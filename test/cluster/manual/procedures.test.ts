@@ -1,0 +1,103 @@
+// The procedures of the manual that need one machine run as they are printed, one after the other on the same
+// node. After each one, every object that the node has acknowledged is still readable.
+
+import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { CreateBucketCommand, PutBucketLifecycleConfigurationCommand } from '@aws-sdk/client-s3';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { documentedCommands, documentedSections } from '../../support/documented-commands.ts';
+import { isInstalled } from '../../support/outside-client.ts';
+import { Deployment, WAIT_MS } from '../../support/recovery/deployment.ts';
+
+let site: Deployment;
+
+beforeAll(async () => {
+  site = await Deployment.create();
+  await site.setUp({ domains: [''], code: '1+0' });
+  await site.first.s3(5).send(new CreateBucketCommand({ Bucket: 'photos' }));
+}, WAIT_MS);
+
+afterAll(() => site.close());
+
+function follow(page: string, heading: string, blocks: number): Promise<string> {
+  return site.run(site.first, documentedCommands(page, heading, blocks).join(''));
+}
+
+(isInstalled('aws', '--version') ? test : test.skip)(
+  'Expire objects',
+  async () => {
+    const { address } = site.first;
+    const setup = `export NO_PROXY=${address} no_proxy=${address}; eval "$(predastore env)"\n`;
+    const commands = [...documentedSections('lifecycle.md').values()].flat().join('');
+    const output = await site.run(site.first, setup + commands);
+    expect(output).toMatch(/expiry-date=.* 00:00:00 GMT.*rule-id=\\"old-logs/);
+  },
+  WAIT_MS,
+);
+
+test('the filters of "Expire objects" are accepted', async () => {
+  const cells = [...readFileSync('docs/lifecycle.md', 'utf8').matchAll(/\| `(\{.*\})`/g)];
+  expect(cells).toHaveLength(5);
+  const Rules = cells.map(([, filter]) => ({
+    Status: 'Enabled' as const,
+    Filter: JSON.parse(filter!),
+    Expiration: { Days: 30 },
+  }));
+  const request = { Bucket: 'photos', LifecycleConfiguration: { Rules } };
+  await site.first.s3(5).send(new PutBucketLifecycleConfigurationCommand(request));
+});
+
+test(
+  'Survive the loss of any disk',
+  async () => {
+    await follow('disks.md', 'Survive the loss of any disk', 1);
+    expect((await site.health()).reasons.join()).toContain('survive 1 failed disk');
+  },
+  WAIT_MS,
+);
+
+test(
+  'Recover from a lost disk that held only shards',
+  async () => {
+    await site.first.kill();
+    rmSync(join(site.mountPoints, 'disk2'), { recursive: true });
+    await site.first.start();
+    await follow('disks.md', 'A disk that held only shards', 2);
+    expect((await site.health()).reasons.join()).toContain('survive 1 failed disk');
+    await site.expectIntact();
+  },
+  WAIT_MS,
+);
+
+test(
+  'Recover from a lost disk that held the data directory',
+  async () => {
+    await site.first.kill();
+    site.reinstall(site.first);
+    await follow('disks.md', 'The disk with the data directory or the metadata', 4);
+    await site.expectIntact();
+  },
+  WAIT_MS,
+);
+
+test(
+  'Rotate the encryption key',
+  async () => {
+    const keyFile = join(site.first.configDir, 'encryption.key');
+    const oldKey = readFileSync(keyFile);
+    expect(await follow('key-rotation.md', 'Rotate the key', 3)).toContain('uses the new key');
+    expect(readFileSync(keyFile)).not.toEqual(oldKey);
+    await site.run(site.first, 'systemctl restart predastore');
+    await site.expectIntact();
+  },
+  WAIT_MS,
+);
+
+test(
+  'Put the metadata on a faster disk',
+  async () => {
+    await follow('disks.md', 'Put the metadata on a faster disk', 1);
+    await site.expectIntact();
+  },
+  WAIT_MS,
+);
