@@ -13,7 +13,7 @@ const DELETED_IDS_MAX = 10_000;
 const namedAccountFields = fields({ account: text, name: text, created: text }, {});
 const namesFields = fields({ accounts: list(namedAccountFields), deleted: list(text) }, {});
 
-export type NamedAccount = TypeOf<typeof namedAccountFields>;
+type NamedAccount = TypeOf<typeof namedAccountFields>;
 export type AccountNames = TypeOf<typeof namesFields> & { readonly v: 1 };
 
 export const ACCOUNT_NAMES = recordKind({

@@ -7,7 +7,7 @@ import { USER_BUCKETS_MAX } from '../../contracts/accounts.ts';
 import type { IamIdentity } from '../../contracts/iam.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 
-export type UserScope = NonNullable<ReplyOf<'AdminRemoveUser'>['scope']>;
+type UserScope = NonNullable<ReplyOf<'AdminRemoveUser'>['scope']>;
 
 export const USER_POLICY_NAME = 'predastore-user-add';
 

@@ -129,7 +129,7 @@ export class Users {
     return user;
   }
 
-  /** Throws if one of the buckets belongs to another account, where the user's policy would have no effect. */
+  /** Throws if a bucket belongs to another account, where the user's policy would have no effect. */
   async #accountFor({ account: asked, buckets }: Addition): Promise<string> {
     const { service, config } = this.#parts;
     const found = (await Promise.all(buckets.map((name) => service.buckets.head(name)))).flatMap(
