@@ -89,6 +89,12 @@ test('a stored value ends a difference, and unset ends a pending restart', async
   ]);
 });
 
+test('a rolling restart applies what was pending', async () => {
+  expect(await first.predastore('restart', '--force')).toMatchObject({ code: 0 });
+  await until(async () => (await config('check')).code === 0, 60_000);
+  expect(await valuesOf('s3.signature_v2')).toEqual([{ value: 'none', source: 'cluster', nodes: [1, 2, 3] }]);
+});
+
 test("the unit's checks need no running node, and fail with an invalid file", async () => {
   await gateway.kill();
   // It has the only NATS server, so the cluster does not answer without it.
