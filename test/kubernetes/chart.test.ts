@@ -92,7 +92,8 @@ scenario('the Helm chart (needs `make test-kubernetes`)', () => {
   afterAll(async () => {
     await Promise.all([pods?.kill(), api.stop()]);
     await rm(directory, { recursive: true, force: true });
-    const file = join(tmpdir(), 'predastore-kubernetes.log');
+    // For the reader of a failure.
+    const file = join(import.meta.dirname, '../../.cache/kubernetes-pods.log');
     await writeFile(file, (pods?.logs ?? []).map((log, ordinal) => `pod ${ordinal}\n${log}`).join('\n'));
   });
 
@@ -132,6 +133,19 @@ scenario('the Helm chart (needs `make test-kubernetes`)', () => {
     await expect(helm('refused', value)).rejects.toThrow(message);
   });
 
+  test('a single pod serves plain HTTP, and may stop at once', async () => {
+    await helm('single', 'replicas=1', 'tls.enabled=false');
+    const single = new Pods(api, await statefulSet('single-predastore'), directory);
+    try {
+      await single.start(0, 5);
+      await single.publishNames();
+      await eventually(async () => expect(await single.probe(0, 'readinessProbe')).toBe('ready\n200'));
+      expect(await single.preStop(0)).toContain('Node 1 can stop');
+    } finally {
+      await single.kill();
+    }
+  });
+
   test('three pods that start before their names resolve form a cluster with the code 2+1', async () => {
     await Promise.all([0, 1, 2].map((ordinal) => pods!.start(ordinal, 10 + ordinal)));
     await untilLogged(0, 'no answer from');
@@ -150,6 +164,11 @@ scenario('the Helm chart (needs `make test-kubernetes`)', () => {
       expect(files).toContain('cluster.toml');
       expect(files).not.toContain('encryption.key');
     }
+  });
+
+  test('commands in a pod find its node and its key', async () => {
+    expect(await predastore(2, 'token', 'create', '--uses', '2')).toContain('works 2 times');
+    expect(await predastore(0, 'token', 'list')).toContain('0 of 2 uses');
   });
 
   test('all pods are killed and get other addresses, two of them those of each other', async () => {
@@ -214,6 +233,7 @@ scenario('the Helm chart (needs `make test-kubernetes`)', () => {
     await predastore(0, 'node', 'retire', '4');
     await pods!.kill([3]);
     expect((await membership(0)).nodes).toHaveLength(3);
+    await eventually(() => predastore(0, 'status', '--caught-up'));
     await expectObjects(1);
   });
 });

@@ -338,7 +338,9 @@ describe('probes', () => {
       expect((await fetch(`${gateway.endpoint}/-/healthz`)).status).toBe(200);
       const unready = await fetch(`${gateway.endpoint}/-/readyz`);
       expect([unready.status, await unready.text()]).toEqual([503, 'no metadata leader\n']);
-      readiness = { ready: true };
+      readiness = { ready: true, lacks: 'two shards' };
+      const behind = await fetch(`${gateway.endpoint}/-/readyz?caught-up`);
+      expect([behind.status, await behind.text()]).toEqual([503, 'two shards\n']);
       expect((await fetch(`${gateway.endpoint}/-/readyz`)).status).toBe(200);
       const connection = await RawConnection.open(gateway.port);
       connection.send(
