@@ -215,7 +215,7 @@ scenario('the Helm chart (needs `make test-kubernetes`)', () => {
     });
   });
 
-  test('with one pod lost for good, the others become ready after a restart and serve every object', async () => {
+  test('with one pod permanently lost, the others become ready after a restart and serve every object', async () => {
     await pods!.kill();
     await Promise.all([0, 2].map((ordinal) => pods!.start(ordinal, 50 + ordinal)));
     await pods!.publishNames();

@@ -77,6 +77,8 @@ export class ApiServer {
 
   async stop(): Promise<void> {
     const running = this.#children.filter((child) => (child.exitCode ?? child.signalCode) === null);
-    await Promise.all(running.map((child) => child.kill('SIGKILL') && once(child, 'exit')));
+    const exits = running.map((child) => once(child, 'exit'));
+    for (const child of running) child.kill('SIGKILL');
+    await Promise.all(exits);
   }
 }

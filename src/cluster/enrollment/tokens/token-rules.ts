@@ -85,7 +85,7 @@ export function withRevoked(record: JoinTokensRecord, id: string, nowMs: number)
   return withReplaced(record, { ...token, revokedMs: nowMs });
 }
 
-/** Takes one use of a token and allocates a node id. Throws `InvalidRequest` with the cause and the remedy. */
+/** Takes one use of a token and allocates a node id. Throws `InvalidRequest` with cause and remedy. */
 export function withClaim(
   record: JoinTokensRecord,
   { tokenId, recoveredNode, ...machine }: Applicant,

@@ -11,7 +11,7 @@ import type { S3dFlags } from '../s3d-flags.ts';
 import { accessOfSettings } from './node-access.ts';
 
 const POLL_MS = 2_000;
-/** Longer than an election of the metadata leader, during which no node is ready. */
+/** A node that has not served for this long may stop. An election, when no node is ready, is shorter. */
 const NOT_SERVING_MS = 30_000;
 
 export async function waitSafeToStop(
@@ -24,13 +24,11 @@ export async function waitSafeToStop(
   const watcher = new ClusterWatcher(accessOfSettings(settings));
   let servedMs = systemClock.monotonicMs();
   try {
-    for (let said = ''; ; await systemClock.sleep(POLL_MS)) {
+    for (let said = ''; ;) {
       const cluster = await watcher.assess();
       const nowMs = systemClock.monotonicMs();
       if (serves(id, cluster)) servedMs = nowMs;
-      const { caught_up: isCaughtUp, failures_tolerated: tolerated = 0 } = cluster.health;
-      // Waiting helps neither a cluster that lacks nothing, nor one that this node does not serve.
-      if (isCaughtUp || tolerated > 0 || nowMs - servedMs >= NOT_SERVING_MS) {
+      if (toleratesStop(cluster) || nowMs - servedMs >= NOT_SERVING_MS) {
         say(`Node ${id} can stop.`);
         return EXIT.ok;
       }
@@ -39,10 +37,16 @@ export async function waitSafeToStop(
       if (isOver || reason !== said) say(`${isOver ? `Not safe after ${limit}` : 'Waiting'}. ${reason}`);
       if (isOver) return EXIT.failed;
       said = reason;
+      await systemClock.sleep(POLL_MS);
     }
   } finally {
     await watcher.close();
   }
+}
+
+/** Waiting does not help a cluster that lacks nothing, even if it tolerates no failure. */
+function toleratesStop({ health }: ClusterState): boolean {
+  return health.caught_up || (health.failures_tolerated ?? 0) > 0;
 }
 
 function serves(id: number, { nodes }: ClusterState): boolean {

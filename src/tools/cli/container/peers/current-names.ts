@@ -1,7 +1,7 @@
 // Delays the start of a container until the name service has its new address.
 //
 // Nodes resolve the names of their peers at every attempt to connect, with two exceptions. A node binds the
-// address of its own name once. And a NATS server gives up a route for good if its name leads to the server
+// address of its own name once. And a NATS server never retries a route whose name has led to the server
 // itself, as it does for a while when a container gets the earlier address of a peer.
 
 import { RepeatedNotice } from '../../../../base/platform/repeated-notice.ts';

@@ -30,23 +30,33 @@ export async function foundOrJoin(
   const previous = peers[peers.indexOf(address) - 1];
   let reason = 'asking the peers';
   let turnEndMs = Infinity;
+
+  const waitBecause = async (cause: string): Promise<void> => {
+    reason = cause;
+    if (notice.isDue(reason, clock.monotonicMs())) logger.warn('waiting for the peers', { reason });
+    await clock.sleep(ROUND_PAUSE_MS);
+  };
+  /** Resolves with the hosts to join through, or with none if this container creates the cluster. */
+  const untilTurn = async (): Promise<readonly string[]> => {
+    for (;;) {
+      const reports = await survey.ask();
+      if (peers[0] === address && reports.every(({ state }) => state === 'empty')) return [];
+      const hosts = hostsIn(reports, 'occupied');
+      if (hosts.length === 0) {
+        await waitBecause(whyNoCluster(reports, peers));
+        continue;
+      }
+      turnEndMs = Math.min(turnEndMs, clock.monotonicMs() + TURN_WAIT_MS);
+      if (previous === undefined || hosts.includes(previous) || clock.monotonicMs() >= turnEndMs)
+        return hosts;
+      await waitBecause(`${previous} joins first`);
+    }
+  };
+
   for (;;) {
     const close = await survey.answer(() => reason);
-    let hosts: readonly string[];
-    try {
-      for (;;) {
-        const reports = await survey.ask();
-        hosts = hostsIn(reports, 'occupied');
-        if (peers[0] === address && reports.every(({ state }) => state === 'empty')) break;
-        if (hosts.length > 0) turnEndMs = Math.min(turnEndMs, clock.monotonicMs() + TURN_WAIT_MS);
-        const isTurn = previous === undefined || hosts.includes(previous) || clock.monotonicMs() >= turnEndMs;
-        if (hosts.length > 0 && isTurn) break;
-        await waitBecause(hosts.length > 0 ? `${previous ?? ''} joins first` : whyNoCluster(reports));
-      }
-    } finally {
-      // Both actions check that the S3 port is free.
-      await close();
-    }
+    // Both actions check that the S3 port is free.
+    const hosts = await untilTurn().finally(close);
     if (hosts.length === 0) return actions.found();
     try {
       await actions.join(hosts);
@@ -56,18 +66,12 @@ export async function foundOrJoin(
       await waitBecause(`cannot join through ${hosts.join(', ')}: ${messageOf(error)}`);
     }
   }
+}
 
-  async function waitBecause(cause: string): Promise<void> {
-    reason = cause;
-    if (notice.isDue(reason, clock.monotonicMs())) logger.warn('waiting for the peers', { reason });
-    await clock.sleep(ROUND_PAUSE_MS);
-  }
-
-  function whyNoCluster(reports: readonly PeerReport[]): string {
-    const silent = hostsIn(reports, 'unknown');
-    if (silent.length === 0) return `${peers[0] ?? ''} creates the cluster`;
-    return `no answer from ${silent.join(', ')}. A cluster is created only when every peer reports an empty volume. Start them all, and check that their names resolve`;
-  }
+function whyNoCluster(reports: readonly PeerReport[], [first = '']: readonly string[]): string {
+  const silent = hostsIn(reports, 'unknown');
+  if (silent.length === 0) return `${first} creates the cluster`;
+  return `no answer from ${silent.join(', ')}. A cluster is created only when every peer reports an empty volume. Start them all, and check that their names resolve`;
 }
 
 function hostsIn(reports: readonly PeerReport[], wanted: PeerReport['state']): readonly string[] {
