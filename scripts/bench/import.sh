@@ -40,18 +40,20 @@ new_cluster() {
 
 # measure NAME COMMAND...
 measure() {
-  local name=$1 started=$EPOCHREALTIME peak_kib=0 private_kib=0 status pid
+  local name=$1 started=$EPOCHREALTIME peak_kib=0 private_kib=0 ticks=0 status stat pid
   "${@:2}" > "$scratch/output" 2>&1 &
   pid=$!
   while status=$(cat "/proc/$pid/status" 2> /dev/null) && [[ $status =~ VmHWM:[^0-9]+([0-9]+).*RssAnon:[^0-9]+([0-9]+) ]]; do
     peak_kib=${BASH_REMATCH[1]}
     private_kib=$((BASH_REMATCH[2] > private_kib ? BASH_REMATCH[2] : private_kib))
+    read -ra stat 2> /dev/null < "/proc/$pid/stat" && ticks=$((stat[13] + stat[14]))
     sleep 0.1
   done
   wait "$pid" || { cat "$scratch/output" >&2; exit 1; }
   awk -v name="$name" -v count="$count" -v from="$started" -v to="$EPOCHREALTIME" -v peak="$peak_kib" \
-    -v private="$private_kib" 'BEGIN { printf "%-14s %7.1f s %7.0f objects/s  peak %4.0f MiB  private %4.0f MiB\n",
-      name, to - from, count / (to - from), peak / 1024, private / 1024 }'
+    -v private="$private_kib" -v ticks="$ticks" -v hz="$(getconf CLK_TCK)" 'BEGIN {
+      printf "%-14s %7.1f s %7.0f objects/s  CPU %6.1f s  peak %4.0f MiB  private %4.0f MiB\n",
+      name, to - from, count / (to - from), ticks / hz, peak / 1024, private / 1024 }'
 }
 
 fill_source
@@ -67,7 +69,7 @@ new_cluster
 new_cluster
 eval "$(
   eval "$("$predastore" env "$cluster")"
-  printf 'export RCLONE_CONFIG_HERE_%s=%q\n' ENDPOINT "$AWS_ENDPOINT_URL" REGION "$AWS_REGION" \
+  printf 'export RCLONE_CONFIG_HERE_%s=%q\n' ENDPOINT "$AWS_ENDPOINT_URL" REGION "$AWS_DEFAULT_REGION" \
     ACCESS_KEY_ID "$AWS_ACCESS_KEY_ID" SECRET_ACCESS_KEY "$AWS_SECRET_ACCESS_KEY"
 )"
 copy=(rclone copy --no-check-certificate "source:$bucket" "here:$bucket")

@@ -37,7 +37,7 @@ export async function copyObject(
 ): Promise<Outcome> {
   const { journal } = parts;
   const known = knownCopy(journal, target, here);
-  if (known === undefined || !isUnchanged(parts, known, entry))
+  if (known === undefined || !(isListedAlike(entry, here) || isUnchanged(parts, known, entry)))
     return copyUnlessEqual(parts, target, entry, { here, known });
   await journal.note(target.bucket, entry.key, known);
   return { kind: 'unchanged' };
@@ -66,6 +66,11 @@ export function knownCopy(
 ): ReturnType<Journal['get']> {
   const remembered = here && journal.get(bucket, here.key);
   return remembered && localEtagOf(remembered) === here?.etag ? remembered : undefined;
+}
+
+/** A copy that has the ETag and the time of its original needs no further proof, however recent it is. */
+function isListedAlike({ etag, timeMs }: ListedEntry, here: Local | undefined): boolean {
+  return here?.etag === etag && here.timeMs === timeMs;
 }
 
 /** Neither the time nor the ETag suffices alone, because some stores never change one of them. */

@@ -77,6 +77,7 @@ async function importObjects(target: Target, parts: ImportParts): Promise<boolea
     (pair) => importEntry(target, pair, parts),
     atOnce,
   );
+  await journal.written();
   for (const vanished of journal.vanished(target.bucket, target.copiesVersions))
     await handleDeletedAtSource(target, vanished, parts);
   await compare(target, parts);

@@ -77,6 +77,8 @@ export type LifecycleRules = MethodOutput<'GetBucketLifecycleConfiguration'>['Ru
 const PASS = 'pass';
 const DONE = 'done';
 const RUN = 'run';
+/** Copying waits for the journal's disk only after this many entries. */
+const UNWRITTEN_MAX = 1000;
 
 export class Journal {
   readonly #root: RootDatabase;
@@ -93,6 +95,7 @@ export class Journal {
   /** Incremented by every import. */
   readonly #run: number;
   #hasFailures = false;
+  readonly #unwritten: Promise<unknown>[] = [];
 
   readonly directory: string;
 
@@ -133,11 +136,11 @@ export class Journal {
 
   /** Records a copied object. Entries are written in batches in the background. */
   async note(bucket: string, key: string, copied: Copied): Promise<void> {
-    await this.#objects.put(nameOf(bucket, key), {
+    await this.#inBackground(this.#objects.put(nameOf(bucket, key), {
       ...copied,
       copiedPass: this.#pass,
       listedPass: this.#run,
-    });
+    }));
   }
 
   /** `name`: the id of the version here, or `null`. */
@@ -149,7 +152,7 @@ export class Journal {
     // The `null` version is the object that was copied while the bucket had no versions.
     const removal = name === NULL_VERSION ? this.#objects.remove(nameOf(bucket, key)) : undefined;
     const entry = { ...copied, listedPass: this.#run };
-    await Promise.all([removal, this.#versions.put(versionNameOf(bucket, key, name), entry)]);
+    await this.#inBackground(Promise.all([removal, this.#versions.put(versionNameOf(bucket, key, name), entry)]));
   }
 
   /** Records that the source still lists an object or a version, although this run could not copy it. */
@@ -217,6 +220,16 @@ export class Journal {
   /** Call it when the pass has finished every bucket. */
   async complete(): Promise<void> {
     await this.#about.put(DONE, this.#pass);
+  }
+
+  /** Waits until the noted copies can be read. Throws if one could not be written. */
+  async written(): Promise<void> {
+    await Promise.all(this.#unwritten.splice(0));
+  }
+
+  async #inBackground(write: Promise<unknown>): Promise<void> {
+    write.catch(() => undefined); // `written` reports it
+    if (this.#unwritten.push(write) >= UNWRITTEN_MAX) await this.written();
   }
 
   async close(): Promise<void> {
