@@ -44,7 +44,7 @@ describe('a policy', () => {
     return [JSON.parse(value).Statement, leftOut !== undefined];
   };
 
-  test('that names nobody is copied whole', () => {
+  test('that names no caller is copied whole', () => {
     expect(keptOf(allow, deny)).toEqual([[allow, deny], false]);
   });
 

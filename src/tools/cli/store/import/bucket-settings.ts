@@ -1,7 +1,7 @@
 // Copies the settings of one bucket, and reports those that it cannot copy.
 //
 // Invariants:
-//   1. A setting that somebody made here is not replaced without --overwrite. The journal tells which
+//   1. A setting that a user made here is not replaced without --overwrite. The journal tells which
 //      settings are the import's own.
 //   2. No lifecycle rule is enabled while objects are copied or compared, because copies keep their old times
 //      and arrive in any order. The source's rules are written only once both sides are equal.
@@ -100,7 +100,7 @@ export class BucketSettings {
     );
   }
 
-  /** Keeps a setting that somebody made here. That is no failure if they replaced the import's result. */
+  /** Keeps a setting that a user made here. That is no failure if they replaced the import's result. */
   async #keep({ name, source, value, leftOut }: Wanted, known: Known): Promise<void> {
     if (known?.source === source || (value ?? leftOut) === undefined) return;
     await this.#leave(name, 'it was set here too, and differs; change it here, or pass --overwrite');
@@ -123,7 +123,8 @@ export class BucketSettings {
   async #putFirstAccepted(setting: Setting, values: readonly unknown[]): Promise<void> {
     for (const value of values) {
       try {
-        return await this.#put(setting, value);
+        await this.#put(setting, value);
+        return;
       } catch (error) {
         if (!isRefusal(error) || value === undefined) throw error;
       }

@@ -64,8 +64,9 @@ export function knownCopy(
   { bucket }: Target,
   here: Local | undefined,
 ): ReturnType<Journal['get']> {
-  const remembered = here && journal.get(bucket, here.key);
-  return remembered && localEtagOf(remembered) === here?.etag ? remembered : undefined;
+  if (here === undefined) return undefined;
+  const remembered = journal.get(bucket, here.key);
+  return remembered && localEtagOf(remembered) === here.etag ? remembered : undefined;
 }
 
 /** A copy that has the ETag and the time of its original needs no further proof, however recent it is. */
@@ -105,7 +106,7 @@ async function copyUnlessEqual(
       const { sizeBytes } = found;
       whole = sizeBytes <= WHOLE_BYTES_MAX ? await collect(bodyOf(found), sizeBytes) : undefined;
       const md5 = await digestOfBody(whole === undefined ? bodyOf(found) : [whole]);
-      if (md5 === here.etag || md5 === (known?.md5 ?? (await localMd5(target, here)))) {
+      if (await hasMd5(target, here, known, md5)) {
         await note({ sizeBytes, md5, localEtag: here.etag });
         return { kind: 'unchanged' };
       }
@@ -144,9 +145,17 @@ export function changedHere(): S3Error {
   return new S3Error('PreconditionFailed', message);
 }
 
-async function localMd5({ bucket, store }: Target, { key, etag }: Local): Promise<string> {
+/** Reads the local object only if neither its ETag nor the journal decides. */
+async function hasMd5(
+  { bucket, store }: Target,
+  { key, etag }: Local,
+  known: Copied | undefined,
+  md5: string,
+): Promise<boolean> {
+  if (md5 === etag) return true;
+  if (known !== undefined) return md5 === known.md5;
   const { Body } = await store.getObject({ Bucket: bucket, Key: key, IfMatch: `"${etag}"` });
-  return digestOfBody(Body);
+  return md5 === (await digestOfBody(Body));
 }
 
 async function digestOfBody(body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<string> {

@@ -126,11 +126,14 @@ async function copyEntry(target: Target, { entry, local }: Pair, parts: ImportPa
     'id' in entry
       ? await copyVersion(parts, target, entry, local)
       : await copyObject(parts, target, entry, local.current);
-  if (outcome.kind !== 'unchanged') return parts.report.countCopied(outcome);
-  if (entry.isMarker) return parts.report.count('unchanged');
+  if (outcome.kind !== 'unchanged') {
+    parts.report.countCopied(outcome);
+    return;
+  }
   const copy = { Bucket: target.bucket, Key: entry.key, ...given({ VersionId: outcome.versionId }) };
-  const hasNewTags = parts.rechecksTags && (await updateTags(parts.source, target, entry, copy));
-  const hasNewLock = target.copiesLocks && (await updateLock(parts, target, entry, copy));
+  const hasNewTags =
+    !entry.isMarker && parts.rechecksTags && (await updateTags(parts.source, target, entry, copy));
+  const hasNewLock = !entry.isMarker && target.copiesLocks && (await updateLock(parts, target, entry, copy));
   parts.report.count(hasNewTags || hasNewLock ? 'updated' : 'unchanged');
 }
 

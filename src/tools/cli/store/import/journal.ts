@@ -136,11 +136,13 @@ export class Journal {
 
   /** Records a copied object. Entries are written in batches in the background. */
   async note(bucket: string, key: string, copied: Copied): Promise<void> {
-    await this.#inBackground(this.#objects.put(nameOf(bucket, key), {
-      ...copied,
-      copiedPass: this.#pass,
-      listedPass: this.#run,
-    }));
+    await this.#inBackground(
+      this.#objects.put(nameOf(bucket, key), {
+        ...copied,
+        copiedPass: this.#pass,
+        listedPass: this.#run,
+      }),
+    );
   }
 
   /** `name`: the id of the version here, or `null`. */
@@ -152,7 +154,9 @@ export class Journal {
     // The `null` version is the object that was copied while the bucket had no versions.
     const removal = name === NULL_VERSION ? this.#objects.remove(nameOf(bucket, key)) : undefined;
     const entry = { ...copied, listedPass: this.#run };
-    await this.#inBackground(Promise.all([removal, this.#versions.put(versionNameOf(bucket, key, name), entry)]));
+    await this.#inBackground(
+      Promise.all([removal, this.#versions.put(versionNameOf(bucket, key, name), entry)]),
+    );
   }
 
   /** Records that the source still lists an object or a version, although this run could not copy it. */

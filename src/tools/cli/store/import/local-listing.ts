@@ -7,7 +7,6 @@ import { OBJECT_KEY_BYTES_MAX } from '../../../../base/core/limits.ts';
 import { NULL_VERSION } from '../../../../base/core/ids.ts';
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import type { Store } from '../../../../net/client/index.ts';
-import { absent } from './failures.ts';
 import { compareKeys } from './listed-entries.ts';
 
 /** An object, version or delete marker in this cluster. */
@@ -119,7 +118,8 @@ export async function localVersion(
     return localOf({ ...found, Key, ...version, Size: found.ContentLength });
   } catch (error) {
     if (isS3Error(error) && error.status === 405) return localOf({ Key, ...version, LastModified: '' });
-    return absent(error);
+    if (isS3Error(error) && error.status === 404) return undefined;
+    throw error;
   }
 }
 

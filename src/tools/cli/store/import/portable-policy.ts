@@ -1,8 +1,8 @@
 // Reduces a bucket policy of the source to the statements that mean the same here, so that it never grants
 // more than it did there.
 //
-// Users and accounts of the source do not exist here, or are somebody else. A statement that allows something
-// is therefore kept only if it names nobody. A statement that denies something is always kept.
+// Users and accounts of the source do not exist here, or belong to other people. An Allow statement is
+// therefore kept only if it names no particular caller. A Deny statement is always kept.
 
 import { S3Error } from '../../../../contracts/s3-errors.ts';
 
@@ -19,9 +19,9 @@ export interface PortablePolicy {
 
 export function portablePolicy(text: string): PortablePolicy {
   const statements = statementsOf(text);
-  // Without the exception for somebody, everybody would get what is allowed.
-  const hasException = statements.some((statement) => isDeny(statement) && namesSomebody(statement));
-  const kept = statements.filter((one) => isDeny(one) || !(hasException || namesSomebody(one)));
+  // A Deny that names a user of the source has no effect here, so that user would get what is allowed.
+  const hasException = statements.some((statement) => isDeny(statement) && namesCaller(statement));
+  const kept = statements.filter((one) => isDeny(one) || !(hasException || namesCaller(one)));
   if (kept.length === statements.length && !hasException) return { value: text };
   const leftOut =
     `it depends on users or accounts of the source, so ${statements.length - kept.length} of its Allow ` +
@@ -62,7 +62,7 @@ function isDeny({ Effect }: Statement): boolean {
   return Effect === 'Deny';
 }
 
-function namesSomebody(statement: Statement): boolean {
+function namesCaller(statement: Statement): boolean {
   const principal = JSON.stringify(statement['Principal'] ?? null);
   const isEverybody = ['"*"', '{"AWS":"*"}', '{"AWS":["*"]}'].includes(principal);
   return !isEverybody || ABOUT_CALLER.test(JSON.stringify(statement));

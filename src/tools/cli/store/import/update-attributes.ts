@@ -42,17 +42,21 @@ export async function updateLock(
   const nowMs = systemClock.nowMs();
   const wanted = lockOf(await source.head(bucket, entry), nowMs);
   const here = await store.headObject(copy);
-  const Status = wanted.ObjectLockLegalHoldStatus ?? 'OFF';
-  const changesHold = Status !== (here.ObjectLockLegalHoldStatus ?? 'OFF');
+  const Status = holdOf(wanted);
+  const changesHold = Status !== holdOf(here);
   const [theirs, ours] = [retentionOf(wanted, nowMs), retentionOf(here, nowMs)];
   const changesRetention = !isDeepStrictEqual(theirs, ours);
-  if (changesHold && (Status === 'ON' || mayWeaken))
-    await store.putObjectLegalHold({ ...copy, LegalHold: { Status } });
-  const isWeaker = weakens(theirs, ours);
-  if (changesRetention && (!isWeaker || mayWeaken))
+  const keepsHold = !mayWeaken && changesHold && Status === 'OFF';
+  const keepsRetention = !mayWeaken && weakens(theirs, ours);
+  if (changesHold && !keepsHold) await store.putObjectLegalHold({ ...copy, LegalHold: { Status } });
+  if (changesRetention && !keepsRetention)
     await store.putObjectRetention({ ...copy, Retention: theirs, BypassGovernanceRetention: true });
-  if (!mayWeaken && (isWeaker || (changesHold && Status === 'OFF'))) throw lockedLongerHere();
+  if (keepsHold || keepsRetention) throw lockedLongerHere();
   return changesHold || changesRetention;
+}
+
+function holdOf(lock: { readonly ObjectLockLegalHoldStatus?: 'ON' | 'OFF' }): 'ON' | 'OFF' {
+  return lock.ObjectLockLegalHoldStatus ?? 'OFF';
 }
 
 interface Retention {
