@@ -80,7 +80,7 @@ function principalText(principal: string, account: string): string {
   return principal.replace(...found) + (owner === account ? '' : ` of account ${owner}`);
 }
 
-/** Shows the values of only those conditions that require a subject or a group. An external id stays hidden. */
+/** Shows values only for required subjects and groups, so that an external id stays hidden. */
 function conditionsOf(statement: Json): string {
   const texts = conditionTexts(statement['Condition']).map(({ operator, key, wanted }) => {
     const claim = /:(sub|groups)$/.exec(key)?.[1];

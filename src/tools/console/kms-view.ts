@@ -115,7 +115,7 @@ function openDetails(session: Session, key: Key): void {
   openDialog(nameOf(key), [copyable('ARN', key.arn), notes.map((text) => h('p', {}, text)), use], 'small');
 }
 
-/** Counts first, so that nobody confirms without seeing what would be lost. */
+/** Counts first, so that the operator sees what would be lost before confirming. */
 async function openDeletion(session: Session, key: Key, reload: () => void): Promise<void> {
   note('Counting the objects …');
   const use = await useOf(session, key);

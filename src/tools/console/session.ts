@@ -74,7 +74,7 @@ export interface Login {
   readonly endsMs?: number;
 }
 
-/** What the node says about its endpoint. `ca` is the PEM of the cluster CA, if that verifies the endpoint. */
+/** `ca` is the PEM of the cluster CA, if that has signed the endpoint's certificate. */
 export interface Endpoint {
   readonly region: string;
   readonly ca?: string;
