@@ -25,6 +25,7 @@ import { lockVolume } from './volume-lock.ts';
 
 /** Every container has this address, so a single node does not depend on the one that the engine assigns. */
 const LOOPBACK = '127.0.0.1';
+const NO_BUCKETS = 'PREDASTORE_BUCKETS has no effect on a node without storage: give it to a storage node';
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 
 /** Resolves with the settings of the node. Removes the variables of the setup from `environment`. */
@@ -44,13 +45,14 @@ export async function prepareVolume(
     for (const name of [...SETUP_VARIABLES, 'MINIO_ROOT_PASSWORD', 'MINIO_SECRET_KEY'])
       Reflect.deleteProperty(environment, name);
     const { settings, notices, logLevel, reload } = resolveSettings(flags, environment);
+    const unused = settings.node.storage === undefined && variables.buckets.length > 0 ? [NO_BUCKETS] : [];
     return {
       settings: {
         ...settings,
         initialBuckets: { names: variables.buckets, account: FIRST_KEY.account_id },
         firstCode: variables.erasureCode,
       },
-      notices: [...ofVolume, ...variables.notices, ...ofSetup, ...notices],
+      notices: [...ofVolume, ...variables.notices, ...ofSetup, ...unused, ...notices],
       logLevel,
       reload,
     };

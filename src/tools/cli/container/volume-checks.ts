@@ -7,11 +7,11 @@ import { join } from 'node:path';
 import { isPredastoreError, messageOf, systemCodeOf } from '../../../base/core/errors.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { NODE_FILES, SYSTEM_DIRECTORIES } from '../../../cluster/enrollment/installed-node.ts';
+import { HARMLESS_ENTRY } from '../../../cluster/enrollment/setup/node-setup.ts';
 import { misuse } from '../command.ts';
 import { MINIO_VOLUME, type Volume } from './volume-location.ts';
 
 const MINIO_METADATA = '.minio.sys';
-const HARMLESS_ENTRY = /^(lost\+found|cache|\..*)$/;
 const MOUNT_POINT_COLUMN = 4;
 
 /** Resolves with notices for the log. Throws `invalid-config` if the volume must not or cannot be used. */
