@@ -36,6 +36,8 @@ interface RestartSources {
   /** Reads the settings from the files again. */
   readonly reload: () => NodeSettings;
   readonly log: RecentLines;
+  /** For the process that replaces this one. */
+  readonly environment: NodeJS.ProcessEnv;
 }
 
 export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stopCompletely'> {
@@ -129,7 +131,7 @@ export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stop
       execve(
         process.execPath,
         [process.execPath, ...process.execArgv, ...process.argv.slice(1)],
-        process.env,
+        this.#sources.environment,
       );
     } catch (error) {
       logger.error('cannot start the installed release', { error });

@@ -1,6 +1,6 @@
-// Formats the documents of `--json`. The forms that earlier releases printed stay the default, because scripts
-// read them. PREDASTORE_JSON=2 selects one convention for all commands: a document is an object, its names are
-// in snake_case, a node is the number `node`, and a failure is a document too.
+// Formats the documents of `--json`. The forms that earlier releases printed stay the default, because
+// scripts read them. PREDASTORE_JSON=2 selects one convention for all commands: a document is an object, its
+// names are in snake_case, a node is the number `node`, and a failure is a document too.
 
 /** The names below these are data of the user or of AWS, and are never changed. */
 const VERBATIM = /policy|policies|trust|tags|metadata$|environment|claims/i;

@@ -61,7 +61,8 @@ export async function runNode(command: ResolvedSettings): Promise<void> {
   logger.info('starting', { ...RUNNING_RELEASE, pid: process.pid, config: settings.config.file });
   for (const warning of warningsAboutNode(process.versions.node, systemClock.nowMs())) logger.warn(warning);
   for (const notice of command.notices) logger.warn(notice);
-  const node = await Promise.race([new RestartableNodes(settings, { reload, log }, runtime).start(), asked]);
+  const nodes = new RestartableNodes(settings, { reload, log, environment: process.env }, runtime);
+  const node = await Promise.race([nodes.start(), asked]);
   if (typeof node === 'string') {
     // Nothing was served yet, so there is nothing to drain. Only a nats-server may have to write before it
     // ends.

@@ -20,7 +20,7 @@ export function showProgress(line: string): void {
   process.stderr.write(`${line}\n`);
 }
 
-/** `look` resolves with a line that says what is missing, which may be empty, or with undefined at the end. */
+/** `look` resolves with a line that says what is missing (it may be empty), or finally with undefined. */
 export async function waitUntil(
   look: () => Promise<string | undefined>,
   { limit, isCostly = false }: WaitOptions = {},

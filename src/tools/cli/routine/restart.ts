@@ -11,7 +11,7 @@ import type { NodeId } from '../../../base/core/ids.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { Input } from '../command-table.ts';
 import { CommandError, EXIT, misuse, notFound, report } from '../command.ts';
-import { ClusterWatcher, type ClusterState } from '../commands/cluster-state.ts';
+import { ClusterWatcher, type ClusterState, type NodeState } from '../commands/cluster-state.ts';
 import { withCalls, type NodeCalls } from '../commands/node-calls.ts';
 import { nodeIdOf } from '../commands/ring-calls.ts';
 import { showProgress, waitUntil } from '../commands/wait-until.ts';
@@ -97,9 +97,9 @@ class RollingRestart {
     return { restarted: this.#restarted.toSorted((a, b) => a - b), health: cluster.health };
   }
 
-  /** The metadata leader comes last, so that the cluster elects a leader only once. */
-  async #checkedProcesses(chosen: readonly NodeId[]): Promise<readonly NodeProcess[]> {
-    const { calls, before, storing, force } = this.#plan;
+  /** Refuses an unknown node, and a cluster with a node that is down. */
+  #runningNodes(chosen: readonly NodeId[]): readonly NodeState[] {
+    const { before, storing, force } = this.#plan;
     for (const id of chosen.filter((one) => !storing.includes(one))) {
       if (before.nodes.some((node) => node.id === id))
         throw misuse(`node ${id} stores no shards, so it takes no admin requests. ${ON_ITS_MACHINE}`);
@@ -112,9 +112,15 @@ class RollingRestart {
       throw this.#failure(
         `no answer came from ${nodeList(down)}. ${before.health.summary} Start what is down with "systemctl start predastore"${isHopeless ? '' : ', or add --force'}.`,
       );
+    return nodes.filter(({ status }) => status !== undefined);
+  }
+
+  /** The metadata leader comes last, so that the cluster elects a leader only once. */
+  async #checkedProcesses(chosen: readonly NodeId[]): Promise<readonly NodeProcess[]> {
+    const { calls } = this.#plan;
     const processes = new Map<string, NodeProcess>();
-    const isLeader = ({ status }: (typeof nodes)[number]): number => Number(status?.is_leader === true);
-    for (const { id } of nodes.filter(({ status }) => status).sort((a, b) => isLeader(a) - isLeader(b))) {
+    const isLeader = ({ status }: NodeState): number => Number(status?.is_leader === true);
+    for (const { id } of this.#runningNodes(chosen).toSorted((a, b) => isLeader(a) - isLeader(b))) {
       const check = chosen.length === 0 || chosen.includes(id);
       const answer = await calls.ask<Report>(id, 'AdminRestart', { check });
       if (answer.kind === 'silent' && check) throw this.#refused(id, answer.reason);

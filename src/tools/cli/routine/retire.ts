@@ -40,13 +40,8 @@ export function retire(input: Input<'node'>): Promise<number> {
   return withCalls(input, async (calls, access) => {
     const departure = { calls, id, isLost: flags.force === true };
     const ring = await askRing(calls, await calls.storageNodes(), {});
-    if (!idsIn(ring).includes(id) && ring.removed?.includes(id) !== true)
-      throw notFound(`there is no node ${id}. See "predastore node list".`);
     const isReplacing = subcommand === 'replace';
-    if (isReplacing && ring.gateways?.some(({ node }) => node === id) === true)
-      throw misuse(
-        `node ${id} is a gateway without storage. Join another one with --no-storage, then run "predastore node retire ${id}".`,
-      );
+    requireKnown(id, ring, isReplacing);
     const member = ring.nodes.find(({ node }) => node === id);
     const awaitsSuccessor = isReplacing && member?.state === 'active';
     if (member !== undefined) await requirePossible(departure, ring, awaitsSuccessor);
@@ -62,6 +57,15 @@ export function retire(input: Input<'node'>): Promise<number> {
   });
 }
 
+function requireKnown(id: NodeId, ring: Membership, isReplacing: boolean): void {
+  if (!idsIn(ring).includes(id) && ring.removed?.includes(id) !== true)
+    throw notFound(`there is no node ${id}. See "predastore node list".`);
+  if (isReplacing && ring.gateways?.some(({ node }) => node === id) === true)
+    throw misuse(
+      `node ${id} is a gateway without storage. Join another one with --no-storage, then run "predastore node retire ${id}".`,
+    );
+}
+
 /** Refuses before the first change what a later step would refuse, or what would lose data. */
 async function requirePossible(departure: Departure, ring: Membership, isJoining: boolean): Promise<void> {
   const { calls, id, isLost } = departure;
@@ -70,6 +74,14 @@ async function requirePossible(departure: Departure, ring: Membership, isJoining
   if (!isUp && !isLost)
     throw misuse(`node ${id} does not answer. Start it, or add --force if it is permanently lost.`);
   await requireNothingLost(departure);
+  await requireMembersRemain(departure, ring, isJoining);
+}
+
+async function requireMembersRemain(
+  { calls, id, isLost }: Departure,
+  ring: Membership,
+  isJoining: boolean,
+): Promise<void> {
   const others = ring.nodes.filter(({ node, state }) => node !== id && state === 'active').length;
   if (others + Number(isJoining) >= MEMBERS_MIN) return;
   const { metadata_members: members = [] } = (await calls.report(undefined, 'AdminStatus')) ?? {};
@@ -77,7 +89,7 @@ async function requirePossible(departure: Departure, ring: Membership, isJoining
     throw misuse(
       `node ${id} is a metadata member, and can leave only if three other machines remain. Add machines first.`,
     );
-  if (isJoining && isUp && others === 1 && members.length > 0)
+  if (isJoining && !isLost && others === 1 && members.length > 0)
     throw misuse(
       `a third machine would make node ${id} one of three metadata members, which cannot leave. Stop node ${id} and add --force, or add two machines and retire it.`,
     );
@@ -140,8 +152,10 @@ async function takeOut(departure: Departure, member: Member | undefined): Promis
   const mustDrain = !isLost && member !== undefined && member.state !== 'outside';
   if (mustDrain) await askRing(calls, nodes, { action: 'drain', node: id });
   for (let tries = 1; ; tries += 1) {
-    if (mustDrain) await untilDrained(calls, nodes, id);
-    if (mustDrain) await untilMembersSettled(calls);
+    if (mustDrain) {
+      await untilDrained(calls, nodes, id);
+      await untilMembersSettled(calls);
+    }
     // Waiting for the new machine or for the drain may have taken hours.
     if (member !== undefined) await requireNothingLost(departure);
     if (tries === 1) showProgress(`Removing node ${id}.`);

@@ -1,4 +1,4 @@
-// `predastore support-bundle` writes one archive with what somebody else needs to diagnose the cluster.
+// `predastore support-bundle` writes one archive with what a support engineer needs to diagnose the cluster.
 //
 // Invariants:
 //   1. It works when the cluster does not. What cannot be collected is listed, and the rest is written.
