@@ -42,7 +42,7 @@ const SAVE_RETRY_MS = 5_000;
 /** The node was removed from its cluster, and must not start. */
 export class RemovedNodeError extends PredastoreError {
   constructor(id: NodeId) {
-    const remedy = 'To use this machine again, join it as a new node with an empty data directory';
+    const remedy = 'To use this machine again, run `predastore reset`, and join it as a new node';
     super('invalid-config', `node ${id} was removed from the cluster. ${remedy}.`);
   }
 }
@@ -298,7 +298,7 @@ export class ClusterLayout {
     this.#inForce = overlay(this.file, record, this.self);
     this.settings.take(record.settings);
     logger.info('the cluster layout changed', { epoch: record.epoch, machines: record.machines.length });
-    if (this.isRemoved) logger.error('this node was removed from the cluster: stop it');
+    if (this.isRemoved) logger.error('this node was removed from the cluster: run `predastore reset` here');
     this.#saveInBackground();
     for (const listener of this.#listeners) listener();
   }

@@ -5,8 +5,11 @@
 
 const REDACTED = '[redacted]';
 /** The names of the settings whose texts are shown. Numbers and switches are always shown. */
-const SHOWN =
-  /^(host|file|region|name|domains?|transport|trust|kind|queueGroup|clusterId|accountId|notices)$/;
+const SHOWN = new Set([
+  ...['host', 'file', 'region', 'name', 'domain', 'domains', 'transport', 'trust', 'kind', 'queueGroup'],
+  ...['clusterId', 'accountId', 'notices', 'minTlsVersion', 'validateNotifications', 'objectOwnership'],
+  ...['signatureV2', 'pathStyleHosts', 'trustedProxies'],
+]);
 const SHOWN_PATH = /(File|Directory)$/;
 const SECRET_NAME = /secret|passw|token|seed|jwt/i;
 const FILE_NAME = /file$/i;
@@ -25,7 +28,7 @@ const SECRET_FORMS = [
 /** A configuration as JSON, with only the texts of the allowlist. */
 export function redactedSettings(config: object): string {
   const shown = (name: string, text: string): string =>
-    SHOWN.test(name) || SHOWN_PATH.test(name) ? text : REDACTED;
+    SHOWN.has(name) || SHOWN_PATH.test(name) ? text : REDACTED;
   return withoutSecrets(`${JSON.stringify(mapTexts(config, shown), undefined, 2)}\n`, secretsIn(config));
 }
 

@@ -62,7 +62,7 @@ test(
     await chmod(key, 0o644);
     const { code, text } = await cluster.predastore('doctor');
     expect(code).toBe(1);
-    expect(text).toMatch(/^failed +cluster: The cluster cannot be asked/m);
+    expect(text).toMatch(/^failed +cluster: This command cannot reach the cluster/m);
     expect(text).toMatch(
       new RegExp(`^failed +node 1, files: ${key} has mode 0644.*\\n.*chmod 600 ${key}`, 'm'),
     );

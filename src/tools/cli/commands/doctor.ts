@@ -88,7 +88,7 @@ function locate(input: Input<'doctor'>): {
 function notAsked(error: unknown): Survey {
   const remedy = 'Correct the other failures, and start the nodes that are stopped.';
   return {
-    connection: failed('cluster', `The cluster cannot be asked: ${messageOf(error)}`, remedy),
+    connection: failed('cluster', `This command cannot reach the cluster: ${messageOf(error)}`, remedy),
     reports: [],
   };
 }
