@@ -8,7 +8,7 @@ interface ListPage {
   readonly about: string;
   /** The label of the button that calls `create`. */
   readonly action: string;
-  readonly create: (reload: () => void) => Promise<void>;
+  readonly create: (reload: () => void) => Promise<void> | void;
   /** A second button, before the first. */
   readonly otherAction?: { readonly label: string; readonly create: (reload: () => void) => void };
   readonly list: (reload: () => void) => Promise<Child>;
@@ -17,7 +17,7 @@ interface ListPage {
 export function listPage({ title, about, action, create, otherAction, list }: ListPage): HTMLElement {
   const place = h('div');
   const reload = (): void => fill(place, later(list(reload)));
-  const add = button(action, () => attempt(() => create(reload)), { class: 'primary' });
+  const add = button(action, () => attempt(async () => create(reload)), { class: 'primary' });
   const other = otherAction && button(otherAction.label, () => otherAction.create(reload));
   reload();
   return h(

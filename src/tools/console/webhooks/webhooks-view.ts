@@ -14,7 +14,7 @@ export function webhooksView({ session }: App): HTMLElement {
     title: 'Webhooks',
     about: 'A webhook receives the events of the buckets whose notification configuration names its ARN.',
     action: 'New webhook',
-    create: (reload) => Promise.resolve(openNewWebhook(session, reload)),
+    create: (reload) => openNewWebhook(session, reload),
     list: (reload) => webhookTable(session, reload),
   });
 }
