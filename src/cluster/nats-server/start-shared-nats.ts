@@ -4,7 +4,7 @@ import type { Admission } from '../../net/admission/admission.ts';
 import type { Bus } from '../../net/bus/connection.ts';
 import { SharedSystem, type SharedSystemOptions } from '../../net/bus/shared/shared-system.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import type { SharedNatsSettings } from '../../contracts/config/shared-nats-settings.ts';
+import type { SharedNatsInForce } from '../../contracts/config/shared-nats-settings.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { loginOf } from './start-bus.ts';
 import { Task } from '../../base/platform/task.ts';
@@ -21,7 +21,7 @@ const METADATA_CHECK_MS = 5_000;
 const FAILED_CHECKS_MAX = 2;
 
 export function startSharedNats(
-  settings: SharedNatsSettings,
+  settings: SharedNatsInForce,
   { bus, metadata, admission, service }: SharedNatsPlan,
   { clock, random, metrics, ...runtime }: Runtime,
 ): Pick<SharedSystem, 'status' | 'stop'> {

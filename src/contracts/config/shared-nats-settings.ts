@@ -9,9 +9,16 @@ import { SHARED_NATS } from './settings/shared-nats.ts';
 type Table = ValueOf<typeof SHARED_NATS>;
 type Connection = Pick<NatsConfig, 'urls' | 'login'> & { readonly tls?: NatsConfig['tls'] };
 
-export interface SharedNatsSettings extends Connection, Pick<NatsConfig, 'trust' | 'queueGroup'> {
-  readonly events: boolean;
+export interface SharedNatsSettings extends Connection, Pick<NatsConfig, 'queueGroup'> {
+  /** Undefined: `sharedNatsInForce` decides, because the cluster may store another `[nats] trust`. */
+  readonly trust: NatsConfig['trust'] | undefined;
+  readonly events: boolean | undefined;
   readonly replyPrefixes: readonly string[];
+}
+
+export interface SharedNatsInForce extends SharedNatsSettings {
+  readonly trust: NatsConfig['trust'];
+  readonly events: boolean;
 }
 
 /** The value of the flag, and its name or that of its variable. */
@@ -45,6 +52,12 @@ export function chooseSharedNats(config: Config, node: NodeConfig, given: Given 
   return { settings: settingsOf(connection, table, config.nats) };
 }
 
+/** Applies the defaults that depend on `[nats] trust`. `nats` must include the settings of the cluster. */
+export function sharedNatsInForce(settings: SharedNatsSettings, nats: NatsConfig): SharedNatsInForce {
+  const { trust = nats.trust, events = trust === 'header' } = settings;
+  return { ...settings, trust, events };
+}
+
 /** Undefined if it is that of `[iam]`, and `[iam]` is read from the cluster's own NATS system. */
 function connectionOf({ iam, file }: Config, table: Table, given: Given | undefined): Connection | undefined {
   const urls = given === undefined ? table.urls : urlsOf(given);
@@ -60,8 +73,8 @@ function connectionOf({ iam, file }: Config, table: Table, given: Given | undefi
 }
 
 function settingsOf({ urls, login, tls }: Connection, table: Table, nats: NatsConfig): SharedNatsSettings {
-  const { trust = nats.trust, queueGroup = nats.queueGroup, replyPrefixes } = table;
-  return { urls, login, tls, trust, queueGroup, replyPrefixes, events: table.events ?? trust === 'header' };
+  const { trust, events, queueGroup = nats.queueGroup, replyPrefixes } = table;
+  return { urls, login, tls, trust, queueGroup, replyPrefixes, events };
 }
 
 function defaultTable({ file }: Config): Table {

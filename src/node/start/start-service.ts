@@ -33,6 +33,7 @@ import { createService, type OperationTable, type ServiceParts } from '../../s3/
 import { tracedHandler } from '../traced-parts.ts';
 import { streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
+import { sharedNatsInForce } from '../../contracts/config/shared-nats-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { present } from '../../base/core/assert.ts';
 import { predastoreVersion } from '../../base/platform/version.ts';
@@ -211,8 +212,8 @@ async function serveEverywhere(
   handlers: OperationTable,
   runtime: Runtime,
 ): Promise<Pick<OperationServer, 'direct' | 'stop'>> {
-  const { sharedNats } = plan;
-  if (sharedNats === undefined) return serve(plan, handlers, runtime);
+  if (plan.sharedNats === undefined) return serve(plan, handlers, runtime);
+  const sharedNats = sharedNatsInForce(plan.sharedNats, plan.config.nats);
   const callers = new BusCallers({ trust: sharedNats.trust, verifier: verifierOf(plan, runtime) });
   const service = { ...serviceOf(plan, handlers, runtime), callers };
   const shared = startSharedNats(sharedNats, { ...plan, service }, runtime);

@@ -1,20 +1,27 @@
 import { expect, test } from '@jest/globals';
 import { parseConfig } from '../../../../src/contracts/config/load-config.ts';
-import { chooseSharedNats } from '../../../../src/contracts/config/shared-nats-settings.ts';
+import {
+  chooseSharedNats,
+  sharedNatsInForce,
+} from '../../../../src/contracts/config/shared-nats-settings.ts';
+import { withStoredSettings } from '../../../../src/contracts/config/stored-settings.ts';
 
 const FILE = `version = 1\nregion = "r"\n[rs]\ndata = 1\nparity = 0
 [[db]]\nid = 1\nhost = "192.0.2.1"\nport = 7660\n[[storage]]\nid = 1\nhost = "192.0.2.1"\nport = 9991\n`;
 const IAM =
   '[iam]\nmaster_key_path = "/k"\nnats_url = "nats://192.0.2.9:4222"\nnats_token = "t"\nnats_tls_ca = "/ca"\n';
 
-function choose(tables, text?) {
+/** As in a node, the choice is made from the file, before the stored settings are read. */
+function choose(tables, text?, stored = {}) {
   const config = parseConfig(FILE + tables, {
     file: 'c.toml',
     directory: '/etc',
     overrides: {},
     readSecret: () => '',
   });
-  return chooseSharedNats(config, config.nodes[0], text && { text, from: '--shared-nats' });
+  const choice = chooseSharedNats(config, config.nodes[0], text && { text, from: '--shared-nats' });
+  const { nats } = withStoredSettings(config, config.nodes[0], stored).config;
+  return { ...choice, settings: choice.settings && sharedNatsInForce(choice.settings, nats) };
 }
 
 test('nothing is shared unless it is asked for', () => {
@@ -43,6 +50,12 @@ test('a cluster that requires signatures requires them there too, and keeps its 
   const signed = '[nats]\ntrust = "signed"\n';
   expect(choose(signed, 'nats://a:1').settings).toMatchObject({ trust: 'signed', events: false });
   expect(choose(`${signed}[shared_nats]\nevents = true\n`, 'nats://a:1').settings.events).toBe(true);
+});
+
+test('a stored nats.trust applies there too, unless the table has its own', () => {
+  const settingsOf = (tables) => choose(tables, 'nats://a:1', { 'nats.trust': 'signed' }).settings;
+  expect(settingsOf('')).toMatchObject({ trust: 'signed', events: false });
+  expect(settingsOf('[shared_nats]\ntrust = "header"\n')).toMatchObject({ trust: 'header', events: true });
 });
 
 test.each([
