@@ -3,7 +3,8 @@
 import { describe, expect, test } from '@jest/globals';
 import { compareVersionIds, composeVersionId } from '../../../../src/base/core/ids.ts';
 import { S3Error } from '../../../../src/contracts/s3-errors.ts';
-import { stopIfFatal } from '../../../../src/tools/cli/store/import/failures.ts';
+import { BucketSettings } from '../../../../src/tools/cli/store/import/bucket-settings.ts';
+import { SourceError, stopIfFatal } from '../../../../src/tools/cli/store/import/failures.ts';
 import { LocalListing } from '../../../../src/tools/cli/store/import/local-listing.ts';
 import { portablePolicy } from '../../../../src/tools/cli/store/import/portable-policy.ts';
 import { withIds } from '../../../../src/tools/cli/store/import/version-ids.ts';
@@ -56,6 +57,36 @@ describe('a policy', () => {
   ])('loses an Allow with %j, and every Allow if a Deny has it', (naming) => {
     expect(keptOf(allow, { ...allow, ...naming })).toEqual([[allow], true]);
     expect(keptOf(allow, { ...deny, ...naming })).toEqual([[{ ...deny, ...naming }], true]);
+  });
+
+  test('allows nothing until the Block Public Access of the source can be read', async () => {
+    let Policy;
+    const noted = new Map();
+    const store = {
+      getBucketPolicy: async () => ({ Policy }),
+      putBucketPolicy: async (request) => ({ Policy } = request),
+      getBucketLifecycleConfiguration: async () => ({}),
+    };
+    const journal = {
+      setting: (_, name) => noted.get(name),
+      noteSetting: async (_, name, copied) => noted.set(name, copied),
+      paused: () => undefined,
+    };
+    const runImport = async (isBlockReadable) => {
+      const failed = [];
+      const setting = async (_, query) => {
+        if (query === 'publicAccessBlock' && !isBlockReadable)
+          throw new SourceError(403, 'AccessDenied', 'denied');
+        return query === 'policy' ? JSON.stringify({ Statement: [allow, deny] }) : undefined;
+      };
+      const report = { fail: async ({ Setting }) => failed.push(Setting), countSetting: () => undefined };
+      const settings = new BucketSettings({ source: { setting }, journal, report, skipped: [] }, store, 'b');
+      await settings.copyBeforeObjects();
+      await settings.copyAfterObjects(true);
+      return [JSON.parse(Policy).Statement, failed];
+    };
+    expect(await runImport(false)).toEqual([[deny], ['public-access-block', 'policy']]);
+    expect(await runImport(true)).toEqual([[allow, deny], []]);
   });
 });
 

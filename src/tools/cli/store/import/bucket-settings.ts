@@ -5,6 +5,7 @@
 //      settings are the import's own.
 //   2. No lifecycle rule is enabled while objects are copied or compared, because copies keep their old times
 //      and arrive in any order. The source's rules are written only once both sides are equal.
+//   3. A policy allows nothing here if copying the Block Public Access that may restrict it has failed.
 
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -41,6 +42,8 @@ export class BucketSettings {
   readonly #store: Store;
   readonly #bucket: string;
   readonly #wanted: Wanted[] = [];
+  /** The settings that could not be read or written. */
+  readonly #failed = new Set<string>();
 
   constructor(parts: SettingsParts, store: Store, bucket: string) {
     this.#parts = parts;
@@ -66,8 +69,17 @@ export class BucketSettings {
     await this.#reporting('lifecycle', () => this.#resumeLifecycle());
     for (const wanted of this.#wanted.filter(({ setting }) => setting.precedesObjects !== true))
       await this.#reporting(wanted.name, () =>
-        this.#copy(wanted, areObjectsEqual || wanted.name !== 'lifecycle'),
+        this.#copy(this.#restricted(wanted), areObjectsEqual || wanted.name !== 'lifecycle'),
       );
+  }
+
+  #restricted(wanted: Wanted): Wanted {
+    const { name, setting, value } = wanted;
+    if (name !== 'policy' || value === undefined || !this.#failed.has('public-access-block')) return wanted;
+    const leftOut =
+      'its Allow statements were left out, because Block Public Access was not copied; correct that, or pass --skip public-access-block';
+    const parsed = { value: setting.narrow?.(value), leftOut };
+    return { name, setting, source: digestOf(parsed), ...parsed };
   }
 
   async #read(name: string, setting: Setting): Promise<void> {
@@ -181,6 +193,7 @@ export class BucketSettings {
       await work();
     } catch (error) {
       stopIfFatal(error);
+      this.#failed.add(name);
       await this.#leave(name, reasonOf(error));
     }
   }
