@@ -29,7 +29,11 @@ import { NODE_SETTINGS, type SettingsQuestion, type SettingsReport } from './set
 const STORED_CHARACTERS_MAX = 32 * 1024;
 
 type Overview = ReplyOf<'AdminSettings'>;
-type Answer = { readonly node: NodeId; readonly report: SettingsReport | undefined };
+
+interface Answer {
+  readonly node: NodeId;
+  readonly report: SettingsReport | undefined;
+}
 
 interface AdminParts {
   readonly layout: ClusterLayout;
