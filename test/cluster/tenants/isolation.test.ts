@@ -258,9 +258,8 @@ describe('tenants are refused the admin operation', () => {
       for (const transport of TRANSPORTS) {
         const key = await operator.nats('AdminCreateKey', { account: OWNER.accountId });
         const site = `${name}-${transport}`;
-        const created = await createTargetOf(name, site);
-        const target = { ...sharedVictim, accessKeyId: key.access_key_id, site, created };
-        const request = ADMIN_REQUESTS[name]?.(target) ?? exampleOf(operation);
+        const fresh = { accessKeyId: key.access_key_id, site, created: await createTargetOf(name, site) };
+        const request = ADMIN_REQUESTS[name]?.({ ...sharedVictim, ...fresh }) ?? exampleOf(operation);
         const before = await adminState();
 
         // Over NATS the server refuses the subject to a client key, no matter which key signs the request.
