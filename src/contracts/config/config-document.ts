@@ -56,7 +56,7 @@ export class ConfigDocument {
     return true;
   }
 
-  /** Throws `invalid-config` if a node would. `secrets` are the files that are about to be written, by path. */
+  /** Throws `invalid-config` if a node would. `secrets` are files that are not written yet, by path. */
   validate(secrets: ReadonlyMap<string, string>): void {
     const directory = dirname(this.#file);
     const readSecret = (path: string): string =>
