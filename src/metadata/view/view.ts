@@ -457,6 +457,7 @@ export class View {
 
   async #switchTo(store: ViewStore, path: string, keepsOld: boolean): Promise<void> {
     const old = this.#store;
+    const staysFenced = (): boolean => old.state.fence !== '' && store.state.stream !== '';
     try {
       if (keepsOld && old.state.position.applied > 0) await keepReplaced(this.#place);
       // `image` and `reserve` take the file at `this.path` for that of the store, so both change in one step.
@@ -466,7 +467,8 @@ export class View {
         this.#isDurable = false;
         this.generation += 1;
         this.corruption = this.#hiddenDamage = undefined;
-        this.onTrustChange?.();
+        // A fetched store is never fenced, so a fenced view must not be announced before its fence is back.
+        if (!staysFenced()) this.onTrustChange?.();
         this.changes.announceReplacement();
         this.#digests.clear();
         this.#learnedTo = 0;
@@ -481,7 +483,7 @@ export class View {
     }
     const closing = Promise.all(this.#snapshots).then(() => old.close());
     supervise(closing, this.#place.logger, 'closing the replaced view');
-    if (old.state.fence !== '' && store.state.stream !== '') await this.raiseFence(old.state.fence);
+    if (staysFenced()) await this.raiseFence(old.state.fence);
     await systemFiles.syncDirectory(this.#place.directory);
     this.#isDurable = true;
     await removeView(path);
