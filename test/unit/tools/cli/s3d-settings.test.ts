@@ -188,11 +188,12 @@ test('a process that is not told which node it is finds it by the address of its
 });
 
 test('a misspelled variable is reported, and those of clients and of Kubernetes are not', () => {
-  const names = ['LOGLEVEL', 'REGION', 'NATS', 'NATIVE', 'SERVICE_HOST', 'PORT_8443_TCP_ADDR'];
+  const names = ['LOGLEVEL', 'REGION', 'COLOUR', 'NATS', 'NATIVE', 'SERVICE_HOST', 'PORT_8443_TCP_ADDR'];
   const environment = Object.fromEntries(names.map((name) => [`PREDASTORE_${name}`, 'x']));
   expect(run(COMPLETE, { ...environment, PREDASTORE_LOG_LEVEL: 'info' }).notices).toEqual([
     'PREDASTORE_LOGLEVEL has no effect: did you mean PREDASTORE_LOG_LEVEL?',
-    'PREDASTORE_REGION has no effect: see s3d --help',
+    'PREDASTORE_REGION has no effect: it applies only with --auto-setup and without a configuration file',
+    'PREDASTORE_COLOUR has no effect: see s3d --help',
   ]);
 });
 
