@@ -2,7 +2,7 @@
 
 import { bytesText } from '../../../base/core/amounts.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import { PredastoreError } from '../../../base/core/errors.ts';
+import { isPredastoreError, PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { SHARDS_MAX } from '../../../base/core/limits.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
@@ -10,13 +10,17 @@ import { systemClock } from '../../../base/platform/clock.ts';
 import type { Input } from '../command-table.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { withCalls, type NodeAnswer, type NodeCalls } from './node-calls.ts';
+import { showProgress } from './wait-until.ts';
 
 const POLL_MS = 500;
 const PROGRESS_INTERVAL_MS = 10_000;
 /** How long `--wait` goes on while no node answers. */
 const SILENCE_MAX_MS = 60_000;
+/** Requests fail for a few seconds when a third machine joins and the metadata moves to three servers. */
+const OUTAGE_MAX_MS = 30_000;
 const LIMIT_MIB_MAX = 100_000;
 const REFUSED = 'InvalidRequest: ';
+const NOT_READY = `${REFUSED}No ready answer`;
 /** The cluster has the first of these states that any node has. */
 const STATES = ['paused', 'waiting', 'running', 'counting', 'done'] as const;
 
@@ -35,8 +39,10 @@ export async function rs(input: Input<'rs'>): Promise<number> {
   const request = requestOf(input);
   const { flags } = input;
   return withCalls(input, async (calls) => {
-    if (request.action !== undefined) await change(calls, request);
-    const status = flags.wait === true ? await untilSettled(calls) : await statusOf(calls);
+    const isChange = request.action !== undefined;
+    if (isChange) await retryingOutage(() => change(calls, request));
+    const read = (): Promise<Status> => (flags.wait === true ? untilSettled(calls) : statusOf(calls));
+    const status = await (isChange ? retryingOutage(read) : read());
     report(flags, status, describe(status));
     if (flags.wait === true && status.reencoding?.state === 'paused')
       throw new CommandError(EXIT.failed, 'Re-encoding is paused. Continue it with predastore rs resume.');
@@ -87,10 +93,28 @@ async function change(calls: NodeCalls, request: Request): Promise<void> {
   for (const id of await calls.storageNodes()) {
     const answer = await calls.ask<Reply>(id, 'AdminErasure', request);
     if (answer.kind === 'answer') return;
+    if (answer.reason.startsWith(NOT_READY) && (await calls.report(id, 'AdminStatus'))?.metadata_changing)
+      throw new PredastoreError(
+        'peer-unreachable',
+        'The metadata members are changing. Repeat the command when predastore metadata shows no change.',
+      );
     if (answer.reason.startsWith(REFUSED)) throw misuse(answer.reason.slice(REFUSED.length));
     answers.push(answer);
   }
   throw unanswered(answers);
+}
+
+async function retryingOutage<T>(attempt: () => Promise<T>): Promise<T> {
+  const endMs = systemClock.monotonicMs() + OUTAGE_MAX_MS;
+  for (let tries = 1; ; tries += 1) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!isPredastoreError(error) || !error.retryable || systemClock.monotonicMs() > endMs) throw error;
+      if (tries === 1) showProgress('Waiting for the nodes to answer.');
+      await systemClock.sleep(POLL_MS);
+    }
+  }
 }
 
 function unanswered(answers: readonly NodeAnswer<Reply>[]): PredastoreError {
@@ -99,7 +123,7 @@ function unanswered(answers: readonly NodeAnswer<Reply>[]): PredastoreError {
   );
   return new PredastoreError(
     'peer-unreachable',
-    `No node answers (${reasons.join('; ')}). Check that the nodes run a release with predastore rs.`,
+    `No node answers (${reasons.join('; ')}). Run predastore status: the nodes may be down, changing the metadata members, or on an earlier release.`,
   );
 }
 
