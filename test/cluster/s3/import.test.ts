@@ -247,6 +247,26 @@ const RULE = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expirat
   );
 
   test(
+    'holds back lifecycle rules that could expire objects which exist only here',
+    async () => {
+      const Bucket = 'shared';
+      for (const call of [there, here]) await call('CreateBucket', { Bucket });
+      for (const Key of ['kept', 'deleted']) await there('PutObject', { Bucket, Key, Body: Key });
+      await here('PutObject', { Bucket, Key: 'tmp/ours', Body: 'the only copy' });
+      await there('PutBucketLifecycleConfiguration', { Bucket, LifecycleConfiguration: { Rules: [RULE] } });
+      const left = [{ Setting: 'lifecycle', Reason: expect.stringContaining('only here') }];
+      expect(await run(minio, Bucket)).toMatchObject({ code: 1, Copied: 2, left });
+      expect(await codeOf(here('GetBucketLifecycleConfiguration', { Bucket }))).toBe(
+        'NoSuchLifecycleConfiguration',
+      );
+      await here('DeleteObject', { Bucket, Key: 'tmp/ours' });
+      await there('DeleteObject', { Bucket, Key: 'deleted' });
+      expect(await run(minio, Bucket)).toMatchObject({ code: 0, LeftHere: 1, SettingsCopied: 1 });
+    },
+    LIMIT_MS,
+  );
+
+  test(
     'resumes after a kill without a second version, and enables the lifecycle rules again',
     async () => {
       const Bucket = 'killed';

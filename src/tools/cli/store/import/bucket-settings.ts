@@ -5,6 +5,7 @@
 //      settings are the import's own.
 //   2. No lifecycle rule is enabled while objects are copied or compared, because copies keep their old times
 //      and arrive in any order. The source's rules are written only once both sides are equal.
+//      They wait for --overwrite if this cluster has objects that no import has copied.
 //   3. A policy allows nothing here if copying the Block Public Access that may restrict it has failed.
 
 import { createHash } from 'node:crypto';
@@ -27,6 +28,9 @@ export interface SettingsParts {
   /** The names of the settings that are neither copied nor reported. */
   readonly skipped: readonly string[];
 }
+
+/** `extra`: everything of the source is here, and also objects that no import has copied. */
+export type ObjectsHere = 'equal' | 'incomplete' | 'extra';
 
 interface Wanted extends Parsed<unknown> {
   readonly name: string;
@@ -61,16 +65,24 @@ export class BucketSettings {
       if (!this.#parts.skipped.includes(name)) await this.#reporting(name, () => this.#read(name, setting));
     }
     for (const wanted of this.#wanted.filter(({ setting }) => setting.precedesObjects === true))
-      await this.#reporting(wanted.name, () => this.#copy(wanted, true));
+      await this.#reporting(wanted.name, () => this.#copy(wanted));
     await this.#pauseLifecycle();
   }
 
-  async copyAfterObjects(areObjectsEqual: boolean): Promise<void> {
+  async copyAfterObjects(objects: ObjectsHere): Promise<void> {
     await this.#reporting('lifecycle', () => this.#resumeLifecycle());
     for (const wanted of this.#wanted.filter(({ setting }) => setting.precedesObjects !== true))
       await this.#reporting(wanted.name, () =>
-        this.#copy(this.#restricted(wanted), areObjectsEqual || wanted.name !== 'lifecycle'),
+        this.#copy(this.#restricted(wanted), this.#obstacleTo(wanted, objects)),
       );
+  }
+
+  #obstacleTo({ name }: Wanted, objects: ObjectsHere): string | undefined {
+    if (name !== 'lifecycle' || objects === 'equal') return undefined;
+    if (objects === 'incomplete')
+      return 'its rules could delete data, so they wait until all objects are copied';
+    if (this.#parts.overwrites) return undefined;
+    return 'its rules could delete objects that exist only here; --overwrite applies them to those too';
   }
 
   #restricted(wanted: Wanted): Wanted {
@@ -88,15 +100,14 @@ export class BucketSettings {
     this.#wanted.push({ name, setting, source: digestOf(parsed), ...parsed });
   }
 
-  async #copy(wanted: Wanted, mayWrite: boolean): Promise<void> {
+  async #copy(wanted: Wanted, obstacle?: string): Promise<void> {
     const { name, value, leftOut } = wanted;
     const known = this.#parts.journal.setting(this.#bucket, name);
     if ((value ?? leftOut ?? known) === undefined) return;
     const here = await this.#get(wanted);
     if (!this.#mayReplace(wanted, here, known)) return this.#keep(wanted, known);
     if (!isWritten(wanted, here, known)) {
-      if (!mayWrite && value !== undefined)
-        return this.#leave(name, 'its rules could delete data, so they wait until all objects are copied');
+      if (obstacle !== undefined && value !== undefined) return this.#leave(name, obstacle);
       await this.#write(wanted, here);
       if (value !== undefined) this.#parts.report.countSetting(this.#bucket, name);
     }

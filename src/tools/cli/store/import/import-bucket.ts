@@ -6,7 +6,7 @@ import { messageOf } from '../../../../base/core/errors.ts';
 import { NULL_VERSION } from '../../../../base/core/ids.ts';
 import { inParallel } from '../../../../base/platform/parallel.ts';
 import { given } from '../../../../s3/gateway/header-text.ts';
-import { BucketSettings, type SettingsParts } from './bucket-settings.ts';
+import { BucketSettings, type ObjectsHere, type SettingsParts } from './bucket-settings.ts';
 import { copyObject, objectDifference, type CopierParts } from './copier.ts';
 import { copyVersion, versionDifference } from './copy-version.ts';
 import { absent, retrying, SourceError, SourceUnreachableError, stopIfFatal } from './failures.ts';
@@ -44,8 +44,8 @@ export async function importBucket(name: string, store: Store, parts: ImportPart
   };
   const target = await prepare(name, store, parts, settings).catch(fail);
   if (target === false) return;
-  const areEqual = await importObjects(target, parts).catch(fail);
-  await settings?.copyAfterObjects(areEqual);
+  const objects = await importObjects(target, parts).catch(fail);
+  await settings?.copyAfterObjects(objects === false ? 'incomplete' : objects);
 }
 
 async function prepare(
@@ -66,8 +66,7 @@ async function prepare(
   });
 }
 
-/** Resolves with true if everything that the source lists is here. */
-async function importObjects(target: Target, parts: ImportParts): Promise<boolean> {
+async function importObjects(target: Target, parts: ImportParts): Promise<ObjectsHere> {
   const { journal, report, atOnce } = parts;
   const failedBefore = report.failed;
   for (const upload of journal.uploads(target.bucket)) await abortUpload(journal, target, upload);
@@ -78,10 +77,12 @@ async function importObjects(target: Target, parts: ImportParts): Promise<boolea
     atOnce,
   );
   await journal.written();
+  let keptCopies = 0;
   for (const vanished of journal.vanished(target.bucket, target.copiesVersions))
-    await handleDeletedAtSource(target, vanished, parts);
-  await compare(target, parts);
-  return report.failed === failedBefore;
+    keptCopies += Number(await handleDeletedAtSource(target, vanished, parts));
+  const surplus = await compare(target, parts);
+  if (report.failed !== failedBefore) return 'incomplete';
+  return surplus > keptCopies ? 'extra' : 'equal';
 }
 
 async function* pairsOf(target: Target, { source }: ImportParts, here: LocalListing): AsyncGenerator<Pair> {
@@ -137,24 +138,37 @@ async function copyEntry(target: Target, { entry, local }: Pair, parts: ImportPa
   parts.report.count(hasNewTags || hasNewLock ? 'updated' : 'unchanged');
 }
 
-/** Runs only after a complete listing, and only for imported objects that were not overwritten since. */
-async function handleDeletedAtSource(target: Target, vanished: Vanished, parts: ImportParts): Promise<void> {
+/**
+ * Runs only after a complete listing, and only for imported objects that were not overwritten since. Resolves
+ * with true if the copy stays here and is no delete marker.
+ */
+async function handleDeletedAtSource(
+  target: Target,
+  vanished: Vanished,
+  parts: ImportParts,
+): Promise<boolean> {
   const { journal, report, deletes } = parts;
   const { key, versionId, localEtag } = vanished;
   const object = { Bucket: target.bucket, Key: key, ...given({ VersionId: versionId }) };
   try {
-    const isHere = (await localVersion(target, key, versionId))?.etag === localEtag;
+    const here = await localVersion(target, key, versionId);
+    const isHere = here?.etag === localEtag;
     if (isHere && deletes) await target.store.deleteObject(object, { idempotencyKey: 'auto' });
     if (isHere) report.count(deletes ? 'removed' : 'vanished');
     if (!isHere || deletes) await journal.forget(vanished);
+    return isHere && !deletes && !here.isMarker;
   } catch (error) {
     stopIfFatal(error);
     await report.fail(object, `it is gone at the source, but cannot be deleted here: ${messageOf(error)}`);
+    return false;
   }
 }
 
-/** Lists both sides again. An entry whose copy failed in this run was reported already. */
-async function compare(target: Target, parts: ImportParts): Promise<void> {
+/**
+ * Lists both sides again, and resolves with how many more versions this cluster has. An entry whose copy
+ * failed in this run was reported already.
+ */
+async function compare(target: Target, parts: ImportParts): Promise<number> {
   const { journal, report } = parts;
   const { bucket } = target;
   report.begin(bucket, 'comparing');
@@ -171,7 +185,9 @@ async function compare(target: Target, parts: ImportParts): Promise<void> {
     if (hasFailed || difference !== undefined) Differences += 1;
     if (!hasFailed && difference !== undefined) await report.fail(subjectOf(target, entry), difference);
   }
-  report.addComparison({ Bucket: bucket, Source, Here: await here.totals(), Differences });
+  const Here = await here.totals();
+  report.addComparison({ Bucket: bucket, Source, Here, Differences });
+  return Here.Versions - Source.Versions;
 }
 
 function nameHereOf(entry: Pair['entry']): string | undefined {
