@@ -185,7 +185,8 @@ export class BucketSettings {
     const { journal } = this.#parts;
     const rules = journal.paused(this.#bucket);
     if (rules === undefined) return;
-    if (isDeepStrictEqual(await this.#lifecycleRules(), disabled(rules))) await this.#putLifecycle(rules);
+    const here = await this.#lifecycleRules();
+    if (digestOf(here) === digestOf(disabled(rules))) await this.#putLifecycle(rules);
     await journal.notePaused(this.#bucket, undefined);
   }
 
