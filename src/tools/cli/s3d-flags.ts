@@ -81,7 +81,7 @@ export const S3D_COMMANDS = {
   },
   'wait-safe-to-stop': {
     summary: 'wait until the cluster tolerates a stop of the running node',
-    options: { '--timeout TIME': 'then exit with 1; default 10m' },
+    options: { '--timeout TIME': 'then exit with 1; default 10m', '--json': 'print JSON' },
     load: async () => (await import('./container/safe-to-stop.ts')).waitSafeToStop,
   },
   'rotate-key': {

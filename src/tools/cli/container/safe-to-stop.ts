@@ -4,7 +4,7 @@
 import { systemClock } from '../../../base/platform/clock.ts';
 import { isReady } from '../../../cluster/health/shard-state.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
-import { EXIT, misuse, say } from '../command.ts';
+import { EXIT, misuse, report, say } from '../command.ts';
 import { periodSeconds } from '../durations.ts';
 import { ClusterWatcher, type ClusterState } from '../commands/cluster-state.ts';
 import type { S3dFlags } from '../s3d-flags.ts';
@@ -16,8 +16,9 @@ const NOT_SERVING_MS = 30_000;
 
 export async function waitSafeToStop(
   settings: NodeSettings,
-  { timeout: limit = '10m' }: S3dFlags<'wait-safe-to-stop'>,
+  flags: S3dFlags<'wait-safe-to-stop'>,
 ): Promise<number> {
+  const { timeout: limit = '10m' } = flags;
   const endMs = systemClock.monotonicMs() + periodSeconds(limit) * 1_000;
   if (Number.isNaN(endMs)) throw misuse(`--timeout takes a time such as 10m, got "${limit}".`);
   const { id } = settings.node;
@@ -29,13 +30,15 @@ export async function waitSafeToStop(
       const nowMs = systemClock.monotonicMs();
       if (serves(id, cluster)) servedMs = nowMs;
       if (toleratesStop(cluster) || nowMs - servedMs >= NOT_SERVING_MS) {
-        say(`Node ${id} can stop.`);
+        report(flags, { node: id, is_safe: true }, [`Node ${id} can stop.`]);
         return EXIT.ok;
       }
       const reason = [cluster.health.summary, ...cluster.health.reasons.slice(0, 1)].join(' ');
-      const isOver = nowMs >= endMs;
-      if (isOver || reason !== said) say(`${isOver ? `Not safe after ${limit}` : 'Waiting'}. ${reason}`);
-      if (isOver) return EXIT.failed;
+      if (nowMs >= endMs) {
+        report(flags, { node: id, is_safe: false, reason }, [`Not safe after ${limit}. ${reason}`]);
+        return EXIT.failed;
+      }
+      if (reason !== said && flags.json !== true) say(`Waiting. ${reason}`);
       said = reason;
       await systemClock.sleep(POLL_MS);
     }
