@@ -204,3 +204,9 @@ export async function collect(source: AsyncIterable<Uint8Array>, limitBytes: num
   }
   return Buffer.concat(parts, total);
 }
+
+/** Releases the source of a body that will not be sent, and rethrows the reason. */
+export async function abandon(body: OutgoingBody, error: unknown): Promise<never> {
+  await body.bytes[Symbol.asyncIterator]().return?.();
+  throw error;
+}

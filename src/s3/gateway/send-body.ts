@@ -37,12 +37,6 @@ export function sendBody(exchange: HttpExchange, body: OutgoingBody): MaybePromi
   return body.fill === undefined ? sendPortions(exchange, body) : sendFilled(exchange, body, body.fill);
 }
 
-/** Releases the open shards and the memory of a body that will not be sent, and rethrows the reason. */
-export async function abandon(body: OutgoingBody, error: unknown): Promise<never> {
-  await body.bytes[Symbol.asyncIterator]().return?.();
-  throw error;
-}
-
 async function sendPortions(exchange: HttpExchange, body: OutgoingBody): Promise<void> {
   const { response } = exchange;
   let sent = 0;

@@ -2,12 +2,13 @@
 
 import type { OutgoingHttpHeaders } from 'node:http';
 import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
+import { abandon } from '../../base/core/body.ts';
 import type { S3Error } from '../../contracts/s3-errors.ts';
 import { sendableText } from './header-text.ts';
 import { sandboxHeaders } from './object-sandbox.ts';
 import type { GatewayReply } from './operation.ts';
 import type { HttpExchange } from './http-exchange.ts';
-import { abandon, endWith, sendBody } from './send-body.ts';
+import { endWith, sendBody } from './send-body.ts';
 import { endAfterDraining, unreadBodyOf } from './socket-body.ts';
 import { escapeXml, leaf } from './xml.ts';
 

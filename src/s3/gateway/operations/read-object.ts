@@ -7,11 +7,10 @@
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { invalidArgument, isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
 import { assert } from '../../../base/core/assert.ts';
-import { once } from '../../../base/core/body.ts';
+import { abandon, once } from '../../../base/core/body.ts';
 import { readFields, replyHeaders } from '../field-codec.ts';
 import { headerValue, sendableText } from '../header-text.ts';
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
-import { abandon } from '../send-body.ts';
 
 type Parameters = RequestOf<'HeadObject'>;
 
