@@ -20,7 +20,7 @@ const CHANCE_BYTES = 16;
 const NULL = { nullVersion: true } as const;
 
 export interface Successor {
-  readonly object: ObjectLocator;
+  readonly object: ObjectLocator & Write;
   readonly versioning: NonNullable<BucketRecord['versioning']>;
   /** The record to make current. It keeps its version id if that is later than the current one. */
   readonly record: ObjectRecord;
@@ -41,7 +41,7 @@ export async function nextVersion(
   // A lock proves that versioning is no longer suspended, even if this node has not seen that yet.
   const isLocked = replaced !== undefined && lockVerdict(replaced.record, context.clock.nowMs()) !== 'free';
   const isNull = versioning === 'Suspended' && !isLocked;
-  const kept = retained(context, object.bucket, { ...versionless, ...place });
+  const kept = retained(context, object, { ...versionless, ...place });
   const head = { ...replicated(context, object, kept), ...(isNull && NULL) };
   if (current === undefined) return { head, expected: 'absent' };
   const expected = { revision: current.revision };
@@ -96,20 +96,21 @@ export function replicated(
   return withReplication(viewed(context, bucket) ?? bucket, key, record);
 }
 
-/** Like `retained`, but an imported version has only the retention that it had at its source. */
-export function retainedUnlessImported(
-  context: ObjectContext,
-  { bucket, replica }: Write,
-  record: ObjectRecord,
-): ObjectRecord {
-  return replica?.isImported === true ? record : retained(context, bucket, record);
-}
-
-/** Applies the bucket's default retention to a record that has no retention. */
-export function retained(context: ObjectContext, bucket: BucketRecord, record: ObjectRecord): ObjectRecord {
-  if (record.retention !== undefined || !isLive(record)) return record;
+/**
+ * Applies the bucket's default retention to a record that has no retention. For an imported object it counts
+ * from now, because the sender chose the date. A version that is imported with its id has only the retention
+ * that the request gives.
+ */
+export function retained(context: ObjectContext, write: Write, record: ObjectRecord): ObjectRecord {
+  const { bucket, replica } = write;
+  const isImported = replica?.isImported === true;
+  if (record.retention !== undefined || !isLive(record) || (isImported && hasGivenId(write, record)))
+    return record;
   const settings = viewed(context, bucket)?.settings?.objectLock ?? bucket.settings?.objectLock;
-  const retention = defaultRetention(settings, Date.parse(record.modified));
+  const retention = defaultRetention(
+    settings,
+    isImported ? context.clock.nowMs() : Date.parse(record.modified),
+  );
   return retention === undefined ? record : { ...record, retention };
 }
 

@@ -17,7 +17,7 @@ import { unconditional } from '../conditions.ts';
 import { isKeyRefusal, unlockObject, type KeyRefusal } from '../customer-key.ts';
 import { addressOf, findRecord } from '../read/find-record.ts';
 import { checksumOfParts, sameChecksum, type ChecksumPlan } from './part-checksums.ts';
-import { replicaOf, retainedUnlessImported } from '../commit/next-version.ts';
+import { replicaOf, retained } from '../commit/next-version.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import { uploadAddressOf } from './upload-part.ts';
 import { versionName } from '../../metadata/subjects.ts';
@@ -131,7 +131,7 @@ async function assemble(
 function asReplica(context: ObjectContext, request: CompleteUploadRequest, made: ObjectRecord): ObjectRecord {
   const version = replicaOf(context, request);
   if (version === undefined) return made;
-  const { parts, ...record } = retainedUnlessImported(context, request, { ...made, ...version });
+  const { parts, ...record } = retained(context, request, { ...made, ...version });
   return parts === undefined || !record.etag.includes('-') ? record : { ...record, parts };
 }
 

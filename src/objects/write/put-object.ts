@@ -18,7 +18,7 @@ import {
 } from '../commit/commit-object.ts';
 import { unconditional } from '../conditions.ts';
 import { isKeyRefusal, newKeyRecord, unlock } from '../customer-key.ts';
-import { firstVersion, replicaOf, retainedUnlessImported, versioningOf } from '../commit/next-version.ts';
+import { firstVersion, replicaOf, retained, versioningOf } from '../commit/next-version.ts';
 import { addressOf } from '../read/find-record.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import { isQuotaRefusal, withRoomForObject } from '../commit/within-quota.ts';
@@ -80,7 +80,7 @@ function store(
     ...(request.checksum && { checksum: request.checksum }),
     // The embedded record must include the retention too.
     describe: (blobs, digests) =>
-      retainedUnlessImported(context, request, {
+      retained(context, request, {
         v: 1,
         size: body.lengthBytes,
         etag: digests.etag,

@@ -36,3 +36,21 @@ test('a slow write that another one overtook is ordered after it, by id and by d
   expect(isLaterVersion(head.versionId ?? '', current.versionId)).toBe(true);
   expect(head.modified).toBe(iso(2_000));
 });
+
+test('the default retention of a backdated import counts from the write, and an explicit one stays', async () => {
+  const objectLock = {
+    ObjectLockEnabled: 'Enabled',
+    Rule: { DefaultRetention: { Mode: 'COMPLIANCE', Days: 1 } },
+  };
+  const object = {
+    bucket: { ...bucket, settings: { objectLock } },
+    key: 'k',
+    replica: { isImported: true, modified: iso(0) },
+  };
+  const retentionOf = async (record) =>
+    (await nextVersion(context, { object, versioning: 'Enabled', record, current: undefined })).head
+      .retention;
+  expect(await retentionOf(recordAt(0))).toEqual({ mode: 'COMPLIANCE', until: iso(2_500 + 86_400_000) });
+  const retention = { mode: 'GOVERNANCE', until: iso(9_000) };
+  expect(await retentionOf({ ...recordAt(0), retention })).toEqual(retention);
+});
