@@ -231,9 +231,11 @@ const RULE = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expirat
         'NoSuchLifecycleConfiguration',
       );
       expect(await here('GetBucketTagging', { Bucket })).toMatchObject(Tagging);
+      expect(await codeOf(here('GetBucketPolicy', { Bucket }))).toBe('NoSuchBucketPolicy');
+
+      expect(await run(minio, Bucket, '--overwrite')).toMatchObject({ left: [{ Setting: 'policy' }] });
       const { Statement } = JSON.parse((await here('GetBucketPolicy', { Bucket })).Policy);
       expect(Statement.flatMap(({ Action }) => Action)).toEqual(['s3:GetObject']);
-
       expect(await run(minio, Bucket, '--overwrite', '--skip', 'policy')).toMatchObject({
         left: [],
         code: 0,
@@ -262,6 +264,62 @@ const RULE = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expirat
       await here('DeleteObject', { Bucket, Key: 'tmp/ours' });
       await there('DeleteObject', { Bucket, Key: 'deleted' });
       expect(await run(minio, Bucket)).toMatchObject({ code: 0, LeftHere: 1, SettingsCopied: 1 });
+    },
+    LIMIT_MS,
+  );
+
+  test(
+    'copies only the denials of a policy over a noncurrent version of ours, and names a bucket that it makes public',
+    async () => {
+      const Bucket = 'private';
+      const rule = { Principal: '*', Resource: `arn:aws:s3:::${Bucket}/*` };
+      const Statement = [
+        { ...rule, Effect: 'Allow', Action: 's3:GetObject' },
+        { ...rule, Effect: 'Deny', Action: 's3:PutObjectTagging' },
+      ];
+      const effectsHere = async () =>
+        JSON.parse((await here('GetBucketPolicy', { Bucket })).Policy).Statement.map(({ Effect }) => Effect);
+      for (const call of [there, here]) await call('CreateBucket', { Bucket });
+      await here('PutBucketVersioning', { Bucket, VersioningConfiguration: { Status: 'Enabled' } });
+      await here('PutObject', { Bucket, Key: 'tmp/ours', Body: 'the only copy' });
+      await here('DeleteObject', { Bucket, Key: 'tmp/ours' });
+      await there('PutObject', { Bucket, Key: 'k', Body: 'theirs' });
+      await there('PutBucketLifecycleConfiguration', { Bucket, LifecycleConfiguration: { Rules: [RULE] } });
+      await there('PutBucketPolicy', {
+        Bucket,
+        Policy: JSON.stringify({ Version: '2012-10-17', Statement }),
+      });
+      const left = ['lifecycle', 'policy'].map((Setting) => ({
+        Setting,
+        Reason: expect.stringContaining('only here'),
+      }));
+      expect(await run(minio, Bucket)).toMatchObject({ code: 1, Copied: 1, left, MadePublic: [] });
+      expect(await effectsHere()).toEqual(['Deny']);
+      expect(await run(minio, Bucket, '--overwrite')).toMatchObject({ code: 0, MadePublic: [Bucket] });
+      expect(await run(minio, Bucket)).toMatchObject({ code: 0, MadePublic: [] });
+      expect((await effectsHere()).sort()).toEqual(['Allow', 'Deny']);
+    },
+    LIMIT_MS,
+  );
+
+  test(
+    'gives copies the default retention that was set here, from the time of the import',
+    async () => {
+      const object = { Bucket: 'own-default', Key: 'k' };
+      const { Bucket } = object;
+      const Rule = { DefaultRetention: { Mode: 'GOVERNANCE', Days: 2 } };
+      for (const call of [there, here])
+        await call('CreateBucket', { Bucket, ObjectLockEnabledForBucket: true });
+      await here('PutObjectLockConfiguration', {
+        Bucket,
+        ObjectLockConfiguration: { ObjectLockEnabled: 'Enabled', Rule },
+      });
+      await there('PutObject', { ...object, Body: 'a' });
+      const earliestMs = Date.now() + 2 * DAY_MS;
+      expect(await run(minio, Bucket)).toMatchObject({ Copied: 1, left: [{ Setting: 'object-lock' }] });
+      expect(await run(minio, Bucket)).toMatchObject({ Updated: 0, left: [{ Setting: 'object-lock' }] });
+      const { ObjectLockRetainUntilDate } = await here('HeadObject', object);
+      expect(ObjectLockRetainUntilDate.getTime()).toBeGreaterThanOrEqual(earliestMs);
     },
     LIMIT_MS,
   );

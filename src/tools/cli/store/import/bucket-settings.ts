@@ -7,6 +7,7 @@
 //      and arrive in any order. The source's rules are written only once both sides are equal.
 //      They wait for --overwrite if this cluster has objects that no import has copied.
 //   3. A policy allows nothing here if copying the Block Public Access that may restrict it has failed.
+//   4. Its Allow statements wait for --overwrite if this cluster may have objects that the source has not.
 
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -16,6 +17,7 @@ import type { Store } from '../../../../net/client/index.ts';
 import { absent, isTransientFailure, stopIfFatal } from './failures.ts';
 import type { ImportReport } from './import-report.ts';
 import type { Journal, LifecycleRules } from './journal.ts';
+import { allowsAnything } from './portable-policy.ts';
 import type { S3Source } from './s3-source.ts';
 import { SETTINGS, type Parsed, type Setting } from './setting-table.ts';
 import { absentSetting } from './target.ts';
@@ -29,8 +31,15 @@ export interface SettingsParts {
   readonly skipped: readonly string[];
 }
 
-/** `extra`: everything of the source is here, and also objects that no import has copied. */
-export type ObjectsHere = 'equal' | 'incomplete' | 'extra';
+/** The result of comparing the objects of both sides. */
+export interface ObjectsHere {
+  /** Everything of the source is here. */
+  readonly isComplete: boolean;
+  /** The versions here that are not known to be copies from the source. */
+  readonly own: number;
+  /** The copies here whose originals were deleted at the source. */
+  readonly kept: number;
+}
 
 interface Wanted extends Parsed<unknown> {
   readonly name: string;
@@ -55,9 +64,9 @@ export class BucketSettings {
     this.#bucket = bucket;
   }
 
-  /** Whether the source has a setting. Call it after `copyBeforeObjects`. */
-  has(name: string): boolean {
-    return this.#wanted.some((wanted) => wanted.name === name && wanted.value !== undefined);
+  /** A setting of the source, if it has one. Call it after `copyBeforeObjects`. */
+  atSource(name: string): unknown {
+    return this.#wanted.find((wanted) => wanted.name === name)?.value;
   }
 
   async copyBeforeObjects(): Promise<void> {
@@ -69,29 +78,40 @@ export class BucketSettings {
     await this.#pauseLifecycle();
   }
 
-  async copyAfterObjects(objects: ObjectsHere): Promise<void> {
+  /** `objects` is undefined if the comparison did not finish. */
+  async copyAfterObjects(objects: ObjectsHere | undefined): Promise<void> {
     await this.#reporting('lifecycle', () => this.#resumeLifecycle());
     for (const wanted of this.#wanted.filter(({ setting }) => setting.precedesObjects !== true))
-      await this.#reporting(wanted.name, () =>
-        this.#copy(this.#restricted(wanted), this.#obstacleTo(wanted, objects)),
+      await this.#reporting(wanted.name, async () =>
+        this.#copy(await this.#restricted(wanted, objects), this.#obstacleTo(wanted, objects)),
       );
   }
 
-  #obstacleTo({ name }: Wanted, objects: ObjectsHere): string | undefined {
-    if (name !== 'lifecycle' || objects === 'equal') return undefined;
-    if (objects === 'incomplete')
+  #obstacleTo({ name }: Wanted, objects: ObjectsHere | undefined): string | undefined {
+    if (name !== 'lifecycle') return undefined;
+    if (objects?.isComplete !== true)
       return 'its rules could delete data, so they wait until all objects are copied';
-    if (this.#parts.overwrites) return undefined;
+    if (objects.own === 0 || this.#parts.overwrites) return undefined;
     return 'its rules could delete objects that exist only here; --overwrite applies them to those too';
   }
 
-  #restricted(wanted: Wanted): Wanted {
-    const { name, setting, value } = wanted;
-    if (name !== 'policy' || value === undefined || !this.#failed.has('public-access-block')) return wanted;
-    const leftOut =
-      'its Allow statements were left out, because Block Public Access was not copied; correct that, or pass --skip public-access-block';
-    const parsed = { value: setting.narrow?.(value), leftOut };
-    return { name, setting, source: digestOf(parsed), ...parsed };
+  async #restricted(wanted: Wanted, objects: ObjectsHere | undefined): Promise<Wanted> {
+    const { name, value } = wanted;
+    if (name !== 'policy' || typeof value !== 'string') return wanted;
+    if (this.#failed.has('public-access-block'))
+      return withoutGrants(
+        wanted,
+        'Block Public Access was not copied; correct that, or pass --skip public-access-block',
+      );
+    const hasOnlyCopies = objects?.own === 0 && objects.kept === 0;
+    if (hasOnlyCopies || this.#parts.overwrites || !allowsAnything(value)) return wanted;
+    const here = await this.#get(wanted);
+    const known = this.#parts.journal.setting(this.#bucket, name);
+    if (isWritten(wanted, here, known) || !this.#mayReplace(wanted, here, known)) return wanted;
+    return withoutGrants(
+      wanted,
+      'they could give access to objects that exist only here; --overwrite applies them to those too',
+    );
   }
 
   async #read(name: string, setting: Setting): Promise<void> {
@@ -106,13 +126,25 @@ export class BucketSettings {
     if ((value ?? leftOut ?? known) === undefined) return;
     const here = await this.#get(wanted);
     if (!this.#mayReplace(wanted, here, known)) return this.#keep(wanted, known);
-    if (!isWritten(wanted, here, known)) {
+    const isNew = !isWritten(wanted, here, known);
+    if (isNew) {
       if (obstacle !== undefined && value !== undefined) return this.#leave(name, obstacle);
       await this.#write(wanted, here);
       if (value !== undefined) this.#parts.report.countSetting(this.#bucket, name);
     }
     await this.#note(wanted, true);
+    if (isNew && name === 'policy' && value !== undefined) await this.#announceIfPublic();
     if (leftOut !== undefined) await this.#leave(name, leftOut);
+  }
+
+  /** The source may have blocked public access for its whole account, which no bucket setting shows. */
+  async #announceIfPublic(): Promise<void> {
+    const request = { Bucket: this.#bucket };
+    const status = await this.#store.getBucketPolicyStatus(request);
+    if (status.PolicyStatus.IsPublic !== true) return;
+    const block = await this.#store.getPublicAccessBlock(request).catch(absentSetting);
+    if (block?.PublicAccessBlockConfiguration.RestrictPublicBuckets !== true)
+      this.#parts.report.addPublicBucket(this.#bucket);
   }
 
   #mayReplace({ setting, value, leftOut }: Wanted, here: unknown, known: Known): boolean {
@@ -213,6 +245,14 @@ export class BucketSettings {
   #leave(name: string, reason: string): Promise<void> {
     return this.#parts.report.fail({ Bucket: this.#bucket, Setting: name }, reason);
   }
+}
+
+function withoutGrants({ name, setting, value }: Wanted, reason: string): Wanted {
+  const parsed = {
+    value: setting.narrow?.(value),
+    leftOut: `its Allow statements were left out, because ${reason}`,
+  };
+  return { name, setting, source: digestOf(parsed), ...parsed };
 }
 
 /** A document that this cluster cannot read counts as no setting, so that an outdated copy is removed. */

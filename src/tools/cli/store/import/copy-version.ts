@@ -66,6 +66,15 @@ export async function versionDifference(
     : 'a version that was written here is current; --overwrite makes that of the source current';
 }
 
+export async function hasCopy(
+  journal: Journal,
+  target: Target,
+  version: SourceVersion,
+  local: LocalKey,
+): Promise<boolean> {
+  return (await stateOf(journal, target, version, local)).isCopied;
+}
+
 async function stateOf(
   journal: Journal,
   { bucket }: Target,

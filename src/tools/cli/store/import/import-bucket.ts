@@ -5,13 +5,14 @@ import type { Store } from '../../../../net/client/index.ts';
 import { messageOf } from '../../../../base/core/errors.ts';
 import { NULL_VERSION } from '../../../../base/core/ids.ts';
 import { inParallel } from '../../../../base/platform/parallel.ts';
+import type { ObjectLockSettings } from '../../../../contracts/bucket-settings.ts';
 import { given } from '../../../../s3/gateway/header-text.ts';
 import { BucketSettings, type ObjectsHere, type SettingsParts } from './bucket-settings.ts';
-import { copyObject, objectDifference, type CopierParts } from './copier.ts';
-import { copyVersion, versionDifference } from './copy-version.ts';
+import { copyObject, knownCopy, objectDifference, type CopierParts } from './copier.ts';
+import { copyVersion, hasCopy, versionDifference } from './copy-version.ts';
 import { absent, retrying, SourceError, SourceUnreachableError, stopIfFatal } from './failures.ts';
 import type { Subject } from './import-report.ts';
-import type { Vanished } from './journal.ts';
+import type { Journal, Vanished } from './journal.ts';
 import type { ListedEntry } from './listed-entries.ts';
 import { addTo, LocalListing, localVersion, noTotals, type LocalKey } from './local-listing.ts';
 import { abortUpload } from './send-object.ts';
@@ -45,7 +46,7 @@ export async function importBucket(name: string, store: Store, parts: ImportPart
   const target = await prepare(name, store, parts, settings).catch(fail);
   if (target === false) return;
   const objects = await importObjects(target, parts).catch(fail);
-  await settings?.copyAfterObjects(objects === false ? 'incomplete' : objects);
+  await settings?.copyAfterObjects(objects === false ? undefined : objects);
 }
 
 async function prepare(
@@ -61,8 +62,8 @@ async function prepare(
   await settings?.copyBeforeObjects();
   return targetOf(store, name, {
     keepsTimes: settings !== undefined,
-    isVersioned: settings?.has('versioning') === true,
-    hasObjectLock: settings?.has('object-lock') === true,
+    isVersioned: settings?.atSource('versioning') !== undefined,
+    lock: settings?.atSource('object-lock') as ObjectLockSettings | undefined,
   });
 }
 
@@ -81,8 +82,8 @@ async function importObjects(target: Target, parts: ImportParts): Promise<Object
   for (const vanished of journal.vanished(target.bucket, target.copiesVersions))
     keptCopies += Number(await handleDeletedAtSource(target, vanished, parts));
   const surplus = await compare(target, parts);
-  if (report.failed !== failedBefore) return 'incomplete';
-  return surplus > keptCopies ? 'extra' : 'equal';
+  const own = Math.max(0, surplus - keptCopies);
+  return { isComplete: report.failed === failedBefore, own, kept: keptCopies };
 }
 
 async function* pairsOf(target: Target, { source }: ImportParts, here: LocalListing): AsyncGenerator<Pair> {
@@ -165,15 +166,15 @@ async function handleDeletedAtSource(
 }
 
 /**
- * Lists both sides again, and resolves with how many more versions this cluster has. An entry whose copy
- * failed in this run was reported already.
+ * Lists both sides again, and resolves with how many versions here are no copy of what the source lists. An
+ * entry whose copy failed in this run was reported already.
  */
 async function compare(target: Target, parts: ImportParts): Promise<number> {
   const { journal, report } = parts;
   const { bucket } = target;
   report.begin(bucket, 'comparing');
   const [here, Source] = [new LocalListing(target), noTotals()];
-  let Differences = 0;
+  let [Differences, copies] = [0, 0];
   for await (const { entry, local } of pairsOf(target, parts, here)) {
     addTo(Source, entry);
     report.count('compared');
@@ -181,13 +182,24 @@ async function compare(target: Target, parts: ImportParts): Promise<number> {
       'id' in entry
         ? await versionDifference(journal, target, entry, local)
         : objectDifference(journal, target, entry, local.current);
+    if (!entry.isMarker)
+      copies += Number(difference === undefined || (await isCopied(journal, target, { entry, local })));
     const hasFailed = journal.failureOf(bucket, entry.key, nameHereOf(entry)) === 'reported';
     if (hasFailed || difference !== undefined) Differences += 1;
     if (!hasFailed && difference !== undefined) await report.fail(subjectOf(target, entry), difference);
   }
   const Here = await here.totals();
   report.addComparison({ Bucket: bucket, Source, Here, Differences });
-  return Here.Versions - Source.Versions;
+  // A listing of objects omits the noncurrent versions.
+  const omitsVersions = target.hasVersions && !target.copiesVersions;
+  const all = omitsVersions ? await new LocalListing({ ...target, copiesVersions: true }).totals() : Here;
+  return all.Versions - copies;
+}
+
+/** Whether this cluster has a copy of an entry, even if that is outdated or not current. */
+async function isCopied(journal: Journal, target: Target, { entry, local }: Pair): Promise<boolean> {
+  if ('id' in entry) return hasCopy(journal, target, entry, local);
+  return knownCopy(journal, target, local.current) !== undefined;
 }
 
 function nameHereOf(entry: Pair['entry']): string | undefined {

@@ -48,6 +48,7 @@ export class ImportReport {
   readonly #copied = { objects: 0, bytes: 0, markers: 0, settings: 0, droppedLocks: 0, changedEtags: 0 };
   readonly #failed = { all: 0, settings: 0 };
   readonly #comparisons: Comparison[] = [];
+  readonly #publicBuckets: string[] = [];
   #activity = { bucket: '', step: 'copying' };
   #sentBytes = 0;
   #printedMs = systemClock.monotonicMs();
@@ -107,6 +108,11 @@ export class ImportReport {
     this.note(`${bucket}: copied the setting ${name}`);
   }
 
+  addPublicBucket(bucket: string): void {
+    this.#publicBuckets.push(bucket);
+    this.note(publicNotice(bucket));
+  }
+
   addComparison(comparison: Comparison): void {
     this.#comparisons.push(comparison);
   }
@@ -150,6 +156,7 @@ export class ImportReport {
       ETagsChanged: copied.changedEtags,
       SettingsCopied: copied.settings,
       SettingsNotCopied: this.#failed.settings,
+      MadePublic: this.#publicBuckets,
       Comparison: this.#comparisons,
     };
   }
@@ -173,6 +180,7 @@ export class ImportReport {
       `${copied.objects} objects copied (${bytesText(copied.bytes)})`,
       `${counts.unchanged} were here already`,
       ...others.filter(([count]) => count > 0).map(([count, text]) => `${count} ${text}`),
+      ...this.#publicBuckets.map((bucket) => `${bucket} is now PUBLIC`),
     ];
   }
 
@@ -198,6 +206,10 @@ export class ImportReport {
 async function emptied(file: FileHandle): Promise<FileHandle> {
   await file.truncate();
   return file;
+}
+
+function publicNotice(bucket: string): string {
+  return `${bucket}: the copied policy makes this bucket PUBLIC. If the source blocked that for its whole account, delete the policy here and pass --skip policy`;
 }
 
 function subjectText({ Bucket, Setting, Key, VersionId }: Subject): string {

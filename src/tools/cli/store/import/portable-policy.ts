@@ -1,5 +1,5 @@
-// Reduces a bucket policy of the source to the statements that mean the same here, so that it never grants
-// more than it did there.
+// Reduces a bucket policy of the source to the statements that mean the same here, so that its text never
+// grants more than it did there.
 //
 // Users and accounts of the source do not exist here, or belong to other people. An Allow statement is
 // therefore kept only if it names no particular caller. A Deny statement is always kept.
@@ -32,6 +32,10 @@ export function portablePolicy(text: string): PortablePolicy {
 /** What remains of a policy that this cluster refuses as a whole. */
 export function onlyDenials(text: string): string | undefined {
   return withStatements(text, statementsOf(text).filter(isDeny));
+}
+
+export function allowsAnything(text: string): boolean {
+  return !statementsOf(text).every(isDeny);
 }
 
 function statementsOf(text: string): readonly Statement[] {

@@ -202,7 +202,7 @@ function usesKms(headers: IncomingHttpHeaders): boolean {
   return encryptionOf(headers).ServerSideEncryption !== undefined;
 }
 
-/** The default retention of a bucket that has Object Lock only here. It starts with the import. */
+/** The default retention that was set here rather than copied. It starts with the import. */
 function ownRetentionOf({ target, found }: Sending): Properties {
   const retention = defaultRetention(target.ownLock, systemClock.nowMs());
   if (retention === undefined || found.properties.ObjectLockMode !== undefined) return {};

@@ -35,7 +35,7 @@ export async function updateTags(
 /** Resolves with true if the lock was changed. A lock is weakened or lifted only with `mayWeaken`. */
 export async function updateLock(
   { source, overwrites: mayWeaken }: { readonly source: S3Source; readonly overwrites: boolean },
-  { store, bucket }: Target,
+  { store, bucket, ownLock }: Target,
   entry: ListedEntry,
   copy: Copy,
 ): Promise<boolean> {
@@ -45,9 +45,10 @@ export async function updateLock(
   const Status = holdOf(wanted);
   const changesHold = Status !== holdOf(here);
   const [theirs, ours] = [retentionOf(wanted, nowMs), retentionOf(here, nowMs)];
-  const changesRetention = !isDeepStrictEqual(theirs, ours);
+  const hasOwnDefault = theirs.Mode === undefined && ownLock?.Rule !== undefined;
+  const changesRetention = !hasOwnDefault && !isDeepStrictEqual(theirs, ours);
   const keepsHold = !mayWeaken && changesHold && Status === 'OFF';
-  const keepsRetention = !mayWeaken && weakens(theirs, ours);
+  const keepsRetention = !mayWeaken && changesRetention && weakens(theirs, ours);
   if (changesHold && !keepsHold) await store.putObjectLegalHold({ ...copy, LegalHold: { Status } });
   if (changesRetention && !keepsRetention)
     await store.putObjectRetention({ ...copy, Retention: theirs, BypassGovernanceRetention: true });
