@@ -4,24 +4,27 @@
 //   1. Nothing is stopped or deleted unless a cluster record lists the node as removed.
 //   2. Outside the node's own directory, only what a node or `join` writes is deleted, and a disk only if it
 //      has the label of this node and cluster.
-//   3. The cluster record, the keys and the configuration go last, so an interrupted reset can be repeated.
+//   3. The cluster record, the keys and the configuration go last. Until they are gone, a marker file names
+//      them and stands for the proof of removal, so an interrupted reset can be repeated.
 
 import { existsSync } from 'node:fs';
-import { readdir, rm, stat } from 'node:fs/promises';
+import { readdir, readFile, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { isPredastoreError, messageOf } from '../../../base/core/errors.ts';
 import { nodeId, type NodeId } from '../../../base/core/ids.ts';
-import { replaceFile } from '../../../base/platform/atomic-file.ts';
+import { PRIVATE_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { silentLogger } from '../../../base/platform/log.ts';
 import { DESCRIPTION_FILE } from '../../../cluster/disks/history/disk-description.ts';
 import { MIRROR_FILE } from '../../../cluster/disks/mirror/mirror-format.ts';
 import {
+  candidateDirectories,
   findInstalledNode,
   NODE_FILES,
   parseEnvironment,
   readEnvironment,
+  readInstalledNode,
   SYSTEM_DIRECTORIES,
   type InstalledNode,
 } from '../../../cluster/enrollment/installed-node.ts';
@@ -65,6 +68,8 @@ const DISK_ENTRIES = [
   ...[PROBE_FILE, MIRROR_FILE, DESCRIPTION_FILE, LABEL_FILE],
 ];
 const SETUP_VARIABLES = ['PREDASTORE_NODE', 'PREDASTORE_BASE_PATH', 'PREDASTORE_CLUSTER_KEY_FILE'];
+/** In the configuration directory. Each line is the name of a file there that is to be deleted. */
+const MARKER_FILE = 'reset.unfinished';
 
 interface RemovedNode extends InstalledNode {
   readonly id: NodeId;
@@ -80,7 +85,10 @@ interface Deletions {
 
 export async function reset({ flags, environment }: Input<'reset'>): Promise<number> {
   const named = flags['config-dir'] ?? environment['PREDASTORE_CONFIG_DIR'];
-  const found = findInstalledNode(undefined, { ...environment, PREDASTORE_CONFIG_DIR: named });
+  const variables = { ...environment, PREDASTORE_CONFIG_DIR: named };
+  const interrupted = interruptedDirectory(candidateDirectories(undefined, variables));
+  if (interrupted !== undefined) return resume(interrupted, flags);
+  const found = findInstalledNode(undefined, variables);
   if (found === undefined) {
     report(flags, { reset: false, paths: [], notes: [] }, [
       'No node is set up here, so nothing was deleted.',
@@ -110,6 +118,35 @@ export async function reset({ flags, environment }: Input<'reset'>): Promise<num
     ...notes,
   ]);
   return EXIT.ok;
+}
+
+/** The first directory that has a node or what remains of one, if a reset has deleted its configuration. */
+function interruptedDirectory(candidates: readonly string[]): string | undefined {
+  const has = (directory: string, name: string): boolean => existsSync(join(directory, name));
+  const first = candidates.find((one) => has(one, NODE_FILES.config) || has(one, MARKER_FILE));
+  return first === undefined || has(first, NODE_FILES.config) ? undefined : first;
+}
+
+/** It asks nothing, because the operator has confirmed these deletions. */
+async function resume(directory: string, flags: Input<'reset'>['flags']): Promise<number> {
+  const paths = await remainsIn(directory);
+  const isDryRun = flags['dry-run'] === true;
+  if (!isDryRun) await deleteRemains(directory);
+  report(flags, { reset: !isDryRun, paths, notes: [] }, [
+    isDryRun
+      ? ['A reset was interrupted. Repeating it deletes:', ...paths].join('\n  ')
+      : 'The interrupted reset is finished. This machine can now run "predastore join" or "predastore init".',
+  ]);
+  return EXIT.ok;
+}
+
+/** The service user can write the marker, so it only selects among the entries of its own directory. */
+async function remainsIn(directory: string): Promise<readonly string[]> {
+  const names = (await readFile(join(directory, MARKER_FILE), 'utf8')).split('\n');
+  const { id, basePath } = readInstalledNode(directory);
+  const data = id === undefined ? [] : [dataDirectoryOf(basePath, nodeId(id)).path];
+  const settings = (await pathsIn(directory)).filter((path) => names.includes(basename(path)));
+  return [...data.filter((path) => existsSync(path)), ...settings];
 }
 
 /** A node that was down during its removal has an outdated record, so the cluster is asked. */
@@ -145,7 +182,7 @@ async function deletionsOf(node: RemovedNode): Promise<Deletions> {
   );
   const paths = [...outside.paths, peersDirectory(data), join(basePath, LOG_FILE), data.path, ...settings];
   const isInTheWay = (path: string): boolean =>
-    ![...paths, join(directory, NODE_FILES.environment)].includes(path) &&
+    ![...paths, join(directory, NODE_FILES.environment), join(directory, MARKER_FILE)].includes(path) &&
     !HARMLESS_ENTRY.test(basename(path)) &&
     ![directory, basePath].some((kept) => `${kept}/`.startsWith(`${path}/`));
   const others = [...(await pathsIn(directory)), ...(await pathsIn(basePath))].filter(isInTheWay);
@@ -193,14 +230,24 @@ async function stop({ directory, basePath, data }: RemovedNode): Promise<void> {
   await stopLeftoverServer(data.nats, { clock: systemClock, logger: silentLogger });
 }
 
-async function deleteNode(
-  { data, directory, configFile }: RemovedNode,
-  paths: readonly string[],
-): Promise<void> {
+async function deleteNode({ data, directory }: RemovedNode, paths: readonly string[]): Promise<void> {
   const last = paths.indexOf(data.path);
   const contents = (await pathsIn(data.path)).filter((path) => path !== layoutCopyFile(data));
-  const installed = paths.includes(configFile) ? [configFile] : [];
-  for (const path of [...paths.slice(0, last), ...contents, ...installed, ...paths.slice(last)]) {
+  await deleteAll([...paths.slice(0, last), ...contents]);
+  const names = paths.slice(last + 1).map((path) => `${basename(path)}\n`);
+  await replaceFile(join(directory, MARKER_FILE), names.join(''), PRIVATE_MODE);
+  await deleteAll([join(directory, NODE_FILES.config)]);
+  await deleteRemains(directory);
+}
+
+async function deleteRemains(directory: string): Promise<void> {
+  await deleteAll(await remainsIn(directory));
+  await removeSetupVariables(directory);
+  await deleteAll([join(directory, MARKER_FILE)]);
+}
+
+async function deleteAll(paths: readonly string[]): Promise<void> {
+  for (const path of paths) {
     await rm(path, { recursive: true, force: true }).catch((error: unknown) => {
       const remedy = 'Unmount it or correct its permissions, and repeat the command';
       throw new CommandError(
@@ -210,7 +257,11 @@ async function deleteNode(
       );
     });
   }
+}
+
+async function removeSetupVariables(directory: string): Promise<void> {
   const file = join(directory, NODE_FILES.environment);
+  if (!existsSync(file)) return;
   const kept = readEnvironment(directory)
     .split('\n')
     .filter((line) => !Object.keys(parseEnvironment(line)).some((name) => SETUP_VARIABLES.includes(name)))

@@ -1,0 +1,47 @@
+// `predastore reset` on machines that have joined and never started.
+
+import { spawnSync } from 'node:child_process';
+import { readdirSync } from 'node:fs';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { nodeId } from '../../../src/base/core/ids.ts';
+import { readLayoutCopy, writeLayoutCopy } from '../../../src/cluster/layout/layout-copy.ts';
+import { loadConfig } from '../../../src/contracts/config/load-config.ts';
+import { dataDirectoryOf } from '../../../src/storage/data-directory/data-directory.ts';
+import { PREDASTORE } from '../../support/cluster.ts';
+import { EnrollmentBench } from '../../support/enrollment-bench.ts';
+
+const bench = new EnrollmentBench();
+beforeAll(() => bench.start(), 120_000);
+afterAll(() => bench.close(), 60_000);
+
+/** Options of Node.js with which a process kills itself once it has deleted a file of this name. */
+function killedAfter(name) {
+  const script = `import files from 'node:fs/promises';
+    import { syncBuiltinESMExports } from 'node:module';
+    const { rm } = files;
+    files.rm = async (path, options) => {
+      await rm(path, options);
+      if (path.endsWith('/${name}')) process.kill(process.pid, 'SIGKILL');
+    };
+    syncBuiltinESMExports();`;
+  return ['--import', `data:text/javascript,${encodeURIComponent(script)}`];
+}
+
+test.each([
+  ['cluster.toml', 2],
+  ['encryption.key', 3],
+  ['environment', 4],
+])(
+  'a reset that was killed after deleting %s is finished by the next one',
+  async (name, machine) => {
+    const { id, directory, basePath, configFile } = await bench.join(machine, await bench.token());
+    const data = dataDirectoryOf(basePath, nodeId(id));
+    await writeLayoutCopy(data, { ...readLayoutCopy(data, loadConfig(configFile)), removed: [id] });
+    const command = [PREDASTORE, 'reset', '--yes', '--config-dir', directory];
+    const reset = (...options) => spawnSync(process.execPath, [...options, ...command], { encoding: 'utf8' });
+    expect(reset(...killedAfter(name))).toMatchObject({ signal: 'SIGKILL', stderr: '' });
+    expect(reset()).toMatchObject({ status: 0, stdout: expect.stringContaining('reset is finished') });
+    expect([readdirSync(directory), readdirSync(basePath)]).toEqual([[], []]);
+  },
+  120_000,
+);
