@@ -1,9 +1,11 @@
 // Reads the end of a log file for error messages, and the startup progress of a nats-server from its log.
 
-import { open } from 'node:fs/promises';
+import { constants, open } from 'node:fs/promises';
 import { messageOf, systemCodeOf } from '../../base/core/errors.ts';
 
 const TAIL_BYTES = 2_000;
+/** Root may read a log in a directory of the service user, who could put a link or a FIFO there. */
+const READ_FLAGS = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 const STREAM = /(Starting restore|Restored .*) for stream '([^']+)'/;
 /** Matches the process id, time and level, which the node's own log already has. */
 const PREFIX = /^\[\d+\] \S+ \S+ \[\w+\]\s*/;
@@ -13,7 +15,7 @@ const PREFIX = /^\[\d+\] \S+ \S+ \[\w+\]\s*/;
  */
 export async function tailOf(file: string, bytesMax = TAIL_BYTES): Promise<string> {
   try {
-    const log = await open(file);
+    const log = await open(file, READ_FLAGS);
     try {
       const { size } = await log.stat();
       const length = Math.min(size, bytesMax);

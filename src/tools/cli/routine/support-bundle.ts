@@ -6,7 +6,7 @@
 
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { lstat, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { arch, release, type } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { messageOf } from '../../../base/core/errors.ts';
@@ -128,10 +128,9 @@ async function addConfiguration(bundle: Bundle, input: BundleInput): Promise<voi
   for (const { id } of local.nodes) await addLog(bundle, `local/node-${id}.log`, local.logFile(id));
 }
 
-/** The service user owns the directory of the log, so root must not follow a link there. */
 async function addLog(bundle: Bundle, path: string, file: string): Promise<void> {
-  if ((await ifExists(lstat(file)))?.isFile() === true)
-    bundle.files.set(path, await tailOf(file, LOG_BYTES_MAX));
+  const text = await tailOf(file, LOG_BYTES_MAX);
+  if (text !== '') bundle.files.set(path, text);
 }
 
 function addNodes(bundle: Bundle, input: BundleInput): Promise<number> {
