@@ -4,8 +4,10 @@
 import type { Bus } from '../net/bus/connection.ts';
 import type { StorageNode } from '../contracts/config/config.ts';
 import { present } from '../base/core/assert.ts';
+import type { NodeId } from '../base/core/ids.ts';
 import { requireUnreservedId } from '../cluster/enrollment/activation.ts';
 import { startEnrollment } from '../cluster/enrollment/server/start-enrollment.ts';
+import { askOverBus } from '../cluster/health/observe.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
 import { finishRecovery, type FinishedRecovery } from '../cluster/node-recovery/finish-recovery.ts';
 import { endRecovery } from '../cluster/node-recovery/recovery-request.ts';
@@ -162,6 +164,7 @@ export class NodeParts {
       settings: this.#settings,
       layout: this.#layout,
       certificate: this.#resources.certificate,
+      isRunning: async (id: NodeId) => (await askOverBus(bus)(id, 'AdminStatus')) !== undefined,
     };
     const enrollment = await this.#parts.start(
       'enrollment',

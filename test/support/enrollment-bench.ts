@@ -46,6 +46,8 @@ export class EnrollmentBench {
   readonly host = `${this.network}.1`;
   readonly clusterKey = randomBytes(32);
   readonly logged: string[] = [];
+  /** The nodes that answer a request for their status. */
+  readonly running = new Set<number>([1]);
   /** Added to the node's clock. */
   aheadMs = 0;
   /** Takes the place of the endpoint while it is set. `serve` is the real one. */
@@ -84,7 +86,8 @@ export class EnrollmentBench {
       ...(options.hasOwnCertificate === true && { tls: { certFile: 'own.pem', keyFile: 'own.key' } }),
     };
     const { layout, plane: metadata, clusterKey } = this;
-    const plan = { settings, layout, metadata, directory, clusterKey, certificate: { current } };
+    const isRunning = (id: number): Promise<boolean> => Promise.resolve(this.running.has(id));
+    const plan = { isRunning, settings, layout, metadata, directory, clusterKey, certificate: { current } };
     this.enrollment = await startEnrollment(plan, runtime);
     await this.listen(this.host, current, (request, response) =>
       (this.intercept?.(this.serve) ?? this.serve)(request, response),

@@ -64,6 +64,7 @@ export async function admitMachine(
   };
   const draft = ownNodeOf(parts, request, { clusterId: cluster.id, id: idIn(claim(await tokens.read())) });
   if (recoveredNode === undefined) requireUsableAddress(layout.config, draft);
+  else await requireDown(parts, recoveredNode);
   if (request.step === 'probe') return probeMachine(parts, draft, sender);
   const { shared, files } = await collectNodeFiles(parts, draft.shardPort !== undefined);
   const config = validated(shared, draft);
@@ -91,6 +92,13 @@ function recoveredNodeOf({ layout }: EnrollmentParts, request: JoinRequest): num
   if (request.recovers !== true) return undefined;
   const { host, shardPort = layout.node.storage?.port } = request;
   return layout.config.nodes.find(({ storage }) => storage?.host === host && storage.port === shardPort)?.id;
+}
+
+async function requireDown({ isRunning }: EnrollmentParts, node: number): Promise<void> {
+  if (!(await isRunning(nodeId(node)))) return;
+  throw invalidRequest(
+    `node ${node} is running at this address, so no machine can take its place. Stop it first, or choose another address.`,
+  );
 }
 
 /** Uses only the local view, so that a request without the secret costs the cluster nothing. */

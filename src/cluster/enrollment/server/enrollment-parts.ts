@@ -3,6 +3,7 @@
 import type { webcrypto } from 'node:crypto';
 import type { ClusterLayout } from '../../layout/cluster-layout.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
+import type { NodeId } from '../../../base/core/ids.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { MemberTable } from '../../../metadata/metadata-store.ts';
 import type { JoinTokenTable } from '../../../metadata/tables/join-token-table.ts';
@@ -11,6 +12,8 @@ export interface EnrollmentParts extends Pick<Runtime, 'clock' | 'random' | 'log
   readonly settings: Pick<NodeSettings, 'encryptionKeyFile' | 'clusterKeyFile' | 'tls'>;
   readonly layout: Pick<ClusterLayout, 'self' | 'file' | 'config' | 'node' | 'record' | 'change'>;
   readonly members: Pick<MemberTable, 'list' | 'ring' | 'isFinalized'>;
+  /** Whether a node answers a request for its status now. */
+  readonly isRunning: (node: NodeId) => Promise<boolean>;
   readonly tokens: JoinTokenTable;
   /** Derived from the cluster key with which the node started. */
   readonly tokenKey: Buffer;

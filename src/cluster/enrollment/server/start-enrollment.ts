@@ -18,7 +18,7 @@ import type { AdminAnswers } from '../../../s3/service/handler.ts';
 
 const CLEANUP_INTERVAL_MS = 3_600_000;
 
-export interface EnrollmentPlan extends Pick<EnrollmentParts, 'settings' | 'layout'> {
+export interface EnrollmentPlan extends Pick<EnrollmentParts, 'settings' | 'layout' | 'isRunning'> {
   readonly metadata: Pick<MetadataPlane, 'members' | 'joinTokens'>;
   readonly directory: DataDirectory;
   readonly clusterKey: Uint8Array;
@@ -35,7 +35,7 @@ export interface Enrollment {
 }
 
 export async function startEnrollment(plan: EnrollmentPlan, runtime: Runtime): Promise<Enrollment> {
-  const { settings, layout, directory, certificate, clusterKey } = plan;
+  const { settings, layout, directory, certificate, clusterKey, isRunning } = plan;
   const { members, joinTokens: tokens } = plan.metadata;
   const { clock, random } = runtime;
   const logger = runtime.logger.child({ part: 'enrollment' });
@@ -44,7 +44,17 @@ export async function startEnrollment(plan: EnrollmentPlan, runtime: Runtime): P
     tokenKey: tokenKeyOf(clusterKey),
     authority: { pem: pemOf(ca.certificate), key: ca.key },
   };
-  const parts: EnrollmentParts = { settings, layout, members, tokens, clock, random, logger, ...secrets };
+  const parts: EnrollmentParts = {
+    settings,
+    layout,
+    members,
+    isRunning,
+    tokens,
+    clock,
+    random,
+    logger,
+    ...secrets,
+  };
   const stopping = new AbortController();
   const tasks = [removeOldTokens(parts, stopping.signal)];
   const { self } = layout;

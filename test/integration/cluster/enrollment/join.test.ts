@@ -126,8 +126,12 @@ port = 9991`,
     await expectRefusal({ ...token, ...reply }, /the secret of the token is wrong/);
   });
 
-  test('a machine that recovers gets the id of the node at its address, and any other a new one', async () => {
-    const lost = await bench.join(250, await bench.token(), { recovers: true });
+  test('a machine that recovers gets the id of the node at its address once that is down, and any other a new one', async () => {
+    const token = await bench.token();
+    bench.running.add(7);
+    await expect(bench.join(250, token, { recovers: true })).rejects.toThrow('node 7 is running');
+    bench.running.delete(7);
+    const lost = await bench.join(250, token, { recovers: true });
     const directory = dataDirectoryOf(lost.basePath, nodeId(7));
     expect(lost.id).toBe(7);
     expect(await readRecoveryRequest(directory)).toMatchObject({ isPrepared: true, hasPeers: true });
