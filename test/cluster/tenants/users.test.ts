@@ -99,6 +99,7 @@ test('a repeated command prints the same key, and IAM knows the user', async () 
   expect(stdout).toContain(`AWS_SECRET_ACCESS_KEY=${app.credentials.secretAccessKey}\n`);
   expect(stdout).toContain(`AWS_ENDPOINT_URL=${machine.endpoint}\n`);
   expect(stderr).toContain('the same key as before');
+  expect(stderr).toMatch(/photos already exists and belongs to account .*, so the user is in that account/);
   expect((await admin.iam.listUsers({})).Users).toMatchObject([{ UserName: 'app' }]);
   expect((await admin.iam.listAccessKeys({ UserName: 'app' })).AccessKeyMetadata).toMatchObject([
     { AccessKeyId: app.credentials.accessKeyId },

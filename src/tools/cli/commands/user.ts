@@ -50,7 +50,19 @@ function add(input: Input<'user'>, named: Filter & { readonly name: string }): P
     report(flags, { ...added, ...settings }, FORMATS[format](settings));
     if (flags.json === true) return EXIT.ok;
     // Print this to standard error, because a shell evaluates standard output.
-    const notes = [...additionNotes(added, await accountLabels(calls)), ...connectionNotes(settings)];
+    const label = await accountLabels(calls);
+    const existing = buckets.find((bucket) => !added.created_buckets.includes(bucket));
+    const isImplied = named.account === undefined && existing !== undefined;
+    const owner = label(added.user.account);
+    const notes = [
+      ...(isImplied
+        ? [
+            `The bucket ${existing} already exists and belongs to account ${owner}, so the user is in that account and can read what the bucket holds.`,
+          ]
+        : []),
+      ...additionNotes(added, label),
+      ...connectionNotes(settings),
+    ];
     process.stderr.write(`${notes.join('\n')}\n`);
     return EXIT.ok;
   });
