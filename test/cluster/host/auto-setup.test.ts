@@ -34,7 +34,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   const running = children.filter((child) => (child.exitCode ?? child.signalCode) === null);
-  await Promise.all(running.map((child) => child.kill() && once(child, 'close')));
+  await Promise.all(running.filter((child) => child.kill()).map((child) => once(child, 'close')));
   await rm(directory, { recursive: true, force: true });
 }, LIMIT_MS);
 

@@ -52,8 +52,7 @@ const NEVER = new AbortController().signal;
 export function callDirectly(
   parts: ServerParts,
   operation: ServedOperation,
-  parameters: object,
-  options: DirectOptions,
+  { parameters, options }: { readonly parameters: object; readonly options: DirectOptions },
   onEnd: (code?: string) => void,
 ): Promise<DirectReply> {
   const { context, body, signal = NEVER } = options;

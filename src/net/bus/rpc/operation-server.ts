@@ -179,7 +179,7 @@ export class OperationServer implements DirectCalls {
   #direct(listening: Listening, parameters: object, options: DirectOptions): Promise<DirectReply> {
     const startedMs = this.#parts.clock.monotonicMs();
     this.#directCalls += 1;
-    return callDirectly(this.#parts, listening.operation, parameters, options, (code) => {
+    return callDirectly(this.#parts, listening.operation, { parameters, options }, (code) => {
       this.#directCalls -= 1;
       this.#count(listening, startedMs, code);
       this.#noteIdle();

@@ -187,7 +187,7 @@ export class SegmentShardReader implements ShardReader {
       return { first, count, bytes };
     };
     if (this.#readAtOnce(file, bytes, position)) return open(bytes.length);
-    return pace.readInPool(file, bytes, position, open, failRead);
+    return pace.readInPool(file, bytes, position, { onRead: open, onError: failRead });
   }
 
   #readAtOnce(file: OpenFile, target: Buffer, position: number): boolean {

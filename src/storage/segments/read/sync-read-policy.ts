@@ -40,8 +40,10 @@ export class SyncReadPolicy {
     file: OpenFile,
     target: Uint8Array,
     position: number,
-    onRead: (bytes: number) => T,
-    onError: (error: unknown) => never,
+    {
+      onRead,
+      onError,
+    }: { readonly onRead: (bytes: number) => T; readonly onError: (error: unknown) => never },
   ): Promise<T> {
     const begunMs = this.#clock.monotonicMs();
     return file.pread(target, position).then((got) => {

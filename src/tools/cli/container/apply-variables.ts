@@ -18,35 +18,50 @@ import type { SetupVariables } from './variables.ts';
 /** Resolves with a sentence for each change. Throws `invalid-config` before it changes anything. */
 export async function applyVariables(
   configDirectory: string,
-  { key, region, address, port, tls, domains }: SetupVariables,
+  variables: SetupVariables,
 ): Promise<readonly string[]> {
+  const { key, region, address } = variables;
   const document = new ConfigDocument(join(configDirectory, NODE_FILES.config));
-  const stored = String(document.root['region']);
-  if (region !== undefined && region.text !== stored) {
-    const problem = `${region.from} is ${region.text}, but the buckets of this volume are in region ${stored}`;
-    throw misuse(`${problem}. Set it to ${stored}, or use a new volume.`);
-  }
+  requireRegion(String(document.root['region']), region);
   const [own = {}] = [...document.entries('storage'), ...document.entries('gateway')];
   const host = address ?? String(own['host']);
   await requireOwnAddress(host);
-  const s3 = document.table('s3');
   // The engine forwards published ports to an address of the container that changes between starts.
-  if (own['s3'] !== false) s3['host'] ??= isIPv6(host) ? '::' : '0.0.0.0';
+  if (own['s3'] !== false) document.table('s3')['host'] ??= isIPv6(host) ? '::' : '0.0.0.0';
   const changed = [
     document.set(own, 'host', address) && `the address of the node is now ${host}`,
-    document.set(s3, 'port', port) && `the S3 port is now ${String(port)}`,
-    document.set(s3, 'tls', tls, true) && `the S3 port now serves ${tls === true ? 'HTTPS' : 'plain HTTP'}`,
-    document.set(s3, 'domains', domains) && `the domains are now ${String(domains)}`,
+    ...applyEndpoint(document, variables),
     key && document.set(firstKeyOf(document), 'access_key_id', key.id) && `the first key is now ${key.id}`,
   ];
   const secretFile = join(configDirectory, FIRST_KEY.secret_access_key_file);
   document.validate(new Map(key && [[secretFile, key.secret]]));
-  if (key !== undefined && (await ifExists(readFile(secretFile, 'utf8')))?.trim() !== key.secret) {
-    await replaceFile(secretFile, `${key.secret}\n`, PRIVATE_MODE);
+  if (await replaceSecret(secretFile, key?.secret))
     changed.push('the first key has a new secret, and the old one no longer works');
-  }
   await document.save();
   return changed.filter((change) => typeof change === 'string');
+}
+
+function requireRegion(stored: string, region: SetupVariables['region']): void {
+  if (region === undefined || region.text === stored) return;
+  const problem = `${region.from} is ${region.text}, but the buckets of this volume are in region ${stored}`;
+  throw misuse(`${problem}. Set it to ${stored}, or use a new volume.`);
+}
+
+/** Returns a sentence for each change, and false for each setting that stays. */
+function applyEndpoint(document: ConfigDocument, { port, tls, domains }: SetupVariables): (string | false)[] {
+  const s3 = document.table('s3');
+  return [
+    document.set(s3, 'port', port) && `the S3 port is now ${String(port)}`,
+    document.set(s3, 'tls', tls, true) && `the S3 port now serves ${tls === true ? 'HTTPS' : 'plain HTTP'}`,
+    document.set(s3, 'domains', domains) && `the domains are now ${String(domains)}`,
+  ];
+}
+
+/** Resolves with whether the file was changed. */
+async function replaceSecret(file: string, secret: string | undefined): Promise<boolean> {
+  if (secret === undefined || (await ifExists(readFile(file, 'utf8')))?.trim() === secret) return false;
+  await replaceFile(file, `${secret}\n`, PRIVATE_MODE);
+  return true;
 }
 
 /** Throws `invalid-config` unless this container can listen on the address. */
