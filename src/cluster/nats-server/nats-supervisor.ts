@@ -246,7 +246,7 @@ export class NatsSupervisor {
   /** The last lines of the server's log, for error messages. */
   async #logTail(): Promise<string> {
     const files = [join(this.#options.directory, 'nats.out'), this.#logFile];
-    return (await Promise.all(files.map(tailOf))).join('');
+    return (await Promise.all(files.map((file) => tailOf(file)))).join('');
   }
 }
 
