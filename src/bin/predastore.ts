@@ -3,7 +3,6 @@
 // codes.
 
 import { CommandError, EXIT, say } from '../tools/cli/command.ts';
-import { selectVolume } from '../tools/cli/container/volume-location.ts';
 import { isUniformJson } from '../tools/cli/json-output.ts';
 import { runCommand } from '../tools/cli/run-command.ts';
 import { processOutput } from '../tools/cli/store/output.ts';
@@ -26,10 +25,14 @@ for (const stream of [process.stdout, process.stderr]) {
   stream.on('error', (error) => process.exit(isNotRead(error) ? NOT_READ : EXIT.failed));
 }
 
-// In a container, commands find the node on the volume.
-selectVolume({}, process.env);
+async function main(): Promise<number> {
+  // In a container, commands find the node on the volume.
+  if (process.env['PREDASTORE_AUTO_SETUP'] !== undefined)
+    (await import('../tools/cli/container/volume-location.ts')).selectVolume({}, process.env);
+  return runCommand(process.argv.slice(2), { environment: process.env, output: processOutput });
+}
 
-runCommand(process.argv.slice(2), { environment: process.env, output: processOutput }).then(
+main().then(
   (code) => process.exit(code),
   (error: unknown) => {
     if (isNotRead(error)) process.exit(NOT_READ);

@@ -8,7 +8,6 @@
 import { EXIT, say } from '../tools/cli/command.ts';
 import { flagsOfFirstProcess } from '../tools/cli/container/first-process.ts';
 import { translateMinioCommand } from '../tools/cli/container/minio-command.ts';
-import { selectVolume } from '../tools/cli/container/volume-location.ts';
 import { commandHelp } from '../tools/cli/help.ts';
 import { S3D_COMMANDS, parseS3dFlags, s3dHelp } from '../tools/cli/s3d-flags.ts';
 import { messageOf, isPredastoreError } from '../base/core/errors.ts';
@@ -27,6 +26,7 @@ async function main(line: readonly string[]): Promise<number> {
   if (flags['help'] === true) say(command ? commandHelp(`s3d ${name}`, { ...command, details }) : s3dHelp());
   else if (flags['version'] === true) say(`s3d ${releaseText(RUNNING_RELEASE)}`);
   else {
+    const { selectVolume } = await import('../tools/cli/container/volume-location.ts');
     const volume = selectVolume(flags, process.env);
     const { resolveSettings } = await import('../tools/cli/s3d-settings.ts');
     if (command !== undefined)

@@ -1,8 +1,7 @@
 // Replaces account names in the options of any command by ids, so that handlers see only ids.
 //
-// `--help` loads this module, so it imports the client only if an option holds a name.
+// `--help` loads this module, so it imports other layers only if an option holds an account.
 
-import { isAccountName } from '../../contracts/accounts.ts';
 import type { Context } from './command-table.ts';
 import type { Command, Flags } from './command.ts';
 import { STORE } from './shared-options.ts';
@@ -16,6 +15,8 @@ export async function withAccountIds(
 ): Promise<Flags> {
   const isStore = command.shared === STORE;
   const flags: Flags = { ...(isStore && { account: environment['PREDASTORE_ACCOUNT'] }), ...input.flags };
+  if (ACCOUNT_OPTIONS.every((option) => flags[option] === undefined)) return input.flags;
+  const { isAccountName } = await import('../../contracts/accounts.ts');
   const isName = (value: unknown): value is string => typeof value === 'string' && isAccountName(value);
   const options = ACCOUNT_OPTIONS.filter((option) => [flags[option]].flat().some(isName));
   if (options.length === 0) return input.flags;

@@ -2,8 +2,8 @@
 // beside it.
 //
 // The image names /etc/predastore/cluster.toml and its key in variables. While no such file is mounted, those
-// defaults give way to the directory `config` on the volume. Every command loads this module, so it imports
-// nothing heavy.
+// defaults give way to the directory `config` on the volume. Commands load this module, so it imports nothing
+// heavy.
 
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
