@@ -7,7 +7,6 @@
 
 import { EXIT, say } from '../tools/cli/command.ts';
 import { flagsOfFirstProcess } from '../tools/cli/container/first-process.ts';
-import { translateMinioCommand } from '../tools/cli/container/minio-command.ts';
 import { commandHelp } from '../tools/cli/help.ts';
 import { S3D_COMMANDS, parseS3dFlags, s3dHelp } from '../tools/cli/s3d-flags.ts';
 import { messageOf, isPredastoreError } from '../base/core/errors.ts';
@@ -15,11 +14,15 @@ import { isJournal, withPriority } from '../base/platform/journal.ts';
 import { releaseText, RUNNING_RELEASE } from '../base/platform/version.ts';
 
 const MISUSES: readonly string[] = ['invalid-config', 'invalid-key-file'];
+/** The first word of a command line that was written for MinIO. */
+const MINIO_WORDS: readonly string[] = ['minio', 'server'];
 
 async function main(line: readonly string[]): Promise<number> {
   const isHealthCheck = line.length === 1 && line[0] === 'ready';
   const whole = isHealthCheck ? [...line, ...(await flagsOfFirstProcess())] : line;
-  const { args, notices } = translateMinioCommand(whole, process.env);
+  const { args, notices } = MINIO_WORDS.includes(whole[0] ?? '')
+    ? (await import('../tools/cli/container/minio-command.ts')).translateMinioCommand(whole, process.env)
+    : { args: whole, notices: [] };
   const [name, command] = Object.entries(S3D_COMMANDS).find(([word]) => word === args[0]) ?? [];
   const flags = parseS3dFlags(args.slice(command === undefined ? 0 : 1), command?.options);
   const details = 'It also takes the options of s3d, which select the node; see s3d --help.';
