@@ -397,7 +397,7 @@ test('an operator sees a user in the list of keys, and ends it', async () => {
   const user = await userWithKey(await operatorsKey(), 'unwanted');
   const line = (await cluster.predastore('key', 'list')).text
     .split('\n')
-    .find((one) => one.includes('unwanted'));
+    .find((one) => one.startsWith('PDSU') && one.includes('unwanted'));
   expect(line).toContain('the IAM user unwanted');
   const entry = { access_key_id: /PDSU\w+/.exec(line)[0] };
   await expect(cluster.ask(1, 'AdminLimitKey', { ...entry, policy: '' })).rejects.toThrow(
