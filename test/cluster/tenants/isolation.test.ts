@@ -89,6 +89,7 @@ const ADMIN_REQUESTS = {
   AdminCreateJoinToken: () => exampleOf(operations.AdminCreateJoinToken),
   AdminRevokeJoinToken: () => exampleOf(operations.AdminRevokeJoinToken),
   AdminMaintenance: () => ({}),
+  AdminRestart: () => ({}),
   AdminMembership: () => ({ count: true }),
   AdminRemoveSite: ({ site }) => ({ name: site }),
   AdminReplication: () => ({ action: 'resume' }),

@@ -36,7 +36,6 @@ export const MEMBERS_WITHOUT_ROW = {
   ReplicaModifications: 'a flag',
   ReplicaModified: 'tested with replica headers',
   ReplicaSources: 'tested with replica headers',
-  ImportedAs: 'tested with replica headers',
   ReplicaVersionId: 'tested with replica headers',
   RoleArn: 'tested with STS: the trust policy of the role decides',
   SourceBucket: 'tested with the snapshot operations',
