@@ -7,6 +7,7 @@
 
 import { EXIT, say } from '../tools/cli/command.ts';
 import { flagsOfFirstProcess } from '../tools/cli/container/first-process.ts';
+import type { CommandLine } from '../tools/cli/container/minio-command.ts';
 import { commandHelp } from '../tools/cli/help.ts';
 import { S3D_COMMANDS, parseS3dFlags, s3dHelp } from '../tools/cli/s3d-flags.ts';
 import { messageOf, isPredastoreError } from '../base/core/errors.ts';
@@ -17,12 +18,17 @@ const MISUSES: readonly string[] = ['invalid-config', 'invalid-key-file'];
 /** The first word of a command line that was written for MinIO. */
 const MINIO_WORDS: readonly string[] = ['minio', 'server'];
 
+/** Completes the health check of the image, and translates a command line that was written for MinIO. */
+async function commandLineOf(line: readonly string[]): Promise<CommandLine> {
+  if (line.length === 1 && line[0] === 'ready')
+    return { args: [...line, ...(await flagsOfFirstProcess())], notices: [] };
+  if (!MINIO_WORDS.includes(line[0] ?? '')) return { args: line, notices: [] };
+  const { translateMinioCommand } = await import('../tools/cli/container/minio-command.ts');
+  return translateMinioCommand(line, process.env);
+}
+
 async function main(line: readonly string[]): Promise<number> {
-  const isHealthCheck = line.length === 1 && line[0] === 'ready';
-  const whole = isHealthCheck ? [...line, ...(await flagsOfFirstProcess())] : line;
-  const { args, notices } = MINIO_WORDS.includes(whole[0] ?? '')
-    ? (await import('../tools/cli/container/minio-command.ts')).translateMinioCommand(whole, process.env)
-    : { args: whole, notices: [] };
+  const { args, notices } = await commandLineOf(line);
   const [name, command] = Object.entries(S3D_COMMANDS).find(([word]) => word === args[0]) ?? [];
   const flags = parseS3dFlags(args.slice(command === undefined ? 0 : 1), command?.options);
   const details = 'It also takes the options of s3d, which select the node; see s3d --help.';

@@ -178,10 +178,9 @@ afterAll(() => sites.close(), 60_000);
 
 test('every operation is generated or has a test of its own', () => {
   const admin = ADMIN_OPERATIONS.filter(({ name, readOnly }) => readOnly || name in ADMIN_REQUESTS);
-  const covered = [...BUCKET_OPERATIONS, ...admin].map(({ name }) => name);
   expect(
     [
-      ...covered,
+      ...[...BUCKET_OPERATIONS, ...admin].map(({ name }) => name),
       ...TESTED_BY_NAME,
       // test/integration/s3/gateway/other-services.test.ts sends them as another tenant.
       ...['TagResource', 'UntagResource'],

@@ -133,15 +133,16 @@ export class BucketSettings {
       if (value !== undefined) this.#parts.report.countSetting(this.#bucket, name);
     }
     await this.#note(wanted, true);
-    if (isNew && name === 'policy' && value !== undefined) await this.#announceIfPublic();
+    if (isNew) await this.#announceIfPublic(wanted);
     if (leftOut !== undefined) await this.#leave(name, leftOut);
   }
 
   /** The source may have blocked public access for its whole account, which no bucket setting shows. */
-  async #announceIfPublic(): Promise<void> {
+  async #announceIfPublic({ name, value }: Wanted): Promise<void> {
+    if (name !== 'policy' || value === undefined) return;
     const request = { Bucket: this.#bucket };
     const status = await this.#store.getBucketPolicyStatus(request);
-    if (status.PolicyStatus.IsPublic !== true) return;
+    if (!status.PolicyStatus.IsPublic) return;
     const block = await this.#store.getPublicAccessBlock(request).catch(absentSetting);
     if (block?.PublicAccessBlockConfiguration.RestrictPublicBuckets !== true)
       this.#parts.report.addPublicBucket(this.#bucket);

@@ -45,8 +45,7 @@ export async function updateLock(
   const Status = holdOf(wanted);
   const changesHold = Status !== holdOf(here);
   const [theirs, ours] = [retentionOf(wanted, nowMs), retentionOf(here, nowMs)];
-  const hasOwnDefault = theirs.Mode === undefined && ownLock?.Rule !== undefined;
-  const changesRetention = !hasOwnDefault && !isDeepStrictEqual(theirs, ours);
+  const changesRetention = replaces(theirs, ours, ownLock);
   const keepsHold = !mayWeaken && changesHold && Status === 'OFF';
   const keepsRetention = !mayWeaken && changesRetention && weakens(theirs, ours);
   if (changesHold && !keepsHold) await store.putObjectLegalHold({ ...copy, LegalHold: { Status } });
@@ -54,6 +53,12 @@ export async function updateLock(
     await store.putObjectRetention({ ...copy, Retention: theirs, BypassGovernanceRetention: true });
   if (keepsHold || keepsRetention) throw lockedLongerHere();
   return changesHold || changesRetention;
+}
+
+/** Where the source has no retention, the default of this bucket stays. */
+function replaces(theirs: Retention, ours: Retention, ownLock: Target['ownLock']): boolean {
+  const hasOwnDefault = theirs.Mode === undefined && ownLock?.Rule !== undefined;
+  return !hasOwnDefault && !isDeepStrictEqual(theirs, ours);
 }
 
 function holdOf(lock: { readonly ObjectLockLegalHoldStatus?: 'ON' | 'OFF' }): 'ON' | 'OFF' {
