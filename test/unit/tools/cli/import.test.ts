@@ -66,6 +66,7 @@ describe('a policy', () => {
       getBucketPolicy: async () => ({ Policy }),
       putBucketPolicy: async (request) => ({ Policy } = request),
       getBucketLifecycleConfiguration: async () => ({}),
+      getBucketPolicyStatus: async () => ({ PolicyStatus: { IsPublic: false } }),
     };
     const journal = {
       setting: (_, name) => noted.get(name),
@@ -82,7 +83,7 @@ describe('a policy', () => {
       const report = { fail: async ({ Setting }) => failed.push(Setting), countSetting: () => undefined };
       const settings = new BucketSettings({ source: { setting }, journal, report, skipped: [] }, store, 'b');
       await settings.copyBeforeObjects();
-      await settings.copyAfterObjects(true);
+      await settings.copyAfterObjects({ isComplete: true, own: 0, kept: 0 });
       return [JSON.parse(Policy).Statement, failed];
     };
     expect(await runImport(false)).toEqual([[deny], ['public-access-block', 'policy']]);
