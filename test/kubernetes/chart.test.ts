@@ -1,4 +1,5 @@
 // The Helm chart on a real kube-apiserver, and its pods in namespaces. The tests build on each other.
+// They need root and the Kubernetes programs, so they are skipped unless `make test-kubernetes` runs them.
 
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
