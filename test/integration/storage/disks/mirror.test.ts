@@ -178,7 +178,8 @@ test('a mirror that was begun before deleted KMS keys were erased from the view 
   await one.start(2);
   await one.untilMirrors('current');
   const { ino } = await stat(fileOf(2));
-  expect(one.carried.mirrors.outdated()).toEqual([]);
+  // A new process has to assume an earlier mirror on every disk until it has replaced or removed the file.
+  await until(async () => one.carried.mirrors.outdated().length === 0);
   one.node.fail(2, 'ENOSPC', ['create']);
   await one.plane.keyErasure.compactView({ fingerprint: 'keys', revision: 0 }, new AbortController().signal);
   expect(one.carried.mirrors.outdated()).toEqual([expect.stringContaining('Disk 2 may still have')]);
