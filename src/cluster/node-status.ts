@@ -42,6 +42,8 @@ export interface StatusSources {
   /** Absent on a fenced node. */
   readonly reencoding?: () => Pick<ReplyOf<'AdminStatus'>, 'reencoding'>;
   /** Absent on a fenced node. */
+  readonly members?: { readonly isAboutToGrow: boolean };
+  /** Absent on a fenced node. */
   readonly features?: { status(): StatusFields };
   /** Of the S3 endpoint; absent: it has none. */
   readonly certificate: Pick<ServedCertificate, 'expiresMs'> | undefined;
@@ -132,7 +134,8 @@ function redundancyOf(
   const shards = shardsOf(sources);
   const hasShards = pending === 0 && shards.shards_missing === 0 && shards.shards_unchecked === undefined;
   const members = natsNodes(sources.config);
-  const isChanging = sources.layout.record?.metadata?.change !== undefined;
+  const isChanging =
+    sources.layout.record?.metadata?.change !== undefined || sources.members?.isAboutToGrow === true;
   const holders = members.filter((node) => servers?.includes(natsServerName(node)));
   return {
     ...(replicas && {

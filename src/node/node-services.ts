@@ -275,7 +275,7 @@ export class NodeServices {
       firstCode: this.#settings.firstCode,
       ...stored,
     });
-    const reported = { ...sources, features: this.#features, reencoding: reencoding.status };
+    const reported = { ...sources, members, features: this.#features, reencoding: reencoding.status };
     const reports = await this.#startReports(bus, ring, reported);
     const reach = await this.#startPeerWatch({ layout, ring, membership, shards });
     const logger = this.#runtime.logger.child({ part: 'ring' });

@@ -72,6 +72,8 @@ export class MetadataMembers {
   readonly #unfitUntilMs = new Map<NodeId, number>();
   #retryAtMs = 0;
   #pauses = 0;
+  /** The last attempt at an automatic change found too few nodes running. */
+  #lacksNodes = false;
 
   private constructor(parts: MembersParts, streams: StreamAdmin) {
     this.#parts = parts;
@@ -101,6 +103,14 @@ export class MetadataMembers {
         members.#removeReturnedServer(new ServerAdmin(system)),
       );
     return members;
+  }
+
+  /** Whether this node is the only member and is about to add two more, which interrupts requests. */
+  get isAboutToGrow(): boolean {
+    const { layout, participant } = this.#parts;
+    const [only, other] = natsNodes(layout.config);
+    if (only?.id !== layout.self || other !== undefined) return false;
+    return participant.waiting === undefined && !this.#lacksNodes && this.#hasWork();
   }
 
   stop(): Promise<void> {
@@ -185,6 +195,7 @@ export class MetadataMembers {
     const { layout, participant, system, runtime } = this.#parts;
     if (participant.phase !== 'serving') return STEP_MS;
     if (!this.#hasWork() || !(await task.whenChosen(this.#isCoordinator()))) {
+      this.#lacksNodes = false;
       this.#waitFor(undefined);
       return IDLE_MS;
     }
@@ -239,6 +250,7 @@ export class MetadataMembers {
       isUnfit(node.id) ? { ...node, ring: 'outside' as const } : node,
     );
     const plan = automaticPlan({ ...situation, nodes });
+    this.#lacksNodes = plan === undefined;
     if (plan === undefined) return IDLE_MS;
     try {
       await this.#begin(situation, plan);

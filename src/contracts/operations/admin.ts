@@ -162,7 +162,9 @@ export const adminStatus = operation('AdminStatus', {
       integer([1, 65_535], 'A node id.'),
       'Nodes that run an embedded NATS server, also those that are joining or leaving.',
     ).optional(),
-    metadata_changing: flag('A change of the metadata members is in progress; absent if none is.').optional(),
+    metadata_changing: flag(
+      'A change of the metadata members is due or running; absent if none is.',
+    ).optional(),
     unreachable_ports: unreachablePorts.optional(),
     view_problem: text(1024, 'Why the node cannot read from its metadata view; absent if it can.').optional(),
     config_conflicts: list(

@@ -132,6 +132,9 @@ test(
         expect(printed).toBe(join!.replace('pdjoin1_…', secret));
         await setUpMachine(printed);
       }
+      // The metadata is about to move to three servers, which would interrupt the following commands.
+      const { caught_up: isCaughtUp, metadata_nodes: holders } = await site.health(() => true);
+      expect(isCaughtUp && holders.length < 3).toBe(false);
       expect(await site.run(site.first, rest.join('\n'))).toContain('no admin rights');
       expect((await site.health()).failures_tolerated).toBe(1);
     } finally {
