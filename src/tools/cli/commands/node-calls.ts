@@ -93,7 +93,7 @@ export class NodeCalls {
     const configured = config === undefined ? [] : storageNodes(config).map(({ id }) => id);
     const membership =
       config === undefined
-        ? ((await this.#call(undefined, 'AdminMembership', {})) as Membership)
+        ? await this.askAny('AdminMembership', {})
         : await firstAnswer(configured.map((id) => this.report(id, 'AdminMembership')));
     return { ids: membersOf(configured, membership), membership };
   }

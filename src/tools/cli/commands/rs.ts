@@ -10,12 +10,10 @@ import { systemClock } from '../../../base/platform/clock.ts';
 import type { Input } from '../command-table.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { withCalls, type NodeAnswer, type NodeCalls } from './node-calls.ts';
-import { showProgress } from './wait-until.ts';
+import { showProgress, waitUntil } from './wait-until.ts';
 
 const POLL_MS = 500;
 const PROGRESS_INTERVAL_MS = 10_000;
-/** How long `--wait` goes on while no node answers. */
-const SILENCE_MAX_MS = 60_000;
 /** Requests fail for a few seconds when a third machine joins and the metadata moves to three servers. */
 const OUTAGE_MAX_MS = 30_000;
 const LIMIT_MIB_MAX = 100_000;
@@ -41,8 +39,9 @@ export async function rs(input: Input<'rs'>): Promise<number> {
   return withCalls(input, async (calls) => {
     const isChange = request.action !== undefined;
     if (isChange) await retryingOutage(() => change(calls, request));
-    const read = (): Promise<Status> => (flags.wait === true ? untilSettled(calls) : statusOf(calls));
-    const status = await (isChange ? retryingOutage(read) : read());
+    const read = (): Promise<Status> => statusOf(calls);
+    const first = await (isChange || flags.wait === true ? retryingOutage(read) : read());
+    const status = flags.wait === true ? await untilSettled(calls, first) : first;
     report(flags, status, describe(status));
     if (flags.wait === true && status.reencoding?.state === 'paused')
       throw new CommandError(EXIT.failed, 'Re-encoding is paused. Continue it with predastore rs resume.');
@@ -151,23 +150,18 @@ function nodeReportOf(answer: NodeAnswer<Reply>): NodeReport {
 }
 
 /** Waits until re-encoding is done or paused, and prints its progress to standard error meanwhile. */
-async function untilSettled(calls: NodeCalls): Promise<Status> {
-  let answeredMs = systemClock.monotonicMs();
-  let printedMs = answeredMs;
-  for (let waitMs = 0; ; waitMs = POLL_MS) {
-    await systemClock.sleep(waitMs);
-    const status = await statusOf(calls).catch((error: unknown) => {
-      if (systemClock.monotonicMs() - answeredMs > SILENCE_MAX_MS) throw error;
-      return undefined;
-    });
-    if (status === undefined) continue;
-    answeredMs = systemClock.monotonicMs();
+async function untilSettled(calls: NodeCalls, first: Status): Promise<Status> {
+  let status = first;
+  let printedMs = systemClock.monotonicMs();
+  await waitUntil(async () => {
+    status = await statusOf(calls);
     const state = status.reencoding?.state;
-    if (state === undefined || state === 'done' || state === 'paused') return status;
-    if (answeredMs - printedMs < PROGRESS_INTERVAL_MS) continue;
-    printedMs = answeredMs;
-    process.stderr.write(`${progressLine(status)}\n`);
-  }
+    if (state === undefined || state === 'done' || state === 'paused') return undefined;
+    if (systemClock.monotonicMs() - printedMs < PROGRESS_INTERVAL_MS) return '';
+    printedMs = systemClock.monotonicMs();
+    return progressLine(status);
+  });
+  return status;
 }
 
 function describe(status: Status): readonly string[] {

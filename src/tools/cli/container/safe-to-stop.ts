@@ -4,13 +4,13 @@
 import { systemClock } from '../../../base/platform/clock.ts';
 import { isReady } from '../../../cluster/health/shard-state.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
-import { EXIT, misuse, report, say } from '../command.ts';
+import { EXIT, misuse, report } from '../command.ts';
 import { periodSeconds } from '../durations.ts';
 import { ClusterWatcher, type ClusterState } from '../commands/cluster-state.ts';
+import { waitUntil } from '../commands/wait-until.ts';
 import type { S3dFlags } from '../s3d-flags.ts';
 import { accessOfSettings } from './node-access.ts';
 
-const POLL_MS = 2_000;
 /** A node that has not served for this long may stop. An election, when no node is ready, is shorter. */
 const NOT_SERVING_MS = 30_000;
 
@@ -24,27 +24,19 @@ export async function waitSafeToStop(
   const { id } = settings.node;
   const watcher = new ClusterWatcher(accessOfSettings(settings));
   let servedMs = systemClock.monotonicMs();
-  try {
-    for (let said = ''; ;) {
-      const cluster = await watcher.assess();
-      const nowMs = systemClock.monotonicMs();
-      if (serves(id, cluster)) servedMs = nowMs;
-      if (toleratesStop(cluster) || nowMs - servedMs >= NOT_SERVING_MS) {
-        report(flags, { node: id, is_safe: true }, [`Node ${id} can stop.`]);
-        return EXIT.ok;
-      }
-      const reason = [cluster.health.summary, ...cluster.health.reasons.slice(0, 1)].join(' ');
-      if (nowMs >= endMs) {
-        report(flags, { node: id, is_safe: false, reason }, [`Not safe after ${limit}. ${reason}`]);
-        return EXIT.failed;
-      }
-      if (reason !== said && flags.json !== true) say(`Waiting. ${reason}`);
-      said = reason;
-      await systemClock.sleep(POLL_MS);
-    }
-  } finally {
-    await watcher.close();
-  }
+  let reason: string | undefined;
+  const look = async (): Promise<string | undefined> => {
+    const cluster = await watcher.assess();
+    const nowMs = systemClock.monotonicMs();
+    if (serves(id, cluster)) servedMs = nowMs;
+    const isSafe = toleratesStop(cluster) || nowMs - servedMs >= NOT_SERVING_MS;
+    reason = isSafe ? undefined : [cluster.health.summary, ...cluster.health.reasons.slice(0, 1)].join(' ');
+    return reason === undefined || nowMs >= endMs ? undefined : `Waiting. ${reason}`;
+  };
+  await waitUntil(look, { isCostly: true }).finally(() => watcher.close());
+  const line = reason === undefined ? `Node ${id} can stop.` : `Not safe after ${limit}. ${reason}`;
+  report(flags, { node: id, is_safe: reason === undefined, reason }, [line]);
+  return reason === undefined ? EXIT.ok : EXIT.failed;
 }
 
 /** Waiting does not help a cluster that lacks nothing, even if it tolerates no failure. */
