@@ -194,7 +194,8 @@ scenario('the Helm chart (needs `make test-kubernetes`)', () => {
     await pods!.start(2, 32);
     await pods!.publishNames();
     await stopping;
-    expect(hook).toMatch(/Waiting[^]*can stop/);
+    expect(hook).toContain('Waiting.');
+    expect(hook).toContain('Node 2 can stop.');
     await predastore(0, 'status', '--caught-up');
   });
 
