@@ -12,6 +12,7 @@ import { fileURLToPath } from 'node:url';
 import type { S3Client } from '@aws-sdk/client-s3';
 import { endpointOf } from '../../src/tools/cli/local/endpoint-probe.ts';
 import { loadConfig } from '../../src/contracts/config/load-config.ts';
+import { readPointer } from '../../src/storage/data-directory/metadata-location.ts';
 import { runningProcess, signalProcess } from '../../src/storage/data-directory/process-record.ts';
 import { readInstalledNode } from '../../src/cluster/enrollment/installed-node.ts';
 import { natsRecordFile } from '../../src/cluster/nats-server/nats-supervisor.ts';
@@ -243,7 +244,8 @@ export class Machine {
   }
 
   async #pids(): Promise<number[]> {
-    const nats = await runningProcess(natsRecordFile(join(this.nodeDir, 'nats')));
+    const metadata = readPointer(this.nodeDir)?.path ?? this.nodeDir;
+    const nats = await runningProcess(natsRecordFile(join(metadata, 'nats')));
     return [await this.pid(), nats?.pid].filter((pid) => pid !== undefined);
   }
 

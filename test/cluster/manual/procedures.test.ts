@@ -14,6 +14,7 @@ let site: Deployment;
 beforeAll(async () => {
   site = await Deployment.create();
   await site.setUp({ domains: [''], code: '1+0' });
+  await site.first.json('config', 'set', 's3.signature_v2', 'none');
   await site.first.s3(5).send(new CreateBucketCommand({ Bucket: 'photos' }));
 }, WAIT_MS);
 
@@ -76,6 +77,9 @@ test(
     site.reinstall(site.first);
     await follow('disks.md', 'The disk with the data directory or the metadata', 4);
     await site.expectIntact();
+    expect(await site.first.json('config', 'get', 's3.signature_v2')).toMatchObject({
+      settings: [{ stored: 'none', values: [{ value: 'none', source: 'cluster' }] }],
+    });
   },
   WAIT_MS,
 );
@@ -98,6 +102,8 @@ test(
   async () => {
     await follow('disks.md', 'Put the metadata on a faster disk', 1);
     await site.expectIntact();
+    // The cleanup must still find both s3d and its NATS server.
+    expect(await site.first.signal('SIGCONT')).toBe(2);
   },
   WAIT_MS,
 );
