@@ -14,6 +14,7 @@ import { mayBeOperatorKey } from '../auth/operator-keys.ts';
 import { PolicyProblem } from '../auth/policy/document.ts';
 import type { SecretCipher } from '../auth/secret-cipher.ts';
 import { assumedRecord, roleKeyExpiryMs, type RoleTables } from '../auth/sessions/role-identity.ts';
+import { SECRET_REPEAT_MINUTES } from '../contracts/accounts.ts';
 import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
@@ -86,13 +87,14 @@ export class UserKeys implements UserKeyStore {
 
   /**
    * The newest active key that an operator has created for a user from CreateUser, or else a new one. The
-   * record of the user stands as the creator of such a key. The secret of a tenant's key is never returned.
+   * record of the user stands as the creator of such a key. The secret of a tenant's key is never returned,
+   * and that of an operator's key only in its first minutes.
    */
   async keyForOperator(
     record: AccessKeyRecord,
     createsAnother: boolean,
-  ): Promise<{ readonly id: string; readonly secret: string; readonly isNew: boolean }> {
-    const { keys, cipher } = this.#parts;
+  ): Promise<{ readonly id: string; readonly secret?: string; readonly isNew: boolean }> {
+    const { keys, cipher, clock } = this.#parts;
     const [newest] = keys
       .ofAccount(record.account)
       .filter((key) => isFirstKeyOf(key, record) && key.status === undefined)
@@ -100,7 +102,11 @@ export class UserKeys implements UserKeyStore {
       .sort((a, b) => (a.created < b.created ? 1 : -1));
     const secret =
       newest === undefined || createsAnother ? undefined : cipher.decrypt(newest.id, newest.secret);
-    if (newest !== undefined && secret !== undefined) return { id: newest.id, secret, isNew: false };
+    if (newest !== undefined && secret !== undefined) {
+      // A node whose clock was ahead may have dated the key in the future.
+      const isRecent = Math.abs(clock.nowMs() - Date.parse(newest.created)) < SECRET_REPEAT_MINUTES * 60_000;
+      return { id: newest.id, isNew: false, ...(isRecent && { secret }) };
+    }
     const key = await this.#create(grantedUser(record, lineageAfter(record.id, undefined)), async () => {
       if ((await keys.current(record.id))?.created !== record.created)
         throw new S3Error('NoSuchEntity', `The user ${record.name} was removed meanwhile.`);

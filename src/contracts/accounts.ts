@@ -4,6 +4,8 @@
 export const ACCOUNTS_PER_PAGE_MAX = 1000;
 export const USERS_PER_PAGE_MAX = 200;
 export const USER_BUCKETS_MAX = 10;
+/** For this long a repeated addition returns the secret of its key, because the first reply may be lost. */
+export const SECRET_REPEAT_MINUTES = 10;
 
 /** It begins with a letter, so that it cannot be mistaken for an id. */
 export const ACCOUNT_NAME = '^[a-z][a-z0-9-]{0,62}$';

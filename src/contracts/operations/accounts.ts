@@ -4,6 +4,7 @@ import {
   ACCOUNT_ID,
   ACCOUNT_NAME,
   ACCOUNTS_PER_PAGE_MAX,
+  SECRET_REPEAT_MINUTES,
   USER_BUCKETS_MAX,
   USERS_PER_PAGE_MAX,
 } from '../accounts.ts';
@@ -96,7 +97,7 @@ export const adminAddUser = operation('AdminAddUser', {
   grantsAccess: true,
   returnsSecret: true,
   about:
-    'Creates an IAM user who may use only the objects of the named buckets, the buckets that are missing, and an access key. A repeated request returns the same key.',
+    'Creates an IAM user who may use only the objects of the named buckets, the buckets that are missing, and an access key. A repeated request returns the same key, and its secret only while the key is new.',
   subject: 's3.admin.adduser',
   errors: [
     'BucketAlreadyExists',
@@ -123,7 +124,10 @@ export const adminAddUser = operation('AdminAddUser', {
   reply: {
     user: object(userEntry),
     access_key_id: text(128, 'The newest active key that this operation has created for the user.'),
-    secret_access_key: text(128, 'Its secret.'),
+    secret_access_key: text(
+      128,
+      `Its secret. Absent if the key is older than ${SECRET_REPEAT_MINUTES} minutes.`,
+    ).optional(),
     region: text(64, 'The region of the cluster.'),
     created_buckets: list(USER_BUCKETS_MAX, text([1, 255]), 'The buckets that this request created.'),
     is_new_user: flag('This request created the user.'),

@@ -94,18 +94,19 @@ export class Users {
     const user = existing(slot);
     const key = await keys.userKeys.keyForOperator(user, request.new_key === true);
     const outcome = { is_new_user: isNewUser, is_new_key: key.isNew };
-    logger.warn('an operator obtained the key of a user', {
+    logger.warn('an operator added or changed a user', {
       name,
       account,
       id: key.id,
       buckets,
       readOnly,
+      isKeyDisclosed: key.secret !== undefined,
       ...outcome,
     });
     return {
       user: describe(user, metadata.accessKeys.ofAccount(account)),
       access_key_id: key.id,
-      secret_access_key: key.secret,
+      ...(key.secret !== undefined && { secret_access_key: key.secret }),
       region: service.region,
       created_buckets: createdBuckets,
       ...outcome,

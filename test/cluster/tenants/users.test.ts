@@ -9,6 +9,7 @@ import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { connect } from '@nats-io/transport-node';
 import { signHeaders } from '../../../src/auth/signer.ts';
 import { documentedCommands } from '../../support/documented-commands.ts';
+import { NodeClocks } from '../../support/faults/node-clocks.ts';
 import { Machines } from '../../support/machines.ts';
 import { isInstalled } from '../../support/outside-client.ts';
 import { until } from '../../support/until.ts';
@@ -18,7 +19,7 @@ jest.setTimeout(300_000);
 const testIf = (condition) => (condition ? test : test.skip);
 const [WITH_AWS, AS_VARIABLES, WITH_RCLONE] = documentedCommands('users.md', 'Add a user', 3);
 const Bucket = 'photos';
-let machines, machine, admin, app, printedByInit;
+let machines, clocks, machine, admin, app, printedByInit;
 
 const credentialsOf = (key) => ({ accessKeyId: key.access_key_id, secretAccessKey: key.secret_access_key });
 
@@ -71,7 +72,8 @@ async function adminStatus({ credentials }, operation, body = {}) {
 
 beforeAll(async () => {
   machines = await Machines.create();
-  machine = machines.add();
+  clocks = new NodeClocks(machines.directory);
+  machine = machines.add({ environment: { NODE_OPTIONS: clocks.processFlags(1).join(' ') } });
   printedByInit = (await machine.predastore('init', ...machine.setupFlags)).stdout;
   const { accessKeyId, secretAccessKey } = machine.access;
   admin = clientsOf({ accessKeyId, secretAccessKey });
@@ -310,4 +312,20 @@ test('names, deleted ids and users survive a restore from a metadata backup', as
   expect(await json('account list')).toEqual(before);
   expect(await lists(app)).toBe('OK');
   expect((await run('account create again --id 111122223333')).stderr).toContain('was deleted');
+});
+
+test('after ten minutes, a repeated command no longer prints the secret', async () => {
+  const line = 'user add late --bucket photos';
+  const { access_key_id: id, secret_access_key: secret } = await json(line);
+  await machine.stop();
+  await clocks.setAhead(1, 11 * 60_000);
+  await machine.start();
+  const [repeated, updated] = [await run(line), await run(`${line} --update`)];
+  expect([repeated, updated]).toEqual(
+    [1, 0].map((code) => ({ code, stdout: '', stderr: expect.stringContaining('add --new-key') })),
+  );
+  const reply = await json(`${line} --update`);
+  expect(reply).toMatchObject({ access_key_id: id, user: { access_key_ids: [id] } });
+  expect(JSON.stringify([repeated, updated, reply])).not.toContain(secret);
+  expect(await lists(await addUser('late --bucket photos --new-key'))).toBe('OK');
 });

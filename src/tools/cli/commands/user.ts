@@ -1,11 +1,11 @@
 // `predastore user` adds, lists and removes the IAM users of applications.
 
 import { counted } from '../../../cluster/health/phrases.ts';
-import { ACCOUNT_ID, USER_BUCKETS_MAX } from '../../../contracts/accounts.ts';
+import { ACCOUNT_ID, SECRET_REPEAT_MINUTES, USER_BUCKETS_MAX } from '../../../contracts/accounts.ts';
 import { IAM_NAME } from '../../../contracts/iam.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { Input } from '../command-table.ts';
-import { EXIT, misuse, notFound, report } from '../command.ts';
+import { CommandError, EXIT, misuse, notFound, report } from '../command.ts';
 import { tableLines } from '../table.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { clientSettingsOf, connectionNotes, formatOf, FORMATS } from './client-settings.ts';
@@ -46,7 +46,9 @@ function add(input: Input<'user'>, named: Filter & { readonly name: string }): P
   return withCalls(input, async (calls, access) => {
     const request = { ...named, buckets, read_only: readOnly, update, new_key: newKey };
     const added = await calls.askAny('AdminAddUser', request);
-    const settings = clientSettingsOf(access, added);
+    const { secret_access_key: secret } = added;
+    if (secret === undefined) return reportWithoutSecret(flags, added);
+    const settings = clientSettingsOf(access, { ...added, secret_access_key: secret });
     report(flags, { ...added, ...settings }, FORMATS[format](settings));
     if (flags.json === true) return EXIT.ok;
     // Print this to standard error, because a shell evaluates standard output.
@@ -66,6 +68,16 @@ function add(input: Input<'user'>, named: Filter & { readonly name: string }): P
     process.stderr.write(`${notes.join('\n')}\n`);
     return EXIT.ok;
   });
+}
+
+/** Without --update the caller expects a key, and must not go on with none or with the one it had before. */
+function reportWithoutSecret(flags: Flags, added: ReplyOf<'AdminAddUser'>): number {
+  const state = `user ${added.user.name} is ${accessText(added.user)}`;
+  const hidden = `The secret of its key ${added.access_key_id} is not shown, because the key is older than ${SECRET_REPEAT_MINUTES} minutes. For another key, add --new-key.`;
+  if (flags.update !== true) throw new CommandError(EXIT.failed, `the existing ${state}. ${hidden}`);
+  if (flags.json === true) report(flags, added, []);
+  else process.stderr.write(`The ${state}. ${hidden}\n`);
+  return EXIT.ok;
 }
 
 function additionNotes(added: ReplyOf<'AdminAddUser'>, label: AccountLabel): readonly string[] {

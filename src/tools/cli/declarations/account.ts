@@ -47,7 +47,8 @@ account of the first key in the configuration`,
     ...JSON_OPTION,
   },
   details: `A user may read, write, list and delete the objects of its buckets. It cannot change their policies or other
-settings, create keys, or use the admin API. Repeating user add prints the same key again. For example:
+settings, create keys, or use the admin API. Repeating user add prints the same key for ten minutes; after
+that, only --new-key prints one. For example:
   eval "$(predastore user add app --bucket photos)" && aws s3 ls s3://photos`,
   load: async () => (await import('../commands/user.ts')).user,
 } as const;

@@ -103,10 +103,13 @@ async function addUser(
   reload: () => void,
 ): Promise<() => void> {
   const reply = await session.admin('AdminAddUser', request);
+  const { secret_access_key: secret } = reply;
   return () => {
     reload();
     if (request.update === true && !reply.is_new_key) note('The user was updated on every node.');
-    else showCredentials(session, `Access key of ${request.name}`, reply);
+    else if (secret === undefined)
+      note('This user already exists. For another key, choose "Add key".', 'bad');
+    else showCredentials(session, `Access key of ${request.name}`, { ...reply, secret_access_key: secret });
     if (reply.created_buckets.length > 0)
       note(
         `Created ${countText(reply.created_buckets.length, 'bucket')}: ${reply.created_buckets.join(', ')}.`,
