@@ -14,6 +14,8 @@ const UNIT = 'predastore.service';
 const DROP_IN = `etc/systemd/system/${UNIT}.d/data-dir.conf`;
 /** The unit hides these from the node, with ProtectHome and PrivateTmp. */
 const HIDDEN_DIRECTORY = /^\/(home|root|run\/user|tmp|var\/tmp)(\/|$)/;
+/** `systemctl enable` and `disable` print such a line before the reason of a failure. */
+const LINK_NOTICE = /^(Created symlink|Removed) /;
 const COMMAND_TIMEOUT_MS = 60_000;
 
 /** The operating system. Tests replace it. */
@@ -125,7 +127,7 @@ export class SystemdUnit {
   async #systemctl(...args: readonly string[]): Promise<string> {
     const { ok, output } = await this.#system.run('systemctl', ...args);
     if (ok) return output;
-    const reason = output.split('\n')[0] ?? '';
+    const reason = output.split('\n').find((line) => !LINK_NOTICE.test(line)) ?? output;
     throw new PredastoreError(
       'internal',
       `systemctl ${args.join(' ')} failed: ${reason} (see ${this.logCommand})`,

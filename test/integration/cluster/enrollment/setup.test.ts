@@ -286,6 +286,21 @@ describe('systemd', () => {
     expect(await readFile(dropIn, 'utf8')).toContain('ReadWritePaths="/srv/100%% s3"');
     expect(await unit.isRunning()).toBe(false);
   });
+
+  test('names the reason of a failed start, not the link that enabling has created', async () => {
+    await mkdir(join(directory, 'run/systemd/system'), { recursive: true });
+    const output = [
+      'Created symlink /etc/systemd/system/multi-user.target.wants/predastore.service.',
+      'Job for predastore.service failed because the control process exited with error code.',
+    ].join('\n');
+    const failing: System = {
+      root: directory,
+      run: (...words) =>
+        words.includes('enable') ? Promise.resolve({ ok: false, output }) : system().run(...words),
+    };
+    const unit = (await findSystemService(failing, '/srv/s3')).unit!;
+    await expect(unit.start()).rejects.toThrow(/failed: Job for predastore.service failed.*journalctl/);
+  });
 });
 
 test('the environment file is read as systemd reads it', () => {
