@@ -407,5 +407,5 @@ function memberAdvice(nodes: readonly NodeObservation[]): readonly string[] {
 }
 
 function replacementOf(id: number): string {
-  return `Node ${id} is a metadata member. If it is permanently lost, run "predastore metadata remove ${id} --force", which may need a spare node.`;
+  return `Node ${id} is a metadata member. If it is permanently lost, replace its machine with "predastore node replace ${id} --force". "predastore metadata remove ${id} --force" takes only that role from it, and may need a spare node.`;
 }

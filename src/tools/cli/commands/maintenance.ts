@@ -73,7 +73,7 @@ function copiesText(now: NonNullable<ReplyOf<'AdminMaintenance'>['copies']>): st
 }
 
 function lifecycleText(now: NonNullable<ReplyOf<'AdminMaintenance'>['lifecycle']>): string {
-  const others = now.holder === '' ? '' : `, node ${now.holder} had it`;
+  const others = now.holder === '' ? '' : `, last run by node ${now.holder}`;
   return [
     now.running ? 'expiring objects' : `last pass ended ${now.completed || 'never'}${others}`,
     `${now.examined} examined`,

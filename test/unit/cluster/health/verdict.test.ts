@@ -324,6 +324,7 @@ describe('while the metadata members change', () => {
 test('a silent node comes with the command that it may need', () => {
   const advice = (members, nodes) => verdict([up(1, { metadata_members: members }), ...nodes]).reasons.join();
   expect(advice([1, 2, 3], [up(2), down(3)])).toContain('"predastore metadata remove 3 --force"');
+  expect(advice([1, 2, 3], [up(2), down(3)])).toContain('"predastore node replace 3 --force"');
   expect(advice([1], [down(2)])).toMatch(/wait for node 2, or for "predastore node start-alone"/);
   expect(advice([1, 2, 3], [up(2), up(3), down(4)])).not.toContain('predastore');
 });
