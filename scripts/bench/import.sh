@@ -4,9 +4,10 @@
 #   AWS_ACCESS_KEY_ID=… AWS_SECRET_ACCESS_KEY=… scripts/bench/import.sh COUNT SOURCE_URL [CLUSTER]
 #
 # It fills the bucket import-COUNT of a running S3 store with COUNT objects of 1 KiB, unless that was done
-# before. Each program then copies the bucket, 16 objects at a time, into a new local cluster (default:
-# 3node). The time of `import` includes its final comparison. "Peak" is the largest resident size, and
-# "private" is the same without mapped files, such as the program and the journal.
+# before. Each program then copies the bucket into a new local cluster (default: 3node): `import` with its
+# defaults and `rclone` with 16 transfers, or both with PARALLEL objects at a time if that is set. The time of
+# `import` includes its final comparison. "Peak" is the largest resident size, and "private" is the same
+# without mapped files, such as the program and the journal.
 set -euo pipefail
 
 count=${1:?usage: import.sh COUNT SOURCE_URL [CLUSTER]}
@@ -19,7 +20,7 @@ export PREDA_DIR=$scratch/cluster
 trap '"$predastore" clean "$cluster" > /dev/null 2>&1 || true; rm -rf "$scratch"' EXIT
 
 unset AWS_CA_BUNDLE
-export RCLONE_CONFIG=/dev/null RCLONE_TRANSFERS=16 RCLONE_CHECKERS=16
+export RCLONE_CONFIG=/dev/null RCLONE_TRANSFERS=${PARALLEL:-16} RCLONE_CHECKERS=${PARALLEL:-16}
 export RCLONE_CONFIG_SOURCE_TYPE=s3 RCLONE_CONFIG_SOURCE_PROVIDER=Minio RCLONE_CONFIG_SOURCE_ENV_AUTH=true
 export RCLONE_CONFIG_SOURCE_ENDPOINT=$source_url RCLONE_CONFIG_SOURCE_REGION=${AWS_REGION:-us-east-1}
 export RCLONE_CONFIG_HERE_TYPE=s3 RCLONE_CONFIG_HERE_PROVIDER=Minio
@@ -62,6 +63,7 @@ new_cluster
 (
   eval "$("$predastore" client-key "$scratch/client.nk" "$cluster")"
   import=("$predastore" import --from "$source_url" --bucket "$bucket" --state "$scratch/journal")
+  [[ -z ${PARALLEL:-} ]] || import+=(--parallel "$PARALLEL")
   measure import "${import[@]}"
   measure 'import again' "${import[@]}"
 )

@@ -12,6 +12,8 @@ interface Stored {
   readonly headers: Record<string, string>;
   readonly tags: Record<string, string>;
   readonly modified: number;
+  /** The content of a `Grantee` element, in addition to the owner. */
+  readonly grantee?: string;
 }
 
 const OWNER = 'x-predastore-owner-account-id';
@@ -28,6 +30,9 @@ export class GoLikeStore {
   /** `GET /bucket/key`, one for each body that was sent. */
   reads: string[] = [];
   isPlain = false;
+  /** The status of a request for the ACL of an object. Without one, the store sends the object. */
+  aclStatus: number | undefined;
+  aclRequests = 0;
   /** Keys whose connection breaks in the middle, so many times. */
   readonly breaks = new Map<string, number>();
   readonly #server: Server = createServer((request, response) => this.#answer(request, response));
@@ -74,6 +79,7 @@ export class GoLikeStore {
     else if (key === '') this.#list(response, objects);
     else if (object === undefined) this.#refuse(response, 404, 'NoSuchKey');
     else if (query === 'tagging=') this.#tags(response, object);
+    else if (query === 'acl=') this.#acl(response, { key, bucket, ...object });
     else {
       this.reads.push(`${bucket}/${key}`);
       this.#send(response, { key, bucket, ...object });
@@ -96,6 +102,17 @@ export class GoLikeStore {
     response.end(
       `<?xml version="1.0"?><ListBucketResult><IsTruncated>false</IsTruncated>${entries.join('')}</ListBucketResult>`,
     );
+  }
+
+  #acl(response: ServerResponse, object: Stored & { bucket: string; key: string }): void {
+    this.aclRequests += 1;
+    if (this.aclStatus === undefined) return void response.writeHead(200, { ETag: 'a' }).end(object.body);
+    if (this.aclStatus !== 200) return this.#refuse(response, this.aclStatus, 'Refused');
+    const grants = ['<ID>me</ID>', ...(object.grantee === undefined ? [] : [object.grantee])].map(
+      (grantee) => `<Grant><Grantee>${grantee}</Grantee><Permission>READ</Permission></Grant>`,
+    );
+    const list = `<AccessControlList>${grants.join('')}</AccessControlList>`;
+    response.end(`<AccessControlPolicy><Owner><ID>me</ID></Owner>${list}</AccessControlPolicy>`);
   }
 
   #tags(response: ServerResponse, { tags }: Stored): void {

@@ -61,13 +61,24 @@ async function run(source, Bucket, ...more) {
   return { code, ...JSON.parse(out), left: lines.filter(Boolean).map((line) => JSON.parse(line)) };
 }
 
-async function putParts(call, object, sizes) {
-  const { UploadId } = await call('CreateMultipartUpload', { ...object, ContentType: 'text/x-b' });
+async function putParts(call, object, sizes, ChecksumAlgorithm) {
+  const { UploadId } = await call('CreateMultipartUpload', {
+    ...object,
+    ContentType: 'text/x-b',
+    ChecksumAlgorithm,
+  });
   const Parts = [];
   for (const size of sizes) {
     const PartNumber = Parts.length + 1;
-    const { ETag } = await call('UploadPart', { ...object, UploadId, PartNumber, Body: randomBytes(size) });
-    Parts.push({ PartNumber, ETag });
+    const part = await call('UploadPart', {
+      ...object,
+      UploadId,
+      PartNumber,
+      ChecksumAlgorithm,
+      Body: randomBytes(size),
+    });
+    const member = `Checksum${ChecksumAlgorithm}`;
+    Parts.push({ PartNumber, ETag: part.ETag, ...(ChecksumAlgorithm && { [member]: part[member] }) });
   }
   await call('CompleteMultipartUpload', { ...object, UploadId, MultipartUpload: { Parts } });
 }
@@ -84,7 +95,9 @@ async function historyOf(call, Bucket) {
 
 async function objectOf(call, object) {
   const found = await call('GetObject', object);
-  const { ETag, LastModified, ContentType, CacheControl, Metadata, TagCount } = found;
+  const { ETag, LastModified, ContentType, CacheControl, TagCount } = found;
+  // The import adds `mtime` to a copy.
+  const Metadata = { mtime: String(LastModified.getTime() / 1000), ...found.Metadata };
   const body = createHash('sha256')
     .update(await found.Body.transformToByteArray())
     .digest('hex');
@@ -148,6 +161,24 @@ const RULE = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expirat
       await rm(stateOf(Bucket), { recursive: true });
       expect(await run(minio, Bucket)).toMatchObject({ code: 0, Copied: 0, DeleteMarkersCopied: 0 });
       await expectEqual();
+    },
+    LIMIT_MS,
+  );
+
+  test(
+    'keeps composite checksums',
+    async () => {
+      const Bucket = 'checksums';
+      const algorithms = ['CRC32', 'CRC32C', 'SHA256'];
+      await there('CreateBucket', { Bucket });
+      for (const Key of algorithms) await putParts(there, { Bucket, Key }, [5 * MIB, 7], Key);
+      expect(await run(minio, Bucket)).toMatchObject({ left: [], code: 0, Copied: 3 });
+      for (const Key of algorithms) {
+        const checksumAt = async (call) =>
+          (await call('HeadObject', { Bucket, Key, ChecksumMode: 'ENABLED' }))[`Checksum${Key}`];
+        expect(await checksumAt(there)).toMatch(/-2$/);
+        expect(await checksumAt(here)).toBe(await checksumAt(there));
+      }
     },
     LIMIT_MS,
   );

@@ -16,6 +16,7 @@ import { GoLikeStore } from '../../../support/go-like-store.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
 import { ACCOUNT, ServiceBench } from '../../../support/service-bench.ts';
+import { until } from '../../../support/until.ts';
 
 const TENANT = '222222222222';
 const KEY = { AWS_ACCESS_KEY_ID: 'AKIASOURCE', AWS_SECRET_ACCESS_KEY: 'secret' };
@@ -73,6 +74,12 @@ const textOf = async (of: Store, Bucket: string, Key: string): Promise<string> =
   return Buffer.concat(pieces).toString();
 };
 
+async function leftBehind(): Promise<readonly string[]> {
+  const lines = (await readFile(join(folder, 'state', 'not-copied.jsonl'), 'utf8')).split('\n');
+  const subjects = lines.filter(Boolean).map((line) => JSON.parse(line) as Record<string, string>);
+  return subjects.map(({ Setting, Key = '' }) => `${Setting} ${Key}`).sort();
+}
+
 describe('import', () => {
   test('copies objects with type, metadata and tags; a second run reads them, and sends only changes', async () => {
     source.put('films', 'a/../b &<c>.txt', 'one', {
@@ -125,13 +132,13 @@ describe('import', () => {
     expect(source.reads).toEqual([]);
   });
 
-  test('keeps the time of an object, or with --objects-only stores it as metadata', async () => {
+  test('keeps the time of an object, and stores it as the metadata mtime as earlier releases did', async () => {
     source.isPlain = true;
     for (const bucket of ['films', 'plain']) source.put(bucket, 'k', 'v', { modified: 1_600_000_000_250 });
     await run('--bucket', 'films');
     await run('--bucket', 'plain', '--objects-only');
     const kept = await store.headObject({ Bucket: 'films', Key: 'k' });
-    expect([kept.LastModified, kept.Metadata]).toEqual(['2020-09-13T12:26:40.250Z', {}]);
+    expect([kept.LastModified, kept.Metadata]).toEqual(['2020-09-13T12:26:40.250Z', { mtime: '1600000000' }]);
     expect((await store.headObject({ Bucket: 'plain', Key: 'k' })).Metadata).toEqual({ mtime: '1600000000' });
     source.put('films', 'k', 'v', { modified: 1_700_000_000_000 });
     await run('--bucket', 'films');
@@ -144,6 +151,40 @@ describe('import', () => {
     source.put('films', 'k', 'v', { headers: { ETag: `"${'ab'.repeat(16)}"` } });
     expect(await run('--bucket', 'films')).toMatchObject({ code: 0, Copied: 1, ETagsChanged: 1 });
     expect(await textOf(store, 'films', 'k')).toBe('v');
+  });
+
+  test('lists object ACLs that grant something and checksums that it cannot keep, in every run', async () => {
+    source.isPlain = true;
+    source.aclStatus = 200;
+    source.put('films', 'private', 'v');
+    source.put('films', 'public', 'v', { grantee: '<URI>AllUsers</URI>' });
+    source.put('films', 'shared', 'v', { grantee: '<ID>you</ID>' });
+    source.put('films', 'small parts', 'v', { headers: { 'x-amz-checksum-crc32': 'AAAAAA==-2' } });
+    for (const Copied of [4, 0]) {
+      expect(await run('--bucket', 'films')).toMatchObject({ code: 1, Copied });
+      expect(await leftBehind()).toEqual(['checksum small parts', 'object-acl public', 'object-acl shared']);
+    }
+    expect((await run('--bucket', 'films', '--skip', 'object-acl', '--skip', 'checksum')).code).toBe(0);
+  });
+
+  test.each([
+    [undefined, []],
+    [501, []],
+    [403, ['object-acl ']],
+  ])('asks only once for an ACL if the source answers with %s', async (status, left) => {
+    source.aclStatus = status;
+    for (const key of ['a', 'b', 'c']) source.put('films', key, 'v');
+    expect(await run('--bucket', 'films')).toMatchObject({ Copied: 3 });
+    expect([source.aclRequests, await leftBehind()]).toEqual([1, left]);
+  });
+
+  test('accepts an equal object that arrived after the listing, as after a write without an answer', async () => {
+    source.put('films', 'k', 'same');
+    source.breaks.set('k', 3);
+    const running = run('--bucket', 'films');
+    await until(() => source.reads.length > 0);
+    await store.putObject({ Bucket: 'films', Key: 'k', Body: 'same' });
+    expect(await running).toMatchObject({ code: 0, NotCopied: 0 });
   });
 
   test('finds the buckets of the configuration, and those of tenants, which stay theirs', async () => {

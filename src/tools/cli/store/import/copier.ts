@@ -8,14 +8,17 @@ import { systemClock } from '../../../../base/platform/clock.ts';
 import { S3Error, isS3Error } from '../../../../contracts/s3-errors.ts';
 import { localEtagOf, type Copied, type Journal } from './journal.ts';
 import type { ListedEntry } from './listed-entries.ts';
-import type { Local } from './local-listing.ts';
+import { localVersion, type Local } from './local-listing.ts';
 import { sendObject, WHOLE_BYTES_MAX, type Placement, type SenderParts, type Sent } from './send-object.ts';
+import { isChecksumDropped } from './source-checksum.ts';
 import { bodyOf, openObject, type SourceObject } from './source-object.ts';
 import type { Target } from './target.ts';
 
 /** `unchanged`: the object was already copied, and is the version `versionId` here. */
 export type Outcome =
-  Sent | { readonly kind: 'marker' } | { readonly kind: 'unchanged'; readonly versionId?: string };
+  | Sent
+  | { readonly kind: 'marker' }
+  | { readonly kind: 'unchanged'; readonly versionId?: string; readonly dropsChecksum: boolean };
 
 export interface CopierParts extends SenderParts {
   /** Whether a key is written only once, so that an object of the same size need not be read again. */
@@ -38,9 +41,9 @@ export async function copyObject(
   const { journal } = parts;
   const known = knownCopy(journal, target, here);
   if (known === undefined || !(isListedAlike(entry, here) || isUnchanged(parts, known, entry)))
-    return copyUnlessEqual(parts, target, entry, { here, known });
+    return copyOrFindEqual(parts, target, entry, { here, known });
   await journal.note(target.bucket, entry.key, known);
-  return { kind: 'unchanged' };
+  return { kind: 'unchanged', dropsChecksum: known.dropsChecksum === true };
 }
 
 /** Compares the listings of both sides. Returns undefined if they agree. */
@@ -86,6 +89,23 @@ function isUnchanged(
   return modifiedMs === undefined ? journal.isDone(known) : known.modifiedMs === modifiedMs;
 }
 
+/** What was written here since the listing may be this copy, from an attempt that got no answer. */
+async function copyOrFindEqual(
+  parts: CopierParts,
+  target: Target,
+  entry: ListedEntry,
+  state: State,
+): Promise<Outcome> {
+  try {
+    return await copyUnlessEqual(parts, target, entry, state);
+  } catch (error) {
+    if (!isS3Error(error) || error.status !== 412) throw error;
+    const here = await localVersion(target, entry.key, undefined);
+    if (here === undefined || here.etag === state.here?.etag) throw error;
+    return copyUnlessEqual(parts, target, entry, { here, known: undefined });
+  }
+}
+
 async function copyUnlessEqual(
   parts: CopierParts,
   target: Target,
@@ -93,7 +113,7 @@ async function copyUnlessEqual(
   { here, known }: State,
 ): Promise<Outcome> {
   let found = await openObject(parts.source, target, entry);
-  const note = (copied: Pick<Copied, 'sizeBytes' | 'md5' | 'localEtag'>): Promise<void> =>
+  const note = (copied: Pick<Copied, 'sizeBytes' | 'md5' | 'localEtag' | 'dropsChecksum'>): Promise<void> =>
     parts.journal.note(target.bucket, entry.key, {
       ...copied,
       properties: digestOfProperties(found),
@@ -107,14 +127,16 @@ async function copyUnlessEqual(
       whole = sizeBytes <= WHOLE_BYTES_MAX ? await collect(bodyOf(found), sizeBytes) : undefined;
       const md5 = await digestOfBody(whole === undefined ? bodyOf(found) : [whole]);
       if (await hasMd5(target, here, known, md5)) {
-        await note({ sizeBytes, md5, localEtag: here.etag });
-        return { kind: 'unchanged' };
+        const dropsChecksum = await lacksChecksum(target, here, found);
+        await note({ sizeBytes, md5, localEtag: here.etag, dropsChecksum });
+        return { kind: 'unchanged', dropsChecksum };
       }
       if (whole === undefined) found = await openObject(parts.source, target, entry);
     }
     const placement = placementOf(parts, target, found, { here, known });
     const sent = await sendObject(parts, { target, entry, found, whole, placement });
-    await note({ sizeBytes: sent.sizeBytes, md5: sent.md5, localEtag: sent.localEtag });
+    const { sizeBytes, md5, localEtag, dropsChecksum } = sent;
+    await note({ sizeBytes, md5, localEtag, dropsChecksum });
     return sent;
   } catch (error) {
     found.answer.destroy();
@@ -156,6 +178,18 @@ async function hasMd5(
   if (known !== undefined) return md5 === known.md5;
   const { Body } = await store.getObject({ Bucket: bucket, Key: key, IfMatch: `"${etag}"` });
   return md5 === (await digestOfBody(Body));
+}
+
+async function lacksChecksum(
+  { store, bucket }: Target,
+  { key }: Local,
+  { checksum }: SourceObject,
+): Promise<boolean> {
+  if (checksum === undefined) return false;
+  return isChecksumDropped(
+    checksum,
+    await store.headObject({ Bucket: bucket, Key: key, ChecksumMode: 'ENABLED' }),
+  );
 }
 
 async function digestOfBody(body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<string> {

@@ -32,19 +32,28 @@ export async function copyVersion(
   const hiding = parts.overwrites ? hidingVersion(version, state, local) : undefined;
   // An imported version that the source has deleted since is a matter for --delete.
   const goesOnTop = hiding !== undefined && !isImported(journal, target, hiding);
-  const note = (id: string, localEtag: string): Promise<void> => {
+  const note = (id: string, localEtag: string, dropsChecksum = false): Promise<void> => {
     const { key, etag, timeMs } = version;
-    return journal.noteVersion(target.bucket, key, nameOf(version, id), { id, etag, timeMs, localEtag });
+    return journal.noteVersion(target.bucket, key, nameOf(version, id), {
+      id,
+      etag,
+      timeMs,
+      localEtag,
+      dropsChecksum,
+    });
   };
   if (state.here !== undefined && state.isCopied && !goesOnTop) {
-    await note(state.id, state.here.etag);
-    return { kind: 'unchanged', versionId: state.here.versionId };
+    const dropsChecksum = hasDroppedChecksum(state);
+    await note(state.id, state.here.etag, dropsChecksum);
+    return { kind: 'unchanged', versionId: state.here.versionId, dropsChecksum };
   }
   const place = goesOnTop ? placeAbove(hiding, version) : { id: state.id, timeMs: version.timeMs };
   const replaced = version.versionId === NULL_VERSION ? state.here : undefined;
   if (replaced !== undefined && !mayReplace(parts, target, version, replaced)) throw changedHere();
   const outcome = await write(parts, target, version, { ...place, replacesNull: replaced !== undefined });
-  await note(place.id, outcome.kind === 'copied' ? outcome.localEtag : '');
+  await (outcome.kind === 'copied'
+    ? note(place.id, outcome.localEtag, outcome.dropsChecksum)
+    : note(place.id, ''));
   return outcome;
 }
 
@@ -90,6 +99,10 @@ async function stateOf(
   if (!fits || !isNull) return { id, here, known, isCopied: fits };
   const isCopied = known?.localEtag === here.etag ? isKnown : here.timeMs === version.timeMs;
   return { id, here, known, isCopied };
+}
+
+function hasDroppedChecksum({ known }: State): boolean {
+  return known?.dropsChecksum === true;
 }
 
 /** The name by which clients know the version here. */

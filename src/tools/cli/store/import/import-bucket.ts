@@ -4,9 +4,12 @@
 import type { Store } from '../../../../net/client/index.ts';
 import { messageOf } from '../../../../base/core/errors.ts';
 import { NULL_VERSION } from '../../../../base/core/ids.ts';
+import { systemClock } from '../../../../base/platform/clock.ts';
+import { Limiter } from '../../../../base/platform/limiter.ts';
 import { inParallel } from '../../../../base/platform/parallel.ts';
 import type { ObjectLockSettings } from '../../../../contracts/bucket-settings.ts';
 import { given } from '../../../../s3/gateway/header-text.ts';
+import { AdaptiveLimit } from './adaptive-limit.ts';
 import { BucketSettings, type ObjectsHere, type SettingsParts } from './bucket-settings.ts';
 import { copyObject, knownCopy, objectDifference, type CopierParts } from './copier.ts';
 import { copyVersion, hasCopy, versionDifference } from './copy-version.ts';
@@ -15,13 +18,18 @@ import type { Subject } from './import-report.ts';
 import type { Journal, Vanished } from './journal.ts';
 import type { ListedEntry } from './listed-entries.ts';
 import { addTo, LocalListing, localVersion, noTotals, type LocalKey } from './local-listing.ts';
+import { OBJECT_ACL, ObjectAcls } from './object-acls.ts';
 import { abortUpload } from './send-object.ts';
+import { CHECKSUM } from './source-checksum.ts';
 import { targetOf, type Target } from './target.ts';
 import { updateLock, updateTags } from './update-attributes.ts';
 import { withIds, type SourceVersion } from './version-ids.ts';
 
+const SMALL_BYTES_MAX = 64 * 1024;
+
 export interface ImportParts extends CopierParts, SettingsParts {
-  readonly atOnce: number;
+  /** How many objects are copied concurrently. At most `min` of them exceed SMALL_BYTES_MAX. */
+  readonly atOnce: { readonly min: number; readonly max: number };
   /** Deletes the objects that were deleted at the source. */
   readonly deletes: boolean;
   /** Copies no settings, versions or times. */
@@ -69,13 +77,20 @@ async function prepare(
 
 async function importObjects(target: Target, parts: ImportParts): Promise<ObjectsHere> {
   const { journal, report, atOnce } = parts;
-  const failedBefore = report.failed;
+  const failedBefore = report.failedObjects;
   for (const upload of journal.uploads(target.bucket)) await abortUpload(journal, target, upload);
   const pairs = pairsOf(target, parts, new LocalListing(target));
+  const acls = lists(parts, OBJECT_ACL) ? new ObjectAcls(parts, target.bucket) : undefined;
+  const large = new Limiter(atOnce.min, atOnce.max);
+  const small = new AdaptiveLimit(systemClock, atOnce.min, atOnce.max);
   await inParallel(
     withLocksChecked(pairs, target, parts),
-    (pair) => importEntry(target, pair, parts),
-    atOnce,
+    async (pair) => {
+      const copy = (): Promise<void> => importEntry(target, pair, parts);
+      await (pair.entry.sizeBytes > SMALL_BYTES_MAX ? large.run(copy) : small.run(copy));
+      await acls?.check(pair.entry);
+    },
+    atOnce.max,
   );
   await journal.written();
   let keptCopies = 0;
@@ -83,7 +98,11 @@ async function importObjects(target: Target, parts: ImportParts): Promise<Object
     keptCopies += Number(await handleDeletedAtSource(target, vanished, parts));
   const surplus = await compare(target, parts);
   const own = Math.max(0, surplus - keptCopies);
-  return { isComplete: report.failed === failedBefore, own, kept: keptCopies };
+  return { isComplete: report.failedObjects === failedBefore, own, kept: keptCopies };
+}
+
+function lists({ objectsOnly, skipped }: ImportParts, setting: string): boolean {
+  return !objectsOnly && !skipped.includes(setting);
 }
 
 async function* pairsOf(target: Target, { source }: ImportParts, here: LocalListing): AsyncGenerator<Pair> {
@@ -128,11 +147,22 @@ async function copyEntry(target: Target, { entry, local }: Pair, parts: ImportPa
     'id' in entry
       ? await copyVersion(parts, target, entry, local)
       : await copyObject(parts, target, entry, local.current);
-  if (outcome.kind !== 'unchanged') {
-    parts.report.countCopied(outcome);
-    return;
-  }
-  const copy = { Bucket: target.bucket, Key: entry.key, ...given({ VersionId: outcome.versionId }) };
+  if (outcome.kind === 'unchanged') await updateCopy(target, entry, outcome.versionId, parts);
+  else parts.report.countCopied(outcome);
+  if (outcome.kind !== 'marker' && outcome.dropsChecksum && lists(parts, CHECKSUM))
+    await parts.report.fail({ ...subjectOf(target, entry), Setting: CHECKSUM }, CHECKSUM_DROPPED);
+}
+
+const CHECKSUM_DROPPED =
+  'the object is here without its checksum, usually because its parts could not be kept; upload it again if you need one';
+
+async function updateCopy(
+  target: Target,
+  entry: ListedEntry,
+  VersionId: string | undefined,
+  parts: ImportParts,
+): Promise<void> {
+  const copy = { Bucket: target.bucket, Key: entry.key, ...given({ VersionId }) };
   const hasNewTags =
     !entry.isMarker && parts.rechecksTags && (await updateTags(parts.source, target, entry, copy));
   const hasNewLock = !entry.isMarker && target.copiesLocks && (await updateLock(parts, target, entry, copy));

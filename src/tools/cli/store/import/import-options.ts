@@ -16,18 +16,20 @@ import { trustedAuthorities } from '../../../../base/platform/trusted-authoritie
 import type { Environment } from '../../../../net/client/environment.ts';
 import type { Input } from '../../command-table.ts';
 import { misuse } from '../../command.ts';
+import { OBJECT_ACL } from './object-acls.ts';
 import { S3Source } from './s3-source.ts';
 import { SETTINGS } from './setting-table.ts';
+import { CHECKSUM } from './source-checksum.ts';
 import type { Credentials } from '../../../../net/client/request-signer.ts';
 
-const AT_ONCE = 16;
+const AT_ONCE = { min: 16, max: 128 };
 const AT_ONCE_MAX = 256;
 
 type Options = Input<'import'>['flags'];
 
 export interface ImportOptions extends Options {
   readonly endpoint: URL;
-  readonly atOnce: number;
+  readonly atOnce: typeof AT_ONCE;
   /** The configuration of the source. */
   readonly source: Config | undefined;
   readonly isImmutable: (key: string) => boolean;
@@ -35,9 +37,9 @@ export interface ImportOptions extends Options {
 
 /** Throws for a mistake on the command line. */
 export function parseImport(options: Options): ImportOptions {
-  const unknown = options.skip?.find((name) => !Object.hasOwn(SETTINGS, name));
-  if (unknown !== undefined)
-    throw misuse(`--skip ${unknown}: the settings are ${Object.keys(SETTINGS).join(', ')}`);
+  const names = [...Object.keys(SETTINGS), OBJECT_ACL, CHECKSUM];
+  const unknown = options.skip?.find((name) => !names.includes(name));
+  if (unknown !== undefined) throw misuse(`--skip ${unknown}: the settings are ${names.join(', ')}`);
   return {
     ...options,
     endpoint: endpointOf(options.from),
@@ -58,10 +60,10 @@ function endpointOf(from: string | undefined): URL {
   return url;
 }
 
-function atOnceOf(text: string | undefined): number {
+function atOnceOf(text: string | undefined): typeof AT_ONCE {
   if (text === undefined) return AT_ONCE;
   const count = Number(text);
-  if (/^\d+$/.test(text) && count >= 1 && count <= AT_ONCE_MAX) return count;
+  if (/^\d+$/.test(text) && count >= 1 && count <= AT_ONCE_MAX) return { min: count, max: count };
   throw misuse(`--parallel must be a number from 1 to ${AT_ONCE_MAX}, got "${text}"`);
 }
 

@@ -17,7 +17,7 @@ const SHOWN_FAILURES_MAX = 20;
 const LOCKS_DROPPED =
   'are locked at the source but NOT here: to keep locks, import into a bucket that has Object Lock';
 
-/** What was left behind: a bucket, one of its settings, or an object. */
+/** What was left behind: a bucket, an object, or a setting of either. */
 export interface Subject {
   readonly Bucket: string;
   readonly Setting?: string;
@@ -46,7 +46,7 @@ export class ImportReport {
   readonly #startedMs = systemClock.monotonicMs();
   readonly #counts = { unchanged: 0, updated: 0, gone: 0, removed: 0, vanished: 0, compared: 0 };
   readonly #copied = { objects: 0, bytes: 0, markers: 0, settings: 0, droppedLocks: 0, changedEtags: 0 };
-  readonly #failed = { all: 0, settings: 0 };
+  readonly #failed = { all: 0, settings: 0, withKey: 0 };
   readonly #comparisons: Comparison[] = [];
   readonly #publicBuckets: string[] = [];
   #activity = { bucket: '', step: 'copying' };
@@ -67,6 +67,11 @@ export class ImportReport {
 
   get failed(): number {
     return this.#failed.all;
+  }
+
+  /** The failures other than those of settings. */
+  get failedObjects(): number {
+    return this.#failed.all - this.#failed.settings;
   }
 
   /**
@@ -129,7 +134,8 @@ export class ImportReport {
     if (subject.Setting !== undefined) failed.settings += 1;
     this.#isUnfinished ||= isTransientFailure(cause);
     const Reason = messageOf(cause);
-    if (subject.Key === undefined || failed.all - failed.settings <= SHOWN_FAILURES_MAX)
+    if (subject.Key !== undefined) failed.withKey += 1;
+    if (subject.Key === undefined || failed.withKey <= SHOWN_FAILURES_MAX)
       this.note(`not copied: ${subjectText(subject)}: ${Reason}`);
     await this.#failures.write(`${JSON.stringify({ ...subject, Reason })}\n`);
   }
@@ -212,8 +218,9 @@ function publicNotice(bucket: string): string {
   return `${bucket}: the copied policy makes this bucket PUBLIC. If the source blocked that for its whole account, delete the policy here and pass --skip policy`;
 }
 
-function subjectText({ Bucket, Setting, Key, VersionId }: Subject): string {
-  if (Setting !== undefined) return `the setting ${Setting} of ${Bucket}`;
+function subjectText({ Setting, ...owner }: Subject): string {
+  if (Setting !== undefined) return `the setting ${Setting} of ${subjectText(owner)}`;
+  const { Bucket, Key, VersionId } = owner;
   if (Key === undefined) return Bucket;
   return `${Bucket}/${Key}${VersionId === undefined ? '' : ` (version ${VersionId})`}`;
 }

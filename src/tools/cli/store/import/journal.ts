@@ -8,6 +8,8 @@ import { createHash } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { open, type Database, type RootDatabase } from 'lmdb';
 import { NULL_VERSION } from '../../../../base/core/ids.ts';
+import { systemClock } from '../../../../base/platform/clock.ts';
+import { settled } from '../../../../base/platform/task.ts';
 import type { MethodOutput } from '../../../../net/client/index.ts';
 import { uniquePartOf } from './version-ids.ts';
 
@@ -25,6 +27,8 @@ export interface Copied {
   readonly localEtag?: string;
   /** A digest of its type, metadata, tags, encryption and lock, in hex. */
   readonly properties: string;
+  /** The copy lacks the checksum of its original. Every run lists that. */
+  readonly dropsChecksum?: boolean | undefined;
 }
 
 /** A version or delete marker that was copied. `etag` and `timeMs` are those in the source's listing. */
@@ -34,6 +38,7 @@ export interface CopiedVersion {
   readonly etag: string;
   readonly timeMs: number;
   readonly localEtag: string;
+  readonly dropsChecksum?: boolean | undefined;
 }
 
 interface Listed {
@@ -79,6 +84,8 @@ const DONE = 'done';
 const RUN = 'run';
 /** Copying waits for the journal's disk only after this many entries. */
 const UNWRITTEN_MAX = 1000;
+/** Each transaction syncs the disk, which a node on this machine may need too. */
+const WRITTEN_EVERY_MS = 1000;
 
 export class Journal {
   readonly #root: RootDatabase;
@@ -95,7 +102,9 @@ export class Journal {
   /** Incremented by every import. */
   readonly #run: number;
   #hasFailures = false;
-  readonly #unwritten: Promise<unknown>[] = [];
+  readonly #unwritten: (() => Promise<unknown>)[] = [];
+  #writing: Promise<unknown> = Promise.resolve();
+  #timer: ReturnType<typeof systemClock.after> | undefined;
 
   readonly directory: string;
 
@@ -136,7 +145,7 @@ export class Journal {
 
   /** Records a copied object. Entries are written in batches in the background. */
   async note(bucket: string, key: string, copied: Copied): Promise<void> {
-    await this.#inBackground(
+    await this.#inBackground(() =>
       this.#objects.put(nameOf(bucket, key), {
         ...copied,
         copiedPass: this.#pass,
@@ -152,10 +161,12 @@ export class Journal {
 
   async noteVersion(bucket: string, key: string, name: string, copied: CopiedVersion): Promise<void> {
     // The `null` version is the object that was copied while the bucket had no versions.
-    const removal = name === NULL_VERSION ? this.#objects.remove(nameOf(bucket, key)) : undefined;
     const entry = { ...copied, listedPass: this.#run };
-    await this.#inBackground(
-      Promise.all([removal, this.#versions.put(versionNameOf(bucket, key, name), entry)]),
+    await this.#inBackground(() =>
+      Promise.all([
+        name === NULL_VERSION ? this.#objects.remove(nameOf(bucket, key)) : undefined,
+        this.#versions.put(versionNameOf(bucket, key, name), entry),
+      ]),
     );
   }
 
@@ -228,15 +239,26 @@ export class Journal {
 
   /** Waits until the noted copies can be read. Throws if one could not be written. */
   async written(): Promise<void> {
-    await Promise.all(this.#unwritten.splice(0));
+    this.#write();
+    await this.#writing;
   }
 
-  async #inBackground(write: Promise<unknown>): Promise<void> {
-    write.catch(() => undefined); // `written` reports it
+  async #inBackground(write: () => Promise<unknown>): Promise<void> {
     if (this.#unwritten.push(write) >= UNWRITTEN_MAX) await this.written();
+    else this.#timer ??= systemClock.after(WRITTEN_EVERY_MS, () => this.#write());
+  }
+
+  /** LMDB puts the writes of one turn of the event loop into one transaction. */
+  #write(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    const writes = this.#unwritten.splice(0).map(async (write) => write());
+    this.#writing = Promise.all([this.#writing, ...writes]).then(() => undefined);
+    settled(this.#writing, '`written` reports it');
   }
 
   async close(): Promise<void> {
+    this.#write();
     await this.#root.flushed;
     await this.#root.close();
   }

@@ -115,6 +115,14 @@ export class S3Source {
     return new Map(tags.map((tag) => [tag.child('Key')?.text ?? '', tag.child('Value')?.text ?? '']));
   }
 
+  /** Undefined if the source ignores the query and sends the object, as its ETag shows. */
+  async acl(bucket: string, version: Version): Promise<XmlElement | undefined> {
+    const answer = await this.#send('GET', requestFor(bucket, version, { acl: '' }));
+    if (answer.headers.etag === undefined) return this.#documentIn(answer, 'AccessControlPolicy');
+    answer.destroy();
+    return undefined;
+  }
+
   /** Throws if the key may not read locks. The source would then omit them from its headers, silently. */
   async requireLocksVisible(bucket: string, version: Version): Promise<void> {
     for (const name of ['retention', 'legal-hold']) {
@@ -157,7 +165,10 @@ export class S3Source {
   }
 
   async #getDocument(request: ReadRequest, rootName: string): Promise<XmlElement> {
-    const answer = await this.#send('GET', request);
+    return this.#documentIn(await this.#send('GET', request), rootName);
+  }
+
+  async #documentIn(answer: IncomingMessage, rootName: string): Promise<XmlElement> {
     return parseXml((await readText(this.#client.endpoint, answer, DOCUMENT_BYTES_MAX)).text, rootName);
   }
 

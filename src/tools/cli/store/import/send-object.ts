@@ -13,15 +13,15 @@ import { collect } from '../../../../base/core/body.ts';
 import { digestInEtag } from '../../../../base/core/etag.ts';
 import { MULTIPART_PARTS_MAX, PART_BYTES_MAX, PART_BYTES_MIN } from '../../../../base/core/limits.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
-import { operations } from '../../../../contracts/operations.ts';
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import type { MethodInput } from '../../../../net/client/index.ts';
 import { defaultRetention } from '../../../../objects/object-lock.ts';
-import { given, headerValue } from '../../../../s3/gateway/header-text.ts';
+import { given } from '../../../../s3/gateway/header-text.ts';
 import { absent, SourceError } from './failures.ts';
 import type { Journal } from './journal.ts';
 import type { ListedEntry } from './listed-entries.ts';
 import type { S3Source } from './s3-source.ts';
+import { isChecksumDropped, type Checksums } from './source-checksum.ts';
 import { bodyOf, encryptionOf, openObject, type Properties, type SourceObject } from './source-object.ts';
 import type { Target } from './target.ts';
 
@@ -60,17 +60,23 @@ export interface Sent {
   readonly localEtag: string;
   readonly changesEtag: boolean;
   readonly dropsLock: boolean;
+  readonly dropsChecksum: boolean;
 }
 
 /** Closes the response of the source in any case. */
-export async function sendObject(parts: SenderParts, sending: Sending): Promise<Sent> {
+export function sendObject(parts: SenderParts, sending: Sending): Promise<Sent> {
+  return sendVerified(parts, sending, digestsOf(sending.found));
+}
+
+/** After a mismatch, it reads the object again and sends it without the first of the digests. */
+async function sendVerified(parts: SenderParts, sending: Sending, digests: Digests): Promise<Sent> {
   try {
-    return await send(parts, sending, digestsOf(sending.found));
+    return await send(parts, sending, Object.fromEntries(digests));
   } catch (error) {
-    if (!isS3Error(error) || error.code !== 'BadDigest') throw error;
+    if (!isS3Error(error) || error.code !== 'BadDigest' || digests.length === 0) throw error;
   }
   const found = await openObject(parts.source, sending.target, sending.entry);
-  return send(parts, { ...sending, found, whole: undefined }, {});
+  return sendVerified(parts, { ...sending, found, whole: undefined }, digests.slice(1));
 }
 
 async function send(parts: SenderParts, sending: Sending, digests: object): Promise<Sent> {
@@ -85,7 +91,7 @@ async function send(parts: SenderParts, sending: Sending, digests: object): Prom
     };
     const sizes = await partSizesOf(parts.source, sending);
     const { sizeBytes, dropsLock } = found;
-    const { ETag } =
+    const stored =
       sizes === undefined
         ? await target.store.putObject({
             ContentLength: sizeBytes,
@@ -99,9 +105,10 @@ async function send(parts: SenderParts, sending: Sending, digests: object): Prom
                 : body.take(sizeBytes),
           })
         : await sendParts(parts.journal, sending, write, sizes);
-    const localEtag = ETag.replaceAll('"', '');
+    const localEtag = stored.ETag.replaceAll('"', '');
     const changesEtag = found.etag !== localEtag;
-    return { kind: 'copied', sizeBytes, md5: body.md5(), localEtag, changesEtag, dropsLock };
+    const dropsChecksum = isChecksumDropped(found.checksum, stored);
+    return { kind: 'copied', sizeBytes, md5: body.md5(), localEtag, changesEtag, dropsLock, dropsChecksum };
   } catch (error) {
     // The client would report a failure of the source as one of this cluster.
     throw body.failure ?? error;
@@ -122,13 +129,15 @@ async function sendParts(
   { target, found }: Sending,
   { object, properties, commit, body }: Write,
   sizes: readonly number[],
-): Promise<{ readonly ETag: string }> {
+): Promise<Checksums & { readonly ETag: string }> {
   const { store } = target;
+  const { checksum } = found;
+  const composite = checksum?.type === 'COMPOSITE' ? checksum : undefined;
   const { UploadId } = await store.createMultipartUpload({
     ...object,
     ...properties,
     ...given({ ReplicaModified: commit.ReplicaModified }),
-    ...uploadChecksumOf(found.answer.headers),
+    ...uploadChecksumOf(found),
   });
   const upload = { ...object, UploadId };
   await journal.noteUpload(upload);
@@ -136,13 +145,18 @@ async function sendParts(
     const Parts = [];
     for (const [index, ContentLength] of sizes.entries()) {
       const PartNumber = index + 1;
-      const { ETag } = await store.uploadPart({
+      const part = await store.uploadPart({
         ...upload,
+        ...(composite && { ChecksumAlgorithm: composite.algorithm }),
         PartNumber,
         ContentLength,
         Body: body.take(ContentLength),
       });
-      Parts.push({ PartNumber, ETag });
+      Parts.push({
+        PartNumber,
+        ETag: part.ETag,
+        ...(composite && { [composite.member]: part[composite.member] }),
+      });
     }
     const completed = await store.completeMultipartUpload({
       ...upload,
@@ -209,33 +223,28 @@ function ownRetentionOf({ target, found }: Sending): Properties {
   return { ObjectLockMode: retention.mode, ObjectLockRetainUntilDate: retention.until };
 }
 
-/** `ChecksumCRC32` and the like, each with its header. */
-const CHECKSUM_HEADERS = Object.entries(operations.PutObject.request.parts.members ?? {}).flatMap(
-  ([member, { place }]) =>
-    place.header?.startsWith('x-amz-checksum-') === true ? [[member, place.header] as const] : [],
-);
-
-/** The digests of the whole body according to the source. A store without times has no real ETags either. */
-function digestsOf({ answer: { headers }, etag, sizeBytes, timeMs }: SourceObject): object {
-  const claim = timeMs === undefined || usesKms(headers) ? undefined : digestInEtag(etag, sizeBytes);
-  const type = headerValue(headers, 'x-amz-checksum-type') ?? (etag.includes('-') ? '' : 'FULL_OBJECT');
-  const found = CHECKSUM_HEADERS.find(([, header]) => /^[^-]+$/.test(headerValue(headers, header) ?? ''));
-  return {
-    ...(claim?.algorithm === 'md5' && { ContentMD5: Buffer.from(claim.digest).toString('base64') }),
-    ...(found !== undefined && type === 'FULL_OBJECT' && { [found[0]]: headerValue(headers, found[1]) }),
-  };
+/** The node computes the checksum again. Only the CRCs of parts combine into one of the whole object. */
+function uploadChecksumOf({
+  checksum,
+}: SourceObject): Pick<MethodInput<'CreateMultipartUpload'>, 'ChecksumAlgorithm' | 'ChecksumType'> {
+  if (checksum === undefined) return {};
+  const { algorithm, type } = checksum;
+  return type === 'COMPOSITE' || algorithm.startsWith('CRC')
+    ? { ChecksumAlgorithm: algorithm, ChecksumType: type }
+    : {};
 }
 
-/** The node computes a full-object checksum again. A composite one is not kept. */
-function uploadChecksumOf(
-  headers: IncomingHttpHeaders,
-): Pick<MethodInput<'CreateMultipartUpload'>, 'ChecksumAlgorithm' | 'ChecksumType'> {
-  const algorithms = ['CRC32', 'CRC32C', 'CRC64NVME'] as const;
-  const ChecksumAlgorithm = algorithms.find((name) => `x-amz-checksum-${name.toLowerCase()}` in headers);
-  const ChecksumType = headerValue(headers, 'x-amz-checksum-type');
-  return ChecksumAlgorithm !== undefined && ChecksumType === 'FULL_OBJECT'
-    ? { ChecksumAlgorithm, ChecksumType }
-    : {};
+type Digests = readonly (readonly [member: string, base64: string])[];
+
+/** The digests of the whole body according to the source. A store without times has no real ETags either. */
+function digestsOf({ answer: { headers }, etag, sizeBytes, timeMs, checksum }: SourceObject): Digests {
+  const claim = timeMs === undefined || usesKms(headers) ? undefined : digestInEtag(etag, sizeBytes);
+  return [
+    ...(claim?.algorithm === 'md5'
+      ? [['ContentMD5', Buffer.from(claim.digest).toString('base64')] as const]
+      : []),
+    ...(checksum?.type === 'FULL_OBJECT' ? [[checksum.member, checksum.digest] as const] : []),
+  ];
 }
 
 /** Hands out one body in consecutive slices, and computes its MD5. */

@@ -159,7 +159,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   ownership: reported(
     'ownershipControls',
     /ObjectWriter|BucketOwnerPreferred/,
-    'the bucket uses ACLs, and those of objects are not copied; use a bucket policy here',
+    'the bucket uses ACLs, which are not copied; use a bucket policy here',
   ),
   notification: reported(
     'notification',

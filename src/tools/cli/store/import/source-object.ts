@@ -8,6 +8,7 @@ import type { MethodInput } from '../../../../net/client/index.ts';
 import { given, headerValue, receivedMetadata } from '../../../../s3/gateway/header-text.ts';
 import { YEAR_1990_MS, type ListedEntry } from './listed-entries.ts';
 import type { S3Source } from './s3-source.ts';
+import { checksumOf, type SourceChecksum } from './source-checksum.ts';
 import type { Target } from './target.ts';
 
 type Common = keyof MethodInput<'PutObject'> & keyof MethodInput<'CreateMultipartUpload'>;
@@ -20,6 +21,7 @@ export interface SourceObject {
   /** Undefined if the source has no plausible time. */
   readonly timeMs: number | undefined;
   readonly properties: Properties;
+  readonly checksum: SourceChecksum | undefined;
   /** The object is locked at the source, and the bucket here has no Object Lock. */
   readonly dropsLock: boolean;
 }
@@ -41,14 +43,14 @@ export async function openObject(
     const timeMs = timeOf(headers['last-modified'], entry.timeMs);
     const lock = lockOf(headers, systemClock.nowMs());
     const properties = {
-      ...contentOf(headers, target.keepsTimes ? undefined : timeMs),
+      ...contentOf(headers, timeMs),
       ...(tags && { Tagging: new URLSearchParams(tags).toString() }),
       ...(target.hasKmsDefault ? {} : encryptionOf(headers)),
       ...(target.hasObjectLock ? lock : {}),
     };
     const dropsLock = !target.hasObjectLock && Object.keys(lock).length > 0;
     const etag = (headers.etag ?? '').replaceAll('"', '');
-    return { answer, sizeBytes, etag, timeMs, properties, dropsLock };
+    return { answer, sizeBytes, etag, timeMs, properties, checksum: checksumOf(headers), dropsLock };
   } catch (error) {
     answer.destroy();
     throw error;
@@ -78,14 +80,14 @@ const TIME_NAME = 'mtime';
 /** Archive classes and the tiers of MinIO do not exist here, so their objects become STANDARD. */
 const KEPT_CLASS = /^(STANDARD_IA|ONEZONE_IA|INTELLIGENT_TIERING|REDUCED_REDUNDANCY|GLACIER_IR)$/;
 
-/** The content headers and metadata. `lostTimeMs` becomes metadata, because the copy gets a new time. */
-function contentOf(headers: IncomingHttpHeaders, lostTimeMs: number | undefined): Properties {
+/** The content headers and metadata. The time becomes metadata too, where programs may expect it. */
+function contentOf(headers: IncomingHttpHeaders, timeMs: number | undefined): Properties {
   const metadata = Object.entries(headers)
     .filter(([name]) => name.startsWith(METADATA_PREFIX))
     .map(([name, value]) => [name.slice(METADATA_PREFIX.length), receivedMetadata(String(value))] as const);
   const all = new Map(metadata);
-  if (lostTimeMs !== undefined && !all.has(TIME_NAME)) {
-    const time = [TIME_NAME, String(Math.floor(lostTimeMs / 1000))] as const;
+  if (timeMs !== undefined && !all.has(TIME_NAME)) {
+    const time = [TIME_NAME, String(Math.floor(timeMs / 1000))] as const;
     if (Buffer.byteLength([...metadata, time].flat().join('')) <= USER_METADATA_BYTES_MAX) all.set(...time);
   }
   return given({
