@@ -7,6 +7,7 @@
 import { NODE_ID_MAX, type NodeId } from '../base/core/ids.ts';
 import { SHARDS_MAX } from '../base/core/limits.ts';
 import { memberStateFields } from './metadata-members.ts';
+import { classDefinitions } from './storage-classes.ts';
 import {
   anyFields,
   count,
@@ -85,6 +86,8 @@ export const clusterFields = that(
       erasureFromFiles: flag,
       /** Present since the first `rs set`: objects that have another code than `erasure` are re-encoded. */
       reencoding: fields({ started: text }, { paused: flag, bytesPerSecond: count }),
+      /** Absent: every class is stored with `erasure`, on disks of every kind. */
+      storageClasses: classDefinitions,
       /** Absent until the metadata members change for the first time. */
       metadata: memberStateFields,
       /**

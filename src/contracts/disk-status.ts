@@ -1,5 +1,6 @@
 // Declares how admin operations report a disk.
 
+import { DISK_KINDS } from '../base/core/disk-kind.ts';
 import { integer, list, object, oneOf, text } from './shape.ts';
 
 const bytes = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
@@ -15,6 +16,7 @@ export const diskStatus = object({
     ['active', 'draining', 'drained', 'read-only', 'failed'],
     'Only an `active` disk takes new shards. The shards of a `failed` disk are rebuilt.',
   ),
+  kind: oneOf(DISK_KINDS, 'Detected, or set by the operator; absent if it is unknown.').optional(),
   problem: text(1024, 'What is wrong with the disk; absent if nothing is.').optional(),
   held: text(
     1024,

@@ -4,6 +4,7 @@
 
 import type { Machine } from './cluster-record.ts';
 import type { DigestAlgorithm } from '../base/core/body.ts';
+import type { DiskKind } from '../base/core/disk-kind.ts';
 import type { NodeId, WriteId } from '../base/core/ids.ts';
 import type { AclRecord } from './acl-record.ts';
 import type { BucketSettings } from './bucket-settings.ts';
@@ -133,6 +134,8 @@ export interface BlobRecord {
   readonly m: number;
   /** K is 1 by choice, and stays 1 when the cluster's code changes (objects/write/full-copy.ts). */
   readonly fullCopy?: true;
+  /** The kind of disk on which every shard belongs. Absent: any kind. */
+  readonly diskKind?: DiskKind;
   /** Bytes of a full cell. */
   readonly cell: number;
   readonly epoch: number;
@@ -211,9 +214,15 @@ export interface NodeRecord {
   /** The total size and the number of its active disks, as last observed. */
   readonly capacityBytes?: number;
   readonly disks?: number;
+  /** The same for each kind of disk that it has. Absent before the cluster is finalized. */
+  readonly diskKinds?: DisksByKind;
   /** Absent in the releases before 4a6b62f (cluster-version.ts). */
   readonly capabilities?: readonly string[];
 }
+
+export type DisksByKind = Readonly<
+  Partial<Record<DiskKind, { readonly disks: number; readonly capacityBytes: number }>>
+>;
 
 /** An S3 access key that was created at run time. Keys in the configuration have no record. */
 export interface AccessKeyRecord {

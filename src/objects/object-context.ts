@@ -5,6 +5,8 @@ import type { KeyLocks } from '../base/platform/key-locks.ts';
 import type { KmsSecrets } from './customer-key.ts';
 import type { ChangeHolds, MetadataStore } from '../metadata/metadata-store.ts';
 import type { RingMember } from '../contracts/records.ts';
+import type { ClassSettings } from '../contracts/storage-classes.ts';
+import type { DiskKind } from '../base/core/disk-kind.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import type { ErasureCode } from '../storage/shards/erasure/reed-solomon.ts';
@@ -27,6 +29,8 @@ interface Coding {
   /** Shards that must be durable before a write is acknowledged: K … K+M. */
   readonly floor: number;
   readonly fullCopy?: true;
+  /** Absent: disks of every kind. */
+  readonly diskKind?: DiskKind;
 }
 
 /** The ring of the current epoch, as far as placement needs it. */
@@ -42,7 +46,10 @@ export interface PlacementRing {
 export interface BlobContext extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly self: NodeId;
   readonly coding: Coding;
-  readonly ring: () => PlacementRing;
+  /** For `classLayoutOf`. Absent: every class has `coding`. */
+  readonly classes?: ClassSettings;
+  /** With a kind, the ring of the nodes that have such disks, weighted and counted by those disks. */
+  readonly ring: (diskKind?: DiskKind) => PlacementRing;
   /** Whether a node may take more full copies than the ring gives it. Absent: every node may. */
   readonly freeSpace?: { hasRoom(node: NodeId): boolean };
   readonly erasureCode: (k: number, m: number) => ErasureCode;

@@ -65,8 +65,8 @@ export class ClusterLayout {
   /** The configuration as the file has it. */
   readonly file: Config;
   /**
-   * The configuration in force. Its `nodes`, `erasure` and the tables with live settings are getters, so read
-   * them when you need them.
+   * The configuration in force. Its `nodes`, `erasure`, `storageClasses` and the tables with live settings
+   * are getters, so read them when you need them.
    */
   readonly config: Config;
   readonly settings: AppliedSettings;
@@ -113,6 +113,9 @@ export class ClusterLayout {
       },
       get erasure() {
         return inForce().erasure;
+      },
+      get storageClasses() {
+        return inForce().storageClasses;
       },
       ...(this.#record && { clusterId: this.#record.id }),
     });

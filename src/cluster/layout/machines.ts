@@ -79,7 +79,8 @@ export function overlay(file: Config, record: ClusterRecord, self?: NodeId): Con
   });
   const unlisted = file.nodes.filter(({ id }) => id === self && !nodes.some((node) => node.id === id));
   const { erasure } = fileDecidesErasure(file, record) ? file : record;
-  return { ...file, nodes: byId([...nodes, ...unlisted]), erasure, clusterId: record.id };
+  const { storageClasses, id: clusterId } = record;
+  return { ...file, nodes: byId([...nodes, ...unlisted]), erasure, storageClasses, clusterId };
 }
 
 /** Adding or removing a node does not end the effect of `[rs]`. A file that names its cluster follows it. */

@@ -4,6 +4,7 @@
 // the whole cluster; the flags of a process select which node it runs.
 
 import { PredastoreError } from '../../base/core/errors.ts';
+import type { ClassDefinition } from '../storage-classes.ts';
 import { isLoopback } from './address.ts';
 import type { ConfigSource, TomlTable, ValueOf } from './schema.ts';
 import type { CONFIG_FILE } from './settings/config-file.ts';
@@ -11,6 +12,8 @@ import type { CONFIG_FILE } from './settings/config-file.ts';
 export interface Config extends ValueOf<typeof CONFIG_FILE> {
   /** Warnings for the operator about settings that have no effect or are questionable. */
   readonly notices: readonly string[];
+  /** Only the cluster record defines them. Absent: there are none. */
+  readonly storageClasses?: readonly ClassDefinition[] | undefined;
   /** What it was parsed from, so that it can be parsed again with the settings of the cluster. */
   readonly input: Pick<ConfigSource, 'directory' | 'overrides'> & {
     readonly table: TomlTable;

@@ -73,6 +73,7 @@ function createObjectContext(
       const { dataShards, parityShards, writeFloor } = config.erasure;
       return { k: dataShards, m: parityShards, floor: writeFloor };
     },
+    classes: config,
     ring: () => ring,
     holds: metadata.leases.holds,
     turns: new KeyLocks(),

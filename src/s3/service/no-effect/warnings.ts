@@ -24,7 +24,7 @@ import {
 } from '../../../contracts/event-types.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { claimedChecksum } from '../objects/checksums.ts';
-import { STORAGE_CLASS_DEFAULT } from '../objects/object-headers.ts';
+import { STORAGE_CLASS_DEFAULT } from '../../../contracts/storage-classes.ts';
 
 const NO_EFFECT_HEADER = 'X-Predastore-No-Effect';
 /** Each code is logged at most this often, however many requests have it. */

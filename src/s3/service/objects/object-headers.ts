@@ -3,6 +3,7 @@
 
 import type { ObjectProperties, ObjectRecord } from '../../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { STORAGE_CLASS_DEFAULT, STORAGE_CLASSES } from '../../../contracts/storage-classes.ts';
 import { OBJECT_KEY_BYTES_MAX, USER_METADATA_BYTES_MAX } from '../../../base/core/limits.ts';
 import { definedFields } from '../handler.ts';
 
@@ -87,15 +88,6 @@ export interface PropertyFields {
   readonly WebsiteRedirectLocation?: string;
 }
 
-export const STORAGE_CLASS_DEFAULT = 'STANDARD';
-/**
- * The AWS classes whose objects are readable immediately. They are stored and have no effect. Archive classes
- * are rejected, because their clients would wait for a restore.
- */
-const STORAGE_CLASSES: ReadonlySet<string> = new Set([
-  STORAGE_CLASS_DEFAULT,
-  ...['STANDARD_IA', 'ONEZONE_IA', 'INTELLIGENT_TIERING', 'REDUCED_REDUNDANCY', 'GLACIER_IR'],
-]);
 const REDIRECT = /^(\/|https?:\/\/)/;
 
 /** Throws S3's error for an invalid storage class or redirect location. */
@@ -103,7 +95,7 @@ export function requestedProperties(
   request: PropertyFields,
 ): Pick<ObjectProperties, 'storageClass' | 'websiteRedirect'> {
   const { StorageClass: storageClass, WebsiteRedirectLocation: websiteRedirect } = request;
-  if (storageClass !== undefined && !STORAGE_CLASSES.has(storageClass))
+  if (storageClass !== undefined && !STORAGE_CLASSES.some((name) => name === storageClass))
     throw new S3Error('InvalidStorageClass', undefined, {
       fields: { StorageClassRequested: storageClass },
     });
