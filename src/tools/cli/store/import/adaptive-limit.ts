@@ -1,7 +1,7 @@
 // Limits how many objects are copied concurrently, by how long the copies take.
 //
-// A node shares barriers and syncs among concurrent writes, so more of them cost less each. But if its disk is
-// the bottleneck, they only queue there, until commits time out for every client.
+// A node shares barriers and syncs among concurrent writes, so more of them cost less each. But if its disk
+// is the bottleneck, they only queue there, until commits time out for every client.
 
 import type { Clock } from '../../../../base/platform/clock.ts';
 

@@ -1,5 +1,5 @@
-// Lists the objects whose ACL grants access to others. No ACL is copied, because the grantees of the source do
-// not exist here.
+// Lists the objects whose ACL grants access to others. No ACL is copied, because the grantees of the source
+// do not exist here.
 //
 // An ACL costs a request, and no listing shows it. A source that cannot have ACLs is asked at most once for
 // each bucket.
