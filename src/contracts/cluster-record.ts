@@ -84,8 +84,11 @@ export const clusterFields = that(
        * The `[rs]` of each node's file still applies, and `erasure` is that of the last node to write this.
        */
       erasureFromFiles: flag,
-      /** Present since the first `rs set`: objects that have another code than `erasure` are re-encoded. */
-      reencoding: fields({ started: text }, { paused: flag, bytesPerSecond: count }),
+      /**
+       * `started` is present since `rs set`: objects that have another code than `erasure` are re-encoded. It
+       * can be absent only with `storageClasses`, whose moves the other two fields control as well.
+       */
+      reencoding: fields({}, { started: text, paused: flag, bytesPerSecond: count }),
       /** Absent: every class is stored with `erasure`, on disks of every kind. */
       storageClasses: classDefinitions,
       /** Absent until the metadata members change for the first time. */

@@ -1,19 +1,31 @@
 // Declares how admin operations report the progress of re-encoding.
 
-import { counter, object, oneOf, text } from './shape.ts';
+import { counter, list, object, oneOf, text } from './shape.ts';
+import { STORAGE_CLASSES } from './storage-classes.ts';
 
 export const reencodingStatus = object(
   {
     state: oneOf(
       ['counting', 'running', 'waiting', 'paused', 'done'],
-      '`waiting`: nodes, disks or space are missing. `done`: a scan of all records found no other erasure code.',
+      '`waiting`: nodes, disks or space are missing. `done`: a scan of all records found nothing to re-encode or move.',
     ),
     remaining_objects: counter(
-      'Objects, versions and parts of the cluster that have another code; absent until they are counted.',
+      'Objects, versions and parts of the cluster that have another code or kind of disk; absent until they are counted.',
     ).optional(),
     remaining_bytes: counter('Their bytes.').optional(),
     eta_seconds: counter('Estimated time left; absent until progress has been observed.').optional(),
     problem: text(1024, 'Why this node waits, or its last failure; absent if there is none.').optional(),
+    classes: list(
+      STORAGE_CLASSES.length,
+      object({
+        storage_class: oneOf(STORAGE_CLASSES, 'The class that the data moves to.'),
+        state: oneOf(['running', 'waiting', 'paused'], 'A class that waits does not hold up the others.'),
+        remaining_objects: counter('Objects, versions and parts that were found so far. Copies count once.'),
+        remaining_bytes: counter('Their bytes.'),
+        problem: text(1024, 'Why the class waits.').optional(),
+      }),
+      'The storage classes that data has to move to; absent if no class was ever defined.',
+    ).optional(),
   },
-  'Progress of re-encoding in the whole cluster, as this node sees it; absent before the first `rs set`.',
+  'Progress of re-encoding in the whole cluster, as this node sees it; absent before the first `rs set` or `class set`.',
 );

@@ -230,7 +230,9 @@ export class ClusterLayout {
       this.#take(stored?.record);
       const before = { ...(this.#record ?? this.#seed(members)), erasure: this.config.erasure };
       const result = edit(before);
-      const setsCode = result.reencoding !== undefined || !isDeepStrictEqual(result.erasure, before.erasure);
+      // Stored objects follow the code of the record then, so no file may choose another one.
+      const movesObjects = (result.reencoding ?? result.storageClasses) !== undefined;
+      const setsCode = movesObjects || !isDeepStrictEqual(result.erasure, before.erasure);
       const edited = setsCode ? withFixedErasure(result) : result;
       if (stored !== undefined && isDeepStrictEqual(edited, stored.record)) return stored.record;
       // A copy is written back as it is. With a new time, an outdated copy would replace the newer ones.

@@ -1,5 +1,5 @@
 // Answers `s3.admin.convertbucket`: re-encodes the stored objects of a bucket as full copies, or back to the
-// erasure code, as the bucket's fast-read options say.
+// erasure code of their storage class, as the bucket's fast-read options say.
 //
 // The first request starts one pass over the bucket on this node, and later ones report its progress. The
 // pass ends when the requests stop. The records are the only lasting state, so a new pass skips what an
@@ -15,9 +15,12 @@ import { versionName } from '../../metadata/subjects.ts';
 import type { ListedVersion } from '../../metadata/view/version-listing.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
 import type { Timer } from '../../base/platform/clock.ts';
-import { obstacleOf, type Observation } from './cluster-checks.ts';
+import { runInSlices } from '../../base/platform/steps.ts';
+import { obstacleOf, ofKind, type Observation } from './cluster-checks.ts';
 import { isSameCode, type Code } from './codes.ts';
-import { objectGroup, ReencodingPass, type Group } from './reencoding-pass.ts';
+import { destinationOf } from './destinations.ts';
+import { objectGroup, ReencodingPass, type Group, type Target } from './reencoding-pass.ts';
+import { SharingRule } from './sharing-rule.ts';
 
 /** A pass ends if no request has asked for its progress for this long. */
 const ABANDONED_MS = 15_000;
@@ -44,18 +47,21 @@ export class BucketConverter {
   async answer({ bucket: name }: RequestOf<'AdminConvertBucket'>): Promise<Reply> {
     const { metadata, objects, observe } = this.#parts;
     const bucket = await existingBucket(metadata, name);
+    const observation = await observe();
     const obstacle = metadata.room.isFull
       ? 'The metadata storage is full. Conversion continues when new objects are accepted again.'
-      : obstacleOf(await observe(), objects.coding);
+      : obstacleOfAll(objects, observation);
     const last = this.#current;
     if (last?.isRunning === true && last.bucket.id !== bucket.id) {
       const cause = `Node ${objects.self} is converting the bucket ${last.bucket.name}`;
       throw new S3Error('InvalidRequest', `${cause}. Wait for that command, or interrupt it.`);
     }
     const isContinued = last?.bucket.id === bucket.id && (last.isRunning || last.hasUnreadResult);
-    const conversion = isContinued ? last : new Conversion(this.#parts, bucket, this.#stopping.signal);
+    const conversion = isContinued
+      ? last
+      : new Conversion(this.#parts, bucket, observation, this.#stopping.signal);
     this.#current = conversion;
-    return conversion.report(obstacle);
+    return conversion.report(obstacle, observation);
   }
 
   async stop(): Promise<void> {
@@ -74,9 +80,14 @@ class Conversion {
   readonly #totals = { converted_blobs: 0, converted_bytes: 0, failures: 0 };
   #abandonment: Timer | undefined;
   #obstacle: string | undefined;
+  #observation: Observation;
+  /** It does not follow changes, so it is reset for each page of objects. */
+  readonly #sharing: SharingRule;
   #failure: string | undefined;
 
-  constructor(parts: ConversionParts, bucket: BucketRecord, stopping: AbortSignal) {
+  constructor(parts: ConversionParts, bucket: BucketRecord, observation: Observation, stopping: AbortSignal) {
+    this.#observation = observation;
+    this.#sharing = new SharingRule(parts.metadata.blobs);
     this.#parts = parts;
     this.bucket = bucket;
     this.ended = this.#run(stopping)
@@ -89,7 +100,8 @@ class Conversion {
   }
 
   /** The pass starts no further batch while there is an obstacle. */
-  report(obstacle: string | undefined): Reply {
+  report(obstacle: string | undefined, observation: Observation): Reply {
+    this.#observation = observation;
     this.#obstacle = obstacle;
     this.#abandonment?.cancel();
     if (!this.isRunning) this.#closed.abort();
@@ -110,6 +122,7 @@ class Conversion {
     const signal = AbortSignal.any([this.#closed.signal, stopping]);
     const pass = new ReencodingPass(this.#parts, {
       code,
+      targetOf: (blob) => this.#targetOf(blob, code),
       workers: [objects.self],
       bytesPerSecond: bytesPerSecond(),
       mustWait: () => this.#obstacle !== undefined,
@@ -123,6 +136,21 @@ class Conversion {
     });
     await pass.run(this.#groups(code));
     if (signal.aborted) this.#noteFailure('The conversion was interrupted.');
+  }
+
+  /** Throws if the class of the blob cannot take it now. */
+  async #targetOf(blob: BlobRecord, code: Code): Promise<Target | undefined> {
+    const { erasure, storageClasses } = this.#parts.objects.classes ?? {};
+    if (erasure === undefined || storageClasses === undefined) return code;
+    const holder = await runInSlices(this.#sharing.decide(blob.write));
+    if (holder === undefined) return undefined;
+    const { storageClass } = holder;
+    const destination = destinationOf({ erasure, storageClasses, isCodeSet: true }, storageClass, blob);
+    if (destination === undefined)
+      throw new Error(`the class ${storageClass} is pending. Run predastore class apply ${storageClass}.`);
+    const obstacle = obstacleOf(ofKind(this.#observation, destination.diskKind), destination);
+    if (obstacle !== undefined) throw new Error(obstacle);
+    return { ...destination, storageClass };
   }
 
   /** Yields the objects that are not stored as their keys ask, one page of the listing at a time. */
@@ -151,6 +179,7 @@ class Conversion {
   async #settings(code: Code): Promise<BucketRecord['settings']> {
     const { metadata, objects } = this.#parts;
     const { settings } = await existingBucket(metadata, this.bucket.name);
+    this.#sharing.forgetAll();
     if (!isSameCode(code, objects.coding)) throw new Error('the erasure code of the cluster has changed');
     return settings;
   }
@@ -172,6 +201,11 @@ class Conversion {
       problem,
     });
   }
+}
+
+/** With storage classes, each blob has the obstacles of its own class instead. */
+function obstacleOfAll({ classes, coding }: BlobContext, observation: Observation): string | undefined {
+  return classes?.storageClasses === undefined ? obstacleOf(observation, coding) : undefined;
 }
 
 /** The group of those blobs of an object that are not stored as its key asks, or none. */

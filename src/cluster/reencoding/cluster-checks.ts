@@ -4,6 +4,8 @@
 import type { Config } from '../../contracts/config/config.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { RingMember } from '../../contracts/records.ts';
+import { sumOf } from '../../base/core/amounts.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { counted, nodeList } from '../health/phrases.ts';
 import { isReady } from '../health/shard-state.ts';
@@ -26,6 +28,35 @@ export interface Observation {
   readonly watermark: Config['watermark'];
   /** Why some node could not read re-encoded objects. */
   readonly missingSupport?: string | undefined;
+  /** The members of the ring of one kind of disk. */
+  readonly membersOf: (diskKind: DiskKind) => ReadonlyMap<NodeId, RingMember> | undefined;
+  /** The nodes are described as if they had only disks of this kind. */
+  readonly diskKind?: DiskKind;
+}
+
+/** The factor by which the stored shards will grow, or the bytes that will be added to them. */
+export type Growth = number | { readonly addedBytes: number };
+
+/** The cluster as a storage class on disks of this kind sees it. */
+export function ofKind(observation: Observation, diskKind: DiskKind | undefined): Observation {
+  if (diskKind === undefined) return observation;
+  const members = observation.membersOf(diskKind);
+  const nodes = observation.nodes.map(({ id, status }): ObservedNode => {
+    const member = members?.get(id);
+    if (status === undefined) return { id, member, status };
+    const disks = (status.disks ?? []).filter(({ kind }) => kind === diskKind);
+    const active = disks.filter(({ state }) => state === 'active');
+    const capacity = sumOf(active, (disk) => disk.capacity_bytes);
+    const free = sumOf(active, (disk) => disk.free_bytes);
+    const space = {
+      capacity_bytes: capacity,
+      used_bytes: sumOf(disks, (disk) => disk.used_bytes),
+      free_bytes: free,
+      free_fraction: capacity === 0 ? 1 : free / capacity,
+    };
+    return { id, member, status: { ...status, disks, ...space } };
+  });
+  return { ...observation, nodes, diskKind };
 }
 
 /** The nodes that share the work. */
@@ -33,13 +64,13 @@ export function workersOf({ nodes }: Observation): readonly NodeId[] {
   return nodes.filter((node) => node.member !== undefined && isUp(node)).map(({ id }) => id);
 }
 
-/** Why `rs set` must refuse the code. `growth` is the factor by which the stored shards will grow. */
-export function refusalOf(observation: Observation, code: Code, growth: number): string | undefined {
+/** Why `rs set` must refuse the code. */
+export function refusalOf(observation: Observation, code: Code, growth: Growth): string | undefined {
   const { nodes } = observation;
   const width = code.k + code.m;
   const slots = slotsIn(nodes);
   if (slots < width) {
-    const cause = `RS ${codeName(code)} needs ${width} machines or disks, but the cluster has ${slots} active`;
+    const cause = `RS ${codeName(code)} needs ${width} ${placesOf(observation)}, but the cluster has ${slots} active`;
     return `${cause}. Add machines or disks, or choose a code with at most ${counted(slots, 'shard')}.`;
   }
   const down = nodes.filter((node) => node.member !== undefined && !isUp(node)).map(({ id }) => id);
@@ -54,14 +85,14 @@ export function obstacleOf(observation: Observation, code: Code): string | undef
   const width = code.k + code.m;
   const slots = slotsIn(up);
   if (slots < width)
-    return `RS ${codeName(code)} needs ${width} machines or disks, but only ${slots} can take shards now. Start the others, or add more.`;
+    return `RS ${codeName(code)} needs ${width} ${placesOf(observation)}, but only ${slots} can take shards now. Start the others, or add more.`;
   const needed = neededNodesDown(observation.nodes, width);
   if (needed.length > 0)
     return `The new shards cannot be spread safely without ${nodeList(needed)}. Start every node, or remove a lost one with predastore node remove --force.`;
   const reserve = reserveOf(observation);
   const full = up.filter((node) => isActive(node) && (node.status?.free_fraction ?? 1) < reserve);
   if (full.length === 0) return observation.missingSupport;
-  const cause = `Less than ${percent(reserve)} is free on ${nodeList(full.map(({ id }) => id))}`;
+  const cause = `Less than ${percent(reserve)} is free on ${disksOf(observation)}${nodeList(full.map(({ id }) => id))}`;
   return `${cause}. Re-encoding continues when the old shards have been reclaimed, or when space is added.`;
 }
 
@@ -80,10 +111,13 @@ function neededNodesDown(nodes: readonly ObservedNode[], width: number): readonl
  * Each node gets its share of the shards by weight, within two limits: a blob puts at most one shard on each
  * disk, and a code that is as wide as the cluster puts one on every node.
  */
-function missingRoom(observation: Observation, code: Code, growth: number): string | undefined {
+function missingRoom(observation: Observation, code: Code, growth: Growth): string | undefined {
   const { nodes } = observation;
   const active = nodes.filter(isActive);
-  const totalBytes = growth * nodes.reduce((sum, { status }) => sum + (status?.used_bytes ?? 0), 0);
+  const totalBytes = grown(
+    sumOf(nodes, ({ status }) => status?.used_bytes ?? 0),
+    growth,
+  );
   const shares = sharesOf(active, code.k + code.m);
   const reserve = reserveOf(observation);
   for (const { id, status } of active) {
@@ -93,10 +127,15 @@ function missingRoom(observation: Observation, code: Code, growth: number): stri
     const neededBytes = totalBytes * (shares.get(id) ?? 0) - used;
     const availableBytes = Math.max(0, free - capacity * reserve);
     if (neededBytes <= availableBytes) continue;
-    const cause = `RS ${codeName(code)} needs about ${gib(neededBytes)} more on node ${id}, which has ${gib(availableBytes)} above its reserve of ${percent(reserve)}`;
+    const cause = `RS ${codeName(code)} needs about ${gib(neededBytes)} more on ${disksOf(observation)}node ${id}, which has ${gib(availableBytes)} above its reserve of ${percent(reserve)}`;
     return `${cause}. Add disks, delete objects, or choose a code with less overhead.`;
   }
   return undefined;
+}
+
+function grown(bytes: number, growth: Growth): number {
+  if (typeof growth === 'number') return growth * bytes;
+  return growth.addedBytes > 0 ? bytes + growth.addedBytes : 0;
 }
 
 /** The fraction of all shards that each node holds. */
@@ -136,6 +175,14 @@ function isUp({ status }: ObservedNode): boolean {
 
 function isActive({ member }: ObservedNode): boolean {
   return member?.state === 'active';
+}
+
+function placesOf({ diskKind }: Observation): string {
+  return diskKind === undefined ? 'machines or disks' : `disks of the kind ${diskKind}`;
+}
+
+function disksOf({ diskKind }: Observation): string {
+  return diskKind === undefined ? '' : `the ${diskKind} disks of `;
 }
 
 function gib(bytes: number): string {

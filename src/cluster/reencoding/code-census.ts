@@ -18,7 +18,7 @@ export interface Amount {
   readonly bytes: number;
 }
 
-interface Tally extends Code {
+export interface Tally extends Code {
   objects: number;
   bytes: number;
   /** The bytes in blobs that fit into one data shard. Each parity shard of such a blob is as large as it. */
@@ -94,6 +94,6 @@ export class CodeCensus {
   }
 }
 
-function shardBytesOf({ bytes, smallBytes }: Tally, { k, m }: Code): number {
+export function shardBytesOf({ bytes, smallBytes }: Tally, { k, m }: Code): number {
   return smallBytes * (1 + m) + ((bytes - smallBytes) * (k + m)) / k;
 }

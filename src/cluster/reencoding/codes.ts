@@ -1,6 +1,7 @@
 // Names and compares erasure codes.
 
 import type { Config } from '../../contracts/config/config.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
 
 /** K data shards and M parity shards. */
 export interface Code {
@@ -8,6 +9,8 @@ export interface Code {
   readonly m: number;
   /** K is 1 because the blob is stored as full copies. */
   readonly fullCopy?: true;
+  /** Absent: disks of every kind. */
+  readonly diskKind?: DiskKind;
 }
 
 export function codeOf({ dataShards, parityShards }: Config['erasure']): Code {
@@ -18,13 +21,16 @@ export function isSameCode(one: Code, other: Code): boolean {
   return one.k === other.k && one.m === other.m;
 }
 
-/** The code that a blob should have in a cluster with `code`. Full copies take only its parity. */
+/** The code that a blob should have where others have `code`. Full copies keep a K of 1. */
 export function targetOf(code: Code, isFullCopy: boolean | undefined): Code {
-  return isFullCopy === true ? { k: 1, m: code.m, fullCopy: true } : code;
+  const { k, m, diskKind } = code;
+  const kind = diskKind && { diskKind };
+  return isFullCopy === true ? { k: 1, m, fullCopy: true, ...kind } : { k, m, ...kind };
 }
 
 export function isOnTarget(stored: Code, code: Code): boolean {
-  return isSameCode(stored, targetOf(code, stored.fullCopy));
+  const k = stored.fullCopy === true ? 1 : code.k;
+  return stored.k === k && stored.m === code.m && stored.diskKind === code.diskKind;
 }
 
 export function codeName({ k, m }: Code): string {

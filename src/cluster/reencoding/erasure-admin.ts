@@ -9,37 +9,58 @@ import type { Config } from '../../contracts/config/config.ts';
 import { defaultWriteFloor } from '../../contracts/config/settings/topology.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import type { RingMember } from '../../contracts/records.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
+import { classLayoutOf, type ClassSettings } from '../../contracts/storage-classes.ts';
 import { SHARDS_MAX } from '../../base/core/limits.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import type { MoveRing } from '../../objects/repair/shard-moves.ts';
+import type { BlobContext } from '../../objects/object-context.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { nodeFailuresOfCode } from '../../storage/shards/placement.ts';
-import { refusalOf, type Observation } from './cluster-checks.ts';
+import type { ClassCounter } from './class-census.ts';
+import { ofKind, refusalOf, type Growth, type Observation } from './cluster-checks.ts';
 import { codeName, codeOf, isSameCode, type Code } from './codes.ts';
-import type { Job, Progress, Reencoder } from './reencoder.ts';
+import type { MoveRules } from './destinations.ts';
+import type { ClassProgress, Job, Progress, Reencoder } from './reencoder.ts';
 
 const MIB = 1024 * 1024;
 /** How long a request waits for the count of a large cluster. */
-const CENSUS_WAIT_MS = 3_000;
+export const CENSUS_WAIT_MS = 3_000;
 
 type Request = RequestOf<'AdminErasure'>;
 type Reply = ReplyOf<'AdminErasure'>;
+type CodeRequest = Pick<Request, 'data_shards' | 'parity_shards' | 'write_floor' | 'force'>;
 type Layout = Pick<ClusterLayout, 'self' | 'config' | 'record' | 'change'>;
 
 export interface ErasureAdminParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly layout: Layout;
   readonly reencoder: Reencoder;
   readonly metadata: Pick<MetadataPlane, 'blobs'>;
-  readonly ring: Pick<MoveRing, 'members'>;
+  readonly classCounter: ClassCounter;
+  readonly ring: BlobContext['ring'];
   readonly observe: () => Promise<Observation>;
 }
 
-/** Undefined before the first `rs set`. Without a limit of its own, the job has that of repair. */
-export function jobOf({ record, config }: Layout): Job | undefined {
-  if (record?.reencoding === undefined) return undefined;
-  const { paused = false, bytesPerSecond = config.maintenance.bytesPerSecondMax } = record.reencoding;
-  return { code: codeOf(record.erasure), isPaused: paused, bytesPerSecond: Math.max(MIB, bytesPerSecond) };
+/** Undefined before the first `rs set` or `class set`. Without a limit of its own, it has that of repair. */
+export function jobOf(layout: Layout): Job | undefined {
+  const { record, config } = layout;
+  if (record === undefined || !hasJob(record)) return undefined;
+  const { paused = false, bytesPerSecond = config.maintenance.bytesPerSecondMax } = record.reencoding ?? {};
+  return {
+    code: codeOf(record.erasure),
+    isPaused: paused,
+    bytesPerSecond: Math.max(MIB, bytesPerSecond),
+    ...(record.storageClasses && { rules: rulesOf(layout, record) }),
+  };
+}
+
+/** The rules by which stored data would move if `settings` were in force. */
+export function rulesOf({ record }: Layout, { erasure, storageClasses }: ClassSettings): MoveRules {
+  return { erasure, storageClasses, isCodeSet: record?.reencoding?.started !== undefined };
+}
+
+function hasJob({ reencoding, storageClasses }: ClusterRecord): boolean {
+  return (reencoding?.started ?? storageClasses) !== undefined;
 }
 
 /** The rate limit of the job, or without one that of repair. */
@@ -50,14 +71,25 @@ export function bytesPerSecondOf(layout: Layout): number {
 /** The progress as `s3.admin.status` and `s3.admin.erasure` report it. */
 export function progressFields(progress: Progress | undefined): Pick<Reply, 'reencoding'> {
   if (progress === undefined) return {};
-  const { state, remaining, remainingMs, problem } = progress;
+  const { state, remaining, remainingMs, problem, classes } = progress;
   return {
     reencoding: {
       state,
       ...(remaining && { remaining_objects: remaining.objects, remaining_bytes: remaining.bytes }),
       ...(remainingMs !== undefined && { eta_seconds: Math.min(2 ** 31, Math.ceil(remainingMs / 1000)) }),
       ...(problem !== undefined && { problem: problem.slice(0, 1024) }),
+      ...(classes && { classes: classes.map(classFields) }),
     },
+  };
+}
+
+function classFields({ storageClass, state, remaining, problem }: ClassProgress) {
+  return {
+    storage_class: storageClass,
+    state,
+    remaining_objects: remaining.objects,
+    remaining_bytes: remaining.bytes,
+    ...(problem !== undefined && { problem: problem.slice(0, 1024) }),
   };
 }
 
@@ -81,31 +113,55 @@ function requireUsedFields({ action, limit_mib_per_second: limit, ...ofSet }: Re
 }
 
 async function setCode(parts: ErasureAdminParts, request: Request): Promise<void> {
-  const { layout, reencoder, observe, clock } = parts;
+  const { layout, observe, clock } = parts;
   const code = requestedCode(request);
   const current = codeOf(layout.config.erasure);
   // Mistakes in the request are reported before the state of the cluster.
-  changedErasure(layout.config.erasure, code, request);
-  const [observation, census] = await Promise.all([
-    observeWithRetry(observe),
-    reencoder.census(CENSUS_WAIT_MS),
-  ]);
-  const growth = census?.growth(code) ?? overheadOf(code) / overheadOf(current);
-  // If no object has to be re-encoded, no room is needed.
-  const reason = refusalOf(observation, code, census?.hasOnly(code) === true ? 0 : growth);
+  const wanted = changedErasure(layout.config.erasure, code, request);
+  const [observation, stored] = await Promise.all([observeWithRetry(observe), effectOf(parts, wanted)]);
+  const growth = stored.growth ?? overheadOf(code) / overheadOf(current);
+  const { diskKind } = classLayoutOf(layout.config, undefined);
+  const reason = refusalOf(ofKind(observation, diskKind), code, growth);
   if (reason !== undefined) throw invalidRequest(reason);
-  requireTolerance(parts, request, code);
-  const storedParity = Math.max(...(census?.codes ?? []).map(({ m }) => m));
+  requireTolerance(standardMembers(parts), current, code, request);
   // Stored objects may have more parity than new ones. A repeated job needs no second confirmation.
-  if (!isSameCode(code, current) || layout.record?.reencoding === undefined)
-    requireForce(request, code, storedParity);
+  if (!isSameCode(code, current) || layout.record?.reencoding?.started === undefined)
+    requireForce(request, code, stored.parity);
   const started = new Date(clock.nowMs()).toISOString();
   await layout.change((record) => {
     const erasure = changedErasure(record.erasure, code, request);
-    const isRepeated = record.reencoding !== undefined && isSameCode(code, codeOf(record.erasure));
-    const reencoding = { ...record.reencoding, started: isRepeated ? record.reencoding.started : started };
+    const kept = isSameCode(code, codeOf(record.erasure)) ? record.reencoding?.started : undefined;
+    const reencoding = { ...record.reencoding, started: kept ?? started };
     return withJobChange({ ...record, erasure, reencoding }, request);
   });
+}
+
+/** How the stored shards would grow, if that is known, and the highest parity that would be replaced. */
+async function effectOf(
+  { layout, reencoder, classCounter }: ErasureAdminParts,
+  erasure: Config['erasure'],
+): Promise<{ readonly growth: Growth | undefined; readonly parity: number }> {
+  const { storageClasses } = layout.config;
+  if (storageClasses !== undefined) {
+    const rules = { erasure, storageClasses, isCodeSet: true };
+    const census = await classCounter.census(CENSUS_WAIT_MS);
+    if (census === undefined) return { growth: undefined, parity: 0 };
+    return {
+      growth: { addedBytes: census.standardGrowthBytes(rules) },
+      parity: census.replacedParity(rules),
+    };
+  }
+  const code = codeOf(erasure);
+  const census = await reencoder.census(CENSUS_WAIT_MS);
+  if (census === undefined) return { growth: undefined, parity: 0 };
+  // If no object has to be re-encoded, no room is needed.
+  const growth = census.hasOnly(code) ? 0 : census.growth(code);
+  return { growth, parity: Math.max(...census.codes.map(({ m }) => m)) };
+}
+
+/** The nodes that can store the shards of STANDARD. */
+function standardMembers({ layout, ring }: ErasureAdminParts): readonly RingMember[] {
+  return [...(ring(classLayoutOf(layout.config, undefined).diskKind).members?.values() ?? [])];
 }
 
 /** A busy node can miss one request, which is no reason to refuse the operator. */
@@ -117,7 +173,7 @@ async function observeWithRetry(observe: () => Promise<Observation>): Promise<Ob
   return isComplete ? observation : observe();
 }
 
-function requestedCode({ data_shards: k, parity_shards: m }: Request): Code {
+export function requestedCode({ data_shards: k, parity_shards: m }: CodeRequest): Code {
   if (k === undefined || m === undefined)
     throw invalidRequest('The action set needs data_shards and parity_shards.');
   if (k + m > SHARDS_MAX)
@@ -130,7 +186,11 @@ function requestedCode({ data_shards: k, parity_shards: m }: Request): Code {
 }
 
 /** Throws if the write floor does not fit the code, or if the parity falls without `force`. */
-function changedErasure(before: Config['erasure'], code: Code, request: Request): Config['erasure'] {
+export function changedErasure(
+  before: Config['erasure'],
+  code: Code,
+  request: CodeRequest,
+): Config['erasure'] {
   const { degradedWrites } = before;
   const { k, m } = code;
   const kept = isSameCode(code, codeOf(before)) ? before.writeFloor : undefined;
@@ -147,16 +207,21 @@ function changedErasure(before: Config['erasure'], code: Code, request: Request)
   return { dataShards: k, parityShards: m, writeFloor, degradedWrites };
 }
 
-function requireForce({ force }: Request, code: Code, parity: number): void {
+export function requireForce({ force }: CodeRequest, code: Code, parity: number): void {
   if (code.m >= parity || force === true) return;
   const cause = `RS ${codeName(code)} lowers the parity from ${parity} to ${code.m}, so objects survive fewer failures`;
   throw invalidRequest(`${cause}. Repeat the command with --force to accept that.`);
 }
 
 /** A code that is wider than the cluster puts several shards on one machine, so more parity may be worse. */
-function requireTolerance({ layout, ring }: ErasureAdminParts, { force }: Request, code: Code): void {
-  const before = nodeFailuresOfCode(ring.members.values(), codeOf(layout.config.erasure));
-  const after = nodeFailuresOfCode(ring.members.values(), code);
+export function requireTolerance(
+  members: readonly RingMember[],
+  current: Code,
+  code: Code,
+  { force }: CodeRequest,
+): void {
+  const before = nodeFailuresOfCode(members, current);
+  const after = nodeFailuresOfCode(members, code);
   if (after >= before || force === true) return;
   const cause = `RS ${codeName(code)} puts several shards of an object on one machine, so the machines that may fail fall from ${before} to ${after}`;
   throw invalidRequest(`${cause}. Add machines, or repeat the command with --force to accept that.`);
@@ -167,7 +232,7 @@ function withJobChange(
   record: ClusterRecord,
   { action, limit_mib_per_second: limit }: Request,
 ): ClusterRecord {
-  if (record.reencoding === undefined)
+  if (!hasJob(record))
     throw invalidRequest('No re-encoding has been started. Start one with predastore rs set K+M.');
   const reencoding = {
     ...record.reencoding,
@@ -177,8 +242,9 @@ function withJobChange(
   return { ...record, reencoding };
 }
 
-async function reportOf({ layout, reencoder, ring }: ErasureAdminParts): Promise<Reply> {
-  const census = await reencoder.census(CENSUS_WAIT_MS);
+async function reportOf(parts: ErasureAdminParts): Promise<Reply> {
+  const { layout, reencoder } = parts;
+  const [census] = await Promise.all([reencoder.census(CENSUS_WAIT_MS), reencoder.refresh(CENSUS_WAIT_MS)]);
   const { dataShards, parityShards, writeFloor } = layout.config.erasure;
   const job = jobOf(layout);
   const started = layout.record?.reencoding?.started;
@@ -189,7 +255,7 @@ async function reportOf({ layout, reencoder, ring }: ErasureAdminParts): Promise
     data_shards: dataShards,
     parity_shards: parityShards,
     write_floor: writeFloor,
-    node_failures_tolerated: nodeFailuresOfCode(ring.members.values(), codeOf(layout.config.erasure)),
+    node_failures_tolerated: nodeFailuresOfCode(standardMembers(parts), codeOf(layout.config.erasure)),
     ...(codes && {
       codes: codes.map(({ k, m, fullCopy, ...amount }) => ({
         data_shards: k,

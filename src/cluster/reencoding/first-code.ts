@@ -26,7 +26,7 @@ export function startFirstCode(
   const step = async (): Promise<number | undefined> => {
     const current = codeOf(layout.config.erasure);
     if (isSameCode(current, code)) return DONE;
-    if (current.m > 0 || layout.record?.reencoding !== undefined) {
+    if (current.m > 0 || layout.record?.reencoding?.started !== undefined) {
       logger.warn(
         `PREDASTORE_ERASURE_CODE has no effect: the cluster already has the code ${codeName(current)}. Change that with \`predastore rs set ${codeName(code)}\``,
       );

@@ -1,4 +1,5 @@
-// Stores the bytes of one blob again under another erasure code. No record names the result yet.
+// Stores the bytes of one blob again under another erasure code, or on another kind of disk. No record names
+// the result yet.
 //
 // The stored bytes are copied as they are, so an object that is encrypted with SSE-C or SSE-KMS needs no key.
 // The new shards embed the record of the old ones, so a metadata rebuild finds the same object in either.
@@ -10,7 +11,8 @@
 //   3. Memory use is a few stripes, whatever the size of the blob.
 
 import { originOf, withFormatVersion } from '../../contracts/blob-origin.ts';
-import type { BlobRecord } from '../../contracts/records.ts';
+import type { BlobRecord, ObjectProperties } from '../../contracts/records.ts';
+import { STORAGE_CLASS_DEFAULT } from '../../contracts/storage-classes.ts';
 import type { DigestClaim, IncomingBody } from '../../base/core/body.ts';
 import { errorCodeOf, PredastoreError } from '../../base/core/errors.ts';
 import { digestInEtag } from '../../base/core/etag.ts';
@@ -35,6 +37,8 @@ import { strictRing } from './strict-placement.ts';
 export interface BlobReencoding {
   readonly source: BlobRecord;
   readonly code: Code;
+  /** The class that a metadata rebuild should give the object. Absent: the one that the old shards name. */
+  readonly storageClass?: string | undefined;
   /** The id of the new blob. */
   readonly writeId: WriteId;
   /** Called before `bytes` are copied; resolves when the rate limit allows them. */
@@ -51,7 +55,7 @@ export async function reencodeBlob(context: BlobContext, work: BlobReencoding): 
   const embed = (blob: BlobRecord): Uint8Array => {
     if (embedded === undefined) return embeddedBytes;
     const record = withFormatVersion({ ...embedded.record, blobs: [{ ...blob, origin }] });
-    return encodeEmbeddedRecord({ ...embedded, record } as EmbeddedRecord);
+    return encodeEmbeddedRecord(withClass({ ...embedded, record } as EmbeddedRecord, work.storageClass));
   };
   const opened = await openWhole(context, source);
   const claims = etagClaims(embedded);
@@ -61,9 +65,12 @@ export async function reencodeBlob(context: BlobContext, work: BlobReencoding): 
     announced: claims.map(({ algorithm }) => algorithm),
     claims: () => claims,
   };
-  const preferred = code.fullCopy ? fullCopyRing(context, homeNodeOf(source), () => true) : context.ring();
+  const target = { ...context, coding: { ...code, floor: code.k + code.m } };
+  const preferred = code.fullCopy
+    ? fullCopyRing(target, homeNodeOf(source), () => true)
+    : context.ring(code.diskKind);
   const ring = strictRing(preferred, code);
-  const complete = { ...context, ring: () => ring, coding: { ...code, floor: code.k + code.m } };
+  const complete = { ...target, ring: () => ring };
   const name = { bucket: embedded?.in?.name ?? '', key: embedded?.key ?? origin };
   const write = { ...name, body, signal, writeId, checksum: 'crc32' } as const;
   const { blob, digests } = await writeBlob(complete, write, embed).finally(opened.close);
@@ -85,6 +92,15 @@ export async function requireAllShards({ shards }: BlobContext, blob: BlobRecord
     if (isStored !== true) throw new PredastoreError('shards-unavailable', `node ${node} lost a new shard`);
   };
   await Promise.all(blob.nodes.map(requireShard));
+}
+
+/** Otherwise a metadata rebuild would undo every transition, and all that data would move again. */
+function withClass(embedded: EmbeddedRecord, storageClass: string | undefined): EmbeddedRecord {
+  if (storageClass === undefined) return embedded;
+  const labelled = <Owner extends ObjectProperties>({ storageClass: _old, ...owner }: Owner): Owner =>
+    ({ ...owner, ...(storageClass !== STORAGE_CLASS_DEFAULT && { storageClass }) }) as Owner;
+  if (embedded.upload === undefined) return { ...embedded, record: labelled(embedded.record) };
+  return embedded.of === undefined ? embedded : { ...embedded, of: labelled(embedded.of) };
 }
 
 /** A record that cannot be decoded is copied as it is. It is of no more use in the old shards. */

@@ -2,29 +2,38 @@
 // progress of the whole cluster, which every node sees in its own view.
 //
 // Invariants:
-//   1. Nothing is re-encoded without a job, which only `rs set` creates.
+//   1. Nothing is re-encoded without a job, which only `rs set` and the definition of a storage class create.
 //   2. The state is `done` only after a scan of the whole view found no blob of another code, and no commit
 //      has named one since. A write that began under the old code and commits late starts the work again.
 //   3. A new pass starts only when the job or the set of workers changed, or after a delay that grows with
 //      the time of a scan. Waiting for other nodes therefore costs a bounded share of the CPU.
+//
+// With storage classes, a backlog (move-backlog.ts) takes the place of the census. A blob that a change has
+// misplaced then gets a short pass at once, without a scan.
 
 import { isDeepStrictEqual } from 'node:util';
+import type { StorageClassName } from '../../contracts/storage-classes.ts';
+import { sumOf } from '../../base/core/amounts.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId, WriteId } from '../../base/core/ids.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Metrics } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
-import { obstacleOf, workersOf, type Observation } from './cluster-checks.ts';
+import { obstacleOf, ofKind, workersOf, type Observation } from './cluster-checks.ts';
 import type { Amount, CodeCensus } from './code-census.ts';
-import { CodeCounter, type CounterParts } from './code-counter.ts';
+import { CodeCounter } from './code-counter.ts';
 import { codeName, type Code } from './codes.ts';
+import type { Destination, MoveRules } from './destinations.ts';
+import { MoveBacklog, type BacklogParts } from './move-backlog.ts';
 import { ProgressEstimate } from './progress-estimate.ts';
 import { ReencodingMetrics } from './reencoding-metrics.ts';
-import { ReencodingPass, type PassParts } from './reencoding-pass.ts';
+import { groupsOf, ReencodingPass, type PassParts, type PassPlan } from './reencoding-pass.ts';
 
 const TICK_MS = 250;
 /** Without work. A change of the job ends this wait, so it delays only the reaction to a late write. */
 const IDLE_TICK_MS = 5_000;
+/** With storage classes, a client's request can create work at any time. */
+const CLASSES_IDLE_TICK_MS = 1_000;
 const OBSERVE_INTERVAL_MS = 2_000;
 const RETRY_MIN_MS = 1_000;
 const RETRY_MAX_MS = 5 * 60_000;
@@ -39,9 +48,19 @@ export interface Job {
   readonly isPaused: boolean;
   /** For each node. */
   readonly bytesPerSecond: number;
+  /** Absent if no storage class was ever defined. Every blob then gets `code`. */
+  readonly rules?: MoveRules;
 }
 
 export type ReencodingState = 'counting' | 'running' | 'waiting' | 'paused' | 'done';
+
+export interface ClassProgress {
+  readonly storageClass: StorageClassName;
+  readonly state: 'running' | 'waiting' | 'paused';
+  readonly remaining: Amount;
+  /** Why the class waits. */
+  readonly problem: string | undefined;
+}
 
 export interface Progress {
   readonly state: ReencodingState;
@@ -50,10 +69,12 @@ export interface Progress {
   readonly remainingMs: number | undefined;
   /** Why this node waits, or the last failure of its current or last pass. */
   readonly problem: string | undefined;
+  /** The classes that data has to move to. Absent without storage classes. */
+  readonly classes?: readonly ClassProgress[];
 }
 
-export interface ReencoderParts extends PassParts, Omit<CounterParts, 'metadata'> {
-  /** Undefined before the first `rs set`. */
+export interface ReencoderParts extends PassParts, Omit<BacklogParts, 'metadata'> {
+  /** Undefined before the first `rs set` or `class set`. */
   readonly job: () => Job | undefined;
   readonly observe: () => Promise<Observation>;
   /** The lowest parity that the last repair sweep saw; undefined if it saw no blob or has not ended. */
@@ -65,6 +86,9 @@ export interface ReencoderParts extends PassParts, Omit<CounterParts, 'metadata'
 interface Plan {
   readonly job: Job;
   readonly workers: readonly NodeId[];
+  /** The destinations that wait, and those whose blobs only a scan can find. */
+  readonly waiting: readonly Destination[];
+  readonly scanned: readonly Destination[];
 }
 
 export class Reencoder {
@@ -74,6 +98,9 @@ export class Reencoder {
   readonly #estimate = new ProgressEstimate();
   readonly #metrics: ReencodingMetrics;
   readonly #ticks: Task;
+  #backlog: MoveBacklog | undefined;
+  /** Resolves when the backlogs of earlier rules have stopped reading the view. */
+  #closing: Promise<unknown> = Promise.resolve();
   #observed: { readonly observation: Observation; readonly atMs: number } | undefined;
   /** The count or pass that is under way. */
   #task: { readonly ended: Promise<void>; readonly abort: AbortController; readonly job: Job } | undefined;
@@ -104,13 +131,27 @@ export class Reencoder {
     const job = this.#parts.job();
     if (job === undefined) return undefined;
     const state = this.#stateOf(job);
+    const classes = job.rules && this.#classProgress(job);
+    const obstacle = (): string | undefined =>
+      this.#obstacle(job) ?? classes?.find(({ problem }) => problem !== undefined)?.problem;
     return {
       state,
-      remaining: this.#counter.census?.remaining(job.code),
+      remaining: this.#remaining(job),
       remainingMs: state === 'running' ? this.#estimate.remainingMs : undefined,
-      problem:
-        state === 'waiting' || state === 'running' ? (this.#obstacle(job) ?? this.#failure) : undefined,
+      problem: state === 'waiting' || state === 'running' ? (obstacle() ?? this.#failure) : undefined,
+      ...(classes && { classes }),
     };
+  }
+
+  /** Waits at most `waitMs` until the progress of the storage classes reflects the view as it is now. */
+  async refresh(waitMs: number): Promise<void> {
+    const backlog = this.#backlogOf(this.#parts.job());
+    if (backlog === undefined) return;
+    if (!backlog.isComplete) backlog.expedite();
+    // The first call may join an update that began before the last change.
+    const updating = backlog.update().then(() => backlog.update());
+    await settledWithin(this.#parts.clock, waitMs, updating);
+    if (backlog.queues.length > 0) this.wake();
   }
 
   /** What this node has re-encoded since it started. */
@@ -141,11 +182,49 @@ export class Reencoder {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#ticks.stop();
-    await Promise.all([this.#task?.ended, this.#counter.idle()]);
+    await Promise.all([this.#task?.ended, this.#counter.idle(), this.#backlog?.close(), this.#closing]);
     this.#counter.close();
   }
 
+  /** Replaces the backlog if the rules have changed. Undefined without storage classes. */
+  #backlogOf(job: Job | undefined): MoveBacklog | undefined {
+    const rules = job?.rules;
+    if (isDeepStrictEqual(rules, this.#backlog?.rules) || this.#stopping.signal.aborted) return this.#backlog;
+    this.#closing = Promise.all([this.#closing, this.#backlog?.close()]).then(() => undefined);
+    this.#backlog = rules && new MoveBacklog(this.#parts, rules, (error) => this.#noteScanFailure(error));
+    this.#hasRequestedSweep = false;
+    return this.#backlog;
+  }
+
+  #remaining(job: Job): Amount | undefined {
+    const backlog = this.#backlogOf(job);
+    if (backlog === undefined) return this.#counter.census?.remaining(job.code);
+    return backlog.isComplete ? remainingIn(backlog.queues) : undefined;
+  }
+
+  #classProgress(job: Job): readonly ClassProgress[] {
+    const queues = this.#backlogOf(job)?.queues ?? [];
+    return [...new Set(queues.map(({ destination }) => destination.name))].map((storageClass) => {
+      const own = queues.filter(({ destination }) => destination.name === storageClass);
+      const obstacles = own.map(({ destination }) => this.#obstacle(job) ?? this.#obstacleAt(destination));
+      const obstacle = job.isPaused ? undefined : obstacles.find((one) => one !== undefined);
+      const active = obstacles.includes(undefined) ? 'running' : 'waiting';
+      const problem = obstacle && `Moves to ${storageClass} wait. ${obstacle}`;
+      return { storageClass, state: job.isPaused ? 'paused' : active, remaining: remainingIn(own), problem };
+    });
+  }
+
+  #stateWith({ isComplete, queues }: MoveBacklog, job: Job): ReencodingState {
+    if (isComplete && queues.length === 0 && this.#isViewComplete()) return 'done';
+    if (job.isPaused) return 'paused';
+    if (!isComplete && queues.length === 0) return 'counting';
+    const canMove = queues.some(({ destination }) => this.#isOpen(destination));
+    return canMove && this.#obstacle(job) === undefined ? 'running' : 'waiting';
+  }
+
   #stateOf(job: Job): ReencodingState {
+    const backlog = this.#backlogOf(job);
+    if (backlog !== undefined) return this.#stateWith(backlog, job);
     const { census } = this.#counter;
     if (census?.hasOnly(job.code) === true && this.#isViewComplete()) return 'done';
     if (job.isPaused) return 'paused';
@@ -153,12 +232,21 @@ export class Reencoder {
     return this.#obstacle(job) === undefined ? 'running' : 'waiting';
   }
 
-  #obstacle({ code }: Job): string | undefined {
+  /** What holds up all work. */
+  #obstacle({ code, rules }: Job): string | undefined {
     if (!this.#isViewComplete())
       return 'The metadata is fenced or has a record that cannot be read. See the log of this node.';
     if (this.#parts.metadata.room.isFull)
       return 'The metadata storage is full. Re-encoding continues when new objects are accepted again.';
-    return this.#observed && obstacleOf(this.#observed.observation, code);
+    return rules === undefined ? this.#obstacleAt(code) : undefined;
+  }
+
+  #obstacleAt(code: Code): string | undefined {
+    return this.#observed && obstacleOf(ofKind(this.#observed.observation, code.diskKind), code);
+  }
+
+  #isOpen(destination: Destination): boolean {
+    return this.#obstacleAt(destination) === undefined;
   }
 
   #isViewComplete(): boolean {
@@ -174,11 +262,17 @@ export class Reencoder {
       const { progress } = this;
       this.#metrics.publish(progress);
       const isIdle = progress === undefined || (progress.state === 'done' && this.#hasFinished);
-      return isIdle ? IDLE_TICK_MS : TICK_MS;
+      if (!isIdle) return TICK_MS;
+      return job?.rules === undefined ? IDLE_TICK_MS : CLASSES_IDLE_TICK_MS;
     } catch (error) {
       await this.#pauseAfter(error);
       return TICK_MS;
     }
+  }
+
+  #noteScanFailure(error: unknown): Promise<void> {
+    this.#failure = `The scan of the metadata failed: ${messageOf(error)}`;
+    return this.#pauseAfter(error);
   }
 
   #pauseAfter(error: unknown): Promise<void> {
@@ -189,6 +283,8 @@ export class Reencoder {
   }
 
   async #tick(job: Job): Promise<void> {
+    const backlog = this.#backlogOf(job);
+    await backlog?.poll();
     const isDone = this.#stateOf(job) === 'done';
     this.#hasFinished = isDone;
     const isIdle = isDone || job.isPaused;
@@ -196,7 +292,7 @@ export class Reencoder {
     // A pass keeps the workers that it began with. The next pass takes over what an absent node has left.
     if (isIdle || !isDeepStrictEqual(job, this.#task?.job)) this.#task?.abort.abort();
     // The first count after a start can take hours, and needs no report from the other nodes.
-    if (isIdle || this.#isOnlyCounting()) this.#observed = undefined;
+    if (isIdle || this.#isOnlyCounting(job)) this.#observed = undefined;
     else await this.#observe();
     const state = this.#stateOf(job);
     const remaining = this.#trackProgress(job, state);
@@ -205,20 +301,27 @@ export class Reencoder {
   }
 
   #beginDueTask(job: Job, state: ReencodingState, remaining: Amount | undefined): void {
-    if (this.#isCountDue(state, remaining)) this.#begin(job, () => this.#counter.count());
+    if (job.rules === undefined && this.#isCountDue(state, remaining))
+      this.#begin(job, () => this.#counter.count());
     else if (state === 'running') this.#beginPassIfDue(job);
   }
 
   /** A pass goes on when the view is replaced, although the census is lost. */
-  #isOnlyCounting(): boolean {
-    return this.#counter.census === undefined && this.#observed === undefined;
+  #isOnlyCounting(job: Job): boolean {
+    return this.#stateOf(job) === 'counting' && this.#observed === undefined;
   }
 
   #beginPassIfDue(job: Job): void {
     const workers = this.#observed === undefined ? [] : workersOf(this.#observed.observation);
-    const plan = { job, workers };
-    if (workers.includes(this.#parts.objects.self) && this.#isPassDue(plan))
-      this.#begin(job, (signal) => this.#pass(plan, signal));
+    if (!workers.includes(this.#parts.objects.self)) return;
+    const queues = this.#backlog?.queues ?? [];
+    const open = queues.filter(({ destination }) => this.#isOpen(destination));
+    const waiting = queues.flatMap((queue) => (open.includes(queue) ? [] : queue.destination));
+    const scanned = open.flatMap(({ hasExcess, destination }) => (hasExcess ? destination : []));
+    const plan = { job, workers, waiting, scanned };
+    if (this.#isPassDue(plan)) this.#begin(job, (signal) => this.#pass(plan, signal));
+    else if (open.some(({ hasUntried }) => hasUntried))
+      this.#begin(job, (signal) => this.#reencode(plan, signal, 'untried'));
   }
 
   async #observe(): Promise<void> {
@@ -227,24 +330,28 @@ export class Reencoder {
     this.#observed = { observation: await observe(), atMs: clock.monotonicMs() };
   }
 
-  #trackProgress({ code }: Job, state: ReencodingState): Amount | undefined {
+  #trackProgress(job: Job, state: ReencodingState): Amount | undefined {
     const nowMs = this.#parts.clock.monotonicMs();
-    const remaining = this.#counter.census?.remaining(code);
+    const remaining = this.#remaining(job);
     if (remaining === undefined || state !== 'running') this.#estimate.reset();
     else this.#estimate.add(nowMs, remaining);
-    // The routine count after a start is slow, until it finds work that is waiting for it.
-    if (state === 'counting' && (this.#counter.sample?.remaining(code).objects ?? 0) > 0)
-      this.#counter.expedite();
+    if (state === 'counting' && job.rules === undefined) this.#expediteIfWorkWaits(job);
     if (remaining === undefined) return undefined;
     if (state !== 'done') {
       this.#hasSeenWork = true;
-      this.#hasRequestedSweep = false;
+      // A sweep reads all records, which the move of a single object must not cause.
+      if (job.rules === undefined) this.#hasRequestedSweep = false;
     }
     if (remaining.bytes !== this.#lastProgress.bytes) {
       this.#lastProgress = { bytes: remaining.bytes, atMs: nowMs };
       this.#retryMs = RETRY_MIN_MS;
     }
     return remaining;
+  }
+
+  /** The routine count after a start is slow, until it finds work that is waiting for it. */
+  #expediteIfWorkWaits({ code }: Job): void {
+    if ((this.#counter.sample?.remaining(code).objects ?? 0) > 0) this.#counter.expedite();
   }
 
   /** Only a scan can prove that nothing is left. */
@@ -260,28 +367,39 @@ export class Reencoder {
     if (this.#lastPass === undefined || !isDeepStrictEqual(plan, this.#lastPass.plan)) return true;
     const nowMs = this.#parts.clock.monotonicMs();
     const restedMs = nowMs - this.#lastPass.endedMs;
-    if (restedMs < Math.max(this.#retryMs, RETRY_REST_FACTOR * this.#counter.lastScan.tookMs)) return false;
+    const searchMs = this.#backlog?.searchMs ?? this.#counter.lastScan.tookMs;
+    if (restedMs < Math.max(this.#retryMs, RETRY_REST_FACTOR * searchMs)) return false;
     return restedMs >= RETRY_MAX_MS || nowMs - this.#lastProgress.atMs >= this.#retryMs;
   }
 
   #begin(job: Job, work: (signal: AbortSignal) => Promise<void>): void {
     const abort = new AbortController();
     const ended = work(AbortSignal.any([abort.signal, this.#stopping.signal]))
-      .catch((error: unknown) => {
-        this.#failure = `The scan of the metadata failed: ${messageOf(error)}`;
-        return this.#pauseAfter(error);
-      })
+      .catch((error: unknown) => this.#noteScanFailure(error))
       .finally(() => (this.#task = undefined));
     this.#task = { ended, abort, job };
   }
 
   async #pass(plan: Plan, signal: AbortSignal): Promise<void> {
-    const { job, workers } = plan;
-    const { clock, metadata } = this.#parts;
+    const { clock } = this.#parts;
     const failuresBefore = this.totals.failures;
     const isRepeated = isDeepStrictEqual(plan, this.#lastPass?.plan);
-    await metadata.blobs.catchUp();
-    await new ReencodingPass(this.#parts, {
+    await this.#reencode(plan, signal, 'all');
+    if (signal.aborted) return;
+    if (this.totals.failures === failuresBefore) this.#failure = undefined;
+    if (plan.job.rules === undefined) {
+      // The counts may have drifted, so that they never reach zero.
+      this.#counter.expedite();
+      if (isRepeated) await this.#counter.count();
+    }
+    this.#lastPass = { plan, endedMs: clock.monotonicMs() };
+    this.#retryMs = Math.min(RETRY_MAX_MS, 2 * this.#retryMs);
+  }
+
+  async #reencode({ job, workers }: Plan, signal: AbortSignal, scope: 'all' | 'untried'): Promise<void> {
+    const backlog = this.#backlog;
+    await this.#parts.metadata.blobs.catchUp();
+    const plan: PassPlan = {
       ...job,
       workers,
       mustWait: () => this.#obstacle(job) !== undefined,
@@ -289,14 +407,17 @@ export class Reencoder {
       stopping: this.#stopping.signal,
       onReencoded: (blob) => this.#metrics.reencoded(blob),
       onFailure: (write, error) => this.#noteFailure(write, error),
-    }).run();
-    if (signal.aborted) return;
-    if (this.totals.failures === failuresBefore) this.#failure = undefined;
-    // The counts may have drifted, so that they never reach zero.
-    this.#counter.expedite();
-    if (isRepeated) await this.#counter.count();
-    this.#lastPass = { plan, endedMs: clock.monotonicMs() };
-    this.#retryMs = Math.min(RETRY_MAX_MS, 2 * this.#retryMs);
+    };
+    if (backlog === undefined) return new ReencodingPass(this.#parts, plan).run();
+    // The pass is aborted only at the next tick after the rules have changed.
+    const isOpen = (to: Destination): boolean => backlog === this.#backlog && this.#isOpen(to);
+    const targetOf: PassPlan['targetOf'] = async (blob) => {
+      const destination = await backlog.destinationOf(blob);
+      return destination !== undefined && isOpen(destination) ? destination : undefined;
+    };
+    const records = backlog.records(isOpen, scope === 'all');
+    const groups = groupsOf(records, (blob, record) => backlog.mayMove(record, blob));
+    return new ReencodingPass(this.#parts, { ...plan, targetOf }).run(groups);
   }
 
   #noteFailure(write: WriteId, error: unknown): void {
@@ -307,12 +428,18 @@ export class Reencoder {
   }
 
   /** The health verdict takes its parity from the repair sweep, so it rises only after the next one. */
-  #finish({ code }: Job): void {
+  #finish({ code, rules }: Job): void {
     const { objects, sweptParity, requestSweep } = this.#parts;
+    this.#failure = undefined;
     if (this.#hasRequestedSweep || !(this.#hasSeenWork || (sweptParity() ?? code.m) < code.m)) return;
     this.#hasRequestedSweep = true;
-    this.#failure = undefined;
-    objects.logger.info('all objects have the erasure code of the cluster', { code: codeName(code) });
+    if (rules !== undefined) objects.logger.info('no object has to move to its storage class');
+    else objects.logger.info('all objects have the erasure code of the cluster', { code: codeName(code) });
     requestSweep();
   }
+}
+
+function remainingIn(queues: MoveBacklog['queues']): Amount {
+  const amounts = queues.map(({ remaining }) => remaining);
+  return { objects: sumOf(amounts, ({ objects }) => objects), bytes: sumOf(amounts, ({ bytes }) => bytes) };
 }

@@ -6,7 +6,7 @@
 // same group, because they disagree on who is up, one loses the compare-and-set and deletes its shards.
 //
 // The records are the only state: a pass that was interrupted leaves at most one batch of orphans for each
-// running group, and the next pass finds the blobs that still have another code.
+// running group, and the next pass finds the blobs that are still not stored as they should be.
 //
 // Invariants:
 //   1. A pass decodes each record once to find its work, and rewrites a large record once for each batch.
@@ -51,8 +51,13 @@ export interface PassParts {
   readonly metadata: Pick<MetadataPlane, 'blobs' | 'objects' | 'room' | 'viewProblem'>;
 }
 
+/** The layout of a new blob, and the storage class that asks for it. */
+export type Target = Code & { readonly storageClass?: string };
+
 export interface PassPlan {
   readonly code: Code;
+  /** Replaces `code`. It is asked just before a blob is copied. Undefined: the blob stays as it is. */
+  readonly targetOf?: ((source: BlobRecord) => Promise<Target | undefined>) | undefined;
   /** The nodes that share the work. */
   readonly workers: readonly NodeId[];
   readonly bytesPerSecond: number;
@@ -101,14 +106,15 @@ export class ReencodingPass {
   }
 
   /** `chosen` are the pages of groups to re-encode. By default, those of all blobs with another code. */
-  async run(chosen?: AsyncIterable<readonly Group[]>): Promise<void> {
+  async run(chosen?: AsyncIterable<readonly Group[]> | Iterable<readonly Group[]>): Promise<void> {
     const { metadata, objects } = this.#parts;
-    const { signal } = this.#plan;
+    const { signal, code } = this.#plan;
+    const hasOtherCode = (blob: BlobRecord): boolean => !isOnTarget(blob, code);
     const throttle = new ScanThrottle(objects, signal);
     throttle.expedite();
     throttle.beginScan();
     try {
-      for await (const groups of chosen ?? groupsOf(metadata.blobs.records(), this.#plan.code)) {
+      for await (const groups of chosen ?? groupsOf(metadata.blobs.records(), hasOtherCode)) {
         const own = groups.filter(({ name }) => ownerOf(name, this.#plan.workers) === objects.self);
         await throttle.rest();
         for (const group of own) await this.#start(group);
@@ -171,14 +177,12 @@ export class ReencodingPass {
         taken += 1;
         try {
           if (metadata.blobs.stateOf(replaces) !== 'named') continue;
+          const target = this.#plan.targetOf ? await this.#plan.targetOf(source) : this.#plan.code;
+          if (target === undefined) continue;
           const writeId = nextWriteId();
           const watch = metadata.objects.watchWrite(writeId);
           watches.push(watch);
-          const blob = await this.#copy(
-            source,
-            writeId,
-            targetOf(this.#plan.code, fullCopy ?? source.fullCopy),
-          );
+          const blob = await this.#copy(source, writeId, target, fullCopy ?? source.fullCopy);
           const isIntact = (): boolean => !watch.isMarkedOrphan() && !countsRemovedNode(objects, [blob]);
           batch.push({ replaces, blob, isIntact });
         } catch (error) {
@@ -191,13 +195,26 @@ export class ReencodingPass {
   }
 
   /** If the shards have moved since the scan, the copy may fail. The next pass then has their new places. */
-  async #copy(source: BlobRecord, writeId: WriteId, code: Code): Promise<BlobRecord> {
+  async #copy(
+    source: BlobRecord,
+    writeId: WriteId,
+    target: Target,
+    fullCopy: boolean | undefined,
+  ): Promise<BlobRecord> {
+    const code = targetOf(target, fullCopy);
     const { objects } = this.#parts;
     const { signal } = this.#plan;
     const pace = (bytes: number): Promise<void> => this.#rate.take(bytes, signal);
     const copy = (): Promise<BlobRecord> => {
       signal.throwIfAborted();
-      return reencodeBlob(objects, { source, code, writeId, pace, signal });
+      return reencodeBlob(objects, {
+        source,
+        code,
+        storageClass: target.storageClass,
+        writeId,
+        pace,
+        signal,
+      });
     };
     if (source.size >= SMALL_BLOB_BYTES) return this.#streams.run(copy);
     await pace(SMALL_BLOB_BYTES - source.size);
@@ -256,8 +273,11 @@ export function objectGroup([first]: readonly BlobRecord[], chosen: BlobRecord[]
   return [{ name: originOf(first), blobs: chosen, batchBlobs: BATCH_BLOBS }];
 }
 
-/** For each page of records, the groups that have blobs of another code than `code`. */
-function* groupsOf(pages: Iterable<readonly ScannedRecord[]>, code: Code): Generator<readonly Group[]> {
+/** For each page of records, the groups of the chosen blobs. */
+export function* groupsOf(
+  pages: Iterable<readonly ScannedRecord[]>,
+  isChosen: (blob: BlobRecord, record: ScannedRecord) => boolean,
+): Generator<readonly Group[]> {
   let upload: Group | undefined;
   for (const page of pages) {
     const groups: Group[] = [];
@@ -266,7 +286,7 @@ function* groupsOf(pages: Iterable<readonly ScannedRecord[]>, code: Code): Gener
         groups.push(upload);
         upload = undefined;
       }
-      const blobs = record.blobs.filter((blob) => !isOnTarget(blob, code));
+      const blobs = record.blobs.filter((blob) => isChosen(blob, record));
       if (blobs.length === 0) continue;
       if (record.upload === undefined) groups.push(...objectGroup(record.blobs, blobs));
       else (upload ??= { name: record.upload, blobs: [], batchBlobs: BATCH_PARTS }).blobs.push(...blobs);

@@ -6,14 +6,23 @@ import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import type { ClassSettings } from '../../contracts/storage-classes.ts';
 import { askOverBus } from '../health/observe.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
 import { cpuUtilization } from '../../base/platform/process-usage.ts';
 import { BucketConverter } from './bucket-conversion.ts';
+import { ClassCounter, type ClassAmount } from './class-census.ts';
 import type { Observation } from './cluster-checks.ts';
-import { answerErasure, bytesPerSecondOf, jobOf, progressFields } from './erasure-admin.ts';
+import {
+  answerErasure,
+  bytesPerSecondOf,
+  CENSUS_WAIT_MS,
+  jobOf,
+  progressFields,
+  rulesOf,
+} from './erasure-admin.ts';
 import type { Code } from './codes.ts';
 import { startFirstCode } from './first-code.ts';
 import { Reencoder } from './reencoder.ts';
@@ -34,6 +43,14 @@ export interface Reencoding {
   readonly convert: BucketConverter['answer'];
   /** Its fields of `s3.admin.status`. */
   readonly status: () => Pick<ReplyOf<'AdminStatus'>, 'reencoding'>;
+  /** The same progress, after every change that was acknowledged before the call. */
+  readonly progress: () => Promise<ReplyOf<'AdminStatus'>['reencoding']>;
+  /** What would move if these settings were in force. Undefined while the records are being counted. */
+  readonly preview: (settings: ClassSettings) => Promise<readonly ClassAmount[] | undefined>;
+  /** What each storage class holds. Undefined while the records are being counted. */
+  readonly usage: () => Promise<readonly ClassAmount[] | undefined>;
+  /** Asks every node for its status. */
+  readonly observe: () => Promise<Observation>;
   stop(): Promise<void>;
 }
 
@@ -51,6 +68,7 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
       nodes: await Promise.all(nodes),
       watermark: layout.config.watermark,
       missingSupport: missingSupport(metadata.members, ring.record.nodes),
+      membersOf: (diskKind) => plan.objects.ring(diskKind).members,
     };
   };
   const reencoder = new Reencoder({
@@ -70,17 +88,36 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
   const unsubscribe = layout.onChange(() => reencoder.wake());
   const bytesPerSecond = (): number => bytesPerSecondOf(layout);
   const converter = new BucketConverter({ objects: plan.objects, metadata, observe, bytesPerSecond });
-  const answer: Reencoding['answer'] = (request) =>
-    answerErasure({ layout, reencoder, metadata, ring, observe, clock, logger }, request);
+  const classCounter = new ClassCounter({ metadata, clock, cpuUtilization, logger });
+  const admin = {
+    layout,
+    reencoder,
+    classCounter,
+    metadata,
+    ring: plan.objects.ring,
+    observe,
+    clock,
+    logger,
+  };
+  const answer: Reencoding['answer'] = (request) => answerErasure(admin, request);
   const firstCode =
     plan.firstCode && startFirstCode({ code: plan.firstCode, layout, ring, set: answer }, { clock, logger });
   return {
     convert: (request) => converter.answer(request),
     answer,
     status: () => progressFields(reencoder.progress),
+    progress: async () => {
+      await metadata.blobs.catchUp();
+      await reencoder.refresh(CENSUS_WAIT_MS);
+      return progressFields(reencoder.progress).reencoding;
+    },
+    preview: async (settings) =>
+      (await classCounter.census(CENSUS_WAIT_MS))?.moves(rulesOf(layout, settings)),
+    usage: async () => (await classCounter.census(CENSUS_WAIT_MS))?.usage(layout.config),
+    observe,
     stop: async () => {
       unsubscribe();
-      await Promise.all([reencoder.stop(), converter.stop(), firstCode?.stop()]);
+      await Promise.all([reencoder.stop(), converter.stop(), classCounter.stop(), firstCode?.stop()]);
     },
   };
 }

@@ -48,7 +48,7 @@ export const adminErasure = operation('AdminErasure', {
     ).optional(),
     reencoding: reencodingStatus.optional(),
     started: text(64, 'When the code was set, ISO 8601; absent before the first `set`.').optional(),
-    limit_mib_per_second: limit('The rate limit of this node; absent before the first `set`.').optional(),
+    limit_mib_per_second: limit('The rate limit of this node; absent if `reencoding` is.').optional(),
     reencoded_blobs: counter('Blobs that this node has re-encoded since it started.'),
     reencoded_bytes: counter('Their bytes.'),
     failures: counter('Failed attempts of this node, which are retried.'),

@@ -23,7 +23,7 @@ import { tryCompareAndSet } from '../tables/record-table.ts';
 import type { TableParts } from '../tables/table-parts.ts';
 import { holderAt, holderPage, type BlobHolder, type HolderPage, type HolderQuery } from './blob-holders.ts';
 import { BlobReplacement, type Replacement, type ReplacementOutcome } from './blob-replacement.ts';
-import { scanRecords, type ScannedRecord } from './record-scan.ts';
+import { recordAt, recordsAt, scanRecords, type ScannedRecord } from './record-scan.ts';
 import { ViewBlobs } from './view-blobs.ts';
 import { withBlobs } from '../records/record-codec.ts';
 
@@ -99,6 +99,15 @@ export class BlobLedger extends ViewBlobs {
   /** Every record that names blobs, in pages (record-scan.ts). */
   records(): Generator<readonly ScannedRecord[], void> {
     return scanRecords(this.#parts.view);
+  }
+
+  /** Those of them that have these subjects. */
+  recordsAt(subjects: readonly string[]): Generator<readonly ScannedRecord[], void> {
+    return recordsAt(this.#parts.view, subjects);
+  }
+
+  recordAt(subject: string): ScannedRecord | undefined {
+    return this.#parts.view.read((tables) => recordAt(tables, subject));
   }
 
   /** One page of those records, with their names (blob-holders.ts). */

@@ -120,7 +120,10 @@ export class ReferenceChanges {
    */
   *replace(subject: string, was: Naming, is: Naming, revision: number): Steps<BlobChange> {
     const [before, after] = [blobsOf(was), blobsOf(is)];
-    if (nameTheSame(before, after)) return { before, after, keepsWrites: true, added: [], released: [] };
+    const classBefore = classOf(was);
+    const classAfter = classOf(is);
+    if (nameTheSame(before, after))
+      return { before, after, classBefore, classAfter, keepsWrites: true, added: [], released: [] };
     // Adding first would count a blob twice under one subject. A blob that both records reference leaves the
     // queue again within the same transaction.
     const dropped = yield* this.#drop(subject, was, revision);
@@ -128,6 +131,8 @@ export class ReferenceChanges {
     return {
       before,
       after,
+      classBefore,
+      classAfter,
       keepsWrites: false,
       added: without(counted, dropped),
       released: without(dropped, counted),
@@ -192,6 +197,10 @@ export class ReferenceChanges {
     references.set(key, count === 1 ? undefined : countRow(count - 1));
     return count === 1;
   }
+}
+
+function classOf(naming: Naming): string | undefined {
+  return typeof naming === 'object' && 'headers' in naming ? naming.storageClass : undefined;
 }
 
 /** A fast path for a change of tags or a repair, which keeps all of up to 10,000 blobs. */

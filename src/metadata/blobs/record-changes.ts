@@ -8,6 +8,9 @@ import type { BlobRecord } from '../../contracts/records.ts';
 export interface BlobChange {
   readonly before: readonly BlobRecord[];
   readonly after: readonly BlobRecord[];
+  /** The storage class of the record. Undefined for STANDARD, and for a part. */
+  readonly classBefore: string | undefined;
+  readonly classAfter: string | undefined;
   /** The record names the same writes as before, as after a change of tags or a repair. */
   readonly keepsWrites: boolean;
   /** Blobs that no record named before. */

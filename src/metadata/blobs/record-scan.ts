@@ -7,9 +7,11 @@
 import type { BlobRecord } from '../../contracts/records.ts';
 import { errorCodeOf } from '../../base/core/errors.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
-import { decodeObject, decodePart } from '../records/record-codec.ts';
+import { decodeObject, decodePart, decodeUpload } from '../records/record-codec.ts';
 import { markIn } from '../snapshots/retained-rows.ts';
-import { storedRecord, UPLOAD_ID_BYTES } from '../view/view-rows.ts';
+import { parseSubject } from '../subjects.ts';
+import { storedRow } from '../view/stored-row.ts';
+import { openUploadKey, storedRecord, UPLOAD_ID_BYTES } from '../view/view-rows.ts';
 import type { ViewTables } from '../view/view-tables.ts';
 import type { ReadView } from './blob-records.ts';
 
@@ -23,6 +25,8 @@ type Table = (typeof BLOB_TABLES)[number];
 
 export interface ScannedRecord {
   readonly blobs: readonly BlobRecord[];
+  /** Undefined for STANDARD. A scan does not look up the class of a part, which is that of its upload. */
+  readonly storageClass?: string | undefined;
   /** Of a part: the id of its upload. The parts of one upload are reported one after the other. */
   readonly upload?: string;
 }
@@ -59,6 +63,46 @@ export function* scanRange(
   } while (start !== undefined);
 }
 
+/** The records at these subjects, in pages. Subjects without a readable record are skipped. */
+export function* recordsAt(
+  view: ReadView,
+  subjects: readonly string[],
+): Generator<readonly ScannedRecord[], void> {
+  const slice = new TimeSlice();
+  let page: ScannedRecord[] = [];
+  for (const subject of subjects) {
+    const record = view.read((tables) => recordAt(tables, subject));
+    if (record !== undefined) page.push(record);
+    if (!slice.isOver) continue;
+    yield page;
+    page = [];
+    slice.restart();
+  }
+  if (page.length > 0) yield page;
+}
+
+/** Undefined if there is no such record, or if it cannot be read. A part has the class of its upload. */
+export function recordAt(tables: ViewTables, subject: string): ScannedRecord | undefined {
+  try {
+    const row = storedRow(tables, subject);
+    const record = row && storedRecord(row);
+    if (record === undefined || markIn(record) !== undefined) return undefined;
+    const name = parseSubject(subject);
+    if (name.kind !== 'part') {
+      const { blobs, storageClass } = decodeObject(record);
+      return { blobs, storageClass };
+    }
+    const uploadKey = tables.openUploads.getBinary(openUploadKey(name.bucketId, name.uploadId));
+    const upload = uploadKey && tables.uploads.getBinary(uploadKey);
+    if (upload === undefined) return undefined;
+    const { storageClass } = decodeUpload(storedRecord(upload));
+    return { blobs: decodePart(record).blobs, storageClass, upload: name.uploadId };
+  } catch (error) {
+    if (errorCodeOf(error) === 'metadata-corrupt') return undefined;
+    throw error;
+  }
+}
+
 function readPage(tables: ViewTables, table: Table, range: Range): Page {
   const slice = new TimeSlice();
   const records: ScannedRow[] = [];
@@ -76,7 +120,10 @@ function recordIn(table: Table, rowKey: Buffer, row: Buffer): ScannedRow | undef
   try {
     const record = storedRecord(row);
     if (table === 'retained' && markIn(record) !== undefined) return undefined;
-    if (table !== 'parts') return { rowKey, blobs: decodeObject(record).blobs };
+    if (table !== 'parts') {
+      const { blobs, storageClass } = decodeObject(record);
+      return { rowKey, blobs, storageClass };
+    }
     const end = rowKey.length - PART_NUMBER_BYTES;
     const upload = rowKey.toString('latin1', end - UPLOAD_ID_BYTES, end);
     return { rowKey, blobs: decodePart(record).blobs, upload };

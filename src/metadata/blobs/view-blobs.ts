@@ -73,6 +73,15 @@ export class ViewBlobs {
     return queued === undefined ? 'unknown' : 'queued';
   }
 
+  /** The subjects of the records that name a blob. A long list is not a snapshot. */
+  holders(write: WriteId): Iterable<string> {
+    return this.#records.holders(write);
+  }
+
+  holderCount(write: WriteId): number {
+    return this.#view.read(({ references }) => readReference(references, write)).count;
+  }
+
   /**
    * For each shard, whether a record places it on `node`. A record that cannot be read counts as doing so.
    */

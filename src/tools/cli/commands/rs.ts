@@ -169,7 +169,7 @@ function describe(status: Status): readonly string[] {
   const survives = counted(status.node_failures_tolerated, 'node failure');
   const isActive = reencoding !== undefined && reencoding.state !== 'done';
   return [
-    `New objects use RS ${nameOf(status)} with a write floor of ${status.write_floor}. Their shards survive ${survives}.`,
+    `New objects${reencoding?.classes ? ' of the class STANDARD' : ''} use RS ${nameOf(status)} with a write floor of ${status.write_floor}. Their shards survive ${survives}.`,
     progressLine(status),
     ...(isActive && limit !== undefined ? [`Each node re-encodes at most ${limit} MiB/s.`] : []),
     ...(codes ?? []).map(
@@ -184,7 +184,7 @@ function describe(status: Status): readonly string[] {
 
 function progressLine(status: Status): string {
   const { reencoding, codes } = status;
-  if (reencoding?.state === 'done') return `Re-encoding is done: every object has RS ${nameOf(status)}.`;
+  if (reencoding?.state === 'done') return doneLine(status);
   if (codes === undefined)
     return `${reencoding?.state === 'paused' ? 'Re-encoding is paused. ' : ''}The stored objects are being counted.`;
   if (reencoding !== undefined)
@@ -196,6 +196,12 @@ function progressLine(status: Status): string {
     code.full_copy === true ? code.parity_shards === status.parity_shards : nameOf(code) === nameOf(status);
   if (codes.every(isCurrent)) return 'No stored object has another code.';
   return `Some objects have another code. To re-encode them, run: predastore rs set ${nameOf(status)}`;
+}
+
+function doneLine(status: Status): string {
+  if (status.reencoding?.classes === undefined)
+    return `Re-encoding is done: every object has RS ${nameOf(status)}.`;
+  return 'Re-encoding is done: no object has to move. "predastore class list" shows the storage classes.';
 }
 
 function jobLine(job: NonNullable<Reply['reencoding']>, totalBytes: number): string {

@@ -102,7 +102,8 @@ export function reencodingText(nodes: readonly ObservedNode[]): readonly string[
   const problems = reports.flatMap(({ id, problem }) =>
     problem === undefined ? [] : `Node ${id}: ${problem}`,
   );
-  return [`Re-encoding to ${code} is ${state}. ${remainderText(first)}`, ...problems];
+  const work = first.classes === undefined ? `Re-encoding to ${code}` : 'Re-encoding for storage classes';
+  return [`${work} is ${state}. ${remainderText(first)}`, ...problems];
 }
 
 function remainderText(report: Reencoding): string {
