@@ -56,9 +56,9 @@ export function tracedShards(tracer: Tracer, shards: ShardClient): ShardClient {
     remove: (node, keys) => shards.remove(node, keys),
     query: (node, question) => shards.query(node, question),
     condition: (node) => shards.condition(node),
-    pace: (node) => shards.pace(node),
+    pace: (node, diskKind) => shards.pace(node, diskKind),
     isRedialled: (node) => shards.isRedialled(node),
-    stalled: (node) => shards.stalled(node),
+    stalled: (node, diskKind) => shards.stalled(node, diskKind),
     isLocal: (node) => shards.isLocal(node),
     close: () => shards.close(),
   };

@@ -115,6 +115,7 @@ export class ShardServer {
       store,
       logger,
       uploads: new Limiter(uploadsMax, uploadsMax),
+      hardDiskUploads: new Limiter(uploadsMax, uploadsMax),
       reads: new Limiter(readsMax, readsMax),
       // These have no queue: a peer that waited behind slow clients would take this node for stalled.
       largeUploads: new Limiter(largeTransfersMax, 0),

@@ -4,7 +4,7 @@
 // Invariants:
 //   P1. An operation holds one slot until it ends. When the slots and their queue are full, it fails with
 //       `overloaded`. Large transfers have separate slots, because a slow client can hold one for a long
-//       time.
+//       time. So do small uploads for a class on hard disks, which would otherwise delay those for SSDs.
 //   P2. The writer of a failed upload is always aborted, so its extent is never leaked.
 
 import { PredastoreError, wrapError } from '../base/core/errors.ts';
@@ -36,6 +36,7 @@ import type {
 export interface StoredShardsSettings {
   readonly store: ShardStore;
   readonly uploads: Limiter;
+  readonly hardDiskUploads: Limiter;
   readonly reads: Limiter;
   readonly largeUploads: Limiter;
   readonly largeReads: Limiter;
@@ -56,8 +57,8 @@ export class StoredShards implements ShardPeer {
   }
 
   async put(request: AppendRequest): Promise<ShardUpload> {
-    const { uploads, largeUploads } = this.#settings;
-    const release = await this.#enter(request.lengthBytes > SHARD_COALESCE_BYTES ? largeUploads : uploads);
+    const isLarge = request.lengthBytes > SHARD_COALESCE_BYTES;
+    const release = await this.#enter(isLarge ? this.#settings.largeUploads : this.#smallUploads(request));
     try {
       return new StoredUpload(await this.#store.append(request), release, this.#logger);
     } catch (error) {
@@ -67,7 +68,7 @@ export class StoredShards implements ShardPeer {
   }
 
   async putSmall(shard: SmallShard): Promise<CommitReceipt> {
-    const { uploads } = this.#settings;
+    const uploads = this.#smallUploads(shard);
     const release = uploads.hasRoom ? this.#counted(uploads.take()) : await this.#enter(uploads);
     try {
       return await this.#store.putSmall(shard);
@@ -134,6 +135,10 @@ export class StoredShards implements ShardPeer {
 
   remove(keys: readonly ShardKey[]): Promise<number> {
     return this.#settings.reads.run(() => this.#store.delete(keys));
+  }
+
+  #smallUploads({ diskKind }: AppendRequest): Limiter {
+    return diskKind === 'hdd' ? this.#settings.hardDiskUploads : this.#settings.uploads;
   }
 
   /** Acquires a slot for a transfer. The returned function releases it and is idempotent. */

@@ -3,6 +3,7 @@
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { RequestOf } from '../../src/contracts/operations.ts';
+import type { DiskKind } from '../../src/base/core/disk-kind.ts';
 import { nodeId } from '../../src/base/core/ids.ts';
 import type { ShardKey } from '../../src/base/core/shard-key.ts';
 import { dataDirectoryOf } from '../../src/storage/data-directory/data-directory.ts';
@@ -37,6 +38,10 @@ export class DiskNode {
   readonly events: string[] = [];
   readonly offers: { capacityBytes: number; disks: number }[] = [];
   readonly damaged: ShardKey[] = [];
+  /** What detection finds, by directory. */
+  readonly detectedKinds = new Map<string, DiskKind>();
+  classKinds: DiskKind[] = [];
+  isFinalized = true;
   link: Partial<ClusterLink> = {};
   plan: Partial<NodeDisksPlan> = {};
 
@@ -84,6 +89,8 @@ export class DiskNode {
       storeOptions: { watermarks: { nearFull: 0.15, full: 0 } },
       bytesPerSecondMax: 1e12,
       publish: (offer: DiskNode['offers'][number]) => this.offers.push(offer),
+      isFinalized: () => this.isFinalized,
+      classKinds: () => this.classKinds,
       tickMs: 50,
       createFiles: () => this.#files(),
       ...this.plan,
@@ -95,6 +102,8 @@ export class DiskNode {
       isLeftover: (key) => this.link.isLeftover?.(key) ?? Promise.resolve(false),
       reportDamage: (key) => Promise.resolve(void this.damaged.push(key)),
       whyTooFew: (disks) => this.link.whyTooFew?.(disks),
+      whyTooFewOfKind: (kind, disks) => this.link.whyTooFewOfKind?.(kind, disks),
+      formerKind: async (path, store) => this.link.formerKind?.(path, store),
       refusePendingWrites: async () => this.link.refusePendingWrites?.(),
       onShardsChanged: (event) => this.events.push(event),
     });
@@ -111,9 +120,9 @@ export class DiskNode {
     return this.admin.answer({ node: 1, ...request });
   }
 
-  async add(disk: number) {
+  async add(disk: number, kind?: DiskKind) {
     await mkdir(this.path(disk), { recursive: true });
-    return this.ask({ action: 'add', path: this.path(disk) });
+    return this.ask({ action: 'add', path: this.path(disk), ...(kind && { kind }) });
   }
 
   /** Leaves an empty directory in the place of the disk, as an unmount does. */
@@ -199,6 +208,7 @@ export class DiskNode {
       mkdir: (path) => hooked('mkdir', path, () => systemFiles.mkdir(path)),
       syncDirectory: (path) => hooked('syncDirectory', path, () => systemFiles.syncDirectory(path)),
       readUncached: (path) => hooked('readUncached', path, async () => systemFiles.readUncached?.(path)),
+      diskKindOf: (path) => Promise.resolve(this.detectedKinds.get(path)),
       statfs: (path) => hooked('statfs', path, async () => this.spaces.get(path) ?? systemFiles.statfs(path)),
       identityOf: async (path) => {
         const identity = await hooked('identityOf', path, () => systemFiles.identityOf(path));

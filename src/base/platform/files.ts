@@ -7,8 +7,10 @@
 import * as fs from 'node:fs';
 import * as promises from 'node:fs/promises';
 import { getSystemErrorName } from 'node:util';
+import type { DiskKind } from '../core/disk-kind.ts';
 import { errorOf, systemCodeOf } from '../core/errors.ts';
 import { nativeCore, type NativeCore } from '../native/addon.ts';
+import { kindOfDevice } from './disk-kind-detection.ts';
 import { Limiter } from './limiter.ts';
 
 export const PAGE_BYTES = 4096;
@@ -75,6 +77,8 @@ export interface Files {
    * on a file system without direct I/O.
    */
   readUncached?(path: string): Promise<void>;
+  /** The kind of the disk that holds a path; undefined if it is unknown. */
+  diskKindOf?(path: string): Promise<DiskKind | undefined>;
 }
 
 /** Only the owner may read a store, because it holds tenants' data, encrypted or not. */
@@ -265,6 +269,7 @@ async function readUncached(path: string): Promise<void> {
 
 const pathOperations: Omit<Files, 'open'> = {
   readUncached,
+  diskKindOf: async (path) => kindOfDevice((await promises.stat(path, { bigint: true })).dev),
   rename: (from, to) => promises.rename(from, to),
   unlink: (path) => promises.unlink(path),
   readdir: (path) => promises.readdir(path),

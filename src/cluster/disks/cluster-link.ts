@@ -2,6 +2,10 @@
 
 import type { Config } from '../../contracts/config/config.ts';
 import type { BlobRecord, RingMember } from '../../contracts/records.ts';
+import { classLayoutsOf, type ClassLayout } from '../../contracts/storage-classes.ts';
+import { sumOf } from '../../base/core/amounts.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
+import { errorCodeOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { EVERY_PENDING_WRITE } from '../../metadata/log/commits.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
@@ -12,14 +16,15 @@ import type { ClusterLink, NodeDisks } from '../../storage/disks/node-disks.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 import { shardBytes } from '../../objects/layout.ts';
 import { shapeOf } from '../../objects/read/read-plan.ts';
+import { readDescription } from './history/disk-description.ts';
 
 /** Later commits come only from paused writers, and are left to the periodic sweep. */
 const LATE_LOSS_WATCH_MS = 5 * 60_000;
 
 export interface ClusterLinkParts {
-  readonly config: Pick<Config, 'erasure'>;
+  readonly config: Pick<Config, 'erasure' | 'storageClasses'>;
   readonly self: NodeId;
-  readonly metadata: Pick<MetadataPlane, 'blobs' | 'enqueueRepair'>;
+  readonly metadata: Pick<MetadataPlane, 'blobs' | 'enqueueRepair' | 'members'>;
   readonly ring: { readonly members: ReadonlyMap<NodeId, RingMember> };
   /** Discards the results of earlier repair sweeps, and starts a new one. */
   readonly coverage: { invalidate(event: string): void };
@@ -34,11 +39,15 @@ export function clusterLink(
   const { config, self, metadata, ring, coverage, maintenance } = parts;
   const watchLateLosses = lateLossWatch(parts, node, clock);
   const width = (): number => config.erasure.dataShards + config.erasure.parityShards;
+  const active = (): RingMember[] => [...ring.members.values()].filter(({ state }) => state === 'active');
+  const disksOf = (member: NodeId, kind: DiskKind): number =>
+    metadata.members.list().find(({ id }) => id === member)?.diskKinds?.[kind]?.disks ?? 0;
   return {
     isLeftover: async (key) => {
       // Where nodes take several shards of a write, an unrecorded one may belong to a move that is under way.
-      const active = [...ring.members.values()].filter(({ state }) => state === 'active');
-      if (active.length < width()) return false;
+      const sharesNodes = ({ k, m, diskKind }: ClassLayout): boolean =>
+        active().filter(({ id }) => diskKind === undefined || disksOf(id, diskKind) > 0).length < k + m;
+      if (classLayoutsOf(config).some(sharesNodes)) return false;
       const [use] = await metadata.blobs.usesOf([key], self);
       return use === 'unused';
     },
@@ -55,6 +64,16 @@ export function clusterLink(
       const { dataShards, parityShards } = config.erasure;
       return `the cluster has ${slots} disks, and the erasure code ${dataShards}+${parityShards} needs ${width()}`;
     },
+    whyTooFewOfKind: (kind, disks) => {
+      if (ring.members.get(self)?.state !== 'active') return undefined;
+      const slots = sumOf(active(), ({ id }) => (id === self ? disks : disksOf(id, kind)));
+      const wider = classLayoutsOf(config).find(({ diskKind, k, m }) => diskKind === kind && k + m > slots);
+      return (
+        wider &&
+        `the cluster has ${slots} ${kind} disks, and the storage class ${wider.name} needs ${wider.k + wider.m}`
+      );
+    },
+    formerKind,
     onShardsChanged: (event) => {
       watchLateLosses();
       coverage.invalidate(event);
@@ -62,6 +81,15 @@ export function clusterLink(
     refusePendingWrites: () => metadata.blobs.markOrphans([EVERY_PENDING_WRITE]),
     whileAddingShards: (add) => maintenance.whileAddingShards(add),
   };
+}
+
+async function formerKind(path: string, store: string): Promise<DiskKind | undefined> {
+  const description = await readDescription(path).catch((error: unknown) => {
+    // The history check of the disk reports the damage.
+    if (errorCodeOf(error) !== 'store-damaged') throw error;
+    return undefined;
+  });
+  return description?.disks.disks.find((entry) => entry.store === store)?.kind;
 }
 
 /**

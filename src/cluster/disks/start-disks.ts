@@ -1,6 +1,6 @@
 // Opens the disks of this node, and later connects them to repair, the ring and the admin API.
 
-import type { Capacity, CapacityPublisher } from '../layout/capacity-publisher.ts';
+import type { CapacityPublisher } from '../layout/capacity-publisher.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -16,7 +16,7 @@ import { startDiskMetadata, type DiskMetadata, type DiskMetadataPlan } from './d
 import { clusterFingerprint } from '../../storage/disks/disk-records.ts';
 import { disksStatus, roomForShards, type DisksStatus } from '../../storage/disks/disk-report.ts';
 import { earlierDataOf } from './history/earlier-data.ts';
-import { NodeDisks } from '../../storage/disks/node-disks.ts';
+import { NodeDisks, type Capacity } from '../../storage/disks/node-disks.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
 import { OLDER_THAN_STREAM } from '../../objects/maintenance/orphans.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
@@ -59,6 +59,7 @@ export function earlierDataSearch(
 
 export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<RunningDisks> {
   const { config, node, directory, keys } = plan;
+  const { members } = plan.metadata;
   const own = { ...runtime, logger: runtime.logger.child({ part: 'segments' }) };
   const storeOptions = {
     metrics: runtime.metrics,
@@ -73,7 +74,12 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
   const publish = (capacity: Capacity): void => void plan.weights.publishCapacity(capacity);
   const configuredPath = await configuredDiskPath(node, directory);
   const disks = await NodeDisks.open(
-    { directory, owner, keys, storeOptions, bytesPerSecondMax, publish, configuredPath, checksHistory: true },
+    {
+      ...{ directory, owner, keys, storeOptions, bytesPerSecondMax, publish, configuredPath },
+      checksHistory: true,
+      isFinalized: () => members.isFinalized,
+      classKinds: () => (plan.layout.config.storageClasses ?? []).map(({ diskKind }) => diskKind),
+    },
     own,
   );
   const admin = new DiskAdmin(disks, own);
@@ -90,6 +96,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
   const { histories, mirrors } = carried;
   let maintenance: Maintenance | undefined;
   const [storeGauges, diskGauges] = [startStoreGauges(disks.store, runtime), startDiskGauges(disks, runtime)];
+  const unwatch = members.onChange(() => void disks.storeDetectedKinds());
   return {
     store: disks.store,
     status: () => ({
@@ -105,8 +112,10 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     connect: (parts) => {
       ({ maintenance } = parts);
       disks.attach(clusterLink(parts, disks, runtime.clock));
+      void disks.storeDetectedKinds();
     },
     stop: async () => {
+      unwatch();
       await Promise.all([diskGauges.stop(), storeGauges.stop()]);
       await carried.stop();
       await disks.store.close();

@@ -1,8 +1,10 @@
-// Publishes the capacity and the number of disks of this node in its member record, and updates the weights
-// of the ring from it (weights.ts). A failed attempt is repeated until the node stops.
+// Publishes the capacity and the number of disks of this node, in all and by kind, in its member record, and
+// updates the weights of the ring from it (weights.ts). A failed attempt is repeated until the node stops.
 
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
+import { DISK_KINDS } from '../../base/core/disk-kind.ts';
+import type { Capacity } from '../../storage/disks/node-disks.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { Timer } from '../../base/platform/clock.ts';
@@ -13,12 +15,6 @@ import { byCapacity, reweighed } from './weights.ts';
 const RETRY_MS = 2_000;
 /** Some file systems report a size that varies with their content. That must not move shards. */
 const IGNORED_CHANGE = 0.05;
-
-export interface Capacity {
-  readonly capacityBytes: number;
-  /** Disks that take new shards. */
-  readonly disks: number;
-}
 
 export class CapacityPublisher {
   readonly #layout: ClusterLayout;
@@ -34,8 +30,8 @@ export class CapacityPublisher {
   }
 
   /** Resolves after one attempt, or at once before `start`. It never rejects. */
-  publishCapacity({ capacityBytes, disks }: Capacity): Promise<void> {
-    this.#capacity = { capacityBytes: Math.floor(capacityBytes), disks: Math.max(1, disks) };
+  publishCapacity({ capacityBytes, disks, ...kinds }: Capacity): Promise<void> {
+    this.#capacity = { capacityBytes: Math.floor(capacityBytes), disks: Math.max(1, disks), ...kinds };
     return this.#enqueue();
   }
 
@@ -68,13 +64,23 @@ export class CapacityPublisher {
   async #publish(): Promise<void> {
     const [members, capacity, layout] = [this.#members, this.#capacity, this.#layout];
     if (members === undefined || capacity === undefined) return;
-    await members.update(layout.self, (own) => (isAbout(own, capacity) ? own : { ...own, ...capacity }));
+    await members.update(layout.self, (own) => withCapacity(own, capacity));
     await updateRing({ config: layout.config, members, clock: this.#runtime.clock }, (ring) =>
       reweighed(layout.record?.capacityWeights === true ? byCapacity(ring) : ring, members.list()),
     );
   }
 }
 
-function isAbout({ capacityBytes = 0, disks }: NodeRecord, now: Capacity): boolean {
-  return disks === now.disks && Math.abs(now.capacityBytes - capacityBytes) <= IGNORED_CHANGE * capacityBytes;
+/** Returns `own` itself if nothing has changed enough. */
+function withCapacity(own: NodeRecord, now: Capacity): NodeRecord {
+  const { diskKinds } = own;
+  const kinds = (now.diskKinds ?? diskKinds) && { diskKinds: now.diskKinds ?? {} };
+  const hasSameKinds = DISK_KINDS.every((kind) => isAbout(diskKinds?.[kind], now.diskKinds?.[kind]));
+  if (!isAbout(own, now)) return { ...own, ...now, ...kinds };
+  return hasSameKinds ? own : { ...own, ...kinds };
+}
+
+function isAbout({ capacityBytes = 0, disks }: Partial<Capacity> = {}, now: Partial<Capacity> = {}): boolean {
+  const change = Math.abs((now.capacityBytes ?? 0) - capacityBytes);
+  return disks === now.disks && change <= IGNORED_CHANGE * capacityBytes;
 }

@@ -210,9 +210,11 @@ function mergedList(
 ): DiskList {
   const base = known ?? { node: settings.node.id, nextId: 2, disks: [newEntry(1, undefined)] };
   const entries = new Map<number, DiskEntry>(base.disks.map((entry) => [entry.id, entry]));
-  for (const { id, path, store } of disks) {
+  for (const { id, path, store, description } of disks) {
     const { path: _, ...entry } = entries.get(id) ?? { ...newEntry(id, path), hasDuplicates: true };
-    entries.set(id, { ...entry, store, ...(path !== directory.segments && { path }) });
+    // A list from a backup may be older than the kind.
+    const kind = description?.disks.disks.find((one) => one.store === store)?.kind;
+    entries.set(id, { ...entry, store, ...(kind && { kind }), ...(path !== directory.segments && { path }) });
   }
   const nextId = Math.max(base.nextId, ...[...entries.keys()].map((id) => id + 1));
   return { ...base, nextId, disks: [...entries.values()].sort((a, b) => a.id - b.id) };

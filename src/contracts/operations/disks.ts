@@ -1,5 +1,6 @@
 // Declares the admin operation that lists and changes the disks of one node.
 
+import { DISK_KINDS } from '../../base/core/disk-kind.ts';
 import { operation } from '../declaration.ts';
 import { diskStatus } from '../disk-status.ts';
 import { counter, flag, integer, list, object, oneOf, text } from '../shape.ts';
@@ -7,17 +8,27 @@ import { counter, flag, integer, list, object, oneOf, text } from '../shape.ts';
 export const adminDisks = operation('AdminDisks', {
   kind: 'change',
   about:
-    'Lists the disks of a node, or adds, drains, removes or replaces one. Send it to the subject of that node.',
+    'Lists the disks of a node, adds, drains, removes or replaces one, or sets its kind. Send it to the subject of that node.',
   subject: 's3.admin.disks',
   errors: ['InvalidRequest', 'NoSuchDisk', 'ServiceUnavailable'],
   request: {
     node: integer([1, 65_535], 'With `action`: the node that is meant. Any other node refuses.').optional(),
-    action: oneOf(['add', 'drain', 'remove', 'replace'], 'The change; absent: only report.').optional(),
-    disk: text([1, 4096], 'With `drain`, `remove` and `replace`: the id or the path of the disk.').optional(),
+    action: oneOf(
+      ['add', 'drain', 'remove', 'replace', 'set'],
+      'The change; absent: only report.',
+    ).optional(),
+    disk: text(
+      [1, 4096],
+      'With `drain`, `remove`, `replace` and `set`: the id or the path of the disk.',
+    ).optional(),
     path: text(
       [1, 1024],
       'With `add` and `replace`: the absolute path of the directory. `replace` defaults to the old one.',
       '^[^\\u0000-\\u001f]*$',
+    ).optional(),
+    kind: oneOf(
+      DISK_KINDS,
+      'With `add` and `set`: the kind of the disk. `add` detects it by default.',
     ).optional(),
     force: flag(
       'With `remove`: give up the shards on the disk. With `replace`: accept a path where nothing is mounted.',

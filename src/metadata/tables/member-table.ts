@@ -143,7 +143,7 @@ function withPositions(record: NodeRecord): NodeRecord {
  * same address no earlier process can answer for it, so readers may go on asking there.
  */
 function succeeding(last: NodeRecord, record: NodeRecord): NodeRecord {
-  const { capacityBytes, disks } = last;
+  const { capacityBytes, disks, diskKinds } = last;
   const formerAddresses = [...(last.formerAddresses ?? []), `${last.host}:${last.port}`]
     .filter((address) => address !== `${record.host}:${record.port}`)
     .slice(-FORMER_ADDRESSES_MAX);
@@ -153,6 +153,7 @@ function succeeding(last: NodeRecord, record: NodeRecord): NodeRecord {
       ? withPositions(record)
       : record),
     ...(capacityBytes !== undefined && disks !== undefined && { capacityBytes, disks }),
+    ...(diskKinds && { diskKinds }),
     ...(formerAddresses.length > 0 && { formerAddresses }),
   };
 }

@@ -149,12 +149,12 @@ class BlobReading {
   }
 
   #openPlan(plan: ReadPlan): PlanOpening {
-    const { clock, shards } = this.#context;
+    const { clock } = this.#context;
     const spare = this.#choice.hasSpare(plan);
     return new PlanOpening(
       plan,
       plan.sources.map((source) => {
-        const pace = shards.pace(this.#choice.nodeOf(source.index));
+        const pace = this.#choice.paceOf(source.index);
         const stallMs = spare ? pace.stallMs : SHARD_IDLE_TIMEOUT_MS;
         return { index: source.index, pace, opening: this.#openSource(source, pace, stallMs) };
       }),
@@ -257,9 +257,8 @@ class BlobReading {
     const choice = this.#choice;
     const node = choice.nodeOf(plan.index);
     const startedMs = lagFree(clock).monotonicMs();
-    const key = { writeId: choice.blob.write, index: plan.index };
     try {
-      const outcome = await shards.get(node, key, plan.range);
+      const outcome = await shards.get(node, choice.keyOf(plan.index), plan.range);
       // Measured even if the read was abandoned, so that a slow node is known to be slow.
       pace.answered(lagFree(clock).monotonicMs() - startedMs, clock.monotonicMs());
       if (outcome.kind === 'found') return new ShardSource(plan.index, outcome.download, { clock, stallMs });

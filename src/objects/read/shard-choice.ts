@@ -5,6 +5,8 @@ import type { ByteRange } from '../../base/core/body.ts';
 import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
+import type { PeerLatency } from '../../storage/shards/client/peer-latency.ts';
+import type { ShardToRead } from '../../storage/shards/shard-client.ts';
 import type { BlobShape } from '../layout.ts';
 import type { BlobContext } from '../object-context.ts';
 import { planRead, shapeOf, type ReadPlan, type ShardAvailability } from './read-plan.ts';
@@ -41,9 +43,9 @@ export class ShardChoice {
 
   /** Another plan for a read that waits for the `late` shards, if there is one and their nodes allow it. */
   hedge(range: ByteRange, late: readonly number[]): ReadPlan | undefined {
-    const { clock, shards } = this.#context;
+    const { clock } = this.#context;
     const other = this.plan(range, [...this.#late, ...late]);
-    const mayHedge = (index: number): boolean => shards.pace(this.nodeOf(index)).hedge(clock.monotonicMs());
+    const mayHedge = (index: number): boolean => this.paceOf(index).hedge(clock.monotonicMs());
     return other !== undefined && late.every(mayHedge) ? other : undefined;
   }
 
@@ -97,10 +99,18 @@ export class ShardChoice {
     return present(this.blob.nodes[index], 'node of a shard');
   }
 
+  keyOf(index: number): ShardToRead {
+    return { writeId: this.blob.write, index, diskKind: this.blob.diskKind };
+  }
+
+  paceOf(index: number): PeerLatency {
+    return this.#context.shards.pace(this.nodeOf(index), this.blob.diskKind);
+  }
+
   #outlook(index: number): ShardAvailability {
     const { clock, shards } = this.#context;
     const node = this.nodeOf(index);
-    const pace = shards.pace(node);
+    const pace = this.paceOf(index);
     const condition = shards.condition(node);
     const nowMs = clock.monotonicMs();
     // A node may hold several shards of a blob.

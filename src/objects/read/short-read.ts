@@ -80,7 +80,7 @@ class ShortRead {
     this.#pieces = pieces;
     bodyTurns.begin(range.end - range.start);
     const reads = pieces.map(({ index, range: part }) =>
-      shards.read(choice.nodeOf(index), { writeId: choice.blob.write, index }, part, this.#onLate),
+      shards.read(choice.nodeOf(index), choice.keyOf(index), part, this.#onLate),
     );
     if (reads.every((read) => read instanceof Uint8Array)) {
       this.#arrived.push(...reads);

@@ -1,16 +1,19 @@
-// Answers `AdminDisks`: lists the disks of this node, and adds, drains, removes or replaces one.
+// Answers `AdminDisks`: lists the disks of this node, adds, drains, removes or replaces one, and sets its kind.
 //
 // Invariants:
 //   1. Changes run one at a time, and all checks come before the first write, so a refusal changes nothing.
 //   2. A disk that holds the only copy of a shard on this node is given up only with `force`, or by replacing
 //      it after it has failed. No file on it is deleted, and `add` takes it in again with its shards.
 //   3. Such a disk is given up only after the metadata has refused the writes that wait for their commit.
+//   4. A disk that may hold shards of a storage class keeps its kind.
 
 import { resolve } from 'node:path';
 import { bytesText, sumOf } from '../../base/core/amounts.ts';
 import { HOLD_REMEDY } from '../../contracts/disk-status.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
+import { present } from '../../base/core/assert.ts';
 import { errorCodeOf } from '../../base/core/errors.ts';
 import { within, type Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
@@ -18,6 +21,7 @@ import type { Logger } from '../../base/platform/log.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import type { Disk } from './disk.ts';
 import { checkCandidate, refusal, type Candidate } from './disk-candidate.ts';
+import { ofKind, requiredKind } from './disk-kinds.ts';
 import { deviceOf } from './disk-probe.ts';
 import { DISK_ID_MAX, DISKS_MAX, newEntry, type DiskEntry } from './disk-records.ts';
 import { disksStatus, isEmptied, movesOf } from './disk-report.ts';
@@ -67,9 +71,15 @@ export class DiskAdmin {
     await this.#node.exchange({ fields: { configuredPath } });
   }
 
-  #change({ action, disk, path = '', force = false }: Request): Promise<Outcome> {
-    if (action === 'add') return this.#add(normalized(path));
+  #change({ action, disk, path = '', force = false, kind }: Request): Promise<Outcome> {
+    if (kind !== undefined && !this.#node.plan.isFinalized())
+      throw refusal(
+        'the upgrade is not finalized, and earlier releases cannot read the kind of a disk',
+        'Upgrade every node and run `predastore upgrade finalize`',
+      );
+    if (action === 'add') return this.#add(normalized(path), kind);
     const named = this.#find(disk ?? '');
+    if (action === 'set') return this.#setKind(named, present(kind, 'the kind'));
     if (action === 'drain') return this.#drain(named);
     if (action === 'remove') return this.#remove(named, force);
     return this.#replace(named, path === '' ? named.path : normalized(path), force);
@@ -83,30 +93,57 @@ export class DiskAdmin {
     throw new S3Error('NoSuchDisk', `node ${plan.owner.node} has no disk ${name}. Its disks are: ${known}.`);
   }
 
-  async #add(path: string): Promise<Outcome> {
+  async #add(path: string, kind?: DiskKind): Promise<Outcome> {
     const node = this.#node;
     const listed = node.all.find((disk) => disk.path === path);
     if (listed?.entry.state === 'draining' && listed.store !== undefined) {
+      if (kind !== undefined) await this.#setKind(listed, kind);
       await node.setState(listed, 'active');
       return { disk: listed.id, warnings: [] };
     }
     const failed = listed?.condition === 'failed' ? listed : undefined;
     const candidate = await this.#check(path, failed);
     const known = node.all.find(({ entry }) => entry.store !== undefined && entry.store === candidate.store);
-    if (known !== undefined) return this.#reattach(known, path, candidate);
+    if (known !== undefined) return this.#reattach(known, path, candidate, kind);
     if (failed !== undefined)
       throw refusal(
         `${path} is disk ${failed.id}, which has failed`,
         `Mount it, or run \`predastore disk replace ${failed.id}\``,
       );
+    return this.#addUnlisted(path, candidate, kind);
+  }
+
+  /** A disk that was removed gets its former kind back with its shards. */
+  async #addUnlisted(path: string, candidate: Candidate, kind: DiskKind | undefined): Promise<Outcome> {
+    const node = this.#node;
     const { nextId } = node.fields;
     if (node.all.length >= DISKS_MAX || nextId > DISK_ID_MAX)
       throw refusal(`a node can have at most ${DISKS_MAX} disks`, 'Remove one first');
-    return this.#install(this.#entry(nextId, path, candidate), candidate, undefined);
+    const { store } = candidate;
+    const former = store === undefined ? undefined : await node.cluster?.formerKind(path, store);
+    const entry = this.#entry(nextId, path, candidate, kind ?? former);
+    return this.#install(entry, candidate, undefined, former);
+  }
+
+  async #setKind(disk: Disk, kind: DiskKind): Promise<Outcome> {
+    if (disk.entry.kind !== kind) {
+      const remedy = `Drain it, and then run \`predastore disk add ${disk.path} --kind ${kind}\``;
+      // The kind changes in the same synchronous step, so no shard of the old kind can arrive in between.
+      if (disk.writers > 0 || disk.totals?.shards !== 0) this.#requireSameKind(disk.entry.kind, kind, remedy);
+      this.#requireEnoughOfKindWithout(disk);
+      await this.#node.setKind(disk, kind);
+    }
+    return { disk: disk.id, warnings: [] };
+  }
+
+  /** For a disk that may hold shards. */
+  #requireSameKind(former: DiskKind | undefined, kind: DiskKind | undefined, remedy: string): void {
+    if (former === undefined || former === kind || !this.#node.plan.classKinds().includes(former)) return;
+    throw refusal(`the disk may hold shards of a storage class that uses ${former} disks`, remedy);
   }
 
   /** The directory holds a listed disk, which has been mounted somewhere else or is to be tried again now. */
-  #reattach(disk: Disk, path: string, candidate: Candidate): Promise<Outcome> {
+  #reattach(disk: Disk, path: string, candidate: Candidate, kind: DiskKind | undefined): Promise<Outcome> {
     if (disk.condition !== 'failed')
       throw refusal(
         `${path} is a copy of disk ${disk.id} (${disk.path})`,
@@ -119,14 +156,14 @@ export class DiskAdmin {
         `Mount it at ${disk.path}`,
       );
     return this.#install(
-      { ...this.#entry(disk.id, path, candidate), state: disk.entry.state },
+      { ...this.#entry(disk.id, path, candidate, kind ?? disk.entry.kind), state: disk.entry.state },
       candidate,
       disk,
+      disk.entry.kind,
     );
   }
 
   async #drain(disk: Disk): Promise<Outcome> {
-    const { all, plan } = this.#node;
     if (disk.store === undefined) {
       const remedy = `Run \`predastore disk replace ${disk.id}\`, or \`predastore disk remove ${disk.id} --force\``;
       throw refusal(`disk ${disk.id} has failed, so its shards cannot be copied`, remedy);
@@ -135,16 +172,26 @@ export class DiskAdmin {
       throw refusal(`disk ${disk.id} is held: ${disk.holdReason}`, HOLD_REMEDY);
     if (disk.entry.state === 'draining') return { disk: disk.id, warnings: [] };
     this.#requireEnoughWithout(disk);
+    const kind = requiredKind(disk.entry, this.#node.plan.classKinds());
+    this.#requireRoomFor(disk, isEmptied(disk, this.#node) ? undefined : kind);
+    await this.#node.setState(disk, 'draining');
+    return { disk: disk.id, warnings: [] };
+  }
+
+  #requireRoomFor(disk: Disk, kind: DiskKind | undefined): void {
+    const { plan } = this.#node;
+    const all = ofKind(this.#node.all, kind);
     const others = all.filter((other) => other !== disk && other.takesShards);
     const leaving = all.filter((other) => other === disk || other.entry.state === 'draining');
     const needed = sumOf(leaving, ({ totals }) => totals?.liveBytes ?? 0);
     const room = roomBytes(others, plan.storeOptions.watermarks.full);
-    if (others.length === 0 || needed > room) {
-      const cause = `draining disk ${disk.id} needs ${bytesText(needed)}, but the other disks have room for ${bytesText(room)}`;
-      throw refusal(cause, 'Add a disk first, or delete objects');
-    }
-    await this.#node.setState(disk, 'draining');
-    return { disk: disk.id, warnings: [] };
+    if (others.length > 0 && needed <= room) return;
+    const cause = `draining disk ${disk.id} needs ${bytesText(needed)}, but the other ${kind === undefined ? '' : `${kind} `}disks have room for ${bytesText(room)}`;
+    if (kind === undefined) throw refusal(cause, 'Add a disk first, or delete objects');
+    throw refusal(
+      `${cause}, and a storage class keeps its shards on that kind`,
+      `Add a disk with \`--kind ${kind}\` to this node first, or run \`predastore node drain ${plan.owner.node}\``,
+    );
   }
 
   async #remove(disk: Disk, force: boolean): Promise<Outcome> {
@@ -183,7 +230,11 @@ export class DiskAdmin {
     if (!force && disk.entry.isSeparate && candidate.store === undefined)
       await this.#requireMounted(path, candidate);
     if (!isEmpty) await this.#prepareLoss(disk);
-    const outcome = await this.#install(this.#entry(disk.id, path, candidate), candidate, disk);
+    const outcome = await this.#install(
+      this.#entry(disk.id, path, candidate, disk.entry.kind),
+      candidate,
+      disk,
+    );
     return isEmpty
       ? outcome
       : { ...outcome, warnings: [...outcome.warnings, ...(await this.#afterLoss(disk))] };
@@ -225,6 +276,21 @@ export class DiskAdmin {
     const reason = disk.entry.state === 'active' ? cluster?.whyTooFew(left) : undefined;
     if (reason !== undefined)
       throw refusal(`without disk ${disk.id}, ${reason}`, 'Add a disk first, or replace this one');
+    this.#requireEnoughOfKindWithout(disk);
+  }
+
+  #requireEnoughOfKindWithout(disk: Disk): void {
+    const { kind, state } = disk.entry;
+    if (kind === undefined || state !== 'active') return;
+    const left = ofKind(this.#node.all, kind).filter(
+      (other) => other !== disk && other.entry.state === 'active',
+    );
+    const reason = this.#node.cluster?.whyTooFewOfKind(kind, left.length);
+    if (reason !== undefined)
+      throw refusal(
+        `without disk ${disk.id}, ${reason}`,
+        `Add a disk with \`--kind ${kind}\` first, or change the class`,
+      );
   }
 
   #check(path: string, ignored: Disk | undefined): Promise<Candidate> {
@@ -234,12 +300,21 @@ export class DiskAdmin {
     return within(this.#clock, CHECK_MS_MAX, checkCandidate(path, context), silent);
   }
 
-  #entry(id: number, path: string, { store }: Candidate): DiskEntry {
-    const entry = newEntry(id, path === this.#node.directory.segments ? undefined : path);
+  #entry(id: number, path: string, { store }: Candidate, kind: DiskKind | undefined): DiskEntry {
+    const entry = {
+      ...newEntry(id, path === this.#node.directory.segments ? undefined : path),
+      ...(kind && { kind }),
+    };
     return store === undefined ? entry : { ...entry, store, hasDuplicates: true };
   }
 
-  async #install(entry: DiskEntry, candidate: Candidate, removed: Disk | undefined): Promise<Outcome> {
+  /** `formerKind` is the kind under which the shards in the directory were stored. */
+  async #install(
+    entry: DiskEntry,
+    candidate: Candidate,
+    removed: Disk | undefined,
+    formerKind?: DiskKind,
+  ): Promise<Outcome> {
     const node = this.#node;
     const neighbor = node.all.find((disk) => disk !== removed && disk.device === candidate.device);
     const added = node.create(entry);
@@ -248,16 +323,14 @@ export class DiskAdmin {
       await added.start(candidate.store === undefined);
       if (added.condition !== 'ok')
         throw new S3Error('InvalidRequest', `${added.path} cannot be used: ${added.problem ?? ''}`);
+      if (added.totals?.shards !== 0) this.#requireSameKind(formerKind, entry.kind, 'Add it without --kind');
       await this.#enlist(added, candidate, removed);
     } catch (error) {
       if (!node.all.includes(added)) await added.stop();
       if (removed !== undefined) removed.isBeingReplaced = false;
       throw error;
     }
-    const warnings = neighbor && [
-      `${added.path} is on the same file system as disk ${neighbor.id}. It adds no capacity, and the two fail together. Is the disk mounted?`,
-    ];
-    return { disk: added.id, warnings: warnings ?? [] };
+    return { disk: added.id, warnings: warningsFor(added, neighbor, node.plan.classKinds()) };
   }
 
   #enlist(added: Disk, { store }: Candidate, removed: Disk | undefined): Promise<void> {
@@ -274,13 +347,32 @@ function normalized(path: string): string {
   return path.startsWith('/') ? resolve(path) : path;
 }
 
-function rejectUnusedFields({ action, node, disk, path, force }: Request): void {
-  const changes = ['add', 'drain', 'remove', 'replace'];
+function warningsFor(added: Disk, neighbor: Disk | undefined, classKinds: readonly DiskKind[]): string[] {
+  const { id, path, detectedKind, entry } = added;
+  const warnings: string[] = [];
+  const setKind = `\`predastore disk set ${id} --kind ${detectedKind ?? 'KIND'}\``;
+  if (neighbor !== undefined)
+    warnings.push(
+      `${path} is on the same file system as disk ${neighbor.id}. It adds no capacity, and the two fail together. Is the disk mounted?`,
+    );
+  if (entry.kind === undefined && classKinds.length > 0)
+    warnings.push(`The kind of disk ${id} is unknown, so no defined storage class uses it. Run ${setKind}.`);
+  if (entry.kind !== undefined && detectedKind !== undefined && entry.kind !== detectedKind)
+    warnings.push(
+      `Disk ${id} has the kind ${entry.kind}, but was detected as ${detectedKind}. To change it, run ${setKind}.`,
+    );
+  return warnings;
+}
+
+function rejectUnusedFields({ action, node, disk, path, force, kind }: Request): void {
+  const onListed = ['drain', 'remove', 'replace', 'set'];
+  const changes = ['add', ...onListed];
   const rules = [
     ['node', node, ['', ...changes], changes],
-    ['disk', disk, ['drain', 'remove', 'replace'], ['drain', 'remove', 'replace']],
+    ['disk', disk, onListed, onListed],
     ['path', path, ['add', 'replace'], ['add']],
     ['force', force, ['remove', 'replace'], []],
+    ['kind', kind, ['add', 'set'], ['set']],
   ] as const;
   for (const [name, value, allowed, required] of rules) {
     const isIn = (actions: readonly string[]): boolean => actions.includes(action ?? '');

@@ -5,6 +5,7 @@
 //   1. Two shards of one write never share a disk. Checking the disks and claiming one is one synchronous
 //      step, and a claim lasts until the shard is in the index, so concurrent appends cannot collide.
 //   2. The exceptions are a node with one disk, and a shard whose neighbors are leftovers of a move.
+//   3. A shard that names a kind of disk goes only to such a disk, and does not wait for any other.
 
 import { sumOf } from '../../base/core/amounts.ts';
 import { PredastoreError, errorCodeOf } from '../../base/core/errors.ts';
@@ -13,6 +14,7 @@ import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { AppendRequest, CommitReceipt, SmallShard } from '../../base/core/shard-requests.ts';
 import type { Disk } from './disk.ts';
+import { ofKind } from './disk-kinds.ts';
 import { roomBytes } from './disk-space.ts';
 import { GuardedWriter } from './guarded-transfers.ts';
 
@@ -28,6 +30,10 @@ interface Claim {
   readonly index: number;
 }
 
+function isSuitable({ entry }: Disk, { diskKind }: AppendRequest): boolean {
+  return diskKind === undefined || diskKind === entry.kind;
+}
+
 export class DiskAllocator {
   readonly #parts: AllocatorParts;
   /** The shards that are being written. */
@@ -41,12 +47,13 @@ export class DiskAllocator {
   open(request: AppendRequest): Promise<GuardedWriter> {
     const disks = this.#parts.disks();
     const [only] = disks;
-    if (only === undefined || disks.length > 1) return this.#openOnAny(request);
+    if (only === undefined || disks.length > 1 || !isSuitable(only, request)) return this.#openOnAny(request);
     return only.takesShards ? this.#openOn(only, request) : Promise.reject(only.unavailable());
   }
 
   /** Stores a shard on the only disk of the node. */
   putOn(disk: Disk, shard: SmallShard): Promise<CommitReceipt> {
+    if (!isSuitable(disk, shard)) return Promise.reject(this.#refusal(shard, new Map()));
     if (!disk.takesShards) return Promise.reject(disk.unavailable());
     const release = this.#claim(disk, shard.key);
     const storing = disk.use((store) => store.putSmall(shard));
@@ -57,11 +64,11 @@ export class DiskAllocator {
   /** Opens a writer on one of these disks, and never beside another shard of the write. */
   async openAmong(disks: readonly Disk[], request: AppendRequest): Promise<GuardedWriter> {
     const disk = this.#choose(
-      disks.filter(({ takesShards }) => takesShards),
+      ofKind(disks, request.diskKind).filter(({ takesShards }) => takesShards),
       request,
       [],
     );
-    if (disk === undefined) throw this.#refusal(request.key, new Map());
+    if (disk === undefined) throw this.#refusal(request, new Map());
     return this.#openOn(disk, request);
   }
 
@@ -69,7 +76,8 @@ export class DiskAllocator {
     const refusals = new Map<Disk, unknown>();
     let leftovers: readonly number[] | undefined;
     for (;;) {
-      const untried = this.#parts.disks().filter((disk) => disk.takesShards && !refusals.has(disk));
+      const suitable = ofKind(this.#parts.disks(), request.diskKind);
+      const untried = suitable.filter((disk) => disk.takesShards && !refusals.has(disk));
       const disk = this.#choose(untried, request, leftovers ?? []);
       if (disk === undefined) {
         const stalled = untried.find(({ isStalled }) => isStalled);
@@ -77,7 +85,7 @@ export class DiskAllocator {
           await stalled.whileStalled();
           continue;
         }
-        if (leftovers !== undefined) throw this.#refusal(request.key, refusals);
+        if (leftovers !== undefined) throw this.#refusal(request, refusals);
         leftovers = await this.#leftoversOn(untried, request);
         continue;
       }
@@ -90,24 +98,23 @@ export class DiskAllocator {
     }
   }
 
-  #choose(
-    disks: readonly Disk[],
-    { key, replaces }: AppendRequest,
-    ignored: readonly number[],
-  ): Disk | undefined {
+  #choose(disks: readonly Disk[], request: AppendRequest, ignored: readonly number[]): Disk | undefined {
+    const { key, replaces } = request;
     const separate = disks.filter((disk) =>
       this.#indicesOn(disk, key.writeId)?.every((index) => index === key.index || ignored.includes(index)),
     );
     // A replacement on the same disk takes the place of the old shard in one transaction.
     const holder = replaces && separate.find((disk) => disk.lookUp((store) => store.holds(key)));
-    const apart = separate.filter((disk) => !this.#sharesFileSystem(disk, key));
+    const apart = separate.filter((disk) => !this.#sharesFileSystem(disk, request));
     return holder ?? this.#byFreeSpace(apart.length > 0 ? apart : separate);
   }
 
   /** Whether another shard of the write is on another disk of the same file system. They fail together. */
-  #sharesFileSystem(disk: Disk, key: ShardKey): boolean {
+  #sharesFileSystem(disk: Disk, { key, diskKind }: AppendRequest): boolean {
     const { device } = disk;
-    const sharers = this.#parts.disks().filter((other) => other !== disk && other.device === device);
+    const sharers = ofKind(this.#parts.disks(), diskKind).filter(
+      (other) => other !== disk && other.device === device,
+    );
     return sharers.some((other) => this.#indicesOn(other, key.writeId)?.some((index) => index !== key.index));
   }
 
@@ -143,12 +150,15 @@ export class DiskAllocator {
     return leftovers;
   }
 
-  #refusal(key: ShardKey, refusals: ReadonlyMap<Disk, unknown>): unknown {
+  #refusal({ key, diskKind }: AppendRequest, refusals: ReadonlyMap<Disk, unknown>): unknown {
     const [first] = refusals.values();
+    const name = diskKind === undefined ? 'disk' : `${diskKind} disk`;
+    if (diskKind !== undefined && errorCodeOf(first) === 'store-full')
+      return new PredastoreError('store-full', `no ${name} of the node has room for the shard`, first);
     if (first !== undefined) return first;
-    const reason = this.#parts.disks().some((disk) => disk.takesShards)
-      ? 'every working disk holds another shard of the same object'
-      : 'no disk of the node takes shards';
+    const reason = ofKind(this.#parts.disks(), diskKind).some((disk) => disk.takesShards)
+      ? `every working ${name} holds another shard of the same object`
+      : `no ${name} of the node takes shards`;
     return new PredastoreError('store-failed', `there is no disk for shard ${shardKeyText(key)}: ${reason}`);
   }
 

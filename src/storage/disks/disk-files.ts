@@ -7,14 +7,17 @@
 //   2. A running operation is never abandoned, because the kernel may still use its buffer.
 
 import { whenSettled } from '../../base/core/maybe-promise.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { DirectWrites, Files, OpenFile, OpenMode, SpaceStat } from '../../base/platform/files.ts';
 
 export interface DiskFilesParts {
   readonly files: Files;
   readonly path: string;
-  /** How many operations may run at once. Direct writes have their own limit in platform/files.ts. */
+  /** How many operations may run at once. */
   readonly threadsMax: () => number;
+  /** Whether direct writes count among them. They also have their own limit in platform/files.ts. */
+  readonly countsDirectWrites: () => boolean;
   /** `isRead`: the operation read the contents of a file. */
   readonly onError: (error: unknown, path: string, isRead: boolean) => void;
 }
@@ -90,6 +93,10 @@ export class DiskFiles implements Files {
     return this.run(path, async () => this.#parts.files.readUncached?.(path), true);
   }
 
+  diskKindOf(path: string): Promise<DiskKind | undefined> {
+    return this.run(path, async () => this.#parts.files.diskKindOf?.(path));
+  }
+
   /** Runs an operation on `path` when the disk may use another thread. */
   run<T>(path: string, operation: () => Promise<T>, isRead = false): Promise<T> {
     const start = (): Promise<T> => this.#watch(path, operation, { isRead, hasThread: true });
@@ -144,12 +151,14 @@ export class DiskFiles implements Files {
 
   #wrap(path: string, file: OpenFile): OpenFile {
     let isDirect = false;
+    const runDirect = (write: () => Promise<void>): Promise<void> =>
+      this.#parts.countsDirectWrites() ? this.run(path, write) : this.#watch(path, write);
     const beginDirect = (): DirectWrites | undefined => {
       const direct = file.beginDirect?.();
       isDirect = direct !== undefined;
       return (
         direct && {
-          allocate: (position, bytes) => this.#watch(path, () => direct.allocate(position, bytes)),
+          allocate: (position, bytes) => runDirect(() => direct.allocate(position, bytes)),
           toNextPage: (memory) => direct.toNextPage(memory),
         }
       );
@@ -157,7 +166,7 @@ export class DiskFiles implements Files {
     return {
       pwrite: (bytes, position) => {
         const write = (): Promise<void> => file.pwrite(bytes, position);
-        return isDirect ? this.#watch(path, write) : this.run(path, write);
+        return isDirect ? runDirect(write) : this.run(path, write);
       },
       pread: (into, position) => this.run(path, () => file.pread(into, position), true),
       preadSync: (into, position) => {

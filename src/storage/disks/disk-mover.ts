@@ -12,7 +12,10 @@
 //   3. One disk is worked on at a time.
 //   4. A disk is durably marked as having duplicates before its shards are copied for balance, so the first
 //      pass after a crash removes the second copy.
+//   5. A shard stays on its kind of disk if a storage class names that kind. With any class, only disks of one
+//      kind are balanced against each other.
 
+import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import { nextTurn } from '../../base/platform/clock.ts';
@@ -24,6 +27,7 @@ import { compareKeys } from '../segments/index/shard-index.ts';
 import type { Disk } from './disk.ts';
 import type { DiskAllocator } from './disk-allocator.ts';
 import { BalancePlan } from './disk-balance.ts';
+import { ofKind, requiredKind } from './disk-kinds.ts';
 import { holds, whileAnyStalled } from './disk-set.ts';
 import { guardedReader, type GuardedWriter } from './guarded-transfers.ts';
 import type { KeyLocks } from '../../base/platform/key-locks.ts';
@@ -42,6 +46,7 @@ const BALANCE_PAUSE_TICKS = 10_800;
 
 export interface MoverParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly disks: () => readonly Disk[];
+  readonly classKinds: () => readonly DiskKind[];
   readonly allocator: DiskAllocator;
   readonly locks: KeyLocks;
   readonly bytesPerSecondMax: Rate;
@@ -153,9 +158,10 @@ export class DiskMover {
   }
 
   async #balance(disk: Disk, signal: AbortSignal): Promise<void> {
-    const { disks, fullFraction, markDuplicates, clock, tickMs, logger } = this.#parts;
+    const { disks, classKinds, fullFraction, markDuplicates, clock, tickMs, logger } = this.#parts;
     if (clock.monotonicMs() < (this.#nextBalanceMs.get(disk) ?? -Infinity)) return;
-    const plan = BalancePlan.of(disk, disks(), fullFraction);
+    const peers = disks().filter(({ entry }) => classKinds().length === 0 || entry.kind === disk.entry.kind);
+    const plan = BalancePlan.of(disk, peers, fullFraction);
     if (plan === undefined) return;
     await markDuplicates(disk);
     logger.info('balancing the disks: moving shards off a fuller disk', { disk: disk.id });
@@ -231,7 +237,13 @@ export class DiskMover {
   #canSeparate(disk: Disk, key: ShardKey): boolean {
     // The shard with the lowest index stays.
     if (!neighborsOn(disk, key).some((index) => index < key.index)) return false;
-    return this.#parts.disks().some((other) => other.takesShards && neighborsOn(other, key).length === 0);
+    return this.#targetsOf(disk).some((other) => neighborsOn(other, key).length === 0);
+  }
+
+  /** The disks that may hold the shards of `disk`. */
+  #targetsOf(disk: Disk): readonly Disk[] {
+    const { disks, classKinds } = this.#parts;
+    return ofKind(disks(), requiredKind(disk.entry, classKinds())).filter(({ takesShards }) => takesShards);
   }
 
   /** The disk that gives up its copy: `disk`, unless only its copy is apart from the write's other shards. */
@@ -242,18 +254,19 @@ export class DiskMover {
   }
 
   #otherHolder(disk: Disk, key: ShardKey): Disk | undefined {
-    return this.#parts.disks().find((other) => other !== disk && other.takesShards && holds(other, key));
+    return this.#targetsOf(disk).find((other) => other !== disk && holds(other, key));
   }
 
-  /** Resolves with the bytes copied. Without `targets`, any disk may take the copy. */
+  /** Resolves with the bytes copied. Without `targets`, any disk of the required kind may take the copy. */
   async #copy(disk: Disk, key: ShardKey, signal: AbortSignal, targets?: readonly Disk[]): Promise<number> {
-    const { allocator, locks, logger } = this.#parts;
+    const { allocator, classKinds, locks, logger } = this.#parts;
     const record = await disk.use((store) => store.record(key));
     const reader = record && (await disk.use((store) => store.read(key)));
     if (record === undefined || reader === undefined) return 0;
     let writer: GuardedWriter | undefined;
     try {
-      const request = { ...reader.stat, replaces: true } as const;
+      const diskKind = requiredKind(disk.entry, classKinds());
+      const request = { ...reader.stat, diskKind, replaces: true } as const;
       const target = (writer = await (targets
         ? allocator.openAmong(targets, request)
         : allocator.open(request)));

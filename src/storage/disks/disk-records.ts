@@ -12,6 +12,7 @@ import { crc32 } from 'node:zlib';
 import { flag, integer, list, object, oneOf, text, type Shape } from '../../contracts/shape.ts';
 import type { Check } from '../../contracts/stored-fields.ts';
 import { validate } from '../../contracts/validators.ts';
+import { DISK_KINDS } from '../../base/core/disk-kind.ts';
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
@@ -30,6 +31,7 @@ const ENTRY = object({
   path: text([1, 4096], 'Absent: `segments` in the data directory, wherever that is moved.').optional(),
   store: text(64, 'The id of its store. Absent: the disk has not been seen yet.').optional(),
   state: oneOf(['active', 'draining']),
+  kind: oneOf(DISK_KINDS, 'Absent: it is unknown, or the upgrade is not finalized.').optional(),
   capacityBytes: integer(Number.MAX_SAFE_INTEGER, 'Its share of its file system, as last seen.'),
   isSeparate: flag('It was on another file system than the data directory.'),
   hasDuplicates: flag('Other disks may hold copies of its shards.'),

@@ -40,11 +40,13 @@ export function isEmptied(disk: Disk, { mover }: NodeDisks): boolean {
 
 function statusOf(disk: Disk, node: NodeDisks): DiskStatus {
   const { totals } = disk;
+  const kind = disk.entry.kind ?? disk.detectedKind;
   const problem = problemOf(disk, node)?.slice(0, TEXT_LENGTH_MAX);
   return {
     disk: disk.id,
     path: disk.path,
     state: stateOf(disk, node),
+    ...(kind && { kind }),
     ...(problem !== undefined && { problem }),
     ...(disk.holdReason !== undefined && { held: disk.holdReason.slice(0, TEXT_LENGTH_MAX) }),
     capacity_bytes: capacityBytes([disk]),

@@ -10,9 +10,12 @@
 //   3. While a disk is unavailable, `stat` reports its shards as absent, so that repair rebuilds them. `read`
 //      fails instead, because it cannot know that the shard does not exist.
 //   4. A stalled disk delays only the calls whose outcome depends on it.
+//   5. Reading a shard from an SSD, or writing a new one for SSDs, does not touch the index of another kind of
+//      disk. An index is memory-mapped, so a page that is not cached would block the event loop.
 
 import { sumOf } from '../../base/core/amounts.ts';
 import type { ByteRange } from '../../base/core/body.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { LIST_SHARDS_MAX } from '../../base/core/limits.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
@@ -34,6 +37,7 @@ import {
 } from '../segments/shard-store.ts';
 import type { Disk } from './disk.ts';
 import type { DiskAllocator } from './disk-allocator.ts';
+import { ofKind } from './disk-kinds.ts';
 import { capacityBytes, freeBytes } from './disk-space.ts';
 import { guardedReader, type GuardedWriter } from './guarded-transfers.ts';
 import type { KeyLocks } from '../../base/platform/key-locks.ts';
@@ -93,13 +97,13 @@ export class DiskSet implements ShardStore {
   }
 
   async #commit(
-    { key, replaces }: AppendRequest,
+    { key, replaces, diskKind }: AppendRequest,
     writer: GuardedWriter,
     record: Uint8Array,
   ): Promise<CommitReceipt> {
     // A new write does not wait for a stalled disk. A replacement must find the copy that it replaces.
     if (replaces === true) await whileAnyStalled(this.#disks());
-    const others = this.#disks().filter(
+    const others = ofKind(this.#disks(), replaces === true ? undefined : diskKind).filter(
       (disk) => disk !== writer.disk && !disk.isStalled && holds(disk, key),
     );
     if (others.length > 0 && replaces !== true) {
@@ -110,7 +114,7 @@ export class DiskSet implements ShardStore {
     for (const disk of others.filter(({ condition }) => condition === 'ok'))
       await disk.use((store) => store.delete([key]));
     // One disk that is nearly full is no reason for clients to slow down.
-    return { nearFull: this.#freeFraction() < this.#parts.watermarks.nearFull };
+    return { nearFull: this.#freeFraction(diskKind) < this.#parts.watermarks.nearFull };
   }
 
   async read(key: ShardKey, range?: ByteRange): Promise<ShardReader | undefined> {
@@ -230,8 +234,8 @@ export class DiskSet implements ShardStore {
   }
 
   /** Of the disks that take new shards. */
-  #freeFraction(): number {
-    const disks = this.#parts.disks().filter((disk) => disk.takesShards);
+  #freeFraction(kind?: DiskKind): number {
+    const disks = ofKind(this.#parts.disks(), kind).filter((disk) => disk.takesShards);
     const capacity = capacityBytes(disks);
     // Some file systems report no size. The watermarks are not enforced there.
     return capacity === 0 ? Math.min(1, disks.length) : freeBytes(disks) / capacity;
@@ -251,9 +255,11 @@ export class DiskSet implements ShardStore {
   #diskOf(key: ShardKey): Disk | undefined {
     const disks = this.#disks();
     if (disks.length === 1) return disks[0]?.store && disks[0];
+    const has = (disk: Disk): boolean => !disk.isStalled && holds(disk, key);
     return (
-      disks.find((disk) => disk.takesShards && !disk.isStalled && holds(disk, key)) ??
-      disks.find((disk) => !disk.takesShards && !disk.isStalled && holds(disk, key))
+      disks.find((disk) => disk.takesShards && disk.entry.kind === 'ssd' && has(disk)) ??
+      disks.find((disk) => disk.takesShards && disk.entry.kind !== 'ssd' && has(disk)) ??
+      disks.find((disk) => !disk.takesShards && has(disk))
     );
   }
 

@@ -14,6 +14,7 @@
 //      overloaded process does not fail its disks.
 //   5. `use` and `lookUp` do not touch the index of a stalled disk, long before that disk counts as hung.
 
+import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { PredastoreError, errorCodeOf, errorOf, messageOf, systemCodeOf } from '../../base/core/errors.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
@@ -61,7 +62,9 @@ export interface DiskParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly storeOptions: Omit<SegmentStoreOptions, 'directory' | 'files' | keyof MasterKeys>;
   readonly createFiles: () => Files;
   readonly tickMs: number;
-  readonly threadsMax: () => number;
+  readonly threadsMax: (disk: Disk) => number;
+  /** Whether the disk must leave threads to a faster storage class. */
+  readonly yieldsThreads: (disk: Disk) => boolean;
   /** Whether this is the node's only disk. */
   readonly isAlone: () => boolean;
   /** The largest index that is kept in the page cache. */
@@ -80,6 +83,8 @@ export class Disk {
   writers = 0;
   /** As of the last probe. */
   space: SpaceStat = { totalBytes: 0, availableBytes: 0 };
+  /** As of the last opening. The kind that counts is in `entry`. */
+  detectedKind: DiskKind | undefined;
   /** Why the store could not be opened although the disk is there. */
   openError: unknown;
   /** While another Disk is being opened in its place, this one does not try to open the directory. */
@@ -119,7 +124,8 @@ export class Disk {
     this.#files = new DiskFiles({
       files: this.#baseFiles,
       path: disk.path,
-      threadsMax: parts.threadsMax,
+      threadsMax: () => parts.threadsMax(this),
+      countsDirectWrites: () => parts.yieldsThreads(this),
       onError: (error, path, isRead) => this.#noteError(error, path, isRead),
     });
     this.#access = new WriteAccess({
@@ -352,6 +358,7 @@ export class Disk {
     }
     this.#opened = outcome;
     this.space = await this.#files.statfs(this.path);
+    this.detectedKind = await this.#files.diskKindOf(this.path);
     const isSeparate = deviceOf(this.#files.identity ?? '') !== homeDevice;
     this.entry = { ...this.entry, store: outcome.store.totals().storeId, isSeparate };
     if (isSeparate && outcome.kind === 'writable') outcome.reserve.start();

@@ -36,7 +36,8 @@ export async function initialDisks(plan: InitialPlan): Promise<InitialDisks> {
   const first = list.disks.find(({ path }) => path === undefined);
   if (first === undefined || !(await wasDeleted(directory, directory.segments))) return { list };
   await systemFiles.mkdir(directory.segments);
-  const disks = list.disks.map((entry) => (entry === first ? newEntry(first.id, undefined) : entry));
+  const fresh = { ...newEntry(first.id, undefined), ...(first.kind && { kind: first.kind }) };
+  const disks = list.disks.map((entry) => (entry === first ? fresh : entry));
   return { list: { ...list, disks }, newId: first.id };
 }
 

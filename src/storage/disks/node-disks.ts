@@ -9,6 +9,8 @@
 import type { Rate } from '../../base/platform/throttle.ts';
 import { isDeepStrictEqual } from 'node:util';
 import { sumOf } from '../../base/core/amounts.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
+import type { NodeRecord } from '../../contracts/records.ts';
 import { errorOf, messageOf } from '../../base/core/errors.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
@@ -20,6 +22,7 @@ import type { Watermarks } from '../segments/free-space.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import { Disk, TICK_MS, type DiskParts, type MasterKeys } from './disk.ts';
 import { DiskAllocator } from './disk-allocator.ts';
+import { disksByKind, ofKind } from './disk-kinds.ts';
 import { DiskMover } from './disk-mover.ts';
 import { deviceOf, isDeviceError } from './disk-probe.ts';
 import { pathOf, writeDiskList, type DiskEntry, type DiskList } from './disk-records.ts';
@@ -27,13 +30,23 @@ import { DiskSet } from './disk-set.ts';
 import { initialDisks, type InitialPlan } from './initial-disks.ts';
 import { KeyLocks } from '../../base/platform/key-locks.ts';
 
+export interface Capacity extends Pick<NodeRecord, 'diskKinds'> {
+  readonly capacityBytes: number;
+  /** Disks that take new shards. */
+  readonly disks: number;
+}
+
 export interface NodeDisksPlan extends InitialPlan {
   readonly keys: MasterKeys;
   readonly storeOptions: DiskParts['storeOptions'] & { readonly watermarks: Watermarks };
   /** The rate at which shards move between disks. */
   readonly bytesPerSecondMax: Rate;
   /** Tells the cluster what the node offers. Failed disks count, so that a failure moves no shards. */
-  readonly publish: (offer: { readonly capacityBytes: number; readonly disks: number }) => void;
+  readonly publish: (offer: Capacity) => void;
+  /** Whether the list may store the kinds of the disks. */
+  readonly isFinalized: () => boolean;
+  /** The kinds of disk that storage classes name; empty if there are no classes. */
+  readonly classKinds: () => readonly DiskKind[];
   /** Whether the caller runs `startDiskMetadata`, which releases the disks. Default false. */
   readonly checksHistory?: boolean;
   /** Tests shorten the interval of the probes, and substitute the files. */
@@ -48,6 +61,10 @@ export interface ClusterLink {
   reportDamage(key: ShardKey): Promise<void>;
   /** Why the cluster cannot do with this number of disks in this node, as a clause; undefined if it can. */
   whyTooFew(disks: number): string | undefined;
+  /** The same for the storage classes, with this number of disks of one kind. */
+  whyTooFewOfKind(kind: DiskKind, disks: number): string | undefined;
+  /** The kind that the disk with this store had when the node last used it. */
+  formerKind(path: string, store: string): Promise<DiskKind | undefined>;
   /** A disk has failed, returned or left, so the node may have other shards than before. */
   onShardsChanged(event: string): void;
   /** Once this resolves, no write whose shards were stored before the call can be committed any more. */
@@ -109,7 +126,8 @@ export class NodeDisks {
       ...{ owner, storeOptions, createFiles, clock, logger, tickMs, homeDevice, isAlone },
       checksHistory: plan.checksHistory === true,
       cachedIndexBytesMax: () => (memoryLimitBytes() * INDEX_CACHE_FRACTION) / this.#all.length,
-      threadsMax: () => (isAlone() ? Math.max(3, POOL_THREADS >> 1) : Math.max(2, POOL_THREADS >> 2)),
+      threadsMax: (disk) => this.#threadsMax(disk),
+      yieldsThreads: (disk) => this.#yieldsThreads(disk),
       onChange: (disk) => this.#onChange(disk),
     };
     const disks = (): readonly Disk[] => this.#all;
@@ -125,6 +143,7 @@ export class NodeDisks {
     });
     this.mover = new DiskMover({
       ...{ ...shared, bytesPerSecondMax, tickMs, clock, metrics },
+      classKinds: plan.classKinds,
       reportDamage: async (key) => this.#cluster?.reportDamage(key),
       fullFraction: watermarks.full,
       markDuplicates: (disk) => {
@@ -181,6 +200,7 @@ export class NodeDisks {
       const fields = { ...this.#fields, ...change.fields };
       if (added !== undefined) markForSeparation(kept);
       measureCapacity(all);
+      this.#adoptDetectedKinds(all);
       await this.#write(fields, all);
       this.#all = all;
       this.#fields = fields;
@@ -207,6 +227,53 @@ export class NodeDisks {
       this.mover.restart();
       this.#publish();
     }
+  }
+
+  /** The cluster learns of the kind only when the list that has it is durable. */
+  async setKind(disk: Disk, kind: DiskKind): Promise<void> {
+    const before = disk.entry.kind;
+    disk.entry = { ...disk.entry, kind };
+    try {
+      await this.#save();
+    } catch (error) {
+      const { kind: _, ...entry } = disk.entry;
+      disk.entry = { ...entry, ...(before && { kind: before }) };
+      throw error;
+    } finally {
+      this.mover.restart();
+      this.#publish();
+    }
+  }
+
+  /** Call it when the upgrade may have been finalized. It never rejects. */
+  async storeDetectedKinds(): Promise<void> {
+    if (!this.#isRunning || !this.#adoptDetectedKinds(this.#all)) return;
+    await this.#saveOrLog();
+    this.#publish();
+  }
+
+  /** Returns whether a disk has been given a kind. */
+  #adoptDetectedKinds(disks: readonly Disk[]): boolean {
+    let hasAdopted = false;
+    for (const disk of disks) {
+      const kind = disk.detectedKind;
+      if (kind === undefined || disk.entry.kind !== undefined || !this.plan.isFinalized()) continue;
+      disk.entry = { ...disk.entry, kind };
+      hasAdopted = true;
+    }
+    return hasAdopted;
+  }
+
+  #yieldsThreads({ entry }: Disk): boolean {
+    return entry.kind === 'hdd' && this.#all.length > 1 && this.plan.classKinds().length > 0;
+  }
+
+  /** With storage classes, the hard disks share half of the pool, so that SSDs do not queue behind them. */
+  #threadsMax(disk: Disk): number {
+    if (this.#all.length === 1) return Math.max(3, POOL_THREADS >> 1);
+    const usual = Math.max(2, POOL_THREADS >> 2);
+    if (!this.#yieldsThreads(disk)) return usual;
+    return Math.min(usual, Math.max(1, Math.floor(POOL_THREADS / 2 / ofKind(this.#all, 'hdd').length)));
   }
 
   async #start(list: DiskList, newId: number | undefined): Promise<void> {
@@ -244,6 +311,7 @@ export class NodeDisks {
     // Their shards are about to be rebuilt or copied on other disks.
     for (const disk of unhealthy) disk.entry = { ...disk.entry, hasDuplicates: true };
     if (unhealthy.length === 0) measureCapacity(this.#all);
+    this.#adoptDetectedKinds(this.#all);
   }
 
   #announce(event: string): void {
@@ -256,7 +324,9 @@ export class NodeDisks {
     const active = this.#all.filter(({ entry }) => entry.state === 'active');
     const capacityBytes = sumOf(active, ({ entry }) => entry.capacityBytes);
     // A disk that has never been seen has no capacity to report.
-    if (capacityBytes > 0) this.plan.publish({ capacityBytes, disks: active.length });
+    if (capacityBytes === 0) return;
+    const diskKinds = disksByKind(active);
+    this.plan.publish({ capacityBytes, disks: active.length, ...(diskKinds && { diskKinds }) });
   }
 
   #save(): Promise<void> {

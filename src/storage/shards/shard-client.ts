@@ -5,11 +5,15 @@
 // the protocol or crashes.
 
 import type { ByteRange } from '../../base/core/body.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import type { PeerLatency } from './client/peer-latency.ts';
+
+/** The kind of disk is not sent with a read. It decides how the latency or a stall of the read is counted. */
+export type ShardToRead = ShardKey & Pick<AppendRequest, 'diskKind'>;
 
 export interface ShardUpload {
   /**
@@ -59,7 +63,7 @@ export interface ShardClient {
   /** Resolves when the shard is durable on the node. After a rejection the node may have it or not. */
   putSmall(node: NodeId, shard: SmallShard): Promise<CommitReceipt>;
   /** `range` is in bytes of the shard and lies within it; a shorter shard is `shard-corrupt`. */
-  get(node: NodeId, key: ShardKey, range: ByteRange): Promise<ShardGetOutcome>;
+  get(node: NodeId, key: ShardToRead, range: ByteRange): Promise<ShardGetOutcome>;
   /**
    * Like `get`, for at most SHORT_READ_BYTES_MAX. The result is the range, which the caller may give to
    * `bodyBuffers`, or `undefined` if the shard is absent. It is synchronous for cached bytes of the local
@@ -69,7 +73,7 @@ export interface ShardClient {
    */
   read(
     node: NodeId,
-    key: ShardKey,
+    key: ShardToRead,
     range: ByteRange,
     onLate?: () => void,
   ): MaybePromise<Uint8Array | undefined>;
@@ -90,13 +94,13 @@ export interface ShardClient {
    * Whether the node's lost connection is being redialled. Calls are admitted, and wait for the connection.
    */
   isRedialled(node: NodeId): boolean;
-  /** The read latency of a node. Readers record their samples in it. */
-  pace(node: NodeId): PeerLatency;
+  /** The read latency of one kind of disk of a node. Readers record their samples in it. */
+  pace(node: NodeId, diskKind?: DiskKind): PeerLatency;
   /**
    * Reports that a write made no progress within the caller's timeout. It counts towards marking the node as
-   * down.
+   * down, unless the write was for a hard disk.
    */
-  stalled(node: NodeId): void;
+  stalled(node: NodeId, diskKind?: DiskKind): void;
   /** True for the node of this very process: its shards cost no network. */
   isLocal(node: NodeId): boolean;
   close(): Promise<void>;
@@ -110,9 +114,9 @@ export interface ShardPeer {
   put(request: AppendRequest): Promise<ShardUpload>;
   putSmall(shard: SmallShard): Promise<CommitReceipt>;
   /** A range that reaches beyond the shard is `shard-corrupt`: the record and the disk disagree. */
-  get(key: ShardKey, range: ByteRange): Promise<ShardGetOutcome>;
+  get(key: ShardToRead, range: ByteRange): Promise<ShardGetOutcome>;
   /** Like `get`, for at most SHORT_READ_BYTES_MAX. It may answer or throw synchronously. */
-  read(key: ShardKey, range: ByteRange): MaybePromise<ShortRead | undefined>;
+  read(key: ShardToRead, range: ByteRange): MaybePromise<ShortRead | undefined>;
   stat(keys: readonly ShardKey[]): Promise<readonly boolean[]>;
   describe(key: ShardKey): Promise<ShardDescription | undefined>;
   remove(keys: readonly ShardKey[]): Promise<number>;

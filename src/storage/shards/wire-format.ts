@@ -6,6 +6,7 @@
 //   W2. Decoding allocates memory in proportion to the bytes received, never to a length that they claim.
 
 import { assert } from '../../base/core/assert.ts';
+import { DISK_KINDS } from '../../base/core/disk-kind.ts';
 import { ERROR_CATALOGUE, PredastoreError, type ErrorCode } from '../../base/core/errors.ts';
 import {
   PUT_BYTES_MAX,
@@ -60,6 +61,7 @@ const WRITE_ID_BYTES = 16;
 const KEY_BYTES = WRITE_ID_BYTES + 1;
 const HASH_BYTES = 32;
 const U64_BYTES = 8;
+/** One more byte follows if the put names a kind of disk. */
 const PUT_HEADER_BYTES = KEY_BYTES + HASH_BYTES + U64_BYTES;
 const GET_HEADER_BYTES = KEY_BYTES + 2 * U64_BYTES;
 const COUNT_BYTES = 2;
@@ -97,13 +99,14 @@ function violation(message: string): PredastoreError {
 export function encodeRequest(request: ShardRequest): Buffer {
   switch (request.kind) {
     case 'put': {
-      const { key, objectHash, lengthBytes } = request.put;
+      const { key, objectHash, lengthBytes, diskKind } = request.put;
       assert(objectHash.length === HASH_BYTES, 'an object hash is a SHA-256');
-      const bytes = startRequest('put', PUT_HEADER_BYTES);
+      const bytes = startRequest('put', PUT_HEADER_BYTES + (diskKind === undefined ? 0 : 1));
       let at = writeKey(bytes, PREAMBLE_BYTES, key);
       bytes.set(objectHash, at);
       at += HASH_BYTES;
       writeU64(bytes, at, lengthBytes);
+      if (diskKind !== undefined) bytes[at + U64_BYTES] = DISK_KINDS.indexOf(diskKind);
       return bytes;
     }
     case 'get': {
@@ -182,14 +185,18 @@ export function decodeHeader(operation: ShardOperation, bytes: Uint8Array): Shar
 }
 
 function decodePut(header: Buffer): AppendRequest {
-  expectLength(header, PUT_HEADER_BYTES);
+  const kindCode = header[PUT_HEADER_BYTES];
+  expectLength(header, PUT_HEADER_BYTES + (kindCode === undefined ? 0 : 1));
   const key = readKey(header, 0);
   // Copied: the header is a view of a network buffer, and the engine may keep the hash as long as the upload
   // runs.
   const objectHash = Buffer.from(header.subarray(KEY_BYTES, KEY_BYTES + HASH_BYTES));
   const lengthBytes = readU64(header, KEY_BYTES + HASH_BYTES);
   if (lengthBytes > PUT_BYTES_MAX) throw violation('a shard is larger than any object');
-  return { key, objectHash, lengthBytes };
+  if (kindCode === undefined) return { key, objectHash, lengthBytes };
+  const diskKind = DISK_KINDS[kindCode];
+  if (diskKind === undefined) throw violation(`kind ${kindCode} of disk is not known`);
+  return { key, objectHash, lengthBytes, diskKind };
 }
 
 function decodeGet(header: Buffer): ShardRequest {
@@ -224,16 +231,17 @@ export function encodeSmallPut(shard: SmallShard): Buffer {
 
 /** Undefined unless `message` is exactly one upload of a small shard. The result refers to its memory. */
 export function decodeSmallPut(message: Uint8Array): SmallShard | undefined {
-  const dataAt = PREAMBLE_BYTES + PUT_HEADER_BYTES;
+  if (message.length <= PREAMBLE_BYTES + PUT_HEADER_BYTES || message[1] !== CODE_OF.put) return undefined;
+  const dataAt = PREAMBLE_BYTES + bufferOf(message).readUInt32BE(2);
   const request = message.length > dataAt ? decodeWholeRequest(message.subarray(0, dataAt)) : undefined;
   if (request?.kind !== 'put' || request.put.lengthBytes > SHARD_COALESCE_BYTES) return undefined;
-  const { key, objectHash, lengthBytes } = request.put;
+  const { key, objectHash, lengthBytes, diskKind } = request.put;
   const dataEnd = dataAt + lengthBytes;
   const recordAt = dataEnd + RECORD_LENGTH_BYTES;
   if (message.length < recordAt) return undefined;
   if (message.length !== recordAt + decodeRecordLength(message.subarray(dataEnd))) return undefined;
   const bytes = message.subarray(dataAt, dataEnd);
-  return { key, objectHash, lengthBytes, bytes, record: message.subarray(recordAt) };
+  return { key, objectHash, lengthBytes, diskKind, bytes, record: message.subarray(recordAt) };
 }
 
 export function decodeRecordLength(bytes: Uint8Array): number {

@@ -7,6 +7,7 @@ import { NodeLink } from './node-link.ts';
 import { PeerLatency } from './peer-latency.ts';
 import { RemotePeer } from './remote-peer.ts';
 import type { ByteRange } from '../../../base/core/body.ts';
+import type { DiskKind } from '../../../base/core/disk-kind.ts';
 import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { SHARD_IDLE_TIMEOUT_MS } from '../../../base/core/limits.ts';
@@ -28,6 +29,7 @@ import type {
   ShardClient,
   ShardDescription,
   ShardGetOutcome,
+  ShardToRead,
   ShardUpload,
   ShardPeer,
 } from '../shard-client.ts';
@@ -63,7 +65,11 @@ class NodeShardClient implements ShardClient {
   readonly #metrics: ShardClientMetrics;
   readonly #timeouts: TimeoutClock;
   readonly #nodes = new Map<NodeId, RemoteNode>();
-  readonly #paces = new Map<NodeId, PeerLatency>();
+  readonly #paces = {
+    any: new Map<NodeId, PeerLatency>(),
+    ssd: new Map<NodeId, PeerLatency>(),
+    hdd: new Map<NodeId, PeerLatency>(),
+  };
   readonly #unsubscribe: readonly ((() => void) | undefined)[];
   #closed = false;
 
@@ -87,17 +93,17 @@ class NodeShardClient implements ShardClient {
     return this.#peer(node).putSmall(shard);
   }
 
-  get(node: NodeId, key: ShardKey, range: ByteRange): Promise<ShardGetOutcome> {
+  get(node: NodeId, key: ShardToRead, range: ByteRange): Promise<ShardGetOutcome> {
     return this.#peer(node).get(key, range);
   }
 
   read(
     node: NodeId,
-    key: ShardKey,
+    key: ShardToRead,
     range: ByteRange,
     onLate?: () => void,
   ): MaybePromise<Uint8Array | undefined> {
-    const pace = this.pace(node);
+    const pace = this.pace(node, key.diskKind);
     let read: MaybePromise<ShortRead | undefined>;
     try {
       read = this.#peer(node).read(key, range);
@@ -149,17 +155,18 @@ class NodeShardClient implements ShardClient {
     return this.#nodes.get(node)?.link.isRedialled ?? false;
   }
 
-  pace(node: NodeId): PeerLatency {
-    let pace = this.#paces.get(node);
+  pace(node: NodeId, diskKind?: DiskKind): PeerLatency {
+    const paces = this.#paces[diskKind ?? 'any'];
+    let pace = paces.get(node);
     if (pace === undefined) {
       pace = new PeerLatency();
-      this.#paces.set(node, pace);
+      paces.set(node, pace);
     }
     return pace;
   }
 
-  stalled(node: NodeId): void {
-    if (!this.isLocal(node)) this.#nodes.get(node)?.link.stalled();
+  stalled(node: NodeId, diskKind?: DiskKind): void {
+    if (!this.isLocal(node)) this.#nodes.get(node)?.link.stalled(diskKind);
   }
 
   isLocal(node: NodeId): boolean {

@@ -1,6 +1,7 @@
 // The client side of shard protocol v1. It implements ShardPeer for a remote node, with one stream per
 // request.
 
+import type { DiskKind } from '../../../base/core/disk-kind.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import {
   SHARD_KEYS_PER_REQUEST_MAX,
@@ -43,6 +44,7 @@ import type { OperationRecorder } from './operation-metrics.ts';
 import type {
   ShardDescription,
   ShardGetOutcome,
+  ShardToRead,
   ShardUpload,
   ShardPeer,
   ShardDownload,
@@ -63,7 +65,7 @@ export class RemotePeer implements ShardPeer {
   }
 
   async put(put: AppendRequest): Promise<ShardUpload> {
-    const operation = new RemoteOperation('put', this.#link, this.#record);
+    const operation = new RemoteOperation('put', this.#link, this.#record, put.diskKind);
     try {
       await operation.ready();
       return new RemoteUpload(operation, put);
@@ -75,6 +77,7 @@ export class RemotePeer implements ShardPeer {
   putSmall(shard: SmallShard): Promise<CommitReceipt> {
     return this.#call('put', {
       request: encodeSmallPut(shard),
+      diskKind: shard.diskKind,
       replyBytesMax: PUT_REPLY_BYTES - 1,
       decode: (reply) => {
         if (reply === undefined) throw absentUpload();
@@ -84,8 +87,8 @@ export class RemotePeer implements ShardPeer {
     });
   }
 
-  async get(key: ShardKey, range: ByteRange): Promise<ShardGetOutcome> {
-    const operation = new RemoteOperation('get', this.#link, this.#record);
+  async get(key: ShardToRead, range: ByteRange): Promise<ShardGetOutcome> {
+    const operation = new RemoteOperation('get', this.#link, this.#record, key.diskKind);
     try {
       const exchange = operation.openAtOnce() ?? (await operation.open());
       await exchange.finish(encodeRequest({ kind: 'get', key, range }));
@@ -105,10 +108,11 @@ export class RemotePeer implements ShardPeer {
     }
   }
 
-  read(key: ShardKey, range: ByteRange): Promise<ShortRead | undefined> {
+  read(key: ShardToRead, range: ByteRange): Promise<ShortRead | undefined> {
     const rangeBytes = range.end - range.start;
     return this.#call('get', {
       request: encodeRequest({ kind: 'get', key, range }),
+      diskKind: key.diskKind,
       replyBytesMax: GET_REPLY_BYTES - 1 + rangeBytes,
       decode: (reply) => {
         if (reply === undefined) return undefined;
@@ -183,10 +187,13 @@ export class RemotePeer implements ShardPeer {
     });
   }
 
-  #call<T>(kind: ShardOperation, call: ShortCall<T>): Promise<T> {
+  #call<T>(
+    kind: ShardOperation,
+    call: ShortCall<T> & { readonly diskKind?: DiskKind | undefined },
+  ): Promise<T> {
     const record = kind === 'query' ? UNRECORDED : this.#record;
     return new Promise((resolve, reject) =>
-      new RemoteOperation(kind, this.#link, record).call(call, resolve, reject),
+      new RemoteOperation(kind, this.#link, record, call.diskKind).call(call, resolve, reject),
     );
   }
 }

@@ -1,10 +1,11 @@
-// `predastore disk` lists the disks of the nodes, and adds, drains, removes or replaces a disk of one node.
+// `predastore disk` lists the disks of the nodes, and changes a disk of one node.
 
 import { hostname, networkInterfaces } from 'node:os';
 import { bytesText } from '../../../base/core/amounts.ts';
 import { isLoopback } from '../../../contracts/config/address.ts';
 import { processNodes } from '../../../contracts/config/config.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { DISK_KINDS } from '../../../base/core/disk-kind.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { timeLeftText } from '../durations.ts';
@@ -40,6 +41,7 @@ export async function disk(input: Input<'disk'>): Promise<number> {
 
 const DONE = {
   add: 'is in service',
+  set: 'has that kind now',
   drain: 'takes no new shards. Remove it when `predastore disk list` shows it as drained',
   remove: 'was removed. Its files were left in place',
   replace: 'was replaced',
@@ -50,8 +52,12 @@ function requestOf({ subcommand, flags, args: [name = ''] }: Input<'disk'>): Req
   const path = subcommand === 'add' ? name : flags.path;
   if (path !== undefined && !path.startsWith('/'))
     throw misuse(`"${path}" is not an absolute path. Name the directory as the node sees it.`);
+  const kind = DISK_KINDS.find((known) => known === flags.kind);
+  if (kind === undefined && (flags.kind !== undefined || subcommand === 'set'))
+    throw misuse(`--kind must be ${DISK_KINDS.join(' or ')}.`);
   return {
     action: subcommand,
+    ...(kind && { kind }),
     ...(subcommand !== 'add' && { disk: name }),
     ...(path !== undefined && { path }),
     ...(flags.force === true && { force: true }),
@@ -111,7 +117,9 @@ function describeNode(reply: Reply): readonly string[] {
     const move = reply.moves.find((candidate) => candidate.disk === one.disk);
     const figures = one.state === 'failed' ? [] : [`${one.shards} shards`, describeSpace(one)];
     return [
-      [`  disk ${one.disk}  ${one.state}`, one.path, ...figures].join('  |  '),
+      [`  disk ${one.disk}  ${one.state}`, one.path, ...figures, ...(one.kind ? [one.kind] : [])].join(
+        '  |  ',
+      ),
       ...(move === undefined ? [] : [`    ${describeMove(move)}`]),
       ...(one.problem === undefined ? [] : [`    ${one.problem}`]),
       ...(one.held === undefined ? [] : [`    Held: ${one.held}.`]),

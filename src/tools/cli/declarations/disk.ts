@@ -2,12 +2,19 @@
 
 import { JSON_OPTION, OPERATOR } from '../shared-options.ts';
 
+const KIND_OPTION = { '--kind KIND': 'ssd or hdd, for storage classes; add detects it by default' } as const;
+
 export const DISK = {
   ...OPERATOR,
   summary: 'list, add, drain, remove or replace the disks of a node',
   subcommands: {
     list: { summary: 'list the disks of all nodes' },
-    add: { args: 'PATH', summary: 'store shards in an empty directory, take a disk back, or cancel a drain' },
+    add: {
+      args: 'PATH',
+      summary: 'store shards in an empty directory, take a disk back, or cancel a drain',
+      options: KIND_OPTION,
+    },
+    set: { args: 'DISK', summary: 'set the kind of a disk', options: KIND_OPTION },
     drain: { args: 'DISK', summary: 'move all shards of a disk to the other disks of its node' },
     remove: {
       args: 'DISK',

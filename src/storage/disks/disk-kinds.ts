@@ -1,0 +1,37 @@
+// Decides what the kinds of the disks mean for one node. The kind in the list of disks counts. A detected kind
+// is copied there once, so that it does not change under the shards with another kernel or controller.
+//
+// Invariant: a disk does not record which of its shards belong to a storage class. While a class names its
+// kind, all of them are therefore treated as if they did.
+
+import { sumOf } from '../../base/core/amounts.ts';
+import { DISK_KINDS, type DiskKind } from '../../base/core/disk-kind.ts';
+import type { DisksByKind } from '../../contracts/records.ts';
+import type { DiskEntry } from './disk-records.ts';
+
+interface Listed {
+  readonly entry: DiskEntry;
+}
+
+/** Without a kind, all disks. */
+export function ofKind<T extends Listed>(disks: readonly T[], kind: DiskKind | undefined): readonly T[] {
+  return kind === undefined ? disks : disks.filter(({ entry }) => entry.kind === kind);
+}
+
+/** The kind of disk on which the shards of this one must stay; undefined if they may move to any disk. */
+export function requiredKind(
+  { kind }: Pick<DiskEntry, 'kind'>,
+  classKinds: readonly DiskKind[],
+): DiskKind | undefined {
+  return classKinds.find((named) => named === kind);
+}
+
+/** Undefined if none of the disks has a kind. */
+export function disksByKind(disks: readonly Listed[]): DisksByKind | undefined {
+  const kinds = DISK_KINDS.flatMap((kind) => {
+    const own = ofKind(disks, kind);
+    const capacityBytes = sumOf(own, ({ entry }) => entry.capacityBytes);
+    return own.length === 0 ? [] : [[kind, { disks: own.length, capacityBytes }] as const];
+  });
+  return kinds.length === 0 ? undefined : Object.fromEntries(kinds);
+}
