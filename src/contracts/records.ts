@@ -391,6 +391,18 @@ export interface RingMember {
   readonly disks?: number;
   /** The last rise of the weight. Shards that were written before `epoch` may move to the node. */
   readonly grown?: { readonly epoch: number; readonly from: number };
+  /** Its disks by kind. Absent until a storage class is defined. */
+  readonly kinds?: Readonly<Partial<Record<DiskKind, RingDisks>>>;
+}
+
+/** The disks of one kind that a member of the ring has. */
+export interface RingDisks {
+  readonly disks: number;
+  readonly capacityBytes: number;
+  /** Epoch in which the node got the first of them: shards written before may move to it. */
+  readonly since: number;
+  /** The last rise of their capacity. */
+  readonly grown?: { readonly epoch: number; readonly fromBytes: number };
 }
 
 /** What a completed object remembers of a part, for reads by part number and GetObjectAttributes. */

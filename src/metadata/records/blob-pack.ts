@@ -2,7 +2,7 @@
 // string. That string is the only part of a record that is not readable JSON.
 //
 // A record must fit into one NATS message, but an object of 10,000 parts has 10,000 blobs, or 2 MB of plain
-// JSON. A pack stores them by column, and stores each distinct layout (k, m, cell, epoch, nodes, missing)
+// JSON. A pack stores them by column, and stores each distinct layout (the code and the place of a blob)
 // once, as base64(deflateRaw(JSON)). The measured worst case is 0.68 MB with a SHA-256 for every part, and
 // 0.23 MB without checksums. With the origins of re-encoded blobs it is 0.75 MB.
 
@@ -14,11 +14,13 @@ import {
   fields,
   is,
   list,
+  oneOf,
   text,
   that,
   type Check,
   type TypeOf,
 } from '../../contracts/stored-fields.ts';
+import { DISK_KINDS } from '../../base/core/disk-kind.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { isWriteId, NODE_ID_MAX, parseWriteId, type NodeId, type WriteId } from '../../base/core/ids.ts';
 import { METADATA_PACK_BYTES_MAX, SHARDS_MAX } from '../../base/core/limits.ts';
@@ -43,7 +45,7 @@ export const node: Check<NodeId> = is(
 const write: Check<WriteId> = is(isWriteId);
 const placed = { k: count, m: count, cell: count, epoch: count, nodes: list(node) };
 const isSet: Check<true> = is((value) => value === true);
-const optional = { missing: list(count), fullCopy: isSet };
+const optional = { missing: list(count), fullCopy: isSet, diskKind: oneOf(...DISK_KINDS) };
 
 /** What blobs of one object usually have in common. */
 type Layout = Omit<BlobRecord, 'write' | 'origin' | 'size'>;
@@ -127,7 +129,7 @@ function layoutColumns(blobs: readonly BlobRecord[]): Pick<Columns, 'layouts' | 
   const layout = blobs.map((blob) => {
     const previous = layouts[index];
     if (previous !== undefined && isSameLayout(previous, blob)) return index;
-    const code = `${blob.k} ${blob.m} ${blob.cell} ${blob.fullCopy === true}`;
+    const code = `${blob.k} ${blob.m} ${blob.cell} ${blob.fullCopy === true} ${blob.diskKind ?? '-'}`;
     const name = `${code} ${blob.epoch} ${blob.nodes.join()} ${blob.missing?.join() ?? '-'}`;
     index = indices.get(name) ?? layouts.push(layoutOf(blob)) - 1;
     indices.set(name, index);
@@ -168,13 +170,12 @@ function writeIdAt(column: string, row: number): WriteId {
   return parseWriteId(column.slice(row * WRITE_ID_DIGITS, (row + 1) * WRITE_ID_DIGITS));
 }
 
-/** Whether two blobs have the same code, and their shards on the same nodes. */
+/** Whether two blobs have the same code, and their shards on the same nodes and kind of disk. */
 export function isSameLayout(one: Layout, other: Layout): boolean {
   const isSameCode = one.k === other.k && one.m === other.m && one.cell === other.cell;
   const isSamePlace = one.epoch === other.epoch && isSameList(one.nodes, other.nodes);
-  return (
-    isSameCode && one.fullCopy === other.fullCopy && isSamePlace && isSameList(one.missing, other.missing)
-  );
+  const isSameClass = one.fullCopy === other.fullCopy && one.diskKind === other.diskKind;
+  return isSameCode && isSameClass && isSamePlace && isSameList(one.missing, other.missing);
 }
 
 function isSameList(one: readonly number[] | undefined, other: readonly number[] | undefined): boolean {
@@ -182,8 +183,9 @@ function isSameList(one: readonly number[] | undefined, other: readonly number[]
   return one !== undefined && one.length === other?.length && one.every((value, at) => value === other[at]);
 }
 
-function layoutOf({ k, m, cell, epoch, nodes, missing, fullCopy }: BlobRecord): Layout {
-  return { k, m, cell, epoch, nodes, ...(missing && { missing }), ...(fullCopy && { fullCopy }) };
+function layoutOf({ k, m, cell, epoch, nodes, missing, fullCopy, diskKind }: BlobRecord): Layout {
+  const marks = { ...(fullCopy && { fullCopy }), ...(diskKind && { diskKind }) };
+  return { k, m, cell, epoch, nodes, ...(missing && { missing }), ...marks };
 }
 
 function partColumns(parts: readonly PartSummary[], blobSizes: readonly number[]): PartColumns {

@@ -184,6 +184,7 @@ const member = fields(
     settings: texts,
     capacityBytes: count,
     disks: count,
+    diskKinds: mapOf(fields({ disks: count, capacityBytes: count }, {})),
     capabilities: list(text),
   },
 );
@@ -211,9 +212,13 @@ const accessKey = fields(
   },
 );
 const weight = is((value) => typeof value === 'number' && value > 0);
+const ringDisks = fields(
+  { disks: count, capacityBytes: count, since: count },
+  { grown: fields({ epoch: count, fromBytes: count }, {}) },
+);
 const ringMember = fields(
   { id: node, weight, state: oneOf('active', 'draining'), since: count },
-  { domain: text, disks: count, grown: fields({ epoch: count, from: weight }, {}) },
+  { domain: text, disks: count, grown: fields({ epoch: count, from: weight }, {}), kinds: mapOf(ringDisks) },
 );
 const ring = fields(
   { epoch: count, changed: text, nodes: that(list(ringMember), ({ length }) => length > 0) },
