@@ -179,13 +179,14 @@ async function contextOf(
 ): Promise<MaintenanceContext> {
   const ids = nodes.map(nodeId);
   const members = new Map(ids.map((id) => [id, { id, weight: 1, state: 'active', since: 1 } as const]));
+  const ring: MaintenanceContext['ring'] = { epoch: 1, members, order: () => ids, ofKind: () => ring };
   return {
     self: nodeId(self),
     metadata,
     store,
     // No task gets as far as reading from other nodes.
     objects: { self: nodeId(self) } as BlobContext,
-    ring: { epoch: 1, members, order: () => ids },
+    ring,
     state: await MaintenanceState.open(join(directory, `maintenance-${self}.json`), logger),
     pace: new Throttle(clock, UNLIMITED),
     clock,

@@ -6,11 +6,13 @@
 
 import type { RingMember, RingRecord } from '../contracts/records.ts';
 import { storageNodes, type Config } from '../contracts/config/config.ts';
+import type { DiskKind } from '../base/core/disk-kind.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import type { MemberTable } from '../metadata/metadata-store.ts';
 import type { MoveRing } from '../objects/repair/shard-moves.ts';
 import { createRing, type Ring } from '../storage/shards/ring.ts';
 import { withMachineDomains } from './layout/machine-domains.ts';
+import { hasKinds, membersOfKind, withKinds } from './layout/ring-kinds.ts';
 
 export class ClusterRing implements MoveRing {
   readonly #configured: RingRecord;
@@ -21,6 +23,8 @@ export class ClusterRing implements MoveRing {
     readonly ring: Ring;
     readonly byId: ReadonlyMap<NodeId, RingMember>;
   };
+  /** Built when a kind is first asked for. */
+  #byKind: MoveRing | undefined;
 
   constructor(config: Config, members: MemberTable) {
     this.#configured = ringOfConfig(config);
@@ -30,6 +34,7 @@ export class ClusterRing implements MoveRing {
       const before = this.epoch;
       const record = this.#current();
       if (record !== this.#inForce.record) this.#inForce = built(record);
+      this.#byKind = undefined;
       if (this.epoch !== before) for (const listener of this.#listeners) listener();
     });
   }
@@ -47,12 +52,24 @@ export class ClusterRing implements MoveRing {
     return this.#inForce.record;
   }
 
+  /** Until the stored ring has kinds, those that the nodes have published apply. */
+  get recordWithKinds(): RingRecord {
+    const { record } = this;
+    return hasKinds(record) ? record : withKinds(record, this.#members.list());
+  }
+
   get members(): ReadonlyMap<NodeId, RingMember> {
     return this.#inForce.byId;
   }
 
   order(hash: Uint8Array): readonly NodeId[] {
     return this.#inForce.ring.order(hash);
+  }
+
+  ofKind(diskKind: DiskKind | undefined): MoveRing {
+    if (diskKind === undefined) return this;
+    this.#byKind ??= moveRingOf(this.recordWithKinds);
+    return this.#byKind.ofKind(diskKind);
   }
 
   /** Without a ring in the metadata, a node that this node's file lacks may well be in the other files. */
@@ -81,8 +98,21 @@ export function ringOfConfig(config: Config): RingRecord {
 
 /** A ring that is not in force, to plan moves with. */
 export function moveRingOf(record: RingRecord): MoveRing {
-  const { ring, byId } = built(record);
-  return { epoch: record.epoch, members: byId, order: (hash) => ring.order(hash) };
+  const { epoch } = record;
+  const rings = new Map<DiskKind | undefined, MoveRing>();
+  const build = (diskKind: DiskKind | undefined): MoveRing => {
+    const nodes = membersOfKind(record, diskKind);
+    const active = nodes.filter(({ state }) => state === 'active');
+    const ring = active.length > 0 ? createRing({ epoch, nodes: active }) : undefined;
+    const members = new Map(nodes.map((node) => [node.id, node]));
+    return { epoch, members, order: (hash) => ring?.order(hash) ?? [], ofKind };
+  };
+  function ofKind(diskKind: DiskKind | undefined): MoveRing {
+    const ring = rings.get(diskKind) ?? build(diskKind);
+    rings.set(diskKind, ring);
+    return ring;
+  }
+  return ofKind(undefined);
 }
 
 function built(record: RingRecord): {

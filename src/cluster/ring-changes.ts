@@ -130,7 +130,7 @@ export class RingChanges {
 
   async #drain(id: NodeId, force: boolean): Promise<void> {
     const { ring, layout, ask } = this.#parts;
-    const { record } = ring;
+    const record = ring.recordWithKinds;
     const draining = withDraining(record, this.#departure(id, force));
     if (!force && memberOf(record, id).state === 'active') {
       const check = new DrainCheck(id, draining);
@@ -226,7 +226,7 @@ export class RingChanges {
   }
 
   async #requireEmpty(id: NodeId): Promise<void> {
-    const { record } = this.#parts.ring;
+    const record = this.#parts.ring.recordWithKinds;
     const state = record.nodes.find((node) => node.id === id)?.state ?? 'outside';
     const check = state === 'draining' ? new DrainCheck(id, record) : undefined;
     const named = (await this.#count(check)).get(id) ?? 0;
@@ -263,7 +263,8 @@ export class RingChanges {
   }
 
   #departure(id: NodeId, force: boolean): Departure {
-    return { id, force, erasure: this.#parts.layout.config.erasure };
+    const { erasure, storageClasses } = this.#parts.layout.config;
+    return { id, force, erasure, storageClasses };
   }
 
   async #update(edit: (ring: RingRecord) => RingRecord): Promise<void> {

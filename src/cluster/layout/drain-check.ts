@@ -5,10 +5,12 @@
 
 import { invalidRequest } from '../../contracts/s3-errors.ts';
 import type { BlobRecord, RingRecord } from '../../contracts/records.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { AskNode } from '../health/observe.ts';
 import { shardBytes } from '../../objects/layout.ts';
 import { movesOf, type MoveRing } from '../../objects/repair/shard-moves.ts';
+import { spaceOfKind } from '../../storage/shards/class-room.ts';
 import { moveRingOf } from '../cluster-ring.ts';
 
 const MIB = 1024 * 1024;
@@ -16,7 +18,8 @@ const MIB = 1024 * 1024;
 export class DrainCheck {
   readonly #id: NodeId;
   readonly #ring: MoveRing;
-  readonly #incomingBytes = new Map<NodeId, number>();
+  /** By node and kind of disk. The entry without a kind counts all shards. */
+  readonly #incomingBytes = new Map<NodeId, Map<DiskKind | undefined, number>>();
   #stranded = 0;
   #widest: BlobRecord | undefined;
 
@@ -31,20 +34,26 @@ export class DrainCheck {
     if (!blob.nodes.some(isLeaving)) return;
     const moves = movesOf(blob, this.#ring).filter(({ from }) => isLeaving(from));
     const shape = { sizeBytes: blob.size, k: blob.k, m: blob.m, cellBytes: blob.cell };
-    for (const { index, to } of moves)
-      this.#incomingBytes.set(to, (this.#incomingBytes.get(to) ?? 0) + shardBytes(shape, index));
+    for (const { index, to } of moves) this.#addIncoming(to, blob.diskKind, shardBytes(shape, index));
     if (!blob.nodes.includes(this.#id) || moves.length === blob.nodes.filter(isLeaving).length) return;
     this.#stranded += 1;
     if (blob.nodes.length > (this.#widest?.nodes.length ?? 0)) this.#widest = blob;
   }
 
+  #addIncoming(node: NodeId, diskKind: DiskKind | undefined, bytes: number): void {
+    const byKind = this.#incomingBytes.get(node) ?? new Map<DiskKind | undefined, number>();
+    for (const kind of new Set([diskKind, undefined])) byKind.set(kind, (byKind.get(kind) ?? 0) + bytes);
+    this.#incomingBytes.set(node, byKind);
+  }
+
   /** Why the node cannot become empty, with the remedy; undefined if every shard has a place to go. */
   get obstacle(): string | undefined {
     if (this.#widest === undefined) return undefined;
-    const { k, m } = this.#widest;
+    const { k, m, diskKind } = this.#widest;
+    const command = diskKind === undefined ? 'rs set' : 'class set';
     return (
-      `no other node is free to take the shards of ${this.#stranded} stored objects or parts, because their erasure code ${k}+${m} needs ${k + m} nodes or disks. ` +
-      'Add a node, or re-encode them with "predastore rs set"'
+      `no other node is free to take the shards of ${this.#stranded} stored objects or parts, because their erasure code ${k}+${m} needs ${k + m} nodes or disks${ofKind(diskKind)}. ` +
+      `Add a node, or re-encode them with "predastore ${command}"`
     );
   }
 
@@ -53,14 +62,26 @@ export class DrainCheck {
     const { obstacle } = this;
     if (obstacle !== undefined) throw invalidRequest(`node ${this.#id} cannot be drained: ${obstacle}`);
     await Promise.all(
-      [...this.#incomingBytes].map(async ([node, bytes]) => {
-        const { free_bytes: free, capacity_bytes: capacity = 0 } = (await ask(node, 'AdminStatus')) ?? {};
-        const roomBytes = Math.max(0, (free ?? Infinity) - fullFraction * capacity);
-        if (bytes <= roomBytes) return;
-        throw invalidRequest(
-          `node ${this.#id} cannot be drained: node ${node} would receive ${Math.ceil(bytes / MIB)} MiB, but has room for ${Math.floor(roomBytes / MIB)} MiB. Add a disk or a node, or delete data`,
-        );
+      [...this.#incomingBytes].map(async ([node, byKind]) => {
+        const status = await ask(node, 'AdminStatus');
+        const whole = {
+          freeBytes: status?.free_bytes ?? Infinity,
+          capacityBytes: status?.capacity_bytes ?? 0,
+        };
+        for (const [kind, bytes] of byKind) {
+          const space =
+            kind === undefined || status?.disks === undefined ? whole : spaceOfKind(status.disks, kind);
+          const roomBytes = Math.max(0, space.freeBytes - fullFraction * space.capacityBytes);
+          if (bytes <= roomBytes) continue;
+          throw invalidRequest(
+            `node ${this.#id} cannot be drained: node ${node} would receive ${Math.ceil(bytes / MIB)} MiB, but has room for ${Math.floor(roomBytes / MIB)} MiB. Add a disk${ofKind(kind)} or a node, or delete data`,
+          );
+        }
       }),
     );
   }
+}
+
+function ofKind(diskKind: DiskKind | undefined): string {
+  return diskKind === undefined ? '' : ` of the kind ${diskKind}`;
 }

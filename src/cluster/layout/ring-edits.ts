@@ -1,14 +1,21 @@
 // Applies an operator's request to the placement ring, or refuses it. The functions are pure.
 //
-// Invariant: a ring that is returned can hold every shard of a new object.
+// Invariant: a ring that is returned can hold every shard of a new object, in every storage class
+// that the ring before it could hold.
 
-import type { Config } from '../../contracts/config/config.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { NodeRecord, RingMember, RingRecord } from '../../contracts/records.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
+import {
+  classLayoutsOf,
+  STORAGE_CLASS_DEFAULT,
+  type ClassLayout,
+  type ClassSettings,
+} from '../../contracts/storage-classes.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { nodeFailuresOfCode, shardSlots } from '../../storage/shards/placement.ts';
 import { withMachineDomains } from './machine-domains.ts';
+import { membersOfKind } from './ring-kinds.ts';
 import { byCapacity, reweighed } from './weights.ts';
 
 export type Placement = Pick<
@@ -72,9 +79,8 @@ function withDomain(node: RingMember, { domain, default_domain: isDefault }: Pla
   return isDefault === true ? alone : node;
 }
 
-export interface Departure {
+export interface Departure extends ClassSettings {
   readonly id: NodeId;
-  readonly erasure: Config['erasure'];
   /** Accepts that new objects tolerate fewer failed nodes afterwards. */
   readonly force: boolean;
 }
@@ -82,8 +88,13 @@ export interface Departure {
 export function withDraining(ring: RingRecord, departure: Departure): RingRecord {
   const leaving = memberOf(ring, departure.id);
   const nodes = ring.nodes.map((node) => (node === leaving ? { ...node, state: 'draining' as const } : node));
-  if (leaving.state === 'active') requireEnoughNodes(ring.nodes, nodes, departure);
-  return { ...ring, nodes };
+  const after = { ...ring, nodes };
+  for (const layout of classLayoutsOf(departure)) {
+    const before = membersOfKind(ring, layout.diskKind);
+    if (before.some(({ id, state }) => id === departure.id && state === 'active'))
+      requireEnoughNodes(before, membersOfKind(after, layout.diskKind), layout, departure);
+  }
+  return after;
 }
 
 export function without(ring: RingRecord, departure: Departure): RingRecord {
@@ -94,18 +105,21 @@ export function without(ring: RingRecord, departure: Departure): RingRecord {
 function requireEnoughNodes(
   before: readonly RingMember[],
   after: readonly RingMember[],
-  { id, erasure: { dataShards: k, parityShards: m }, force }: Departure,
+  { name, k, m, diskKind }: ClassLayout,
+  { id, force }: Departure,
 ): void {
   const slots = shardSlots(after);
   const active = after.filter(({ state }) => state === 'active').length;
-  const remedy = 'Add a node first, or choose a narrower code with "predastore rs set"';
+  const command = name === STORAGE_CLASS_DEFAULT ? 'rs set' : 'class set';
+  const remedy = `Add a node first, or choose a narrower code with "predastore ${command}"`;
+  const scope = diskKind === undefined ? '' : ` for the storage class ${name} (${diskKind})`;
   if (slots < k + m) {
     const left = slots === active ? `${active} active nodes` : `${slots} disks on ${active} active nodes`;
-    throw invalidRequest(`${left} would be left; data + parity need ${k + m}. ${remedy}`);
+    throw invalidRequest(`${left} would be left${scope}; data + parity need ${k + m}. ${remedy}`);
   }
   const [now, then] = [nodeFailuresOfCode(before, { k, m }), nodeFailuresOfCode(after, { k, m })];
   if (then >= now || force) return;
   throw invalidRequest(
-    `without node ${id}, nodes would hold several shards of an object, and the node failures tolerated would fall from ${now} to ${then}. ${remedy}, or accept that with --force`,
+    `without node ${id}, nodes would hold several shards of an object${scope}, and the node failures tolerated would fall from ${now} to ${then}. ${remedy}, or accept that with --force`,
   );
 }

@@ -3,6 +3,7 @@
 import type { CapacityPublisher } from './capacity-publisher.ts';
 import { RemovedNodeError, type ClusterLayout } from './cluster-layout.ts';
 import { logConfigConflicts, selfDescription } from './config-conflicts.ts';
+import { lacksKinds } from './update-ring.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { VERSION_3_CAPABILITIES } from '../../contracts/cluster-version.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
@@ -36,9 +37,14 @@ export async function startMember(
     throw new RemovedNodeError(layout.self);
   }
   await weights.start(members);
+  // Publishing updates the ring, and repeats a failed attempt.
+  const recordKinds = (): void => void (lacksKinds(members) && weights.start(members));
+  const stopWatching = members.onChange(recordKinds);
+  recordKinds();
   const stopLogging = logConfigConflicts(layout, members, runtime.logger);
   return {
     stop: () => {
+      stopWatching();
       stopLogging();
       return weights.stop();
     },

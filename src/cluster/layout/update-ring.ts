@@ -11,6 +11,7 @@ import type { Expectation, MemberTable } from '../../metadata/metadata-store.ts'
 import { compareAndSet } from '../../metadata/tables/record-table.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
+import { hasKinds, withKinds } from './ring-kinds.ts';
 import { withGrowth } from './weights.ts';
 
 const TRIES_MAX = 20;
@@ -32,7 +33,7 @@ export async function updateRing(
     { what: 'the ring', triesMax: TRIES_MAX, read: () => members.readRing(), write },
     (stored) => {
       const before = stored?.record ?? ringOfConfig(config);
-      const edited = edit(before);
+      const edited = needsKinds(members, before) ? withKinds(edit(before), members.list()) : edit(before);
       if (isDeepStrictEqual(edited, before)) return stored?.record;
       const epoch = before.epoch + 1;
       const changed = new Date(clock.nowMs()).toISOString();
@@ -44,6 +45,23 @@ export async function updateRing(
   return ring ?? ringOfConfig(config);
 }
 
+function needsKinds({ cluster }: MemberTable, ring: RingRecord): boolean {
+  return hasKinds(ring) || (cluster?.record.storageClasses?.length ?? 0) > 0;
+}
+
+/** Whether a storage class is defined, and the ring does not have the kinds of disk yet. */
+export function lacksKinds(members: MemberTable): boolean {
+  const ring = members.ring?.record;
+  return ring !== undefined && !hasKinds(ring) && needsKinds(members, ring);
+}
+
 function placementOf({ nodes }: RingRecord): readonly unknown[] {
-  return nodes.map(({ id, weight, domain, state, disks }) => [id, weight, domain, state, disks]);
+  return nodes.map(({ id, weight, domain, state, disks, kinds }) => [
+    id,
+    weight,
+    domain,
+    state,
+    disks,
+    kinds,
+  ]);
 }

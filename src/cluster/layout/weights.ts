@@ -74,6 +74,6 @@ function unitOf({ unitBytes = 0, nodes }: RingRecord, capacities: readonly numbe
   return typical < TYPICAL_WEIGHT_MIN || typical > TYPICAL_WEIGHT_MAX ? median : unitBytes;
 }
 
-function weightOf(units: number): number {
+export function weightOf(units: number): number {
   return Math.min(RING_WEIGHT_MAX, Math.max(WEIGHT_MIN, Number(units.toPrecision(WEIGHT_DIGITS))));
 }

@@ -6,12 +6,13 @@
 // because a removal revokes all guards (cluster/ring-changes.ts).
 
 import type { BlobRecord } from '../../contracts/records.ts';
+import { classLayoutsOf } from '../../contracts/storage-classes.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { shardBytes } from '../layout.ts';
 import type { BlobContext } from '../object-context.ts';
 import { shapeOf } from '../read/read-plan.ts';
 
-type Context = Pick<BlobContext, 'coding' | 'ring'>;
+type Context = Pick<BlobContext, 'coding' | 'classes' | 'ring'>;
 
 /**
  * What the blobs of a record need. Only new bytes need the write floor. A fork or a restore names a lost blob
@@ -41,10 +42,7 @@ function recounted(context: Context, blob: BlobRecord, needed: ShardsNeeded): Bl
   const removed = shardsOnRemovedNodes(context, blob);
   if (removed.length === 0) return blob;
   const missing = [...(blob.missing ?? []), ...removed].sort((a, b) => a - b);
-  // A blob with another erasure code needs as many spare shards as a new blob, or all of its parity if that
-  // is less.
-  const spare = Math.min(blob.m, context.coding.floor - context.coding.k);
-  const floor = { floor: blob.k + spare, readable: blob.k, none: 0 }[needed];
+  const floor = { floor: blob.k + spareShardsOf(context, blob), readable: blob.k, none: 0 }[needed];
   const left = blob.nodes.length - missing.length;
   if (left >= floor) return { ...blob, missing };
   const nodes = [...new Set(removed.map((index) => blob.nodes[index]))].join(', ');
@@ -53,6 +51,17 @@ function recounted(context: Context, blob: BlobRecord, needed: ShardsNeeded): Bl
     `node ${nodes} left the cluster with shards of this data: ${left} of ${blob.nodes.length} remain, and ${floor} are needed. ` +
       'Nothing was changed; upload the data again, or wait for repair',
   );
+}
+
+/**
+ * A blob needs as many spare shards as a new one of the class with its layout. If no class has that layout,
+ * it needs those of the cluster's code, or all of its parity if that is less.
+ */
+function spareShardsOf({ coding, classes }: Context, blob: BlobRecord): number {
+  const isOfBlob = ({ k, m, diskKind }: Context['coding']): boolean =>
+    diskKind === blob.diskKind && m === blob.m && (k === blob.k || blob.fullCopy === true);
+  const { k, floor } = (classes && classLayoutsOf(classes).find(isOfBlob)) ?? coding;
+  return Math.min(blob.m, floor - k);
 }
 
 /** The indices of the shards that hold bytes and are not listed as missing yet. */

@@ -23,6 +23,7 @@ import { writeTimeMs, type WriteId } from '../../base/core/ids.ts';
 import type { ReferencedBlob, BlobWalk } from '../../metadata/blobs/blob-walk.ts';
 import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
 import { SHARD_KEYS_PER_REQUEST_MAX, SHARDS_MAX } from '../../base/core/limits.ts';
+import { classLayoutsOf } from '../../contracts/storage-classes.ts';
 import { shardBytes } from '../layout.ts';
 import { shapeOf } from '../read/read-plan.ts';
 import { decodeEmbeddedRecord } from '../write/embedded-record.ts';
@@ -439,5 +440,6 @@ async function shardsOfLivingBlob(context: MaintenanceContext, key: ShardKey): P
   } catch (error) {
     logger.debug('cannot read the embedded record of a shard', { ...key, reason: messageOf(error) });
   }
-  return Math.min(1, objects.coding.m);
+  const codes = objects.classes === undefined ? [objects.coding] : classLayoutsOf(objects.classes);
+  return Math.min(1, ...codes.map(({ m }) => m));
 }

@@ -315,7 +315,13 @@ export class ShardRepairer {
   }
 
   async #rebuild(blob: BlobRecord, index: number, state: 'absent' | 'damaged'): Promise<void> {
-    const { self, logger } = this.#context;
+    const { self, ring, logger } = this.#context;
+    const { diskKind } = blob;
+    if (diskKind !== undefined && ring.members.has(self) && !ring.ofKind(diskKind).members.has(self))
+      throw new PredastoreError(
+        'store-failed',
+        `this node has no disk of the kind ${diskKind}, so the shard waits for a node that has a free one`,
+      );
     const rebuiltBytes = await this.#rebuildOrCopy({
       blob,
       index,

@@ -51,7 +51,13 @@ export async function rebuildShard(context: BlobContext, work: ShardRebuild): Pr
   const key = { writeId: blob.write, index };
   let upload: ShardUpload | undefined;
   try {
-    upload = await context.shards.put(target, { key, objectHash, lengthBytes, replaces: true });
+    upload = await context.shards.put(target, {
+      key,
+      objectHash,
+      lengthBytes,
+      diskKind: blob.diskKind,
+      replaces: true,
+    });
     for await (const run of readStripes(shape, opened, { digests: NO_DIGESTS, clock: context.clock })) {
       signal.throwIfAborted();
       const cells = cellsOf(context, blob, index, run);
@@ -89,7 +95,13 @@ export async function copyShard(
   const { objectHash, record } = description;
   let upload: ShardUpload | undefined;
   try {
-    upload = await context.shards.put(target, { key, objectHash, lengthBytes, replaces: true });
+    upload = await context.shards.put(target, {
+      key,
+      objectHash,
+      lengthBytes,
+      diskKind: blob.diskKind,
+      replaces: true,
+    });
     for await (const chunk of found.download.bytes) {
       signal.throwIfAborted();
       await work.pace(chunk.length);

@@ -11,9 +11,12 @@
 //   V4. All nodes compute the same moves from the same record and ring, so they need no coordination.
 //   V5. Moves end: each one empties a leaving node, spreads the blob better, or reaches a preferred node
 //       without spreading it worse.
+//   V6. A blob that names a kind of disk moves within the ring of that kind, so its shards leave a node that
+//       has no such disk any more.
 
 import { createHash } from 'node:crypto';
 import type { BlobRecord, RingMember } from '../../contracts/records.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { slotsOf } from '../../storage/shards/placement.ts';
 import { homeNodeOf } from '../write/full-copy.ts';
@@ -23,6 +26,8 @@ export interface MoveRing {
   readonly members: ReadonlyMap<NodeId, RingMember>;
   /** Active nodes in the order of preference for a hash. */
   order(hash: Uint8Array): readonly NodeId[];
+  /** The ring of the nodes that have such disks, which may be none. Without a kind, that of all nodes. */
+  ofKind(diskKind: DiskKind | undefined): MoveRing;
 }
 
 export interface ShardMove {
@@ -33,7 +38,12 @@ export interface ShardMove {
   readonly limit?: number;
 }
 
-export function movesOf(blob: BlobRecord, ring: MoveRing): readonly ShardMove[] {
+function ringOf({ diskKind }: BlobRecord, ring: MoveRing): MoveRing {
+  return diskKind === undefined ? ring : ring.ofKind(diskKind);
+}
+
+export function movesOf(blob: BlobRecord, whole: MoveRing): readonly ShardMove[] {
+  const ring = ringOf(blob, whole);
   const isSettled = blob.epoch >= ring.epoch;
   const isActive = (node: NodeId): boolean => ring.members.get(node)?.state === 'active';
   const isCrowded = hasCrowdedDomain(blob, ring);
@@ -50,7 +60,8 @@ export function movesOf(blob: BlobRecord, ring: MoveRing): readonly ShardMove[] 
  * Whether the move relieves a crowded failure domain or disk with a node that was a member when the blob was
  * placed. Any other move follows from a change of the ring.
  */
-export function isSpreading(blob: BlobRecord, { from, to }: ShardMove, ring: MoveRing): boolean {
+export function isSpreading(blob: BlobRecord, { from, to }: ShardMove, whole: MoveRing): boolean {
+  const ring = ringOf(blob, whole);
   const [source, target] = [ring.members.get(from), ring.members.get(to)];
   if (source?.state !== 'active' || target === undefined || target.since > blob.epoch) return false;
   const domains = blob.nodes.map((id) => domainOf(id, ring));
