@@ -24,6 +24,7 @@ import type { ShardClient } from '../storage/shards/shard-client.ts';
 import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
 import type { Lifecycle } from './lifecycle.ts';
 import { ClusterRing } from '../cluster/cluster-ring.ts';
+import { FreeSpaceSurvey } from '../cluster/free-space-survey.ts';
 import type { GatewayLink } from '../cluster/gateways/gateway-link.ts';
 import type { GatewayRegistry } from '../cluster/gateways/gateway-registry.ts';
 import { askOverBus } from '../cluster/health/observe.ts';
@@ -38,7 +39,6 @@ import type { Runtime } from '../base/platform/runtime.ts';
 import type { ServedCertificate } from '../net/pki/served-certificate.ts';
 import type { LocalRole } from '../cluster/members/local-role.ts';
 import type { MetadataMembers } from '../cluster/members/metadata-members.ts';
-import { createFreeSpaceSurvey } from '../features/fast-reads/start-fast-reads.ts';
 import type { GatewayPlan, S3Endpoint } from './start/start-gateway.ts';
 import {
   startFirstCatchUp,
@@ -201,7 +201,7 @@ export class NodeServices {
     const { layout, load } = this.#resources;
     const ring = new ClusterRing(config, metadata.members);
     const stored = { config, self, metadata, shards, ring, kmsSecrets: keys.keyService, load };
-    const freeSpace = createFreeSpaceSurvey({ config, bus, ring }, this.#runtime);
+    const freeSpace = new FreeSpaceSurvey({ ...this.#runtime, config, ring, ask: askOverBus(bus) });
     const objects = await startObjects(this.#parts, { ...stored, freeSpace }, this.#runtime);
     const stores = createStores(objects);
     await withStartupRetry(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));

@@ -5,7 +5,7 @@ import type { KeyLocks } from '../base/platform/key-locks.ts';
 import type { KmsSecrets } from './customer-key.ts';
 import type { ChangeHolds, MetadataStore } from '../metadata/metadata-store.ts';
 import type { RingMember } from '../contracts/records.ts';
-import type { ClassSettings } from '../contracts/storage-classes.ts';
+import type { ClassLayout, ClassSettings } from '../contracts/storage-classes.ts';
 import type { DiskKind } from '../base/core/disk-kind.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
@@ -13,6 +13,7 @@ import type { ErasureCode } from '../storage/shards/erasure/reed-solomon.ts';
 import type { ShardClient } from '../storage/shards/shard-client.ts';
 import type { BodyScheduler } from './body-scheduler.ts';
 import type { DamageReports } from './repair/damage-reports.ts';
+import type { OverflowReports } from './write/overflow-reports.ts';
 
 export interface ObjectContext extends BlobContext {
   readonly metadata: MetadataStore;
@@ -43,6 +44,16 @@ export interface PlacementRing {
   hasLeft?(node: NodeId): boolean;
 }
 
+/** What the nodes last reported of their space. */
+export interface FreeSpace {
+  /** Whether a node may take more full copies than the ring gives it. */
+  hasRoom(node: NodeId, diskKind?: DiskKind): boolean;
+  /** Whether every shard of a new blob would find a disk. */
+  classHasRoom(layout: ClassLayout): boolean;
+  /** The nodes have refused a blob of this class, so it counts as full for a while. */
+  noteFull(layout: ClassLayout): void;
+}
+
 export interface BlobContext extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly self: NodeId;
   readonly coding: Coding;
@@ -50,8 +61,9 @@ export interface BlobContext extends Pick<Runtime, 'clock' | 'logger' | 'random'
   readonly classes?: ClassSettings;
   /** With a kind, the ring of the nodes that have such disks, weighted and counted by those disks. */
   readonly ring: (diskKind?: DiskKind) => PlacementRing;
-  /** Whether a node may take more full copies than the ring gives it. Absent: every node may. */
-  readonly freeSpace?: { hasRoom(node: NodeId): boolean };
+  /** Absent: there is room everywhere. */
+  readonly freeSpace?: FreeSpace;
+  readonly overflows?: Pick<OverflowReports, 'report'>;
   readonly erasureCode: (k: number, m: number) => ErasureCode;
   readonly shards: ShardClient;
   /** Shared by the whole process. */

@@ -115,6 +115,8 @@ export type PutOutcome =
       readonly missingShards: number;
       /** A node is below its near-full watermark. */
       readonly nearFull: boolean;
+      /** The storage class that took the bytes, because their own was full. */
+      readonly overflow?: string | undefined;
     }
   | { readonly kind: 'precondition-failed' }
   /** If-Match on a key that does not exist. */

@@ -142,7 +142,7 @@ export const uploadPart = operation('UploadPart', {
   http: 'PUT object?uploadId',
   action: 's3:PutObject',
   takesBody: true,
-  replyHeaders: ['X-Spx-Degraded-Write', 'X-Predastore-Pool-Pressure'],
+  replyHeaders: ['X-Spx-Degraded-Write', 'X-Predastore-Pool-Pressure', 'X-Predastore-Overflow'],
   errors: [...WRITE_ERRORS, ...BODY_ERRORS, 'NoSuchUpload'],
   request: {
     ...ofObject,
@@ -160,7 +160,12 @@ export const uploadPartCopy = operation('UploadPartCopy', {
   about: 'Stores a part of an upload from an object, or a range of one.',
   http: 'PUT+copy object?uploadId',
   action: 's3:PutObject',
-  replyHeaders: ['X-Spx-Degraded-Write', 'X-Predastore-Pool-Pressure', OBJECT_SIZE_HEADER],
+  replyHeaders: [
+    'X-Spx-Degraded-Write',
+    'X-Predastore-Pool-Pressure',
+    'X-Predastore-Overflow',
+    OBJECT_SIZE_HEADER,
+  ],
   errors: [
     ...WRITE_ERRORS,
     'EntityTooLarge',

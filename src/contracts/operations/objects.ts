@@ -56,7 +56,7 @@ export const putObject = operation('PutObject', {
   http: 'PUT object',
   action: 's3:PutObject',
   takesBody: true,
-  replyHeaders: ['X-Spx-Degraded-Write', 'X-Predastore-Pool-Pressure'],
+  replyHeaders: ['X-Spx-Degraded-Write', 'X-Predastore-Pool-Pressure', 'X-Predastore-Overflow'],
   errors: [
     ...NEW_OBJECT_ERRORS,
     ...BODY_ERRORS,

@@ -1,12 +1,10 @@
-// Wires the admin operations for fast reads, `--viperblock`, and the survey of free space.
+// Wires the admin operations for fast reads, and `--viperblock`.
 
 import { storageNodes } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import { answerClusterLeases, answerFastReads, type FastReadsParts } from './fast-reads-admin.ts';
-import { FreeSpaceSurvey } from './free-space-survey.ts';
 import { applyViperblockPreset } from './viperblock-preset.ts';
-import { askOverBus } from '../../cluster/health/observe.ts';
 import { supervise } from '../../base/platform/task.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { resultHandlers } from '../../s3/service/handler.ts';
@@ -33,19 +31,6 @@ export function startFastReads(node: FeatureContext, { clock, logger }: Runtime)
     },
     afterServing: () => (node.viperblock === true ? startViperblockPreset(parts, clock) : undefined),
   } satisfies Feature;
-}
-
-export function createFreeSpaceSurvey(
-  { config, bus, ring }: Pick<FeatureContext, 'config' | 'bus' | 'ring'>,
-  { clock, logger }: Runtime,
-): FreeSpaceSurvey {
-  return new FreeSpaceSurvey({
-    nodes: () => ring.record.nodes.flatMap(({ id, state }) => (state === 'active' ? id : [])),
-    fullFraction: config.watermark.fullFraction,
-    ask: askOverBus(bus),
-    clock,
-    logger: logger.child({ part: 'fast-reads' }),
-  });
 }
 
 function startViperblockPreset(parts: FastReadsParts, clock: Clock): { stop(): Promise<void> } {

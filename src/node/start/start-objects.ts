@@ -5,11 +5,13 @@ import { KeyLocks } from '../../base/platform/key-locks.ts';
 import { createBucketStore } from '../../objects/buckets/stored-buckets.ts';
 import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
 import type { Config } from '../../contracts/config/config.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ObjectContext, PlacementRing } from '../../objects/object-context.ts';
 import type { KmsSecrets } from '../../objects/customer-key.ts';
 import { DamageReports } from '../../objects/repair/damage-reports.ts';
+import { OverflowReports } from '../../objects/write/overflow-reports.ts';
 import type { MultipartStore } from '../../objects/multipart/multipart-store.ts';
 import type { ObjectStore } from '../../objects/object-store.ts';
 import type { Restorer } from '../../objects/restore/restorer.ts';
@@ -30,7 +32,7 @@ export interface ObjectsPlan {
   readonly metadata: MetadataPlane;
   readonly shards: ShardClient;
   /** In force at this moment. */
-  readonly ring: PlacementRing;
+  readonly ring: { ofKind(diskKind: DiskKind | undefined): PlacementRing };
   readonly kmsSecrets: KmsSecrets;
   readonly freeSpace: NonNullable<ObjectContext['freeSpace']>;
 }
@@ -74,11 +76,12 @@ function createObjectContext(
       return { k: dataShards, m: parityShards, floor: writeFloor };
     },
     classes: config,
-    ring: () => ring,
+    ring: (diskKind) => ring.ofKind(diskKind),
     holds: metadata.leases.holds,
     turns: new KeyLocks(),
     kmsSecrets,
     freeSpace,
+    overflows: new OverflowReports({ clock, logger, metrics: runtime.metrics }),
     bodyTurns: new BodyScheduler(clock),
     erasureCode: createErasureCode,
     shards,

@@ -127,6 +127,7 @@ async function rewrite(
   try {
     const { record } = await storeBody<ObjectRecord>(context, {
       object: request,
+      storageClass: source.storageClass,
       body,
       signal,
       pending,

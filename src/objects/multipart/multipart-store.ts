@@ -67,6 +67,8 @@ export type UploadPartOutcome =
       readonly source?: ObjectRecord;
       readonly missingShards: number;
       readonly nearFull: boolean;
+      /** The storage class that took the bytes, because their own was full. */
+      readonly overflow?: string | undefined;
     }
   | { readonly kind: 'no-such-upload' }
   /** The key is not that of the upload. */

@@ -87,6 +87,7 @@ function store(
   const modified = new Date(context.clock.nowMs()).toISOString();
   return storeBody<PartRecord>(context, {
     object: request,
+    storageClass: upload.storageClass,
     body,
     signal,
     pending,
@@ -128,7 +129,8 @@ async function commit(
     journalMissing(context, request, stored.record.blobs);
     const { kms } = upload;
     const missingShards = missingShardsOf(record.blobs);
-    return { kind: 'stored', part: record, ...(kms && { kms }), missingShards, nearFull: stored.nearFull };
+    const { nearFull, overflow } = stored;
+    return { kind: 'stored', part: record, ...(kms && { kms }), missingShards, nearFull, overflow };
   }
   return { kind: 'no-such-upload' };
 }

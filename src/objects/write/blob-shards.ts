@@ -58,7 +58,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   readonly #replaced: Pick<ShardWrite, 'index' | 'node'>[] = [];
 
   constructor(context: BlobContext, name: BlobName, shape: BlobShape, coding: BlobContext['coding']) {
-    const ring = context.ring();
+    const ring = context.ring(coding.diskKind);
     this.shape = shape;
     this.writeId =
       name.writeId ?? composeWriteId(context.clock.nowMs(), context.self, context.random.bytes(8));
@@ -67,6 +67,8 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
     this.#epoch = ring.epoch;
     this.#objectHash = Buffer.from(hash('sha256', `${name.bucket}/${name.key}`), 'hex');
     const order = withRepeats(ring.order(this.#objectHash), shape.k + shape.m, ring.members);
+    if (order.length === 0)
+      throw new PredastoreError('store-full', 'no active node has a disk of the kind that the class needs');
     this.#spared = sparedNodes(context, order);
     const { nodes, spares } = place(
       shape,
@@ -80,7 +82,8 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
 
   putOf(index: number): AppendRequest {
     const key = { writeId: this.writeId, index };
-    return { key, objectHash: this.#objectHash, lengthBytes: shardBytes(this.shape, index) };
+    const { diskKind } = this.#coding;
+    return { key, objectHash: this.#objectHash, lengthBytes: shardBytes(this.shape, index), diskKind };
   }
 
   /** The first node to try for a shard. Undefined if the write skips that node. */
@@ -187,6 +190,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
       nodes: [...this.#nodes],
       ...(missing.length === 0 ? {} : { missing }),
       ...(this.#coding.fullCopy && { fullCopy: true }),
+      ...(this.#coding.diskKind && { diskKind: this.#coding.diskKind }),
     };
   }
 

@@ -11,15 +11,22 @@ import type { BlobContext, PlacementRing } from '../object-context.ts';
 import type { ObjectLocator } from '../object-store.ts';
 
 /**
- * Returns the context in which a new blob of the object is written. The write floor of full copies leaves as
- * many shards to spare as that of the erasure code, so an acknowledged write survives as many losses.
+ * Returns the context in which a new blob of the object is written. `coding` is that of its storage class.
+ * The write floor of full copies leaves as many shards to spare as that of the erasure code, so an
+ * acknowledged write survives as many losses.
  */
-export function contextForKey(context: BlobContext, { bucket, key }: ObjectLocator): BlobContext {
-  if (!hasFastReadOption(bucket.settings, 'fullCopy', key)) return context;
-  const { k, m, floor } = context.coding;
+export function contextForKey(
+  context: BlobContext,
+  { bucket, key }: ObjectLocator,
+  coding?: BlobContext['coding'],
+): BlobContext {
+  const ofClass = coding === undefined ? context : { ...context, coding };
+  if (!hasFastReadOption(bucket.settings, 'fullCopy', key)) return ofClass;
+  const { k, m, floor, diskKind } = ofClass.coding;
   const isUp = (node: NodeId): boolean => context.shards.condition(node) !== 'down';
-  const ring = fullCopyRing(context, context.self, isUp);
-  return { ...context, coding: { k: 1, m, floor: 1 + floor - k, fullCopy: true }, ring: () => ring };
+  const ring = fullCopyRing(ofClass, context.self, isUp);
+  const copies = { k: 1, m, floor: 1 + floor - k, fullCopy: true, ...(diskKind && { diskKind }) } as const;
+  return { ...context, coding: copies, ring: () => ring };
 }
 
 /** The node that received the write of these bytes. Its clients are the most likely readers. */
@@ -28,17 +35,17 @@ export function homeNodeOf(blob: BlobRecord): NodeId {
 }
 
 /**
- * Returns the current ring with `home` first in every order, if that node is active and has room. The other
- * nodes follow so that the copies are spread over the failure domains that are up.
+ * Returns the current ring of the context's kind of disk, with `home` first in every order if that node is
+ * active in it and has room. The others follow so that the copies are spread over the domains that are up.
  */
 export function fullCopyRing(
-  { ring: current, freeSpace }: BlobContext,
+  { ring: current, coding: { diskKind }, freeSpace }: BlobContext,
   home: NodeId,
   isUp: (node: NodeId) => boolean,
 ): PlacementRing {
-  const ring = current();
+  const ring = current(diskKind);
   const { epoch, members } = ring;
-  const first = freeSpace?.hasRoom(home) === false ? undefined : home;
+  const first = freeSpace?.hasRoom(home, diskKind) === false ? undefined : home;
   const order = (hash: Uint8Array): readonly NodeId[] => {
     const nodes = [...ring.order(hash)].sort((a, b) => Number(b === first) - Number(a === first));
     return byDomainTurn([...nodes.filter(isUp), ...nodes.filter((node) => !isUp(node))], members);

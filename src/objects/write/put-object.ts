@@ -40,7 +40,7 @@ export async function putObject(
   if (before.kind === 'refused') return { kind: before.verdict };
   return withRoomForObject(context, request, body.lengthBytes, (reservation) =>
     withPendingWrite(context.metadata, async (pending): Promise<PutOutcome> => {
-      const { record, nearFull } = await store(context, request, { body, signal, pending });
+      const { record, nearFull, overflow } = await store(context, request, { body, signal, pending });
       // If this throws, the commit may have taken place. The shards are left to the orphan collector.
       const outcome = await commit(
         context,
@@ -55,6 +55,7 @@ export async function putObject(
         record: outcome.record,
         missingShards: missingShardsOf(outcome.record.blobs),
         nearFull,
+        overflow,
       };
     }),
   );
@@ -73,6 +74,7 @@ function store(
   assert(!isKeyRefusal(cipher), 'a key fits the record that was made of it');
   return storeBody<ObjectRecord>(context, {
     object: request,
+    storageClass: request.properties?.storageClass,
     body,
     signal,
     pending,

@@ -1,6 +1,7 @@
 // Stores a body as one blob, or as none if it is empty. Its metadata record is embedded in every shard.
 
 import { PredastoreError } from '../../base/core/errors.ts';
+import { writeInClass, type WrittenInClass } from './class-write.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
 import { contextForKey } from './full-copy.ts';
 import type { PendingWrite } from './pending-write.ts';
@@ -16,6 +17,8 @@ type Described = ObjectRecord | PartRecord;
 
 export interface BodyToStore<R extends Described> {
   readonly object: ObjectLocator;
+  /** That of the object or the upload, in which STANDARD is absent. */
+  readonly storageClass: string | undefined;
   readonly body: IncomingBody;
   readonly signal: AbortSignal;
   readonly pending: PendingWrite;
@@ -31,6 +34,8 @@ export interface BodyToStore<R extends Described> {
 export interface StoredBody<R extends Described> {
   readonly record: R;
   readonly nearFull: boolean;
+  /** The storage class that took the bytes, because their own was full. */
+  readonly overflow?: string | undefined;
 }
 
 /** The shards are durable when this resolves. The object exists only after the caller commits the record. */
@@ -38,7 +43,7 @@ export async function storeBody<R extends Described>(
   context: BlobContext,
   work: BodyToStore<R>,
 ): Promise<StoredBody<R>> {
-  const { object, body, signal, checksum, cipher, upload } = work;
+  const { object, storageClass, body, signal, checksum, cipher, upload } = work;
   const keep = { ...(checksum && { checksum }), ...(cipher && { cipher }) };
   const describe: typeof work.describe = (blobs, digests) =>
     work.describe(blobs, cipher === undefined ? digests : { ...digests, etag: cipher.etagOf(digests.etag) });
@@ -60,8 +65,17 @@ export async function storeBody<R extends Described>(
     } as EmbeddedRecord);
   };
   const write = { bucket: object.bucket.name, key: object.key, body, signal, ...keep };
-  const { blob, digests, nearFull } = await writeBlob(contextForKey(context, object), write, seal);
-  return { record: describe([blob], digests), nearFull };
+  const { classes } = context;
+  const { blob, digests, nearFull, overflow }: WrittenInClass = await (classes?.storageClasses?.[0] ===
+  undefined
+    ? writeBlob(contextForKey(context, object), write, seal)
+    : writeInClass(context, {
+        object,
+        classes,
+        storageClass,
+        write: (placed) => writeBlob(placed, write, seal),
+      }));
+  return { record: describe([blob], digests), nearFull, overflow };
 }
 
 /** The checksums of a record, absent when there are none. */

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { moveRingOf } from '../../../src/cluster/cluster-ring.ts';
 import { composeWriteId } from '../../../src/base/core/ids.ts';
-import { FreeSpaceSurvey } from '../../../src/features/fast-reads/free-space-survey.ts';
+import { FreeSpaceSurvey } from '../../../src/cluster/free-space-survey.ts';
 import { packBlobs, unpackBlobs } from '../../../src/metadata/records/blob-pack.ts';
 import { decodeBucket, decodeNode, decodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { packRecord, unpackRecord } from '../../../src/metadata/view/packed-record.ts';
@@ -72,7 +72,8 @@ test.each([
   ],
 ])('with the free fractions %j, the first copies go to %j', async (free, expected) => {
   const ask = async (id) => ({ free_fraction: free[id - 1] });
-  const parts = { nodes: () => [1, 2, 3], fullFraction: 0.05, ask, clock: systemClock, logger: silentLogger };
+  const config = { watermark: { fullFraction: 0.05 } };
+  const parts = { ring: ringOf({}, {}, {}), config, ask, clock: systemClock, logger: silentLogger };
   const more = { freeSpace: new FreeSpaceSurvey(parts) };
   writing(ringOf({}, {}, {}), more);
   await nextTurn();

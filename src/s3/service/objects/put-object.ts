@@ -235,14 +235,16 @@ export function entityTooLarge(sizeBytes: number, limitBytes: number): S3Error {
   return new S3Error('EntityTooLarge', undefined, { fields });
 }
 
-/** The reply headers that report a degraded write or a nearly full pool. */
+/** The reply headers that report a degraded write, a nearly full pool or an overflow. */
 export function writeWarnings(outcome: {
   readonly missingShards: number;
   readonly nearFull?: boolean;
+  readonly overflow?: string | undefined;
 }): Record<string, string> {
   return {
     ...(outcome.missingShards === 0 ? {} : { 'X-Spx-Degraded-Write': String(outcome.missingShards) }),
     ...(outcome.nearFull === true ? { 'X-Predastore-Pool-Pressure': 'nearfull' } : {}),
+    ...(outcome.overflow !== undefined && { 'X-Predastore-Overflow': outcome.overflow }),
   };
 }
 

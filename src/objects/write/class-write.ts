@@ -1,0 +1,53 @@
+// Writes a blob with the layout of its storage class, or with that of the overflow class while it is full.
+//
+// A body cannot be read twice, so the class is chosen before the first byte. If the nodes then turn out to be
+// full, the client gets a retryable error, and the next writes overflow.
+
+import { errorCodeOf } from '../../base/core/errors.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { classLayoutOf, type ClassLayout, type ClassSettings } from '../../contracts/storage-classes.ts';
+import type { BlobContext } from '../object-context.ts';
+import type { ObjectLocator } from '../object-store.ts';
+import { contextForKey } from './full-copy.ts';
+import type { WrittenBlob } from './write-blob.ts';
+
+export interface ClassWrite {
+  readonly object: ObjectLocator;
+  readonly classes: ClassSettings;
+  /** As in an object record. */
+  readonly storageClass: string | undefined;
+  readonly write: (context: BlobContext) => Promise<WrittenBlob>;
+}
+
+export interface WrittenInClass extends WrittenBlob {
+  /** The class that took the blob, because its own class was full. */
+  readonly overflow?: string;
+}
+
+export async function writeInClass(context: BlobContext, work: ClassWrite): Promise<WrittenInClass> {
+  const own = classLayoutOf(work.classes, work.storageClass);
+  const overflow = own.overflow && classLayoutOf(work.classes, own.overflow);
+  const hasRoom = (layout: ClassLayout): boolean => context.freeSpace?.classHasRoom(layout) !== false;
+  const layout = overflow !== undefined && !hasRoom(own) && hasRoom(overflow) ? overflow : own;
+  try {
+    const written = await work.write(contextForKey(context, work.object, layout));
+    if (layout === own) return written;
+    context.overflows?.report(own.name, layout.name, written.blob.size);
+    return { overflow: layout.name, ...written };
+  } catch (error) {
+    if (errorCodeOf(error) !== 'store-full') throw error;
+    context.freeSpace?.noteFull(layout);
+    if (overflow === undefined || !hasRoom(overflow)) throw classFull(own, error);
+    const message = `The storage class ${own.name} has just become full. Send the request again; its data then goes to ${overflow.name}.`;
+    throw new S3Error('ServiceUnavailable', message, { headers: { 'Retry-After': '1' } }, error);
+  }
+}
+
+function classFull({ name, diskKind, overflow }: ClassLayout, cause: unknown): S3Error {
+  const add = diskKind === undefined ? 'add disks' : `add disks of the kind ${diskKind}`;
+  const message =
+    overflow === undefined
+      ? `The storage class ${name} has no room. Delete data or use another class. An operator can ${add}, or choose an overflow class with "predastore class set".`
+      : `Neither the storage class ${name} nor its overflow class ${overflow} has room. Delete data, or ask an operator to ${add}.`;
+  return new S3Error('InsufficientStorage', message, {}, cause);
+}

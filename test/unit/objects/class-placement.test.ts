@@ -1,0 +1,256 @@
+// Where the blobs of a storage class are written and moved, and what a full class does.
+
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { describe, expect, test } from '@jest/globals';
+import { bodyOf } from '../../../src/base/core/body.ts';
+import { composeWriteId } from '../../../src/base/core/ids.ts';
+import { nextTurn } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { runInSlices } from '../../../src/base/platform/steps.ts';
+import { moveRingOf } from '../../../src/cluster/cluster-ring.ts';
+import { FreeSpaceSurvey } from '../../../src/cluster/free-space-survey.ts';
+import { DrainCheck } from '../../../src/cluster/layout/drain-check.ts';
+import { withDraining } from '../../../src/cluster/layout/ring-edits.ts';
+import { membersOfKind, withKinds } from '../../../src/cluster/layout/ring-kinds.ts';
+import { packBlobs, unpackBlobs } from '../../../src/metadata/records/blob-pack.ts';
+import { decodeObject, decodeRing } from '../../../src/metadata/records/record-codec.ts';
+import { packRecord, unpackRecord } from '../../../src/metadata/view/packed-record.ts';
+import { withoutRemovedNodes } from '../../../src/objects/commit/removed-nodes.ts';
+import { copyShard, rebuildShard } from '../../../src/objects/repair/rebuild-shard.ts';
+import { movesOf } from '../../../src/objects/repair/shard-moves.ts';
+import { decodeEmbeddedRecord } from '../../../src/objects/write/embedded-record.ts';
+import { ObjectBench } from '../../support/object-bench.ts';
+
+const HASHES = Array.from({ length: 100 }, (_, n) => createHash('sha256').update(`${n}`).digest());
+const GB = 1e9;
+const erasure = { dataShards: 2, parityShards: 1, writeFloor: 2, degradedWrites: true };
+const FAST = { name: 'STANDARD_IA', diskKind: 'ssd', code: { k: 1, m: 1 } };
+const SLOW = { name: 'STANDARD', diskKind: 'hdd' };
+
+/** Each argument has the gigabytes of a node's disk of each kind. */
+const published = (...sizes: object[]) =>
+  sizes.map((kinds, at) => ({
+    id: at + 1,
+    diskKinds: Object.fromEntries(
+      Object.entries(kinds).map(([kind, size]) => [kind, { disks: 1, capacityBytes: size * GB }]),
+    ),
+  }));
+
+function ringOf(...sizes: object[]) {
+  const nodes = sizes.map((_, at) => ({ id: at + 1, weight: 1, state: 'active', since: 1 }));
+  return withKinds({ v: 1, epoch: 1, nodes, unitBytes: GB, changed: '' }, published(...sizes));
+}
+
+const changed = (ring, ...sizes: object[]) => ({ ...withKinds(ring, published(...sizes)), epoch: 2 });
+
+function blobOf(hash: Buffer, diskKind?: string) {
+  const write = composeWriteId(1, 1, hash);
+  return {
+    write,
+    size: 1e6,
+    k: 1,
+    m: 1,
+    cell: 65_536,
+    epoch: 1,
+    nodes: [1, 2],
+    ...(diskKind && { diskKind }),
+  };
+}
+
+describe('records', () => {
+  test('a pack distinguishes blobs that differ only in their kind', async () => {
+    const blobs = ['ssd', 'hdd', undefined, 'ssd'].map((kind, at) => blobOf(HASHES[at], kind));
+    expect(unpackBlobs(await runInSlices(packBlobs({ blobs }))).blobs).toEqual(blobs);
+  });
+
+  test('the golden records are read, also after the view has packed them', () => {
+    const read = (name: string) =>
+      unpackRecord(packRecord(readFileSync(`test/golden/storage-classes/${name}.json`)));
+    const kindsIn = (name: string) => decodeObject(read(name)).blobs.map(({ diskKind }) => diskKind);
+    expect(kindsIn('object-v1')).toEqual(['hdd']);
+    expect(kindsIn('packed-v1')).toEqual(['hdd', 'ssd', undefined]);
+    expect(membersOfKind(decodeRing(read('ring-v1')), 'ssd')).toMatchObject([
+      { disks: 2, weight: 1, grown: { epoch: 3, from: 0.5 } },
+    ]);
+    const damaged = Buffer.from(String(read('object-v1')).replace('hdd', 'hde'));
+    expect(() => decodeObject(damaged)).toThrow(/diskKind/);
+  });
+});
+
+describe('the ring of a kind', () => {
+  const both = { ssd: 1, hdd: 10 };
+  const pairs = (ring, kind?: string) => [
+    ...new Set(
+      HASHES.flatMap((hash) => movesOf(blobOf(hash, kind), moveRingOf(ring))).map(
+        ({ from, to }) => `${from} to ${to}`,
+      ),
+    ),
+  ];
+
+  test('has the nodes with such disks, weighted by them unless the operator chose a weight', () => {
+    const ring = ringOf(both, { ssd: 2 }, { hdd: 90 }, { ssd: 4, hdd: 10 });
+    const weights = (record) => membersOfKind(record, 'ssd').map(({ id, weight }) => [id, weight]);
+    expect(Object.fromEntries(weights(ring))).toEqual({ 1: 0.5, 2: 1, 4: 2 });
+    const nodes = ring.nodes.map((node) => ({ ...node, weight: 3, fixedWeight: node.id === 1 }));
+    expect(Object.fromEntries(weights({ ...ring, nodes }))).toEqual({ 1: 3, 2: 1, 4: 2 });
+  });
+
+  test('moves the shards of a lost last SSD only to a node with an SSD', () => {
+    const before = ringOf(both, both, { hdd: 10 }, both);
+    const ring = changed(before, { hdd: 10 }, both, { hdd: 10 }, both);
+    expect(pairs(ring, 'ssd')).toEqual(['1 to 4']);
+    expect([...pairs(ring, 'hdd'), ...pairs(ring)]).toEqual([]);
+    expect(pairs(changed(before, { hdd: 10 }, both, { hdd: 10 }, { hdd: 10 }), 'ssd')).toEqual([]);
+    expect(pairs(changed(before, {}, {}, {}, {}), 'ssd')).toEqual([]);
+  });
+
+  test('gives a first or a larger SSD its share, and moves nothing when it is first recorded', () => {
+    const targets = (ring, kind) => [...new Set(pairs(ring, kind).map((pair) => pair.at(-1)))];
+    for (const third of [{ hdd: 10 }, both]) {
+      const ring = changed(ringOf(both, both, third), both, both, { ssd: 2, hdd: 10 });
+      expect([targets(ring, 'ssd'), targets(ring, 'hdd')]).toEqual([['3'], []]);
+    }
+    expect(pairs({ ...ringOf(both, both, both), epoch: 2 }, 'ssd')).toEqual([]);
+  });
+
+  test('keeps a node that a class needs from being drained', () => {
+    const ring = ringOf(both, both, { hdd: 10 }, { hdd: 10 });
+    const drain = (id, storageClasses) => withDraining(ring, { id, force: false, erasure, storageClasses });
+    expect(() => drain(1, [FAST])).toThrow(/left for the storage class STANDARD_IA \(ssd\).*class set/);
+    expect(drain(3, [FAST]).nodes[2].state).toBe('draining');
+    const check = new DrainCheck(1, drain(1, []));
+    check.add(blobOf(HASHES[0], 'ssd'));
+    expect(check.obstacle).toMatch(/needs 2 nodes or disks of the kind ssd/);
+  });
+
+  test('refuses a drain whose shards would need the room of another kind', async () => {
+    const departure = { id: 1, force: true, erasure: { ...erasure, dataShards: 1 } };
+    const check = new DrainCheck(1, withDraining(ringOf(both, both, both), departure));
+    check.add(blobOf(HASHES[0], 'ssd'));
+    const disks = [diskOf('ssd', 0.05), diskOf('hdd', 1)];
+    const ask = async () => ({ free_bytes: GB, capacity_bytes: 2 * GB, disks });
+    await expect(check.requireFeasible(ask, 0.05)).rejects.toThrow(/Add a disk of the kind ssd/);
+  });
+});
+
+function diskOf(kind: string, free: number) {
+  return { state: 'active', kind, capacity_bytes: GB, free_bytes: free * GB };
+}
+
+/** Three nodes with a hard disk each. By default the first two also have an SSD. */
+function classBench(storageClasses: object[], ssds = [{ ssd: 1 }, { ssd: 1 }, {}]) {
+  const bench = new ObjectBench();
+  const ring = moveRingOf(ringOf(...ssds.map((ssd) => ({ ...ssd, hdd: 1 }))));
+  const state = { nowMs: 0, free: { ssd: 1, hdd: 1 }, refused: [], sent: [], overflows: [] };
+  const freeSpace = new FreeSpaceSurvey({
+    ring,
+    config: { watermark: { fullFraction: 0.05, nearFullFraction: 0.15 } },
+    ask: async () => ({ disks: Object.entries(state.free).map(([kind, free]) => diskOf(kind, free)) }),
+    clock: { monotonicMs: () => state.nowMs },
+    logger: silentLogger,
+  });
+  const overflows = { report: (...report) => state.overflows.push(report) };
+  Object.assign(bench.context, {
+    classes: { erasure, storageClasses },
+    ring: ring.ofKind,
+    freeSpace,
+    overflows,
+  });
+  const store = bench.shards.put.bind(bench.shards);
+  bench.shards.put = (node, request) => {
+    bench.shards.fault(node, { full: state.refused.includes(request.diskKind) });
+    state.sent.push(`${request.diskKind} of ${node}`);
+    return store(node, request);
+  };
+  const put = (storageClass?: string, bytes = 300_000, bucket = bench.bucket) => {
+    const request = {
+      bucket,
+      key: 'key',
+      conditions: {},
+      headers: {},
+      meta: {},
+      requestId: bench.requestId(),
+    };
+    const properties = storageClass && { storageClass };
+    return bench.objects.put({ ...request, properties }, bodyOf(Buffer.alloc(bytes, 1)), bench.signal);
+  };
+  return { bench, state, put, sent: () => state.sent.splice(0).sort() };
+}
+
+describe.each([1_000, 300_000])('a write of %i bytes', (bytes) => {
+  test('has the code and the disks of its class, also in the embedded record', async () => {
+    const { bench, put, sent } = classBench([FAST]);
+    const { blobs } = (await put('STANDARD_IA', bytes)).record;
+    expect(blobs).toMatchObject([{ k: 1, m: 1, diskKind: 'ssd' }]);
+    expect(sent()).toEqual(['ssd of 1', 'ssd of 2']);
+    const { record } = await bench.shards.describe(blobs[0].nodes[0], { writeId: blobs[0].write, index: 0 });
+    expect(decodeEmbeddedRecord(record).record.blobs).toEqual(blobs);
+    for (const other of [undefined, 'GLACIER_IR'])
+      expect(Object.keys((await put(other, bytes)).record.blobs[0])).not.toContain('diskKind');
+  });
+
+  test('is refused by a full class, and by one without disks', async () => {
+    const refusal = { code: 'InsufficientStorage', message: expect.stringMatching(/STANDARD_IA.*kind ssd/) };
+    const { bench, state, put } = classBench([FAST]);
+    state.refused = ['ssd'];
+    await expect(put('STANDARD_IA', bytes)).rejects.toMatchObject(refusal);
+    expect(bench.shards.shardCount()).toBe(0);
+    await expect(classBench([FAST], [{}, {}, {}]).put('STANDARD_IA', bytes)).rejects.toMatchObject(refusal);
+  });
+
+  test('overflows when it is repeated after its class became full, until that has room again', async () => {
+    const { state, put } = classBench([{ ...FAST, overflow: 'STANDARD' }, SLOW]);
+    state.refused = ['ssd'];
+    await expect(put('STANDARD_IA', bytes)).rejects.toMatchObject({ code: 'ServiceUnavailable' });
+    expect(await put('STANDARD_IA', bytes)).toMatchObject({
+      overflow: 'STANDARD',
+      record: { storageClass: 'STANDARD_IA', blobs: [{ k: 2, m: 1, diskKind: 'hdd' }] },
+    });
+    expect(state.overflows).toEqual([['STANDARD_IA', 'STANDARD', bytes]]);
+    state.refused = ['ssd', 'hdd'];
+    await expect(put('STANDARD_IA', bytes)).rejects.toThrow(/Neither the storage class STANDARD_IA nor/);
+    Object.assign(state, { refused: [], nowMs: 30_000 });
+    expect((await put('STANDARD_IA', bytes)).record.blobs[0].diskKind).toBe('ssd');
+  });
+});
+
+test('a class that is known to be full overflows without an error', async () => {
+  const { state, put } = classBench([{ ...FAST, overflow: 'STANDARD' }, SLOW]);
+  state.free.ssd = 0.1;
+  expect((await put('STANDARD_IA')).overflow).toBeUndefined();
+  await nextTurn();
+  Object.assign(state, { free: { ssd: 0.04, hdd: 1 }, nowMs: 2_000 });
+  await put('STANDARD_IA');
+  await nextTurn();
+  expect((await put('STANDARD_IA')).overflow).toBe('STANDARD');
+});
+
+test('full copies keep a K of 1, with the parity and the disks of their class', async () => {
+  const wide = { name: 'STANDARD_IA', diskKind: 'ssd', code: { k: 2, m: 1 } };
+  const { bench, put, sent } = classBench([wide], [{}, { ssd: 1 }, { ssd: 1 }]);
+  const bucket = { ...bench.bucket, settings: { fastReads: { rules: [{ keys: '*', fullCopy: true }] } } };
+  const { blobs } = (await put('STANDARD_IA', 300_000, bucket)).record;
+  expect(blobs).toMatchObject([{ k: 1, m: 1, fullCopy: true, diskKind: 'ssd' }]);
+  expect(sent()).toEqual(['ssd of 2', 'ssd of 3']);
+});
+
+test('a rebuilt or copied shard goes to the kind of its blob', async () => {
+  const { bench, put, sent } = classBench([FAST]);
+  const [blob] = (await put('STANDARD_IA')).record.blobs;
+  sent();
+  const work = { blob, index: 0, target: 3, pace: async () => undefined, signal: bench.signal };
+  await rebuildShard(bench.context, work);
+  await copyShard(bench.context, { ...work, from: blob.nodes[0] });
+  expect(sent()).toEqual(['ssd of 3', 'ssd of 3']);
+});
+
+test('the write floor of its class applies to a blob that lost a shard with a removed node', () => {
+  const classes = { erasure, storageClasses: [{ ...FAST, code: { k: 1, m: 2 } }] };
+  const ringWithout = (...gone: number[]) => ({ hasLeft: (node) => gone.includes(node) });
+  const record = { blobs: [{ ...blobOf(HASHES[0], 'ssd'), m: 2, nodes: [1, 2, 3] }] };
+  const commit = (ring) =>
+    withoutRemovedNodes({ coding: { k: 2, m: 1, floor: 2 }, classes, ring: () => ring }, record);
+  expect(commit(ringWithout(1)).blobs[0].missing).toEqual([0]);
+  expect(() => commit(ringWithout(1, 2))).toThrow(/1 of 3 remain, and 2 are needed/);
+});
