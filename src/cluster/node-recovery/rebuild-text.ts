@@ -37,6 +37,8 @@ export function describeShardMetadata(report: ShardMetadataReport): string {
     ...(report.copied === undefined ? [] : describeCopied(report.copied)),
     ...report.refusedCopies.map(({ path, reason }) => `Passed over: ${path}: ${reason}`),
     ...(report.copied === undefined ? LOST_WITHOUT_COPY : LOST_WITH_COPY),
+    ...UNLESS_IN_COPY,
+    ...(report.pausesMoves === true ? [MOVES_PAUSED] : []),
     ...(report.replayed === undefined ? [] : describeReplayed(report.replayed)),
   ].join('\n');
 }
@@ -65,6 +67,12 @@ const LOST_WITH_COPY = [
   'Snapshots, forks and snapshot restores made after the copy are lost. An object that was deleted after the copy is back if a snapshot or',
   'a fork kept its shards.',
 ];
+const UNLESS_IN_COPY = [
+  'Data stays on its kind of disk, but an object that has changed its storage class may have an earlier one again: that in the copy, or else in its shards.',
+  'The definitions of the classes are those of the newest cluster.json or copy. If neither is left, define the classes again.',
+];
+const MOVES_PAUSED =
+  'Moves between storage classes are paused. Check the lifecycle rules and `predastore class list`, and then run `predastore rs resume`.';
 const NAMES_SHOWN = 20;
 
 function describeCopied(copied: BackupRestoreReport): readonly string[] {

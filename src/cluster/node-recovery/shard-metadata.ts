@@ -8,6 +8,7 @@
 import { existsSync } from 'node:fs';
 import { readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import { isPredastoreError, messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import {
@@ -32,6 +33,9 @@ import { DESCRIPTION_FILE } from '../disks/history/disk-description.ts';
 import { storedDisks, type StoredDisk } from '../../storage/disks/stored-disks.ts';
 import { liveRows } from '../../storage/segments/store-inspection.ts';
 import { openLmdbTables } from '../../storage/segments/index/lmdb-tables.ts';
+import { replaces } from '../layout/cluster-layout.ts';
+import { readLayoutCopy } from '../layout/layout-copy.ts';
+import { withPausedMoves } from './paused-moves.ts';
 import { readRecordFile, RECORD_FILE_END } from './record-file.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 
@@ -73,6 +77,8 @@ export interface ShardMetadataReport extends RebuildReport {
   readonly unreadableSeals: number;
   /** Bytes of sidecars in which no record can be read. */
   readonly damagedBytes: number;
+  /** Present if the rebuilt metadata pauses the moves between storage classes. */
+  readonly pausesMoves?: true;
   /** Backups that were rejected, newest first. */
   readonly refusedCopies: readonly RefusedCopy[];
 }
@@ -154,12 +160,14 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
     const nodes = new Set(gathered.nodes.filter((id) => !gathered.partialNodes.includes(id)));
     const { completesUploads, copy, stream } = plan;
     const wasFinalized = await hasDescription(plan.nodes);
+    const layout = withPausedMoves(layoutOf(plan));
     const report = await rebuildMetadata({
       seals,
       view,
       nodes,
       completesUploads,
       wasFinalized,
+      layout,
       stream,
       ...(copy && { copy }),
     });
@@ -171,11 +179,20 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
       await rename(made, directory.view);
       await markForRestoring(directory);
     }
-    return { ...gathered, ...report, refusedCopies: [] };
+    return { ...gathered, ...report, ...(layout && { pausesMoves: true }), refusedCopies: [] };
   } finally {
     await seals.close();
     await rm(working, { recursive: true, force: true });
   }
+}
+
+/** A dry run may precede the repair of the node's copy, and writes no layout. */
+function layoutOf({ applies, target: { directory }, copy }: RebuildSources): ClusterRecord | undefined {
+  if (!applies) return undefined;
+  const own = readLayoutCopy(directory, { file: directory.path });
+  const saved = copy?.layout;
+  if (own === undefined || saved === undefined) return own ?? saved;
+  return saved.id === own.id && replaces(saved, own) ? saved : own;
 }
 
 /** The view has to count as ahead of a stream that still exists, so that no node follows that stream. */

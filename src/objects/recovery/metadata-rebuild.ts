@@ -32,6 +32,7 @@
 //   R3. A guessed upload never replaces or hides a certain record, or another guess. It stays open instead.
 
 import { originOf } from '../../contracts/blob-origin.ts';
+import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
 import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import { createHash } from 'node:crypto';
@@ -56,6 +57,7 @@ import {
 import type { EmbeddedBucket } from '../write/embedded-record.ts';
 import {
   bucketSubject,
+  CLUSTER_SUBJECT,
   objectSubject,
   partSubject,
   uploadSubject,
@@ -88,6 +90,8 @@ export interface RebuildPlan {
   readonly completesUploads: boolean;
   /** The disks show that the cluster was finalized. Default false. */
   readonly wasFinalized?: boolean;
+  /** Replaces the cluster record of the backup. */
+  readonly layout?: ClusterRecord | undefined;
 }
 
 export interface RebuildReport {
@@ -207,9 +211,10 @@ class MetadataRebuild {
     // The version in a backup replaces this one, so that a later one is still refused.
     if (this.#plan.wasFinalized === true)
       await this.#filler.put(VERSION_SUBJECT, encodeRecord({ v: 1, version: CLUSTER_VERSION }));
-    const { stream, copy } = this.#plan;
+    const { stream, copy, layout } = this.#plan;
     this.#replay = stream && (await StreamReplay.open(stream, copy?.summary, this.#newestWriteMs()));
     await this.#copied?.load();
+    if (layout !== undefined) await this.#filler.put(CLUSTER_SUBJECT, encodeRecord(layout));
     const deleted = await this.#restoreBuckets();
     await this.#restoreWrites();
     const takenMs = copy?.summary.takenMs ?? 0;
