@@ -23,6 +23,13 @@ groups:
         annotations:
           summary: 'Node {{ $labels.instance }} reports that one more node failure may make objects unreadable or stop the metadata.'
           action: 'predastore status gives the reasons. Start the missing nodes and let repair finish.'
+      - alert: PredastoreClassNeedsDisks
+        expr: max by (class, state) (predastore_class_state{state!="ok"}) == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Storage class {{ $labels.class }} has the state {{ $labels.state }}.'
+          action: 'predastore status names the kind of disk to add.'
       - alert: PredastorePortBlocked
         expr: max(predastore_cluster_unreachable_nodes) > 0
         for: 5m

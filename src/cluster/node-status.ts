@@ -16,7 +16,9 @@ import type { CapacityReport } from '../metadata/space/metadata-capacity.ts';
 import type { MetadataPlane, PlaneStatus } from '../metadata/metadata-store.ts';
 import { nativeCoreProblem, nativeCoreState } from '../base/platform/native-status.ts';
 import type { ShardStore } from '../storage/segments/shard-store.ts';
-import { nodeFailuresOfCode, writeFailuresOfCode } from '../storage/shards/placement.ts';
+import type { DiskKind } from '../base/core/disk-kind.ts';
+import type { KindSpace } from '../storage/disks/disk-report.ts';
+import { classStatusesOf, weakestTolerance, type ClassSources } from './health/class-report.ts';
 import { ringOfConfig } from './cluster-ring.ts';
 import type { ClusterLayout } from './layout/cluster-layout.ts';
 import { configConflicts } from './layout/config-conflicts.ts';
@@ -32,7 +34,11 @@ export interface StatusSources {
   readonly metadata: MetadataPlane;
   readonly membership: ClusterMembership;
   /** Absent: the node is fenced and has not opened them. */
-  readonly disks?: { readonly store: ShardStore; readonly status: () => StatusFields };
+  readonly disks?: {
+    readonly store: ShardStore;
+    readonly status: () => StatusFields;
+    readonly spaceOf: (kind: DiskKind | undefined) => KindSpace;
+  };
   /** Absent: the node is fenced and runs no sweeps. */
   readonly sweeps?: {
     readonly report: () => SweepReport;
@@ -134,8 +140,6 @@ function redundancyOf(
   const shards = shardsOf(sources);
   const hasShards = pending === 0 && shards.shards_missing === 0 && shards.shards_unchecked === undefined;
   const members = natsNodes(sources.config);
-  const isChanging =
-    sources.layout.record?.metadata?.change !== undefined || sources.members?.isAboutToGrow === true;
   const holders = members.filter((node) => servers?.includes(natsServerName(node)));
   return {
     ...(replicas && {
@@ -144,20 +148,23 @@ function redundancyOf(
     }),
     ...(servers && { metadata_servers: [...servers].sort(), metadata_nodes: holders.map(({ id }) => id) }),
     metadata_members: members.map(({ id }) => id),
-    ...(isChanging && { metadata_changing: true }),
+    ...(areMembersChanging(sources) && { metadata_changing: true }),
     ...(pending !== undefined && { repairs_owed: pending }),
     ...shards,
     caught_up: hasShards && replicas !== undefined && replicas.following >= replicas.configured,
   };
 }
 
-function shardsOf({ config, metadata, sweeps }: StatusSources): StatusFields {
-  const { dataShards: k, parityShards: m } = config.erasure;
+function areMembersChanging({ layout, members }: StatusSources): boolean {
+  return layout.record?.metadata?.change !== undefined || members?.isAboutToGrow === true;
+}
+
+function shardsOf({ config, metadata, sweeps, disks }: StatusSources): StatusFields {
   if (sweeps === undefined) return { shards_missing: 0, shards_unchecked: 'it has not opened its store' };
   const { gap } = sweeps.coverage;
   const { missing, crowded, withoutRoom, protection } = sweeps.report();
   const { ring } = metadata.members;
-  const { nodes } = ring?.record ?? ringOfConfig(config);
+  const seen = { config, ring: ring?.record ?? ringOfConfig(config), protection };
   return {
     shards_missing: missing,
     ...(crowded > 0 && { shards_to_spread: crowded }),
@@ -165,23 +172,19 @@ function shardsOf({ config, metadata, sweeps }: StatusSources): StatusFields {
     ...sweeps.losses(),
     ...(gap !== undefined && { shards_unchecked: gap }),
     ...(ring && { ring_epoch: ring.record.epoch }),
+    ...classesOf(seen, disks),
     ...(protection && {
-      // Objects written since the sweep have the configured parity.
-      lowest_parity: Math.min(m, protection.lowestParity ?? Infinity),
-      node_failures_tolerated: Math.min(
-        nodeFailuresOfCode(nodes, { k, m }),
-        protection.nodeFailures ?? Infinity,
-      ),
-      write_failures_tolerated: writeFailuresOfCode(nodes, {
-        k,
-        m,
-        floor: config.erasure.writeFloor,
-      }),
+      ...weakestTolerance(seen, protection),
       shards_to_move: protection.toMove,
       shards_unplaced: protection.unplaced,
       critical_domains: [...protection.criticalDomains],
     }),
   };
+}
+
+function classesOf(seen: ClassSources, disks: StatusSources['disks']): StatusFields {
+  const classes = disks === undefined ? [] : classStatusesOf(seen, disks.spaceOf);
+  return classes.length === 0 ? {} : { storage_classes: [...classes] };
 }
 
 function stateOf(status: PlaneStatus, isLeader: boolean): string {

@@ -95,3 +95,8 @@ export function classLayoutsOf(config: ClassSettings): readonly ClassLayout[] {
   const all = STORAGE_CLASSES.map((name) => classLayoutOf(config, name));
   return all.filter(({ name }, at) => name === STORAGE_CLASSES[at]);
 }
+
+/** The metadata has to survive as many failures as the class with the most parity. */
+export function highestParity(config: ClassSettings): number {
+  return Math.max(...classLayoutsOf(config).map(({ m }) => m));
+}

@@ -5,6 +5,8 @@ import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
+import { highestParity } from '../../contracts/storage-classes.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { wrapError } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
@@ -14,7 +16,13 @@ import { DiskAdmin } from '../../storage/disks/disk-admin.ts';
 import { startDiskGauges } from '../../storage/disks/disk-gauges.ts';
 import { startDiskMetadata, type DiskMetadata, type DiskMetadataPlan } from './disk-metadata.ts';
 import { clusterFingerprint } from '../../storage/disks/disk-records.ts';
-import { disksStatus, roomForShards, type DisksStatus } from '../../storage/disks/disk-report.ts';
+import {
+  disksStatus,
+  kindSpace,
+  roomForShards,
+  type DisksStatus,
+  type KindSpace,
+} from '../../storage/disks/disk-report.ts';
 import { earlierDataOf } from './history/earlier-data.ts';
 import { NodeDisks, type Capacity } from '../../storage/disks/node-disks.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
@@ -39,6 +47,7 @@ export interface RunningDisks {
   readonly store: ShardStore;
   readonly status: () => DisksStatus &
     Pick<ReplyOf<'AdminStatus'>, 'room_bytes' | 'metadata_mirrors' | 'foreign_shards'>;
+  readonly spaceOf: (kind: DiskKind | undefined) => KindSpace;
   readonly held: DiskMetadata['histories'];
   readonly outdatedMirrors: () => readonly string[];
   readonly pausesReclaim: () => boolean;
@@ -105,6 +114,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
       ...(mirrors.status && { metadata_mirrors: mirrors.status }),
       ...(maintenance?.report.orphans.held === OLDER_THAN_STREAM && { foreign_shards: true }),
     }),
+    spaceOf: (kind) => kindSpace(disks, kind),
     held: histories,
     outdatedMirrors: () => mirrors.outdated(),
     pausesReclaim: () => mirrors.pausesReclaim,
@@ -132,7 +142,7 @@ function startCarriedMetadata(plan: DisksPlan, disks: NodeDisks, runtime: Runtim
       node.storage?.host,
       ...metadata.members.list().flatMap(({ id, host }) => (id === node.id ? [] : host)),
     ]).size,
-    parity: config.erasure.parityShards,
+    parity: highestParity(config),
     isFinalized: metadata.members.isFinalized,
   });
   return startDiskMetadata({ node: disks, metadata, clusterKey: keys.clusterKey, cluster }, runtime);

@@ -32,6 +32,12 @@ export function capacityOf(statuses: readonly Status[], nodes: number): Capacity
   };
 }
 
+/** The space of all disks, with the bytes of objects that fit on some of them. */
+export function withObjectBytesOf(all: Capacity, some: Capacity | undefined): Capacity {
+  const { raw_bytes, used_bytes, free_bytes, nodes_reporting } = all;
+  return { usable_bytes: 0, ...some, raw_bytes, used_bytes, free_bytes, nodes_reporting };
+}
+
 /**
  * A node holds at most one of the `shares` equal parts of every object, so a node that is much larger than
  * the others cannot be filled.

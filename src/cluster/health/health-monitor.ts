@@ -7,6 +7,7 @@ import { settledWithin } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { supervise, Task } from '../../base/platform/task.ts';
+import { classGauges } from './class-metrics.ts';
 import { membersOf, observeNode, type AskNode } from './observe.ts';
 import { healthOf, type Health, type Membership } from './verdict.ts';
 
@@ -37,6 +38,7 @@ export class HealthMonitor {
   readonly #unreachable: GaugeMetric;
   readonly #lost: GaugeMetric;
   readonly #unavailable: GaugeMetric;
+  readonly #publishClasses: ReturnType<typeof classGauges>;
   readonly #task: Task;
   readonly #stopRefreshing: (() => void) | undefined;
   #scrapedMs = -Infinity;
@@ -70,6 +72,7 @@ export class HealthMonitor {
       'predastore_cluster_unavailable_objects',
       'Objects, versions and parts that repair found to be unreadable until a node or a disk returns',
     );
+    this.#publishClasses = classGauges(metrics);
     this.#publish({ caught_up: false });
     this.#stopRefreshing = metrics.beforeRender?.(() => this.#noteScrape());
     this.#task = this.#createTask().start(logger);
@@ -128,5 +131,6 @@ export class HealthMonitor {
     this.#toleratedMax.set(health.failures_tolerated_max ?? UNKNOWN);
     this.#caughtUp.set(health.caught_up === true ? 1 : 0);
     this.#unreachable.set(health.unreachable_nodes?.length ?? 0);
+    this.#publishClasses(health.storage_classes ?? []);
   }
 }

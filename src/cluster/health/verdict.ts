@@ -1,12 +1,15 @@
 // Computes how many more node failures the cluster tolerates right now, from what its nodes report.
 // `predastore status`, the console and the metrics all show the result of `healthOf`.
 //
+// Each node reports the figures of its weakest storage class as its own, so that class decides the verdict.
+//
 // A failure is tolerated if every stored object stays readable and the metadata keeps its quorum. The
 // result is a lower bound: a node that lacks any shard counts as failed, because the reports do not say
 // which objects are affected. So does a node whose connections to other nodes are blocked (reachability.ts).
 
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { capacityOf } from './capacity.ts';
+import { capacityOf, withObjectBytesOf } from './capacity.ts';
+import { classFaultsOf, classHealthsOf, paritiesOf, weakestClassLimits } from './class-health.ts';
 import {
   diskFailureLimits,
   mirrorLimits,
@@ -47,8 +50,32 @@ const REASONS_MAX = 100;
 
 export function healthOf(observed: Observations): Health {
   const statuses = observed.nodes.flatMap(({ status }) => status ?? []);
-  const health = withUnreadableObjects(toleranceOf(observed), statuses);
+  const health = withClasses(withUnreadableObjects(toleranceOf(observed), statuses), observed);
   return { ...health, reasons: health.reasons.slice(0, REASONS_MAX) };
+}
+
+/** Like a failed disk, a class that lacks disks needs an operator but does not delay a restart. */
+function withClasses(health: Health, { nodes, membership }: Observations): Health {
+  const classes = classHealthsOf({
+    holders: nodes.filter(({ id }) => mayHoldShards(id, membership)),
+    draining: (membership?.nodes ?? []).filter(({ state }) => state === 'draining').map(({ node }) => node),
+    toleranceWith: (narrow) => {
+      const narrowed = nodes.map((node) => ({ ...node, status: node.status && narrow(node.status) }));
+      // The count of unreadable objects does not tell their classes.
+      const statuses = nodes.flatMap(({ status }) => status ?? []);
+      return withUnreadableObjects(toleranceOf({ nodes: narrowed, membership }), statuses);
+    },
+  });
+  const [standard] = classes;
+  if (standard === undefined) return health;
+  const isDegraded = health.state === 'healthy' && classes.some(({ state }) => state === 'lacks-disks');
+  return {
+    ...health,
+    ...(isDegraded && { state: 'degraded', summary: summaryOf('degraded', health.failures_tolerated) }),
+    ...(health.capacity && { capacity: withObjectBytesOf(health.capacity, standard.capacity) }),
+    reasons: [...health.reasons, ...classes.flatMap(classFaultsOf), ...weakestClassLimits(classes)],
+    storage_classes: [...classes],
+  };
 }
 
 function toleranceOf(observed: Observations): Health {
@@ -108,9 +135,9 @@ function diskFaultsOf({ id, status }: NodeObservation): readonly string[] {
 }
 
 function hasUnprotectedObjects(statuses: readonly Status[]): boolean {
-  return statuses.some(
-    ({ lowest_parity: stored, parity_shards: configured = 0 }) => stored === 0 && configured > 0,
-  );
+  return statuses
+    .flatMap(paritiesOf)
+    .some(({ lowest_parity: stored, parity_shards: configured = 0 }) => stored === 0 && configured > 0);
 }
 
 /** Until the metadata has a ring, each node places shards by its own file, so any member may hold some. */
@@ -256,7 +283,8 @@ function unplacedSentence(shards: number): string {
 function parityLimits(parity: number | undefined, statuses: readonly Status[]): readonly string[] {
   if (parity === undefined)
     return statuses.length === 0 ? [] : ['No node has reported the lowest parity of the stored objects.'];
-  const configured = lowest(statuses.map(({ parity_shards: shards }) => shards)) ?? parity;
+  const configured =
+    lowest(statuses.flatMap(paritiesOf).map(({ parity_shards: shards }) => shards)) ?? parity;
   const domains = new Set(statuses.flatMap(({ critical_domains: names = [] }) => names));
   const older =
     `Some stored objects have ${counted(parity, 'parity shard')}, although new ones get ${configured}. ` +
@@ -302,7 +330,7 @@ function assessQuorum(replicas: Replicas | undefined, { nodes, membership }: Obs
   const following = Math.max(0, Math.min(replicas.following, count - silent.length));
   const quorum = Math.floor(count / 2) + 1;
   const best = count - quorum;
-  const parity = lowest(nodes.map(({ status }) => status?.parity_shards)) ?? 0;
+  const parity = lowest(nodes.map(({ status }) => status && highestParityOf(status))) ?? 0;
   const fewer = `The metadata has ${counted(count, 'replica')} and tolerates ${counted(best, 'failure')}`;
   return {
     margin: Math.min(following - quorum, serverMargin(nodes)),
@@ -320,6 +348,11 @@ function assessQuorum(replicas: Replicas | undefined, { nodes, membership }: Obs
       ...memberAdvice(nodes),
     ],
   };
+}
+
+function highestParityOf(status: Status): number | undefined {
+  const ofClasses = status.storage_classes?.map(({ parity_shards: shards }) => shards);
+  return ofClasses === undefined ? status.parity_shards : Math.max(...ofClasses);
 }
 
 /** JetStream also needs a majority of all its servers, including those that hold no replica. */

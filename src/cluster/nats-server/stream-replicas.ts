@@ -2,13 +2,14 @@
 // failures that this layout tolerates.
 
 import { natsNodes, type Config, type NatsNode } from '../../contracts/config/config.ts';
+import { highestParity } from '../../contracts/storage-classes.ts';
 
 /** Three replicas tolerate one failure. A cluster with enough servers never has fewer. */
 const REPLICAS_MIN = 3;
 /** The most that JetStream allows. Five replicas tolerate two failures. */
 const REPLICAS_MAX = 5;
 
-type Layout = Pick<Config, 'nodes' | 'nats' | 'erasure'>;
+type Layout = Pick<Config, 'nodes' | 'nats' | 'erasure' | 'storageClasses'>;
 
 export interface Spread {
   /**
@@ -29,7 +30,7 @@ export function streamReplicas(config: Layout): number {
   // The URLs may name only some of the external servers, so they do not bound an explicit number.
   if (urls.length > 0 && replicas !== undefined) return replicas;
   const servers = urls.length > 0 ? urls.length : natsNodes(config).length;
-  const wanted = replicas ?? 2 * config.erasure.parityShards + 1;
+  const wanted = replicas ?? 2 * highestParity(config) + 1;
   return Math.min(servers, REPLICAS_MAX, Math.max(REPLICAS_MIN, wanted));
 }
 
@@ -80,7 +81,7 @@ export function replicaNotices(config: Layout): readonly string[] {
 }
 
 function noticeOfParity(config: Layout): string | undefined {
-  const { parityShards } = config.erasure;
+  const parityShards = highestParity(config);
   const replicas = streamReplicas(config);
   const tolerated = failuresTolerated(replicas);
   if (tolerated >= parityShards) return undefined;

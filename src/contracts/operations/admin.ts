@@ -8,6 +8,7 @@ import {
   TASKS_LISTED_MAX,
   TRAFFIC_SAMPLES_MAX,
 } from '../../base/core/limits.ts';
+import { capacityFields, classHealths, classStatuses } from '../class-status.ts';
 import { diskStatus, mirrorsStatus } from '../disk-status.ts';
 import { blockedPorts, unreachableNodes, unreachablePorts } from '../peer-ports.ts';
 import { reencodingStatus } from '../reencoding-status.ts';
@@ -141,6 +142,7 @@ export const adminStatus = operation('AdminStatus', {
     ).optional(),
     data_shards: integer(SHARDS_MAX, 'K: shards that are needed to read an object written now.').optional(),
     parity_shards: integer(SHARDS_MAX, 'M: its parity shards.').optional(),
+    storage_classes: classStatuses.optional(),
     supports_reencoding: flag('It can read re-encoded objects; absent in earlier releases.').optional(),
     cluster_lease_ms: counter(
       'The duration of the read lease for all keys; absent if there is none.',
@@ -255,21 +257,10 @@ export const adminHealth = operation('AdminHealth', {
     unavailable_objects: unavailableObjects,
     shards_to_move: counter('Shards that await rebalancing; absent if there are none.').optional(),
     capacity: object(
-      {
-        raw_bytes: counter('Size of the file systems that hold shards.'),
-        usable_bytes: counter('Bytes of objects that fit into them with the current erasure code.'),
-        usable_full_copy_bytes: counter(
-          'The same for objects that are stored as full copies; absent if no bucket has that option.',
-        ).optional(),
-        used_bytes: counter('Bytes of shards, parity included.'),
-        free_bytes: counter('Free bytes of the file systems.'),
-        available_bytes: counter(
-          'Bytes of further objects that fit at most, after parity and the reserve of each disk. Absent while a node of an earlier release runs.',
-        ).optional(),
-        nodes_reporting: counter('Nodes that these sums include.'),
-      },
-      'Disk space; absent if no node reports it.',
+      capacityFields,
+      'Disk space; absent if no node reports it. With storage classes, the bytes of objects are those of STANDARD.',
     ).optional(),
+    storage_classes: classHealths.optional(),
     unreachable_nodes: unreachableNodes.optional(),
     blocked_ports: blockedPorts.optional(),
     summary: text(1024, 'Human-readable summary.'),

@@ -1,17 +1,27 @@
 // Records how well the weakest stored blobs are protected, while a repair sweep walks over all of them.
 
 import type { BlobRecord } from '../../contracts/records.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { shardBytes } from '../layout.ts';
 import { shapeOf } from '../read/read-plan.ts';
 import type { MoveRing, ShardMove } from '../repair/shard-moves.ts';
 import { nodeFailuresTolerated } from '../../storage/shards/placement.ts';
 
+/** The weakest of the blobs that have one kind of disk and one parity. */
+export interface GroupProtection {
+  readonly diskKind: DiskKind | undefined;
+  readonly m: number;
+  lowestParity: number;
+  nodeFailures: number;
+}
+
 export interface Protection {
   /** The fewest parity shards of any blob, less its unplaced shards; undefined if nothing is stored. */
   readonly lowestParity: number | undefined;
   /** The fewest node failures that any blob tolerates; undefined if nothing is stored. */
   readonly nodeFailures: number | undefined;
+  readonly groups: readonly Readonly<GroupProtection>[];
   /** Shards that await a move to any node. */
   readonly toMove: number;
   /** Shards of removed nodes that no node can take, because each holds another shard of the blob. */
@@ -21,17 +31,20 @@ export interface Protection {
 }
 
 export class ProtectionCensus {
-  #lowestParity: number | undefined;
-  #nodeFailures: number | undefined;
+  readonly #groups: GroupProtection[] = [];
   #toMove = 0;
   #unplaced = 0;
   readonly #criticalDomains = new Set<string>();
 
   get result(): Protection {
     const criticalDomains = [...this.#criticalDomains].sort();
+    const groups = this.#groups.map((group) => ({ ...group }));
+    const lowest = (figure: 'lowestParity' | 'nodeFailures'): number | undefined =>
+      groups.length === 0 ? undefined : Math.min(...groups.map((group) => group[figure]));
     return {
-      lowestParity: this.#lowestParity,
-      nodeFailures: this.#nodeFailures,
+      lowestParity: lowest('lowestParity'),
+      nodeFailures: lowest('nodeFailures'),
+      groups,
       toMove: this.#toMove,
       unplaced: this.#unplaced,
       criticalDomains,
@@ -50,7 +63,8 @@ export class ProtectionCensus {
     this.#unplaced += unplaced;
     this.#toMove += moves.length;
     const parity = Math.max(0, blob.m - unplaced);
-    this.#lowestParity = Math.min(this.#lowestParity ?? Infinity, parity);
+    const group = this.#groupOf(blob);
+    group.lowestParity = Math.min(group.lowestParity, parity);
     // A shard of a removed node counts where it is being rebuilt, because the verdict waits for that anyway.
     // The other moves may put two shards on one node before the next sweep, so their result counts too.
     const holdersIf = (stays: (node: NodeId) => boolean): readonly NodeId[] =>
@@ -62,12 +76,19 @@ export class ProtectionCensus {
     const now = holdersIf((node) => ring.members.has(node));
     const afterwards = moves.length === 0 ? [] : [holdersIf(() => false)];
     const tolerated = [now, ...afterwards].map((holders) => nodeFailuresTolerated(holders, parity));
-    this.#nodeFailures = Math.min(this.#nodeFailures ?? Infinity, ...tolerated);
+    group.nodeFailures = Math.min(group.nodeFailures, ...tolerated);
     const domains = blob.nodes.flatMap((node, index) => {
       const domain = ring.members.get(node)?.domain;
       return domain !== undefined && hasBytes(index) ? [domain] : [];
     });
     for (const domain of domains)
       if (domains.filter((other) => other === domain).length > blob.m) this.#criticalDomains.add(domain);
+  }
+
+  #groupOf({ diskKind, m }: BlobRecord): GroupProtection {
+    for (const group of this.#groups) if (group.m === m && group.diskKind === diskKind) return group;
+    const added = { diskKind, m, lowestParity: m, nodeFailures: m };
+    this.#groups.push(added);
+    return added;
   }
 }

@@ -2,8 +2,10 @@
 // waits for a disk.
 
 import { sumOf } from '../../base/core/amounts.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { Disk } from './disk.ts';
+import { ofKind } from './disk-kinds.ts';
 import { capacityBytes, freeBytes, roomBytes } from './disk-space.ts';
 import type { NodeDisks } from './node-disks.ts';
 
@@ -11,6 +13,11 @@ export type DiskStatus = NonNullable<ReplyOf<'AdminStatus'>['disks']>[number];
 export type DisksStatus = Pick<
   ReplyOf<'AdminDisks'>,
   'disks' | 'capacity_bytes' | 'used_bytes' | 'free_bytes'
+>;
+
+export type KindSpace = Record<
+  'capacity_bytes' | 'used_bytes' | 'free_bytes' | 'room_bytes' | 'active_disks' | 'full_disks',
+  number
 >;
 
 const TEXT_LENGTH_MAX = 1024;
@@ -30,6 +37,21 @@ export function disksStatus(node: NodeDisks): DisksStatus {
 export function roomForShards(node: NodeDisks): number {
   const active = node.all.filter((disk) => stateOf(disk, node) === 'active');
   return Math.floor(roomBytes(active, node.plan.storeOptions.watermarks.full));
+}
+
+/** The space of the disks of one kind, or of all disks. */
+export function kindSpace(node: NodeDisks, kind: DiskKind | undefined): KindSpace {
+  const disks = ofKind(node.all, kind);
+  const active = disks.filter((disk) => stateOf(disk, node) === 'active');
+  const { full } = node.plan.storeOptions.watermarks;
+  return {
+    capacity_bytes: capacityBytes(disks),
+    used_bytes: sumOf(disks, (disk) => statusOf(disk, node).used_bytes),
+    free_bytes: freeBytes(disks),
+    room_bytes: Math.floor(roomBytes(active, full)),
+    active_disks: active.length,
+    full_disks: active.filter((disk) => roomBytes([disk], full) === 0).length,
+  };
 }
 
 /** Whether the disk holds nothing that the other disks lack. */

@@ -6,6 +6,7 @@
 import { bytesText } from '../../../base/core/amounts.ts';
 import { counted, nodeList } from '../../../cluster/health/phrases.ts';
 import type { Health, Membership } from '../../../cluster/health/verdict.ts';
+import { classCapacityLines } from './class-capacity-text.ts';
 import { describeNode, type ClusterState, type NodeState } from './cluster-state.ts';
 
 export interface StatusFindings extends ClusterState {
@@ -29,6 +30,7 @@ export function statusLines(findings: StatusFindings): readonly string[] {
     ...(health.unprotected_objects === true ? [UNPROTECTED] : []),
     ...conflictsOf(nodes),
     ...capacityOf(findings),
+    ...classCapacityLines(health.storage_classes),
     ...upgradeOf(nodes),
     ...leasesOf(nodes),
     ...rebalancingOf(findings),

@@ -2,8 +2,14 @@
 
 import { h, svg, type Child } from '../dom.ts';
 import { bytesText, countText } from '../format.ts';
+import { stackedTable } from '../table.ts';
 import type { Health, ObservedNode, Space } from './cluster-overview.ts';
 import { FULL_FRACTION, spaceOf } from './cluster-overview.ts';
+
+type StorageClass = NonNullable<Health['storage_classes']>[number];
+
+const CLASS_COLUMNS = ['Class', 'State', 'Usable', 'Still fits', 'Disks', 'Node failures tolerated'];
+const CLASS_TONES = { ok: 'good', overflowing: 'careful', full: 'bad', 'lacks-disks': 'bad' } as const;
 
 export function capacitySummary(health: Health | undefined, nodes: readonly ObservedNode[]): Child {
   const capacity = health?.capacity;
@@ -42,6 +48,31 @@ export function capacitySummary(health: Health | undefined, nodes: readonly Obse
       `The disks are ${percentOf(space)} full, including ${bytesText(other)} of other files and reserved space.`,
       missing > 0 ? ` The sums leave out ${countText(missing, 'node')}.` : undefined,
     ),
+    classTable(health),
+  ];
+}
+
+function classTable(health: Health | undefined): Child {
+  return health?.storage_classes && stackedTable(CLASS_COLUMNS, health.storage_classes.map(classRow));
+}
+
+function classRow(one: StorageClass): readonly Child[] {
+  const { capacity, shares_disks_with: others, failures_tolerated: reads } = one;
+  const layout = `RS(${one.data_shards},${one.parity_shards}) on ${one.disk_kind ?? 'all'} disks`;
+  const sizes = [capacity?.usable_bytes, capacity?.available_bytes];
+  return [
+    h('span', {}, h('strong', {}, one.name), h('small', {}, layout)),
+    h('span', { class: `state ${CLASS_TONES[one.state]}` }, one.state.replace('-', ' ')),
+    ...sizes.map((bytes) => (bytes === undefined ? '–' : bytesText(bytes))),
+    h(
+      'span',
+      {},
+      spaceCell(capacity && spaceOf({ ...capacity, capacity_bytes: capacity.raw_bytes })),
+      others.length > 0 ? h('small', {}, `shared with ${others.join(', ')}`) : undefined,
+    ),
+    reads === undefined
+      ? 'not known yet'
+      : `${reads} for reads, ${one.write_failures_tolerated ?? 0} for writes`,
   ];
 }
 

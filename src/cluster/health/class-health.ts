@@ -1,0 +1,127 @@
+// Judges each storage class from the reports of the nodes: its capacity, and whether it takes writes.
+//
+// A node reports a class in the same terms as itself. With those figures in place of its own, the rules of
+// the verdict give the failures that the class tolerates.
+
+import { sumOf } from '../../base/core/amounts.ts';
+import type { ReplyOf } from '../../contracts/operations.ts';
+import { capacityOf } from './capacity.ts';
+import { counted } from './phrases.ts';
+import { isReady, type NodeObservation } from './shard-state.ts';
+
+type Status = ReplyOf<'AdminStatus'>;
+type ClassStatus = NonNullable<Status['storage_classes']>[number];
+export type ClassHealth = NonNullable<ReplyOf<'AdminHealth'>['storage_classes']>[number];
+type Tolerance = Pick<ClassHealth, 'failures_tolerated' | 'failures_tolerated_max'>;
+
+export interface ClassObservations {
+  /** The nodes that may hold shards. */
+  readonly holders: readonly NodeObservation[];
+  readonly draining: readonly number[];
+  /** The verdict of the cluster, if every status were changed by `narrow`. */
+  readonly toleranceWith: (narrow: (status: Status) => Status) => Tolerance;
+}
+
+/** The stored and the configured parity of each class, or of the node if it knows no classes. */
+export function paritiesOf(status: Status): readonly Pick<Status, 'lowest_parity' | 'parity_shards'>[] {
+  return status.storage_classes ?? [status];
+}
+
+/** Empty if no class is defined. */
+export function classHealthsOf(observed: ClassObservations): readonly ClassHealth[] {
+  const reports = observed.holders.flatMap(({ status }) => status?.storage_classes ?? []);
+  const defined = reports.filter((one) => one === reports.find(({ name }) => name === one.name));
+  const classes = defined.map((one) => healthOfClass(one, defined, observed));
+  const takesWrites = (name: string | undefined): boolean =>
+    classes.some((one) => one.name === name && one.state === 'ok');
+  return classes.map((one) =>
+    one.state === 'full' && takesWrites(one.overflow) ? { ...one, state: 'overflowing' } : one,
+  );
+}
+
+function healthOfClass(
+  own: ClassStatus,
+  all: readonly ClassStatus[],
+  { holders, draining, toleranceWith }: ClassObservations,
+): ClassHealth {
+  const { name, disk_kind: kind, data_shards, parity_shards, write_floor, overflow, pending } = own;
+  const reportOf = (status: Status): ClassStatus | undefined =>
+    status.storage_classes?.find((one) => one.name === name);
+  const narrow = (status: Status): Status => {
+    const report = reportOf(status);
+    return report === undefined ? status : { ...status, ...report, storage_classes: [report] };
+  };
+  const reports = holders.flatMap(({ id, status }) => {
+    const report = status && reportOf(status);
+    if (status === undefined || report === undefined) return [];
+    const leaving = draining.includes(id) && { room_bytes: 0, active_disks: 0, full_disks: 0 };
+    return { ...narrow(status), ...report, ...leaving };
+  });
+  const unreported = holders.length - reports.length;
+  const withDisks = reports.filter(({ capacity_bytes: bytes }) => bytes > 0);
+  const capacity = capacityOf(withDisks, withDisks.length + unreported);
+  const { failures_tolerated: reads, failures_tolerated_max: best } = toleranceWith(narrow);
+  const sharing = all.filter((other) => other !== own && sharesDisks(own, other));
+  return {
+    ...{ name, data_shards, parity_shards, write_floor },
+    ...(kind !== undefined && { disk_kind: kind }),
+    ...(overflow !== undefined && { overflow }),
+    ...(pending === true && { pending }),
+    state: stateOf(data_shards + parity_shards, reports, unreported),
+    shares_disks_with: sharing.map((other) => other.name),
+    ...(capacity && { capacity }),
+    ...(reads !== undefined && {
+      failures_tolerated: reads,
+      write_failures_tolerated: Math.min(reads, writeMarginOf(reports, holders)),
+    }),
+    ...(best !== undefined && { failures_tolerated_max: best }),
+  };
+}
+
+function sharesDisks({ disk_kind: one }: ClassStatus, { disk_kind: other }: ClassStatus): boolean {
+  return one === undefined || other === undefined || one === other;
+}
+
+/** A node without a report may have any disks. The verdict counts it as failed, and names it. */
+function stateOf(width: number, reports: readonly ClassStatus[], unreported: number): ClassHealth['state'] {
+  const active = reports.map(({ active_disks: disks }) => disks).filter((disks) => disks > 0);
+  if (unreported === 0 && sumOf(active, (disks) => disks) < width) return 'lacks-disks';
+  const withRoom = reports.map((report) => report.active_disks - report.full_disks);
+  // With enough nodes, each takes one shard of an object.
+  const perNodeMax = active.length + unreported >= width ? 1 : width;
+  const slots = sumOf(withRoom, (disks) => Math.min(disks, perNodeMax)) + unreported * perNodeMax;
+  return slots < width ? 'full' : 'ok';
+}
+
+function writeMarginOf(reports: readonly ClassStatus[], holders: readonly NodeObservation[]): number {
+  const down = holders.filter(({ status }) => status === undefined || !isReady(status)).length;
+  const best = Math.min(...reports.map(({ write_failures_tolerated: count = Infinity }) => count));
+  return Math.max(0, best - down);
+}
+
+/** What is wrong with a class, and the remedy. */
+export function classFaultsOf(one: ClassHealth): readonly string[] {
+  const { name, state, disk_kind: kind, data_shards: k, parity_shards: m, write_floor: floor } = one;
+  const disks = kind === undefined ? 'disk' : `${kind} disk`;
+  const add = `"predastore disk add PATH${kind === undefined ? '' : ` --kind ${kind}`}"`;
+  const makeRoom = `Delete objects, or add a disk with ${add}.`;
+  return {
+    ok: [],
+    full: [`Storage class ${name} is full: its writes are refused, or stored with fewer shards. ${makeRoom}`],
+    overflowing: [
+      `Storage class ${name} is full, and its new objects are stored like ${one.overflow ?? ''} until it has room. ${makeRoom}`,
+    ],
+    'lacks-disks': [
+      `Storage class ${name} lacks disks: its code ${k}+${m} needs ${counted(k + m, `working ${disks}`)}, and writes fail with fewer than ${floor}. Replace the failed disks, or add some with ${add}.`,
+    ],
+  }[state];
+}
+
+/** Names the classes that limit the verdict, if others tolerate more. */
+export function weakestClassLimits(classes: readonly ClassHealth[]): readonly string[] {
+  const counts = classes.map(({ failures_tolerated_max: count = Infinity }) => count);
+  const least = Math.min(...counts);
+  if (counts.every((count) => count === least)) return [];
+  const names = classes.filter((_, at) => counts[at] === least).map(({ name }) => name);
+  return [`The verdict is that of the weakest storage class: ${names.join(', ')}.`];
+}

@@ -1,0 +1,68 @@
+// Declares how `s3.admin.status` and `s3.admin.health` report disk space and the storage classes.
+
+import { SHARDS_MAX } from '../base/core/limits.ts';
+import { counter, flag, integer, list, object, oneOf, text } from './shape.ts';
+
+const CLASSES_MAX = 64;
+const NAME_MAX = 64;
+
+export const capacityFields = {
+  raw_bytes: counter('Size of the file systems that hold shards.'),
+  usable_bytes: counter('Bytes of objects that fit into them with the current erasure code.'),
+  usable_full_copy_bytes: counter(
+    'The same for objects that are stored as full copies; absent if no bucket has that option.',
+  ).optional(),
+  used_bytes: counter('Bytes of shards, parity included.'),
+  free_bytes: counter('Free bytes of the file systems.'),
+  available_bytes: counter(
+    'Bytes of further objects that fit at most, after parity and the reserve of each disk. Absent while a node of an earlier release runs.',
+  ).optional(),
+  nodes_reporting: counter('Nodes that these sums include.'),
+};
+
+const definition = {
+  name: text(NAME_MAX, 'The storage class.'),
+  disk_kind: text(NAME_MAX, 'The kind of its disks; absent if it uses all disks.').optional(),
+  data_shards: integer(SHARDS_MAX, 'K of its erasure code.'),
+  parity_shards: integer(SHARDS_MAX, 'M of its erasure code.'),
+  write_floor: integer(SHARDS_MAX, 'Shards that a write has to store.'),
+  overflow: text(NAME_MAX, 'The class that takes its writes while it is full; absent: none.').optional(),
+  pending: flag('Stored data does not move to it yet; absent once the class is applied.').optional(),
+};
+
+export const classStatuses = list(
+  CLASSES_MAX,
+  object({
+    ...definition,
+    capacity_bytes: counter('Size of the file systems of those disks on this node.'),
+    used_bytes: counter('Bytes of the shards on them, of every class.'),
+    free_bytes: counter('Free bytes of those file systems.'),
+    room_bytes: counter('Bytes of shards that they take before they are full.'),
+    active_disks: counter('Those disks that work and are not being drained.'),
+    full_disks: counter('Active disks that are full.'),
+    lowest_parity: integer(SHARDS_MAX, 'As for the node, but only for this class.').optional(),
+    node_failures_tolerated: integer(SHARDS_MAX, 'Likewise.').optional(),
+    write_failures_tolerated: counter('Likewise.').optional(),
+  }),
+  'STANDARD and every other defined storage class; absent if none is defined.',
+);
+
+export const classHealths = list(
+  CLASSES_MAX,
+  object({
+    ...definition,
+    state: oneOf(
+      ['ok', 'full', 'overflowing', 'lacks-disks'],
+      '`full`: too few of its disks have room for all shards of an object. `overflowing`: it is full, and `overflow` is not. `lacks-disks`: too few of its disks work.',
+    ),
+    shares_disks_with: list(CLASSES_MAX, text(NAME_MAX), 'Classes whose capacity includes the same disks.'),
+    capacity: object(capacityFields, 'The space of its disks; absent if no node reports one.').optional(),
+    failures_tolerated: integer(SHARDS_MAX, 'As for the cluster, but only for this class.').optional(),
+    failures_tolerated_max: integer(SHARDS_MAX, 'Likewise.').optional(),
+    write_failures_tolerated: integer(
+      SHARDS_MAX,
+      'Those of `failures_tolerated` with which the class also takes writes.',
+    ).optional(),
+  }),
+  'STANDARD and every other defined storage class; absent if none is defined.',
+);
