@@ -1,7 +1,7 @@
 // Declares the operations that report usage and set quotas.
 
 import { operation } from '../declaration.ts';
-import { integer, list, object, text } from '../shape.ts';
+import { flag, integer, list, object, text } from '../shape.ts';
 import { USAGE_PER_PAGE_MAX } from '../../base/core/limits.ts';
 import { continuationToken } from './shared.ts';
 
@@ -19,16 +19,25 @@ const quota = {
   quota_objects: integer(COUNT, 'Maximum objects and versions; absent: unlimited.').optional(),
 };
 
+const position = {
+  key: text(1024, 'The key that was counted last.').optional(),
+  version: text(1024, 'Its version.').optional(),
+};
+
 export const adminUsage = operation('AdminUsage', {
   kind: 'read',
   about:
     'Reports bucket usage and quotas. It includes every acknowledged write, unless the metadata is unavailable: the node then answers from its local view.',
   subject: 's3.admin.usage',
-  errors: ['ServiceUnavailable'],
+  errors: ['InvalidRequest', 'NoSuchBucket', 'ServiceUnavailable'],
   request: {
     bucket: bucketName.optional(),
     account: accountId.optional(),
     after: text(255, 'Only buckets after this one, by name: `next` of the page before.').optional(),
+    count_classes: object(
+      position,
+      'With `bucket`: counts its next 1,000 versions by storage class. Empty at first, then `counted_classes.next`.',
+    ).optional(),
   },
   reply: {
     buckets: list(
@@ -51,6 +60,22 @@ export const adminUsage = operation('AdminUsage', {
     ),
     accounts: list(COUNT, object({ account: accountId, ...quota }), 'Accounts that have a quota.'),
     next: text(255, 'Cursor of the next page; empty on the last page.'),
+    has_storage_classes: flag('The cluster defines storage classes; absent if it does not.').optional(),
+    counted_classes: object(
+      {
+        classes: list(
+          COUNT,
+          object({
+            name: text(64, 'The storage class that the objects report.'),
+            objects: integer(COUNT, 'Current objects and noncurrent versions.'),
+            bytes: integer(COUNT, 'Their bytes.'),
+          }),
+          'The totals of this page.',
+        ),
+        next: object(position, 'Where the count continues; absent on the last page.').optional(),
+      },
+      'Only with `count_classes`.',
+    ).optional(),
   },
 });
 

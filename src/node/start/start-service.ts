@@ -134,6 +134,7 @@ function servicePartsOf(plan: ServicePlan, runtime: Runtime): ServiceParts {
     keyService: plan.keys.keyService,
     explicitReplicaPermission: config.s3.explicitReplicaPermission,
     changeFeed: plan.changeFeed,
+    definesClasses: () => (config.storageClasses ?? []).length > 0,
     usage: plan.metadata.usage,
     snapshots: { historyProblem: () => plan.metadata.history.problem() },
     rateLimits: plan.rateLimits,

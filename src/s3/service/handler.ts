@@ -107,6 +107,8 @@ export interface ServiceParts {
   readonly blockCustomerKeys: boolean;
   /** The ownership of new buckets whose request names none. */
   readonly objectOwnership: ObjectOwnership;
+  /** Whether the cluster defines storage classes. Absent: it does not. */
+  readonly definesClasses?: () => boolean;
   /** Usage and quotas. */
   readonly usage: UsageTable;
   /** Why the cluster cannot use snapshots or sessions yet. Until it can, no policy may name them. */

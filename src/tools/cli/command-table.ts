@@ -188,6 +188,7 @@ have no parity, because losing a disk would destroy them.`,
     options: {
       ...TARGET,
       '--own': 'show your own buckets; the default without a cluster key',
+      '--classes': 'also add up the objects by storage class, which lists all of them',
       ...JSON_OPTION,
     },
     details: `--own needs only an S3 access key with s3:ListBucket. Set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID,

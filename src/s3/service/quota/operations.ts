@@ -10,10 +10,13 @@ import { definedFields, untyped, type ServiceParts, resultHandlers, type TypedHa
 import type { UsageTable, Usage } from '../../../contracts/usage.ts';
 import { accountOf, isAllowedOnKey } from '../access/access.ts';
 import { decodeToken, encodeToken } from '../listing/listing.ts';
+import { countClasses } from './class-usage.ts';
 
 export const quotaOperations = (parts: ServiceParts) => ({
   ...resultHandlers({
-    AdminUsage: async ({ bucket, account, after = '' }) => {
+    AdminUsage: async ({ bucket, account, after = '', count_classes: position }) => {
+      if (position !== undefined && bucket === undefined)
+        throw invalidRequest('Storage classes are counted for one bucket at a time: name it.');
       const source = parts.usage;
       await source.tryCatchUp();
       const wanted = reportedBuckets(parts, { name: bucket, account, after });
@@ -23,6 +26,11 @@ export const quotaOperations = (parts: ServiceParts) => ({
         buckets: page.map((reported) => described(source, reported)),
         accounts: accounts.map(([id, quota]) => ({ account: id, ...fieldsOf(quota) })),
         next: wanted.length > page.length ? (page.at(-1)?.name ?? '') : '',
+        ...(parts.definesClasses?.() === true && { has_storage_classes: true }),
+        ...(position !== undefined &&
+          bucket !== undefined && {
+            counted_classes: await countClasses(parts.objects, await currentBucket(parts, bucket), position),
+          }),
       };
     },
     AdminSetQuota: async (request) => {

@@ -5,9 +5,11 @@ import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { Environment } from '../../../net/client/index.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, notFound, report } from '../command.ts';
+import { tableLines } from '../table.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
+import { classCapacityLines } from './class-capacity-text.ts';
 import { hasClusterLogin } from './cluster-access.ts';
-import { allPages, withCalls } from './node-calls.ts';
+import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
 import { pagesOf, withTenantCalls } from './tenant-calls.ts';
 
 type Page = ReplyOf<'AdminUsage'>;
@@ -15,6 +17,16 @@ type BucketUsage = Page['buckets'][number];
 type Row = Omit<BucketUsage, 'account'>;
 type Quota = Pick<BucketUsage, 'quota_bytes' | 'quota_objects'>;
 
+type ClassTotal = NonNullable<Page['counted_classes']>['classes'][number];
+
+/** What `du` adds about storage classes. */
+interface ClassReport {
+  readonly fields: object;
+  readonly lines: readonly string[];
+}
+
+const NO_CLASSES: ClassReport = { fields: {}, lines: [] };
+const COUNT_HINT = '--classes adds up the objects of each class, for which it lists them all.';
 const SIZE = /^([0-9]+)([KMGTP]?)$/i;
 const POWERS = ['', 'K', 'M', 'G', 'T', 'P'];
 
@@ -24,19 +36,61 @@ export async function du(input: Input<'du'>): Promise<number> {
     buckets: readonly Row[],
     accounts: Page['accounts'] = [],
     label: AccountLabel = String,
+    classes = NO_CLASSES,
   ): number => {
     if (flags.bucket !== undefined && buckets.length === 0)
       throw notFound(`there is no bucket ${flags.bucket}${flags.account ? ' in that account' : ''}`);
-    report(flags, { buckets, accounts }, [...tableOf(buckets, accounts, label)]);
+    report(flags, { buckets, accounts, ...classes.fields }, [
+      ...tableOf(buckets, accounts, label),
+      ...classes.lines,
+    ]);
     return 0;
   };
-  if (flags.own === true || (cluster === undefined && !hasClusterLogin(input)))
+  if (flags.own === true || (cluster === undefined && !hasClusterLogin(input))) {
+    if (flags.classes === true) throw misuse('--classes needs the cluster key, and does not go with --own.');
     return show((await ownUsage(flags.bucket, process.env)).map(rowOf));
+  }
   return withCalls(input, async (calls) => {
     const pages = await allPages((cursor) => calls.askAny('AdminUsage', { ...targetOf(flags), ...cursor }));
     const buckets = pages.flatMap((page) => page.buckets);
-    return show(buckets, pages.at(-1)?.accounts, await accountLabels(calls));
+    const classes = await classReport(calls, pages, flags.classes === true);
+    return show(buckets, pages.at(-1)?.accounts, await accountLabels(calls), classes);
   });
+}
+
+async function classReport(calls: NodeCalls, pages: readonly Page[], counts: boolean): Promise<ClassReport> {
+  const isDefined = pages.some((page) => page.has_storage_classes === true);
+  const classes = isDefined ? (await calls.askAny('AdminHealth', {})).storage_classes : undefined;
+  const lines = classCapacityLines(classes);
+  if (!counts)
+    return { fields: { storage_classes: classes }, lines: isDefined ? [...lines, COUNT_HINT] : [] };
+  const buckets = pages.flatMap((page) => page.buckets).filter((one) => one.deleted_bucket === undefined);
+  const totals = await classTotals(calls, buckets);
+  const rows = totals.map(({ name, bytes, objects }) => [name, bytesText(bytes), String(objects)]);
+  const table = tableLines([['CLASS', 'SIZE', 'OBJECTS'], ...rows]).map((line) => `  ${line}`);
+  return {
+    fields: { storage_classes: classes, class_totals: totals },
+    lines: [...lines, 'Objects and versions by class, without uploads and snapshots:', ...table],
+  };
+}
+
+async function classTotals(calls: NodeCalls, buckets: readonly Row[]): Promise<readonly ClassTotal[]> {
+  const totals = new Map<string, ClassTotal>();
+  for (const { bucket } of buckets) {
+    for (let next: NonNullable<Page['counted_classes']>['next'] = {}; next !== undefined;) {
+      const { counted_classes: page }: Page = await calls.askAny('AdminUsage', {
+        bucket,
+        count_classes: next,
+      });
+      if (page === undefined) throw misuse('a node of an earlier release answered. Upgrade all nodes first.');
+      for (const { name, objects, bytes } of page.classes) {
+        const before = totals.get(name) ?? { objects: 0, bytes: 0 };
+        totals.set(name, { name, objects: before.objects + objects, bytes: before.bytes + bytes });
+      }
+      ({ next } = page);
+    }
+  }
+  return [...totals.values()].sort((a, b) => b.bytes - a.bytes);
 }
 
 export function quota(input: Input<'quota'>): Promise<number> {
