@@ -36,6 +36,8 @@ export class ReencodingBench {
   readonly nodes = [];
   /** Those of them that do not answer. */
   readonly silent = new Set<number>();
+  /** The kinds of disk that the nodes report as full. */
+  readonly fullKinds = new Set<string>();
   nats;
   code = NARROW;
   job;
@@ -193,15 +195,20 @@ export class ReencodingBench {
 
   /** Each node claims enough disks for any code, because the other shard nodes have no status. */
   observe = () => {
+    const disks = ['ssd', 'hdd'].flatMap((kind) => {
+      const space = { capacity_bytes: 100, used_bytes: 0, free_bytes: this.fullKinds.has(kind) ? 1 : 100 };
+      return SHARD_NODES.map(() => ({ kind, state: 'active', ...space }));
+    });
     const nodes = this.nodes.map(({ context: { self: id } }) => ({
       id,
       member: { id, weight: 1, state: 'active', since: 1, disks: SHARD_NODES.length },
-      status: this.silent.has(id) ? undefined : { ready: true },
+      status: this.silent.has(id) ? undefined : { ready: true, disks },
     }));
-    return Promise.resolve({ nodes, watermark: { fullFraction: 0.05, nearFullFraction: 0.15 } });
+    const membersOf = () => new Map(nodes.map(({ id, member }) => [id, member]));
+    return Promise.resolve({ nodes, membersOf, watermark: { fullFraction: 0.05, nearFullFraction: 0.15 } });
   };
 
-  startReencoder({ context, plane } = this.nodes[0]): Reencoder {
+  startReencoder({ context, plane } = this.nodes[0], more = {}): Reencoder {
     const reencoder = new Reencoder({
       objects: context,
       metadata: plane,
@@ -211,6 +218,7 @@ export class ReencodingBench {
       requestSweep: () => void (this.sweepRequests += 1),
       clock: systemClock,
       metrics: noMetrics,
+      ...more,
     });
     this.#reencoders.push(reencoder);
     return reencoder;

@@ -9,6 +9,7 @@ import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { counted, nodeList } from '../health/phrases.ts';
 import { isReady } from '../health/shard-state.ts';
+import { classHasRoom, spaceOfKind } from '../../storage/shards/class-room.ts';
 import { shardSlots } from '../../storage/shards/placement.ts';
 import { codeName, type Code } from './codes.ts';
 import { hasSharedDomain } from './strict-placement.ts';
@@ -45,9 +46,7 @@ export function ofKind(observation: Observation, diskKind: DiskKind | undefined)
     const member = members?.get(id);
     if (status === undefined) return { id, member, status };
     const disks = (status.disks ?? []).filter(({ kind }) => kind === diskKind);
-    const active = disks.filter(({ state }) => state === 'active');
-    const capacity = sumOf(active, (disk) => disk.capacity_bytes);
-    const free = sumOf(active, (disk) => disk.free_bytes);
+    const { capacityBytes: capacity, freeBytes: free } = spaceOfKind(disks, diskKind);
     const space = {
       capacity_bytes: capacity,
       used_bytes: sumOf(disks, (disk) => disk.used_bytes),
@@ -91,9 +90,21 @@ export function obstacleOf(observation: Observation, code: Code): string | undef
     return `The new shards cannot be spread safely without ${nodeList(needed)}. Start every node, or remove a lost one with predastore node remove --force.`;
   const reserve = reserveOf(observation);
   const full = up.filter((node) => isActive(node) && (node.status?.free_fraction ?? 1) < reserve);
-  if (full.length === 0) return observation.missingSupport;
-  const cause = `Less than ${percent(reserve)} is free on ${disksOf(observation)}${nodeList(full.map(({ id }) => id))}`;
-  return `${cause}. Re-encoding continues when the old shards have been reclaimed, or when space is added.`;
+  if (full.length === 0 && hasDiskForEachShard(observation, code)) return observation.missingSupport;
+  const place =
+    full.length === 0
+      ? `too many ${placesOf(observation)}`
+      : `${disksOf(observation)}${nodeList(full.map(({ id }) => id))}`;
+  return `Less than ${percent(reserve)} is free on ${place}. Re-encoding continues when the old shards have been reclaimed, or when space is added.`;
+}
+
+/** A node can have room on a kind of disk, and yet too few such disks with room for its shards of a blob. */
+function hasDiskForEachShard(observation: Observation, { k, m }: Code): boolean {
+  const { nodes, diskKind } = observation;
+  if (diskKind === undefined) return true;
+  const members = nodes.flatMap(({ member }) => member ?? []);
+  const reportOf = (node: NodeId) => nodes.find(({ id }) => id === node)?.status?.disks;
+  return classHasRoom({ k, m, diskKind }, members, reportOf, reserveOf(observation));
 }
 
 /**

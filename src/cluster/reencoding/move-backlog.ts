@@ -165,11 +165,12 @@ export class MoveBacklog {
 
   /** An ordinary write or deletion has none. */
   *#candidatesOf(subject: string, change: BlobChange): Generator<BlobRecord, void> {
-    const { before, after, added, released, classBefore, classAfter } = change;
+    const { added, released, classBefore, classAfter } = change;
+    const { before, after } = classBefore === classAfter ? withoutKept(change) : change;
     if (released.length < before.length) yield* before;
     for (const blob of released) {
       if (this.#isQueued(blob.write)) yield blob;
-      else this.#reduceExcess(classBefore, blob, before.length);
+      else this.#reduceExcess(classBefore, blob, change.before.length);
     }
     if (added.length < after.length || uploadIdOfPart(subject) !== undefined) yield* after;
     else yield* after.filter((blob) => moveOf(this.rules, classAfter, blob) !== undefined);
@@ -257,4 +258,14 @@ export class MoveBacklog {
     this.#queues.set(key, queue);
     return queue;
   }
+}
+
+/** An append, or the move of a batch of parts, keeps up to 10,000 blobs that need no check. */
+function withoutKept({ before, after }: BlobChange): Pick<BlobChange, 'before' | 'after'> {
+  if (before.length <= 1 && after.length <= 1) return { before, after };
+  const except = (blobs: readonly BlobRecord[], others: readonly BlobRecord[]): readonly BlobRecord[] => {
+    const writes = new Set(others.map(({ write }) => write));
+    return blobs.filter(({ write }) => !writes.has(write));
+  };
+  return { before: except(before, after), after: except(after, before) };
 }

@@ -336,6 +336,8 @@ export class Reencoder {
     if (remaining === undefined || state !== 'running') this.#estimate.reset();
     else this.#estimate.add(nowMs, remaining);
     if (state === 'counting' && job.rules === undefined) this.#expediteIfWorkWaits(job);
+    // With storage classes, blobs move before the count has ended.
+    if (state === 'running') this.#hasSeenWork = true;
     if (remaining === undefined) return undefined;
     if (state !== 'done') {
       this.#hasSeenWork = true;

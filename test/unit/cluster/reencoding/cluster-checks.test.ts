@@ -1,7 +1,12 @@
 // What `rs set` refuses, and when re-encoding waits, given the reports of the nodes.
 
 import { expect, test } from '@jest/globals';
-import { obstacleOf, refusalOf, workersOf } from '../../../../src/cluster/reencoding/cluster-checks.ts';
+import {
+  obstacleOf,
+  ofKind,
+  refusalOf,
+  workersOf,
+} from '../../../../src/cluster/reencoding/cluster-checks.ts';
 
 const GIB = 2 ** 30;
 const WIDE = { k: 4, m: 2 };
@@ -94,4 +99,26 @@ test('re-encoding goes on without a spare node, and waits for a needed node, for
   expect(obstacleOf(cluster(node(6, null)), WIDE)).toMatch(/only 5 can take shards/);
   expect(obstacleOf(cluster(node(6, { free_fraction: 0.09 })), WIDE)).toMatch(/10 % is free on node 6/);
   expect(obstacleOf({ ...cluster(node(6)), missingSupport: 'Upgrade node 6.' }, WIDE)).toMatch(/Upgrade/);
+});
+
+test('a class waits only for the disks of its kind, and for each one that a blob needs', () => {
+  const disk = (kind, free) => ({
+    kind,
+    state: 'active',
+    capacity_bytes: 100,
+    used_bytes: 0,
+    free_bytes: free,
+  });
+  const only = node(
+    1,
+    { disks: [disk('ssd', 90), disk('ssd', 90), disk('hdd', 90), disk('hdd', 1)] },
+    { disks: 2 },
+  );
+  const observation = { ...cluster(only, 1), membersOf: () => new Map([[1, only.member]]) };
+  const obstacle = (kind, m) => obstacleOf(ofKind(observation, kind), { k: 1, m });
+  expect([obstacle('ssd', 1), obstacle('hdd', 1), obstacle('ssd', 2)]).toEqual([
+    undefined,
+    expect.stringContaining('is free on too many disks of the kind hdd'),
+    expect.stringContaining('needs 3 disks of the kind ssd'),
+  ]);
 });

@@ -1,0 +1,148 @@
+// The re-encoder moves each blob to the class that its records decide, once, and without a scan for each change.
+
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { ClassCounter } from '../../../../src/cluster/reencoding/class-census.ts';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { decodeEmbeddedRecord } from '../../../../src/objects/write/embedded-record.ts';
+import { NARROW, ReencodingBench, WIDE } from '../../../support/reencoding-bench.ts';
+import { until } from '../../../support/until.ts';
+import { verifiableBytes } from '../../../support/verifiable-bytes.ts';
+
+const WAIT_MS = 90_000;
+const erasure = { dataShards: 2, parityShards: 1, writeFloor: 2, degradedWrites: true };
+const HOT = { name: 'STANDARD', diskKind: 'ssd' };
+const WARM = { name: 'STANDARD_IA', diskKind: 'hdd', code: { k: 3, m: 1 } };
+const COLD = { name: 'GLACIER_IR', diskKind: 'hdd', code: WIDE };
+const body = verifiableBytes(1_000);
+let bench: ReencodingBench;
+
+beforeEach(async () => {
+  bench = await ReencodingBench.start();
+}, WAIT_MS);
+afterEach(() => bench.close());
+
+const inClass = ({ name }, more = {}) => ({ properties: { storageClass: name }, ...more });
+const rulesOf = (storageClasses) => ({ erasure, storageClasses, isCodeSet: false });
+const define = (classes, more = {}) => bench.setCode(NARROW, { rules: rulesOf(classes), ...more });
+const layouts = async () =>
+  (await bench.blobs()).map(({ k, m, diskKind = 'any' }) => `${k}+${m} ${diskKind}`);
+
+async function untilProgress(reencoder, isReached = ({ state }) => state === 'done'): Promise<void> {
+  await bench.plane.blobs.catchUp();
+  await reencoder.refresh(WAIT_MS);
+  await until(async () => isReached(reencoder.progress), WAIT_MS);
+}
+
+test(
+  'shared data follows the record that decides, and each change moves it once without a scan',
+  async () => {
+    const bucket = bench.versioned;
+    const source = bench.request('key', { bucket });
+    await bench.put('key', body, { bucket });
+    define([HOT, WARM, COLD]);
+    const reencoder = bench.startReencoder();
+    await untilProgress(reencoder);
+    await until(async () => bench.sweepRequests === 1, WAIT_MS);
+    const scans = jest.spyOn(bench.plane.blobs, 'records');
+    for (const [change, layout, moves] of [
+      // The noncurrent version is STANDARD, but the current one decides.
+      [() => bench.copy('key', 'key', inClass(COLD, { bucket, source })), '4+2 hdd', 2],
+      [() => bench.copy('key', 'warm', inClass(WARM, { source })), '3+1 hdd', 3],
+      [() => bench.copy('key', 'cold', inClass(COLD, { source })), '3+1 hdd', 3],
+      [() => bench.copy('warm', 'warm', inClass(COLD)), '4+2 hdd', 4],
+      [
+        () => Promise.all(['warm', 'cold'].map((key) => bench.objects.remove(bench.request(key)))),
+        '4+2 hdd',
+        4,
+      ],
+      // Behind a delete marker only noncurrent versions are left.
+      [() => bench.objects.remove(source), '2+1 ssd', 5],
+    ]) {
+      await change();
+      await untilProgress(reencoder);
+      await until(async () => reencoder.totals.blobs >= moves, WAIT_MS);
+      expect([scans.mock.calls.length, reencoder.totals.blobs]).toEqual([0, moves]);
+      expect(new Set(await layouts())).toEqual(new Set([layout]));
+      scans.mockClear();
+    }
+    await bench.reclaim();
+    expect([bench.storedWrites().length, bench.sweepRequests]).toEqual([1, 1]);
+  },
+  WAIT_MS,
+);
+
+test(
+  'only an applied class moves data, as much as the preview said, and its removal moves it back',
+  async () => {
+    bench.code = { k: 1, m: 0 };
+    await bench.put('unrelated', body);
+    await bench.put('cold', body, inClass(COLD));
+    await bench.copy('cold', 'copy', inClass(COLD));
+    await bench.upload('open', [body], inClass(COLD));
+    const counter = new ClassCounter({ metadata: bench.plane, clock: systemClock, logger: silentLogger });
+    expect((await counter.census(WAIT_MS)).moves(rulesOf([COLD]))).toEqual([
+      { storageClass: COLD.name, objects: 2, bytes: 2_000, storedBytes: 6_000 },
+    ]);
+    const reencoder = bench.startReencoder();
+    for (const [classes, layout, moves] of [
+      [[{ ...COLD, pending: true }], '1+0 any', 0],
+      [[COLD], '4+2 hdd', 2],
+      [[{ ...COLD, diskKind: 'ssd', pending: true }], '4+2 hdd', 2],
+      [[{ ...HOT, pending: true }], '4+2 hdd', 2],
+      [[], '2+1 any', 4],
+    ]) {
+      define(classes);
+      await untilProgress(reencoder);
+      await until(async () => reencoder.totals.blobs >= moves, WAIT_MS);
+      expect([await layouts(), reencoder.totals.blobs]).toEqual([[layout, layout, layout, '1+0 any'], moves]);
+    }
+  },
+  WAIT_MS,
+);
+
+test(
+  'a full class waits and says why, while another one takes more changes than its queue holds',
+  async () => {
+    const putMany = (prefix, more = {}) =>
+      Promise.all(Array.from({ length: 9 }, (_, n) => bench.put(`${prefix}-${n}`, body, more)));
+    bench.fullKinds.add('ssd');
+    define([HOT, COLD], { isPaused: true });
+    const reencoder = bench.startReencoder(undefined, { backlogBlobsMax: 3 });
+    await untilProgress(reencoder);
+    // The bench writes to disks of any kind, so these are misplaced like writes that overflowed.
+    await Promise.all([putMany('hot'), putMany('cold', inClass(COLD))]);
+    await untilProgress(reencoder, ({ remaining }) => remaining?.objects >= 18);
+    expect([reencoder.progress.state, reencoder.totals.blobs]).toEqual(['paused', 0]);
+    define([HOT, COLD]);
+    await untilProgress(reencoder, ({ classes }) => classes.length === 1);
+    expect(reencoder.progress).toMatchObject({
+      state: 'waiting',
+      problem: expect.stringMatching(/^Moves to STANDARD wait\. .* free on the ssd disks of node 1/),
+      classes: [{ storageClass: 'STANDARD', state: 'waiting' }],
+    });
+    expect(await layouts()).toEqual([...Array(9).fill('4+2 hdd'), ...Array(9).fill('2+1 any')]);
+    bench.fullKinds.clear();
+    await untilProgress(reencoder);
+    expect(await layouts()).toEqual([...Array(9).fill('4+2 hdd'), ...Array(9).fill('2+1 ssd')]);
+    expect(reencoder.totals).toEqual({ blobs: 18, bytes: 18_000, failures: 0 });
+  },
+  WAIT_MS,
+);
+
+test(
+  'the new shards name the new class, so that a metadata rebuild does not undo the move',
+  async () => {
+    await bench.put('key', body);
+    await bench.copy('key', 'key', inClass(COLD));
+    define([COLD]);
+    await untilProgress(bench.startReencoder());
+    const [blob] = await bench.blobs();
+    const shard = await bench.shards.describe(blob.nodes[0], { writeId: blob.write, index: 0 });
+    expect(decodeEmbeddedRecord(shard.record).record).toMatchObject({
+      storageClass: COLD.name,
+      blobs: [blob],
+    });
+  },
+  WAIT_MS,
+);
