@@ -26,12 +26,19 @@ export function requiredKind(
   return classKinds.find((named) => named === kind);
 }
 
-/** Undefined if none of the disks has a kind. */
-export function disksByKind(disks: readonly Listed[]): DisksByKind | undefined {
+/**
+ * A failed disk counts while another of its kind works, because that one takes its shards. Otherwise the kind
+ * is left out, so that other nodes take them. Undefined if no kind is left.
+ */
+export function disksByKind(
+  disks: readonly (Listed & { readonly takesShards: boolean })[],
+): DisksByKind | undefined {
   const kinds = DISK_KINDS.flatMap((kind) => {
     const own = ofKind(disks, kind);
     const capacityBytes = sumOf(own, ({ entry }) => entry.capacityBytes);
-    return own.length === 0 ? [] : [[kind, { disks: own.length, capacityBytes }] as const];
+    return own.some(({ takesShards }) => takesShards)
+      ? [[kind, { disks: own.length, capacityBytes }] as const]
+      : [];
   });
   return kinds.length === 0 ? undefined : Object.fromEntries(kinds);
 }
