@@ -144,7 +144,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   }
 
   dropStalled(write: Write, step: 'receiving' | 'committing'): void {
-    this.#context.shards.stalled(write.node);
+    this.#context.shards.stalled(write.node, this.#coding.diskKind);
     write.fail(new PredastoreError('peer-stalled', `node ${write.node} timed out ${step} its shard`));
   }
 
