@@ -48,7 +48,10 @@ export const watch = operation('Watch', {
     WaitMs: integer(WATCH_WAIT_MAX_MS, 'The longest wait for a change. Default: 0.')
       .query('wait-ms')
       .optional(),
-    MaxChanges: integer([1, WATCH_CHANGES_MAX], 'The most changes in the reply. Default: 1000.')
+    MaxChanges: integer(
+      [1, WATCH_CHANGES_MAX],
+      'The most changes in the reply; both changes of a rename even if it is 1. Default: 1000.',
+    )
       .query('max-changes')
       .optional(),
     IncludeVersions: flag('Reports what ListObjectVersions shows. Needs s3:ListBucketVersions.')

@@ -148,15 +148,17 @@ export class ChangeHolds {
   #noteObjects(messages: readonly TailMessage[], hasGaps: boolean): void {
     const { decoded } = this.#parts.view;
     const seen = new Set<string>();
-    for (const message of messages) {
+    for (const [at, message] of messages.entries()) {
       const name = parseSubject(message.subject);
       if (name.kind !== 'object') continue;
       const bucket = decoded.buckets.named(name.bucketId)?.record;
       const key = name.key.toString('utf8');
       const leaseMs = leaseMsFor(decoded, bucket, key);
       if (bucket === undefined || leaseMs === 0) continue;
-      if (hasGaps || seen.has(message.subject) || this.#changesLeasedRecord(message))
-        this.#holds.holdObject(bucket.name, key, this.#holdOn(message.sequence, leaseMs));
+      if (hasGaps || seen.has(message.subject) || this.#changesLeasedRecord(message)) {
+        for (const held of [key, ...pairedKeys(messages, at)])
+          this.#holds.holdObject(bucket.name, held, this.#holdOn(message.sequence, leaseMs));
+      }
       seen.add(message.subject);
     }
   }
@@ -220,6 +222,14 @@ export class ChangeHolds {
     const { clock } = this.#parts;
     while (clock.monotonicMs() < endMs) await clock.sleep(Math.ceil(endMs - clock.monotonicMs()));
   }
+}
+
+/** The other key of a rename. A read of either key reveals the change of both. */
+function pairedKeys(messages: readonly TailMessage[], at: number): readonly string[] {
+  const [before, message, after] = [messages[at - 1], messages[at], messages[at + 1]];
+  const other = message?.beginsPair === true ? after : before?.beginsPair === true && before;
+  const name = typeof other === 'object' ? parseSubject(other.subject) : undefined;
+  return name?.kind === 'object' ? [name.key.toString('utf8')] : [];
 }
 
 function visibleFields(record: Uint8Array): string {

@@ -71,6 +71,11 @@ export interface Commit {
   readonly note?: EventNote | undefined;
   /** Tells the change feed that no listing showed this key, or this version, before the commit. */
   readonly wasAbsent?: boolean | undefined;
+  /**
+   * Views and watchers get this commit and the next one of its batch together. It must be the first of the
+   * batch and have a condition, so that it follows a guard in the stream.
+   */
+  readonly beginsPair?: true;
   readonly condition?: ViewCondition | undefined;
   /**
    * The commit is stored only if the stream still ends at this sequence. It must be a single one that expects

@@ -498,13 +498,14 @@ function needGuard(places: readonly Place[]): boolean {
   );
 }
 
-function messageFor({ subject, record, note, wasAbsent, over, asOf }: Place): OutgoingMessage {
+function messageFor({ subject, record, note, wasAbsent, beginsPair, over, asOf }: Place): OutgoingMessage {
   return {
     subject,
     payload: record ?? NO_PAYLOAD,
     tombstone: record === undefined,
     expectedStreamSequence: asOf,
     wasAbsent,
+    beginsPair,
     ...(over !== undefined && { expectedSequence: over }),
     ...(note !== undefined && { note: encodeNote(note), caller: note.caller && encodeCaller(note.caller) }),
   };

@@ -37,7 +37,7 @@ export interface ReadRequest {
   readonly from: number;
   /** The read ends with the first message at or after this sequence. */
   readonly to: number;
-  /** It ends earlier if this returns false. */
+  /** It ends earlier if this returns false, but never between the messages of a pair. */
   readonly take: (message: TailMessage) => boolean;
 }
 
@@ -98,7 +98,7 @@ export class StreamMessages {
         for (const message of await this.#next(session)) {
           hasGaps ||= message.sequence !== last + 1;
           last = message.sequence;
-          wantsMore = take(message) && last < to;
+          wantsMore = (take(message) && last < to) || (message.beginsPair === true && last < feed.position);
           if (!wantsMore) break;
         }
     } finally {

@@ -47,6 +47,16 @@ export interface HeadChange {
   readonly dropped?: { readonly version: string; readonly revision: number };
 }
 
+/** An atomic move of a record to another key of its bucket, which was never versioned. */
+interface Move {
+  readonly record: ObjectRecord;
+  /** What is expected at the new key. */
+  readonly expected: Expectation;
+  readonly note: EventNote | undefined;
+  readonly from: { readonly key: string; readonly revision: number; readonly note: EventNote | undefined };
+  readonly condition: ViewCondition;
+}
+
 export type ObjectTable = ReturnType<typeof objectTable>;
 
 export function objectTable({ log, view, readCurrent, peek, catchUp }: TableParts) {
@@ -108,6 +118,21 @@ export function objectTable({ log, view, readCurrent, peek, catchUp }: TablePart
     /** `committed` has the revision of the new head, or of its tombstone. */
     change: (address: ObjectAddress, change: HeadChange): Promise<CommitOutcome> =>
       changeHead(log, address, change),
+
+    /**
+     * `committed` has the revision of the new record. It is written before the old one is removed, so its
+     * blobs are always referenced, and a single NATS server that loses power in between keeps both keys.
+     */
+    move: (address: ObjectAddress, { record, from, ...commit }: Move): Promise<CommitOutcome> =>
+      log.commitAll([
+        { subject: subjectOf(address), record: encodeObject(record), beginsPair: true, ...commit },
+        {
+          subject: objectSubject(address.bucketId, from.key),
+          record: undefined,
+          expected: { revision: from.revision },
+          note: from.note,
+        },
+      ]),
 
     /** Writes a tombstone. */
     remove: (

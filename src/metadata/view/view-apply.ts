@@ -1,6 +1,6 @@
 // Applies a batch of the stream to the view, in slices of the event loop and in transactions of bounded size.
 //
-// Invariant: a transaction ends after a whole message, and stores the position of that message.
+// Invariant: a transaction ends after a whole message or pair of messages, and stores that position.
 
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import type { TailBatch } from '../../net/bus/jetstream/stream-tail.ts';
@@ -82,7 +82,7 @@ function* gather(
     yield* rows.steps(message);
     const isComplete = batch.incomplete?.has(sequence) !== true;
     if (isComplete) progress.digests.push([sequence, digestOf(sumOf)]);
-    if (!rows.isFull || message === last) continue;
+    if (!rows.isFull || message === last || message.beginsPair === true) continue;
     progress.hasMore = true;
     const isSafe = isComplete && sequence <= batch.safe;
     return { position: { applied: sequence, safe: isSafe ? sequence : safe }, appliedMs: storedMs };

@@ -5,7 +5,7 @@
 
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import { present } from '../../base/core/assert.ts';
-import { LIST_PAGE_BYTES_MAX } from '../../base/core/limits.ts';
+import { LIST_PAGE_BYTES_MAX, OBJECT_KEY_BYTES_MAX } from '../../base/core/limits.ts';
 import type { StreamPoint } from '../../metadata/metadata-store.ts';
 import { ObjectMessage, type ListingChange } from './object-message.ts';
 
@@ -14,6 +14,7 @@ const ENTRY_BYTES = 64;
 /** The most that a change takes in a reply besides its key, and that one UTF-16 code unit takes in JSON. */
 const CHANGE_JSON_BYTES = 480;
 const ESCAPED_BYTES_MAX = 6;
+const CHANGE_BYTES_MAX = CHANGE_JSON_BYTES + ESCAPED_BYTES_MAX * OBJECT_KEY_BYTES_MAX;
 
 interface Entry extends StreamPoint {
   readonly message: ObjectMessage | undefined;
@@ -93,17 +94,22 @@ export class MessageRange {
       : entry.storedMs <= point.storedMs;
   }
 
-  /** Returns the first changes after `after`, as many as the limit allows and as fit into one reply. */
+  /**
+   * Returns the first changes after `after`, as many as the limit allows and as fit into one reply. The two
+   * changes of a rename are never separated, so a limit of one may return two.
+   */
   scan(after: StreamPoint, { bucketId, prefix, includesVersions, limit }: ChangeFilter): ScanResult {
     const changes: ScanResult['changes'][number][] = [];
     let replyBytes = 0;
     let end = after;
+    let pairEnd = 0;
     for (let at = this.#indexAfter(after.sequence); at < this.#entries.length; at += 1) {
       const entry = present(this.#entries[at], 'an entry');
       const { message } = entry;
       if (message?.bucketId === bucketId && message.key.startsWith(prefix)) {
         replyBytes += CHANGE_JSON_BYTES + ESCAPED_BYTES_MAX * message.key.length;
-        if (changes.length === limit || replyBytes > LIST_PAGE_BYTES_MAX) break;
+        if (entry.sequence !== pairEnd && !fits(message, { count: changes.length, limit, replyBytes })) break;
+        if (message.beginsPair) pairEnd = entry.sequence + 1;
         const change = includesVersions ? message.versionChange() : message.objectChange();
         if (change !== undefined) changes.push({ change, point: entry });
       }
@@ -126,6 +132,15 @@ export class MessageRange {
     }
     return low;
   }
+}
+
+/** Whether a reply that has `count` changes can take the message, and the second one of its pair. */
+function fits(
+  { beginsPair }: ObjectMessage,
+  { count, limit, replyBytes }: Readonly<Record<'count' | 'limit' | 'replyBytes', number>>,
+): boolean {
+  const more = beginsPair && count > 0 ? 1 : 0;
+  return count + more < limit && replyBytes + more * CHANGE_BYTES_MAX <= LIST_PAGE_BYTES_MAX;
 }
 
 function sizeOf({ message }: Entry): number {

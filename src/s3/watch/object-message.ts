@@ -39,6 +39,8 @@ export class ObjectMessage {
   readonly bucketId: string;
   readonly key: string;
   readonly sizeBytes: number;
+  /** It is the new key of a rename, and the next message removes the old one. */
+  readonly beginsPair: boolean;
   readonly #isCurrent: boolean;
   readonly #wasAbsent: boolean;
   readonly #deletedVersion: string | undefined;
@@ -50,12 +52,13 @@ export class ObjectMessage {
 
   private constructor(
     { bucketId, key, kind }: { readonly bucketId: string; readonly key: Buffer; readonly kind: string },
-    { payload, wasAbsent = false }: TailMessage,
+    { payload, wasAbsent = false, beginsPair = false }: TailMessage,
     deletedVersion: string | undefined,
   ) {
     this.bucketId = bucketId;
     this.key = key.toString('utf8');
     this.sizeBytes = OVERHEAD_BYTES + 2 * key.length + payload.length;
+    this.beginsPair = beginsPair;
     this.#isCurrent = kind === 'object';
     this.#wasAbsent = wasAbsent;
     this.#deletedVersion = deletedVersion;

@@ -40,6 +40,8 @@ export interface OutgoingMessage {
   readonly caller?: string | undefined;
   /** Tells followers that no listing showed the record before (`TailMessage.wasAbsent`). */
   readonly wasAbsent?: boolean | undefined;
+  /** In a batch: followers must apply it together with the next message (`TailMessage.beginsPair`). */
+  readonly beginsPair?: true | undefined;
   /** Called immediately before the message is sent. If it returns true, nothing is sent. */
   readonly isExpired?: () => boolean;
 }
@@ -165,6 +167,7 @@ const FINAL_ERRORS: ReadonlySet<string> = new Set([
 export const NOTE_HEADER = 'Predastore-Note';
 export const CALLER_HEADER = 'Predastore-Caller';
 export const WAS_ABSENT_HEADER = 'Predastore-Was-Absent';
+export const PAIR_HEADER = 'Predastore-Begins-Pair';
 export const MESSAGE_ID_HEADER = 'Nats-Msg-Id';
 /**
  * Carries the message id in every message of a batch, because a server accepts each `Nats-Msg-Id` only once.
@@ -238,6 +241,7 @@ export class StreamClient {
       lines.append('Nats-Batch-Id', batchId);
       lines.append('Nats-Batch-Sequence', String(index + 1));
       lines.append(BATCH_ID_HEADER, messageId);
+      if (message.beginsPair === true) lines.append(PAIR_HEADER, '1');
       if (index === last) lines.append('Nats-Batch-Commit', '1');
       return { message, lines };
     });

@@ -21,6 +21,7 @@ import {
   CALLER_HEADER,
   MESSAGE_ID_HEADER,
   NOTE_HEADER,
+  PAIR_HEADER,
   WAS_ABSENT_HEADER,
 } from './stream-client.ts';
 
@@ -54,6 +55,8 @@ export interface TailMessage {
   readonly caller?: string;
   /** The writer noted that no listing showed the record before. */
   readonly wasAbsent?: boolean;
+  /** The next message is the other half of the same change. Nobody may see one without the other. */
+  readonly beginsPair?: boolean;
   /** The id of the append or the batch; empty if the message has none. */
   readonly messageId?: string;
 }
@@ -118,6 +121,18 @@ export class StreamSession {
     const taken = this.#pending.splice(0, limit);
     this.#pull();
     return taken.map((message) => this.#inOrder(message));
+  }
+
+  /** Resolves with true once `next` would not wait, or with false after `limitMs`. */
+  async isReadyWithin(limitMs: number): Promise<boolean> {
+    const isReady = (): boolean => this.#failure !== undefined || this.#pending.length > 0;
+    if (isReady()) return true;
+    const timer = this.#options.clock.after(limitMs, () => this.#ring());
+    await new Promise<void>((resolve) => {
+      this.#wake = resolve;
+    });
+    timer.cancel();
+    return isReady();
   }
 
   /** Ends the session; a `next` that waits is rejected. */
@@ -257,6 +272,10 @@ class DeliveredMessage implements TailMessage {
 
   get wasAbsent(): boolean {
     return this.#message.headers?.has(WAS_ABSENT_HEADER) === true;
+  }
+
+  get beginsPair(): boolean {
+    return this.#message.headers?.has(PAIR_HEADER) === true;
   }
 
   get messageId(): string {

@@ -10,6 +10,7 @@
 //   1. safe ≤ applied. Neither decreases, unless the follower chooses to restart.
 //   2. At `safe`, the follower has exactly the stream's state at that sequence, for every subject.
 //   3. `apply` receives one batch at a time; the next call waits until the previous one has resolved.
+//   4. With `precedesPair`, a batch ends between the messages of a pair only if the stream ends there.
 
 import { errorCodeOf, messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { TAIL_BATCH_MESSAGES } from '../../../base/core/limits.ts';
@@ -31,6 +32,8 @@ const RETRY_MAX_MS = 1_000;
 const QUICK_MOVES = 50;
 const QUICK_MOVE_MS = 500;
 const LATE_MOVE_MS = 30_000;
+/** A server stores the messages of a pair in one step, which takes far less than this. */
+const PAIR_WAIT_MS = 1_000;
 
 export interface TailPosition {
   /** Sequence of the last message applied. */
@@ -65,6 +68,11 @@ export interface TailOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'
    * and stalls for seconds when its server fails.
    */
   readonly preferLocalConsumer?: boolean;
+  /**
+   * Keeps pairs of messages (`TailMessage.beginsPair`) in one batch. A pair always follows a message whose
+   * subject passes this test, so the tail need not parse the headers of other messages.
+   */
+  readonly precedesPair?: (subject: string) => boolean;
   readonly start: TailPosition;
   readonly follower: TailFollower;
 }
@@ -77,6 +85,8 @@ export class StreamTail {
   /** Nothing is safe before this sequence; 0 when nothing was skipped. */
   #fence = 0;
   #session: StreamSession | undefined;
+  /** The last message that the follower has received. */
+  #last: TailMessage | undefined;
   /** The work that `between` has scheduled for the end of the session. */
   #workWhilePaused: (() => Promise<void>) | undefined;
   #hasEnded = false;
@@ -209,9 +219,11 @@ export class StreamTail {
   }
 
   async #takeFrom(session: StreamSession): Promise<void> {
-    let delivered;
+    let delivered: readonly TailMessage[];
     try {
       delivered = await session.next(TAIL_BATCH_MESSAGES);
+      while (this.#endsInsidePair(delivered) && (await this.#hasMore(session, delivered)))
+        delivered = [...delivered, ...(await session.next(1))];
     } catch (error) {
       if (session === this.#session) throw error;
       return;
@@ -230,6 +242,26 @@ export class StreamTail {
     await this.#options.follower.apply({ messages, applied, safe });
     this.#applied = applied;
     this.#safe = safe;
+    this.#last = messages.at(-1);
+  }
+
+  #endsInsidePair(messages: readonly TailMessage[]): boolean {
+    const { precedesPair } = this.#options;
+    const [before, last] = [messages.at(-2) ?? this.#last, messages.at(-1)];
+    if (precedesPair === undefined || last === undefined) return false;
+    const isRuledOut = before?.sequence === last.sequence - 1 && !precedesPair(before.subject);
+    return !isRuledOut && last.beginsPair === true;
+  }
+
+  /**
+   * Waits for the message after `delivered`. Resolves with false if the stream has none, because a single
+   * server lost power between the two messages of a pair.
+   */
+  async #hasMore(session: StreamSession, delivered: readonly TailMessage[]): Promise<boolean> {
+    const { admin, stream } = this.#options;
+    while (!(await session.isReadyWithin(PAIR_WAIT_MS)))
+      if ((await admin.state(stream))?.lastSequence === delivered.at(-1)?.sequence) return false;
+    return true;
   }
 
   async #raiseFence(): Promise<void> {
