@@ -2,29 +2,19 @@
 // request that would have the same effect, so the permission to restore or fork gets around no other rule.
 
 import { isDeepStrictEqual } from 'node:util';
-import { cannedAcl, isPublicAcl, OBJECT_CANNED_ACLS, URI_OF_GROUP } from '../../../auth/acl.ts';
+import { isPublicAcl } from '../../../auth/acl.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
-import type { AclPermission } from '../../../contracts/acl-record.ts';
 import type { AclRecord, BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import { versionName, type ObjectLocator } from '../../../objects/object-store.ts';
 import type { RestoreKeyRequest } from '../../../objects/restore/restorer.ts';
 import { accessOf, isAllowedOnKey, requireKmsKey } from '../../../s3/service/access/access.ts';
+import { putFieldsOf, type Fields } from '../../../s3/service/access/put-fields.ts';
 import { requireCustomerKeysAllowed } from '../../../s3/service/encryption/rules.ts';
 import { liveVersion } from '../../../s3/service/snapshot-reads/snapshot-check.ts';
 import type { SnapshotService } from '../snapshot-parts.ts';
 import { requireReadable } from '../snapshot-source.ts';
 import type { ChangedKey } from '../../../metadata/snapshots/snapshot-diff.ts';
-
-type Fields = Readonly<Record<string, string | undefined>>;
-
-const GRANT_FIELDS: Readonly<Record<AclPermission, string>> = {
-  READ: 'GrantRead',
-  WRITE: 'GrantWrite',
-  READ_ACP: 'GrantReadACP',
-  WRITE_ACP: 'GrantWriteACP',
-  FULL_CONTROL: 'GrantFullControl',
-};
 
 /** Without a call the caller is an operator, to whom the settings of the bucket apply, but no policy. */
 export function restorePermissions(
@@ -118,35 +108,4 @@ function permittedAcl(
   if (!block.BlockPublicAcls && !block.IgnorePublicAcls) return acl;
   const { owner } = acl;
   return { owner, grants: acl.grants.filter((grant) => !isPublicAcl({ owner, grants: [grant] })) };
-}
-
-/** The fields of the PutObject request that would write the record, as far as policies can test them. */
-function putFieldsOf(record: ObjectRecord, bucket: BucketRecord): Fields {
-  const { tags, acl, kms, customerKey, storageClass, websiteRedirect } = record;
-  const pairs = Object.entries(tags ?? {}).map((pair) => pair.map(encodeURIComponent).join('='));
-  const usesCustomerKey = kms === undefined && customerKey !== undefined;
-  return {
-    ...(acl && aclFieldsOf(acl, bucket)),
-    ...(usesCustomerKey
-      ? { SSECustomerAlgorithm: customerKey.algorithm }
-      : { ServerSideEncryption: kms?.algorithm ?? 'AES256', SSEKMSKeyId: kms?.key }),
-    Tagging: pairs.length === 0 ? undefined : pairs.join('&'),
-    StorageClass: storageClass,
-    WebsiteRedirectLocation: websiteRedirect,
-  };
-}
-
-function aclFieldsOf(acl: AclRecord, { account }: BucketRecord): Fields {
-  const canned = OBJECT_CANNED_ACLS.find((name) =>
-    isDeepStrictEqual(cannedAcl(name, acl.owner, account), acl),
-  );
-  if (canned !== undefined) return { ACL: canned };
-  const fields: Record<string, string> = {};
-  for (const { to, may } of acl.grants) {
-    const uri = URI_OF_GROUP.get(to);
-    const grantee = uri === undefined ? `id=${to}` : `uri=${uri}`;
-    const before = fields[GRANT_FIELDS[may]];
-    fields[GRANT_FIELDS[may]] = before === undefined ? grantee : `${before}, ${grantee}`;
-  }
-  return fields;
 }
