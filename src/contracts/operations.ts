@@ -37,6 +37,7 @@ import * as rateLimits from './operations/rate-limits.ts';
 import * as reading from './operations/reading.ts';
 import * as oidcProviders from './operations/oidc-providers.ts';
 import * as publicAccess from './operations/public-access.ts';
+import { renameObject } from './operations/rename.ts';
 import * as replication from './operations/replication.ts';
 import * as replicationStatus from './operations/replication-status.ts';
 import * as roles from './operations/roles.ts';
@@ -89,6 +90,7 @@ const declared = [
   ...Object.values(quota),
   ...Object.values(rateLimits),
   ...Object.values(reading),
+  renameObject,
   ...Object.values(replication),
   ...Object.values(replicationStatus),
   ...Object.values(roles),

@@ -44,6 +44,10 @@ export const S3_ERRORS = {
   ForkIncomplete: { status: 409, message: 'The bucket is a fork that is not complete yet.' },
   IDPCommunicationError: { status: 400, message: 'The identity provider could not be reached.' },
   IDPRejectedClaim: { status: 403, message: 'The identity provider rejected the claim.' },
+  IdempotencyParameterMismatch: {
+    status: 400,
+    message: 'This client token was used before, with other parameters.',
+  },
   IdempotentParameterMismatch: {
     status: 400,
     message: 'This idempotency key was used before, with another request.',

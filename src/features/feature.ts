@@ -10,6 +10,7 @@ import type { Runtime } from '../base/platform/runtime.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
 import type { Bus } from '../net/bus/connection.ts';
 import type { BucketStore } from '../objects/buckets/bucket-store.ts';
+import type { ObjectContext } from '../objects/object-context.ts';
 import type { ObjectStore } from '../objects/object-store.ts';
 import type { Restorer } from '../objects/restore/restorer.ts';
 import type { OperationTable, ServiceParts } from '../s3/service/handler.ts';
@@ -22,6 +23,8 @@ export interface FeatureContext extends Pick<NodeSettings, 'config' | 'viperbloc
   readonly metadata: MetadataPlane;
   readonly ring: ClusterRing;
   readonly objects: ObjectStore;
+  /** For a feature that commits object records itself. */
+  readonly objectContext: ObjectContext;
   readonly buckets: BucketStore;
   readonly restorer: Restorer;
   readonly identities: Identities;

@@ -11,6 +11,7 @@ import type { Feature, FeatureContext, StartFeature } from '../features/feature.
 import { startIam } from '../features/iam/start-iam.ts';
 import { startKeyAdmin } from '../features/keys/operations.ts';
 import { startOidc } from '../features/oidc/start-oidc.ts';
+import { startRename } from '../features/rename/start-rename.ts';
 import { startReplication } from '../features/replication/start-replication.ts';
 import { startRestart } from '../features/restart/start-restart.ts';
 import { startRoles } from '../features/roles/start-roles.ts';
@@ -39,6 +40,7 @@ const FEATURES = {
   snapshots: startSnapshots,
   'account removal': startAccountRemoval,
   'fast reads': startFastReads,
+  rename: startRename,
 } satisfies Record<string, StartFeature>;
 
 type HandledBy<Result> = Result extends { handlers: (service: ServiceParts) => infer Table }

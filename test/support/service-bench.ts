@@ -17,6 +17,7 @@ import { MemoryObjectStore } from './memory-object-store.ts';
 import { ObjectBench } from './object-bench.ts';
 import { iamOperations } from '../../src/features/iam/start-iam.ts';
 import { keyOperations } from '../../src/features/keys/operations.ts';
+import { renameOperations } from '../../src/features/rename/start-rename.ts';
 import { replicationOperations } from '../../src/features/replication/operations.ts';
 import { signInOperations } from '../../src/features/sts/sign-in.ts';
 import { stsOperations } from '../../src/features/sts/operations.ts';
@@ -89,6 +90,14 @@ function absent(code: S3Error['code'] = 'InvalidRequest', working = {}): never {
   return new Proxy(working, { get: (own, name) => own[name] ?? refuse }) as never;
 }
 
+/** The stores in memory cannot rename, so the bench refuses a rename after it was authorized. */
+async function authorizeRename({ objects }, { bucket, source, permit }) {
+  const found = await objects.head({ bucket, key: source.key, conditions: {} });
+  if (found.kind !== 'found') return { kind: 'no-such-key' };
+  await permit(found.record);
+  return { kind: 'not-finalized' };
+}
+
 /** The handlers that a node and its features add to the S3 service. Other admin operations are refused. */
 function otherHandlers(parts) {
   const noSts = { ...parts.sts, missingSupport: () => 'The bench issues no sessions.' };
@@ -118,6 +127,7 @@ function otherHandlers(parts) {
     ...notificationOperations(parts),
     ...snapshotOperations(parts),
     ...keyOperations(absent('ServiceUnavailable'), parts.keyService, parts),
+    ...renameOperations(parts, parts.renameStore ?? ((request) => authorizeRename(parts, request))),
     ...replicationOperations(parts, parts.sites ?? { access: absent(), admin: absent() }),
     ...signInOperations({ ...stsParts, signIn: absent() }),
     ...stsOperations(stsParts),

@@ -1,9 +1,10 @@
-// Finds the objects that a request touched. Copies and batch deletions touch objects that their URL does not
-// name.
+// Finds the objects that a request touched. Copies, renames and batch deletions touch objects that their URL
+// does not name.
 
 import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
 import { parseCopySource, type NamedSource } from '../../contracts/copy-source.ts';
 import { type ReplyOf, type RequestOf, operationNames, operations } from '../../contracts/operations.ts';
+import { renamedKeyOf } from '../../contracts/rename-source.ts';
 import { isS3Error, S3_ERRORS, type S3ErrorCode } from '../../contracts/s3-errors.ts';
 import { parameterOf, type AccessRecord } from '../../s3/gateway/access-record.ts';
 
@@ -64,6 +65,21 @@ export function copySourceOf(record: AccessRecord): (Access & { readonly bucket:
     versionId: source.versionId ?? '',
     status: record.status,
     error: record.error,
+    sizeBytes: sizeOf(record),
+  };
+}
+
+/** The old name of a renamed object. It has the outcome of the whole rename. */
+export function renameSourceOf(record: AccessRecord): Access | undefined {
+  const { call, status, error } = record;
+  const key = call && renamedKeyOf(call.parameters);
+  if (key === undefined) return undefined;
+  return {
+    operation: 'REST.PUT.RENAME_OBJECT_SOURCE',
+    key,
+    versionId: '',
+    status,
+    error,
     sizeBytes: sizeOf(record),
   };
 }

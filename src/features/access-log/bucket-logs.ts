@@ -3,7 +3,13 @@
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { SnapshotRecord } from '../../contracts/snapshots.ts';
 import type { AccessRecord } from '../../s3/gateway/access-record.ts';
-import { batchDeletionsOf, copySourceOf, errorDocumentOf, requestAccessOf } from './accesses.ts';
+import {
+  batchDeletionsOf,
+  copySourceOf,
+  errorDocumentOf,
+  renameSourceOf,
+  requestAccessOf,
+} from './accesses.ts';
 import { objectLineOf, requestLineOf } from './aws-lines.ts';
 import type { LogQueues } from './log-queues.ts';
 import { snapshotSourceOf, usesOneOf } from './snapshot-sources.ts';
@@ -18,7 +24,7 @@ export function bucketLogWriter(
     const logging = bucket?.settings?.logging;
     if (bucket === undefined || logging === undefined || isWithheld(record, bucket)) return;
     queues.add(bucket, logging, requestLineOf(record, requestAccessOf(record), bucket));
-    for (const access of batchDeletionsOf(record) ?? [errorDocumentOf(record)]) {
+    for (const access of batchDeletionsOf(record) ?? [errorDocumentOf(record), renameSourceOf(record)]) {
       if (access !== undefined) queues.add(bucket, logging, objectLineOf(record, access, bucket));
     }
   };

@@ -12,7 +12,7 @@ import type { Timer } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { settled } from '../../base/platform/task.ts';
-import { batchDeletionsOf, copySourceOf, type Access } from './accesses.ts';
+import { batchDeletionsOf, copySourceOf, renameSourceOf, type Access } from './accesses.ts';
 import { redacted, redactedName } from './redact.ts';
 import { snapshotSourceOf } from './snapshot-sources.ts';
 
@@ -111,6 +111,7 @@ export class JsonLines {
 /** Undefined fields are omitted. */
 function lineOf(record: AccessRecord): string {
   const source = copySourceOf(record);
+  const renamed = renameSourceOf(record);
   const snapshot = snapshotSourceOf(record.call);
   const line = {
     time: new Date(record.endedMs).toISOString(),
@@ -126,6 +127,7 @@ function lineOf(record: AccessRecord): string {
     key: redactedName(record.key, record),
     version_id: optional(redacted(parameterOf(record.call, 'VersionId'))),
     copy_source: source && { bucket: redactedName(source.bucket, source), ...objectOf(source) },
+    rename_source: renamed && objectOf(renamed),
     snapshot_source: snapshot && { bucket: redacted(snapshot.bucket), snapshot: redacted(snapshot.snapshot) },
     delete_keys: batchDeletionsOf(record)?.map((one) => ({ ...objectOf(one), error: optional(one.error) })),
     status: record.status,

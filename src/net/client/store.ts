@@ -130,7 +130,8 @@ class StoreCaller {
     const { Body: given, ...parameters } = input as { Body?: BodyInput } & Record<string, unknown>;
     const context = this.#contextOf(options);
     const source = operations[name].takesBody ? incomingBody(given ?? '', parameters) : undefined;
-    const isSafe = operations[name].readOnly || context.idempotencyKey !== undefined;
+    const isSafe =
+      operations[name].readOnly || (parameters['ClientToken'] ?? context.idempotencyKey) !== undefined;
     const retry = new Retry(this.#options, options.signal, this.closing.signal);
     for (;;) {
       const body = source?.open();

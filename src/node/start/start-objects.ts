@@ -41,6 +41,7 @@ export interface Stores {
   readonly objects: ObjectStore;
   readonly multipart: MultipartStore;
   readonly restorer: Restorer;
+  readonly objectContext: ObjectContext;
   readonly buckets: BucketStore;
   readonly view: LocalView;
 }
@@ -99,6 +100,7 @@ export function createStores(context: ReadContext): Stores {
     objects: createObjectStore(context),
     multipart: createMultipartStore(context),
     restorer: createRestorer(context),
+    objectContext: context,
     buckets: createBucketStore({ metadata, clock, random }),
     view: metadata.buckets,
   };

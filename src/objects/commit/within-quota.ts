@@ -112,6 +112,24 @@ export function commitObjectWithinQuota<T>(
   });
 }
 
+/** A rename adds only what snapshots retain of its two keys. */
+export function commitMoveWithinQuota<T>(
+  context: ObjectContext,
+  { bucket, key }: ObjectLocator,
+  sourceKey: string,
+  commit: () => Promise<T>,
+): Promise<T> {
+  const { quotas } = context.metadata;
+  if (!quotas.isLimited(bucket)) return commit();
+  const { target, replaced } = objectWrite(context, { bucket, key }, { size: 0 });
+  const retained = (): number =>
+    retainedBytes(context, { bucket, key }) + retainedBytes(context, { bucket, key: sourceKey });
+  const source = context.metadata.objects.peek(addressOf({ bucket, key: sourceKey }))?.record;
+  const added = source === undefined ? NO_CHARGE : objectCharge(source);
+  const write = { bucket, target, added, replaced: () => plus(added, replaced()), retainedBytes: retained };
+  return quotas.commit(write, commit);
+}
+
 async function holding<T>(
   reserving: Promise<Reservation>,
   write: (reservation: Reservation) => Promise<T>,

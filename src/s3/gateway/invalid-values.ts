@@ -43,6 +43,8 @@ const REQUEST_WORDS: Readonly<Record<string, (value: string) => string>> = {
 export function missingValue(name: string): S3Error | undefined {
   if (name === 'partNumber')
     return invalidArgument('This operation does not accept a request without a partNumber.', name, '');
+  if (name === 'x-amz-rename-source')
+    return invalidArgument('A rename needs the header x-amz-rename-source: bucket/key', name, '');
   if (name !== 'x-amz-object-attributes') return undefined;
   const words = `The ${name} header specifying the attributes to be retrieved is either missing or empty`;
   return new S3Error('InvalidRequest', words);
@@ -82,7 +84,7 @@ const OF_COPY = [
   `${EVENT_HOLD}-duration-days`,
   `${EVENT_HOLD}-duration-years`,
 ];
-const OF_WRITE = ['x-amz-copy-source', ...OF_COPY];
+const OF_WRITE = ['x-amz-copy-source', 'x-amz-rename-source', ...OF_COPY];
 const OF_DELETION = ['x-amz-mfa'];
 
 const UNSUPPORTED: ReadonlyMap<OperationName, readonly string[]> = new Map<OperationName, readonly string[]>([

@@ -35,6 +35,7 @@ import {
   exampleOf,
   installSetting,
   membersOf,
+  OUTCOMES,
   replicationTo,
   requestOf,
   stateOf,
@@ -57,13 +58,6 @@ const TESTED_BY_NAME = ['ListBuckets', 'ListBucketUsage', 'OptionsObject', 'Reso
 
 /** Anonymous by design; test/cluster/console/sign-in-api.test.ts covers them. */
 const SIGN_IN = ['ListSignInProviders', 'StartSignIn', 'FinishSignIn'];
-
-/** Where the foreign tenant is not told AccessDenied, or the owner gets an error that follows authorization. */
-const OUTCOMES = {
-  CreateBucket: { otherTenant: 'BucketAlreadyExists', owner: 'BucketAlreadyOwnedByYou' },
-  DeleteBucket: { owner: 'BucketNotEmpty' },
-  RestoreObject: { owner: 'InvalidObjectState' },
-};
 
 /** A request for each admin operation that changes something. The others are sent their published example. */
 const ADMIN_REQUESTS = {

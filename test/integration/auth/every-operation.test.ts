@@ -168,6 +168,7 @@ const ROWS: readonly Row[] = [
   row('GetObjectTagging', 'GetObjectVersionTagging', { ...K, VersionId: 'null' }),
   row('PutObjectTagging', 'PutObjectTagging', { ...K, ...TAGS }),
   row('DeleteObjectTagging', 'DeleteObjectTagging', K),
+  row('RenameObject', 'PutObject GetObject DeleteObject', { ...B, Key: 'copy', RenameSource: 'table/k' }),
   row('CopyObject', 'PutObject GetObject', { ...B, Key: 'copy', CopySource: 'table/k' }),
   row('CopyObject', 'PutObject GetObjectVersion', {
     ...B,

@@ -117,6 +117,27 @@ async function copy(attempt, { call, chance, world }, bucket, objects) {
     attempt.learn([data], `UploadPartCopy ${CopySource}`);
 }
 
+/**
+ * Other callers read the bucket meanwhile, so the caller renames a duplicate of an object. The rules of the old
+ * name no longer apply afterwards, so it has learned all that the object contains.
+ */
+async function rename(attempt, { call, chance, world }) {
+  const objects = world.readable();
+  if (world.versioned || objects.length === 0) return;
+  const { bench, bucket: Bucket } = world;
+  const object = chance.pick(objects);
+  const [source, Key] = [object.key.slice(0, 2), chance.pick(FOLDERS)].map(
+    (at) => at + bench.newName('moved'),
+  );
+  await world.writeDuplicate({ ...object, key: source });
+  const own = new Attempt();
+  await readObjects(own, call, Bucket, [{ ...object, key: source }]);
+  if (await attempt.ask(call, 'RenameObject', { Bucket, Key, RenameSource: source }))
+    await learnContent(attempt, world, { Bucket, keys: [Key] }, `RenameObject ${source}`);
+  for (const key of [source, Key]) await bench.owner('DeleteObject', { Bucket, Key: key });
+  return own.learned;
+}
+
 async function fork(attempt, { call, world }) {
   const { bench, bucket, snapshot } = world;
   const Bucket = bench.newName(SINK);
@@ -217,12 +238,12 @@ function diff(attempt, { call, world: { bucket: BucketName, snapshot } }) {
  *   - `direct`: those that GetObject, GetObjectTagging and the listings of the bucket reveal.
  *   - `ifCurrent`: those that these requests would reveal if every object of the history were still current.
  *   - `snapshot`: `direct`, and those that the same requests reveal in the snapshot.
- *   - `HTTP`: those that `run` returns.
+ *   - `own`: those that `run` returns.
  * `live` paths need the bucket. A check samples the paths, except those that are cheap. Other accounts try
  * those `forOutsiders` more often. `operations` are those that the path covers.
  */
 export const PATHS = {
-  NATS: { within: 'HTTP', live: true, run: nats },
+  NATS: { within: 'own', live: true, run: nats },
   'other reads': {
     within: 'direct',
     live: true,
@@ -246,6 +267,7 @@ export const PATHS = {
     run: (attempt, caller) =>
       copy(attempt, caller, caller.world.snapshot.alias, caller.world.snapshot.objects),
   },
+  rename: { isCheap: true, within: 'own', live: true, operations: ['RenameObject'], run: rename },
   diff: { within: 'snapshot', operations: ['DiffSnapshots'], run: diff },
   fork: { within: 'snapshot', operations: ['ForkBucket'], run: fork },
   restore: { within: 'snapshot', operations: ['RestoreSnapshot'], run: dryRestore },

@@ -141,6 +141,10 @@ export class World {
     this.objects.push({ ...object, versionId: VersionId });
   }
 
+  writeDuplicate(object) {
+    return this.#write(object, 'private');
+  }
+
   #write(object, ACL) {
     const { key: Key, data } = object;
     const Tagging =
@@ -339,7 +343,7 @@ export class World {
       this.#record(path, attempt);
       requireWithin(
         attempt,
-        within === 'HTTP' ? [ownBound] : bounds[within],
+        within === 'own' ? [ownBound ?? new Map()] : bounds[within],
         `${caller.name} learns more through "${path}" than directly`,
       );
     }

@@ -14,6 +14,14 @@ export const BUCKET_OPERATIONS = Object.values(operations).filter(
     'Bucket' in membersOf(operation) && operation.http !== undefined && !('Snapshot' in membersOf(operation)),
 );
 
+/** Where the foreign tenant is not told AccessDenied, or the owner gets an error that follows authorization. */
+export const OUTCOMES = {
+  CreateBucket: { otherTenant: 'BucketAlreadyExists', owner: 'BucketAlreadyOwnedByYou' },
+  DeleteBucket: { owner: 'BucketNotEmpty' },
+  RenameObject: { owner: 'InvalidRequest' },
+  RestoreObject: { owner: 'InvalidObjectState' },
+};
+
 let buckets = 0;
 
 /** A new bucket with ACLs and Object Lock, and so with versioning. */
@@ -73,6 +81,7 @@ const OVERRIDES = {
     Policy: exampleOf(operations.PutBucketPolicy).Policy.replace('photos', Bucket),
   }),
   PutBucketReplication: ({ Bucket }) => replicationTo('remote', Bucket),
+  RenameObject: ({ Key }) => ({ Key: 'renamed', RenameSource: Key }),
   UpdateObjectEncryption: ({ kmsKey }) => ({ ObjectEncryption: { SSEKMS: { KMSKeyArn: kmsKey.arn } } }),
 };
 /** Members of the examples that would narrow a listing or contradict the victim's body. */

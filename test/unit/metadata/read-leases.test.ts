@@ -76,9 +76,10 @@ function acknowledge(id, changed = {}) {
 
 /** Delivers one batch as the follower of the view does. `skipped` messages before it were dropped by the stream. */
 function deliver(changes, { skipped = 0, isSafe = true } = {}) {
-  const messages = changes.map(([subject, payload = Buffer.alloc(0)], index) => ({
+  const messages = changes.map(([subject, payload = Buffer.alloc(0), beginsPair], index) => ({
     subject,
     payload,
+    beginsPair,
     sequence: feed.position + skipped + index + 1,
   }));
   const applied = messages.at(-1).sequence;
@@ -199,6 +200,14 @@ describe('a hold', () => {
     expect([isKeyHeld('chunks/2'), isHeld({ bucket: 'disks', prefix: 'st' })]).toEqual([false, false]);
     await clock.advance(2);
     expect(holds.isHolding).toBe(false);
+  });
+
+  test.each([
+    ['chunks/1', 'elsewhere'],
+    ['state', 'chunks/1'],
+  ])('covers both keys when %s is renamed to %s', (from, to) => {
+    deliver([[...object(to, someObject()), true], object(from), object('later', OBJECT)]);
+    expect([from, to, 'later'].map((key) => isKeyHeld(key))).toEqual([true, true, false]);
   });
 
   test('is not made for a new key, moved shards, other keys or other buckets', () => {
@@ -439,6 +448,7 @@ describe('a reply', () => {
     ['Watch', { Bucket: 'disks' }, '', true],
     ['CopyObject', { Bucket: 'plain', Key, CopySource: '/disks/chunks%2F1' }, 'NoSuchKey', true],
     ['CopyObject', { Bucket: 'plain', Key, CopySource: 'malformed' }, 'InvalidArgument', false],
+    ['RenameObject', { Bucket: 'disks', Key: 'new', RenameSource: Key }, 'NoSuchKey', true],
     ['PutObject', { Bucket: 'disks', Key: 'chunks/2' }, '', false],
     ['HeadBucket', { Bucket: 'disks' }, '', false],
   ])('to %s %j after a deletion', async (operation, parameters, refusal, isExpected) => {

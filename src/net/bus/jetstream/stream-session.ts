@@ -55,7 +55,7 @@ export interface TailMessage {
   readonly caller?: string;
   /** The writer noted that no listing showed the record before. */
   readonly wasAbsent?: boolean;
-  /** The next message is the other half of the same change. Nobody may see one without the other. */
+  /** The next message is the other half of the same change. A reader must see both or neither. */
   readonly beginsPair?: boolean;
   /** The id of the append or the batch; empty if the message has none. */
   readonly messageId?: string;

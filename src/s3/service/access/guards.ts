@@ -6,6 +6,7 @@ import type { OperationCall, OperationReply } from '../../../net/bus/rpc/operati
 import { whenResolved, whenSettled, type MaybePromise } from '../../../base/core/maybe-promise.ts';
 import { parseCopySource } from '../../../contracts/copy-source.ts';
 import { operations } from '../../../contracts/operations.ts';
+import { renamedKeyOf } from '../../../contracts/rename-source.ts';
 import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
 import { isReadableBucketName } from '../../../contracts/snapshot-buckets.ts';
 import { type ServiceParts, mapHandlers, type OperationTable } from '../handler.ts';
@@ -78,7 +79,8 @@ const REVEALING_CODES: ReadonlySet<string> = new Set(['NoSuchKey', 'NoSuchVersio
 
 /** The key whose existence the operation's error could reveal. */
 function keyToConceal({ parameters }: OperationCall): Hidden | undefined {
-  const { Bucket: bucketName, Key: key, CopySource: source } = parameters;
+  const { Bucket: bucketName, CopySource: source } = parameters;
+  const key = renamedKeyOf(parameters) ?? parameters['Key'];
   if (typeof source === 'string') return parseCopySource(source);
   if (typeof bucketName !== 'string') return undefined;
   return typeof key === 'string' ? { bucketName, key } : { bucketName };

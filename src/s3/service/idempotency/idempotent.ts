@@ -4,6 +4,8 @@
 // A key is scoped to the account, principal and operation, and a retry must have the same parameters and
 // body. Only successful replies are stored. A failed request has changed nothing or is safe to run again, so
 // it releases its key. Sessions share a key only if they have the same name and permissions.
+//
+// The key is a header of the NATS request, or the `ClientToken` of an operation that has one at AWS.
 
 import { createHash } from 'node:crypto';
 import type {
@@ -13,7 +15,7 @@ import type {
   OperationReply,
 } from '../../../net/bus/rpc/operation.ts';
 import { operations } from '../../../contracts/operations.ts';
-import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
 import { IDEMPOTENCY_KEY_CHARS_MAX } from '../../../base/core/limits.ts';
 import type { SessionClaims } from '../../../contracts/sessions.ts';
 import { mapHandlers, type OperationTable, type ServiceParts } from '../handler.ts';
@@ -41,15 +43,22 @@ function idempotent(
   sessions: ServiceParts['sessions'],
 ): OperationHandler {
   return async (call) => {
-    const { idempotencyKey, sessionToken } = call.context;
+    const { accountId, sessionToken } = call.context;
+    // SDKs add a token by themselves, and the operation refuses an anonymous caller with its own error.
+    const token =
+      accountId === undefined ? undefined : (call.parameters['ClientToken'] as string | undefined);
+    const idempotencyKey = token ?? call.context.idempotencyKey;
     if (idempotencyKey === undefined) return handler(call);
     requireUsable(call.context, idempotencyKey);
     // This also refuses a session that has ended.
     const identity = sessionToken === undefined ? undefined : await sessions.identityOf(sessionToken);
-    const standing = await store.enter(
-      scopeOf(call, idempotencyKey, identity?.session),
-      fingerprintOfCall(call),
-    );
+    const standing = await store
+      .enter(scopeOf(call, idempotencyKey, identity?.session), fingerprintOfCall(call))
+      .catch((error: unknown) => {
+        const isOfToken =
+          token !== undefined && isS3Error(error) && error.code === 'IdempotentParameterMismatch';
+        throw isOfToken ? new S3Error('IdempotencyParameterMismatch') : error;
+      });
     return standing.kind === 'done' ? replay(standing.record, call) : perform(handler, call, standing.claim);
   };
 }

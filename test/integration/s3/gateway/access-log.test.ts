@@ -317,6 +317,11 @@ describe('every read and deletion is logged', () => {
     expect((await jsonLines())[0].copy_source).toEqual({ bucket: Bucket, key: 'k', version_id: 'null' });
   });
 
+  test('both names of a rename', async () => {
+    await expect(send('RenameObject', { Key: 'new', RenameSource: 'old' })).rejects.toThrow();
+    expect((await awsLines(2)).map(brief).join()).toMatch(/RENAME_OBJECT new 404.*_SOURCE old 404/);
+  });
+
   test('each key of a quiet batch deletion, with its own outcome', async () => {
     await policyOn(Bucket, {
       Effect: 'Deny',

@@ -1,0 +1,122 @@
+// Moves the record of an object to another key of its bucket. No data moves.
+//
+// Invariants:
+//   1. The commit expects the source record that was authorized and checked against the preconditions. Its
+//      blobs are therefore still referenced, and no later write of the source is lost.
+//   2. The commit has the condition that the bucket is unchanged (objects/commit/bucket-condition.ts), so a
+//      delayed rename cannot replace or remove a version after versioning was enabled.
+
+import type { EventCaller } from '../../contracts/event-caller.ts';
+import type { ObjectRecord } from '../../contracts/records.ts';
+import type { Expectation, Versioned } from '../../metadata/metadata-store.ts';
+import { bucketSurvivedCommit, bucketUnchanged } from '../../objects/commit/bucket-condition.ts';
+import { withCaller } from '../../objects/commit/commit-note.ts';
+import { versioningOf } from '../../objects/commit/next-version.ts';
+import { countsRemovedNode, withoutRemovedNodes } from '../../objects/commit/removed-nodes.ts';
+import { retryCommit } from '../../objects/commit/retry-commit.ts';
+import { commitMoveWithinQuota } from '../../objects/commit/within-quota.ts';
+import { evaluateReadConditions, unconditional } from '../../objects/conditions.ts';
+import type { ObjectContext } from '../../objects/object-context.ts';
+import type { Conditions, ObjectLocator } from '../../objects/object-store.ts';
+import { addressOf } from '../../objects/read/find-record.ts';
+import { journalMissing } from '../../objects/write/after-write.ts';
+
+/** `key` is the new name. */
+export interface RenameRequest extends ObjectLocator {
+  readonly conditions: Conditions;
+  readonly source: { readonly key: string; readonly conditions: Conditions };
+  /** Called after both records were read. It throws unless the caller may rename this object. */
+  readonly permit: (source: ObjectRecord) => Promise<void>;
+  readonly caller: EventCaller | undefined;
+  readonly requestId: string;
+  /** The same for all retries of a request that has an idempotency key. The new record carries it. */
+  readonly retryId: string | undefined;
+}
+
+export type RenameOutcome =
+  | { readonly kind: 'renamed'; readonly sizeBytes: number }
+  | { readonly kind: 'precondition-failed'; readonly of: 'source' | 'destination' }
+  | { readonly kind: 'no-such-key' | 'no-such-bucket' | 'versioned' | 'not-finalized' | 'conflict' };
+
+type Attempt = RenameOutcome | { readonly kind: 'raced' };
+
+interface Decision {
+  readonly source: Versioned<ObjectRecord>;
+  /** What the commit expects at the new name. */
+  readonly expected: Expectation;
+  readonly isBucketUnchanged: () => boolean;
+}
+
+export async function renameObject(context: ObjectContext, request: RenameRequest): Promise<RenameOutcome> {
+  // A node of an earlier release could show one half of the rename.
+  if (!context.metadata.members.isFinalized) return { kind: 'not-finalized' };
+  return retryCommit<RenameOutcome>(context, request.conditions, () => tryToRename(context, request));
+}
+
+async function tryToRename(context: ObjectContext, request: RenameRequest): Promise<Attempt> {
+  const { metadata } = context;
+  const { bucket, conditions } = request;
+  const isBucketUnchanged = bucketUnchanged(metadata, bucket);
+  if (versioningOf(context, bucket) !== undefined) return { kind: 'versioned' };
+  const source = await metadata.objects.get(addressOf({ bucket, key: request.source.key }));
+  const target = await metadata.objects.get(addressOf(request));
+  if (!isBucketUnchanged()) return { kind: 'raced' };
+  if (source === undefined) return explainAbsence(request, target?.record);
+  await request.permit(source.record);
+  if (evaluateReadConditions(request.source.conditions, source.record) !== 'proceed')
+    return { kind: 'precondition-failed', of: 'source' };
+  if (!holdAtDestination(conditions, target?.record))
+    return { kind: 'precondition-failed', of: 'destination' };
+  const found = target === undefined ? 'absent' : { revision: target.revision };
+  const decision = {
+    source,
+    expected: unconditional(conditions) ? 'any' : found,
+    isBucketUnchanged,
+  } as const;
+  return commitMoveWithinQuota(context, request, request.source.key, () =>
+    commit(context, request, decision),
+  );
+}
+
+/** An earlier try may have been committed by a node that failed before it stored the reply. */
+function explainAbsence({ retryId }: RenameRequest, target: ObjectRecord | undefined): RenameOutcome {
+  return target !== undefined && target.request === retryId
+    ? { kind: 'renamed', sizeBytes: target.size }
+    : { kind: 'no-such-key' };
+}
+
+function holdAtDestination(conditions: Conditions, record: ObjectRecord | undefined): boolean {
+  if (record === undefined) return (conditions.ifMatch ?? conditions.ifModifiedSince) === undefined;
+  return evaluateReadConditions(conditions, record) === 'proceed';
+}
+
+async function commit(
+  context: ObjectContext,
+  request: RenameRequest,
+  { source, expected, isBucketUnchanged }: Decision,
+): Promise<Attempt> {
+  const { metadata } = context;
+  const { requestId } = request;
+  // The upload id belongs to the old key, where it identifies a repeated completion.
+  const { upload: _upload, ...kept } = withoutRemovedNodes(context, source.record, 'none');
+  const address = addressOf(request);
+  const outcome = await metadata.objects.move(address, {
+    record: { ...kept, request: request.retryId ?? requestId },
+    expected,
+    note: withCaller(context, request, { kind: 'copied' }),
+    from: {
+      key: request.source.key,
+      revision: source.revision,
+      note: withCaller(context, request, undefined),
+    },
+    condition: () => isBucketUnchanged() && !countsRemovedNode(context, kept.blobs),
+  });
+  if (outcome.kind === 'conflict') return { kind: 'raced' };
+  const { revision } = outcome;
+  if (!(await bucketSurvivedCommit(metadata, request, revision))) {
+    await metadata.objects.remove(address, requestId, { revision });
+    return { kind: 'no-such-bucket' };
+  }
+  journalMissing(context, request, kept.blobs);
+  return { kind: 'renamed', sizeBytes: kept.size };
+}
