@@ -102,7 +102,6 @@ const lifecycleRule = fields(
     Expiration: fields({}, { Days: count, Date: text, ExpiredObjectDeleteMarker: flag }),
     NoncurrentVersionExpiration: fields({}, { NoncurrentDays: count, NewerNoncurrentVersions: count }),
     AbortIncompleteMultipartUpload: fields({}, { DaysAfterInitiation: count }),
-    /** Stored and returned, but without effect, because this store has one storage class. */
     Transitions: list(fields({ StorageClass: text }, { Days: count, Date: text })),
     NoncurrentVersionTransitions: list(
       fields({ StorageClass: text }, { NoncurrentDays: count, NewerNoncurrentVersions: count }),
@@ -213,11 +212,13 @@ export const settings = fields(
     quota,
     rateLimit,
     fastReads,
+    /** The class of new objects whose request names none. Absent: STANDARD. */
+    storageClass: text,
     logging,
     cors: fields({ CORSRules: list(corsRule) }, {}),
     tags: list(tag),
     encryption: fields({ Rules: list(encryptionRule) }, {}),
-    /** The minimum size is stored as given. It has no effect, because transitions have none. */
+    /** The minimum size is stored as given. Its two values differ only for archive classes. */
     lifecycle: fields({ Rules: list(lifecycleRule) }, { TransitionDefaultMinimumObjectSize: text }),
     notification,
     replication: fields({ Role: text, Rules: list(replicationRule) }, {}),

@@ -13,6 +13,7 @@ export const EVENT_NAMES = [
   'ObjectRemoved:DeleteMarkerCreated',
   'LifecycleExpiration:Delete',
   'LifecycleExpiration:DeleteMarkerCreated',
+  'LifecycleTransition',
 ] as const;
 
 export interface Destination {

@@ -319,7 +319,7 @@ export const newObject = {
     .optional(),
   StorageClass: text(
     64,
-    'Stored as a label, with no other effect: STANDARD, STANDARD_IA, ONEZONE_IA, INTELLIGENT_TIERING, REDUCED_REDUNDANCY or GLACIER_IR; others are InvalidStorageClass.',
+    'Places the object if the operator has defined the class. Absent: the default of the bucket. STANDARD, STANDARD_IA, ONEZONE_IA, INTELLIGENT_TIERING, REDUCED_REDUNDANCY or GLACIER_IR; others are InvalidStorageClass.',
   )
     .header('x-amz-storage-class')
     .optional(),

@@ -20,6 +20,11 @@ export interface Calendar {
 
 export const AWS_CALENDAR: Calendar = { dayMs: DAY_MS, roundsToMidnight: true };
 
+/** `debugDayMs` is the setting that shortens a day. */
+export function calendarOf({ debugDayMs }: { readonly debugDayMs?: number }): Calendar {
+  return debugDayMs === undefined ? AWS_CALENDAR : { dayMs: debugDayMs, roundsToMidnight: false };
+}
+
 /** The fields that a rule's filter examines. A delete marker lacks the optional ones. */
 export interface Candidate {
   readonly key: string;
@@ -54,7 +59,7 @@ export function currentExpiry(
   calendar: Calendar,
 ): Due | undefined {
   return earliest(rules, object, ({ Expiration: expiration }) =>
-    expirationMs(expiration, object.modifiedMs, calendar),
+    currentActionMs(expiration, object.modifiedMs, calendar),
   );
 }
 
@@ -67,7 +72,7 @@ export function loneMarkerExpiry(
   return earliest(rules, { key: marker.key }, ({ Expiration: expiration }) =>
     expiration?.ExpiredObjectDeleteMarker === true
       ? marker.modifiedMs
-      : expirationMs(expiration, marker.modifiedMs, calendar),
+      : currentActionMs(expiration, marker.modifiedMs, calendar),
   );
 }
 
@@ -77,11 +82,20 @@ export function noncurrentExpiry(
   version: Noncurrent,
   calendar: Calendar,
 ): Due | undefined {
-  return earliest(rules, version, ({ NoncurrentVersionExpiration: action }) => {
-    if (action === undefined || version.newer < (action.NewerNoncurrentVersions ?? 0)) return undefined;
-    const { NoncurrentDays: days } = action;
-    return days === undefined ? version.sinceMs : afterDays(version.sinceMs, days, calendar);
-  });
+  return earliest(rules, version, ({ NoncurrentVersionExpiration: action }) =>
+    noncurrentActionMs(action, version, calendar),
+  );
+}
+
+/** When the expiration or transition of a noncurrent version is due. */
+export function noncurrentActionMs(
+  action: LifecycleRule['NoncurrentVersionExpiration'],
+  version: Noncurrent,
+  calendar: Calendar,
+): number | undefined {
+  if (action === undefined || version.newer < (action.NewerNoncurrentVersions ?? 0)) return undefined;
+  const { NoncurrentDays: days } = action;
+  return days === undefined ? version.sinceMs : afterDays(version.sinceMs, days, calendar);
 }
 
 /** When an upload that is neither completed nor aborted is aborted. */
@@ -134,13 +148,14 @@ function earliest(
   return first;
 }
 
-function expirationMs(
-  expiration: LifecycleRule['Expiration'],
+/** When the expiration or transition of a current version is due. */
+export function currentActionMs(
+  action: LifecycleRule['Expiration'],
   modifiedMs: number,
   calendar: Calendar,
 ): number | undefined {
-  if (expiration?.Date !== undefined) return Date.parse(expiration.Date);
-  return expiration?.Days === undefined ? undefined : afterDays(modifiedMs, expiration.Days, calendar);
+  if (action?.Date !== undefined) return Date.parse(action.Date);
+  return action?.Days === undefined ? undefined : afterDays(modifiedMs, action.Days, calendar);
 }
 
 /**

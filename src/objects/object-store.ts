@@ -11,6 +11,7 @@ import type { Requested } from './commit/commit-note.ts';
 import type { CustomerKey, KeyRefusal, DecryptionKeys } from './customer-key.ts';
 import type { EventNote } from '../metadata/log/event-note.ts';
 import type {
+  ListedVersion,
   ListedFields,
   ListPage,
   ListQuery,
@@ -224,6 +225,14 @@ export type ReviseOutcome =
   /** Concurrent writes won every attempt. */
   | { readonly kind: 'conflict' };
 
+export interface TransitionRequest extends ObjectLocator, Requested {
+  /** The version as it was listed. If it has changed since, nothing is written. */
+  readonly version: ListedVersion;
+  readonly storageClass: string;
+  /** Whether the lifecycle rule is still in force. */
+  readonly isInForce: () => boolean;
+}
+
 /** A query of the view, with the bucket's record in place of its id. */
 export type ListRequest<Query = ListQuery> = Omit<Query, 'bucketId'> & { readonly bucket: BucketRecord };
 
@@ -241,6 +250,8 @@ export interface ObjectStore {
   remove(request: RemoveRequest): Promise<RemoveOutcome>;
   /** Changes the attributes of a version. Its data, ETag and modification time do not change. */
   revise(request: ReviseRequest): Promise<ReviseOutcome>;
+  /** Changes only the storage class of a version. Resolves with whether it did. */
+  transition(request: TransitionRequest): Promise<boolean>;
   list(request: ListRequest): Promise<ListOutcome>;
   listVersions(request: ListRequest<VersionQuery>): Promise<ListOutcome<VersionPage>>;
   /** The same page with only the fields that S3 listings show. */

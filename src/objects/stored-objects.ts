@@ -7,6 +7,7 @@ import { listSnapshot, listSnapshotVersions } from './read/snapshot-records.ts';
 import { putObject } from './write/put-object.ts';
 import { removeObject } from './commit/remove-object.ts';
 import { reviseObject } from './commit/revise-object.ts';
+import { transitionObject } from './commit/transition-object.ts';
 import type { ObjectContext } from './object-context.ts';
 import type { ObjectStore } from './object-store.ts';
 import { forkKey } from './restore/fork-key.ts';
@@ -21,6 +22,7 @@ export function createObjectStore(context: ReadContext): ObjectStore {
     head: (request) => headObject(context, request),
     remove: (request) => removeObject(context, request),
     revise: (request) => reviseObject(context, request),
+    transition: (request) => transitionObject(context, request),
     list: (request) =>
       isSnapshotBucket(request.bucket)
         ? listSnapshot(context, request.bucket, request)

@@ -23,6 +23,7 @@ const lifecycle = object(
     noncurrent: counter('Noncurrent versions permanently deleted.'),
     markers: counter('Expired delete markers removed.'),
     uploads: counter('Uploads aborted.'),
+    transitioned: counter('Versions that were given another storage class.').optional(),
     passed_over: counter(
       'Due items skipped because they changed or were locked. The next pass evaluates them again.',
     ),

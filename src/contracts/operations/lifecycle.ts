@@ -85,7 +85,7 @@ const lifecycleRule = <Needed extends boolean>(ID: Shape<string, Needed>) =>
       Transitions: list(
         16,
         transition,
-        'Storage class transitions of current versions. Stored without effect: there is one class.',
+        'Storage class transitions of current versions. They take effect for a class that the operator has applied.',
       )
         .element('Transition')
         .optional(),
@@ -103,7 +103,7 @@ const bucketLifecycleConfiguration = object(
 
 const minimumSize = text(
   64,
-  '`all_storage_classes_128K` or `varies_by_storage_class`; stored without effect.',
+  '`all_storage_classes_128K` or `varies_by_storage_class`; with both, an object below 128 KiB moves only by a rule that filters on the size.',
 )
   .header('x-amz-transition-default-minimum-object-size')
   .optional();
@@ -125,7 +125,9 @@ export const getBucketLifecycleConfiguration = operation('GetBucketLifecycleConf
 export const putBucketLifecycleConfiguration = operation('PutBucketLifecycleConfiguration', {
   kind: 'change',
   about: 'Replaces the lifecycle rules of a bucket.',
-  support: { partly: 'transitions are stored but move no data' },
+  support: {
+    partly: 'transitions move data only to a [class](storage-classes.md) that the operator has applied',
+  },
   http: 'PUT bucket?lifecycle',
   action: 's3:PutLifecycleConfiguration',
   errors: [...BUCKET_RULES_ERRORS, 'InvalidStorageClass'],

@@ -177,6 +177,7 @@ const NAMES: ReadonlyMap<string, string> = new Map([
   ['TagResource', 'REST.POST.TAGGING'],
   ['UntagResource', 'REST.DELETE.TAGGING'],
   ['ExpireObject', 'S3.EXPIRE.OBJECT'],
+  ['TransitionObject', 'S3.TRANSITION.OBJECT'],
   ['CreateDeleteMarker', 'S3.CREATE.DELETEMARKER'],
 ]);
 

@@ -1,8 +1,9 @@
-// Records the reads and deletions that the cluster makes by itself: replication and lifecycle expiry.
+// Records the reads and changes that the cluster makes by itself: replication and lifecycle actions.
 
 import type { AccessRecord } from '../../s3/gateway/access-record.ts';
 import type { StoreCall } from '../../s3/gateway/running-requests.ts';
 import type { GetRequest, ObjectStore } from '../../objects/object-store.ts';
+import { versionName } from '../../metadata/subjects.ts';
 import type { AccessSink } from './service-calls.ts';
 
 type Facts = Pick<AccessRecord, 'via' | 'principal' | 'method' | 'operation' | 'status'> &
@@ -13,8 +14,8 @@ const EXPIRY = { via: 'lifecycle', principal: 'AmazonS3', method: 'DELETE', stat
 const REPLICATION = { via: 'replication', principal: 's3-replication', method: 'GET' } as const;
 
 /**
- * The store for lifecycle rules. It records every version that they delete and every delete marker that they
- * add.
+ * The store for lifecycle rules. It records every version that they delete or transition, and every delete
+ * marker that they add.
  */
 export function withLoggedExpiry(objects: ObjectStore, sink: AccessSink): ObjectStore {
   return {
@@ -26,6 +27,14 @@ export function withLoggedExpiry(objects: ObjectStore, sink: AccessSink): Object
       const operation = isMarked ? 'CreateDeleteMarker' : 'ExpireObject';
       record(sink, request, { ...EXPIRY, operation, requestId: request.requestId });
       return outcome;
+    },
+    transition: async (request) => {
+      if (!(await objects.transition(request))) return false;
+      const { bucket, key, version, caller } = request;
+      const named = version.record.versionId !== undefined && { versionId: versionName(version.record) };
+      const facts = { method: 'PUT', operation: 'TransitionObject', requestId: caller?.requestId ?? '' };
+      record(sink, { bucket, key, ...named }, { ...EXPIRY, ...facts, status: 200 });
+      return true;
     },
   };
 }

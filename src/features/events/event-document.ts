@@ -35,6 +35,7 @@ const UNKNOWN_ADDRESS = '0.0.0.0';
 /** Returns undefined for a change that is not an S3 event. */
 export function eventNameOf({ record, note }: Pick<ObjectChange, 'record' | 'note'>): EventName | undefined {
   if (note?.kind === 'revised') return undefined;
+  if (note?.kind === 'transitioned') return 'LifecycleTransition';
   if (note?.kind === 'expired') return expiryNameOf(record, note.version);
   if (record === undefined || note?.kind === 'removed') return 'ObjectRemoved:Delete';
   return record.deleteMarker === true ? 'ObjectRemoved:DeleteMarkerCreated' : creationNameOf(record, note);
@@ -66,6 +67,7 @@ export function accountEventSubject(bucket: BucketRecord, name: EventName): stri
 }
 
 function kindOf(name: EventName): string {
+  if (name === 'LifecycleTransition') return 'transitioned';
   return name.startsWith('ObjectCreated') ? 'created' : 'removed';
 }
 
@@ -114,14 +116,13 @@ function isRemoval(name: EventName): boolean {
 }
 
 function objectOf({ key, record, note, sequence }: ObjectChange, name: EventName): EventObject {
-  const isMade = name.startsWith('ObjectCreated');
   const ownVersion = record?.versionId === undefined ? undefined : versionName(record);
   const gone = note?.kind === 'removed' || note?.kind === 'expired' ? note.version : undefined;
   const versionId = isRemoval(name) ? gone : ownVersion;
   return {
     // Form encoding: a space becomes a plus.
     key: encodeURIComponent(key).replaceAll('%20', '+').replaceAll('%2F', '/'),
-    ...(isMade && record !== undefined && { size: record.size, eTag: record.etag }),
+    ...(kindOf(name) !== 'removed' && record !== undefined && { size: record.size, eTag: record.etag }),
     ...(versionId !== undefined && { versionId }),
     sequencer: sequence.toString(16).toUpperCase().padStart(SEQUENCER_DIGITS, '0'),
   };

@@ -355,9 +355,10 @@ class Following {
     name: { readonly kind: 'object' | 'version'; readonly key: Buffer },
   ): ObjectChange | undefined {
     const note = decodeNote(message.note);
-    // Versions enter and leave the archive in commits of the current version. Only removals from it are
-    // events.
-    if (name.kind === 'version' && note?.kind !== 'removed' && note?.kind !== 'expired') return undefined;
+    // Versions enter and leave the archive in commits of the current version. Only removals from it and
+    // transitions are events.
+    if (name.kind === 'version' && !['removed', 'expired', 'transitioned'].includes(note?.kind ?? ''))
+      return undefined;
     const record = message.payload.length === 0 ? undefined : decodeObject(message.payload);
     const { sequence, storedMs = this.#parts.clock.nowMs() } = message;
     const key = name.key.toString('utf8');

@@ -9,6 +9,7 @@ const COPIED = 'copied';
 const POSTED = 'posted';
 const REMOVED = 'removed ';
 const EXPIRED = 'expired';
+const TRANSITION = 'transitioned';
 
 export type EventNote = Cause & { readonly caller?: EventCaller };
 
@@ -21,6 +22,8 @@ type Cause =
   | { readonly kind: 'copied' }
   /** Uploaded by a browser form. */
   | { readonly kind: 'posted' }
+  /** A lifecycle rule changed the storage class. */
+  | { readonly kind: 'transitioned' }
   /** This version (an id or `null`) was deleted permanently. */
   | { readonly kind: 'removed'; readonly version: string }
   /**
@@ -29,6 +32,7 @@ type Cause =
   | { readonly kind: 'expired'; readonly version?: string };
 
 export const REVISED: EventNote = { kind: 'revised' };
+export const TRANSITIONED: EventNote = { kind: 'transitioned' };
 
 /** The caller has a header of its own (contracts/event-caller.ts). */
 export function encodeNote(note: EventNote): string | undefined {
@@ -36,6 +40,7 @@ export function encodeNote(note: EventNote): string | undefined {
   if (note.kind === 'revised') return NONE;
   if (note.kind === 'copied') return COPIED;
   if (note.kind === 'posted') return POSTED;
+  if (note.kind === 'transitioned') return TRANSITION;
   if (note.kind === 'removed') return REMOVED + note.version;
   return note.version === undefined ? EXPIRED : `${EXPIRED} ${note.version}`;
 }
@@ -45,6 +50,7 @@ export function decodeNote(text: string | undefined): EventNote | undefined {
   if (text === NONE) return REVISED;
   if (text === COPIED) return { kind: 'copied' };
   if (text === POSTED) return { kind: 'posted' };
+  if (text === TRANSITION) return TRANSITIONED;
   if (text === EXPIRED) return { kind: 'expired' };
   if (text?.startsWith(`${EXPIRED} `) === true)
     return { kind: 'expired', version: text.slice(EXPIRED.length + 1) };

@@ -7,9 +7,9 @@ import { haveSameOrigins } from '../../contracts/blob-origin.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { versionName } from '../subjects.ts';
 
-/** Repair, rebalancing, re-encoding and replication change these fields. */
+/** Repair, rebalancing, re-encoding, lifecycle transitions and replication change these fields. */
 const IGNORED: ReadonlySet<string> = new Set([
-  ...['v', 'request', 'blobs'],
+  ...['v', 'request', 'blobs', 'storageClass'],
   ...['replication', 'copies', 'versionId', 'nullVersion'],
 ]);
 

@@ -57,18 +57,18 @@ export function versionTable({ log, view, read, catchUp }: TableParts) {
       return view.read((tables) => newestVersion(tables, bucketId, key));
     },
 
-    /** Changes an archived version. */
+    /** Changes an archived version. Without `note`, that causes no event. */
     put: (
       address: VersionAddress,
       record: ObjectRecord,
-      expected: Revision,
+      { revision, note = REVISED }: Revision & { readonly note?: EventNote | undefined },
       condition?: ViewCondition,
     ): Promise<CommitOutcome> =>
       log.commit({
         subject: subjectOf(address),
         record: encodeObject(record),
-        expected,
-        note: REVISED,
+        expected: { revision },
+        note,
         condition,
       }),
 

@@ -158,6 +158,7 @@ function pipelineOf(
     warnings: {
       accounts: parts.accounts,
       viewedBucket: (name) => metadata.viewedBucket(name),
+      storageClasses: () => config.storageClasses,
       runsLifecycle: config.maintenance.lifecycle.enabled,
       servesWebsites: config.website !== undefined,
       clock: runtime.clock,

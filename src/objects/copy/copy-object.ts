@@ -102,11 +102,12 @@ async function decide(
 /** Copying an older version onto its own key restores that version, so it is not pointless. */
 function isPointless(context: ObjectContext, request: CopyRequest): boolean {
   const { replace, checksum, tags, properties, source, bucket } = request;
-  const { storageClass, websiteRedirect } = properties ?? {};
-  const changes = [replace, checksum, tags, properties?.customerKey, storageClass, websiteRedirect];
+  const changes = [replace, checksum, tags, properties?.customerKey, properties?.websiteRedirect];
   const restores = source.versionId !== undefined && versioningOf(context, bucket) !== undefined;
-  const enciphers = request.namesEncryption === true;
-  return isOntoItself(request) && !restores && !enciphers && changes.every((change) => change === undefined);
+  const namesStorage = request.namesStorage === true;
+  return (
+    isOntoItself(request) && !restores && !namesStorage && changes.every((change) => change === undefined)
+  );
 }
 
 function isOntoItself({ bucket, key, source }: CopyRequest): boolean {

@@ -1,13 +1,14 @@
 // Scans one bucket and applies its lifecycle rules to objects, noncurrent versions, delete markers and
 // multipart uploads. The scan evaluates each version once, in listing order. lifecycle.ts schedules the
-// scans, and objects/expiry.ts interprets the rules.
+// scans, and objects/expiry.ts and objects/transitions.ts interpret the rules.
 //
 // Invariants:
-//   1. The scan evaluates records from a consistent listing and deletes each by compare-and-set on the listed
+//   1. The scan evaluates records from a consistent listing and changes each by compare-and-set on the listed
 //      revision. An object that was overwritten, tagged or locked in between stays until the next scan
 //      evaluates it again. The same holds if the bucket's settings changed in between.
 //   2. A current delete marker is removed only after all older versions of its key.
 //   3. Memory use is one page, regardless of how many versions a key has.
+//   4. A version that expires gets no transition, unless a lock prevents its deletion.
 
 import type { LifecycleRule } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord, LifecyclePosition } from '../../contracts/records.ts';
@@ -26,6 +27,7 @@ import {
 } from '../expiry.ts';
 import type { MultipartStore } from '../multipart/multipart-store.ts';
 import { versionName, type ObjectStore, type RemoveRequest, type VersionEntry } from '../object-store.ts';
+import { dueTransition, hasTransitionTo, type AgedVersion } from '../transitions.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { Throttle } from '../../base/platform/throttle.ts';
@@ -39,15 +41,18 @@ const PAGE_PAUSE_MS = 5;
 /** The maximum number of concurrent deletions. They wait for disks and use little CPU. */
 const AT_ONCE = 8;
 
-export type LifecycleActionKind = 'expired' | 'marked' | 'noncurrent' | 'markers' | 'uploads' | 'passedOver';
+export type LifecycleActionKind =
+  'expired' | 'marked' | 'noncurrent' | 'markers' | 'uploads' | 'transitioned' | 'passedOver';
 
 export interface WalkParts {
-  readonly objects: Pick<ObjectStore, 'listVersions' | 'remove'>;
+  readonly objects: Pick<ObjectStore, 'listVersions' | 'remove' | 'transition'>;
   readonly multipart: Pick<MultipartStore, 'listUploads' | 'abort'>;
   /** Returns the current bucket record, so that removed rules stop applying. */
   readonly current: (name: string) => Versioned<BucketRecord> | undefined;
+  /** The storage classes to which transitions take effect. */
+  readonly targets: () => readonly string[];
   readonly calendar: Calendar;
-  /** Limits deletions per second, not bytes. */
+  /** Limits deletions and transitions per second, not bytes. */
   readonly pace: Throttle;
   readonly clock: Clock;
   readonly stopping: AbortSignal;
@@ -82,6 +87,7 @@ export class BucketWalk {
   #rules: readonly LifecycleRule[];
   /** The revision of the bucket record from which `#rules` were read. */
   #rulesRevision: number | undefined;
+  #targets: readonly string[];
   readonly #line = new Limiter(AT_ONCE, Infinity);
   #work: Promise<unknown>[] = [];
   #keyState: KeyState | undefined;
@@ -90,6 +96,7 @@ export class BucketWalk {
     this.#parts = parts;
     this.#bucket = bucket;
     this.#rules = bucket.settings?.lifecycle?.Rules ?? [];
+    this.#targets = parts.targets();
   }
 
   /**
@@ -105,7 +112,9 @@ export class BucketWalk {
   }
 
   async #walkVersions(after: string, keep: Keep): Promise<boolean> {
-    for (const prefix of coveredPrefixes(this.#rules, expiresVersions)) {
+    const acts = (rule: LifecycleRule): boolean =>
+      expiresVersions(rule) || hasTransitionTo(rule, this.#targets);
+    for (const prefix of coveredPrefixes(this.#rules, acts)) {
       let keyMarker = after;
       let versionMarker = '';
       for (;;) {
@@ -138,6 +147,7 @@ export class BucketWalk {
   #readRules(): boolean {
     const { record: current, revision } = this.#parts.current(this.#bucket.name) ?? {};
     this.#rulesRevision = revision;
+    this.#targets = this.#parts.targets();
     this.#rules = current?.id === this.#bucket.id ? (current.settings?.lifecycle?.Rules ?? []) : [];
     return this.#rules.length > 0;
   }
@@ -172,8 +182,12 @@ export class BucketWalk {
     const successorMs = Date.parse(record.modified);
     this.#keyState = { key, marker, older: 0, successorMs, removals: [], isBare: true };
     if (isMarker) return;
-    const due = currentExpiry(this.#rules, { ...record, key, modifiedMs: successorMs }, this.#parts.calendar);
-    if (!this.#isDue(due)) return;
+    const aged = { ...record, key, modifiedMs: successorMs };
+    const due = currentExpiry(this.#rules, aged, this.#parts.calendar);
+    if (!this.#isDue(due)) {
+      this.#judgeTransition(current, aged);
+      return;
+    }
     void this.#begin(async () => {
       const outcome = await this.#remove({ key, expiry: { revision } });
       const kind = outcome?.versionId === undefined ? 'expired' : 'marked';
@@ -181,7 +195,8 @@ export class BucketWalk {
     });
   }
 
-  #judgeNoncurrent(keyState: KeyState, { key, record, revision }: ListedVersion): void {
+  #judgeNoncurrent(keyState: KeyState, version: ListedVersion): void {
+    const { key, record, revision } = version;
     const candidate =
       record.deleteMarker === true ? { key } : { key, size: record.size, tags: record.tags ?? {} };
     const aged = { ...candidate, sinceMs: keyState.successorMs, newer: keyState.older };
@@ -190,14 +205,32 @@ export class BucketWalk {
     keyState.successorMs = Date.parse(record.modified);
     if (!this.#isDue(due)) {
       keyState.isBare = false;
+      this.#judgeTransition(version, aged);
       return;
     }
     const removal = this.#begin(async () => {
       const removed = await this.#remove({ key, versionId: versionName(record), expiry: { revision } });
       this.#count(removed === undefined ? 'passedOver' : 'noncurrent', key, due);
+      if (removed === undefined) this.#judgeTransition(version, aged);
       return removed !== undefined;
     });
     keyState.removals.push(removal);
+  }
+
+  #judgeTransition(version: ListedVersion, aged: AgedVersion): void {
+    const { objects, calendar, clock, ended } = this.#parts;
+    const { key, record } = version;
+    if (record.deleteMarker === true) return;
+    const context = { calendar, nowMs: clock.nowMs(), targets: this.#targets };
+    const due = dueTransition(this.#rules, aged, record.storageClass, context);
+    if (due === undefined) return;
+    void this.#begin(async () => {
+      const { storageClass, ruleId } = due;
+      const caller = serviceCaller(this.#parts.requestId());
+      const request = { bucket: this.#bucket, key, version, storageClass, caller };
+      const isDone = await objects.transition({ ...request, isInForce: this.#isInForce });
+      ended(isDone ? 'transitioned' : 'passedOver', key, ruleId);
+    });
   }
 
   /** Called when every version of the current key has been seen. */

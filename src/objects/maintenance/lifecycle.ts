@@ -5,14 +5,16 @@
 //   1. Rules become due at midnight UTC, so one full pass runs in each UTC day. Between full passes, only
 //      buckets whose record has changed are scanned. With the debug setting that shortens a day, ten passes
 //      run in each such day.
-//   2. An interrupted pass resumes at its checkpoint, on this node or another one.
+//   2. A change of the cluster record may have applied a storage class, so it counts as a change of every
+//      bucket that has transitions.
+//   3. An interrupted pass resumes at its checkpoint, on this node or another one.
 
 import type { BucketRecord, LifecyclePass, LifecyclePassEnd } from '../../contracts/records.ts';
 import type { Versioned } from '../../metadata/log/commits.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { isEnabled, utcDay, type Calendar } from '../expiry.ts';
 import type { MultipartStore } from '../multipart/multipart-store.ts';
-import type { ObjectStore } from '../object-store.ts';
+import { hasTransitionTo, transitionTargets } from '../transitions.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
 import { BucketWalk, type LifecycleActionKind, type WalkParts } from './lifecycle-bucket.ts';
@@ -28,8 +30,9 @@ export interface LifecycleSources extends Runtime {
   readonly self: number;
   readonly metadata: Pick<MetadataPlane, 'lifecycle' | 'viewedBucket'> & {
     readonly buckets: Pick<MetadataPlane['buckets'], 'list'>;
+    readonly members: Pick<MetadataPlane['members'], 'cluster'>;
   };
-  readonly objects: Pick<ObjectStore, 'listVersions' | 'remove'>;
+  readonly objects: WalkParts['objects'];
   readonly multipart: Pick<MultipartStore, 'listUploads' | 'abort'>;
 }
 
@@ -56,6 +59,7 @@ const NOTHING: Readonly<Record<LifecycleActionKind, number>> = {
   noncurrent: 0,
   markers: 0,
   uploads: 0,
+  transitioned: 0,
   passedOver: 0,
 };
 
@@ -82,7 +86,7 @@ export class Lifecycle {
     this.#lease = new LifecycleLease({ table: metadata.lifecycle, clock, holder });
     this.#ended = metrics.counter(
       'predastore_lifecycle_ended_total',
-      'Lifecycle actions, by kind (expired, marked, noncurrent, markers, uploads, passedOver)',
+      'Lifecycle actions, by kind (expired, marked, noncurrent, markers, uploads, transitioned, passedOver)',
       ['kind'],
     );
     this.#examinedTotal = metrics.counter(
@@ -123,7 +127,7 @@ export class Lifecycle {
 
   /** Runs a pass if one is due, no other node is running one, and some bucket has rules. */
   async pass(): Promise<void> {
-    const all = await this.#sources.metadata.buckets.list();
+    const all = (await this.#sources.metadata.buckets.list()).map((bucket) => this.#withClassChange(bucket));
     const ruled = all.filter(hasRules);
     const isAsked = this.#isAsked;
     this.#isAsked = false;
@@ -142,6 +146,14 @@ export class Lifecycle {
       this.#running = false;
       this.#completedGauge.set(this.#completedMs / MS_PER_SECOND);
     }
+  }
+
+  #withClassChange(bucket: Versioned<BucketRecord>): Versioned<BucketRecord> {
+    const { record, revision } = bucket;
+    const targets = this.#walkParts.targets();
+    if (record.settings?.lifecycle?.Rules.some((rule) => hasTransitionTo(rule, targets)) !== true)
+      return bucket;
+    return { record, revision: Math.max(revision, this.#sources.metadata.members.cluster?.revision ?? 0) };
   }
 
   #plan(look: {
@@ -193,6 +205,7 @@ export class Lifecycle {
       objects,
       multipart,
       current: (name) => metadata.viewedBucket(name),
+      targets: () => transitionTargets(metadata.members.cluster?.record.storageClasses),
       calendar,
       pace: new Throttle(clock, deletionsPerSecondMax),
       clock,

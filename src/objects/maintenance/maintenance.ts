@@ -2,7 +2,7 @@
 // metadata backups.
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import { AWS_CALENDAR } from '../expiry.ts';
+import { calendarOf } from '../expiry.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
 import { supervise, Task, warnOfFailure, type TaskOptions } from '../../base/platform/task.ts';
 import type { WriteId } from '../../base/core/ids.ts';
@@ -91,9 +91,8 @@ export class Maintenance {
     this.#sweep = new RepairSweep(context, this.#repairer, { stopping, workers });
     this.#scrub = new Scrub(context, this.#repairer, { limits: plan.scrub, stopping });
     this.#orphans = new Orphans(context, { graceMs: plan.orphans.graceMs, stopping });
-    const { deletionsPerSecondMax, debugDayMs } = plan.lifecycle;
-    const calendar = debugDayMs === undefined ? AWS_CALENDAR : { dayMs: debugDayMs, roundsToMidnight: false };
-    const lifecycleLimits = { calendar, deletionsPerSecondMax, stopping };
+    const { deletionsPerSecondMax } = plan.lifecycle;
+    const lifecycleLimits = { calendar: calendarOf(plan.lifecycle), deletionsPerSecondMax, stopping };
     this.#lifecycle = new Lifecycle({ ...context, ...stores }, lifecycleLimits);
     this.#copies = stores.copies;
     this.#tasks = this.#createTasks(context, plan);

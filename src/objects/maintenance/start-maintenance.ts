@@ -166,6 +166,7 @@ function replyOf(
       noncurrent: lifecycle.noncurrent,
       markers: lifecycle.markers,
       uploads: lifecycle.uploads,
+      transitioned: lifecycle.transitioned,
       passed_over: lifecycle.passedOver,
       holder: lifecycle.holder,
       held: lifecycle.held,

@@ -201,8 +201,8 @@ export interface CopyRequest extends ObjectLocator, Requested {
   readonly tags?: NonNullable<ObjectProperties['tags']>;
   /** The properties of the copy. They are never inherited from the source. */
   readonly properties?: Omit<ObjectProperties, 'tags'>;
-  /** The request specifies the encryption, so copying an object onto itself is allowed. */
-  readonly namesEncryption?: boolean;
+  /** The request specifies the encryption or the storage class, so a copy onto itself is allowed. */
+  readonly namesStorage?: boolean;
   /** Encrypts the copy. If the source or the copy has a key, the data is read and rewritten. */
   readonly customerKey?: CustomerKey;
   /** The required full-object checksum. It is computed from the data if the source has a different one. */

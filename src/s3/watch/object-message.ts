@@ -74,7 +74,9 @@ export class ObjectMessage {
     if (note?.kind === 'revised') return undefined;
     const deletedVersion = note !== undefined && 'version' in note ? note.version : undefined;
     const isMove = name.kind === 'version' && deletedVersion === undefined && message.wasAbsent !== true;
-    return isMove ? undefined : new ObjectMessage(name, message, deletedVersion);
+    return isMove && note?.kind !== 'transitioned'
+      ? undefined
+      : new ObjectMessage(name, message, deletedVersion);
   }
 
   /** Throws `metadata-corrupt` for a record that cannot be decoded, as a listing does. */

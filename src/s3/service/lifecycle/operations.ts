@@ -53,7 +53,7 @@ function checkedLifecycle(rules: readonly GivenRule[]): readonly LifecycleRule[]
   });
 }
 
-/** The value has no effect here, but tools poll until they read back what they set. */
+/** The two values differ only for archive classes, but tools poll until they read back what they set. */
 function checkedMinimumSize(given: string | undefined): string {
   if (given === undefined || given === '') return MINIMUM_SIZE_DEFAULT;
   if (MINIMUM_SIZES.has(given)) return given;
@@ -157,9 +157,8 @@ function idOf(rule: GivenRule, at: number): string {
     .slice(0, 32);
 }
 
-// Transitions are stored and returned but move no data, because the store has one storage class
-// (docs/decisions/0016-lifecycle.md). Rejecting them would break tools that set a whole configuration at
-// once.
+// A transition to a class that the operator has not applied is stored and returned, but moves no data.
+// Rejecting it would break tools that set a whole configuration at once.
 
 type Kept = Pick<LifecycleRule, 'Transitions' | 'NoncurrentVersionTransitions'>;
 

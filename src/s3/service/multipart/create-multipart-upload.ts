@@ -14,7 +14,7 @@ import { invalidRequest } from '../../../contracts/s3-errors.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { abortFieldsOf } from '../lifecycle/expiration.ts';
 import { requestedLock, requireLockable } from '../object-lock/object-lock.ts';
-import { requestedProperties, requireKey, contentOf } from '../objects/object-headers.ts';
+import { classOfWrite, requestedProperties, requireKey, contentOf } from '../objects/object-headers.ts';
 import { changeOfReplica, earliestRetentionMs } from '../replication/replica.ts';
 import { taggingOf } from '../tagging/tags.ts';
 
@@ -34,6 +34,7 @@ export function createMultipartUpload(parts: ServiceParts): TypedHandler<'Create
     const { accountId: account = bucket.account, requestId } = call.context;
     const properties = definedFields<ObjectProperties>({
       ...tagging,
+      storageClass: classOfWrite(request, bucket),
       ...requested,
       ...lock,
       acl: newObjectAcl(parts, call, bucket, request),

@@ -24,7 +24,8 @@ import {
 } from '../../../contracts/event-types.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { claimedChecksum } from '../objects/checksums.ts';
-import { STORAGE_CLASS_DEFAULT } from '../../../contracts/storage-classes.ts';
+import { STORAGE_CLASS_DEFAULT, type ClassDefinition } from '../../../contracts/storage-classes.ts';
+import { classesNamedBy, transitionTargets } from '../../../objects/transitions.ts';
 
 const NO_EFFECT_HEADER = 'X-Predastore-No-Effect';
 /** Each code is logged at most this often, however many requests have it. */
@@ -85,7 +86,8 @@ const NO_EFFECT = {
   'bucket-key': 'BucketKeyEnabled is stored and returned. Objects are encrypted the same way without it.',
   'document-checksum': 'The checksum of a settings document is verified over HTTP only, not over NATS.',
   'lifecycle-disabled': 'No lifecycle rule is carried out while [lifecycle] enabled = false.',
-  'lifecycle-transition': 'Transitions move nothing, because there is one storage class.',
+  'lifecycle-transition':
+    'A transition moves nothing until the operator has defined and applied its storage class.',
   'log-event-time': 'Access logs are partitioned by the time of delivery, not by EventTime.',
   'notification-event': `An event type is never published. The store publishes ${EVENT_NAMES.join(', ')}.`,
   'notification-target':
@@ -97,7 +99,7 @@ const NO_EFFECT = {
     "Role grants nothing. The caller's own permissions are checked, and replication uses the site's access key.",
   'replication-threshold': 'No event is published when replication takes longer than EventThreshold.',
   'requester-billing': 'Other accounts must send x-amz-request-payer, but there is no billing.',
-  'storage-class': 'The storage class is stored and returned. All classes are kept the same way.',
+  'storage-class': 'The storage class has no definition, so its objects are stored like those of STANDARD.',
   'upload-checksum':
     'The checksum of a completed upload was neither verified nor stored. Name its algorithm in CreateMultipartUpload.',
   website:
@@ -111,6 +113,7 @@ interface NoEffectContext {
   readonly accounts: AccountDirectory;
   /** The local view, which has the change of a request that succeeded. */
   readonly viewedBucket: (name: string) => { readonly record: BucketRecord } | undefined;
+  readonly storageClasses: () => readonly ClassDefinition[] | undefined;
   readonly runsLifecycle: boolean;
   readonly servesWebsites: boolean;
 }
@@ -130,10 +133,16 @@ interface NewObject {
   readonly StorageClass?: string;
 }
 
-const ofNewObject = ({ ACL, BucketKeyEnabled, StorageClass = STORAGE_CLASS_DEFAULT }: NewObject) => ({
+const ofNewObject = (
+  { ACL, BucketKeyEnabled, StorageClass = STORAGE_CLASS_DEFAULT }: NewObject,
+  _reply: unknown,
+  { storageClasses }: NoEffectContext,
+) => ({
   'aws-exec-read': ACL === 'aws-exec-read',
   'bucket-key': BucketKeyEnabled === true,
-  'storage-class': StorageClass !== STORAGE_CLASS_DEFAULT,
+  'storage-class':
+    StorageClass !== STORAGE_CLASS_DEFAULT &&
+    storageClasses()?.some(({ name }) => name === StorageClass) !== true,
 });
 
 const ofAcl = ({ ACL }: { readonly ACL?: string }) => ({ 'aws-exec-read': ACL === 'aws-exec-read' });
@@ -149,14 +158,16 @@ const RULES: Rules = {
   PutBucketEncryption: ({ ServerSideEncryptionConfiguration: { Rules } }) => ({
     'bucket-key': Rules.some((rule) => rule.BucketKeyEnabled === true),
   }),
-  PutBucketLifecycleConfiguration: ({ LifecycleConfiguration: { Rules } }, _, { runsLifecycle }) => {
+  PutBucketLifecycleConfiguration: (
+    { LifecycleConfiguration: { Rules } },
+    _,
+    { runsLifecycle, storageClasses },
+  ) => {
+    const targets = transitionTargets(storageClasses());
     const enabled = Rules.filter(({ Status }) => Status === 'Enabled');
     return {
       'lifecycle-disabled': enabled.length > 0 && !runsLifecycle,
-      'lifecycle-transition': enabled.some(
-        ({ Transitions = [], NoncurrentVersionTransitions = [] }) =>
-          Transitions.length + NoncurrentVersionTransitions.length > 0,
-      ),
+      'lifecycle-transition': enabled.flatMap(classesNamedBy).some((name) => !targets.includes(name)),
     };
   },
   PutBucketLogging: ({ BucketLoggingStatus: { LoggingEnabled } }) => ({

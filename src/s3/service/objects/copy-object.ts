@@ -18,7 +18,7 @@ import { writtenVersionOf } from '../versioning/version-id.ts';
 import { commitErrorOf, writeWarnings } from './put-object.ts';
 import { digestOf, typedChecksumsOf } from './checksums.ts';
 import { authorizeCopySource, requireTagCopy, sourceErrorOf, sourceVersionOf } from './copy-source.ts';
-import { requestedProperties, requireKey, contentOf } from './object-headers.ts';
+import { classOfWrite, requestedProperties, requireKey, contentOf } from './object-headers.ts';
 
 type Request = Readonly<RequestOf<'CopyObject'>>;
 
@@ -44,12 +44,13 @@ export function copyObject(parts: ServiceParts): TypedHandler<'CopyObject'> {
       key: request.Key,
       source,
       customerKey: key.customerKey,
-      namesEncryption: request.ServerSideEncryption !== undefined ? true : undefined,
+      namesStorage: (request.ServerSideEncryption ?? request.StorageClass) !== undefined ? true : undefined,
       conditions: conditionsOf(request),
       replace,
       tags: request.TaggingDirective === 'REPLACE' ? (taggingOf(request.Tagging).tags ?? {}) : undefined,
       checksum: algorithm === undefined ? undefined : digestOf(algorithm),
       properties: definedFields({
+        storageClass: classOfWrite(request, bucket),
         ...requested,
         ...lock,
         acl: newObjectAcl(parts, call, bucket, request),

@@ -1,7 +1,7 @@
 // Converts an object's content headers, user metadata, storage class and website redirect between AWS's
 // fields and the stored record. It also validates object keys.
 
-import type { ObjectProperties, ObjectRecord } from '../../../contracts/records.ts';
+import type { BucketRecord, ObjectProperties, ObjectRecord } from '../../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { STORAGE_CLASS_DEFAULT, STORAGE_CLASSES } from '../../../contracts/storage-classes.ts';
 import { OBJECT_KEY_BYTES_MAX, USER_METADATA_BYTES_MAX } from '../../../base/core/limits.ts';
@@ -90,10 +90,8 @@ export interface PropertyFields {
 
 const REDIRECT = /^(\/|https?:\/\/)/;
 
-/** Throws S3's error for an invalid storage class or redirect location. */
-export function requestedProperties(
-  request: PropertyFields,
-): Pick<ObjectProperties, 'storageClass' | 'websiteRedirect'> {
+/** Throws S3's error for an invalid storage class or redirect location. See also `classOfWrite`. */
+export function requestedProperties(request: PropertyFields): Pick<ObjectProperties, 'websiteRedirect'> {
   const { StorageClass: storageClass, WebsiteRedirectLocation: websiteRedirect } = request;
   if (storageClass !== undefined && !STORAGE_CLASSES.some((name) => name === storageClass))
     throw new S3Error('InvalidStorageClass', undefined, {
@@ -101,10 +99,15 @@ export function requestedProperties(
     });
   if (websiteRedirect !== undefined && !REDIRECT.test(websiteRedirect))
     throw new S3Error('InvalidRedirectLocation');
-  return definedFields<Pick<ObjectProperties, 'storageClass' | 'websiteRedirect'>>({
-    storageClass: storageClass === STORAGE_CLASS_DEFAULT ? undefined : storageClass,
-    websiteRedirect,
-  });
+  return websiteRedirect === undefined ? {} : { websiteRedirect };
+}
+
+/** The class of a new object, as its record has it. An explicit STANDARD overrides the bucket's default. */
+export function classOfWrite(
+  { StorageClass }: PropertyFields,
+  { settings }: BucketRecord,
+): string | undefined {
+  return StorageClass === STORAGE_CLASS_DEFAULT ? undefined : (StorageClass ?? settings?.storageClass);
 }
 
 /** The class as listings name it. */

@@ -31,7 +31,7 @@ import { taggingOf } from '../tagging/tags.ts';
 import { writtenVersionOf } from '../versioning/version-id.ts';
 import { checksumFieldsOf, withClaims, type BodyClaims } from './checksums.ts';
 import { withMd5Choice } from './skip-md5.ts';
-import { requestedProperties, requireKey, noSuchKey, contentOf } from './object-headers.ts';
+import { classOfWrite, requestedProperties, requireKey, noSuchKey, contentOf } from './object-headers.ts';
 
 const POSTED = { kind: 'posted' } as const;
 
@@ -99,6 +99,7 @@ async function put(
   const { requestId } = call.context;
   const properties = definedFields<ObjectProperties>({
     ...tagging,
+    storageClass: classOfWrite(request, bucket),
     ...requested,
     ...lock,
     acl,
@@ -193,6 +194,7 @@ function admit(
 function requireSame(first: Admission, now: Admission): void {
   const isSame =
     first.bucket.id === now.bucket.id &&
+    first.bucket.settings?.storageClass === now.bucket.settings?.storageClass &&
     isDeepStrictEqual(first.key.kms, now.key.kms) &&
     isDeepStrictEqual(first.acl, now.acl);
   if (!isSame)

@@ -78,7 +78,7 @@ function lifecycleText(now: NonNullable<ReplyOf<'AdminMaintenance'>['lifecycle']
     now.running ? 'expiring objects' : `last pass ended ${now.completed || 'never'}${others}`,
     `${now.examined} examined`,
     `expired ${now.expired} objects, ${now.noncurrent} versions, ${now.markers} delete markers, ${now.uploads} uploads`,
-    `${now.marked} marked deleted, ${now.passed_over} skipped`,
+    `${now.marked} marked deleted, ${now.transitioned ?? 0} transitioned, ${now.passed_over} skipped`,
     ...(now.held === '' ? [] : [`HELD: ${now.held}`]),
   ].join('  |  ');
 }

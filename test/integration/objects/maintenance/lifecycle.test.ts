@@ -101,7 +101,9 @@ async function listed(bucket: BucketRecord): Promise<string[]> {
 }
 
 /** A node that carries out rules; its clock is that of the stream unless a test says otherwise. */
-function node(changes: Partial<LifecycleSources> & { readonly skewMs?: number } = {}): {
+function node(
+  changes: Partial<LifecycleSources> & { readonly skewMs?: number; readonly members?: object } = {},
+): {
   readonly lifecycle: Lifecycle;
   readonly stop: AbortController;
 } {
@@ -111,6 +113,7 @@ function node(changes: Partial<LifecycleSources> & { readonly skewMs?: number } 
     self: 1,
     metadata: {
       buckets: plane.buckets,
+      members: changes.members ?? plane.members,
       viewedBucket: (name) => plane.viewedBucket(name),
       lifecycle: {
         put: (record, revision) => table.put(record, revision),
@@ -131,6 +134,52 @@ function node(changes: Partial<LifecycleSources> & { readonly skewMs?: number } 
   const limits = { calendar: AWS_CALENDAR, deletionsPerSecondMax: 1e6, stopping: stop.signal };
   return { lifecycle: new Lifecycle(sources, limits), stop };
 }
+
+test('transitions start on the day on which their class is applied, and change only the class', async () => {
+  const StorageClass = 'GLACIER_IR';
+  const bucket = await bucketWith(
+    [
+      {
+        Transitions: [{ Days: 1, StorageClass }],
+        NoncurrentVersionTransitions: [{ NoncurrentDays: 1, StorageClass }],
+      },
+      { Filter: { Prefix: 'expires' }, Expiration: { Days: 1 } },
+    ],
+    'Enabled',
+  );
+  const size = 1 << 20;
+  for (const key of ['a', 'a', 'marked']) await write(bucket, key, { size });
+  await remove(bucket, 'marked');
+  const query = {
+    bucketId: bucket.id,
+    prefix: '',
+    delimiter: '',
+    keyMarker: '',
+    versionMarker: '',
+    limit: 9,
+  };
+  const records = async () => (await plane.versions.list(query)).entries.map(({ version }) => version.record);
+  const before = await records();
+  const members = {
+    cluster: { revision: 1, record: { storageClasses: [{ name: StorageClass, pending: true }] } },
+  };
+  const { lifecycle } = node({ members });
+  clock.skip(3 * DAY_MS);
+  await lifecycle.pass();
+  expect(await records()).toEqual(before);
+
+  members.cluster = { revision: 1e9, record: { storageClasses: [{ name: StorageClass }] } };
+  await lifecycle.pass();
+  const moved = before.map((record) =>
+    record.deleteMarker ? record : { ...record, storageClass: StorageClass },
+  );
+  expect(await records()).toEqual(moved);
+
+  await write(bucket, 'expires', { size });
+  clock.skip(3 * DAY_MS);
+  await lifecycle.pass();
+  expect(lifecycle.report).toMatchObject({ transitioned: 3, marked: 1, passedOver: 0 });
+});
 
 describe('expiration', () => {
   test('deletes an object from an unversioned bucket, and not a day early', async () => {

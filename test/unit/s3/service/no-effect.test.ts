@@ -12,6 +12,8 @@ import { benchOn } from '../../../support/service-bench.ts';
 const NATS = 'arn:predastore:nats:::events';
 let bench, clock, lines;
 
+const DEFINITIONS = [{ name: 'GLACIER_IR' }, { name: 'ONEZONE_IA', pending: true }];
+
 async function start(runsLifecycle, servesWebsites = false) {
   bench = await benchOn(new ObjectBench(), { sites: memorySites([{ name: 'far' }]) });
   clock = new TestClock();
@@ -25,6 +27,7 @@ async function start(runsLifecycle, servesWebsites = false) {
   bench.table = withNoEffectWarnings(bench.table, {
     accounts,
     viewedBucket,
+    storageClasses: () => DEFINITIONS,
     runsLifecycle,
     servesWebsites,
     clock,
@@ -65,9 +68,11 @@ const encryption = (BucketKeyEnabled) => {
 const payer = (Payer) => ['PutBucketRequestPayment', { RequestPaymentConfiguration: { Payer } }];
 const INSECURE = { Bool: { 'aws:SecureTransport': 'false' } };
 const Transitions = [{ Days: 30, StorageClass: 'GLACIER' }];
+const transitionTo = (StorageClass) => lifecycle({ Transitions: [{ Days: 30, StorageClass }] });
 const created = queue(NATS, 's3:ObjectCreated:*');
 
 test.each([
+  ['lifecycle-transition', transitionTo('ONEZONE_IA'), transitionTo('GLACIER_IR')],
   ['lifecycle-transition', lifecycle({ Transitions }), lifecycle({ Transitions, Status: 'Disabled' })],
   ['notification-target', queue('arn:aws:sqs:us-east-1:123456789012:q', 's3:ObjectCreated:*'), created],
   ['notification-target', notification({ EventBridgeConfiguration: {} }), notification({})],
@@ -118,6 +123,7 @@ test.each([
 
 test('every reply has the header, and the log has a line every ten minutes', async () => {
   expect(await put({ StorageClass: 'STANDARD' })).toBeUndefined();
+  expect(await put({ StorageClass: 'ONEZONE_IA' })).toBeUndefined();
   await expect(put({ StorageClass: 'GLACIER' })).rejects.toMatchObject({ code: 'InvalidStorageClass' });
   expect(lines).toEqual([]);
   for (let count = 0; count < 3; count += 1)
