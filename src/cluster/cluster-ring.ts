@@ -100,12 +100,13 @@ export function ringOfConfig(config: Config): RingRecord {
 export function moveRingOf(record: RingRecord): MoveRing {
   const { epoch } = record;
   const rings = new Map<DiskKind | undefined, MoveRing>();
+  const unreported = record.nodes.flatMap(({ id, state, kinds }) => (state === 'active' && !kinds ? id : []));
   const build = (diskKind: DiskKind | undefined): MoveRing => {
     const nodes = membersOfKind(record, diskKind);
     const active = nodes.filter(({ state }) => state === 'active');
     const ring = active.length > 0 ? createRing({ epoch, nodes: active }) : undefined;
     const members = new Map(nodes.map((node) => [node.id, node]));
-    return { epoch, members, order: (hash) => ring?.order(hash) ?? [], ofKind };
+    return { epoch, members, unreported, order: (hash) => ring?.order(hash) ?? [], ofKind };
   };
   function ofKind(diskKind: DiskKind | undefined): MoveRing {
     const ring = rings.get(diskKind) ?? build(diskKind);

@@ -10,36 +10,56 @@ import { weightOf } from './weights.ts';
 
 /** File systems on equal disks differ slightly in size, and some vary with their content. */
 const CAPACITY_DIGITS = 2;
+/** Disks that return this soon after the last change of the ring still have most of their shards. */
+const BRIEF_ABSENCE_MS = 15 * 60_000;
 
 export function hasKinds({ nodes }: RingRecord): boolean {
   return nodes.some(({ kinds }) => kinds !== undefined);
 }
 
-/** Brings the kinds up to date for the next epoch. A node that has published none keeps those it has. */
+/** Brings the kinds up to date for the next epoch. A node that has not reported its disks keeps its entry. */
 export function withKinds(
   ring: RingRecord,
-  members: readonly Pick<NodeRecord, 'id' | 'diskKinds'>[],
+  members: readonly Pick<NodeRecord, 'id' | 'capacityBytes' | 'diskKinds'>[],
+  nowMs = Infinity,
 ): RingRecord {
   // The disks that are recorded first are not new, so no shard moves to them.
   const epoch = hasKinds(ring) ? ring.epoch + 1 : 0;
+  const wasBrief = nowMs - Date.parse(ring.changed) < BRIEF_ABSENCE_MS;
   const nodes = ring.nodes.map((node) => {
-    const published = members.find(({ id }) => id === node.id)?.diskKinds;
-    return published === undefined ? node : { ...node, kinds: kindsOf(node, published, epoch) };
+    const { capacityBytes, diskKinds } = members.find(({ id }) => id === node.id) ?? {};
+    if ((diskKinds ?? capacityBytes) === undefined) return node;
+    return { ...node, kinds: kindsOf(node, diskKinds ?? {}, epoch, wasBrief) };
   });
   return { ...ring, nodes };
 }
 
-function kindsOf(node: RingMember, published: DisksByKind, epoch: number): NonNullable<RingMember['kinds']> {
+/** A kind that the node has lost stays with no disks, so that it need not count as new when it returns. */
+function kindsOf(
+  node: RingMember,
+  published: DisksByKind,
+  epoch: number,
+  wasBrief: boolean,
+): NonNullable<RingMember['kinds']> {
   const kinds: Partial<Record<DiskKind, RingDisks>> = {};
   for (const kind of DISK_KINDS) {
-    const { disks = 0, capacityBytes: exactBytes = 0 } = published[kind] ?? {};
-    if (disks === 0) continue;
-    const capacityBytes = Number(exactBytes.toPrecision(CAPACITY_DIGITS));
-    const before = node.kinds?.[kind] ?? { capacityBytes, since: epoch };
-    const grown = capacityBytes > before.capacityBytes && { epoch, fromBytes: before.capacityBytes };
-    kinds[kind] = { ...before, disks, capacityBytes, ...(grown && { grown }) };
+    const [before, now] = [node.kinds?.[kind], published[kind]];
+    if (now !== undefined && now.disks > 0)
+      kinds[kind] = updated(before?.disks === 0 && !wasBrief ? undefined : before, now, epoch);
+    else if (before !== undefined) kinds[kind] = { ...before, disks: 0 };
   }
   return kinds;
+}
+
+function updated(
+  known: RingDisks | undefined,
+  now: Pick<RingDisks, 'disks' | 'capacityBytes'>,
+  epoch: number,
+): RingDisks {
+  const capacityBytes = Number(now.capacityBytes.toPrecision(CAPACITY_DIGITS));
+  const before = known ?? { capacityBytes, since: epoch };
+  const grown = capacityBytes > before.capacityBytes && { epoch, fromBytes: before.capacityBytes };
+  return { ...before, disks: now.disks, capacityBytes, ...(grown && { grown }) };
 }
 
 /**
@@ -48,11 +68,13 @@ function kindsOf(node: RingMember, published: DisksByKind, epoch: number): NonNu
  */
 export function membersOfKind(ring: RingRecord, kind: DiskKind | undefined): readonly RingMember[] {
   if (kind === undefined) return ring.nodes;
-  const sizes = ring.nodes.flatMap(({ kinds }) => kinds?.[kind]?.capacityBytes ?? []).sort((a, b) => a - b);
+  const disksOf = ({ kinds }: RingMember): RingDisks | undefined =>
+    kinds?.[kind]?.disks === 0 ? undefined : kinds?.[kind];
+  const sizes = ring.nodes.flatMap((node) => disksOf(node)?.capacityBytes ?? []).sort((a, b) => a - b);
   const unitBytes = sizes[Math.floor(sizes.length / 2)] ?? 0;
   const followsCapacity = ring.unitBytes !== undefined && unitBytes > 0;
   return ring.nodes.flatMap((node) => {
-    const own = node.kinds?.[kind];
+    const own = disksOf(node);
     if (own === undefined) return [];
     const member = { ...node, disks: own.disks, since: Math.max(node.since, own.since) };
     return followsCapacity && node.fixedWeight !== true ? weighed(member, own, unitBytes) : member;

@@ -33,7 +33,9 @@ export async function updateRing(
     { what: 'the ring', triesMax: TRIES_MAX, read: () => members.readRing(), write },
     (stored) => {
       const before = stored?.record ?? ringOfConfig(config);
-      const edited = needsKinds(members, before) ? withKinds(edit(before), members.list()) : edit(before);
+      const edited = needsKinds(members, before)
+        ? withKinds(edit(before), members.list(), clock.nowMs())
+        : edit(before);
       if (isDeepStrictEqual(edited, before)) return stored?.record;
       const epoch = before.epoch + 1;
       const changed = new Date(clock.nowMs()).toISOString();

@@ -12,7 +12,7 @@
 //   V5. Moves end: each one empties a leaving node, spreads the blob better, or reaches a preferred node
 //       without spreading it worse.
 //   V6. A blob that names a kind of disk moves within the ring of that kind, so its shards leave a node that
-//       has no such disk any more.
+//       has no such disk any more. They stay on a node whose kinds are not known.
 
 import { createHash } from 'node:crypto';
 import type { BlobRecord, RingMember } from '../../contracts/records.ts';
@@ -24,6 +24,8 @@ import { homeNodeOf } from '../write/full-copy.ts';
 export interface MoveRing {
   readonly epoch: number;
   readonly members: ReadonlyMap<NodeId, RingMember>;
+  /** Active nodes that have not reported their kinds of disk, as after a rebuild of the metadata. */
+  readonly unreported?: readonly NodeId[];
   /** Active nodes in the order of preference for a hash. */
   order(hash: Uint8Array): readonly NodeId[];
   /** The ring of the nodes that have such disks, which may be none. Without a kind, that of all nodes. */
@@ -49,7 +51,7 @@ export function movesOf(blob: BlobRecord, whole: MoveRing): readonly ShardMove[]
   const isCrowded = hasCrowdedDomain(blob, ring);
   if (isSettled && !isCrowded && blob.nodes.every(isActive) && !hasRepeats(blob.nodes)) return [];
   const plan = new MovePlan(blob, ring);
-  plan.leaveInactiveNodes();
+  plan.leaveInactiveNodes(ring.unreported ?? []);
   plan.spreadOverNodes();
   if (!isSettled || isCrowded) plan.spreadOverDomains();
   if (!isSettled) plan.fillNewNodes();
@@ -125,9 +127,9 @@ class MovePlan {
     });
   }
 
-  leaveInactiveNodes(): void {
+  leaveInactiveNodes(except: readonly NodeId[]): void {
     this.#nodes.forEach((from, index) => {
-      if (!this.#isActive(from)) this.#nodes[index] = this.#bestTarget() ?? from;
+      if (!this.#isActive(from) && !except.includes(from)) this.#nodes[index] = this.#bestTarget() ?? from;
     });
   }
 

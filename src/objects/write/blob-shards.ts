@@ -13,9 +13,9 @@ import { lagFree, type Timer } from '../../base/platform/clock.ts';
 import { settled } from '../../base/platform/task.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { AppendRequest, CommitReceipt } from '../../base/core/shard-requests.ts';
-import { withRepeats } from '../../storage/shards/placement.ts';
+import { slotsOf, withRepeats } from '../../storage/shards/placement.ts';
 import { shardBytes, type BlobShape } from '../layout.ts';
-import type { BlobContext } from '../object-context.ts';
+import type { BlobContext, PlacementRing } from '../object-context.ts';
 
 /** One shard on its way to a node. */
 export interface ShardWrite {
@@ -54,6 +54,8 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   readonly #nodes: NodeId[];
   readonly #spares: NodeId[];
   readonly #spared: readonly NodeId[];
+  /** Shards for which the class has no disk left. A node with only one disk would not refuse them. */
+  readonly #surplus: readonly number[];
   /** Nodes that failed, but may have stored their shard. */
   readonly #replaced: Pick<ShardWrite, 'index' | 'node'>[] = [];
 
@@ -78,6 +80,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
     this.#nodes = [...nodes];
     this.#spares = [...spares];
     this.indices = nodes.map((_, index) => index).filter((index) => shardBytes(shape, index) > 0);
+    this.#surplus = coding.diskKind === undefined ? [] : surplusOf(this.indices, nodes, ring.members);
   }
 
   putOf(index: number): AppendRequest {
@@ -88,6 +91,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
 
   /** The first node to try for a shard. Undefined if the write skips that node. */
   firstNode(index: number): NodeId | undefined {
+    if (this.#surplus.includes(index)) return undefined;
     const node = present(this.#nodes[index], 'the node of a shard');
     return this.#spared.includes(node) ? this.spareNode() : node;
   }
@@ -207,6 +211,19 @@ function sparedNodes({ shards, coding }: BlobContext, nodes: readonly NodeId[]):
   const doubtful = nodes.filter((node) => shards.isRedialled(node));
   const sound = nodes.filter((node) => shards.condition(node) === 'up' && !doubtful.includes(node));
   return sound.length >= coding.floor ? doubtful : [];
+}
+
+/** Those of the shards whose node has been given one for each of its disks already. */
+function surplusOf(
+  indices: readonly number[],
+  nodes: readonly NodeId[],
+  members: PlacementRing['members'],
+): readonly number[] {
+  return indices.filter((index, at) => {
+    const node = present(nodes[index], 'the node of a shard');
+    const earlier = indices.slice(0, at).filter((other) => nodes[other] === node);
+    return earlier.length >= slotsOf(members?.get(node));
+  });
 }
 
 interface Placement {

@@ -114,6 +114,24 @@ describe('the ring of a kind', () => {
     expect(pairs({ ...ringOf(both, both, both), epoch: 2 }, 'ssd')).toEqual([]);
   });
 
+  test('gives an SSD that was away briefly no further shards, and its share after a long absence', () => {
+    const away = { ...changed(ringOf(both, both, both), both, both, { hdd: 10 }), changed: '1970-01-01' };
+    const back = (nowMs) => ({ ...withKinds(away, published(both, both, both), nowMs), epoch: 3 });
+    expect(membersOfKind(away, 'ssd').map(({ id }) => id)).toEqual([1, 2]);
+    expect(pairs(back(60_000), 'ssd')).toEqual([]);
+    expect(pairs(back(3_600_000), 'ssd').sort()).toEqual(['1 to 3', '2 to 3']);
+  });
+
+  test('leaves its shards to a node that has not reported its disks since a rebuild', () => {
+    const nodes = [1, 2, 3].map((id) => ({ id, weight: 1, state: 'active', since: 1 }));
+    const [, ...others] = published({}, both, both);
+    const ring = withKinds({ v: 1, epoch: 1, nodes, changed: '' }, others);
+    expect(pairs(ring, 'ssd')).toEqual([]);
+    expect(pairs(withKinds(ring, [{ id: 1, capacityBytes: GB }]), 'ssd')).toEqual(['1 to 3']);
+    const [first, ...rest] = ring.nodes;
+    expect(pairs({ ...ring, nodes: [{ ...first, state: 'draining' }, ...rest] }, 'ssd')).toEqual(['1 to 3']);
+  });
+
   test('keeps a node that a class needs from being drained', () => {
     const ring = ringOf(both, both, { hdd: 10 }, { hdd: 10 });
     const drain = (id, storageClasses) => withDraining(ring, { id, force: false, erasure, storageClasses });
@@ -197,6 +215,15 @@ describe.each([1_000, 300_000])('a write of %i bytes', (bytes) => {
     await expect(put('STANDARD_IA', bytes)).rejects.toMatchObject(refusal);
     expect(bench.shards.shardCount()).toBe(0);
     await expect(classBench([FAST], [{}, {}, {}]).put('STANDARD_IA', bytes)).rejects.toMatchObject(refusal);
+  });
+
+  test('counts no two shards on one disk towards the write floor', async () => {
+    const oneSsd = [{ ssd: 1 }, {}, {}];
+    const { put, sent } = classBench([FAST], oneSsd);
+    expect(await put('STANDARD_IA', bytes)).toMatchObject({ missingShards: 1 });
+    expect(sent()).toEqual(['ssd of 1']);
+    const threeCopies = classBench([{ ...FAST, code: { k: 1, m: 2 } }], oneSsd);
+    await expect(threeCopies.put('STANDARD_IA', bytes)).rejects.toThrow(/1 of 3 shards can be written/);
   });
 
   test('overflows when it is repeated after its class became full, until that has room again', async () => {
