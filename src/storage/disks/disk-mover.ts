@@ -253,8 +253,10 @@ export class DiskMover {
     return other !== undefined && neighborsOn(other, key).length > 0 ? other : disk;
   }
 
+  /** While a disk was away, repair may have put its shards that name no kind on a disk of any kind. */
   #otherHolder(disk: Disk, key: ShardKey): Disk | undefined {
-    return this.#targetsOf(disk).find((other) => other !== disk && holds(other, key));
+    const disks = isLeaving(disk) ? this.#targetsOf(disk) : this.#parts.disks();
+    return disks.find((other) => other !== disk && other.takesShards && holds(other, key));
   }
 
   /** Resolves with the bytes copied. Without `targets`, any disk of the required kind may take the copy. */

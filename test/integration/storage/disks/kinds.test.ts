@@ -154,6 +154,16 @@ test('with classes, only disks of one kind are balanced', async () => {
   expect([node.shards[0], node.shards[2]]).toEqual([0, 0]);
 });
 
+test('a shard that was rebuilt on another kind of disk is stored once after its disk returns', async () => {
+  await start('ssd', 'hdd');
+  await put(1, 'hdd');
+  await node.restart(() => node.unmount(2));
+  await node.rebuild(keyOf(1), BYTES);
+  await node.restart(() => node.mount(2));
+  await until(() => Promise.resolve(!node.disks.all[1]!.entry.hasDuplicates));
+  expect(node.holders(keyOf(1))).toHaveLength(1);
+});
+
 test('SSDs serve reads and writes while the hard disks are blocked, without a look at their indexes', async () => {
   await start('hdd', 'hdd', 'ssd');
   node.plan.tickMs = 60_000;
