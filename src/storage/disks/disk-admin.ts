@@ -1,4 +1,4 @@
-// Answers `AdminDisks`: lists the disks of this node, adds, drains, removes or replaces one, and sets its kind.
+// Answers `AdminDisks`: lists the node's disks, adds, drains, removes or replaces one, and sets its kind.
 //
 // Invariants:
 //   1. Changes run one at a time, and all checks come before the first write, so a refusal changes nothing.

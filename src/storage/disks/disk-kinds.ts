@@ -1,5 +1,5 @@
-// Decides what the kinds of the disks mean for one node. The kind in the list of disks counts. A detected kind
-// is copied there once, so that it does not change under the shards with another kernel or controller.
+// Decides what the kinds of the disks mean for one node. The kind in the list of disks counts. A detected
+// kind is copied there once, so that it does not change under the shards with another kernel or controller.
 //
 // Invariant: a disk does not record which of its shards belong to a storage class. While a class names its
 // kind, all of them are therefore treated as if they did.

@@ -12,8 +12,8 @@
 //   3. One disk is worked on at a time.
 //   4. A disk is durably marked as having duplicates before its shards are copied for balance, so the first
 //      pass after a crash removes the second copy.
-//   5. A shard stays on its kind of disk if a storage class names that kind. With any class, only disks of one
-//      kind are balanced against each other.
+//   5. A shard stays on its kind of disk if a storage class names that kind. With any class, only disks of
+//      one kind are balanced against each other.
 
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.ts';

@@ -10,8 +10,8 @@
 //   3. While a disk is unavailable, `stat` reports its shards as absent, so that repair rebuilds them. `read`
 //      fails instead, because it cannot know that the shard does not exist.
 //   4. A stalled disk delays only the calls whose outcome depends on it.
-//   5. Reading a shard from an SSD, or writing a new one for SSDs, does not touch the index of another kind of
-//      disk. An index is memory-mapped, so a page that is not cached would block the event loop.
+//   5. Reading a shard from an SSD, or writing a new one for SSDs, does not touch the index of another kind
+//      of disk. An index is memory-mapped, so a page that is not cached would block the event loop.
 
 import { sumOf } from '../../base/core/amounts.ts';
 import type { ByteRange } from '../../base/core/body.ts';

@@ -138,8 +138,8 @@ export class NodeLink {
   }
 
   /**
-   * An operation stalled. The first stall triggers a probe; a second in a row also drops the connection. For a
-   * class on hard disks only the probe decides, because the node's SSDs may be serving another class.
+   * An operation stalled. The first stall triggers a probe; a second in a row also drops the connection. For
+   * a class on hard disks only the probe decides, because the node's SSDs may be serving another class.
    */
   stalled(diskKind?: DiskKind): void {
     if (diskKind !== 'hdd' && this.#breaker.stalled()) this.#connection.drop();
