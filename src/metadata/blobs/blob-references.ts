@@ -122,12 +122,13 @@ export class ReferenceChanges {
     const [before, after] = [blobsOf(was), blobsOf(is)];
     const classBefore = classOf(was);
     const classAfter = classOf(is);
-    if (nameTheSame(before, after))
+    const kept = commonPrefix(before, after);
+    if (kept > 0 && kept === before.length && kept === after.length)
       return { before, after, classBefore, classAfter, keepsWrites: true, added: [], released: [] };
     // Adding first would count a blob twice under one subject. A blob that both records reference leaves the
     // queue again within the same transaction.
-    const dropped = yield* this.#drop(subject, was, revision);
-    const counted = yield* this.#add(subject, is);
+    const dropped = yield* this.#drop(subject, was, revision, kept);
+    const counted = yield* this.#add(subject, is, kept);
     return {
       before,
       after,
@@ -145,22 +146,22 @@ export class ReferenceChanges {
     yield* this.#drop(subject, naming, revision);
   }
 
-  /** Returns the blobs that were unreferenced before. */
-  *#add(subject: string, naming: Naming): Steps<readonly BlobRecord[]> {
+  /** Returns the blobs that were unreferenced before. It skips the first `kept` blobs. */
+  *#add(subject: string, naming: Naming, kept = 0): Steps<readonly BlobRecord[]> {
     if (naming === 'unreadable') this.#count(UNREADABLE, subject);
     const added: BlobRecord[] = [];
-    for (const blob of blobsOf(naming)) {
+    for (const blob of blobsOf(naming).slice(kept)) {
       if (this.#count(blob.write, subject)) added.push(blob);
       yield;
     }
     return added;
   }
 
-  /** Returns the blobs that were queued. */
-  *#drop(subject: string, naming: Naming, revision: number): Steps<readonly BlobRecord[]> {
+  /** Returns the blobs that were queued. It skips the first `kept` blobs. */
+  *#drop(subject: string, naming: Naming, revision: number, kept = 0): Steps<readonly BlobRecord[]> {
     if (naming === 'unreadable') this.#uncount(UNREADABLE, subject);
     const released: BlobRecord[] = [];
-    for (const blob of blobsOf(naming)) {
+    for (const blob of blobsOf(naming).slice(kept)) {
       yield;
       if (!this.#uncount(blob.write, subject)) continue;
       const queued = queueKey(this.#nowMs, revision, this.#place);
@@ -203,11 +204,10 @@ function classOf(naming: Naming): string | undefined {
   return typeof naming === 'object' && 'headers' in naming ? naming.storageClass : undefined;
 }
 
-/** A fast path for a change of tags or a repair, which keeps all of up to 10,000 blobs. */
-function nameTheSame(were: readonly BlobRecord[], are: readonly BlobRecord[]): boolean {
-  return (
-    were.length > 0 && were.length === are.length && were.every(({ write }, at) => write === are[at]?.write)
-  );
+/** A change of tags or a repair keeps all of up to 10,000 blobs, and an append all but the last few. */
+function commonPrefix(were: readonly BlobRecord[], are: readonly BlobRecord[]): number {
+  const differsAt = were.findIndex(({ write }, at) => write !== are[at]?.write);
+  return differsAt < 0 ? were.length : differsAt;
 }
 
 function without(blobs: readonly BlobRecord[], others: readonly BlobRecord[]): readonly BlobRecord[] {
