@@ -180,15 +180,28 @@ export interface ObjectRecord extends ObjectProperties {
   readonly checksums?: Readonly<Partial<Record<DigestAlgorithm, string>>>;
   /**
    * The blobs whose concatenation is the body: none for an empty object, one for a plain PUT, one per part
-   * otherwise.
+   * of an upload, and further ones after appends.
    */
   readonly blobs: readonly BlobRecord[];
   /** The upload this object was completed from: a repeated completion is recognised by it. */
   readonly upload?: string;
   /** Parts of a completed upload in order; part i is blob i where it is not empty. Absent for a plain PUT. */
   readonly parts?: readonly PartSummary[];
+  /** Present after an append, in place of `parts` and `upload`. A copy or a restored object lacks it. */
+  readonly appended?: AppendHistory;
   /** Id of the request that wrote the record: recognises our own commit after an ambiguous timeout. */
   readonly request: string;
+}
+
+interface AppendHistory {
+  /** The write of the first append. Of two records with the same id, the longer begins with the shorter. */
+  readonly id: string;
+  /** The size of the object before the first append. */
+  readonly from: number;
+  /** The parts of the object before the first append, and one for each append. */
+  readonly parts: number;
+  /** Used only in an embedded record, which names one blob: the origin of the blob before that one. */
+  readonly after?: WriteId;
 }
 
 /**

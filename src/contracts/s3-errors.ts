@@ -34,6 +34,11 @@ export const S3_ERRORS = {
   },
   DeleteConflict: { status: 409, message: 'The entity cannot be deleted while something is attached to it.' },
   EntityAlreadyExists: { status: 409, message: 'An entity with this name already exists.' },
+  EncryptionTypeMismatch: {
+    status: 400,
+    message:
+      'The object is encrypted in another way. Append with the encryption parameters that it was written with.',
+  },
   EntityTooLarge: { status: 400, message: 'Your proposed upload exceeds the maximum allowed object size.' },
   EntityTooSmall: {
     status: 400,
@@ -118,6 +123,7 @@ export const S3_ERRORS = {
     status: 400,
     message: 'The target bucket for logging does not exist, or is not owned by you.',
   },
+  InvalidWriteOffset: { status: 400, message: 'The write offset is not the current size of the object.' },
   InvalidURI: { status: 400, message: "Couldn't parse the specified URI." },
   'KMS.DisabledException': { status: 400, message: 'The KMS key is disabled.' },
   'KMS.KMSInvalidStateException': { status: 400, message: 'The KMS key is pending deletion.' },
@@ -242,6 +248,7 @@ export const S3_ERRORS = {
       'The account already has a snapshot with this name. Choose another name, or delete that snapshot.',
   },
   SnapshotLocked: { status: 403, message: 'The snapshot is locked.' },
+  TooManyParts: { status: 400, message: 'The object has 10,000 parts. Continue in a new object.' },
   TooManySnapshots: { status: 400, message: 'The limit of snapshots is reached. Delete some first.' },
   TooManyBuckets: { status: 400, message: 'You have attempted to create more buckets than are allowed.' },
   UnexpectedContent: { status: 400, message: 'This request does not support content.' },

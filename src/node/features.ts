@@ -5,6 +5,7 @@ import type { StatusFields } from '../cluster/node-status.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import { startDiagnostics } from '../features/diagnostics/start-diagnostics.ts';
 import { startAccounts } from '../features/accounts/start-accounts.ts';
+import { startAppend } from '../features/append/start-append.ts';
 import { startEvents } from '../features/events/start-events.ts';
 import { startFastReads } from '../features/fast-reads/start-fast-reads.ts';
 import type { Feature, FeatureContext, StartFeature } from '../features/feature.ts';
@@ -41,6 +42,7 @@ const FEATURES = {
   'account removal': startAccountRemoval,
   'fast reads': startFastReads,
   rename: startRename,
+  append: startAppend,
 } satisfies Record<string, StartFeature>;
 
 type HandledBy<Result> = Result extends { handlers: (service: ServiceParts) => infer Table }

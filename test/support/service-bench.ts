@@ -187,6 +187,7 @@ const OMITTED_STAGES = new Set([
   'capacity',
   'key use',
   'no-effect warning',
+  'append',
 ]);
 
 export class ServiceBench {

@@ -24,6 +24,14 @@ export function describeShardMetadata(report: ShardMetadataReport): string {
     ),
     ...left.filter(([count]) => count > 0).map(([count, what]) => `${count} ${what}.`),
     ...describeLists([
+      [
+        report.incomplete,
+        'keys had appends whose earlier bytes were not found: each is absent, or in an earlier state',
+      ],
+      [
+        report.reassembled,
+        'objects were put together from appends, the last of which may never have been committed',
+      ],
       [report.guessed, 'objects were made of uploads that may never have been completed: check their sizes'],
       [
         report.leftOpen,

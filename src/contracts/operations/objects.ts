@@ -52,7 +52,7 @@ export const putObject = operation('PutObject', {
   kind: 'upload',
   direct: true,
   about: 'Stores an object under a key, replacing the current one.',
-  support: { remark: 'conditions, checksums, tags, ACL, SSE-C and SSE-KMS, object lock' },
+  support: { remark: 'conditions, checksums, tags, ACL, SSE-C and SSE-KMS, object lock, append' },
   http: 'PUT object',
   action: 's3:PutObject',
   takesBody: true,
@@ -61,8 +61,11 @@ export const putObject = operation('PutObject', {
     ...NEW_OBJECT_ERRORS,
     ...BODY_ERRORS,
     'ConditionalRequestConflict',
+    'EncryptionTypeMismatch',
+    'InvalidWriteOffset',
     'NoSuchKey',
     'PreconditionFailed',
+    'TooManyParts',
   ],
   request: {
     ...ofObject,
@@ -73,9 +76,18 @@ export const putObject = operation('PutObject', {
     SkipMD5: flag(
       'With a CRC64NVME checksum and no ContentMD5, allows an ETag of that checksum and the length, 16 hex digits each. GetObject then sets ContentRange for the whole object too.',
     ).optional(),
+    WriteOffsetBytes: integer(
+      [0, Number.MAX_SAFE_INTEGER],
+      'Appends the body to the object, which must have this size. 0 also creates an absent object.',
+    )
+      .header('x-amz-write-offset-bytes')
+      .optional(),
     ...replicaWithBody,
   },
   reply: {
+    Size: integer([0, Number.MAX_SAFE_INTEGER], 'After an append: the size of the object in bytes.')
+      .header(OBJECT_SIZE_HEADER)
+      .optional(),
     RequestCharged: requestCharged,
     ETag: etag,
     ...storedChecksums,

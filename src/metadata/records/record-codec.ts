@@ -46,7 +46,7 @@ import {
   type Fields,
 } from '../../contracts/stored-fields.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
-import { isVersionId } from '../../base/core/ids.ts';
+import { isVersionId, isWriteId } from '../../base/core/ids.ts';
 import { METADATA_RECORD_BYTES_MAX, MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
 import { runAtOnce, type Steps } from '../../base/platform/steps.ts';
 import { parseSubject } from '../subjects.ts';
@@ -140,6 +140,7 @@ const summary = fields(
     nullVersion: yes,
     sources: list(text),
     deleteMarker: yes,
+    appended: fields({ id: text, from: count, parts: count }, { after: is(isWriteId) }),
   },
 );
 const plainBlobs = fields({ blobs: list(blob) }, { parts: list(part) });

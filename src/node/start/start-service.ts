@@ -39,6 +39,7 @@ import { present } from '../../base/core/assert.ts';
 import { predastoreVersion } from '../../base/platform/version.ts';
 import type { ChangeFeed } from '../../s3/watch/change-feed.ts';
 import type { AccessLog } from '../../features/access-log/start-access-log.ts';
+import { startAppend } from '../../features/append/start-append.ts';
 import { startIam } from '../../features/iam/start-iam.ts';
 import type { Identities } from '../../cluster/start-identities.ts';
 import { natsLoginsOf } from '../../features/nats-logins/start-nats-logins.ts';
@@ -154,6 +155,7 @@ function pipelineOf(
     idempotency: openIdempotencyStore(plan, runtime),
     capacity: metadata.room,
     keyUses,
+    append: (table) => plan.features.started(startAppend).wrap(parts, table),
     removeAccounts: (table) => plan.features.started(startAccountRemoval).wrap(parts, table),
     warnings: {
       accounts: parts.accounts,

@@ -49,7 +49,7 @@ export function isQuotaRefusal(error: unknown): boolean {
 /** Runs `write` with room reserved for its body, so that a body that does not fit is never read. */
 export function withRoomForObject<T>(
   context: ObjectContext,
-  request: PutRequest,
+  request: Pick<PutRequest, 'bucket' | 'key' | 'replica' | 'confirm'>,
   size: number,
   write: (reservation?: Reservation) => Promise<T>,
 ): Promise<T> {

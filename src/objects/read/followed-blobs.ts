@@ -38,6 +38,20 @@ export class FollowedBlobs {
     return false;
   }
 
+  /**
+   * The blobs after further appends, which may have merged some of these. They begin with the same bytes.
+   * Undefined unless the local view shows such appends.
+   */
+  afterAppends(): FollowedBlobs | undefined {
+    const { appended, customerKey } = this.#found.record;
+    if (appended === undefined) return undefined;
+    const found = peekRecord(this.#context.metadata, this.#address, undefined);
+    if (found?.record.appended?.id !== appended.id || found.record.appended.parts <= appended.parts)
+      return undefined;
+    const hasSameCipher = found.record.customerKey?.check === customerKey?.check;
+    return hasSameCipher ? new FollowedBlobs(this.#context, this.#address, found) : undefined;
+  }
+
   /** Whether the shards may be deleted without a successor. Never throws. */
   isReplaced(): boolean {
     const fate = fateOfShards(this.#context, this.#address, this.#found);

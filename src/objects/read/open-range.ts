@@ -38,7 +38,7 @@ export type OpenRange = OpenShards | { readonly kind: 'gone' };
 
 /**
  * Opens the shards of the first blob; those of the later ones are opened when their turn comes. With
- * `followed`, the read survives a re-encoding of the blobs.
+ * `followed`, the read survives a re-encoding of the blobs, and their merging by appends.
  */
 export function openRange(
   context: BlobContext,
@@ -101,11 +101,15 @@ async function openRangeWith(
   const [first, ...others] = partsOf(blobs, range);
   if (first === undefined) return openEmpty();
   const opened = await openPart(open, first, followed);
-  if (opened.kind === 'gone') return opened;
+  if (opened.kind === 'gone') {
+    const longer = followed?.afterAppends();
+    return longer === undefined ? opened : openRangeWith(open, longer.blobs, range, longer);
+  }
   const { close, degradedShards } = opened;
   const read = (cipher: ObjectCipher | undefined): FillingBody => {
     const plain = deciphered(opened.bytes, first, cipher);
-    const all = others.length === 0 ? plain : chain(open, plain, { others, cipher, followed });
+    const all =
+      others.length === 0 ? plain : chain(open, plain, { others, cipher, followed, end: range.end });
     return new BorrowedBufferBody(lengthBytes, releasing(all, close));
   };
   return { kind: 'open', degradedShards, read, close };
@@ -154,18 +158,27 @@ interface LaterParts {
   readonly others: readonly BlobPart[];
   readonly cipher: ObjectCipher | undefined;
   readonly followed: FollowedBlobs | undefined;
+  /** Where the last part ends in the object. */
+  readonly end: number;
 }
 
 async function* chain(
   open: BlobOpener,
-  first: AsyncIterable<Uint8Array>,
-  { others, cipher, followed }: LaterParts,
+  first: AsyncIterable<Uint8Array> | readonly [],
+  { others, cipher, followed, end }: LaterParts,
 ): AsyncGenerator<Uint8Array> {
   yield* first;
-  for (const part of others) {
+  for (const [at, part] of others.entries()) {
     const opened = await openPart(open, part, followed);
-    if (opened.kind === 'gone')
-      throw new PredastoreError('shards-unavailable', 'a part of the object is gone');
+    if (opened.kind === 'gone') {
+      const longer = followed?.afterAppends();
+      if (longer === undefined)
+        throw new PredastoreError('shards-unavailable', 'a part of the object is gone');
+      const start = others.slice(at).reduce((from, { range }) => from - (range.end - range.start), end);
+      const rest = partsOf(longer.blobs, { start, end });
+      yield* chain(open, [], { others: rest, cipher, followed: longer, end });
+      return;
+    }
     yield* deciphered(opened.bytes, part, cipher);
   }
 }

@@ -12,6 +12,7 @@
 //     an object deletes its shards. A node that was not scanned is assumed to have its shards.
 //   - Shards do not show whether an upload was completed. Parts become an open upload, or an object if the
 //     caller sets `completesUploads`. That object is a guess, so its key is reported.
+//   - Appends are joined with the bytes before them (appended-objects.ts), and their keys are reported.
 //   - A bucket gets the name, id and account that are embedded in its newest write.
 //
 // With a metadata backup (backup-loader.ts), the rebuild starts from the backup and skips every write that
@@ -70,6 +71,7 @@ import { scanParts } from '../../metadata/view/upload-listing.ts';
 import type { View } from '../../metadata/view/view.ts';
 import { assembledObject } from '../multipart/assembled-object.ts';
 import { checksumOfParts } from '../multipart/part-checksums.ts';
+import { reassemble } from './appended-objects.ts';
 import { BackupLoader, type VerifiedBackup } from './backup-loader.ts';
 import { FoundBlobs } from './found-blobs.ts';
 import { NameList, type NamedKeys } from './name-list.ts';
@@ -118,6 +120,10 @@ export interface RebuildReport {
   readonly leftOpen: NamedKeys;
   /** Keys with several readable writes that the copy does not know. The newest counts, which is a guess. */
   readonly contested: NamedKeys;
+  /** Keys whose object was put together from appends. The last one may never have been committed. */
+  readonly reassembled: NamedKeys;
+  /** Keys whose last append could not be joined with the bytes before it. They are older, or absent. */
+  readonly incomplete: NamedKeys;
   /** Present if a truncated stream was found. The counts above do not include its changes. */
   readonly replayed?: ReplayReport;
   /** Present if a backup was used. */
@@ -162,7 +168,10 @@ export interface BackupRestoreReport {
 }
 
 type Counts = Record<
-  Exclude<keyof RebuildReport, 'copied' | 'guessed' | 'leftOpen' | 'contested' | 'replayed'>,
+  Exclude<
+    keyof RebuildReport,
+    'copied' | 'guessed' | 'leftOpen' | 'contested' | 'reassembled' | 'incomplete' | 'replayed'
+  >,
   number
 >;
 
@@ -193,7 +202,13 @@ class MetadataRebuild {
   readonly #copied: BackupLoader | undefined;
   readonly #undecided = new NameList();
   readonly #early = new NameList();
-  readonly #guesses = { guessed: new NameList(), leftOpen: new NameList(), contested: new NameList() };
+  readonly #guesses = {
+    guessed: new NameList(),
+    leftOpen: new NameList(),
+    contested: new NameList(),
+    reassembled: new NameList(),
+    incomplete: new NameList(),
+  };
   #replay: StreamReplay | undefined;
   /** For each key that has readable parts, by its subject: the ids of its uploads. */
   readonly #uploads = new Map<string, readonly string[]>();
@@ -380,9 +395,16 @@ class MetadataRebuild {
       return;
     }
     this.#counts.partial += readable.filter(({ sealed }) => sealed.left !== undefined).length;
-    const uncovered = readable.filter(({ write }) => this.#replay?.covers(writeTimeMs(write)) !== true);
-    if (upload === undefined) await this.#restoreKey(bucket, key, uncovered.flatMap(objectOf));
-    else await this.#restoreUpload(bucket, key, upload, readable);
+    if (upload !== undefined) return this.#restoreUpload(bucket, key, upload, readable);
+    const uncovered = news.filter(({ write }) => this.#replay?.covers(writeTimeMs(write)) !== true);
+    const current = this.#recordAt(objectSubject(bucket, key), decodeObject);
+    const { written, outcome } = reassemble({
+      candidates: uncovered.flatMap(objectOf),
+      records: group.flatMap(objectOf).concat(current ?? []),
+      isReadable: (blob) => this.#blobs.isReadable({ blobs: [blob] }),
+    });
+    if (outcome !== undefined) this.#guesses[outcome].add(this.#nameOf(bucket, key));
+    await this.#restoreKey(bucket, key, written);
   }
 
   /** Restores the writes of a key on top of the versions that the view already has. */

@@ -89,7 +89,7 @@ const OF_DELETION = ['x-amz-mfa'];
 
 const UNSUPPORTED: ReadonlyMap<OperationName, readonly string[]> = new Map<OperationName, readonly string[]>([
   ['CreateBucket', [NAMESPACE]],
-  ['PutObject', OF_WRITE],
+  ['PutObject', OF_WRITE.filter((name) => name !== 'x-amz-write-offset-bytes')],
   ['CreateMultipartUpload', OF_WRITE],
   ['CopyObject', OF_COPY],
   ['UploadPartCopy', OF_COPY],

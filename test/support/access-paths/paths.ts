@@ -138,6 +138,22 @@ async function rename(attempt, { call, chance, world }) {
   return own.learned;
 }
 
+/** The reply has the size and the checksum of the whole object, so it counts as a read of a duplicate. */
+async function append(attempt, { call, chance, world }) {
+  const objects = world.readable();
+  if (world.versioned || objects.length === 0) return;
+  const { bench, bucket: Bucket } = world;
+  const object = chance.pick(objects);
+  const Key = object.key.slice(0, 2) + bench.newName('longer');
+  await world.writeDuplicate({ ...object, key: Key });
+  const own = new Attempt();
+  await readObjects(own, call, Bucket, [{ ...object, key: Key }]);
+  const request = { Bucket, Key, WriteOffsetBytes: object.data.length, Body: Buffer.from('.') };
+  if (await attempt.ask(call, 'PutObject', request)) attempt.learn([object.data], `an append to ${Key}`);
+  await bench.owner('DeleteObject', { Bucket, Key });
+  return own.learned;
+}
+
 async function fork(attempt, { call, world }) {
   const { bench, bucket, snapshot } = world;
   const Bucket = bench.newName(SINK);
@@ -268,6 +284,7 @@ export const PATHS = {
       copy(attempt, caller, caller.world.snapshot.alias, caller.world.snapshot.objects),
   },
   rename: { isCheap: true, within: 'own', live: true, operations: ['RenameObject'], run: rename },
+  append: { isCheap: true, within: 'own', live: true, operations: ['PutObject'], run: append },
   diff: { within: 'snapshot', operations: ['DiffSnapshots'], run: diff },
   fork: { within: 'snapshot', operations: ['ForkBucket'], run: fork },
   restore: { within: 'snapshot', operations: ['RestoreSnapshot'], run: dryRestore },
@@ -297,7 +314,7 @@ export const NOT_PATHS = {
     PutBucketOwnershipControls DeleteBucketOwnershipControls PutObjectTagging DeleteObjectTagging
     PutBucketRequestPayment UpdateObjectEncryption`,
   'It writes or deletes, and returns nothing of a stored object.': `
-    CreateBucket DeleteBucket PutObject DeleteObject DeleteObjects CreateMultipartUpload UploadPart
+    CreateBucket DeleteBucket DeleteObject DeleteObjects CreateMultipartUpload UploadPart
     CompleteMultipartUpload AbortMultipartUpload PutObjectLegalHold PutObjectRetention CreateSnapshot
     DeleteSnapshot LockSnapshot PutSnapshotSchedule DeleteSnapshotSchedule`,
   'It changes a setting that sends no object anywhere.': `

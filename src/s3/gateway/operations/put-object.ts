@@ -2,12 +2,18 @@
 
 import { declaredReply } from '../declared-operation.ts';
 import { readFields } from '../field-codec.ts';
+import { invalidValue } from '../invalid-values.ts';
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
 import { asksToSkipMd5 } from '../skip-md5.ts';
 import { bodyFields } from '../upload.ts';
 
+const WRITE_OFFSET = 'x-amz-write-offset-bytes';
+
 export async function putObject(request: GatewayRequest): Promise<GatewayReply> {
   const fields = readFields(request, 'PutObject');
+  // An empty header counts as absent, which here would replace the object.
+  if (fields.WriteOffsetBytes === undefined && request.headers[WRITE_OFFSET] !== undefined)
+    throw invalidValue(WRITE_OFFSET, '');
   const upload = request.upload();
   const parameters = Object.assign(fields, bodyFields(request.headers, upload));
   if (asksToSkipMd5(request.headers, upload.checksum)) Object.assign(parameters, { SkipMD5: true });

@@ -42,7 +42,7 @@ export function withCurrentView(parts: ServiceParts, table: OperationTable): Ope
 /** Whether the call is a PutObject that passes its own barrier. It must reveal nothing before its commit. */
 export function defersBarrier({ operation, parameters, body }: OperationCall): boolean {
   if (operation !== 'PutObject' || (body?.lengthBytes ?? 0) > SMALL_PUT_BYTES_MAX) return false;
-  const condition = parameters['IfMatch'] ?? parameters['IfNoneMatch'];
+  const condition = parameters['IfMatch'] ?? parameters['IfNoneMatch'] ?? parameters['WriteOffsetBytes'];
   return (condition ?? parameters['ReplicaVersionId'] ?? parameters['ImportedAs']) === undefined;
 }
 

@@ -26,7 +26,7 @@ test.each(AWS_OPERATIONS.filter(({ name }) => isOperationName(name)))(
 
 /** Members of AWS's replies that no reply of this store can have, as `Operation.Path`. */
 const NEVER_RETURNED = {
-  'directory buckets': /^(HeadBucket\.BucketLocation(Type|Name)|PutObject\.Size)$/,
+  'directory buckets': /^HeadBucket\.BucketLocation(Type|Name)$/,
   'archived objects': /\.(Restore|ArchiveStatus|RestoreOutputPath|RestoreStatus\.\w+)$/,
   'parts of settings that are refused': /\.(TargetGrants\[\]|ReplicationTime)\./,
   'event holds': /EventHold/,

@@ -51,7 +51,6 @@ const REFUSED: Readonly<Record<string, unknown>> = {
   ObjectLockEventHold: 'ON',
   ObjectLockEventHoldDurationDays: 1,
   ObjectLockEventHoldDurationYears: 1,
-  WriteOffsetBytes: 0,
   'AccelerateConfiguration.Status': 'Enabled',
   'BucketLoggingStatus.LoggingEnabled.TargetGrants': [
     { Permission: 'READ', Grantee: { Type: 'CanonicalUser', ID: '123456789012' } },

@@ -133,7 +133,7 @@ describe('bodies', () => {
     ],
     ['an algorithm without a checksum', { 'x-amz-sdk-checksum-algorithm': 'CRC32' }, 'InvalidRequest'],
     ['an event hold', { 'x-amz-object-lock-event-hold': 'ON' }, 'NotImplemented'],
-    ['a write into the middle', { 'x-amz-write-offset-bytes': '3' }, 'NotImplemented'],
+    ['an empty write offset', { 'x-amz-write-offset-bytes': '' }, 'InvalidArgument'],
     ['too much metadata', { 'x-amz-meta-a': 'x'.repeat(2048) }, 'MetadataTooLarge'],
   ])('a body with %s is refused and the connection stays usable', async (_name, headers, code) => {
     connection.send(`${signedHead({ ...PUT, headers }).head}Content-Length: 5\r\n\r\nhello`);

@@ -1,0 +1,271 @@
+// Stores a body as a further blob of an object, and commits the longer record.
+//
+// Invariants:
+//   1. The commit expects the revision of the record that it extends, so one append wins each offset.
+//   2. Every try extends the current record, so it keeps what repair, re-encoding, a transition or a change of
+//      tags has written meanwhile. It does so only if that record has the bytes that the request first saw.
+//   3. The commit has the condition that the bucket was never versioned.
+//   4. A merge (merge-plan.ts) is committed together with the new bytes. If it fails, the append goes on.
+
+import { present } from '../../base/core/assert.ts';
+import type { IncomingBody } from '../../base/core/body.ts';
+import { isPredastoreError, PredastoreError } from '../../base/core/errors.ts';
+import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
+import { haveSameOrigins } from '../../contracts/blob-origin.ts';
+import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
+import { isS3Error } from '../../contracts/s3-errors.ts';
+import type { Versioned } from '../../metadata/metadata-store.ts';
+import type { Reservation } from '../../metadata/quota/quota-gate.ts';
+import { commitOnce, type CommitTarget } from '../../objects/commit/commit-object.ts';
+import { versioningOf } from '../../objects/commit/next-version.ts';
+import { withoutRemovedNodes } from '../../objects/commit/removed-nodes.ts';
+import { retryCommit } from '../../objects/commit/retry-commit.ts';
+import { isQuotaRefusal, withRoomForObject } from '../../objects/commit/within-quota.ts';
+import { evaluateWriteConditions } from '../../objects/conditions.ts';
+import type { ObjectCipher } from '../../objects/customer-key.ts';
+import type { ObjectContext } from '../../objects/object-context.ts';
+import type { PutOutcome } from '../../objects/object-store.ts';
+import { addressOf } from '../../objects/read/find-record.ts';
+import { FollowedBlobs } from '../../objects/read/followed-blobs.ts';
+import { openRange } from '../../objects/read/open-range.ts';
+import { copyBytes } from '../../objects/transfer-memory.ts';
+import { dropBlobs, journalMissing, missingShardsOf } from '../../objects/write/after-write.ts';
+import { withPendingWrite, type PendingWrite } from '../../objects/write/pending-write.ts';
+import { storeBody } from '../../objects/write/store-body.ts';
+import {
+  appendedRecord,
+  checksumsAfter,
+  crcOf,
+  embeddedFormOf,
+  partCountOf,
+  type Addition,
+} from './appended-record.ts';
+import { blobsToMerge } from './merge-plan.ts';
+
+export interface AppendRequest extends Pick<
+  CommitTarget,
+  'bucket' | 'key' | 'conditions' | 'caller' | 'requestId'
+> {
+  readonly offsetBytes: number;
+  readonly body: IncomingBody;
+  readonly signal: AbortSignal;
+  /** Throws unless the caller may append to this object. Returns its cipher, if it has one. */
+  readonly admit: (record: ObjectRecord) => Promise<ObjectCipher | undefined>;
+}
+
+interface Refusal {
+  readonly kind: 'not-finalized' | 'versioned' | 'wrong-offset' | 'too-many-parts';
+}
+
+export type AppendOutcome = PutOutcome | Refusal;
+type Refused = Exclude<AppendOutcome, { readonly kind: 'stored' }>;
+
+interface Target extends Versioned<ObjectRecord> {
+  readonly cipher: ObjectCipher | undefined;
+}
+
+/** `blob` has the bytes of the last `count` blobs. */
+interface Merge {
+  readonly count: number;
+  readonly blob: BlobRecord;
+}
+
+interface Work {
+  readonly first: Target;
+  readonly reservation: Reservation | undefined;
+  readonly merging: PendingWrite;
+  readonly adding: PendingWrite;
+}
+
+interface Stored extends Work {
+  readonly merge: Merge | undefined;
+  readonly addition: Addition;
+}
+
+/** An absent key is `no-such-key` at every offset, and the body is then unread. */
+export async function appendToObject(context: ObjectContext, request: AppendRequest): Promise<AppendOutcome> {
+  const { metadata } = context;
+  if (!metadata.members.isFinalized) return { kind: 'not-finalized' };
+  const first = await findTarget(context, request, undefined);
+  if ('kind' in first) return first;
+  return withRoomForObject(context, request, first.record.size + request.body.lengthBytes, (reservation) =>
+    withPendingWrite(metadata, (merging) =>
+      withPendingWrite(metadata, (adding) =>
+        write(context, request, { first, reservation, merging, adding }),
+      ),
+    ),
+  );
+}
+
+/** `first` is what the request found before it stored its body. */
+async function findTarget(
+  context: ObjectContext,
+  request: AppendRequest,
+  first: Target | undefined,
+): Promise<Target | Refused> {
+  const found = await context.metadata.objects.get(addressOf(request));
+  if (versioningOf(context, request.bucket) !== undefined) return { kind: 'versioned' };
+  if (found === undefined) return { kind: first === undefined ? 'no-such-key' : 'conflict' };
+  const { record, revision } = found;
+  const cipher = await request.admit(record);
+  const refusal = refusalOf(request, record);
+  if (refusal !== undefined) return refusal;
+  return first === undefined || haveSameBytes(first.record, record)
+    ? { record, revision, cipher }
+    : { kind: 'conflict' };
+}
+
+function refusalOf({ conditions, offsetBytes }: AppendRequest, record: ObjectRecord): Refused | undefined {
+  const verdict = evaluateWriteConditions(conditions, record);
+  if (verdict !== 'proceed') return { kind: verdict };
+  if (record.size !== offsetBytes) return { kind: 'wrong-offset' };
+  // A copy counts its parts anew, but keeps the blobs.
+  const isFull = Math.max(partCountOf(record), record.blobs.length) >= MULTIPART_PARTS_MAX;
+  return isFull ? { kind: 'too-many-parts' } : undefined;
+}
+
+/** Empty objects have no blobs to tell them apart, but the new bytes must fit their key. */
+function haveSameBytes(one: ObjectRecord, other: ObjectRecord): boolean {
+  return haveSameOrigins(one.blobs, other.blobs) && one.customerKey?.check === other.customerKey?.check;
+}
+
+async function write(context: ObjectContext, request: AppendRequest, work: Work): Promise<AppendOutcome> {
+  const merge = await tryToMerge(context, request, work);
+  const merged = merge === undefined ? [] : [merge.blob];
+  const { addition, ...warnings } = await storeAddition(context, request, work, merge).catch(
+    (error: unknown) => {
+      dropBlobs(context, merged);
+      throw error;
+    },
+  );
+  const written = [...merged, addition.blob];
+  // After any other failure the commit may have taken place. The shards are left to the orphan collector.
+  const outcome = await commit(context, request, { ...work, merge, addition }).catch((error: unknown) => {
+    if (isQuotaRefusal(error) || isS3Error(error)) dropBlobs(context, written);
+    throw error;
+  });
+  if (outcome.kind !== 'committed') {
+    // In a deleted bucket the record existed for a moment, so the reclaim queue has its blobs.
+    if (outcome.kind !== 'no-such-bucket') dropBlobs(context, written);
+    return outcome;
+  }
+  const { record } = outcome;
+  const blobs = record.blobs.slice(-written.length);
+  journalMissing(context, request, blobs);
+  return { kind: 'stored', record, missingShards: missingShardsOf(blobs), ...warnings };
+}
+
+function withMerge(blobs: readonly BlobRecord[], merge: Merge | undefined): readonly BlobRecord[] {
+  return merge === undefined ? blobs : [...blobs.slice(0, -merge.count), merge.blob];
+}
+
+async function tryToMerge(
+  context: ObjectContext,
+  request: AppendRequest,
+  work: Work,
+): Promise<Merge | undefined> {
+  const count = blobsToMerge(work.first.record);
+  if (count === 0) return undefined;
+  try {
+    return { count, blob: await storeMerged(context, request, work, count) };
+  } catch (error) {
+    if (!isPredastoreError(error) || request.signal.aborted) throw error;
+    const fields = { bucket: request.bucket.name, code: error.code };
+    context.logger.warn('failed to merge the last blobs of an object; the next append tries again', fields);
+    return undefined;
+  }
+}
+
+async function storeMerged(
+  context: ObjectContext,
+  request: AppendRequest,
+  { first, merging }: Work,
+  count: number,
+): Promise<BlobRecord> {
+  const { record, cipher } = first;
+  const lengthBytes = record.blobs.slice(-count).reduce((sum, { size }) => sum + size, 0);
+  await request.body.admission?.reserveUpload(copyBytes(lengthBytes), lengthBytes);
+  const range = { start: record.size - lengthBytes, end: record.size };
+  const opened = await openRange(
+    context,
+    record.blobs,
+    range,
+    new FollowedBlobs(context, addressOf(request), first),
+  );
+  if (opened.kind === 'gone') throw new PredastoreError('shards-unavailable', 'the object was replaced');
+  const { bytes } = opened.read(cipher);
+  // The digest is not used, and a CRC is far cheaper than an MD5.
+  const body = { lengthBytes, bytes, announced: ['crc64nvme'], skipsMd5: true, claims: () => [] } as const;
+  try {
+    const stored = await storeBody<ObjectRecord>(context, {
+      object: request,
+      storageClass: record.storageClass,
+      body,
+      signal: request.signal,
+      pending: merging,
+      ...(cipher && { cipher }),
+      describe: (blobs) => embeddedFormOf({ ...record, blobs: [...record.blobs.slice(0, -count), ...blobs] }),
+    });
+    return present(stored.record.blobs[0], 'the merged blob');
+  } finally {
+    await bytes[Symbol.asyncIterator]().return?.();
+  }
+}
+
+async function storeAddition(
+  context: ObjectContext,
+  request: AppendRequest,
+  { first: { record: before, cipher }, adding }: Work,
+  merge: Merge | undefined,
+) {
+  const { body, signal, requestId } = request;
+  const checksum = crcOf(before);
+  const nowMs = context.clock.nowMs();
+  let checksums: Addition['checksums'];
+  const additionOf = ([blob]: readonly BlobRecord[]): Addition => ({
+    blob: present(blob, 'the blob of a body that is not empty'),
+    checksums,
+    nowMs,
+    requestId,
+  });
+  const { record, ...warnings } = await storeBody<ObjectRecord>(context, {
+    object: request,
+    storageClass: before.storageClass,
+    body,
+    signal,
+    pending: adding,
+    ...(cipher && { cipher }),
+    ...(checksum && { checksum }),
+    describe: (blobs, digests) => {
+      checksums ??= checksumsAfter(before, digests.checksums, body.lengthBytes);
+      return embeddedFormOf(appendedRecord(before, withMerge(before.blobs, merge), additionOf(blobs)));
+    },
+  });
+  return { addition: additionOf(record.blobs), ...warnings };
+}
+
+type Committed = { readonly kind: 'committed'; readonly record: ObjectRecord } | Refused;
+
+function commit(context: ObjectContext, request: AppendRequest, stored: Stored): Promise<Committed> {
+  const { first, merge, addition, merging, adding, reservation } = stored;
+  const condition = (): boolean =>
+    merging.isIntact() && adding.isIntact() && versioningOf(context, request.bucket) === undefined;
+  const target = { ...request, condition, reservation, shardsNeeded: 'none' } as const;
+  let isFirstTry = true;
+  // The preconditions do not limit the tries: a change that keeps the bytes must not fail the request.
+  return retryCommit<Committed>(context, {}, async () => {
+    const current = isFirstTry ? first : await findTarget(context, request, first);
+    isFirstTry = false;
+    if ('kind' in current) return current;
+    merging.requireIntact();
+    adding.requireIntact();
+    const record = appendedRecord(current.record, withMerge(current.record.blobs, merge), addition);
+    // Only the new blobs need the write floor.
+    withoutRemovedNodes(context, { blobs: record.blobs.slice(merge === undefined ? -1 : -2) });
+    return commitOnce(context, target, record, {
+      kind: 'go',
+      expected: { revision: current.revision },
+      current,
+    });
+  });
+}

@@ -1,0 +1,33 @@
+// Chooses the last blobs of an object that the next append first rewrites as one.
+//
+// Every commit writes the whole record, and every node decodes it, so a blob for each append would make an
+// append cost more the more came before it. Blobs of similar size are merged instead, as in size-tiered
+// compaction. 10,000 appends of 4 KiB then leave a few dozen blobs, and larger ones leave one per 32 MiB.
+//
+// Invariants:
+//   1. A merge rewrites at most MERGED_BYTES_MAX, whatever the size of the object.
+//   2. It at least doubles the blob of every byte, so a byte is rewritten only a few times.
+//   3. Only appended bytes are merged. Those that came before may be shared with copies.
+
+import type { ObjectRecord } from '../../contracts/records.ts';
+
+/** This many blobs of equal size are merged. */
+const FAN_IN = 8;
+/** A blob of this size is never merged again. */
+const FINAL_BYTES = 32 * 1024 * 1024;
+const MERGED_BYTES_MAX = 2 * FINAL_BYTES;
+
+/** How many of the last blobs to merge: none, or at least two. */
+export function blobsToMerge({ appended, blobs, size }: ObjectRecord): number {
+  const limitBytes = Math.min(MERGED_BYTES_MAX, size - (appended?.from ?? size));
+  let [chosen, totalBytes, largestBytes] = [0, 0, 0];
+  for (let count = 1; count <= blobs.length; count += 1) {
+    const blobBytes = blobs.at(-count)?.size ?? 0;
+    totalBytes += blobBytes;
+    largestBytes = Math.max(largestBytes, blobBytes);
+    if (totalBytes > limitBytes || blobBytes >= FINAL_BYTES) break;
+    const isFinal = totalBytes >= Math.max(FINAL_BYTES, 2 * largestBytes);
+    if (isFinal || totalBytes >= FAN_IN * largestBytes) chosen = count;
+  }
+  return chosen;
+}

@@ -1,0 +1,112 @@
+// The work of 10,000 appends, their stored form, and their return in a rebuild from shards.
+
+import { readFileSync } from 'node:fs';
+import { describe, expect, test } from '@jest/globals';
+import { appendedRecord, embeddedFormOf } from '../../../../src/features/append/appended-record.ts';
+import { blobsToMerge } from '../../../../src/features/append/merge-plan.ts';
+import { decodeObject, encodeObject } from '../../../../src/metadata/records/record-codec.ts';
+import { objectSubject } from '../../../../src/metadata/subjects.ts';
+import { rebuildMetadata } from '../../../../src/objects/recovery/metadata-rebuild.ts';
+import {
+  blobAt,
+  copied,
+  COPIED_MS,
+  copyOf,
+  NODES,
+  objectOf,
+  put,
+  rebuild,
+  recordOf,
+  seals,
+  useRebuildBench,
+  view,
+} from '../../../support/rebuild-bench.ts';
+
+const [KIB, MIB] = [1024, 1024 * 1024];
+
+test.each([
+  ['4 KiB', () => 4 * KIB, 40, 5],
+  ['1 MiB', () => MIB, 330, 2],
+  ['mixed sizes', (part) => ((part * 7919) % 64_000) + 1, 80, 5],
+  ['1 byte and 1 MiB in turn', (part) => (part % 2 === 0 ? 1 : MIB), 200, 2],
+])('10,000 appends of %s leave few blobs and rewrite few bytes', (_, sizeOf, blobsMax, rewritesMax) => {
+  const record = { appended: { from: 0 }, blobs: [], size: 0 };
+  const seen = { blobs: 0, mergedBytes: 0, rewrittenBytes: 0 };
+  for (let part = 0; part < 10_000; part += 1) {
+    const count = blobsToMerge(record);
+    const size = record.blobs.splice(record.blobs.length - count).reduce((sum, blob) => sum + blob.size, 0);
+    record.blobs.push(...(count === 0 ? [] : [{ size }]), { size: sizeOf(part) });
+    record.size += sizeOf(part);
+    seen.blobs = Math.max(seen.blobs, record.blobs.length);
+    seen.mergedBytes = Math.max(seen.mergedBytes, size);
+    seen.rewrittenBytes += size;
+  }
+  expect(seen.blobs).toBeLessThanOrEqual(blobsMax);
+  expect(seen.mergedBytes).toBeLessThanOrEqual(64 * MIB);
+  expect(seen.rewrittenBytes).toBeLessThanOrEqual(rewritesMax * record.size);
+});
+
+const after = (before, nowMs, blobs = before.blobs) =>
+  appendedRecord(before, blobs, { blob: blobAt(nowMs), nowMs, requestId: 'q' });
+
+test.each([
+  ['object', (record) => record],
+  ['embedded', embeddedFormOf],
+])('the golden %s record is read and written', (name, formOf) => {
+  const record = formOf(after(after(objectOf(blobAt(1_000)), 2_000), 3_000));
+  const golden = readFileSync(`test/golden/appended-records/${name}-v1.json`);
+  expect(decodeObject(golden)).toEqual(record);
+  expect(JSON.parse(encodeObject(record))).toEqual(JSON.parse(golden));
+});
+
+describe('a rebuild from shards', () => {
+  useRebuildBench();
+  const base = objectOf(blobAt(1_000));
+  const second = after(base, COPIED_MS + 2_000);
+  const third = after(second, COPIED_MS + 3_000);
+  const store = (...records) => records.forEach((record) => put('log', embeddedFormOf(record)));
+  const restored = () => recordOf(objectSubject('b1', 'log'));
+  const listsOf = ({ reassembled, incomplete, contested }) =>
+    [reassembled, incomplete, contested].map(({ names }) => names);
+  const stateOf = ({ etag, size, blobs }) => ({ etag, size, blobs });
+
+  test('joins the appends, and leaves out one that lost its offset', async () => {
+    store(base, second, after(base, COPIED_MS + 2_500), third);
+    expect(listsOf(await rebuild())).toEqual([['kept/log'], [], []]);
+    expect(restored()).toMatchObject(stateOf(third));
+  });
+
+  test('uses a merged blob in place of those that were reclaimed', async () => {
+    const blobs = [...base.blobs, blobAt(COPIED_MS + 4_000, 0, 200_000)];
+    const fourth = after(third, COPIED_MS + 4_001, blobs);
+    store(base, { ...third, blobs }, fourth);
+    await rebuild();
+    expect(restored()).toMatchObject(stateOf(fourth));
+  });
+
+  test('continues an object of several blobs that only the backup has', async () => {
+    const whole = objectOf(blobAt(500), { size: 200_000, blobs: [blobAt(500), ...base.blobs] });
+    for (const blob of whole.blobs) copied('source', objectOf(blob));
+    const longer = after(whole, COPIED_MS + 2_000);
+    store(longer);
+    const copy = await copyOf([[objectSubject('b1', 'log'), encodeObject(whole)]]);
+    await rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: false, copy });
+    expect(restored()).toMatchObject(stateOf(longer));
+  });
+
+  test.each([
+    ['an append', [base, third], base.etag],
+    ['the first bytes', [second, third], undefined],
+  ])('reports a key that lacks %s, and restores no fragment', async (_, records, etag) => {
+    store(...records);
+    expect(listsOf(await rebuild())).toEqual([[], ['kept/log'], []]);
+    expect(restored()?.etag).toBe(etag);
+  });
+
+  test('prefers a later overwrite', async () => {
+    const overwrite = objectOf(blobAt(COPIED_MS + 9_000));
+    store(base, second, overwrite);
+    expect(listsOf(await rebuild()).slice(0, 2)).toEqual([[], []]);
+    expect(restored()).toMatchObject(stateOf(overwrite));
+  });
+});
