@@ -67,11 +67,13 @@ function describeReplayed({ isOutdated, changes, uncommitted }: ReplayReport): r
 const LOST_WITHOUT_COPY = [
   'Not known to shards: settings of buckets, copies (also by forks and restores), empty objects, tags and ACLs set later, delete markers, which uploads were completed,',
   'and deletions of the last minutes (until shards are reclaimed): such objects may be back.',
+  'Renames are undone: an object is back under the key of its upload. Of several uploads under one key, only the newest is back.',
   'Snapshots are lost. Deleted objects whose shards a snapshot kept are back as live objects.',
 ];
 const LOST_WITH_COPY = [
   'Not known of the time after the copy: settings of buckets, copies (also by forks and restores), empty objects, tags and ACLs, delete markers (the version under one is',
   'current again), which uploads were completed, and deletions of the last minutes (until shards are reclaimed): such objects may be back.',
+  'Renames after the copy are undone: an object is back under its key in the copy or that of its upload, unless a later upload has that key.',
   'Snapshots, forks and snapshot restores made after the copy are lost. An object that was deleted after the copy is back if a snapshot or',
   'a fork kept its shards.',
 ];
