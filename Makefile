@@ -4,7 +4,7 @@ NODE_MODULES := node_modules/.package-lock.json
 CLUSTER ?= 3node
 SECONDS ?= 300
 # The long scenarios. `make test` leaves them to `make test-long`, and CI runs both.
-LONG_TESTS := 'test/cluster/(console|growth|manual|recovery|snapshots)/' 'test/cluster/sessions/(aws-clients|every-node)' \
+LONG_TESTS := 'test/cluster/(console|growth|manual|recovery|snapshots|storage-classes)/' 'test/cluster/sessions/(aws-clients|every-node)' \
 	'test/cluster/tenants/(access-paths|feature-matrix|isolation|nats-logins|users)' 'test/cluster/host/(rolling-restart|routine-tasks|vpc-endpoint)' \
 	'test/cluster/s3/(gateway-workers|import|kms|membership|metadata-loss|repair|replication|snapshot-reads|watch)' \
 	'test/faults/cluster/' 'test/integration/features/snapshots/(fork|restore)' 'test/simulation/([a-z]+/canaries|segments/faults)'

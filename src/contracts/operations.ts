@@ -7,6 +7,7 @@ import * as accounts from './operations/accounts.ts';
 import * as acl from './operations/acl.ts';
 import * as admin from './operations/admin.ts';
 import * as adminKeys from './operations/admin-keys.ts';
+import { adminStorageClasses } from './operations/storage-classes.ts';
 import { adminFinalizeUpgrade } from './operations/upgrade.ts';
 import { adminMetadata } from './operations/metadata-members.ts';
 import * as buckets from './operations/buckets.ts';
@@ -69,6 +70,7 @@ const declared = [
   ...Object.values(encryption),
   ...Object.values(erasure),
   ...Object.values(fastReads),
+  adminStorageClasses,
   ...Object.values(iamProviders),
   ...Object.values(iamRoles),
   ...Object.values(iamUsers),

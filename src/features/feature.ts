@@ -3,6 +3,8 @@
 
 import type { NodeId } from '../base/core/ids.ts';
 import type { ClusterRing } from '../cluster/cluster-ring.ts';
+import type { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
+import type { Reencoding } from '../cluster/reencoding/start-reencoding.ts';
 import type { StatusFields } from '../cluster/node-status.ts';
 import type { Identities } from '../cluster/start-identities.ts';
 import type { NodeSettings } from '../contracts/config/node-settings.ts';
@@ -22,6 +24,8 @@ export interface FeatureContext extends Pick<NodeSettings, 'config' | 'viperbloc
   readonly bus: Bus;
   readonly metadata: MetadataPlane;
   readonly ring: ClusterRing;
+  readonly layout: ClusterLayout;
+  readonly reencoding: Reencoding;
   readonly objects: ObjectStore;
   /** For a feature that commits object records itself. */
   readonly objectContext: ObjectContext;

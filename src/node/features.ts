@@ -19,6 +19,7 @@ import { startRoles } from '../features/roles/start-roles.ts';
 import { startSnapshots } from '../features/snapshots/start-snapshots.ts';
 import { startAccountRemoval } from '../features/spinifex/account-removal/start-account-removal.ts';
 import { startStorageConfig } from '../features/spinifex/start-storage-config.ts';
+import { startStorageClasses } from '../features/storage-classes/start-storage-classes.ts';
 import { startSts } from '../features/sts/start-sts.ts';
 import { startWebhooks } from '../features/webhooks/start-webhooks.ts';
 import type { OperationTable, ServiceParts } from '../s3/service/handler.ts';
@@ -41,6 +42,7 @@ const FEATURES = {
   snapshots: startSnapshots,
   'account removal': startAccountRemoval,
   'fast reads': startFastReads,
+  'storage classes': startStorageClasses,
   rename: startRename,
   append: startAppend,
 } satisfies Record<string, StartFeature>;

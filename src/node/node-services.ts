@@ -130,6 +130,7 @@ interface Administration {
   readonly nodeHandlers: ServicePlan['nodeHandlers'];
   readonly changeRing: AdminAnswers<'AdminMembership'>['AdminMembership'];
   readonly readiness: () => Promise<Readiness>;
+  readonly reencoding: Reencoding;
 }
 
 export class NodeServices {
@@ -207,7 +208,7 @@ export class NodeServices {
     await withStartupRetry(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
     const accessLog = await this.#startAccessLog({ bus, metadata });
     const expiring = { ...stores, objects: withLoggedExpiry(stores.objects, accessLog) };
-    const { nodeHandlers, changeRing, readiness } = await this.#startAdministration(
+    const { nodeHandlers, changeRing, readiness, reencoding } = await this.#startAdministration(
       storageParts,
       authorities,
       {
@@ -219,7 +220,8 @@ export class NodeServices {
     const tickets = await this.#startTickets();
     const features = this.#features;
     const common = { config, self, bus, metadata, identities, keys, accessLog };
-    await features.start({ ...this.#settings, ...common, ...stores, ring, clusterKey }, this.#runtime);
+    const cluster = { ring, layout, reencoding, clusterKey };
+    await features.start({ ...this.#settings, ...common, ...stores, ...cluster }, this.#runtime);
     const changeFeed = new ChangeFeed({ ...this.#runtime, metadata, tokens: keys.positionTokens });
     const rateLimits = await this.#startRateLimits({ bus, metadata });
     const limits = { admission: load.admission, rateLimits };
@@ -310,7 +312,7 @@ export class NodeServices {
       const lacks = own.ready ? catchUp.reason() : undefined;
       return lacks === undefined ? own : { ...own, lacks };
     };
-    return { nodeHandlers, changeRing, readiness };
+    return { nodeHandlers, changeRing, readiness, reencoding };
   }
 
   async #startPeerWatch(plan: PeerWatchPlan): Promise<ReachSources> {

@@ -59,12 +59,17 @@ export class ClassCensus {
     return Math.max(...this.#moving(rules).flatMap(({ tally, to }) => (to.name === name ? tally.m : [])));
   }
 
-  /** By how many bytes the shards of STANDARD would grow. */
-  standardGrowthBytes(rules: MoveRules): number {
-    const { name } = classLayoutOf(rules, undefined);
+  /**
+   * By how many bytes the moves to a class would grow the shards on its kind of disk. Blobs without a kind are
+   * assumed to have `unplacedShare` of their shards there already.
+   */
+  growthBytes(rules: MoveRules, storageClass: string | undefined, unplacedShare = 0): number {
+    const { name } = classLayoutOf(rules, storageClass);
     const moving = this.#moving(rules).filter(({ to }) => to.name === name);
     return sumOf(moving, ({ tally, to }) => {
-      const freed = tally.diskKind === to.diskKind ? shardBytesOf(tally, tally) : 0;
+      const isThere = to.diskKind === undefined || tally.diskKind === to.diskKind;
+      const otherShare = tally.diskKind === undefined ? unplacedShare : 0;
+      const freed = (isThere ? 1 : otherShare) * shardBytesOf(tally, tally);
       return amountOf(name, tally, to).storedBytes - freed;
     });
   }

@@ -32,6 +32,12 @@ type Reply = ReplyOf<'AdminErasure'>;
 type CodeRequest = Pick<Request, 'data_shards' | 'parity_shards' | 'write_floor' | 'force'>;
 type Layout = Pick<ClusterLayout, 'self' | 'config' | 'record' | 'change'>;
 
+interface PlacedCode {
+  readonly code: Code;
+  /** The nodes that can store its shards. */
+  readonly members: readonly RingMember[];
+}
+
 export interface ErasureAdminParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly layout: Layout;
   readonly reencoder: Reencoder;
@@ -123,7 +129,8 @@ async function setCode(parts: ErasureAdminParts, request: Request): Promise<void
   const { diskKind } = classLayoutOf(layout.config, undefined);
   const reason = refusalOf(ofKind(observation, diskKind), code, growth);
   if (reason !== undefined) throw invalidRequest(reason);
-  requireTolerance(standardMembers(parts), current, code, request);
+  const members = standardMembers(parts);
+  requireTolerance({ members, code: current }, { members, code }, request);
   // Stored objects may have more parity than new ones. A repeated job needs no second confirmation.
   if (!isSameCode(code, current) || layout.record?.reencoding?.started === undefined)
     requireForce(request, code, stored.parity);
@@ -147,7 +154,7 @@ async function effectOf(
     const census = await classCounter.census(CENSUS_WAIT_MS);
     if (census === undefined) return { growth: undefined, parity: 0 };
     return {
-      growth: { addedBytes: census.standardGrowthBytes(rules) },
+      growth: { addedBytes: census.growthBytes(rules, undefined) },
       parity: census.replacedParity(rules),
     };
   }
@@ -165,7 +172,7 @@ function standardMembers({ layout, ring }: ErasureAdminParts): readonly RingMemb
 }
 
 /** A busy node can miss one request, which is no reason to refuse the operator. */
-async function observeWithRetry(observe: () => Promise<Observation>): Promise<Observation> {
+export async function observeWithRetry(observe: () => Promise<Observation>): Promise<Observation> {
   const observation = await observe();
   const isComplete = observation.nodes.every(
     ({ member, status }) => member === undefined || status !== undefined,
@@ -215,12 +222,11 @@ export function requireForce({ force }: CodeRequest, code: Code, parity: number)
 
 /** A code that is wider than the cluster puts several shards on one machine, so more parity may be worse. */
 export function requireTolerance(
-  members: readonly RingMember[],
-  current: Code,
-  code: Code,
+  current: PlacedCode,
+  { members, code }: PlacedCode,
   { force }: CodeRequest,
 ): void {
-  const before = nodeFailuresOfCode(members, current);
+  const before = nodeFailuresOfCode(current.members, current.code);
   const after = nodeFailuresOfCode(members, code);
   if (after >= before || force === true) return;
   const cause = `RS ${codeName(code)} puts several shards of an object on one machine, so the machines that may fail fall from ${before} to ${after}`;

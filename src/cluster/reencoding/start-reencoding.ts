@@ -47,6 +47,12 @@ export interface Reencoding {
   readonly progress: () => Promise<ReplyOf<'AdminStatus'>['reencoding']>;
   /** What would move if these settings were in force. Undefined while the records are being counted. */
   readonly preview: (settings: ClassSettings) => Promise<readonly ClassAmount[] | undefined>;
+  /** See `ClassCensus.growthBytes`. Undefined while the records are being counted. */
+  readonly growthBytes: (
+    settings: ClassSettings,
+    storageClass: string,
+    unplacedShare: number,
+  ) => Promise<number | undefined>;
   /** What each storage class holds. Undefined while the records are being counted. */
   readonly usage: () => Promise<readonly ClassAmount[] | undefined>;
   /** Asks every node for its status. */
@@ -113,6 +119,8 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
     },
     preview: async (settings) =>
       (await classCounter.census(CENSUS_WAIT_MS))?.moves(rulesOf(layout, settings)),
+    growthBytes: async (settings, ...ofClass) =>
+      (await classCounter.census(CENSUS_WAIT_MS))?.growthBytes(rulesOf(layout, settings), ...ofClass),
     usage: async () => (await classCounter.census(CENSUS_WAIT_MS))?.usage(layout.config),
     observe,
     stop: async () => {

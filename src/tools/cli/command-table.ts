@@ -10,6 +10,7 @@
 import { EXIT, report, type Command, type FlagsOf } from './command.ts';
 import { ACCOUNT, USER } from './declarations/account.ts';
 import { BUCKET } from './declarations/bucket.ts';
+import { CLASS } from './declarations/class.ts';
 import { CONFIG } from './declarations/config.ts';
 import { DISK } from './declarations/disk.ts';
 import { DOCTOR } from './declarations/doctor.ts';
@@ -281,6 +282,7 @@ Without --requests, --bytes and --lift the command lists the limits.`,
   disk: DISK,
   metadata: METADATA,
   rs: RS,
+  class: CLASS,
   config: CONFIG,
   upgrade: UPGRADE,
   user: USER,

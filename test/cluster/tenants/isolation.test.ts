@@ -76,6 +76,7 @@ const ADMIN_REQUESTS = {
   AdminDiscardLost: ({ Bucket }) => ({ bucket: Bucket }),
   AdminListLost: ({ Bucket }) => ({ bucket: Bucket }),
   AdminErasure: () => ({}),
+  AdminStorageClasses: () => ({}),
   AdminChangeSetting: () => ({ key: 'scrub.period_days' }),
   AdminFastReads: ({ Bucket }) => ({ bucket: Bucket, rules: [{ keys: '*', full_copy: true }] }),
   AdminMetadata: () => ({}),

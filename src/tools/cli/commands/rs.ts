@@ -58,19 +58,19 @@ function requestOf({ subcommand, flags, args: [argument = ''] }: Input<'rs'>): R
   const floor = flags['write-floor'];
   return {
     action: subcommand,
-    ...codeOf(argument),
+    ...codeOf(argument, 'predastore rs set 4+2'),
     ...(floor !== undefined && { write_floor: floorOf(floor) }),
     ...(flags.limit !== undefined && { limit_mib_per_second: limitOf(flags.limit) }),
     ...(flags.force === true && { force: true }),
   };
 }
 
-function codeOf(text: string): Pick<Request, 'data_shards' | 'parity_shards'> {
+export function codeOf(text: string, example: string): Pick<Request, 'data_shards' | 'parity_shards'> {
   const [, data, parity] = /^([1-9]\d*)\+(\d+)$/.exec(text) ?? [];
   if (Number(data) + Number(parity) <= SHARDS_MAX)
     return { data_shards: Number(data), parity_shards: Number(parity) };
   throw misuse(
-    `${JSON.stringify(text)} is not an erasure code. Write K+M with at most ${SHARDS_MAX} shards, as in: predastore rs set 4+2`,
+    `${JSON.stringify(text)} is not an erasure code. Write K+M with at most ${SHARDS_MAX} shards, as in: ${example}`,
   );
 }
 

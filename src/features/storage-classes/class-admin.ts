@@ -1,0 +1,225 @@
+// Answers `s3.admin.storageclasses`. The definitions are part of the cluster record, so one commit changes
+// them for all nodes. The re-encoder and the lifecycle rules follow that record, and move the data.
+//
+// Invariants:
+//   1. A request that is refused changes nothing.
+//   2. Stored data moves only after a request whose reply says how much.
+
+import { isDeepStrictEqual } from 'node:util';
+import { sumOf } from '../../base/core/amounts.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { ofKind, refusalOf, type Observation } from '../../cluster/reencoding/cluster-checks.ts';
+import { observeWithRetry, requireForce, requireTolerance } from '../../cluster/reencoding/erasure-admin.ts';
+import type { ClusterRecord } from '../../contracts/cluster-record.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
+import {
+  classLayoutOf,
+  classLayoutsOf,
+  STORAGE_CLASS_DEFAULT,
+  STORAGE_CLASSES,
+  type ClassLayout,
+  type ClassSettings,
+  type StorageClassName,
+} from '../../contracts/storage-classes.ts';
+import { currentBucket, storeSetting } from '../../s3/service/bucket-settings.ts';
+import type { FeatureContext } from '../feature.ts';
+import { definitionOf, withApplied, withDefinition, withoutDefinition } from './definitions.ts';
+import type { Amount, TransitionPreview } from './transition-preview.ts';
+
+type Request = RequestOf<'AdminStorageClasses'>;
+type Reply = ReplyOf<'AdminStorageClasses'>;
+type Outcome = Pick<Reply, 'change' | 'default_class'>;
+
+export interface ClassAdminParts extends Pick<
+  FeatureContext,
+  'layout' | 'reencoding' | 'metadata' | 'ring' | 'buckets'
+> {
+  readonly transitions: TransitionPreview;
+  readonly logger: Logger;
+}
+
+const FIELDS: Readonly<Record<NonNullable<Request['action']> | 'list', readonly string[]>> = {
+  list: [],
+  set: ['name', 'kind', 'data_shards', 'parity_shards', 'overflow', 'force'],
+  apply: ['name'],
+  remove: ['name', 'apply', 'force'],
+  default: ['name', 'bucket'],
+};
+
+export async function answerClasses(parts: ClassAdminParts, request: Request): Promise<Reply> {
+  const { action = 'list', ...fields } = request;
+  const unused = Object.keys(fields).find((field) => !FIELDS[action].includes(field));
+  if (unused !== undefined) throw invalidRequest(`${unused} does not apply to the action ${action}.`);
+  await parts.metadata.blobs.catchUp();
+  const outcome = await act(parts, request);
+  const [classes, reencoding] = await Promise.all([
+    Promise.all(classLayoutsOf(parts.layout.config).map((layout) => entryOf(parts, layout))),
+    parts.reencoding.progress(),
+  ]);
+  return { classes, ...outcome, ...(reencoding && { reencoding }) };
+}
+
+async function act(parts: ClassAdminParts, request: Request): Promise<Outcome> {
+  const { action, name } = request;
+  if (action === undefined) return {};
+  if (name !== undefined && !parts.metadata.members.isFinalized)
+    throw invalidRequest(
+      'Storage classes need a finalized upgrade. Run "predastore upgrade finalize" first.',
+    );
+  if (action === 'default') return { default_class: await bucketDefault(parts, request) };
+  if (name === undefined) throw invalidRequest(`The action ${action} needs name.`);
+  if (action === 'apply') return { change: await apply(parts, name) };
+  if (action === 'remove') return { change: await remove(parts, name, request) };
+  await define(parts, name, request);
+  return {};
+}
+
+async function define(parts: ClassAdminParts, name: StorageClassName, request: Request): Promise<void> {
+  const before = settingsOf(parts);
+  const target = classLayoutOf(withDefinition(before, name, request), name);
+  const observation = await observeWithRetry(parts.reencoding.observe);
+  const refusal = refusalOf(ofKind(observation, target.diskKind), target, 0);
+  if (refusal !== undefined) throw invalidRequest(refusal);
+  requireProtection(parts, classLayoutOf(before, name), target, request);
+  await commit(parts, before, request, (record) => withDefinition(record, name, request));
+}
+
+async function apply(parts: ClassAdminParts, name: StorageClassName): Promise<NonNullable<Reply['change']>> {
+  const before = settingsOf(parts);
+  const after = withApplied(before, name);
+  const [moves, transitions] = await Promise.all([movesOf(parts, after, name), parts.transitions.into(name)]);
+  if (moves === undefined || transitions === undefined) return { done: false };
+  if (definitionOf(before, name).pending === true) {
+    if (!(await checkRoom(parts, after, name, transitions.bytes))) return { done: false };
+    await commit(parts, before, { action: 'apply', name }, (record) => withApplied(record, name));
+  }
+  return { done: true, moves, transitions };
+}
+
+async function remove(
+  parts: ClassAdminParts,
+  name: StorageClassName,
+  request: Request,
+): Promise<NonNullable<Reply['change']>> {
+  const before = settingsOf(parts);
+  const after = withoutDefinition(before, name);
+  const buckets = await parts.metadata.buckets.list();
+  const user = buckets.find(
+    ({ record }) => record.state === 'active' && record.settings?.storageClass === name,
+  );
+  if (user !== undefined) {
+    const remedy = `Change that first with predastore class default ${user.record.name} STANDARD`;
+    throw invalidRequest(`${name} is the default class of the bucket ${user.record.name}. ${remedy}.`);
+  }
+  const moves = await movesOf(parts, after, name);
+  if (moves === undefined) return { done: false };
+  if (moves.objects > 0) {
+    if (request.apply !== true) return { done: false, moves };
+    requireProtection(parts, classLayoutOf(before, name), classLayoutOf(after, name), request);
+    if (!(await checkRoom(parts, after, name, 0))) return { done: false };
+  }
+  await commit(parts, before, request, (record) => withoutDefinition(record, name));
+  return { done: true, moves };
+}
+
+async function bucketDefault(parts: ClassAdminParts, request: Request): Promise<StorageClassName> {
+  const { name } = request;
+  if (request.bucket === undefined) throw invalidRequest('The action default needs bucket.');
+  const bucket = await currentBucket(parts, request.bucket);
+  if (name === undefined)
+    return STORAGE_CLASSES.find((one) => one === bucket.settings?.storageClass) ?? STORAGE_CLASS_DEFAULT;
+  const stored = name === STORAGE_CLASS_DEFAULT ? undefined : definitionOf(parts.layout.config, name).name;
+  await storeSetting(parts, bucket, 'storageClass', stored);
+  parts.logger.info('an operator changed the default storage class of a bucket', { ...request });
+  return name;
+}
+
+/** The checks were made for `checked`, so they do not hold for a record that has changed since. */
+async function commit(
+  { layout, logger }: ClassAdminParts,
+  checked: ClassSettings,
+  request: Request,
+  edit: (record: ClusterRecord) => ClusterRecord,
+): Promise<void> {
+  await layout.change((record) => {
+    const { erasure, storageClasses } = record;
+    const edited = edit(record);
+    if (isDeepStrictEqual(edited, record) || isDeepStrictEqual({ erasure, storageClasses }, checked))
+      return edited;
+    throw new S3Error('OperationAborted', 'The storage classes have just changed. Repeat the command.');
+  });
+  logger.info('an operator changed a storage class', { ...request });
+}
+
+function settingsOf({ layout: { config } }: ClassAdminParts): ClassSettings {
+  return { erasure: config.erasure, storageClasses: config.storageClasses };
+}
+
+function requireProtection(
+  { ring }: ClassAdminParts,
+  from: ClassLayout,
+  to: ClassLayout,
+  request: Request,
+): void {
+  const placed = (code: ClassLayout) => ({ code, members: [...ring.ofKind(code.diskKind).members.values()] });
+  requireForce(request, to, from.m);
+  requireTolerance(placed(from), placed(to), request);
+}
+
+/** Throws if the disks cannot take what moves. Resolves with false while the objects are being counted. */
+async function checkRoom(
+  { reencoding }: ClassAdminParts,
+  after: ClassSettings,
+  name: StorageClassName,
+  transitionBytes: number,
+): Promise<boolean> {
+  const target = classLayoutOf(after, name);
+  const whole = await observeWithRetry(reencoding.observe);
+  const own = ofKind(whole, target.diskKind);
+  const growthBytes = await reencoding.growthBytes(
+    after,
+    name,
+    usedBytes(own) / Math.max(1, usedBytes(whole)),
+  );
+  if (growthBytes === undefined) return false;
+  const addedBytes = growthBytes + (transitionBytes * (target.k + target.m)) / target.k;
+  const refusal = refusalOf(own, target, { addedBytes });
+  if (refusal !== undefined) throw invalidRequest(refusal);
+  return true;
+}
+
+function usedBytes({ nodes }: Observation): number {
+  return sumOf(nodes, ({ status }) => status?.used_bytes ?? 0);
+}
+
+/** What would move to the layout that the class has in `settings`. Undefined while it is counted. */
+async function movesOf(
+  { reencoding }: ClassAdminParts,
+  settings: ClassSettings,
+  name: StorageClassName,
+): Promise<Amount | undefined> {
+  const all = await reencoding.preview(settings);
+  if (all === undefined) return undefined;
+  const target = classLayoutOf(settings, name).name;
+  const { objects = 0, bytes = 0 } = all.find(({ storageClass }) => storageClass === target) ?? {};
+  return { objects, bytes };
+}
+
+async function entryOf(parts: ClassAdminParts, layout: ClassLayout): Promise<Reply['classes'][number]> {
+  const { name, diskKind: kind, k, m, overflow, pending = false } = layout;
+  const entry = {
+    name,
+    ...(kind && { kind }),
+    data_shards: k,
+    parity_shards: m,
+    ...(overflow && { overflow }),
+    pending,
+  };
+  if (!pending) return entry;
+  const [moves, transitions] = await Promise.all([
+    movesOf(parts, withApplied(settingsOf(parts), name), name),
+    parts.transitions.into(name),
+  ]);
+  return { ...entry, ...(moves && { moves }), ...(transitions && { transitions }) };
+}
