@@ -4,7 +4,7 @@
 // Changes during the scan can make them slightly wrong.
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import { classLayoutOf, type ClassSettings, type StorageClassName } from '../../contracts/storage-classes.ts';
+import { classLayoutOf, type StorageClassName } from '../../contracts/storage-classes.ts';
 import { sumOf } from '../../base/core/amounts.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import { CELL_BYTES } from '../../base/core/limits.ts';
@@ -72,12 +72,6 @@ export class ClassCensus {
       const freed = (isThere ? 1 : otherShare) * shardBytesOf(tally, tally);
       return amountOf(name, tally, to).storedBytes - freed;
     });
-  }
-
-  /** What each class holds, wherever it is stored at present. */
-  usage(settings: ClassSettings): readonly ClassAmount[] {
-    const tallies = [...this.#tallies.values()];
-    return byClass(tallies.map((one) => amountOf(classLayoutOf(settings, one.storageClass).name, one, one)));
   }
 
   #moving(rules: MoveRules) {

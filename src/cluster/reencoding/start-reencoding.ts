@@ -53,8 +53,6 @@ export interface Reencoding {
     storageClass: string,
     unplacedShare: number,
   ) => Promise<number | undefined>;
-  /** What each storage class holds. Undefined while the records are being counted. */
-  readonly usage: () => Promise<readonly ClassAmount[] | undefined>;
   /** Asks every node for its status. */
   readonly observe: () => Promise<Observation>;
   stop(): Promise<void>;
@@ -121,7 +119,6 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
       (await classCounter.census(CENSUS_WAIT_MS))?.moves(rulesOf(layout, settings)),
     growthBytes: async (settings, ...ofClass) =>
       (await classCounter.census(CENSUS_WAIT_MS))?.growthBytes(rulesOf(layout, settings), ...ofClass),
-    usage: async () => (await classCounter.census(CENSUS_WAIT_MS))?.usage(layout.config),
     observe,
     stop: async () => {
       unsubscribe();
