@@ -22,7 +22,11 @@ beforeEach(async () => {
 }, WAIT_MS);
 afterEach(() => bench.close());
 
-const inClass = ({ name }, more = {}) => ({ properties: { storageClass: name }, ...more });
+const inClass = ({ name }, more = {}) => ({
+  properties: { storageClass: name },
+  namesStorage: true,
+  ...more,
+});
 const rulesOf = (storageClasses) => ({ erasure, storageClasses, isCodeSet: false });
 const define = (classes, more = {}) => bench.setCode(NARROW, { rules: rulesOf(classes), ...more });
 const layouts = async () =>
