@@ -56,12 +56,18 @@ function equalsSnapshot(
   return haveSameContent(live, old) && acls.some((acl) => isDeepStrictEqual(acl, live.acl));
 }
 
-/** Repair, re-encoding, replication and locks change a record without writing the object. */
+/** Repair, re-encoding, transitions, replication and locks change a record without writing the object. */
 function isSameWrite(one: ObjectRecord | undefined, other: ObjectRecord | undefined): boolean {
   if (one === undefined || other === undefined) return one === other;
   return (
-    one.modified === other.modified && haveSameContent(one, other) && isDeepStrictEqual(one.acl, other.acl)
+    one.modified === other.modified &&
+    haveSameContent(withoutClass(one), withoutClass(other)) &&
+    isDeepStrictEqual(one.acl, other.acl)
   );
+}
+
+function withoutClass({ storageClass: _class, ...record }: ObjectRecord): ObjectRecord {
+  return record;
 }
 
 async function write(

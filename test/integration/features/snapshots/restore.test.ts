@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { restorePages } from '../../../../src/net/client/snapshot-pages.ts';
 import { S3Error } from '../../../../src/contracts/s3-errors.ts';
+import { transitionObject } from '../../../../src/objects/commit/transition-object.ts';
 import { RestoreBench } from '../../../support/restore-bench.ts';
 import { OTHER_ACCOUNT } from '../../../support/service-bench.ts';
 
@@ -147,6 +148,23 @@ test.each([
   bench.beforeCommit = () => bench.put(Bucket, 'key', 'racing');
   expect((await bench.restore({ Bucket, Snapshot })).errors).toEqual({ key: 'ConditionalRequestConflict' });
   expect(await bench.contentOf(Bucket)).toEqual({ key: 'racing' });
+});
+
+test.each([
+  ['replace', { key: 'old' }],
+  ['delete', {}],
+])('a lifecycle transition does not cancel the decision to %s its key', async (_action, objects) => {
+  const Bucket = await bench.bucketWith(objects);
+  const Snapshot = await bench.snapshot(Bucket);
+  await bench.put(Bucket, 'key', 'bad');
+  const { plane, context } = bench.base.stores.nodes[0];
+  const { record: bucket } = await plane.buckets.get(Bucket);
+  const version = await plane.objects.get({ bucketId: bucket.id, key: 'key' });
+  const transition = { bucket, key: 'key', version, storageClass: 'STANDARD_IA', isInForce: () => true };
+  let isTransitioned = false;
+  bench.beforeCommit = async () => (isTransitioned = await transitionObject(context, transition));
+  const { errors } = await bench.restore({ Bucket, Snapshot });
+  expect([isTransitioned, errors, await bench.contentOf(Bucket)]).toEqual([true, {}, objects]);
 });
 
 test('a paused restore does not commit blobs that were reclaimed with their snapshot', async () => {
