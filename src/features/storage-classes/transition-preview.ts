@@ -55,10 +55,17 @@ export class TransitionPreview {
     const { clock } = this.#parts;
     const startedMs = clock.monotonicMs();
     const count: Count = {
-      amount: this.#count(name).finally(() => {
-        const tookMs = clock.monotonicMs() - startedMs;
-        count.validUntilMs = tookMs < WAIT_MS ? 0 : startedMs + REUSE_FACTOR * tookMs;
-      }),
+      amount: this.#count(name).then(
+        (amount) => {
+          const tookMs = clock.monotonicMs() - startedMs;
+          count.validUntilMs = tookMs < WAIT_MS ? 0 : startedMs + REUSE_FACTOR * tookMs;
+          return amount;
+        },
+        (error: unknown) => {
+          count.validUntilMs = 0;
+          throw error;
+        },
+      ),
     };
     this.#counts.set(name, count);
     return count;
