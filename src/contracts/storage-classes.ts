@@ -12,8 +12,8 @@ import { count, fields, flag, list, oneOf, that, type TypeOf } from './stored-fi
 export const STORAGE_CLASS_DEFAULT = 'STANDARD';
 
 /**
- * The AWS classes whose objects are readable immediately, in the order of AWS's lifecycle transitions. Archive
- * classes are rejected, because their clients would wait for a restore.
+ * The AWS classes whose objects are readable immediately, in the order of AWS's lifecycle transitions.
+ * Archive classes are rejected, because their clients would wait for a restore.
  */
 export const STORAGE_CLASSES = [
   STORAGE_CLASS_DEFAULT,

@@ -1,7 +1,7 @@
 // Decides to which storage class the lifecycle rules of a bucket move a version. The functions are pure.
 //
 // Invariants:
-//   1. A version moves only to a class that comes later in STORAGE_CLASSES. If several are due, the last wins.
+//   1. A version moves only to a class that comes later in STORAGE_CLASSES. The last due one wins.
 //   2. A transition to a class that has no definition, or a pending one, has no effect.
 //
 // Source: AWS, "Transitioning objects using Amazon S3 Lifecycle"

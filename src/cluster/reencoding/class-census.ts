@@ -60,8 +60,8 @@ export class ClassCensus {
   }
 
   /**
-   * By how many bytes the moves to a class would grow the shards on its kind of disk. Blobs without a kind are
-   * assumed to have `unplacedShare` of their shards there already.
+   * By how many bytes the moves to a class would grow the shards on its kind of disk. Blobs without a kind
+   * are assumed to have `unplacedShare` of their shards there already.
    */
   growthBytes(rules: MoveRules, storageClass: string | undefined, unplacedShare = 0): number {
     const { name } = classLayoutOf(rules, storageClass);

@@ -134,6 +134,16 @@ async function expire(Bucket, key, versionId?) {
   });
 }
 
+async function transition(Bucket, key, versionId) {
+  const bucket = recordOf(Bucket);
+  const query = { prefix: key, delimiter: '', keyMarker: '', versionMarker: '', limit: 1000 };
+  const { page } = await objects.listVersions({ bucket, ...query });
+  const version = page.entries.find((entry) => entry.version.record.versionId === versionId)?.version;
+  if (version === undefined || version.record.deleteMarker) return;
+  const request = { bucket, key, version, storageClass: 'GLACIER_IR', isInForce: () => true };
+  if (!(await objects.transition(request))) throw new Error('the transition was not committed');
+}
+
 async function upload(Bucket, Key) {
   const { UploadId } = await ask('CreateMultipartUpload', { Bucket, Key });
   const { ETag } = await ask('UploadPart', { Bucket, Key, UploadId, PartNumber: 1 }, { body: 'part' });
@@ -159,6 +169,7 @@ async function randomStep(Bucket, chance, step) {
       () => remove(Bucket, Key, version),
       () => remove(Bucket, Key, version),
       () => expire(Bucket, Key, chance.chance(0.5) ? version : undefined),
+      () => transition(Bucket, Key, version),
       () => upload(Bucket, Key),
       () => ask('CopyObject', { Bucket, Key, CopySource: `${Bucket}/out`, StorageClass: 'STANDARD_IA' }),
       () => ask('PutObjectTagging', { Bucket, Key, VersionId: version, Tagging }),

@@ -1,0 +1,61 @@
+// When `class apply` changes nothing: before the upgrade is finalized, while counting, and without room.
+
+import { expect, test } from '@jest/globals';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { answerClasses } from '../../../../src/features/storage-classes/class-admin.ts';
+
+const GIB = 2 ** 30;
+const name = 'STANDARD_IA';
+const member = { id: 1, state: 'active', weight: 1, disks: 2 };
+const disk = (kind, free) => ({
+  kind,
+  state: 'active',
+  capacity_bytes: 100 * GIB,
+  free_bytes: free * GIB,
+  used_bytes: 0,
+});
+
+/** The hard disks have 20 GiB above their reserve, and the class stores two copies. */
+function clusterWith({ movesGib = 0, transitionsGib = 0, isCounted = true, isFinalized = true }) {
+  const config = {
+    erasure: { dataShards: 1, parityShards: 0, writeFloor: 1, degradedWrites: true },
+    storageClasses: [{ name, diskKind: 'hdd', code: { k: 1, m: 1 }, pending: true }],
+  };
+  const status = { ready: true, disks: [disk('ssd', 100), disk('hdd', 20), disk('hdd', 20)] };
+  const moves = [{ storageClass: name, objects: 1, bytes: movesGib * GIB }];
+  const parts = {
+    layout: { config, change: async (edit) => Object.assign(config, edit(config)) },
+    metadata: { blobs: { catchUp: async () => undefined }, members: { isFinalized } },
+    reencoding: {
+      progress: async () => undefined,
+      preview: async () => (isCounted ? moves : undefined),
+      growthBytes: async () => 2 * movesGib * GIB,
+      observe: async () => ({
+        nodes: [{ id: 1, member, status }],
+        watermark: { fullFraction: 0.05, nearFullFraction: 0.15 },
+        membersOf: () => new Map([[1, member]]),
+      }),
+    },
+    transitions: { into: async () => ({ objects: 1, bytes: transitionsGib * GIB }) },
+    logger: silentLogger,
+  };
+  return {
+    apply: () => answerClasses(parts, { action: 'apply', name }),
+    isPending: () => config.storageClasses[0].pending === true,
+  };
+}
+
+test.each([
+  [{ isFinalized: false }, 'upgrade finalize'],
+  [{ movesGib: 11 }, 'more on the hdd disks of node 1'],
+  [{ movesGib: 6, transitionsGib: 5 }, 'more on the hdd disks of node 1'],
+])('%j is refused', async (state, cause) => {
+  const { apply, isPending } = clusterWith(state);
+  await expect(apply()).rejects.toThrow(cause);
+  expect(isPending()).toBe(true);
+});
+
+test.each([false, true])('a class that fits is applied once the count has ended: %s', async (isCounted) => {
+  const { apply, isPending } = clusterWith({ movesGib: 5, transitionsGib: 4, isCounted });
+  expect([(await apply()).change.done, isPending()]).toEqual([isCounted, !isCounted]);
+});
