@@ -7,6 +7,9 @@ import { parseIdentityPolicy } from '../../../../src/auth/policy/document.ts';
 import { bodyOf, collect } from '../../../../src/base/core/body.ts';
 import { digestInEtag } from '../../../../src/base/core/etag.ts';
 import { startAppend } from '../../../../src/features/append/start-append.ts';
+import { reassemble } from '../../../../src/objects/recovery/appended-objects.ts';
+import { describeBlob } from '../../../../src/objects/repair/rebuild-shard.ts';
+import { decodeEmbeddedRecord } from '../../../../src/objects/write/embedded-record.ts';
 import { removeClusterVersion } from '../../../support/metadata-planes.ts';
 import { ACCOUNT, OTHER_ACCOUNT } from '../../../support/service-bench.ts';
 import { SnapshotReadBench } from '../../../support/snapshot-read-bench.ts';
@@ -221,6 +224,18 @@ test.each([
 
 const sourceKeyOf = (key) =>
   Object.fromEntries(Object.entries(key).map(([name, value]) => [`CopySource${name}`, value]));
+
+test('the records in the shards of merged appends give the object again', async () => {
+  await put('old', { ChecksumAlgorithm: 'CRC32' });
+  await grow('old', 17);
+  const whole = await record();
+  const described = await Promise.all(
+    whole.blobs.map((blob) => describeBlob(bench.stores.nodes[0].context, blob)),
+  );
+  const records = described.map((shard) => decodeEmbeddedRecord(shard.record).record);
+  const made = reassemble({ candidates: records, records, isReadable: () => true });
+  expect(made).toMatchObject({ written: [whole], outcome: 'reassembled' });
+});
 
 test('an encrypted object takes only its own key', async () => {
   await put('old', customerKey);
