@@ -30,7 +30,7 @@ export interface Append {
   readonly request: Readonly<RequestOf<'PutObject'>>;
 }
 
-/** What only the request that creates an object can set. SDKs send a ContentType unasked, so it is ignored. */
+/** What only the request that creates an object can set. ContentType is ignored, as SDKs always send it. */
 const PROPERTY =
   /^(Metadata|Tagging|ACL|Grant.+|ObjectLock.+|CacheControl|Content(Disposition|Encoding|Language)|Expires|WebsiteRedirectLocation)$/;
 

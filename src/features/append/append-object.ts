@@ -2,8 +2,8 @@
 //
 // Invariants:
 //   1. The commit expects the revision of the record that it extends, so one append wins each offset.
-//   2. Every try extends the current record, so it keeps what repair, re-encoding, a transition or a change of
-//      tags has written meanwhile. It does so only if that record has the bytes that the request first saw.
+//   2. Every try extends the current record, so it keeps what repair, re-encoding, a transition or a change
+//      of tags has written meanwhile. That record must have the bytes that the request first saw.
 //   3. The commit has the condition that the bucket was never versioned.
 //   4. A merge (merge-plan.ts) is committed together with the new bytes. If it fails, the append goes on.
 
@@ -119,7 +119,7 @@ function refusalOf({ conditions, offsetBytes }: AppendRequest, record: ObjectRec
   const verdict = evaluateWriteConditions(conditions, record);
   if (verdict !== 'proceed') return { kind: verdict };
   if (record.size !== offsetBytes) return { kind: 'wrong-offset' };
-  // A copy counts its parts anew, but keeps the blobs.
+  // A copy starts a new count of parts, but keeps the blobs.
   const isFull = Math.max(partCountOf(record), record.blobs.length) >= MULTIPART_PARTS_MAX;
   return isFull ? { kind: 'too-many-parts' } : undefined;
 }

@@ -1,8 +1,8 @@
 // Puts objects that were appended to together again, for a rebuild of the metadata from shards.
 //
-// The record in the shards of an append describes the whole object, but names only its own blob and the one
-// before it. It is a fragment, which must never be restored as it is. The chain of fragments ends at the first
-// byte, or in a blob of a complete record of the same key.
+// The record in the shards of an append describes the whole object, but names only its own blob and the
+// one before it. It is a fragment, which must never be restored as it is. The chain of fragments ends at the
+// first byte, or in a blob of a complete record of the same key.
 
 import type { WriteId } from '../../base/core/ids.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
