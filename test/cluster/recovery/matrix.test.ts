@@ -9,7 +9,7 @@ const SHAPES = {
   'one machine with one disk': { domains: [''], code: '1+0', tolerates: 0 },
   'one machine with two disks': { domains: [''], hasSecondDisk: true, code: '1+1', tolerates: 0 },
   'two machines': { domains: ['', ''], code: '1+1', tolerates: 0 },
-  'three machines': { domains: ['', '', ''], code: '2+1', tolerates: 1 },
+  'three machines': { domains: ['', '', ''], code: '2+1', classCopies: 2, tolerates: 1 },
   'five machines in racks': { domains: ['a', 'b', 'c', 'a', 'b'], code: '3+2', tolerates: 2 },
 };
 

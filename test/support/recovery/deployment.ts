@@ -8,7 +8,7 @@ import { expect } from '@jest/globals';
 import { documentedCommands } from '../documented-commands.ts';
 import { Machines, type Machine } from '../machines.ts';
 import { until } from '../until.ts';
-import { Ledger } from './ledger.ts';
+import { Ledger, SECOND_CLASS } from './ledger.ts';
 
 export const WAIT_MS = 180_000;
 /** Every check starts a process, which competes with the nodes for the CPU. */
@@ -26,6 +26,8 @@ export interface Shape {
   readonly domains: readonly string[];
   readonly hasSecondDisk?: boolean;
   readonly code: string;
+  /** Defines a second storage class, as this many full copies on the same disks. */
+  readonly classCopies?: number;
 }
 
 export class Deployment {
@@ -35,6 +37,7 @@ export class Deployment {
   /** Stands for /mnt. */
   readonly mountPoints = mkdtempSync(join(OTHER_FILE_SYSTEM, 'predastore-disks-'));
   ledger = new Ledger();
+  hasSecondClass = false;
   readonly #machines: Machines;
 
   constructor(machines: Machines) {
@@ -49,7 +52,7 @@ export class Deployment {
     return this.members[0]!;
   }
 
-  async setUp({ domains, hasSecondDisk, code }: Shape, release?: string): Promise<void> {
+  async setUp({ domains, hasSecondDisk, code, classCopies }: Shape, release?: string): Promise<void> {
     const first = Object.assign(this.#machines.add(), { release });
     await first.init('--no-start');
     await this.run(first, `printf '\\n${SHORT_GRACES}' >> /etc/predastore/cluster.toml`);
@@ -63,6 +66,7 @@ export class Deployment {
     if (hasSecondDisk) this.disks.push(await this.#addDisk());
     await this.health();
     if (code !== '1+0') await this.run(first, `predastore rs set ${code} --wait`);
+    if (classCopies !== undefined && release === undefined) await this.#defineSecondClass(classCopies);
     for (const machine of this.members) cpSync(machine.configDir, this.#saved(machine), { recursive: true });
     this.ledger = await Ledger.begin(first);
   }
@@ -74,6 +78,7 @@ export class Deployment {
     const machine = Object.assign(this.#machines.add(), { release });
     await machine.join(this.first, ...(domain === '' ? [] : ['--domain', domain]));
     this.members.push(machine);
+    await this.#setDiskKinds([machine]);
     return machine;
   }
 
@@ -131,6 +136,7 @@ export class Deployment {
   /** Steps 1 to 4 of the manual's recovery. The options are only needed if a data directory is lost. */
   async recover(machines: readonly Machine[]): Promise<void> {
     const [plan, apply] = recoverySteps();
+    const withNewDisk = machines.filter(({ nodeDir }) => !existsSync(nodeDir));
     await this.stop(machines);
     for (const machine of machines) {
       const peer = this.members.find((other) => other !== machine);
@@ -139,6 +145,7 @@ export class Deployment {
       for (const step of [plan!, apply!]) await this.run(machine, `${step.trim()} ${suffix}`);
     }
     await this.start(machines);
+    await this.#setDiskKinds(withNewDisk);
   }
 
   /** Step 5. */
@@ -211,6 +218,22 @@ export class Deployment {
 
   #isSettled({ caught_up: isCaughtUp, shards_to_move: moves, metadata_nodes: members }): boolean {
     return isCaughtUp && !moves && members?.length >= ([0, 1, 1, 3, 3, 5][this.members.length] ?? 5);
+  }
+
+  async #defineSecondClass(copies: number): Promise<void> {
+    this.hasSecondClass = true;
+    await this.#setDiskKinds(this.members);
+    await this.#insist(this.first, `predastore class set ${SECOND_CLASS} --kind hdd --copies ${copies}`);
+    await this.run(this.first, `predastore class apply ${SECOND_CLASS}`);
+  }
+
+  async #setDiskKinds(machines: readonly Machine[]): Promise<void> {
+    if (!this.hasSecondClass) return;
+    await Promise.all(machines.map((machine) => this.#insist(machine, 'predastore disk set 1 --kind hdd')));
+  }
+
+  async #insist(machine: Machine, command: string): Promise<void> {
+    await until(() => this.run(machine, command).then(() => true), WAIT_MS);
   }
 
   async #addDisk(): Promise<string> {

@@ -5,7 +5,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
@@ -13,7 +13,7 @@ import { expect } from '@jest/globals';
 import type { Machine } from '../machines.ts';
 import { until } from '../until.ts';
 import { WAIT_MS, type Deployment } from './deployment.ts';
-import { PLAIN } from './ledger.ts';
+import { PLAIN, SECOND_CLASS } from './ledger.ts';
 
 export async function eachDiskIsLost(site: Deployment, verdict): Promise<void> {
   for (const disk of site.disks) {
@@ -140,11 +140,13 @@ export async function allAreRestored(site: Deployment): Promise<void> {
 
 /** Every stream and view is lost. A metadata backup is older than the last writes. */
 export async function allMetadataIsLost(site: Deployment, verdict): Promise<void> {
+  if (site.hasSecondClass) await site.run(site.first, `predastore class apply ${SECOND_CLASS} --wait`);
   await site.run(site.first, 'predastore copies start');
   const copies = join(site.first.nodeDir, 'metadata-copies');
   await until(async () => readdirSync(copies).some((name) => name.endsWith('.copy')), WAIT_MS);
   for (const size of [100, 200_000])
     await site.ledger.put(site.first.s3(5), `later-${size}`, randomBytes(size));
+  await site.ledger.put(site.first.s3(5), 'later-second-class', randomBytes(70_000), SECOND_CLASS);
   await site.health();
   for (const machine of site.members) {
     await machine.kill();
@@ -154,8 +156,21 @@ export async function allMetadataIsLost(site: Deployment, verdict): Promise<void
   await site.recover(site.members);
   await site.untilOrphansAreJudged();
   await site.expectIntact();
+  if (site.hasSecondClass) await expectClassesKept(site);
   await site.acceptOrphans();
   await site.expectRecovered(verdict);
+}
+
+/** After a rebuild, every blob still has the layout of its class, and moves wait for the operator. */
+async function expectClassesKept(site: Deployment): Promise<void> {
+  for (const { nodeDir } of site.members) {
+    const { record } = JSON.parse(readFileSync(join(nodeDir, 'cluster.json'), 'utf8'));
+    expect(record).toMatchObject({ reencoding: { paused: true }, storageClasses: [{ name: SECOND_CLASS }] });
+  }
+  const remaining = async () => (await site.first.json('rs')).reencoding?.remaining_objects;
+  await until(async () => (await remaining()) !== undefined, WAIT_MS);
+  expect(await remaining()).toBe(0);
+  await site.run(site.first, 'predastore rs resume');
 }
 
 /** Needs a network namespace of its own (scripts/test-recovery.sh). */

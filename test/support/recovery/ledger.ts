@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import * as sdk from '@aws-sdk/client-s3';
 
 export const PLAIN = 'plain';
+export const SECOND_CLASS = 'STANDARD_IA';
 const VERSIONED = 'versioned';
 const SIZES = [100, 5_000, 70_000, 300_000];
 /** A connection for each of a thousand objects would time out in the handshake on a busy machine. */
@@ -23,15 +24,18 @@ export type Finding = Entry['at'] & { outcome: 'missing' | 'wrong' | 'unreadable
 export class Ledger {
   readonly #entries: Map<string, Entry>;
   #round: number;
+  /** False for a cluster that an earlier release has set up. */
+  readonly #renamesAndAppends: boolean;
 
-  constructor(entries: Iterable<[string, Entry]> = [], round = 0) {
+  constructor(entries: Iterable<[string, Entry]> = [], round = 0, renamesAndAppends = true) {
+    this.#renamesAndAppends = renamesAndAppends;
     this.#entries = new Map(entries);
     this.#round = round;
   }
 
   /** Two buckets, a multipart object, a first round of writes, and a snapshot of them. */
   static async begin(machine): Promise<Ledger> {
-    const [ledger, s3] = [new Ledger(), machine.s3(5)];
+    const [ledger, s3] = [new Ledger([], 0, machine.release === undefined), machine.s3(5)];
     for (const Bucket of [PLAIN, VERSIONED]) await s3.send(new sdk.CreateBucketCommand({ Bucket }));
     const VersioningConfiguration = { Status: 'Enabled' } as const;
     await s3.send(new sdk.PutBucketVersioningCommand({ Bucket: VERSIONED, VersioningConfiguration }));
@@ -45,14 +49,14 @@ export class Ledger {
 
   /** The state that a backup taken now holds. */
   copy(): Ledger {
-    return new Ledger(this.#entries, this.#round);
+    return new Ledger(this.#entries, this.#round, this.#renamesAndAppends);
   }
 
   note(at: Entry['at'], body: Buffer | undefined): void {
-    this.#entries.set(JSON.stringify([at.Bucket, at.Key, at.VersionId]), { at, body });
+    this.#entries.set(nameOf(at), { at, body });
   }
 
-  /** New objects, an overwrite, a deletion and a new version. */
+  /** New objects, an overwrite, a deletion, a new version, two storage classes, a rename and an append. */
   async write(s3): Promise<void> {
     this.#round += 1;
     for (const size of SIZES) await this.put(s3, `round-${this.#round}/${size}`, randomBytes(size));
@@ -64,10 +68,15 @@ export class Ledger {
     const { VersionId } = await s3.send(new sdk.PutObjectCommand({ ...at, Body }));
     this.note({ ...at, VersionId }, Body);
     this.note(at, Body);
+    await this.put(s3, `second-class-${this.#round}`, randomBytes(70_000), SECOND_CLASS);
+    await this.#changeClass(s3, `moved-${this.#round}`);
+    if (!this.#renamesAndAppends) return;
+    await this.#rename(s3, `staged-${this.#round}`, `renamed-${this.#round}`);
+    for (const size of [100, 70_000]) await this.#append(s3, 'appended', randomBytes(size));
   }
 
-  async put(s3, Key: string, Body: Buffer): Promise<void> {
-    await s3.send(new sdk.PutObjectCommand({ Bucket: PLAIN, Key, Body }));
+  async put(s3, Key: string, Body: Buffer, StorageClass?: sdk.StorageClass): Promise<void> {
+    await s3.send(new sdk.PutObjectCommand({ Bucket: PLAIN, Key, Body, StorageClass }));
     this.note({ Bucket: PLAIN, Key }, Body);
   }
 
@@ -85,6 +94,27 @@ export class Ledger {
     return findings;
   }
 
+  async #changeClass(s3, Key: string): Promise<void> {
+    await this.put(s3, Key, randomBytes(70_000));
+    const CopySource = `${PLAIN}/${Key}`;
+    await s3.send(new sdk.CopyObjectCommand({ Bucket: PLAIN, Key, CopySource, StorageClass: SECOND_CLASS }));
+  }
+
+  async #rename(s3, from: string, Key: string): Promise<void> {
+    const body = randomBytes(70_000);
+    await this.put(s3, from, body);
+    await s3.send(new sdk.RenameObjectCommand({ Bucket: PLAIN, Key, RenameSource: `${PLAIN}/${from}` }));
+    this.note({ Bucket: PLAIN, Key: from }, undefined);
+    this.note({ Bucket: PLAIN, Key }, body);
+  }
+
+  async #append(s3, Key: string, Body: Buffer): Promise<void> {
+    const at = { Bucket: PLAIN, Key };
+    const before = this.#entries.get(nameOf(at))?.body ?? Buffer.alloc(0);
+    await s3.send(new sdk.PutObjectCommand({ ...at, Body, WriteOffsetBytes: before.length }));
+    this.note(at, Buffer.concat([before, Body]));
+  }
+
   async #uploadInParts(s3): Promise<void> {
     const at = { Bucket: PLAIN, Key: 'multipart' };
     const { UploadId } = await s3.send(new sdk.CreateMultipartUploadCommand(at));
@@ -98,6 +128,10 @@ export class Ledger {
     await s3.send(new sdk.CompleteMultipartUploadCommand({ ...at, UploadId, MultipartUpload: { Parts } }));
     this.note(at, Buffer.concat(bodies));
   }
+}
+
+function nameOf({ Bucket, Key, VersionId }: Entry['at']): string {
+  return JSON.stringify([Bucket, Key, VersionId]);
 }
 
 async function outcomeOf(s3, { at, body }: Entry): Promise<Finding['outcome'] | undefined> {
