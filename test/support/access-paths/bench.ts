@@ -20,6 +20,8 @@ import { OTHER_ACCOUNT, OWNER_ACCOUNT } from './histories.ts';
 export const PUBLIC_BUCKET = 'declared-public';
 /** Every caller may write to this bucket, and may create buckets whose names start like it. */
 export const SINK = 'sink';
+/** Its definition differs from that of STANDARD, so data moves while the histories run. */
+export const SECOND_CLASS = 'STANDARD_IA';
 export const WEBHOOK_ARN = 'arn:predastore:webhook:::listener';
 
 const CONFIG = `[website]
@@ -58,6 +60,7 @@ export class AccessBench {
   async start() {
     await once(this.#receiver.listen(0, '127.0.0.1'), 'listening');
     this.cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0, config: CONFIG });
+    await this.#defineSecondClass();
     const url = `http://127.0.0.1:${this.#receiver.address().port}`;
     const accounts = [OWNER_ACCOUNT, OTHER_ACCOUNT];
     await this.admin('AdminAddWebhook', { name: 'listener', url, accounts });
@@ -149,6 +152,15 @@ export class AccessBench {
     const { Versions = [], DeleteMarkers = [] } = await this.owner('ListObjectVersions', { Bucket, Prefix });
     const Objects = [...Versions, ...DeleteMarkers].map(({ Key, VersionId }) => ({ Key, VersionId }));
     if (Objects.length > 0) await this.owner('DeleteObjects', { Bucket, Delete: { Objects } });
+  }
+
+  async #defineSecondClass() {
+    await this.admin('AdminDisks', { node: 1, action: 'set', disk: '1', kind: 'hdd' });
+    const definition = { name: SECOND_CLASS, kind: 'hdd', data_shards: 1, parity_shards: 0 };
+    await until(async () =>
+      Boolean(await this.admin('AdminStorageClasses', { action: 'set', ...definition })),
+    );
+    await this.admin('AdminStorageClasses', { action: 'apply', name: SECOND_CLASS });
   }
 
   get #host() {

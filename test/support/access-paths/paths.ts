@@ -5,7 +5,7 @@
 
 import { accountEventsOf } from '../../../src/net/bus/logins/login-subjects.ts';
 import { operations } from '../../../src/contracts/operations.ts';
-import { SINK, WEBHOOK_ARN } from './bench.ts';
+import { SECOND_CLASS, SINK, WEBHOOK_ARN } from './bench.ts';
 import { FOLDERS, OWNER_ACCOUNT } from './histories.ts';
 
 const MARKER = /\b(data|tags|name)-\d+/g;
@@ -107,10 +107,11 @@ async function learnContent(attempt, { bench }, { Bucket, keys }, source) {
 
 async function copy(attempt, { call, chance, world }, bucket, objects) {
   if (objects.length === 0) return;
-  const { key, versionId, data } = chance.pick(objects);
+  const { key, versionId, data, storageClass } = chance.pick(objects);
+  const StorageClass = storageClass === undefined ? SECOND_CLASS : 'STANDARD';
   const CopySource = `${bucket}/${key}${versionId ? `?versionId=${versionId}` : ''}`;
   const target = { Bucket: SINK, Key: world.bench.newName('copy') };
-  if (await attempt.ask(call, 'CopyObject', { ...target, CopySource }))
+  if (await attempt.ask(call, 'CopyObject', { ...target, CopySource, StorageClass }))
     await learnContent(attempt, world, { Bucket: SINK, keys: [target.Key] }, `CopyObject ${CopySource}`);
   const { UploadId } = await world.bench.owner('CreateMultipartUpload', target);
   if (await attempt.ask(call, 'UploadPartCopy', { ...target, UploadId, PartNumber: 1, CopySource }))

@@ -1,7 +1,7 @@
 // Runs one history on the node, and checks before and after each deletion what every caller can learn.
 
 import { SeededChance } from '../seeded-chance.ts';
-import { documentOf, PUBLIC_BUCKET } from './bench.ts';
+import { documentOf, PUBLIC_BUCKET, SECOND_CLASS } from './bench.ts';
 import { CALLERS, OTHER_ACCOUNT, policyOf } from './histories.ts';
 import { Attempt, markersIn, PATHS, readBucket, readObjects } from './paths.ts';
 
@@ -137,6 +137,7 @@ export class World {
     this.#retire(key, this.versioned ? 'noncurrent' : 'gone');
     const number = this.objects.length + 1;
     const object = { key, data: `data-${number}`, tags: `tags-${number}`, class: tagged, state: 'current' };
+    if (number % 2 === 0) object.storageClass = SECOND_CLASS;
     const { VersionId } = await this.#write(object, publicRead ? 'public-read' : 'private');
     this.objects.push({ ...object, versionId: VersionId });
   }
@@ -146,12 +147,19 @@ export class World {
   }
 
   #write(object, ACL) {
-    const { key: Key, data } = object;
+    const { key: Key, data, storageClass: StorageClass } = object;
     const Tagging =
       tagSetOf(object)
         .map((tag) => `${tag.Key}=${tag.Value}`)
         .join('&') || undefined;
-    return this.#ask('PutObject', { Key, ACL, Tagging, Metadata: { marker: data }, Body: Buffer.from(data) });
+    return this.#ask('PutObject', {
+      Key,
+      ACL,
+      Tagging,
+      StorageClass,
+      Metadata: { marker: data },
+      Body: Buffer.from(data),
+    });
   }
 
   #retire(key, state) {
