@@ -73,6 +73,7 @@ async function storm(name: string, plan: Partial<StormPlan> & { nodes: number })
   expect(report.leaks).toEqual([]);
   expect(report.rottenBits).toBe(40);
   expect(report.snapshots).toBeGreaterThan(1);
+  expect(Math.min(...Object.values(report.changes))).toBeGreaterThan(0);
   expect(report.acknowledgedWrites).toBeGreaterThan(50);
   // A mirror lists again only if the stream was truncated past its position while it reached no node.
   const faults = Object.values(report.faults).reduce((sum, count) => sum + count);

@@ -2,7 +2,11 @@
 
 import { cp } from 'node:fs/promises';
 import { nodeId } from '../../../src/base/core/ids.ts';
+import { ClusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts';
+import { NodeCalls } from '../../../src/tools/cli/commands/node-calls.ts';
 import { SeededChance } from '../seeded-chance.ts';
+import { until } from '../until.ts';
+import { AppendWorkload, SECOND_CLASS } from './append-workload.ts';
 import type { CallFigure } from './call-log.ts';
 import { leftBehind } from './difficult-clients.ts';
 import { FaultCluster, STREAM_MESSAGES, type FaultClusterOptions } from './fault-cluster.ts';
@@ -44,6 +48,8 @@ export interface StormReport {
   readonly mirrors: readonly WatchedBucket['counts'][];
   /** Snapshots whose content was compared with the history. */
   readonly snapshots: number;
+  /** Acknowledged appends, renames and changes of the storage class. */
+  readonly changes: AppendWorkload['counts'];
   readonly operations: Readonly<Record<string, CallFigure>>;
   readonly troubles: Readonly<Record<string, number>>;
   /** Lost, mixed or stale answers, with their histories. */
@@ -106,14 +112,16 @@ ${plan.config ?? ''}`;
     pulses,
     chance: chance.fork('snapshots'),
   });
+  const appends = new AppendWorkload({ wires, pulses, chance: chance.fork('appends') });
   try {
     for (const pulse of pulses) pulse.start();
-    for (const workload of workloads) await workload.createBucket();
+    await defineSecondClass(cluster, plan.parityShards);
+    for (const workload of [...workloads, appends]) await workload.createBucket();
     await plain.prefill(plan.coldObjects, plan.bodyBytesMax);
     const victim = chance.pick(cluster.nodes);
     const rottenBits = await cluster.rot(victim, plan.rottenBits ?? 0, chance.fork('rot'));
     const schedule = drawSchedule({ ...plan, nodes: cluster.nodes }, chance.fork('schedule'));
-    for (const running of [...workloads, ...mirrors, snapshots]) running.start();
+    for (const running of [...workloads, ...mirrors, snapshots, appends]) running.start();
     const faults: Record<string, number> = {};
     for (const episode of schedule) {
       plan.onEpisode?.(episode, performance.now() - beganAt);
@@ -122,7 +130,8 @@ ${plan.config ?? ''}`;
     }
     await Promise.all([...workloads, snapshots].map((running) => running.stop()));
     await cluster.bringUp(cluster.nodes);
-    for (const audited of [...workloads, ...mirrors, snapshots]) await audited.audit();
+    await appends.finish();
+    for (const audited of [...workloads, ...mirrors, snapshots, appends]) await audited.audit();
     return {
       seed: plan.seed,
       seconds: Math.round((performance.now() - beganAt) / 1000),
@@ -134,19 +143,43 @@ ${plan.config ?? ''}`;
       readsVerified: sumOf(workloads, ({ reads }) => reads),
       mirrors: mirrors.map(({ counts }) => counts),
       snapshots: snapshots.verified,
+      changes: appends.counts,
       ...callsOf(workloads),
       losses: [
-        ...[...workloads, snapshots].flatMap((workload) => workload.verdict()),
+        ...[...workloads, snapshots, appends].flatMap((workload) => workload.verdict()),
         ...mirrors.flatMap(({ violations }) => violations),
       ],
       leaks: await leftBehind(cluster),
       logs: await countLogs(cluster),
     };
   } finally {
-    await Promise.all([...workloads, ...mirrors, snapshots, ...pulses].map((running) => running.stop()));
+    await Promise.all(
+      [...workloads, ...mirrors, snapshots, appends, ...pulses].map((running) => running.stop()),
+    );
     if (process.env['FAULTS_KEEP_LOGS'] !== undefined)
       await keepLogs(cluster, process.env['FAULTS_KEEP_LOGS']);
     await cluster.close();
+  }
+}
+
+/** Full copies on the same disks, so that a change of the class moves data. */
+async function defineSecondClass({ cluster, nodes }: FaultCluster, parityShards: number): Promise<void> {
+  const calls = await NodeCalls.connect(new ClusterAccess(cluster));
+  // The other nodes learn of a disk's kind a moment later.
+  const insist = (node: number, operation, request): Promise<void> =>
+    until(async () => {
+      const answer = await calls.ask(nodeId(node), operation, request);
+      if (answer.kind === 'answer') return true;
+      throw new Error(answer.reason);
+    }, SILENCE_MS);
+  try {
+    for (const node of nodes)
+      await insist(node, 'AdminDisks', { node, action: 'set', disk: '1', kind: 'hdd' });
+    const code = { data_shards: 1, parity_shards: parityShards };
+    await insist(1, 'AdminStorageClasses', { action: 'set', name: SECOND_CLASS, kind: 'hdd', ...code });
+    await insist(1, 'AdminStorageClasses', { action: 'apply', name: SECOND_CLASS });
+  } finally {
+    await calls.close();
   }
 }
 
