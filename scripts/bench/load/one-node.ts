@@ -19,13 +19,13 @@ export const IDENTITY = {
 export const ACCOUNT = '111111111111';
 
 /** Creates `directory` with the configuration. The caller starts the node. */
-export async function clusterIn(directory: string, host: string): Promise<LocalCluster> {
+export async function clusterIn(directory: string, host: string, s3Settings = ''): Promise<LocalCluster> {
   const file = join(directory, 'cluster.toml');
   const place = `id = 1\nhost = "${host}"`;
   await mkdir(directory);
   await writeFile(
     file,
-    `version = 1\nregion = "${IDENTITY.region}"\n[rs]\ndata = 1\nparity = 0\n[s3]\nport = 8443
+    `version = 1\nregion = "${IDENTITY.region}"\n[rs]\ndata = 1\nparity = 0\n[s3]\nport = 8443\n${s3Settings}
 [[auth]]\naccess_key_id = "${IDENTITY.accessKeyId}"\nsecret_access_key = "${IDENTITY.secretAccessKey}"
 account_id = "${ACCOUNT}"\n[[db]]\n${place}\nport = 4222\ncluster_port = 6222\n[[storage]]\n${place}\nport = 9991\n`,
   );

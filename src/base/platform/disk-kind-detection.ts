@@ -8,8 +8,8 @@ import { dirname, join } from 'node:path';
 import type { DiskKind } from '../core/disk-kind.ts';
 import { ifExists } from './if-exists.ts';
 
-/** A container or a sandbox may hide parts of sysfs. */
-const HIDDEN = ['EACCES', 'EPERM', 'ENOTDIR'];
+/** A container may hide parts of sysfs, and a driver may refuse an attribute. Neither is a fault of the disk. */
+const HIDDEN = ['EACCES', 'EPERM', 'ENOTDIR', 'EINVAL', 'EIO', 'ENXIO', 'ENODEV'];
 const VIRTUAL_PATH = /\/(virtual\/block|virtio\d+|vbd-\d+|rbd)\//;
 const VIRTUAL_MODEL = /qemu|virtual|vmware|vbox|persistentdisk|elastic block store/i;
 const KIND_OF_FLAG: Readonly<Record<string, DiskKind>> = { 0: 'ssd', 1: 'hdd' };

@@ -52,6 +52,11 @@ test('a disk is added without a restart, and mistakes have their exit codes', as
   expect(await disk('drain', '7')).toEqual({ code: 3, text: expect.stringContaining('no disk 7') });
   const foreign = await cluster.predastore('disk', 'add', pathOf('second'), '--node', '3');
   expect(foreign).toEqual({ code: 2, text: expect.stringContaining('a disk of node 2') });
+  expect(await disk('set', '2', '--kind', 'tape')).toEqual({
+    code: 2,
+    text: expect.stringContaining('ssd or hdd'),
+  });
+  expect((await disk('set', '2', '--kind', 'hdd')).text).toMatch(/disk 2 .*\| {2}hdd$/m);
   const listed = JSON.parse((await cluster.predastore('disk', 'list', '--json')).text);
   expect(listed.nodes.map((node: { disks: unknown[] }) => node.disks.length)).toEqual([1, 2, 1]);
   await until(async () => {

@@ -175,6 +175,20 @@ test.each([
   expect(lookUp).toHaveBeenCalledTimes(1);
 });
 
+test('hard disks have their own latency, and their stalls do not mark a node as down', async () => {
+  nodes = await ShardNodes.start();
+  const { client } = nodes;
+  await client.read(REMOTE, { ...KEY, diskKind: 'hdd' }, RANGE);
+  expect([client.pace(REMOTE, 'hdd').medianMs(0), client.pace(REMOTE, 'ssd').medianMs(0)]).toEqual([
+    expect.any(Number),
+    undefined,
+  ]);
+  for (const kind of ['hdd', 'hdd', 'hdd', 'ssd'] as const) client.stalled(REMOTE, kind);
+  expect(client.condition(REMOTE)).toBe('up');
+  client.stalled(REMOTE, 'ssd');
+  expect(client.condition(REMOTE)).toBe('down');
+});
+
 test('a query returns the answer or the error of the other node', async () => {
   const answerQuery = (question: Uint8Array): Uint8Array => {
     if (question.length === 0) throw new PredastoreError('metadata-unavailable', 'no question');

@@ -7,14 +7,19 @@ import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { keyOf } from '../../../support/segment-stores.ts';
 
 /** Node 1 of a cluster with the code 2+1, whose nodes have these numbers of disks. It holds no shards. */
-function linkOf(disks: number[], use = 'unused') {
+function linkOf(disks: number[], use = 'unused', storageClasses: object[] = []) {
   const events: string[] = [];
   const changes = new RecordChanges();
   const members = new Map(disks.map((count, at) => [at + 1, { id: at + 1, state: 'active', disks: count }]));
+  // All disks of a node but one are hard disks.
+  const published = disks.map((count, at) => ({ id: at + 1, diskKinds: { hdd: { disks: count - 1 } } }));
   const parts = {
-    config: { erasure: { dataShards: 2, parityShards: 1 } },
+    config: { erasure: { dataShards: 2, parityShards: 1 }, storageClasses },
     self: 1,
-    metadata: { blobs: { changes, usesOf: () => Promise.resolve([use]) } },
+    metadata: {
+      blobs: { changes, usesOf: () => Promise.resolve([use]) },
+      members: { list: () => published },
+    },
     ring: { members },
     coverage: { invalidate: (event: string) => events.push(event) },
   };
@@ -30,6 +35,18 @@ test('a node keeps the disks that the erasure code needs', () => {
   expect(linkOf([4]).link.whyTooFew(3)).toBeUndefined();
   expect(linkOf([3]).link.whyTooFew(2)).toBe('the cluster has 2 disks, and the erasure code 2+1 needs 3');
   expect(linkOf([2, 1, 1]).link.whyTooFew(1)).toBeUndefined();
+});
+
+test('a node keeps the disks of a kind that a storage class needs, and then holds no leftovers', async () => {
+  const { link } = linkOf([3, 2, 1], 'unused', [
+    { name: 'STANDARD_IA', diskKind: 'hdd', code: { k: 2, m: 1 } },
+  ]);
+  expect(link.whyTooFewOfKind('hdd', 2)).toBeUndefined();
+  expect(link.whyTooFewOfKind('hdd', 1)).toBe(
+    'the cluster has 2 hdd disks, and the storage class STANDARD_IA needs 3',
+  );
+  expect(link.whyTooFewOfKind('ssd', 0)).toBeUndefined();
+  expect(await link.isLeftover(keyOf(1))).toBe(false);
 });
 
 test('a shard is a leftover only if no record places it here and every node takes one shard', async () => {
