@@ -8,7 +8,7 @@
 //   3. A shard that names a kind of disk goes only to such a disk, and does not wait for any other.
 
 import { sumOf } from '../../base/core/amounts.ts';
-import { PredastoreError, errorCodeOf } from '../../base/core/errors.ts';
+import { PredastoreError, errorCodeOf, errorOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -53,7 +53,7 @@ export class DiskAllocator {
 
   /** Stores a shard on the only disk of the node. */
   putOn(disk: Disk, shard: SmallShard): Promise<CommitReceipt> {
-    if (!isSuitable(disk, shard)) return Promise.reject(this.#refusal(shard, new Map()));
+    if (!isSuitable(disk, shard)) return Promise.reject(errorOf(this.#refusal(shard, new Map())));
     if (!disk.takesShards) return Promise.reject(disk.unavailable());
     const release = this.#claim(disk, shard.key);
     const storing = disk.use((store) => store.putSmall(shard));

@@ -5,7 +5,7 @@ import { bytesText } from '../../../base/core/amounts.ts';
 import { isLoopback } from '../../../contracts/config/address.ts';
 import { processNodes } from '../../../contracts/config/config.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import { DISK_KINDS } from '../../../base/core/disk-kind.ts';
+import { DISK_KINDS, type DiskKind } from '../../../base/core/disk-kind.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { timeLeftText } from '../durations.ts';
@@ -52,16 +52,19 @@ function requestOf({ subcommand, flags, args: [name = ''] }: Input<'disk'>): Req
   const path = subcommand === 'add' ? name : flags.path;
   if (path !== undefined && !path.startsWith('/'))
     throw misuse(`"${path}" is not an absolute path. Name the directory as the node sees it.`);
-  const kind = DISK_KINDS.find((known) => known === flags.kind);
-  if (kind === undefined && (flags.kind !== undefined || subcommand === 'set'))
-    throw misuse(`--kind must be ${DISK_KINDS.join(' or ')}.`);
   return {
     action: subcommand,
-    ...(kind && { kind }),
+    ...((flags.kind !== undefined || subcommand === 'set') && { kind: kindOf(flags.kind) }),
     ...(subcommand !== 'add' && { disk: name }),
     ...(path !== undefined && { path }),
     ...(flags.force === true && { force: true }),
   };
+}
+
+function kindOf(name: string | undefined): DiskKind {
+  const kind = DISK_KINDS.find((known) => known === name);
+  if (kind === undefined) throw misuse(`--kind must be ${DISK_KINDS.join(' or ')}.`);
+  return kind;
 }
 
 function named(id: string, nodes: readonly NodeId[]): NodeId {
