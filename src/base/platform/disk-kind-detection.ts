@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import type { DiskKind } from '../core/disk-kind.ts';
 import { ifExists } from './if-exists.ts';
 
-/** A container may hide parts of sysfs, and a driver may refuse an attribute. Neither is a fault of the disk. */
+/** A container may hide parts of sysfs, and a driver may refuse an attribute. The disk is not at fault. */
 const HIDDEN = ['EACCES', 'EPERM', 'ENOTDIR', 'EINVAL', 'EIO', 'ENXIO', 'ENODEV'];
 const VIRTUAL_PATH = /\/(virtual\/block|virtio\d+|vbd-\d+|rbd)\//;
 const VIRTUAL_MODEL = /qemu|virtual|vmware|vbox|persistentdisk|elastic block store/i;
