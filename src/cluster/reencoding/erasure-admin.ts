@@ -124,7 +124,10 @@ async function setCode(parts: ErasureAdminParts, request: Request): Promise<void
   const current = codeOf(layout.config.erasure);
   // Mistakes in the request are reported before the state of the cluster.
   const wanted = changedErasure(layout.config.erasure, code, request);
-  const [observation, stored] = await Promise.all([observeWithRetry(observe), effectOf(parts, wanted)]);
+  const [observation, stored] = await Promise.all([
+    observeWithRetry(observe),
+    effectOf(parts, wanted, request),
+  ]);
   const growth = stored.growth ?? overheadOf(code) / overheadOf(current);
   const { diskKind } = classLayoutOf(layout.config, undefined);
   const reason = refusalOf(ofKind(observation, diskKind), code, growth);
@@ -147,11 +150,16 @@ async function setCode(parts: ErasureAdminParts, request: Request): Promise<void
 async function effectOf(
   { layout, reencoder, classCounter }: ErasureAdminParts,
   erasure: Config['erasure'],
+  { force }: Request,
 ): Promise<{ readonly growth: Growth | undefined; readonly parity: number }> {
   const { storageClasses } = layout.config;
   if (storageClasses !== undefined) {
     const rules = { erasure, storageClasses, isCodeSet: true };
     const census = await classCounter.census(CENSUS_WAIT_MS);
+    if (census === undefined && force !== true)
+      throw invalidRequest(
+        'The stored objects are still being counted, so it is not known whether some would lose parity. Repeat the command later, or add --force.',
+      );
     if (census === undefined) return { growth: undefined, parity: 0 };
     return {
       growth: { addedBytes: census.growthBytes(rules, undefined) },
