@@ -47,7 +47,7 @@ function classFull({ name, diskKind, overflow }: ClassLayout, cause: unknown): S
   const add = diskKind === undefined ? 'add disks' : `add disks of the kind ${diskKind}`;
   const message =
     overflow === undefined
-      ? `The storage class ${name} has no room. Delete data or use another class. An operator can ${add}, or choose an overflow class with "predastore class set".`
+      ? `The storage class ${name} has no room on its working disks. Delete data or use another class. An operator can ${add}, or choose an overflow class with "predastore class set".`
       : `Neither the storage class ${name} nor its overflow class ${overflow} has room. Delete data, or ask an operator to ${add}.`;
   return new S3Error('InsufficientStorage', message, {}, cause);
 }
