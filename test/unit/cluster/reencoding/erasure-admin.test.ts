@@ -9,9 +9,9 @@ test('a new code is refused while the parity of the stored objects is unknown', 
     layout: { config: { erasure, storageClasses: [{ name: 'STANDARD', diskKind: 'ssd' }] } },
     metadata: { blobs: { catchUp: async () => undefined } },
     classCounter: { census: async () => undefined },
-    observe: async () => ({ nodes: [] }),
+    observe: async () => ({ nodes: [], membersOf: () => new Map() }),
   };
   const request = { action: 'set', data_shards: 4, parity_shards: 1 };
   await expect(answerErasure(parts, request)).rejects.toThrow('still being counted');
-  await expect(answerErasure(parts, { ...request, force: true })).rejects.toThrow('needs 5 machines');
+  await expect(answerErasure(parts, { ...request, force: true })).rejects.toThrow('needs 5 disks');
 });
