@@ -50,10 +50,7 @@ const ofAwsLine = (line) => {
 };
 const send = (name, input) => s3.send(new sdk[`${name}Command`]({ Bucket, ...input }));
 const jsonLines = async () =>
-  (await readFile(path, 'utf8'))
-    .split('\n')
-    .filter(Boolean)
-    .map((line) => JSON.parse(line));
+  ((await readFile(path, 'utf8')).match(/[^\n]+/g) ?? []).map((line) => JSON.parse(line));
 
 /** Changes a bucket without a line in any log. */
 async function configure(operation, parameters, asked) {
