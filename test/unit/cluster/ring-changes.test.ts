@@ -24,6 +24,7 @@ beforeEach(() => {
   namedAfterRevocation = [1];
   const nodes = [1, 2, 3].map((id) => ({ id, weight: 1, state: id === 3 ? 'draining' : 'active' }));
   ring = { epoch: 1, record: { epoch: 1, nodes }, members: new Map(nodes.map((node) => [node.id, node])) };
+  Object.defineProperty(ring, 'recordWithKinds', { get: () => ring.record });
   const blobs = {
     catchUp: async () => undefined,
     *pages() {
