@@ -1,11 +1,11 @@
 // Measures whether small requests to a class on SSDs wait for slow disks. Their p99 may at most double.
 //
 //   node dist/scripts/bench/slow-disks.js [--load transitions|clients] [--delay-ms 20] [--rounds 4]
-//     [--seconds 3] [--objects 600] [--network 127.48.3] [--slow-parent /dev/shm]
+//     [--seconds 3] [--objects 600] [--object-kib 256] [--network 127.48.3] [--slow-parent /dev/shm]
 //
 // One node has STANDARD on one disk and STANDARD_IA as 2+1 on three disks whose operations are delayed
 // (slow-disks/delay.c). One client alternates a GET and a PUT of 4 KiB in STANDARD, without the read cache.
-// Idle and loaded turns alternate. The load is the transition of objects of 256 KiB, or eight clients that write
+// Idle and loaded turns alternate. The load is the transition of larger objects, or eight clients that write
 // and read such objects in STANDARD_IA. The slow disks are directories in --slow-parent. On the file system of
 // the fast disk, their syncs would also compete for its journal. It needs Linux and a C compiler.
 
@@ -31,7 +31,6 @@ const READY_LIMIT_MS = 60_000;
 const SETTLE_MS = 500;
 const CLIENTS = 8;
 const SMALL = randomBytes(4096);
-const LARGE = randomBytes(256 * 1024);
 const SLOW_CLASS = { 'x-amz-storage-class': 'STANDARD_IA' };
 
 const { values } = parseArgs({
@@ -41,12 +40,14 @@ const { values } = parseArgs({
     rounds: { type: 'string', default: '4' },
     seconds: { type: 'string', default: '3' },
     objects: { type: 'string', default: '600' },
+    'object-kib': { type: 'string', default: '256' },
     'slow-parent': { type: 'string', default: '/dev/shm' },
     network: { type: 'string', default: '127.48.3' },
   },
 });
 if (!['transitions', 'clients'].includes(values.load))
   throw new Error('--load must be transitions or clients');
+const LARGE = randomBytes(Number(values['object-kib']) * 1024);
 
 type Send = (method: 'GET' | 'PUT', path: string, body?: Buffer, headers?: object) => Promise<number>;
 /** Starts the load, and resolves with the function that stops it. */

@@ -46,7 +46,7 @@ export interface StatusSources {
     readonly coverage: Pick<SweepCoverage, 'gap' | 'invalidate'>;
   };
   /** Absent on a fenced node. */
-  readonly reencoding?: () => Pick<ReplyOf<'AdminStatus'>, 'reencoding'>;
+  readonly reencoding?: () => StatusFields;
   /** Absent on a fenced node. */
   readonly members?: { readonly isAboutToGrow: boolean };
   /** Absent on a fenced node. */

@@ -255,7 +255,7 @@ export class NodeServices {
   async #startAdministration(
     { bus, metadata, membership, disks, members, shards, gateways }: StorageParts,
     { enrollment, identities }: Authorities,
-    data: Pick<MaintenanceParts, 'objects'> & { readonly stores: Stores; readonly ring: ClusterRing },
+    data: { readonly objects: Stores['objectContext']; readonly stores: Stores; readonly ring: ClusterRing },
   ): Promise<Administration> {
     const { config, node } = this.#settings;
     const { layout, certificate, statusPort } = this.#resources;

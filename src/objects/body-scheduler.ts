@@ -14,6 +14,8 @@ const SHORT_BYTES_MAX = 256 * 1024;
 const PORTION_BYTES = 512 * 1024;
 /** After a short body begins, the scheduler expects further short bodies for this long. */
 const EXPECTED_MS = 1_000;
+/** Moves between storage classes expect them for longer, because a guest's disk is idle between bursts. */
+const RECENT_MS = 30_000;
 /** The longest wait of a large transfer, so that none starves when the event loop is busy. */
 const WAIT_MS_MAX = 250;
 
@@ -30,8 +32,19 @@ export class BodyScheduler {
     this.#clock = clock;
   }
 
+  /** For background work. Its large bodies wait like all others, but nothing waits for its short ones. */
+  readonly background = { begin: (lengthBytes: number): Progress => this.#progress(lengthBytes) };
+
+  get hasRecentShortBodies(): boolean {
+    return this.#clock.monotonicMs() - this.#shortMs <= RECENT_MS;
+  }
+
   begin(lengthBytes: number): Progress {
     if (lengthBytes <= SHORT_BYTES_MAX) this.#shortMs = this.#clock.monotonicMs();
+    return this.#progress(lengthBytes);
+  }
+
+  #progress(lengthBytes: number): Progress {
     let [movedBytes, dueBytes] = [0, PORTION_BYTES];
     return (bytes) => {
       movedBytes += bytes;

@@ -20,6 +20,7 @@ export interface ObjectContext extends BlobContext {
   /** Absent: no node has read leases. */
   readonly holds?: Pick<ChangeHolds, 'wait'>;
   readonly turns: KeyLocks;
+  readonly bodyTurns: BodyScheduler;
   readonly kmsSecrets: KmsSecrets;
 }
 
@@ -67,7 +68,7 @@ export interface BlobContext extends Pick<Runtime, 'clock' | 'logger' | 'random'
   readonly erasureCode: (k: number, m: number) => ErasureCode;
   readonly shards: ShardClient;
   /** Shared by the whole process. */
-  readonly bodyTurns: BodyScheduler;
+  readonly bodyTurns: Pick<BodyScheduler, 'begin'>;
   /** Receives reports of shards that are missing or unreadable on their node. */
   readonly damage?: Pick<DamageReports, 'report'>;
 }

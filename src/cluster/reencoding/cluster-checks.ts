@@ -63,6 +63,19 @@ export function workersOf({ nodes }: Observation): readonly NodeId[] {
   return nodes.filter((node) => node.member !== undefined && isUp(node)).map(({ id }) => id);
 }
 
+/**
+ * Whether moves between classes must yield to clients. A move uses the CPU of every node that holds one of its
+ * shards, so the requests of all nodes count. Free space on the SSDs has priority over latency.
+ */
+export function mustYield({ nodes, watermark }: Observation): boolean {
+  const isShortOfSsd = nodes
+    .flatMap(({ status }) => status?.disks ?? [])
+    .some(
+      (disk) => disk.kind === 'ssd' && disk.free_bytes < disk.capacity_bytes * watermark.nearFullFraction,
+    );
+  return !isShortOfSsd && nodes.some(({ status }) => status?.serves_small_requests === true);
+}
+
 /** Why `rs set` must refuse the code. */
 export function refusalOf(observation: Observation, code: Code, growth: Growth): string | undefined {
   const { nodes } = observation;

@@ -19,7 +19,7 @@ import type { NodeId, WriteId } from '../../base/core/ids.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Metrics } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
-import { obstacleOf, ofKind, workersOf, type Observation } from './cluster-checks.ts';
+import { mustYield, obstacleOf, ofKind, workersOf, type Observation } from './cluster-checks.ts';
 import type { Amount, CodeCensus } from './code-census.ts';
 import { CodeCounter } from './code-counter.ts';
 import { codeName, type Code } from './codes.ts';
@@ -417,9 +417,10 @@ export class Reencoder {
       const destination = await backlog.destinationOf(blob);
       return destination !== undefined && isOpen(destination) ? destination : undefined;
     };
+    const yields = (): boolean => this.#observed !== undefined && mustYield(this.#observed.observation);
     const records = backlog.records(isOpen, scope === 'all');
     const groups = groupsOf(records, (blob, record) => backlog.mayMove(record, blob));
-    return new ReencodingPass(this.#parts, { ...plan, targetOf }).run(groups);
+    return new ReencodingPass(this.#parts, { ...plan, targetOf, mustYield: yields }).run(groups);
   }
 
   #noteFailure(write: WriteId, error: unknown): void {

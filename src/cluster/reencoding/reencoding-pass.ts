@@ -63,6 +63,8 @@ export interface PassPlan {
   readonly bytesPerSecond: number;
   /** While this is true, the pass starts no further batch. */
   readonly mustWait: () => boolean;
+  /** While this is true, the pass copies one blob at a time, so that a request waits behind at most one. */
+  readonly mustYield?: () => boolean;
   /** Ends the pass. Blobs that are already copied are still committed. */
   readonly signal: AbortSignal;
   /** The node is shutting down, so nothing more is committed. */
@@ -92,6 +94,7 @@ export class ReencodingPass {
   readonly #rate: Throttle;
   readonly #groups: Limiter;
   readonly #streams: Limiter;
+  readonly #single = new Limiter(1, GROUPS_AT_ONCE);
   readonly #running = new Map<string, Promise<void>>();
 
   constructor(parts: PassParts, plan: PassPlan) {
@@ -148,13 +151,15 @@ export class ReencodingPass {
         await clock.sleep(WAIT_POLL_MS, signal);
         continue;
       }
+      const release = this.#plan.mustYield?.() === true ? await this.#single.acquire() : undefined;
       const watches: WriteWatch[] = [];
-      const batch = await this.#copyBatch(group, watches, nextWriteId);
+      const batch = await this.#copyBatch(group, watches, nextWriteId, release ? 1 : STREAMS_AT_ONCE);
       const waitMs = committedMs + COMMIT_SPACING_MS - clock.monotonicMs();
       if (waitMs > 0 && batch.length > 0) await clock.sleep(waitMs, signal);
       await this.#commit(batch);
       if (batch.length > 0) committedMs = clock.monotonicMs();
       for (const watch of watches) watch.end();
+      release?.();
     }
   }
 
@@ -163,6 +168,7 @@ export class ReencodingPass {
     { blobs, batchBlobs, fullCopy }: Group,
     watches: WriteWatch[],
     nextWriteId: () => WriteId,
+    streams: number,
   ): Promise<readonly Replacement[]> {
     const { metadata, objects } = this.#parts;
     const { clock } = objects;
@@ -190,7 +196,7 @@ export class ReencodingPass {
         }
       }
     };
-    await Promise.all(Array.from({ length: STREAMS_AT_ONCE }, copyAll));
+    await Promise.all(Array.from({ length: streams }, copyAll));
     return batch;
   }
 

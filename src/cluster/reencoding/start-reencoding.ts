@@ -10,7 +10,7 @@ import type { ClassSettings } from '../../contracts/storage-classes.ts';
 import { askOverBus } from '../health/observe.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import type { BlobContext } from '../../objects/object-context.ts';
+import type { ObjectContext } from '../../objects/object-context.ts';
 import { cpuUtilization } from '../../base/platform/process-usage.ts';
 import { BucketConverter } from './bucket-conversion.ts';
 import { ClassCounter, type ClassAmount } from './class-census.ts';
@@ -31,7 +31,7 @@ export interface ReencodingPlan {
   readonly layout: ClusterLayout;
   readonly bus: Bus;
   readonly metadata: MetadataPlane;
-  readonly objects: BlobContext;
+  readonly objects: ObjectContext;
   readonly ring: ClusterRing;
   readonly maintenance: Maintenance;
   /** The code to set once the cluster has enough machines, unless one was set before. */
@@ -42,7 +42,7 @@ export interface Reencoding {
   readonly answer: (request: RequestOf<'AdminErasure'>) => Promise<ReplyOf<'AdminErasure'>>;
   readonly convert: BucketConverter['answer'];
   /** Its fields of `s3.admin.status`. */
-  readonly status: () => Pick<ReplyOf<'AdminStatus'>, 'reencoding'>;
+  readonly status: () => Pick<ReplyOf<'AdminStatus'>, 'reencoding' | 'serves_small_requests'>;
   /** The same progress, after every change that was acknowledged before the call. */
   readonly progress: () => Promise<ReplyOf<'AdminStatus'>['reencoding']>;
   /** What would move if these settings were in force. Undefined while the records are being counted. */
@@ -61,6 +61,7 @@ export interface Reencoding {
 export function startReencoding(plan: ReencodingPlan, { clock, logger: root, metrics }: Runtime): Reencoding {
   const { layout, metadata, ring, maintenance } = plan;
   const logger = root.child({ part: 'reencoding' });
+  const { bodyTurns } = plan.objects;
   const ask = askOverBus(plan.bus);
   const observe = async (): Promise<Observation> => {
     const { members } = ring;
@@ -77,7 +78,7 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
   };
   const reencoder = new Reencoder({
     // The copy keeps the code of this moment, but every pass passes its own.
-    objects: { ...plan.objects, logger },
+    objects: { ...plan.objects, logger, bodyTurns: bodyTurns.background },
     metadata,
     job: () => jobOf(layout),
     observe,
@@ -109,7 +110,10 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
   return {
     convert: (request) => converter.answer(request),
     answer,
-    status: () => progressFields(reencoder.progress),
+    status: () => ({
+      ...progressFields(reencoder.progress),
+      ...(bodyTurns.hasRecentShortBodies && { serves_small_requests: true }),
+    }),
     progress: async () => {
       await metadata.blobs.catchUp();
       await reencoder.refresh(CENSUS_WAIT_MS);

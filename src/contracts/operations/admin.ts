@@ -150,6 +150,9 @@ export const adminStatus = operation('AdminStatus', {
     ).optional(),
     full_copy_buckets: counter('Buckets that store some new objects as full copies.').optional(),
     reencoding: reencodingStatus.optional(),
+    serves_small_requests: flag(
+      'It has read or written at most 256 KiB for a request in the last 30 seconds; absent if it has not.',
+    ).optional(),
     metadata_replicas: integer(65_535, 'Configured replicas of the metadata stream.').optional(),
     metadata_replicas_following: integer(65_535, 'Replicas that are up to date.').optional(),
     repairs_owed: counter(

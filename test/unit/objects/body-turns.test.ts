@@ -93,3 +93,13 @@ test('a blob is written and read with a yield after each chunk', async () => {
   expect(waits).toBe(14);
   expect(Buffer.concat(portions).equals(bytes)).toBe(true);
 });
+
+test('short bodies of requests count as recent for 30 seconds, and those of background work never', () => {
+  const { clock, turns } = turnsAfter(4 * KIB);
+  expect(turns.background.begin(LONG)(PORTION)).toBeInstanceOf(Promise);
+  clock.ms = 30_000;
+  expect(turns.hasRecentShortBodies).toBe(true);
+  clock.ms += 1;
+  turns.background.begin(4 * KIB);
+  expect(turns.hasRecentShortBodies).toBe(false);
+});
