@@ -24,7 +24,7 @@ groups:
           summary: 'Node {{ $labels.instance }} reports that one more node failure may make objects unreadable or stop the metadata.'
           action: 'predastore status gives the reasons. Start the missing nodes and let repair finish.'
       - alert: PredastoreClassNeedsDisks
-        expr: max by (class, state) (predastore_class_state{state!="ok"}) == 1
+        expr: max by (class, state) (predastore_class_state{state!~"ok|nodes-down"}) == 1
         for: 10m
         labels: { severity: warning }
         annotations:

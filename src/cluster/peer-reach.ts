@@ -4,7 +4,12 @@
 // therefore waits for the readiness of another one.
 
 import type { ReplyOf } from '../contracts/operations.ts';
-import { classLayoutsOf, type ClassSettings } from '../contracts/storage-classes.ts';
+import {
+  classLayoutOf,
+  classLayoutsOf,
+  type ClassLayout,
+  type ClassSettings,
+} from '../contracts/storage-classes.ts';
 import { sumOf } from '../base/core/amounts.ts';
 import type { Readiness } from '../s3/gateway/node-routes.ts';
 import type { PeerWatch } from './health/peer-watch.ts';
@@ -31,25 +36,30 @@ export async function statusWithReach(sources: ReachSources, own: Promise<Status
   return { ...status, unreachable_ports: [...ports], ...unready };
 }
 
-/** A node that reaches enough shards for a read of some storage class stays ready, even if writes fail. */
+/**
+ * A node that reaches enough shards for a read stays ready, even if writes fail. If it cannot read STANDARD,
+ * another class keeps it ready, unless it reaches no other node: clients are then better served by those.
+ */
 export function readinessWithReach({ config, ring, peers }: ReachSources, own: Readiness): Readiness {
   const unreachable = peers.unreachableNodes();
   const away = ring.record.nodes.filter(({ id }) => unreachable.includes(id));
   if (!own.ready || away.length === 0) return own;
-  const classes = classLayoutsOf(config).map(({ name, k, floor, diskKind }) => {
-    const members = diskKind === undefined ? ring.record.nodes : membersOfKind(ring.record, diskKind);
-    const reachable = members.filter(({ id }) => !unreachable.includes(id));
-    return { name, k, floor, slots: sumOf(reachable, slotsOf) };
-  });
-  const failing = classes.filter(({ slots, floor }) => slots < floor);
-  const [first] = failing;
-  if (first === undefined) return own;
+  const slotsFor = ({ diskKind }: ClassLayout): number =>
+    sumOf(membersOfKind(ring.record, diskKind), (node) =>
+      unreachable.includes(node.id) ? 0 : slotsOf(node),
+    );
+  const classes = classLayoutsOf(config);
+  const failing = classes.filter((layout) => slotsFor(layout) < layout.floor);
+  if (failing.length === 0) return own;
+  const isReadable = (layout: ClassLayout): boolean => slotsFor(layout) >= layout.k;
   const cause = `no answer from the shard port of ${nodeList(away.map(({ id }) => id))}`.slice(0, 512);
-  const writes = classes.length === 1 ? 'writes' : `writes to ${failing.map(({ name }) => name).join(', ')}`;
-  if (classes.some(({ slots, k }) => slots >= k))
-    return { ready: true, reason: `${own.reason ?? 'ready'}; ${writes} fail: ${cause}` };
-  return {
-    ready: false,
-    reason: `${TOO_FEW_SHARDS}, ${first.slots} of the ${first.k} that a read needs: ${cause}`,
-  };
+  const standard = classLayoutOf(config, undefined);
+  const isCutOff = away.length >= ring.record.nodes.length - 1;
+  if (!isReadable(standard) && (isCutOff || !classes.some(isReadable))) {
+    const shards = `${slotsFor(standard)} of the ${standard.k} that a read needs`;
+    return { ready: false, reason: `${TOO_FEW_SHARDS}, ${shards}: ${cause}` };
+  }
+  const named = failing.map((one) => `${isReadable(one) ? 'writes to' : 'reads and writes of'} ${one.name}`);
+  const requests = classes.length === 1 ? 'writes' : named.join(', ');
+  return { ready: true, reason: `${own.reason ?? 'ready'}; ${requests} fail: ${cause}` };
 }

@@ -52,8 +52,8 @@ export const classHealths = list(
   object({
     ...definition,
     state: oneOf(
-      ['ok', 'full', 'overflowing', 'lacks-disks'],
-      '`full`: too few of its disks have room for all shards of an object. `overflowing`: it is full, and `overflow` is not. `lacks-disks`: too few of its disks work.',
+      ['ok', 'full', 'overflowing', 'lacks-disks', 'nodes-down'],
+      '`full`: too few of its disks have room for all shards of an object. `overflowing`: it is full, and `overflow` is not. `lacks-disks`: too few of its disks work. `nodes-down`: too few of them are in nodes that answer.',
     ),
     shares_disks_with: list(CLASSES_MAX, text(NAME_MAX), 'Classes whose capacity includes the same disks.'),
     capacity: object(capacityFields, 'The space of its disks; absent if no node reports one.').optional(),

@@ -7,7 +7,7 @@ import { sumOf } from '../../base/core/amounts.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { capacityOf } from './capacity.ts';
 import { counted } from './phrases.ts';
-import { isReady, type NodeObservation } from './shard-state.ts';
+import type { NodeObservation } from './shard-state.ts';
 
 type Status = ReplyOf<'AdminStatus'>;
 type ClassStatus = NonNullable<Status['storage_classes']>[number];
@@ -61,18 +61,23 @@ function healthOfClass(
   const withDisks = reports.filter(({ capacity_bytes: bytes }) => bytes > 0);
   const capacity = capacityOf(withDisks, withDisks.length + unreported);
   const { failures_tolerated: reads, failures_tolerated_max: best } = toleranceWith(narrow);
+  const width = data_shards + parity_shards;
+  const shardsPerNode = Math.ceil(width / Math.max(1, withDisks.length));
+  const writes = toleranceWith((status) => forWrites(narrow(status), shardsPerNode)).failures_tolerated ?? 0;
+  const state = stateOf(width, reports, unreported);
+  const isObserved = sumOf(reports, ({ active_disks: disks }) => disks) >= width;
   const sharing = all.filter((other) => other !== own && sharesDisks(own, other));
   return {
     ...{ name, data_shards, parity_shards, write_floor },
     ...(kind !== undefined && { disk_kind: kind }),
     ...(overflow !== undefined && { overflow }),
     ...(pending === true && { pending }),
-    state: stateOf(data_shards + parity_shards, reports, unreported),
+    state: state === 'ok' && !isObserved ? 'nodes-down' : state,
     shares_disks_with: sharing.map((other) => other.name),
     ...(capacity && { capacity }),
     ...(reads !== undefined && {
       failures_tolerated: reads,
-      write_failures_tolerated: Math.min(reads, writeMarginOf(reports, holders)),
+      write_failures_tolerated: Math.min(reads, writes),
     }),
     ...(best !== undefined && { failures_tolerated_max: best }),
   };
@@ -93,10 +98,12 @@ function stateOf(width: number, reports: readonly ClassStatus[], unreported: num
   return slots < width ? 'full' : 'ok';
 }
 
-function writeMarginOf(reports: readonly ClassStatus[], holders: readonly NodeObservation[]): number {
-  const down = holders.filter(({ status }) => status === undefined || !isReady(status)).length;
-  const best = Math.min(...reports.map(({ write_failures_tolerated: count = Infinity }) => count));
-  return Math.max(0, best - down);
+/** Makes the verdict count the failures that writes tolerate. For them, a node without room has failed. */
+function forWrites(status: Status, shardsPerNode: number): Status {
+  const { active_disks: active = 0, full_disks: full = 0 } = status.storage_classes?.[0] ?? {};
+  const lacksRoom = full > 0 && active - full < shardsPerNode;
+  const { write_failures_tolerated: failures = 0 } = status;
+  return { ...status, node_failures_tolerated: failures, ...(lacksRoom && { ready: false }) };
 }
 
 /** What is wrong with a class, and the remedy. */
@@ -107,6 +114,8 @@ export function classFaultsOf(one: ClassHealth): readonly string[] {
   const makeRoom = `Delete objects, or add a disk with ${add}.`;
   return {
     ok: [],
+    // The verdict names the nodes.
+    'nodes-down': [],
     full: [`Storage class ${name} is full: its writes are refused, or stored with fewer shards. ${makeRoom}`],
     overflowing: [
       `Storage class ${name} is full, and its new objects are stored like ${one.overflow ?? ''} until it has room. ${makeRoom}`,

@@ -59,7 +59,7 @@ export function classGauges(metrics: Metrics): (classes: readonly ClassHealth[])
   ];
   const states = metrics.gauge(
     'predastore_class_state',
-    '1 for the state of a storage class: ok, full, overflowing or lacks-disks',
+    '1 for the state of a storage class: ok, full, overflowing, lacks-disks or nodes-down',
     [...LABELS, 'state'],
   );
   return (classes) => {

@@ -2,7 +2,8 @@
 // that stored and new objects tolerate.
 //
 // The repair sweep sees blobs, not classes. A blob counts for the classes that have its kind of disk and its
-// parity. One that fits no class, because it has yet to move, counts for every class.
+// parity. One that fits no class, because it has yet to move, counts for every class. Every blob counts for a
+// pending class, whose objects may have any layout.
 
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
@@ -44,7 +45,7 @@ export function classStatusesOf(
   return layouts.map((layout) => {
     const { name, k, m, floor, diskKind, overflow, pending } = layout;
     const groups = protection?.groups.filter(
-      (group) => fits(group, layout) || !layouts.some((other) => fits(group, other)),
+      (group) => pending === true || fits(group, layout) || !layouts.some((other) => fits(group, other)),
     );
     return {
       ...{ name, data_shards: k, parity_shards: m, write_floor: floor },
@@ -63,7 +64,7 @@ function fits(group: GroupProtection, { diskKind, m }: ClassLayout): boolean {
 
 /** Objects written since the sweep have the code of their class. */
 function toleranceOf(layout: ClassLayout, ring: RingRecord, stored: readonly GroupProtection[]): Tolerance {
-  const members = layout.diskKind === undefined ? ring.nodes : membersOfKind(ring, layout.diskKind);
+  const members = membersOfKind(ring, layout.diskKind);
   return {
     lowest_parity: Math.min(layout.m, ...stored.map(({ lowestParity }) => lowestParity)),
     node_failures_tolerated: Math.min(

@@ -13,14 +13,13 @@ export interface GroupProtection {
   readonly diskKind: DiskKind | undefined;
   readonly m: number;
   lowestParity: number;
+  /** The fewest node failures that any of them tolerates. */
   nodeFailures: number;
 }
 
 export interface Protection {
   /** The fewest parity shards of any blob, less its unplaced shards; undefined if nothing is stored. */
   readonly lowestParity: number | undefined;
-  /** The fewest node failures that any blob tolerates; undefined if nothing is stored. */
-  readonly nodeFailures: number | undefined;
   readonly groups: readonly Readonly<GroupProtection>[];
   /** Shards that await a move to any node. */
   readonly toMove: number;
@@ -39,11 +38,8 @@ export class ProtectionCensus {
   get result(): Protection {
     const criticalDomains = [...this.#criticalDomains].sort();
     const groups = this.#groups.map((group) => ({ ...group }));
-    const lowest = (figure: 'lowestParity' | 'nodeFailures'): number | undefined =>
-      groups.length === 0 ? undefined : Math.min(...groups.map((group) => group[figure]));
     return {
-      lowestParity: lowest('lowestParity'),
-      nodeFailures: lowest('nodeFailures'),
+      lowestParity: groups.length === 0 ? undefined : Math.min(...groups.map((group) => group.lowestParity)),
       groups,
       toMove: this.#toMove,
       unplaced: this.#unplaced,

@@ -64,10 +64,12 @@ function conflictsOf(nodes: readonly NodeState[]): readonly string[] {
     : [`  The configuration of ${nodeList(ids)} disagrees with the cluster; see below.`];
 }
 
-function capacityOf({ health: { capacity }, nodes }: ClusterState): readonly string[] {
+function capacityOf({ health, nodes }: ClusterState): readonly string[] {
+  const { capacity } = health;
   if (capacity === undefined) return [];
   const { data_shards: data, parity_shards: parity } = nodes.find(({ status }) => status)?.status ?? {};
   const code = data === undefined ? '' : ` with RS(${data},${parity})`;
+  const inClass = health.storage_classes === undefined ? '' : ' in STANDARD';
   const isPartial = nodes.some(
     ({ status, ready, role }) => status === undefined && !ready && role !== 'gateway-only',
   );
@@ -75,13 +77,14 @@ function capacityOf({ health: { capacity }, nodes }: ClusterState): readonly str
   const asCopies = copyBytes === undefined ? '' : ` or ${bytesText(copyBytes)} as full copies`;
   const parts = [
     `${bytesText(capacity.raw_bytes)} raw`,
-    `${bytesText(capacity.usable_bytes)} usable${code}${asCopies}`,
+    `${bytesText(capacity.usable_bytes)} usable${inClass}${code}${asCopies}`,
     `${bytesText(capacity.used_bytes)} used`,
     `${bytesText(capacity.free_bytes)} free`,
   ];
   const scope = isPartial ? ` of the ${counted(capacity.nodes_reporting, 'node')} that answered` : '';
   const { available_bytes: available } = capacity;
-  const room = available === undefined ? [] : [`  Up to ${bytesText(available)} of further objects fit.`];
+  const room =
+    available === undefined ? [] : [`  Up to ${bytesText(available)} of further objects fit${inClass}.`];
   return [`Capacity${scope}: ${parts.join(', ')}.`, ...room];
 }
 

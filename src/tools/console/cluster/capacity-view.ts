@@ -9,7 +9,13 @@ import { FULL_FRACTION, spaceOf } from './cluster-overview.ts';
 type StorageClass = NonNullable<Health['storage_classes']>[number];
 
 const CLASS_COLUMNS = ['Class', 'State', 'Usable', 'Still fits', 'Disks', 'Node failures tolerated'];
-const CLASS_TONES = { ok: 'good', overflowing: 'careful', full: 'bad', 'lacks-disks': 'bad' } as const;
+const CLASS_TONES = {
+  ok: 'good',
+  overflowing: 'careful',
+  'nodes-down': 'careful',
+  full: 'bad',
+  'lacks-disks': 'bad',
+} as const;
 
 export function capacitySummary(health: Health | undefined, nodes: readonly ObservedNode[]): Child {
   const capacity = health?.capacity;
@@ -18,11 +24,18 @@ export function capacitySummary(health: Health | undefined, nodes: readonly Obse
     return h('p', { class: 'muted' }, 'No node reports its capacity.');
   const { data_shards: data, parity_shards: parity } = nodes.find(({ status }) => status)?.status ?? {};
   const code = data === undefined ? '' : ` at RS(${data},${parity ?? 0})`;
+  const objects = objectsIn(health);
   const { available_bytes: available } = capacity;
   const figures = [
-    ...(available === undefined ? [] : [['Still fits', available, 'of further objects, at most'] as const]),
+    ...(available === undefined
+      ? []
+      : [['Still fits', available, `of further ${objects}, at most`] as const]),
     ['Raw', capacity.raw_bytes, 'size of all disks'],
-    ['Usable', capacity.usable_bytes, `for objects${code}${asFullCopies(capacity.usable_full_copy_bytes)}`],
+    [
+      'Usable',
+      capacity.usable_bytes,
+      `for ${objects}${code}${asFullCopies(capacity.usable_full_copy_bytes)}`,
+    ],
     ['Used', capacity.used_bytes, 'objects and parity'],
     ['Free', capacity.free_bytes, 'on the disks, before parity'],
   ] as const;
@@ -52,8 +65,14 @@ export function capacitySummary(health: Health | undefined, nodes: readonly Obse
   ];
 }
 
+/** The totals count only what fits into the default class. */
+function objectsIn(health: Health | undefined): string {
+  return health?.storage_classes === undefined ? 'objects' : 'STANDARD objects';
+}
+
 function classTable(health: Health | undefined): Child {
-  return health?.storage_classes && stackedTable(CLASS_COLUMNS, health.storage_classes.map(classRow));
+  const classes = health?.storage_classes;
+  return classes && stackedTable(CLASS_COLUMNS, classes.map(classRow), 'nodes');
 }
 
 function classRow(one: StorageClass): readonly Child[] {
@@ -61,7 +80,12 @@ function classRow(one: StorageClass): readonly Child[] {
   const layout = `RS(${one.data_shards},${one.parity_shards}) on ${one.disk_kind ?? 'all'} disks`;
   const sizes = [capacity?.usable_bytes, capacity?.available_bytes];
   return [
-    h('span', {}, h('strong', {}, one.name), h('small', {}, layout)),
+    h(
+      'span',
+      {},
+      h('strong', {}, one.name),
+      h('small', {}, one.pending === true ? `${layout}, pending` : layout),
+    ),
     h('span', { class: `state ${CLASS_TONES[one.state]}` }, one.state.replace('-', ' ')),
     ...sizes.map((bytes) => (bytes === undefined ? '–' : bytesText(bytes))),
     h(

@@ -42,7 +42,7 @@ export function nodeTable(nodes: readonly ObservedNode[], health: Health | undef
 export function diskTable(nodes: readonly ObservedNode[]): HTMLElement {
   const rows = nodes.flatMap(({ id, status }) =>
     (status?.disks ?? []).map((disk): readonly Child[] => [
-      h('strong', {}, `Node ${id}, disk ${disk.disk}`),
+      h('span', {}, h('strong', {}, `Node ${id}, disk ${disk.disk}`), h('small', {}, disk.kind ?? '')),
       h('code', {}, nameText(disk.path)),
       h('span', { class: `state ${DISK_TONES[disk.state] ?? 'careful'}` }, disk.state),
       spaceCell(spaceOf(disk)),

@@ -16,6 +16,7 @@ const SIZES = { ssd: 600, hdd: 6_000 };
 const erasure = { dataShards: 3, parityShards: 2, writeFloor: 4, degradedWrites: true };
 const STANDARD = { name: 'STANDARD', diskKind: 'ssd' };
 const COLD = { name: 'STANDARD_IA', diskKind: 'hdd', code: { k: 4, m: 1 } };
+const COPIES = { ...COLD, code: { k: 1, m: 1 } };
 const KINDS = { ssd: { disks: 1, capacityBytes: 600 }, hdd: { disks: 1, capacityBytes: 6_000 } };
 const ring = {
   epoch: 2,
@@ -23,7 +24,13 @@ const ring = {
 };
 
 /** `space` changes what a node reports of one kind of disk. */
-function verdict({ classes = [STANDARD, COLD], blobs = [], space = () => ({}), down = [] } = {}) {
+function verdict({
+  classes = [STANDARD, COLD],
+  blobs = [],
+  space = () => ({}),
+  down = [],
+  unreachable = [],
+} = {}) {
   const census = new ProtectionCensus();
   const members = new Map(ring.nodes.map((node) => [node.id, node]));
   for (const blob of blobs) census.add({ size: 1e6, cell: 65_536, ...blob }, { members }, []);
@@ -42,7 +49,8 @@ function verdict({ classes = [STANDARD, COLD], blobs = [], space = () => ({}), d
         shards_missing: 0,
         ring_epoch: 2,
       },
-      ...{ metadata_replicas: 5, metadata_replicas_following: 5, unreachable_ports: [] },
+      ...{ metadata_replicas: 5, metadata_replicas_following: 5 },
+      unreachable_ports: id === 1 ? unreachable : [],
       ...{ data_shards: 3, parity_shards: 2, capacity_bytes: 6_600, used_bytes: 200, free_bytes: 6_400 },
       ...weakestTolerance(seen, seen.protection),
       ...(reports.length > 0 && { storage_classes: reports }),
@@ -88,7 +96,26 @@ test('a node that is down counts for every class, and is not mistaken for missin
   expect(health.failures_tolerated).toBe(0);
   expect(figures(health, 'failures_tolerated')).toEqual([1, 0]);
   expect(figures(health, 'write_failures_tolerated')).toEqual([0, 0]);
-  expect(figures(health, 'state')).toEqual(['ok', 'ok']);
+  expect(figures(health, 'state')).toEqual(['nodes-down', 'nodes-down']);
+  expect(figures(verdict({ classes: [STANDARD, COPIES], down: [5] }), 'state')).toEqual(['nodes-down', 'ok']);
+});
+
+test('a node that is full or unreachable counts as failed for writes', () => {
+  const port = { service: 'shards', protocol: 'udp', host: '192.0.2.5', port: 9991, cause: 'silent' };
+  const blocked = verdict({ unreachable: [{ node: 5, ...port, confirmed: true }] });
+  for (const health of [blocked, verdict({ space: fullOn('ssd') })])
+    expect(health.storage_classes[0].write_failures_tolerated).toBe(0);
+  expect(blocked.storage_classes[0].failures_tolerated).toBe(1);
+  expect(verdict({ space: fullOn('hdd') }).storage_classes[0].write_failures_tolerated).toBe(1);
+});
+
+test('a pending class promises no more than its objects have where they are', () => {
+  const blobs = [{ k: 4, m: 1, diskKind: 'hdd', nodes: IDS }];
+  const reads = (standard) => figures(verdict({ classes: [standard, COLD], blobs }), 'failures_tolerated');
+  expect([reads(STANDARD), reads({ ...STANDARD, pending: true })]).toEqual([
+    [2, 1],
+    [1, 1],
+  ]);
 });
 
 test('a stored blob lowers its own class, or every class if it fits none', () => {
@@ -131,15 +158,18 @@ test('classes on one kind of disk say that they share it', () => {
   ]);
 });
 
-test('a node stays ready while it can read some class', () => {
-  const config = { erasure, storageClasses: [STANDARD, { ...COLD, code: { k: 1, m: 1 } }] };
+test('a node stays ready while it can read some class, unless it is cut off from all others', () => {
+  const config = { erasure, storageClasses: [STANDARD, COPIES] };
   const without = (...away) =>
     readinessWithReach(
       { config, ring: { record: ring }, peers: { unreachableNodes: () => away } },
       { ready: true },
     );
   expect(without(5)).toEqual({ ready: true });
-  expect(without(3, 4, 5)).toEqual({ ready: true, reason: expect.stringMatching(/writes to STANDARD fail/) });
+  const ready = (words) => ({ ready: true, reason: expect.stringContaining(`; ${words} fail`) });
+  expect(without(4, 5)).toEqual(ready('writes to STANDARD'));
+  expect(without(3, 4, 5)).toEqual(ready('reads and writes of STANDARD'));
+  expect(without(2, 3, 4, 5)).toEqual({ ready: false, reason: expect.stringContaining('1 of the 3') });
 });
 
 test('the metadata gets the replicas that the class with the most parity needs', () => {

@@ -33,7 +33,9 @@ test('a failure domain is critical if it holds more non-empty shards of a blob t
 
 test('a planned move that puts two shards on one node lowers the node failures tolerated', () => {
   const blobs = [blob(2, 1, [1, 2, 3])];
-  expect(census(blobs).nodeFailures).toBe(1);
-  expect(census(blobs, PLAIN, [{ index: 2, from: 3, to: 1 }]).nodeFailures).toBe(0);
-  expect(census([blob(2, 1, [1, 2, 1])], PLAIN, [{ index: 2, from: 1, to: 3 }]).nodeFailures).toBe(0);
+  expect(census(blobs).groups[0].nodeFailures).toBe(1);
+  expect(census(blobs, PLAIN, [{ index: 2, from: 3, to: 1 }]).groups[0].nodeFailures).toBe(0);
+  expect(census([blob(2, 1, [1, 2, 1])], PLAIN, [{ index: 2, from: 1, to: 3 }]).groups[0].nodeFailures).toBe(
+    0,
+  );
 });

@@ -107,7 +107,8 @@ test('a blob of an earlier erasure code counts even if it is committed after the
   sweep.noteNewBlob(someBlob({ nodes: [1, 2, 3] }));
   expect(sweep.report.protection.lowestParity).toBe(1);
   sweep.noteNewBlob(someBlob({ k: 1, m: 0, nodes: [1] }));
-  expect(sweep.report.protection).toMatchObject({ lowestParity: 0, nodeFailures: 0 });
+  expect(sweep.report.protection).toMatchObject({ lowestParity: 0 });
+  expect(sweep.report.protection.groups.at(-1).nodeFailures).toBe(0);
 });
 
 test('a crowded shard counts as without room for as long as a full disk refuses it', async () => {
