@@ -87,8 +87,9 @@ export class StreamReplay {
   async apply(view: View, filler: ViewFiller): Promise<number> {
     for (const { record } of view.decoded.buckets.list()) this.#buckets.add(record.id);
     let changes = 0;
-    for await (const { subject, payload, sequence } of this.#stream.read()) {
-      if (sequence <= this.#after || !this.#isReplayed(subject)) continue;
+    for await (const message of this.#stream.read()) {
+      const { subject, payload } = message;
+      if (this.#isLeftOut(message) || !this.#isReplayed(subject)) continue;
       await filler.put(subject, Buffer.from(payload));
       changes += 1;
     }
@@ -101,10 +102,21 @@ export class StreamReplay {
     return changes;
   }
 
-  #note({ subject, payload, sequence, storedMs = 0 }: TailMessage): void {
+  /**
+   * The truncation may have split a rename. Replaying only the removal of its old key would lose the object,
+   * so a removal at the very start counts as truncated too.
+   */
+  #isLeftOut({ subject, payload, sequence }: TailMessage): boolean {
+    const { truncatedTo } = this.#stream;
+    if (this.#after >= truncatedTo) return sequence <= this.#after;
+    return sequence === truncatedTo + 1 && payload.length === 0 && parseSubject(subject).kind === 'object';
+  }
+
+  #note(message: TailMessage): void {
+    const { subject, payload, storedMs = 0 } = message;
     if (this.#firstMs === Infinity) this.#firstMs = storedMs;
     this.#lastMs = Math.max(this.#lastMs, storedMs);
-    if (sequence <= this.#after) return;
+    if (this.#isLeftOut(message)) return;
     const name = parseSubject(subject);
     if (name.kind === 'object' || name.kind === 'version') this.#subjects.add(subject);
     else if (name.kind === 'upload' || name.kind === 'part') this.#uploads.add(name.uploadId);

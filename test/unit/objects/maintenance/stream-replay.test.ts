@@ -26,8 +26,8 @@ useRebuildBench();
 const HOUR = 3_600_000;
 
 /** A stream whose first change was stored at hour 1, and the others at hour 2. A null is a tombstone. */
-function rebuildWithStream(changes, { truncatedTo = 6_000, ...more } = {}) {
-  const messages = [['$KV.s3._b.1', null], ...changes].map(([subject, record], at) => ({
+function rebuildWithStream(changes, { truncatedTo = 6_000, first = '$KV.s3._b.1', ...more } = {}) {
+  const messages = [[first, null], ...changes].map(([subject, record], at) => ({
     subject,
     payload: record === null ? Buffer.alloc(0) : encodeRecord(record),
     sequence: 6_001 + at,
@@ -65,6 +65,22 @@ test('a truncated stream overrules the shards', async () => {
   ]);
   expect(report.replayed.uncommitted.names.toSorted()).toEqual(['kept/old', 'kept/tagged']);
   expect(report.contested.count).toBe(0);
+});
+
+test('a rename in the stream is kept, and one that the truncation has split is undone', async () => {
+  const [split, whole] = [objectOf(blobAt(1_000)), objectOf(blobAt(2_000))];
+  put('split', split);
+  put('staged', whole);
+  const rename = [
+    [objectSubject('b1', 'renamed'), whole],
+    [objectSubject('b1', 'staged'), null],
+  ];
+  await rebuildWithStream(rename, { first: objectSubject('b1', 'split') });
+  expect(['split', 'staged', 'renamed'].map((key) => etagOf(key))).toEqual([
+    split.etag,
+    undefined,
+    whole.etag,
+  ]);
 });
 
 test('a truncated stream leaves no version twice, and none that it has deleted', async () => {
