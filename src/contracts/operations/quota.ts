@@ -29,7 +29,7 @@ export const adminUsage = operation('AdminUsage', {
   about:
     'Reports bucket usage and quotas. It includes every acknowledged write, unless the metadata is unavailable: the node then answers from its local view.',
   subject: 's3.admin.usage',
-  errors: ['InvalidRequest', 'NoSuchBucket', 'ServiceUnavailable'],
+  errors: ['InvalidRequest', 'ServiceUnavailable'],
   request: {
     bucket: bucketName.optional(),
     account: accountId.optional(),

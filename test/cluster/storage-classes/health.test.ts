@@ -63,6 +63,9 @@ test(
       { name: 'STANDARD_IA', objects: 1, bytes: 70_000 },
       { name: 'STANDARD', objects: EMPTY_OBJECTS + 1, bytes: 1_000 },
     ]);
+    // A bucket may be deleted while `du` counts.
+    const deleted = await cluster.ask(1, 'AdminUsage', { bucket: 'deleted', count_classes: {} });
+    expect(deleted.counted_classes).toEqual({ classes: [] });
     const [hot, cold] = usage.storage_classes.map(({ capacity }) => capacity);
     // All three disks are on one file system, which counts once.
     expect(cold.raw_bytes).toBe(hot.raw_bytes);

@@ -4,7 +4,6 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { STORAGE_CLASS_DEFAULT } from '../../../contracts/storage-classes.ts';
 import { versionName, type ObjectStore } from '../../../objects/object-store.ts';
-import { noSuchBucket } from '../access/access.ts';
 
 const PAGE_ROWS = 1_000;
 const PAGE_BYTES = 512 * 1024;
@@ -12,15 +11,16 @@ const PAGE_BYTES = 512 * 1024;
 type Position = NonNullable<RequestOf<'AdminUsage'>['count_classes']>;
 type Counted = NonNullable<ReplyOf<'AdminUsage'>['counted_classes']>;
 
-/** Counts one page of current and noncurrent versions. */
+/** Counts one page of current and noncurrent versions. A bucket that is deleted meanwhile has none. */
 export async function countClasses(
   objects: Pick<ObjectStore, 'listVersionsBriefly'>,
-  bucket: BucketRecord,
+  bucket: BucketRecord | undefined,
   { key: keyMarker = '', version: versionMarker = '' }: Position,
 ): Promise<Counted> {
+  if (bucket === undefined) return { classes: [] };
   const query = { bucket, prefix: '', delimiter: '', limit: PAGE_ROWS, bytesMax: PAGE_BYTES };
   const outcome = await objects.listVersionsBriefly({ ...query, keyMarker, versionMarker });
-  if (outcome.kind === 'no-such-bucket') throw noSuchBucket(bucket.name);
+  if (outcome.kind === 'no-such-bucket') return { classes: [] };
   const { entries, truncated } = outcome.page;
   const versions = entries.flatMap((entry) => (entry.kind === 'version' ? [entry.version] : []));
   const totals = new Map<string, Counted['classes'][number]>();

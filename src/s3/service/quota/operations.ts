@@ -22,15 +22,13 @@ export const quotaOperations = (parts: ServiceParts) => ({
       const wanted = reportedBuckets(parts, { name: bucket, account, after });
       const page = wanted.slice(0, USAGE_PER_PAGE_MAX);
       const accounts = [...source.quotas()].filter(([id]) => account === undefined || id === account);
+      const named = page.find(({ name }) => name === bucket);
       return {
         buckets: page.map((reported) => described(source, reported)),
         accounts: accounts.map(([id, quota]) => ({ account: id, ...fieldsOf(quota) })),
         next: wanted.length > page.length ? (page.at(-1)?.name ?? '') : '',
         ...(parts.definesClasses?.() === true && { has_storage_classes: true }),
-        ...(position !== undefined &&
-          bucket !== undefined && {
-            counted_classes: await countClasses(parts.objects, await currentBucket(parts, bucket), position),
-          }),
+        ...(position && { counted_classes: await countClasses(parts.objects, named?.bucket, position) }),
       };
     },
     AdminSetQuota: async (request) => {

@@ -1,6 +1,7 @@
 // `predastore du` shows the storage usage of buckets, and `predastore quota` sets bucket and account quotas.
 
 import { bytesText } from '../../../base/core/amounts.ts';
+import { present } from '../../../base/core/assert.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { Environment } from '../../../net/client/index.ts';
 import type { Input } from '../command-table.ts';
@@ -17,7 +18,8 @@ type BucketUsage = Page['buckets'][number];
 type Row = Omit<BucketUsage, 'account'>;
 type Quota = Pick<BucketUsage, 'quota_bytes' | 'quota_objects'>;
 
-type ClassTotal = NonNullable<Page['counted_classes']>['classes'][number];
+type Counted = NonNullable<Page['counted_classes']>;
+type ClassTotal = Counted['classes'][number];
 
 /** What `du` adds about storage classes. */
 interface ClassReport {
@@ -77,12 +79,9 @@ async function classReport(calls: NodeCalls, pages: readonly Page[], counts: boo
 async function classTotals(calls: NodeCalls, buckets: readonly Row[]): Promise<readonly ClassTotal[]> {
   const totals = new Map<string, ClassTotal>();
   for (const { bucket } of buckets) {
-    for (let next: NonNullable<Page['counted_classes']>['next'] = {}; next !== undefined;) {
-      const { counted_classes: page }: Page = await calls.askAny('AdminUsage', {
-        bucket,
-        count_classes: next,
-      });
-      if (page === undefined) throw misuse('a node of an earlier release answered. Upgrade all nodes first.');
+    for (let next: Counted['next'] = {}; next !== undefined;) {
+      const reply: Page = await calls.askAny('AdminUsage', { bucket, count_classes: next });
+      const page = present(reply.counted_classes, 'the totals that were asked for');
       for (const { name, objects, bytes } of page.classes) {
         const before = totals.get(name) ?? { objects: 0, bytes: 0 };
         totals.set(name, { name, objects: before.objects + objects, bytes: before.bytes + bytes });
