@@ -4,7 +4,6 @@
 // uploads it again with its tags, ACL and encryption. The offset and the checksum in the reply reveal the old
 // content, and the new bytes become as public as the old ones.
 
-import { isPublicAcl } from '../../auth/acl.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
@@ -15,9 +14,8 @@ import {
   type KmsSecrets,
   type ObjectCipher,
 } from '../../objects/customer-key.ts';
-import { accessDenied } from '../../s3/service/access/access-denied.ts';
-import { accessOf, isOfEveryAccount, refusalOnKey, requireKmsKey } from '../../s3/service/access/access.ts';
-import { putFieldsOf } from '../../s3/service/access/put-fields.ts';
+import { isOfEveryAccount, requireKmsKey } from '../../s3/service/access/access.ts';
+import { requireRewriteAllowed } from '../../s3/service/access/rewrite-permissions.ts';
 import { writeKeyOf } from '../../s3/service/encryption/customer-key.ts';
 import { kmsPermit } from '../../s3/service/encryption/kms.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
@@ -40,9 +38,11 @@ export async function admitAppend(
   secrets: KmsSecrets,
   record: ObjectRecord,
 ): Promise<ObjectCipher | undefined> {
-  await requirePermissions(append, record);
-  requireSameProperties(append.request, record);
   const { parts, call, bucket, request } = append;
+  const { Key, IfMatch, IfNoneMatch } = request;
+  const upload = { Key, IfMatch, IfNoneMatch };
+  await requireRewriteAllowed(parts, call, { bucket, record, sourceKey: Key, upload });
+  requireSameProperties(request, record);
   const key = writeKeyOf(bucket, request);
   const object = { bucketName: bucket.name, key: request.Key };
   const cipher = await unlockObject(secrets, record, { ...key, ...kmsPermit(parts, call, object) });
@@ -52,23 +52,6 @@ export async function admitAppend(
   if (record.kms !== undefined)
     await requireKmsKey(parts, call, { action: 'kms:GenerateDataKey', use: record.kms, object });
   return cipher;
-}
-
-async function requirePermissions(
-  { parts, call, bucket, request: { Key, IfMatch, IfNoneMatch } }: Append,
-  { acl: storedAcl, ...record }: ObjectRecord,
-): Promise<void> {
-  const { aclsEnabled, block } = accessOf(parts, bucket);
-  const acl = aclsEnabled ? storedAcl : undefined;
-  const put = { ...putFieldsOf({ ...record, ...(acl && { acl }) }, bucket), Key, IfMatch, IfNoneMatch };
-  const refusal =
-    (await refusalOnKey(parts, { ...call, operation: 'GetObject' }, bucket, {
-      action: 's3:GetObject',
-      Key,
-    })) ?? (await refusalOnKey(parts, call, bucket, { ...put, action: 's3:PutObject' }));
-  if (refusal !== undefined) throw accessDenied(refusal);
-  if (acl !== undefined && block.BlockPublicAcls && isPublicAcl(acl))
-    throw new S3Error('AccessDenied', 'The bucket blocks public ACLs. Make the object private first.');
 }
 
 function requireSameProperties(request: Append['request'], record: ObjectRecord): void {

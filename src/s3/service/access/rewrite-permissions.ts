@@ -1,0 +1,48 @@
+// Authorizes an operation that writes a stored object again, such as a rename or an append, as the requests
+// that would have the same effect: the caller reads the object, and uploads it with its tags, ACL, storage
+// class and encryption.
+
+import { isPublicAcl } from '../../../auth/acl.ts';
+import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
+import { S3Error } from '../../../contracts/s3-errors.ts';
+import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
+import type { ServiceParts } from '../handler.ts';
+import { accessDenied } from './access-denied.ts';
+import { accessOf, refusalOnKey, type KeyRequest } from './access.ts';
+import { putFieldsOf } from './put-fields.ts';
+
+/** One of the equivalent requests. */
+export type Step = KeyRequest & { readonly action: `s3:${string}` };
+
+interface Rewrite {
+  readonly bucket: BucketRecord;
+  readonly record: ObjectRecord;
+  readonly sourceKey: string;
+  /** The key that is written, and the preconditions that policies can test. */
+  readonly upload: Pick<KeyRequest, 'Key' | 'IfMatch'> & { readonly IfNoneMatch: string | undefined };
+  /** What else the operation does. */
+  readonly steps?: readonly Step[];
+}
+
+/** Throws AccessDenied unless every step is allowed. */
+export async function requireRewriteAllowed(
+  parts: ServiceParts,
+  call: OperationCall,
+  { bucket, record: { acl: storedAcl, ...record }, sourceKey, upload, steps = [] }: Rewrite,
+): Promise<void> {
+  const { aclsEnabled, block } = accessOf(parts, bucket);
+  const acl = aclsEnabled ? storedAcl : undefined;
+  const fields = putFieldsOf({ ...record, ...(acl && { acl }) }, bucket);
+  const all: readonly Step[] = [
+    { action: 's3:GetObject', Key: sourceKey },
+    { ...fields, ...upload, action: 's3:PutObject' },
+    ...steps,
+  ];
+  for (const step of all) {
+    const operation = step.action.slice('s3:'.length);
+    const refusal = await refusalOnKey(parts, { ...call, operation }, bucket, step);
+    if (refusal !== undefined) throw accessDenied(refusal);
+  }
+  if (acl !== undefined && block.BlockPublicAcls && isPublicAcl(acl))
+    throw new S3Error('AccessDenied', 'The bucket blocks public ACLs. Make the object private first.');
+}
