@@ -49,7 +49,7 @@ import { KeyErasureSteps } from './space/key-erasure.ts';
 import type { MetadataCapacity, CapacityReport } from './space/metadata-capacity.ts';
 import type { ServerDisks } from './space/server-disks.ts';
 import type { StreamTruncation } from './space/stream-truncation.ts';
-import { isGuardSubject, METADATA_STREAM, METADATA_SUBJECTS } from './subjects.ts';
+import { METADATA_STREAM, METADATA_SUBJECTS } from './subjects.ts';
 import { bucketTable, type BucketTable } from './tables/bucket-table.ts';
 import { joinTokenTable, type JoinTokenTable } from './tables/join-token-table.ts';
 import { accessKeyTable, kmsKeyTable, type AccessKeyTable, type KmsKeyTable } from './tables/key-tables.ts';
@@ -247,7 +247,6 @@ export class StreamMetadata {
       ...following,
       stream: METADATA_STREAM,
       filter: METADATA_SUBJECTS,
-      precedesPair: isGuardSubject,
       name: `view-${parts.self}`,
       follower: this.#follower,
     };
@@ -260,9 +259,9 @@ export class StreamMetadata {
     try {
       return feed.recordAt(subject);
     } catch (error) {
-      // The row is corrupt. The stream still has the record, unless it was truncated.
+      // The row is corrupt. The stream still has the record, unless it was truncated or its pair is torn.
       return log.last(subject).then((last) => {
-        if (last === undefined) throw error;
+        if (last === undefined || last.beginsPair) throw error;
         return last.payload.length === 0 ? undefined : { record: last.payload, revision: last.sequence };
       });
     }

@@ -254,10 +254,6 @@ export function barrierSubject(id: NodeId): string {
   return BARRIERS + String(id);
 }
 
-export function isGuardSubject(subject: string): boolean {
-  return subject.startsWith(GUARDS);
-}
-
 export function guardSubject(id: NodeId, number: number): string {
   return `${GUARDS}${id}.${number}`;
 }

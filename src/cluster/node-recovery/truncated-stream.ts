@@ -1,6 +1,7 @@
 // Reads what a truncated metadata stream still has, for a rebuild (recovery/stream-replay.ts).
 
 import type { BusConnection } from '../../net/bus/connection.ts';
+import { MessagePairs } from '../../net/bus/jetstream/message-pairs.ts';
 import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
 import { StreamSession, type TailMessage } from '../../net/bus/jetstream/stream-session.ts';
@@ -31,6 +32,7 @@ export function truncatedStream(
       consumer: `rebuild-${random.bytes(6).toString('hex')}`,
       startSequence: truncatedTo + 1,
     });
+    const pairs = new MessagePairs();
     try {
       for (let last = truncatedTo; last < end.message.sequence;) {
         const messages = await within(
@@ -39,7 +41,7 @@ export function truncatedStream(
           session.next(MESSAGES_PER_STEP),
           silent,
         );
-        yield* messages;
+        yield* pairs.pass(messages);
         last = messages.at(-1)?.sequence ?? last;
       }
     } finally {

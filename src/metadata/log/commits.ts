@@ -73,7 +73,7 @@ export interface Commit {
   readonly wasAbsent?: boolean | undefined;
   /**
    * Views and watchers get this commit and the next one of its batch together. It must be the first of the
-   * batch and have a condition, so that it follows a guard in the stream.
+   * batch and have a condition, because its guard announces the pair.
    */
   readonly beginsPair?: true;
   readonly condition?: ViewCondition | undefined;

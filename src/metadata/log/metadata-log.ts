@@ -17,11 +17,12 @@
 
 import { whenResolved } from '../../base/core/maybe-promise.ts';
 import { setMaxListeners } from 'node:events';
-import type {
-  AppendOutcome,
-  LastMessage,
-  OutgoingMessage,
-  StreamClient,
+import {
+  PAIR_ANNOUNCEMENT,
+  type AppendOutcome,
+  type LastMessage,
+  type OutgoingMessage,
+  type StreamClient,
 } from '../../net/bus/jetstream/stream-client.ts';
 import { assert } from '../../base/core/assert.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
@@ -51,6 +52,7 @@ import type { CommitWatch, ViewFeed } from './view-feed.ts';
 
 const NO_PAYLOAD = new Uint8Array(0);
 const GUARD = Buffer.from('.');
+const GUARD_OF_PAIR = Buffer.of(PAIR_ANNOUNCEMENT);
 const EVERY_WRITE_MARK = orphanMarkSubject(EVERY_PENDING_WRITE);
 const NOTHING = (): undefined => undefined;
 const CONFLICT = { kind: 'conflict' } as const;
@@ -265,7 +267,7 @@ export class MetadataLog {
     if (messages.length === 1 && first !== undefined && first.expectedSequence === undefined)
       return this.#send(pending, [{ expectedSubject: subject, expectedSequence: revision, ...first }]);
     const outcome = await this.#send(pending, [
-      { subject, payload: GUARD, expectedSequence: revision },
+      { subject, payload: first?.beginsPair ? GUARD_OF_PAIR : GUARD, expectedSequence: revision },
       ...messages,
     ]);
     if (outcome.kind !== 'committed') return outcome;
@@ -367,8 +369,8 @@ export class MetadataLog {
   }
 
   /**
-   * Computes the expectation for the next attempt after a refusal. The subject may have a tombstone, or the
-   * expected record may have been truncated.
+   * Computes the expectation for the next attempt after a refusal. The subject may have a tombstone or the
+   * first message of a torn pair, or the expected record may have been truncated. The view then decides.
    */
   async #nextPlace(place: Place): Promise<Place> {
     const { subject, expected } = place;
@@ -377,7 +379,7 @@ export class MetadataLog {
     if (last === undefined) return { ...place, over: 0 };
     const isExpected =
       expected === 'absent' ? last.payload.length === 0 : last.sequence === expected.revision;
-    return isExpected ? { ...place, over: last.sequence } : place;
+    return isExpected || last.beginsPair ? { ...place, over: last.sequence } : place;
   }
 
   /** The last message of a subject as the leader has it, tombstones included. */

@@ -5,6 +5,7 @@
 // keys and read lease holds of the node are at least as new as any of them.
 
 import type { BusConnection } from '../../net/bus/connection.ts';
+import { MessagePairs } from '../../net/bus/jetstream/message-pairs.ts';
 import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { StreamSession, type TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
@@ -91,14 +92,16 @@ export class StreamMessages {
   async read({ from, to, take }: ReadRequest): Promise<void> {
     const { feed, catchUp, logger } = this.#parts;
     const session = await this.#open(from);
+    // The change feed reads only where the history is complete.
+    const pairs = new MessagePairs(0);
     let last = from - 1;
     let hasGaps = false;
     try {
       for (let wantsMore = true; wantsMore;)
-        for (const message of await this.#next(session)) {
+        for (const message of pairs.pass(await this.#next(session))) {
           hasGaps ||= message.sequence !== last + 1;
           last = message.sequence;
-          wantsMore = (take(message) && last < to) || (message.beginsPair === true && last < feed.position);
+          wantsMore = (take(message) && last < to) || message.beginsPair === true;
           if (!wantsMore) break;
         }
     } finally {

@@ -209,6 +209,10 @@ export class ViewFollower implements TailFollower {
     return notes;
   }
 
+  appendBarrier(): Promise<number> {
+    return this.#parts.log.mark();
+  }
+
   apply(batch: TailBatch): Promise<void> {
     const { view, feed, holds, room, trust, onMembers } = this.#parts;
     // A session may outlast the fence, and would then mix two histories in the view.

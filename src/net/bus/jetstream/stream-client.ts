@@ -40,7 +40,7 @@ export interface OutgoingMessage {
   readonly caller?: string | undefined;
   /** Tells followers that no listing showed the record before (`TailMessage.wasAbsent`). */
   readonly wasAbsent?: boolean | undefined;
-  /** In a batch: followers must apply it together with the next message (`TailMessage.beginsPair`). */
+  /** In a batch, after a PAIR_ANNOUNCEMENT: it forms a pair with the next message (message-pairs.ts). */
   readonly beginsPair?: true | undefined;
   /** Called immediately before the message is sent. If it returns true, nothing is sent. */
   readonly isExpired?: () => boolean;
@@ -81,6 +81,8 @@ export interface LastMessage {
   readonly messageId: string;
   /** When the leader stored the message, by its own clock, in milliseconds since 1970. */
   readonly storedMs: number;
+  /** If its pair is torn, readers have skipped this message (message-pairs.ts). */
+  readonly beginsPair: boolean;
 }
 
 export type LastOutcome =
@@ -168,6 +170,8 @@ export const NOTE_HEADER = 'Predastore-Note';
 export const CALLER_HEADER = 'Predastore-Caller';
 export const WAS_ABSENT_HEADER = 'Predastore-Was-Absent';
 export const PAIR_HEADER = 'Predastore-Begins-Pair';
+/** The only byte of the message before a pair. Readers need not parse the headers of other messages. */
+export const PAIR_ANNOUNCEMENT = 0x3a;
 export const MESSAGE_ID_HEADER = 'Nats-Msg-Id';
 /**
  * Carries the message id in every message of a batch, because a server accepts each `Nats-Msg-Id` only once.
@@ -310,6 +314,7 @@ export class StreamClient {
         payload: Buffer.from(data ?? '', 'base64'),
         messageId: messageIdOf(headerText),
         storedMs: Date.parse(time ?? ''),
+        beginsPair: headerText.includes(`\n${PAIR_HEADER}:`),
       },
     };
   }

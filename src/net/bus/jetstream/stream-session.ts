@@ -21,6 +21,7 @@ import {
   CALLER_HEADER,
   MESSAGE_ID_HEADER,
   NOTE_HEADER,
+  PAIR_ANNOUNCEMENT,
   PAIR_HEADER,
   WAS_ABSENT_HEADER,
 } from './stream-client.ts';
@@ -55,7 +56,7 @@ export interface TailMessage {
   readonly caller?: string;
   /** The writer noted that no listing showed the record before. */
   readonly wasAbsent?: boolean;
-  /** The next message is the other half of the same change. A reader must see both or neither. */
+  /** The next message is the other half of the same change (message-pairs.ts). */
   readonly beginsPair?: boolean;
   /** The id of the append or the batch; empty if the message has none. */
   readonly messageId?: string;
@@ -86,6 +87,8 @@ export class StreamSession {
   #pending: Msg[] = [];
   #outstanding = 0;
   #delivered = 0;
+  /** The sequence after the last message, unless that message announced a pair. */
+  #unannounced = 0;
   #silentChecks = 0;
   #failure: PredastoreError | undefined;
   #wake: (() => void) | undefined;
@@ -121,18 +124,6 @@ export class StreamSession {
     const taken = this.#pending.splice(0, limit);
     this.#pull();
     return taken.map((message) => this.#inOrder(message));
-  }
-
-  /** Resolves with true once `next` would not wait, or with false after `limitMs`. */
-  async isReadyWithin(limitMs: number): Promise<boolean> {
-    const isReady = (): boolean => this.#failure !== undefined || this.#pending.length > 0;
-    if (isReady()) return true;
-    const timer = this.#options.clock.after(limitMs, () => this.#ring());
-    await new Promise<void>((resolve) => {
-      this.#wake = resolve;
-    });
-    timer.cancel();
-    return isReady();
   }
 
   /** Ends the session; a `next` that waits is rejected. */
@@ -231,7 +222,11 @@ export class StreamSession {
       const problem = `delivery ${info.deliverySequence} arrived, expected ${this.#delivered}`;
       throw new PredastoreError('metadata-unavailable', problem);
     }
-    return new DeliveredMessage(message, info);
+    const { data } = message;
+    const beginsPair =
+      info.streamSequence !== this.#unannounced && message.headers?.has(PAIR_HEADER) === true;
+    this.#unannounced = data.length === 1 && data[0] === PAIR_ANNOUNCEMENT ? 0 : info.streamSequence + 1;
+    return new DeliveredMessage(message, info, beginsPair);
   }
 
   #fail(reason: string): void {
@@ -252,13 +247,15 @@ class DeliveredMessage implements TailMessage {
   readonly payload: Uint8Array;
   readonly sequence: number;
   readonly storedMs: number;
+  readonly beginsPair: boolean;
   readonly #message: Msg;
 
-  constructor(message: Msg, { streamSequence, storedMs }: Delivery) {
+  constructor(message: Msg, { streamSequence, storedMs }: Delivery, beginsPair: boolean) {
     this.subject = message.subject;
     this.payload = message.data;
     this.sequence = streamSequence;
     this.storedMs = storedMs;
+    this.beginsPair = beginsPair;
     this.#message = message;
   }
 
@@ -272,10 +269,6 @@ class DeliveredMessage implements TailMessage {
 
   get wasAbsent(): boolean {
     return this.#message.headers?.has(WAS_ABSENT_HEADER) === true;
-  }
-
-  get beginsPair(): boolean {
-    return this.#message.headers?.has(PAIR_HEADER) === true;
   }
 
   get messageId(): string {

@@ -10,15 +10,17 @@
 //   1. safe ≤ applied. Neither decreases, unless the follower chooses to restart.
 //   2. At `safe`, the follower has exactly the stream's state at that sequence, for every subject.
 //   3. `apply` receives one batch at a time; the next call waits until the previous one has resolved.
-//   4. With `precedesPair`, a batch ends between the messages of a pair only if the stream ends there.
+//   4. A batch has both messages of a pair, or neither (message-pairs.ts).
 
 import { errorCodeOf, messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { TAIL_BATCH_MESSAGES } from '../../../base/core/limits.ts';
+import { settledWithin } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { backoffMs } from '../../../base/platform/random.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import type { StreamAdmin, StreamState } from './stream-admin.ts';
 import type { BusConnection } from '../connection.ts';
+import { MessagePairs } from './message-pairs.ts';
 import { StreamSession, type TailMessage } from './stream-session.ts';
 
 /**
@@ -32,7 +34,7 @@ const RETRY_MAX_MS = 1_000;
 const QUICK_MOVES = 50;
 const QUICK_MOVE_MS = 500;
 const LATE_MOVE_MS = 30_000;
-/** A server stores the messages of a pair in one step, which takes far less than this. */
+/** A pair whose second message takes longer is probably torn. */
 const PAIR_WAIT_MS = 1_000;
 
 export interface TailPosition {
@@ -54,6 +56,8 @@ export interface TailFollower {
   accept(state: StreamState | undefined, position: TailPosition): Promise<TailPosition | undefined>;
   /** Applies messages and position together, or neither. */
   apply(batch: TailBatch): Promise<void>;
+  /** Appends any message to a stream that seems to end with a torn pair, so that its readers can go on. */
+  appendBarrier?(): Promise<unknown>;
 }
 
 export interface TailOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
@@ -68,11 +72,6 @@ export interface TailOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'
    * and stalls for seconds when its server fails.
    */
   readonly preferLocalConsumer?: boolean;
-  /**
-   * Keeps pairs of messages (`TailMessage.beginsPair`) in one batch. A pair always follows a message whose
-   * subject passes this test, so the tail need not parse the headers of other messages.
-   */
-  readonly precedesPair?: (subject: string) => boolean;
   readonly start: TailPosition;
   readonly follower: TailFollower;
 }
@@ -85,8 +84,6 @@ export class StreamTail {
   /** Nothing is safe before this sequence; 0 when nothing was skipped. */
   #fence = 0;
   #session: StreamSession | undefined;
-  /** The last message that the follower has received. */
-  #last: TailMessage | undefined;
   /** The work that `between` has scheduled for the end of the session. */
   #workWhilePaused: (() => Promise<void>) | undefined;
   #hasEnded = false;
@@ -166,11 +163,13 @@ export class StreamTail {
     // The new consumer may sit on a replica that lags behind the one where the skip was seen.
     if (this.#safe < this.#applied) this.#fence = Math.max(this.#fence, state.lastSequence);
     this.#session = await this.#open(state);
+    const pairs = new MessagePairs(state.completeFrom);
     const ended = new AbortController();
     if (this.#options.preferLocalConsumer === true)
       supervise(this.#moveToLocalServer(state.created, ended.signal), logger, 'moving a consumer');
     try {
-      while (!this.#isStopping() && this.#workWhilePaused === undefined) await this.#takeFrom(this.#session);
+      while (!this.#isStopping() && this.#workWhilePaused === undefined)
+        await this.#takeFrom(this.#session, pairs);
       return true;
     } finally {
       ended.abort();
@@ -218,18 +217,20 @@ export class StreamTail {
     await (isTaken ? before : other)?.close();
   }
 
-  async #takeFrom(session: StreamSession): Promise<void> {
+  async #takeFrom(session: StreamSession, pairs: MessagePairs): Promise<void> {
     let delivered: readonly TailMessage[];
     try {
-      delivered = await session.next(TAIL_BATCH_MESSAGES);
-      while (this.#endsInsidePair(delivered) && (await this.#hasMore(session, delivered)))
-        delivered = [...delivered, ...(await session.next(1))];
+      const next = session.next(TAIL_BATCH_MESSAGES);
+      if (pairs.held !== undefined && (await this.#isLate(next)))
+        await this.#options.follower.appendBarrier?.();
+      delivered = await next;
     } catch (error) {
       if (session === this.#session) throw error;
       return;
     }
     // Both consumers deliver the messages that arrived while the second one was being created.
-    const messages = delivered.filter(({ sequence }) => sequence > this.#applied);
+    const received = pairs.held ?? this.#applied;
+    const messages = pairs.pass(delivered.filter(({ sequence }) => sequence > received));
     if (messages.length === 0) return;
     let applied = this.#applied;
     let skipped = false;
@@ -242,26 +243,16 @@ export class StreamTail {
     await this.#options.follower.apply({ messages, applied, safe });
     this.#applied = applied;
     this.#safe = safe;
-    this.#last = messages.at(-1);
   }
 
-  #endsInsidePair(messages: readonly TailMessage[]): boolean {
-    const { precedesPair } = this.#options;
-    const [before, last] = [messages.at(-2) ?? this.#last, messages.at(-1)];
-    if (precedesPair === undefined || last === undefined) return false;
-    const isRuledOut = before?.sequence === last.sequence - 1 && !precedesPair(before.subject);
-    return !isRuledOut && last.beginsPair === true;
-  }
-
-  /**
-   * Waits for the message after `delivered`. Resolves with false if the stream has none, because a single
-   * server lost power between the two messages of a pair.
-   */
-  async #hasMore(session: StreamSession, delivered: readonly TailMessage[]): Promise<boolean> {
-    const { admin, stream } = this.#options;
-    while (!(await session.isReadyWithin(PAIR_WAIT_MS)))
-      if ((await admin.state(stream))?.lastSequence === delivered.at(-1)?.sequence) return false;
-    return true;
+  async #isLate(next: Promise<unknown>): Promise<boolean> {
+    let isLate = true;
+    await settledWithin(
+      this.#options.clock,
+      PAIR_WAIT_MS,
+      next.finally(() => (isLate = false)),
+    );
+    return isLate;
   }
 
   async #raiseFence(): Promise<void> {
