@@ -129,7 +129,7 @@ export async function startStsBench(limitedKeys = []) {
     Tagging: { TagSet: [{ Key: 'a', Value: 'b' }] },
   });
   const store = { enter: () => Promise.reject(new Error('a reply reached the idempotency store')) };
-  const table = withIdempotency(service.table, store, service.parts.sessions);
+  const table = withIdempotency(service.table, { keys: store }, service.parts.sessions);
   const { originSigner } = identities;
   const verifier = new SignatureVerifier({ credentials, region: REGION, clock: systemClock });
   await fixture.node(nodeId(1), {

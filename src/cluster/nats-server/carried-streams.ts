@@ -20,7 +20,7 @@ import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 
-const CARRIED_STREAMS = ['S3_EVENTS', 'S3_WEBHOOKS', 'KV_s3_answers', 'KV_s3_events'];
+const CARRIED_STREAMS = ['S3_EVENTS', 'S3_WEBHOOKS', 'KV_s3_answers', 'KV_s3_events', 'KV_s3_tokens'];
 const DIRECTORY_MODE = 0o700;
 /** A server may have died since the metadata stream was created. Nodes add the third replica later. */
 const REPLICAS_MIN = 2;

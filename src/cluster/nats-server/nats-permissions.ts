@@ -29,11 +29,14 @@ interface NatsPermissions {
   readonly subscribe: readonly string[];
 }
 
+/** The client tokens of renames. It exists only after the upgrade is finalized. */
+export const TOKEN_STREAM = 'KV_s3_tokens';
 /** The streams that nodes create and maintain. */
 export const OWN_STREAMS = [
   'KV_s3',
   'KV_s3_answers',
   'KV_s3_events',
+  TOKEN_STREAM,
   'S3_REPAIR',
   'S3_EVENTS',
   'S3_WEBHOOKS',
@@ -79,6 +82,7 @@ const PERMISSIONS: Readonly<Record<NatsRole, NatsPermissions>> = {
       '$KV.s3.>',
       '$KV.s3_answers.>',
       '$KV.s3_events.>',
+      '$KV.s3_tokens.>',
       // Lets a node check whether Spinifex answers this subject.
       'spinifex.storage.config',
       '$JS.API.INFO',

@@ -6,6 +6,7 @@
 //   2. The commit has the condition that the bucket is unchanged (objects/commit/bucket-condition.ts), so a
 //      delayed rename cannot replace or remove a version after versioning was enabled.
 
+import { IDEMPOTENCY_WINDOW_MS } from '../../base/core/limits.ts';
 import type { EventCaller } from '../../contracts/event-caller.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { Expectation, Versioned } from '../../metadata/metadata-store.ts';
@@ -61,7 +62,9 @@ async function tryToRename(context: ObjectContext, request: RenameRequest): Prom
   const source = await metadata.objects.get(addressOf({ bucket, key: request.source.key }));
   const target = await metadata.objects.get(addressOf(request));
   if (!isBucketUnchanged()) return { kind: 'raced' };
-  if (source === undefined) return explainAbsence(request, target?.record);
+  if (target !== undefined && isOfEarlierTry(context, request, target.record))
+    return { kind: 'renamed', sizeBytes: target.record.size };
+  if (source === undefined) return { kind: 'no-such-key' };
   await request.permit(source.record);
   if (evaluateReadConditions(request.source.conditions, source.record) !== 'proceed')
     return { kind: 'precondition-failed', of: 'source' };
@@ -78,11 +81,15 @@ async function tryToRename(context: ObjectContext, request: RenameRequest): Prom
   );
 }
 
-/** An earlier try may have been committed by a node that failed before it stored the reply. */
-function explainAbsence({ retryId }: RenameRequest, target: ObjectRecord | undefined): RenameOutcome {
-  return target !== undefined && target.request === retryId
-    ? { kind: 'renamed', sizeBytes: target.size }
-    : { kind: 'no-such-key' };
+/** What the new record has as its `request`: the retry id with the time, or else the request id. */
+function writerOf({ clock }: ObjectContext, { retryId, requestId }: RenameRequest): string {
+  return retryId === undefined ? requestId : `${retryId}.${clock.nowMs().toString(36)}`;
+}
+
+/** The reply of a committed try is not stored if its node failed, and a full store drops it early. */
+function isOfEarlierTry({ clock }: ObjectContext, { retryId }: RenameRequest, target: ObjectRecord): boolean {
+  const [id, time = ''] = target.request.split('.');
+  return id === retryId && clock.nowMs() - parseInt(time, 36) < IDEMPOTENCY_WINDOW_MS;
 }
 
 function holdAtDestination(conditions: Conditions, record: ObjectRecord | undefined): boolean {
@@ -101,7 +108,7 @@ async function commit(
   const { upload: _upload, ...kept } = withoutRemovedNodes(context, source.record, 'none');
   const address = addressOf(request);
   const outcome = await metadata.objects.move(address, {
-    record: { ...kept, request: request.retryId ?? requestId },
+    record: { ...kept, request: writerOf(context, request) },
     expected,
     note: withCaller(context, request, { kind: 'copied' }),
     from: {

@@ -80,7 +80,7 @@ function conditionFieldsOf(
 function retryIdOf({ context }: OperationCall, { request, sourceKey }: Rename): string | undefined {
   const token = request.ClientToken ?? context.idempotencyKey;
   if (token === undefined) return undefined;
-  const scope = [context.accountId, context.principalArn, token, sourceKey];
+  const scope = [context.accountId, context.principalArn, token, request.Bucket, sourceKey, request.Key];
   return hash('sha256', JSON.stringify(scope)).slice(0, 32);
 }
 

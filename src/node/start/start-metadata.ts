@@ -21,7 +21,7 @@ import type { Logger } from '../../base/platform/log.ts';
 import { supervise } from '../../base/platform/task.ts';
 import { discardCarriedStreams, restoreCarriedStreams } from '../../cluster/nats-server/carried-streams.ts';
 import { storageOfServers, syncsEveryWrite } from '../../cluster/nats-server/nats-monitor.ts';
-import { OWN_STREAMS } from '../../cluster/nats-server/nats-permissions.ts';
+import { OWN_STREAMS, TOKEN_STREAM } from '../../cluster/nats-server/nats-permissions.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { natsServers, replicaNotices, streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import { BACKLOG_STREAM } from '../../features/webhooks/backlog-stream.ts';
@@ -118,15 +118,19 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
 /** Runs until the connection closes. */
 async function runReplicaKeeper(
   { config, layout, bus }: MetadataPlan,
-  { webhooks }: MetadataPlane,
+  { webhooks, members }: MetadataPlane,
   { clock, logger }: Runtime,
 ): Promise<void> {
   const closed = new AbortController();
   const options = {
     admin: await StreamAdmin.open(bus.control),
-    // External NATS servers need to grant access to the backlog only once there are webhooks.
+    // External NATS servers need to grant access to a later stream only once it can exist.
     get streams() {
-      return OWN_STREAMS.filter((stream) => stream !== BACKLOG_STREAM || webhooks.list().length > 0);
+      const mayExist: Record<string, boolean> = {
+        [BACKLOG_STREAM]: webhooks.list().length > 0,
+        [TOKEN_STREAM]: members.isFinalized,
+      };
+      return OWN_STREAMS.filter((stream) => mayExist[stream] ?? true);
     },
     get plan() {
       return replicaPlanOf(layout);

@@ -25,7 +25,12 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { BusCallers } from '../../s3/service/access/bus-callers.ts';
 import { requireValidSessions } from '../../s3/service/access/session-guard.ts';
-import { IdempotencyStore, openIdempotencyBucket } from '../../s3/service/idempotency/idempotency-store.ts';
+import {
+  IdempotencyStore,
+  openIdempotencyBucket,
+  type IdempotencyKind,
+} from '../../s3/service/idempotency/idempotency-store.ts';
+import type { IdempotencyStores } from '../../s3/service/idempotency/idempotent.ts';
 import { withCephDialect } from '../../features/iam/ceph-dialect.ts';
 import type { KeyUses } from '../../features/iam/key-uses.ts';
 import { requestPipeline, type Stage } from '../../s3/service/pipeline.ts';
@@ -152,7 +157,7 @@ function pipelineOf(
   return requestPipeline(parts, {
     recordAccesses: (table) => withAccessLog(table, accessLog),
     deliverLogsWith: (delivery) => accessLog.deliverWith(delivery),
-    idempotency: openIdempotencyStore(plan, runtime),
+    idempotency: openIdempotencyStores(plan, runtime),
     capacity: metadata.room,
     keyUses,
     append: (table) => plan.features.started(startAppend).wrap(parts, table),
@@ -286,10 +291,17 @@ function verifierOf({ config, identities }: ServerPlan, { clock }: Runtime): Sig
   return new SignatureVerifier({ credentials: identities.credentials, region: config.region, clock });
 }
 
-function openIdempotencyStore({ config, self, bus }: ServicePlan, runtime: Runtime): IdempotencyStore {
+function openIdempotencyStores(
+  { config, self, bus, metadata }: ServicePlan,
+  runtime: Runtime,
+): IdempotencyStores {
   const { clock, random } = runtime;
   const logger = runtime.logger.child({ part: 'idempotency' });
   const replicas = streamReplicas(config);
-  const stream = openIdempotencyBucket({ connection: bus.control, replicas, clock, random });
-  return new IdempotencyStore({ stream, clock, random, logger, node: self });
+  const open = (kind: IdempotencyKind): IdempotencyStore => {
+    const stream = openIdempotencyBucket({ connection: bus.control, replicas, clock, random }, kind);
+    return new IdempotencyStore({ stream, clock, random, logger, node: self });
+  };
+  const tokens = open('tokens');
+  return { keys: open('keys'), tokens: () => (metadata.members.isFinalized ? tokens : undefined) };
 }

@@ -15,8 +15,7 @@ import {
 import { requireValidSessions } from './access/session-guard.ts';
 import { withHeldReplies } from './fast-reads/held-replies.ts';
 import type { OperationTable, ServiceParts } from './handler.ts';
-import type { IdempotencyStore } from './idempotency/idempotency-store.ts';
-import { withIdempotency } from './idempotency/idempotent.ts';
+import { withIdempotency, type IdempotencyStores } from './idempotency/idempotent.ts';
 import { logDelivery } from './logging/delivery.ts';
 import { type WarningParts, withNoEffectWarnings } from './no-effect/warnings.ts';
 
@@ -27,7 +26,7 @@ export type Stage = readonly [name: string, wrap: Wrapper];
 interface PipelineParts {
   readonly recordAccesses: Wrapper;
   readonly deliverLogsWith: (delivery: LogDelivery) => void;
-  readonly idempotency: IdempotencyStore;
+  readonly idempotency: IdempotencyStores;
   readonly capacity: RecordCapacity;
   readonly keyUses: { readonly tracking: Wrapper };
   readonly warnings: WarningParts;

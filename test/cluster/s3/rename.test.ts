@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { RenameObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
 import { loadMasterKey } from '../../../src/base/platform/master-key.ts';
+import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
 import { deriveNkey } from '../../../src/net/bus/nkey.ts';
 import { CLIENT_INBOX_PREFIX } from '../../../src/net/client/environment.ts';
 import { connectStore } from '../../../src/net/client/index.ts';
@@ -56,6 +57,27 @@ test.each([
   expect([await rename(), await rename({ Key: 'third' })]).toEqual(['ok', 'IdempotencyParameterMismatch']);
   expect(await listed()).toEqual(['new', 'old']);
   expect(await store.headObject({ Bucket, Key: 'new' })).toEqual(before);
+});
+
+test('when the store of tokens is full, it drops the oldest and idempotency keys still work', async () => {
+  const names = ['old', ...'abcdefgh'];
+  const rename = (at, more) =>
+    outcomeOf(
+      sdk(
+        'RenameObject',
+        request({ RenameSource: names[at], Key: names[at + 1], ClientToken: `${Bucket}-${at}`, ...more }),
+      ),
+    );
+  const putOnce = () => store.putObject({ Bucket, Key: 'other', Body: '' }, { idempotencyKey: 'auto' });
+  await Promise.all([rename(0), putOnce()]);
+  const { streams } = (await StreamAdmin.open(bus.control)).manager;
+  const { state } = await streams.info('KV_s3_answers');
+  await streams.update('KV_s3_tokens', { max_msgs: 4 });
+  for (let at = 1; at < 8; at += 1) expect(await rename(at)).toBe('ok');
+  expect([await rename(6), await rename(6, { Key: 'x' })]).toEqual(['ok', 'IdempotencyParameterMismatch']);
+  expect((await streams.info('KV_s3_answers')).state.messages).toBe(state.messages);
+  await putOnce();
+  expect(await listed()).toEqual(['h', 'other']);
 });
 
 test('the conditions of the SDK arrive, and so do unusual keys', async () => {
@@ -127,7 +149,7 @@ test('a rename causes the events of a copy and of a deletion', async () => {
   };
   const NotificationConfiguration = { QueueConfigurations: [target] };
   await store.putBucketNotificationConfiguration({ Bucket, NotificationConfiguration });
-  await store.renameObject(request(), { requestId: 'the-rename' });
+  await store.renameObject(request({ ClientToken: Bucket }), { requestId: 'the-rename' });
   await until(() => events.length >= 2, 60_000);
   const responseElements = { 'x-amz-request-id': 'the-rename' };
   events.sort((one, other) => one.s3.object.sequencer.localeCompare(other.s3.object.sequencer));

@@ -6,7 +6,7 @@
 // Invariants:
 //   1. All attempts of a write carry the same message id, so the stream stores the write once.
 //   2. `conflict` means that the leader saw another writer's message, not an earlier attempt of this write.
-//   3. In a stream of limited size, new keys cannot use the last 10 %, so existing keys can still be updated.
+//   3. If a full stream refuses writes, new keys cannot use its last 10 %, so existing keys can be updated.
 
 import { jetstream } from '@nats-io/jetstream';
 import { Kvm, type KvEntry } from '@nats-io/kv';
@@ -32,7 +32,7 @@ export interface KvContext extends Pick<Runtime, 'clock' | 'random'> {
 
 export interface KvSettings extends Pick<
   StreamSettings,
-  'replicas' | 'messageBytesMax' | 'bytesMax' | 'messagesMax' | 'ageMaxMs'
+  'replicas' | 'messageBytesMax' | 'bytesMax' | 'messagesMax' | 'ageMaxMs' | 'whenFull'
 > {
   readonly bucket: string;
 }
@@ -73,7 +73,7 @@ export class KvBucket {
    */
   async write({ key, value, expectedSequence }: ValueWrite): Promise<WriteOutcome> {
     const admin = await this.#open();
-    if (expectedSequence === 0) await this.#requireRoom(admin);
+    if (expectedSequence === 0 && this.#stream.whenFull !== 'forget') await this.#requireRoom(admin);
     this.#writes += 1;
     const messageId = `${this.#instance}.${this.#writes.toString(36)}`;
     const message = {

@@ -21,7 +21,12 @@ import {
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { Random } from '../../../base/platform/random.ts';
 import { KvLease } from '../../../base/platform/kv-lease.ts';
-import { leaseStore, type KvContext, KvBucket } from '../../../net/bus/jetstream/kv-bucket.ts';
+import {
+  leaseStore,
+  type KvContext,
+  type KvSettings,
+  KvBucket,
+} from '../../../net/bus/jetstream/kv-bucket.ts';
 import { decodeRecord, encodeClaim, type ClaimRecord, type DoneRecord } from './idempotency-record.ts';
 import { Claim, type ClaimParts } from './claim.ts';
 
@@ -106,18 +111,27 @@ function inProgress(): S3Error {
   return new S3Error('OperationAborted', words, { headers: { 'Retry-After': '1' } });
 }
 
-// Configures the NATS KV bucket that stores the replies to requests with an idempotency key (`nats kv ls
-// s3_answers`). It keeps one record per key, and records expire after IDEMPOTENCY_WINDOW_MS.
-//
-// The bucket is created on first use, so a cluster whose clients send no idempotency keys has none.
+// Configures the NATS KV buckets that store the replies. They keep one record per key, and records expire
+// after IDEMPOTENCY_WINDOW_MS. A bucket is created on first use.
 
+const BUCKETS = {
+  /** A client that chose to send a key relies on the whole window, so a full bucket refuses new keys. */
+  keys: { bucket: 's3_answers', whenFull: 'refuse' },
+  /** SDKs add a token to every rename and retry within minutes, so a full bucket drops its oldest tokens. */
+  tokens: { bucket: 's3_tokens', whenFull: 'forget' },
+} as const satisfies Record<string, Partial<KvSettings>>;
+
+export type IdempotencyKind = keyof typeof BUCKETS;
 export type IdempotencyBucketOptions = KvContext & { readonly replicas: number };
 
-export function openIdempotencyBucket({ replicas, ...parts }: IdempotencyBucketOptions): KvBucket {
+export function openIdempotencyBucket(
+  { replicas, ...parts }: IdempotencyBucketOptions,
+  kind: IdempotencyKind = 'keys',
+): KvBucket {
   return new KvBucket({
     ...parts,
     settings: {
-      bucket: 's3_answers',
+      ...BUCKETS[kind],
       replicas,
       // Base64 expands by 4/3. The rest is room for headers and the other fields of the record.
       messageBytesMax: Math.ceil((IDEMPOTENCY_ANSWER_BYTES_MAX * 4) / 3) + 16 * 1024,

@@ -6,6 +6,7 @@
 // it releases its key. Sessions share a key only if they have the same name and permissions.
 //
 // The key is a header of the NATS request, or the `ClientToken` of an operation that has one at AWS.
+// Tokens have a store of their own, so that any number of them leaves room for the keys.
 
 import { createHash } from 'node:crypto';
 import type {
@@ -24,22 +25,28 @@ import type { IdempotencyStore } from './idempotency-store.ts';
 import type { DoneRecord } from './idempotency-record.ts';
 import type { Claim } from './claim.ts';
 
-/** Makes every mutating operation store its replies in `store`, unless they contain a secret. */
+export interface IdempotencyStores {
+  readonly keys: IdempotencyStore;
+  /** Undefined until the upgrade is finalized. Until then, the operations that take a token are refused. */
+  readonly tokens: () => IdempotencyStore | undefined;
+}
+
+/** Makes every mutating operation store its replies, unless they contain a secret. */
 export function withIdempotency(
   table: OperationTable,
-  store: IdempotencyStore,
+  stores: IdempotencyStores,
   sessions: ServiceParts['sessions'],
 ): OperationTable {
   return mapHandlers(table, (handler, name) =>
     operations[name].readOnly || operations[name].returnsSecret === true
       ? handler
-      : idempotent(handler, store, sessions),
+      : idempotent(handler, stores, sessions),
   );
 }
 
 function idempotent(
   handler: OperationHandler,
-  store: IdempotencyStore,
+  stores: IdempotencyStores,
   sessions: ServiceParts['sessions'],
 ): OperationHandler {
   return async (call) => {
@@ -48,7 +55,8 @@ function idempotent(
     const token =
       accountId === undefined ? undefined : (call.parameters['ClientToken'] as string | undefined);
     const idempotencyKey = token ?? call.context.idempotencyKey;
-    if (idempotencyKey === undefined) return handler(call);
+    const store = token === undefined ? stores.keys : stores.tokens();
+    if (idempotencyKey === undefined || store === undefined) return handler(call);
     requireUsable(call.context, idempotencyKey);
     // This also refuses a session that has ended.
     const identity = sessionToken === undefined ? undefined : await sessions.identityOf(sessionToken);

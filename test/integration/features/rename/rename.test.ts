@@ -1,14 +1,17 @@
 // RenameObject over the real metadata of two nodes: atomicity, preconditions, permissions and refusals.
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import { headers } from '@nats-io/transport-node';
 import { parseIdentityPolicy } from '../../../../src/auth/policy/document.ts';
+import { IDEMPOTENCY_WINDOW_MS } from '../../../../src/base/core/limits.ts';
+import { aliasOf, systemClock } from '../../../../src/base/platform/clock.ts';
+import { systemRandom } from '../../../../src/base/platform/random.ts';
+import { truncatedStream } from '../../../../src/cluster/node-recovery/truncated-stream.ts';
 import { renameObject } from '../../../../src/features/rename/rename-object.ts';
-import { encodeObject } from '../../../../src/metadata/records/record-codec.ts';
-import { guardSubject, objectSubject } from '../../../../src/metadata/subjects.ts';
+import { objectSubject } from '../../../../src/metadata/subjects.ts';
 import { View } from '../../../../src/metadata/view/view.ts';
-import { PAIR_HEADER } from '../../../../src/net/bus/jetstream/stream-client.ts';
+import { StreamClient } from '../../../../src/net/bus/jetstream/stream-client.ts';
 import { StreamSession } from '../../../../src/net/bus/jetstream/stream-session.ts';
+import { MessagePairs } from '../../../../src/net/bus/jetstream/message-pairs.ts';
 import { MessageRange } from '../../../../src/s3/watch/message-range.ts';
 import { removeClusterVersion, someBlob, someObject } from '../../../support/metadata-planes.ts';
 import { ACCOUNT, OTHER_ACCOUNT } from '../../../support/service-bench.ts';
@@ -120,11 +123,19 @@ test('preconditions that hold let it pass', async () => {
   expect(await rename({ ...tags, SourceIfModifiedSince: PAST, DestinationIfModifiedSince: PAST })).toBe('ok');
 });
 
-test('a retry succeeds although the reply of its first try was never stored', async () => {
+test('for an hour, a retry changes nothing although the reply of its first try was never stored', async () => {
   await put('old');
   const outcomes = [];
   for (const ClientToken of ['one', 'one', 'two', undefined]) outcomes.push(await rename({ ClientToken }));
   expect(outcomes).toEqual(['ok', 'ok', 'NoSuchKey', 'NoSuchKey']);
+  await put('old', 'later');
+  expect([await rename({ ClientToken: 'one' }), ...(await contents())]).toEqual(['ok', 'later', 'old']);
+  const { context } = bench.stores.nodes[0];
+  jest.replaceProperty(context, 'clock', {
+    ...aliasOf(systemClock),
+    nowMs: () => Date.now() + IDEMPOTENCY_WINDOW_MS,
+  });
+  expect([await rename({ ClientToken: 'one' }), ...(await contents())]).toEqual(['ok', 'NoSuchKey', 'later']);
 });
 
 describe('between the decision and the commit', () => {
@@ -216,19 +227,81 @@ describe('readers see both halves:', () => {
   });
 });
 
-test('if a power loss keeps only the first message, the views go on and nothing is lost', async () => {
-  await put('old');
-  const { nats } = bench.stores.nodes[0].bus.control;
-  const marked = headers();
-  marked.set(PAIR_HEADER, '1');
-  const record = encodeObject(await recordOf('old'));
-  await nats.request(guardSubject(9, 0), '.');
-  const { seq } = (await nats.request(objectSubject(bucketId, 'new'), record, { headers: marked })).json();
-  await until(() => bench.stores.nodes.every(({ plane }) => plane.messages.end.sequence >= seq));
-  expect(await contents()).toEqual(['old', 'old']);
-  expect(await rename()).toBe('ok');
-  await bench.stores.reclaim();
-  expect(await contents()).toEqual(['NoSuchKey', 'old']);
+describe('a power cut that keeps only the new name in the stream', () => {
+  const control = () => bench.stores.nodes[0].bus.control;
+
+  /** Stores the next batch without its last message, then calls `afterwards` in place of the reply. */
+  function tearNextBatch(afterwards) {
+    jest.spyOn(StreamClient.prototype, 'appendBatch').mockImplementationOnce(async function (batch) {
+      const { sequence } = await this.appendBatch(
+        { ...batch, messages: batch.messages.slice(0, -1) },
+        20_000,
+      );
+      return afterwards(sequence + 1);
+    });
+  }
+
+  /** The writer dies too. Returns the sequence of the new name, which is the last one of the stream. */
+  async function tornRename() {
+    let torn;
+    tearNextBatch((sequence) => {
+      torn = sequence;
+      throw new Error('the power is off');
+    });
+    await service.ask('RenameObject', { Bucket, Key: 'new', RenameSource: 'old' }).catch(() => undefined);
+    return torn;
+  }
+
+  test('shows readers, snapshots and watchers only the old name, and loses no shard', async () => {
+    await Promise.all([put('old'), put('new')]);
+    const torn = await tornRename();
+    await until(() => bench.stores.nodes.every(({ plane }) => plane.messages.end.sequence >= torn), 20_000);
+    await bench.stores.reclaim();
+    expect(await contents()).toEqual(['old', 'new']);
+    expect(await bench.read((await bench.snapshot(Bucket)).alias, 'new')).toBe('new');
+    const read = [];
+    await bench.stores.plane.messages.read({ from: torn, to: torn, take: (one) => (read.push(one), true) });
+    expect(read.map(({ sequence }) => sequence)).toEqual([torn + 1]);
+  });
+
+  test.each([
+    ['absent', () => undefined, () => ({ IfNoneMatch: '*' })],
+    ['taken', () => put('new'), (reply) => ({ IfMatch: reply.result.ETag })],
+  ])('allows a conditional write of the new name, which was %s', async (_, prepare, conditionOf) => {
+    await put('old');
+    const condition = conditionOf(await prepare());
+    await tornRename();
+    await put('new', 'later', condition);
+    await bench.stores.reclaim();
+    expect(await contents()).toEqual(['old', 'later']);
+  });
+
+  test('makes a writer that survives try again', async () => {
+    await put('old');
+    tearNextBatch(() => ({ kind: 'unanswered', reason: 'the power is off' }));
+    expect(await rename({ DestinationIfNoneMatch: '*' })).toBe('ok');
+    await bench.stores.reclaim();
+    expect(await contents()).toEqual(['NoSuchKey', 'old']);
+  });
+
+  test.each([
+    ['skips it where the history is complete', 0, [9]],
+    ['keeps it where the old name may have been superseded', 8, [7, 9]],
+  ])('if the next message is gone, a reader %s', (_, completeFrom, passed) => {
+    const messages = [{ sequence: 7, beginsPair: true }, { sequence: 9 }];
+    expect(new MessagePairs(completeFrom).pass(messages).map(({ sequence }) => sequence)).toEqual(passed);
+  });
+
+  test('is not replayed by a rebuild', async () => {
+    const truncatedTo = bench.stores.plane.messages.end.sequence;
+    await put('old');
+    await tornRename();
+    const runtime = { clock: systemClock, random: systemRandom };
+    const subjects = [];
+    for await (const { subject } of truncatedStream(control(), { truncatedTo }, runtime).read())
+      if (subject.includes(bucketId)) subjects.push(subject);
+    expect(subjects).toEqual([objectSubject(bucketId, 'old')]);
+  });
 });
 
 describe('permissions', () => {

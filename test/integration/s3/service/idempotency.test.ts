@@ -73,7 +73,7 @@ async function node(id: number): Promise<{ stop(): Promise<void> }> {
   const watched = Object.fromEntries(
     operationNames.map((name) => [name, watch(bench.table[name])]),
   ) as Record<OperationName, OperationHandler>;
-  const table = withIdempotency(watched, book);
+  const table = withIdempotency(watched, { keys: book });
   const operations = operationNames.map((name) => serve(name, table[name]));
   const server = await fixture.node(id, { bus, operations });
   return { stop: () => server.stop(1000) };
@@ -220,7 +220,7 @@ describe('a request with an idempotency key', () => {
         OperationName,
         OperationHandler
       >,
-      book,
+      { keys: book },
     );
     const context = { requestId: 'r', accountId: ACCOUNT, idempotencyKey: `key-${keys}` };
     const parameters = { Bucket: 'photos', Key: 'cat' };
