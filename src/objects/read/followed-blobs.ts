@@ -1,7 +1,7 @@
 // Lets a running read continue after its object was re-encoded and the old shards were deleted.
 //
-// Invariant: `blobs` always holds the bytes that the read began with. It is replaced only by blobs with the
-// same origins, so a read never continues with another object that took the name.
+// Invariant: `blobs` always begins with the bytes that the read began with. It is replaced only by blobs that
+// begin with the same origins, so a read never continues with another object that took the name.
 
 import { haveSameOrigins } from '../../contracts/blob-origin.ts';
 import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
@@ -31,7 +31,9 @@ export class FollowedBlobs {
   refresh(): boolean {
     for (const version of [undefined, versionName(this.#found.record)]) {
       const found = peekRecord(this.#context.metadata, this.#address, version);
-      if (found === undefined || !haveSameOrigins(found.record.blobs, this.blobs)) continue;
+      if (found === undefined) continue;
+      // Appends may have added blobs.
+      if (!haveSameOrigins(found.record.blobs.slice(0, this.blobs.length), this.blobs)) continue;
       this.#found = found;
       return true;
     }
