@@ -22,7 +22,21 @@ export type ShardsNeeded = 'floor' | 'readable' | 'none';
 
 /** A commit that names these blobs must have the condition that this is false. */
 export function countsRemovedNode(context: Context, blobs: readonly BlobRecord[]): boolean {
+  if (blobs.length > 1 && !namesRemovedNode(context, blobs)) return false;
   return blobs.some((blob) => shardsOnRemovedNodes(context, blob).length > 0);
+}
+
+/** Asks the ring once for each node, and not for each shard of up to 10,000 blobs. */
+function namesRemovedNode(context: Context, blobs: readonly BlobRecord[]): boolean {
+  const named = new Set<BlobRecord['nodes'][number]>();
+  let last: BlobRecord['nodes'] | undefined;
+  for (const { nodes } of blobs) {
+    // Packed blobs with the same layout share the list.
+    if (nodes !== last) for (const node of nodes) named.add(node);
+    last = nodes;
+  }
+  const ring = context.ring();
+  return [...named].some((node) => ring.hasLeft?.(node));
 }
 
 /**
