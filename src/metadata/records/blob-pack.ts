@@ -38,6 +38,9 @@ const WRITE_ID_DIGITS = 32;
 const NO_ORIGIN = '0'.repeat(WRITE_ID_DIGITS);
 /** One pack of 10,000 parts holds about 3 MB. */
 const RECENT_PACKS_MAX = 4;
+/** A new pack of an appended object leaves out this many blobs, because merges replace the last ones. */
+const UNPACKED_BLOBS = 32;
+const UNPACKED_BLOBS_MAX = 3 * UNPACKED_BLOBS;
 
 export const node: Check<NodeId> = is(
   (value) => Number.isInteger(value) && Number(value) >= 1 && Number(value) <= NODE_ID_MAX,
@@ -95,6 +98,18 @@ export interface PackedFields {
  * the pack as it is.
  */
 let recent: readonly { readonly packed: string; readonly unpacked: PackedFields }[] = [];
+
+/**
+ * The first blobs of an appended object, which its record packs. If possible they are those of its last pack,
+ * so that no node encodes or decodes them again.
+ */
+export function blobsToPack(blobs: readonly BlobRecord[]): readonly BlobRecord[] {
+  const fits = ({ blobs: first, parts }: PackedFields): boolean =>
+    parts === undefined &&
+    blobs.length - first.length <= UNPACKED_BLOBS_MAX &&
+    first.every((one, at) => one === blobs[at]);
+  return recent.find(({ unpacked }) => fits(unpacked))?.unpacked.blobs ?? blobs.slice(0, -UNPACKED_BLOBS);
+}
 
 export function* packBlobs({ blobs, parts }: PackedFields): Steps<string> {
   const known = recent.find(({ unpacked }) => unpacked.blobs === blobs && unpacked.parts === parts);

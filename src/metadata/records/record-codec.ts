@@ -5,7 +5,8 @@
 // wrote in the same record version.
 //
 // An object record larger than RECORD_PLAIN_BYTES_MAX stores `blobs` and `parts` in the field `packed`
-// (blob-pack.ts). The other fields stay plain, so a listing unpacks nothing.
+// (blob-pack.ts). The other fields stay plain, so a listing unpacks nothing. The last blobs of an appended
+// object stay in `blobs`, so that most appends keep the pack.
 
 import { withFormatVersion } from '../../contracts/blob-origin.ts';
 import { settings } from '../../contracts/bucket-settings.ts';
@@ -50,7 +51,7 @@ import { isVersionId, isWriteId } from '../../base/core/ids.ts';
 import { METADATA_RECORD_BYTES_MAX, MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
 import { runAtOnce, type Steps } from '../../base/platform/steps.ts';
 import { parseSubject } from '../subjects.ts';
-import { blob, node, packBlobs, part, unpackBlobs } from './blob-pack.ts';
+import { blob, blobsToPack, node, packBlobs, part, unpackBlobs } from './blob-pack.ts';
 
 /** The fields of an object that a listing needs: all but the location of its bytes. */
 export type ObjectSummary = Omit<ObjectRecord, 'blobs' | 'parts'>;
@@ -94,8 +95,9 @@ function* encoding(given: ObjectRecord | PartRecord): Steps<Buffer> {
     if (plain.length <= RECORD_PLAIN_BYTES_MAX) return plain;
   }
   const { blobs, parts, ...summary } = record as ObjectRecord;
-  const packed = yield* packBlobs({ blobs, ...(parts && { parts }) });
-  return encodeJson({ ...summary, packed });
+  const first = summary.appended === undefined ? blobs : blobsToPack(blobs);
+  const packed = yield* packBlobs({ blobs: first, ...(parts && { parts }) });
+  return encodeJson({ ...summary, packed, ...(summary.appended && { blobs: blobs.slice(first.length) }) });
 }
 
 /** As `encodeRecord`, for a record whose type the caller knows. */
@@ -247,9 +249,11 @@ export function decodeObject(bytes: Uint8Array): ObjectRecord {
     requireNaming('object', summary, record);
     if (record['packed'] === undefined) return checked(plainBlobs, record, 'object');
     const { packed, ...rest } = record;
-    if (rest['blobs'] !== undefined || rest['parts'] !== undefined)
+    if ((rest['blobs'] !== undefined && rest['appended'] === undefined) || rest['parts'] !== undefined)
       throw new PredastoreError('metadata-corrupt', 'both plain and packed blobs');
-    return { ...rest, ...unpackBlobs(checked(text, packed, 'pack')) };
+    const first = unpackBlobs(checked(text, packed, 'pack'));
+    if (rest['blobs'] === undefined) return { ...rest, ...first };
+    return { ...rest, ...first, blobs: first.blobs.concat(checked(plainBlobs, rest, 'object').blobs) };
   }) as ObjectRecord;
 }
 
