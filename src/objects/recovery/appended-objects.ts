@@ -40,7 +40,7 @@ export function reassemble({ candidates, records, isReadable }: KeyWrites): Reas
   const written = made === undefined ? others : [...others, made];
   // Appends concern only the version from before versioning.
   const isReplaced = records.some(
-    (record) => !isFragment(record) && record.versionId === undefined && record.modified > newest.modified,
+    (record) => !isFragment(record) && record.versionId === undefined && record.modified >= newest.modified,
   );
   if (isReplaced) return { written, outcome: undefined };
   return { written, outcome: made?.etag === newest.etag ? 'reassembled' : 'incomplete' };

@@ -7,7 +7,7 @@
 
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { NodeRecord, ObjectRecord, PartRecord } from '../../contracts/records.ts';
-import type { NodeId, WriteId } from '../../base/core/ids.ts';
+import { NULL_VERSION, type NodeId, type WriteId } from '../../base/core/ids.ts';
 import { readBackup, type BackupSummary } from './backup-format.ts';
 import {
   decodeBucket,
@@ -84,9 +84,11 @@ export class BackupLoader {
   readonly #parts: CopyParts;
   readonly #believesAbsence: boolean;
   readonly #dropped: ObjectAddress[] = [];
+  /** Appended objects that lack blobs. Later appends may have merged those. */
+  readonly #appended: ObjectAddress[] = [];
   /** Bucket names by bucket id. */
   readonly #bucketNames = new Map<string, string>();
-  /** Objects of the backup that are kept although they have too few shards. */
+  /** Objects of the backup that are kept although they have too few shards. Complete after `fates`. */
   readonly unreadable = new NameList();
   /** Objects that are empty or share their blobs. Shards cannot show whether one of these was deleted. */
   readonly unproven = new NameList();
@@ -117,6 +119,7 @@ export class BackupLoader {
 
   /**
    * Classifies the keys whose shards are gone: replaced if the key has an object now, and otherwise deleted.
+   * Call it once, after the later writes were added.
    */
   fates(): { readonly deleted: NameList; readonly replaced: number } {
     const deleted = new NameList();
@@ -126,7 +129,20 @@ export class BackupLoader {
         deleted.add(this.nameOf(bucketId, key));
       else replaced += 1;
     }
+    for (const address of this.#appended) {
+      if (this.#isUnreadable(address)) this.unreadable.add(this.nameOf(address.bucketId, address.key));
+      else replaced += 1;
+    }
     return { deleted, replaced };
+  }
+
+  /** Versioning may have been enabled after the appends. */
+  #isUnreadable({ bucketId, key }: ObjectAddress): boolean {
+    const { view, blobs } = this.#parts;
+    return [objectSubject(bucketId, key), versionSubject(bucketId, NULL_VERSION, key)].some((subject) => {
+      const found = view.recordAt(subject);
+      return found !== undefined && !blobs.isReadable(decodeObject(found.record));
+    });
   }
 
   nameOf(bucketId: string, key: string, version?: string): string {
@@ -189,7 +205,9 @@ export class BackupLoader {
     const { filler, blobs } = this.#parts;
     const { bucketId, key, version } = at;
     const name = (): string => this.nameOf(bucketId, key, version);
-    if (this.#stands(record, name)) {
+    const mayBeMerged = version === undefined && record.appended && blobs.standing(record) === 'short';
+    if (mayBeMerged === true) this.#appended.push({ bucketId, key });
+    if (mayBeMerged === true || this.#stands(record, name)) {
       const relocated = blobs.relocated(record);
       await this.#note(relocated, name);
       await filler.put(subject, encodeObject(relocated));

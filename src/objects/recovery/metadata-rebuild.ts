@@ -442,7 +442,8 @@ class MetadataRebuild {
   ): void {
     const isReplaced = (record: ObjectRecord): boolean =>
       record.deleteMarker !== true && !kept.includes(record);
-    if (known.some(isReplaced)) this.#undecided.add(this.#nameOf(bucketId, key));
+    if (known.some((record) => isReplaced(record) && this.#blobs.isReadable(record)))
+      this.#undecided.add(this.#nameOf(bucketId, key));
     else if (written.some((record) => isReplaced(record) && !known.includes(kept.at(-1) ?? record)))
       this.#guesses.contested.add(this.#nameOf(bucketId, key));
     if (this.#copied === undefined) return;
