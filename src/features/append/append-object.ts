@@ -5,11 +5,11 @@
 //   2. Every try extends the current record, so it keeps what repair, re-encoding, a transition or a change
 //      of tags has written meanwhile. That record must have the bytes that the request first saw.
 //   3. The commit has the condition that the bucket was never versioned.
-//   4. A merge (merge-plan.ts) is committed together with the new bytes. If it fails, the append goes on.
+//   4. A merge (merge-blobs.ts) begins only after the body was verified and the offset checked again. A node
+//      runs one for each key at a time. It is committed with the append, which goes on if the merge fails.
 
 import { present } from '../../base/core/assert.ts';
 import type { IncomingBody } from '../../base/core/body.ts';
-import { isPredastoreError, PredastoreError } from '../../base/core/errors.ts';
 import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
 import { haveSameOrigins } from '../../contracts/blob-origin.ts';
 import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
@@ -26,9 +26,6 @@ import type { ObjectCipher } from '../../objects/customer-key.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
 import type { PutOutcome } from '../../objects/object-store.ts';
 import { addressOf } from '../../objects/read/find-record.ts';
-import { FollowedBlobs } from '../../objects/read/followed-blobs.ts';
-import { openRange } from '../../objects/read/open-range.ts';
-import { copyBytes } from '../../objects/transfer-memory.ts';
 import { dropBlobs, journalMissing, missingShardsOf } from '../../objects/write/after-write.ts';
 import { withPendingWrite, type PendingWrite } from '../../objects/write/pending-write.ts';
 import { storeBody } from '../../objects/write/store-body.ts';
@@ -40,6 +37,7 @@ import {
   partCountOf,
   type Addition,
 } from './appended-record.ts';
+import { tryToMerge, withMerge, type Merge } from './merge-blobs.ts';
 import { blobsToMerge } from './merge-plan.ts';
 
 export interface AppendRequest extends Pick<
@@ -64,12 +62,6 @@ interface Target extends Versioned<ObjectRecord> {
   readonly cipher: ObjectCipher | undefined;
 }
 
-/** `blob` has the bytes of the last `count` blobs. */
-interface Merge {
-  readonly count: number;
-  readonly blob: BlobRecord;
-}
-
 interface Work {
   readonly first: Target;
   readonly reservation: Reservation | undefined;
@@ -78,8 +70,10 @@ interface Work {
 }
 
 interface Stored extends Work {
-  readonly merge: Merge | undefined;
   readonly addition: Addition;
+  readonly merges: boolean;
+  /** The blobs that the request has stored. The new record names only the last of them. */
+  readonly written: BlobRecord[];
 }
 
 /** An absent key is `no-such-key` at every offset, and the body is then unread. */
@@ -130,93 +124,30 @@ function haveSameBytes(one: ObjectRecord, other: ObjectRecord): boolean {
 }
 
 async function write(context: ObjectContext, request: AppendRequest, work: Work): Promise<AppendOutcome> {
-  const merge = await tryToMerge(context, request, work);
-  const merged = merge === undefined ? [] : [merge.blob];
-  const { addition, ...warnings } = await storeAddition(context, request, work, merge).catch(
-    (error: unknown) => {
-      dropBlobs(context, merged);
-      throw error;
-    },
-  );
-  const written = [...merged, addition.blob];
+  const { addition, ...warnings } = await storeAddition(context, request, work);
+  const written = [addition.blob];
+  const merges = blobsToMerge(appendedRecord(work.first.record, addition)) > 0;
+  const run = (): Promise<Committed> => commit(context, request, { ...work, addition, merges, written });
+  const committing = merges ? context.turns.run([`${request.bucket.id}\0${request.key}`], run) : run();
   // After any other failure the commit may have taken place. The shards are left to the orphan collector.
-  const outcome = await commit(context, request, { ...work, merge, addition }).catch((error: unknown) => {
+  const outcome = await committing.catch((error: unknown) => {
     if (isQuotaRefusal(error) || isS3Error(error)) dropBlobs(context, written);
     throw error;
   });
-  if (outcome.kind !== 'committed') {
-    // In a deleted bucket the record existed for a moment, so the reclaim queue has its blobs.
-    if (outcome.kind !== 'no-such-bucket') dropBlobs(context, written);
-    return outcome;
-  }
+  // In a deleted bucket the record existed for a moment, so the reclaim queue has its last blob.
+  const isNamed = outcome.kind === 'committed' || outcome.kind === 'no-such-bucket';
+  dropBlobs(context, isNamed ? written.slice(0, -1) : written);
+  if (outcome.kind !== 'committed') return outcome;
   const { record } = outcome;
-  const blobs = record.blobs.slice(-written.length);
+  const blobs = record.blobs.slice(-1);
   journalMissing(context, request, blobs);
   return { kind: 'stored', record, missingShards: missingShardsOf(blobs), ...warnings };
-}
-
-function withMerge(blobs: readonly BlobRecord[], merge: Merge | undefined): readonly BlobRecord[] {
-  return merge === undefined ? blobs : [...blobs.slice(0, -merge.count), merge.blob];
-}
-
-async function tryToMerge(
-  context: ObjectContext,
-  request: AppendRequest,
-  work: Work,
-): Promise<Merge | undefined> {
-  const count = blobsToMerge(work.first.record);
-  if (count === 0) return undefined;
-  try {
-    return { count, blob: await storeMerged(context, request, work, count) };
-  } catch (error) {
-    if (!isPredastoreError(error) || request.signal.aborted) throw error;
-    const fields = { bucket: request.bucket.name, code: error.code };
-    context.logger.warn('failed to merge the last blobs of an object; the next append tries again', fields);
-    return undefined;
-  }
-}
-
-async function storeMerged(
-  context: ObjectContext,
-  request: AppendRequest,
-  { first, merging }: Work,
-  count: number,
-): Promise<BlobRecord> {
-  const { record, cipher } = first;
-  const lengthBytes = record.blobs.slice(-count).reduce((sum, { size }) => sum + size, 0);
-  await request.body.admission?.reserveUpload(copyBytes(lengthBytes), lengthBytes);
-  const range = { start: record.size - lengthBytes, end: record.size };
-  const opened = await openRange(
-    context,
-    record.blobs,
-    range,
-    new FollowedBlobs(context, addressOf(request), first),
-  );
-  if (opened.kind === 'gone') throw new PredastoreError('shards-unavailable', 'the object was replaced');
-  const { bytes } = opened.read(cipher);
-  // The digest is not used, and a CRC is far cheaper than an MD5.
-  const body = { lengthBytes, bytes, announced: ['crc64nvme'], skipsMd5: true, claims: () => [] } as const;
-  try {
-    const stored = await storeBody<ObjectRecord>(context, {
-      object: request,
-      storageClass: record.storageClass,
-      body,
-      signal: request.signal,
-      pending: merging,
-      ...(cipher && { cipher }),
-      describe: (blobs) => embeddedFormOf({ ...record, blobs: [...record.blobs.slice(0, -count), ...blobs] }),
-    });
-    return present(stored.record.blobs[0], 'the merged blob');
-  } finally {
-    await bytes[Symbol.asyncIterator]().return?.();
-  }
 }
 
 async function storeAddition(
   context: ObjectContext,
   request: AppendRequest,
   { first: { record: before, cipher }, adding }: Work,
-  merge: Merge | undefined,
 ) {
   const { body, signal, requestId } = request;
   const checksum = crcOf(before);
@@ -238,7 +169,7 @@ async function storeAddition(
     ...(checksum && { checksum }),
     describe: (blobs, digests) => {
       checksums ??= checksumsAfter(before, digests.checksums, body.lengthBytes);
-      return embeddedFormOf(appendedRecord(before, withMerge(before.blobs, merge), additionOf(blobs)));
+      return embeddedFormOf(appendedRecord(before, additionOf(blobs)));
     },
   });
   return { addition: additionOf(record.blobs), ...warnings };
@@ -247,21 +178,29 @@ async function storeAddition(
 type Committed = { readonly kind: 'committed'; readonly record: ObjectRecord } | Refused;
 
 function commit(context: ObjectContext, request: AppendRequest, stored: Stored): Promise<Committed> {
-  const { first, merge, addition, merging, adding, reservation } = stored;
+  const { first, addition, merges, written, merging, adding, reservation } = stored;
+  const { body, signal } = request;
   const condition = (): boolean =>
     merging.isIntact() && adding.isIntact() && versioningOf(context, request.bucket) === undefined;
   const target = { ...request, condition, reservation, shardsNeeded: 'none' } as const;
-  let isFirstTry = true;
+  let tries = 0;
+  let merge: Merge | undefined;
   // The preconditions do not limit the tries: a change that keeps the bytes must not fail the request.
   return retryCommit<Committed>(context, {}, async () => {
-    const current = isFirstTry ? first : await findTarget(context, request, first);
-    isFirstTry = false;
+    tries += 1;
+    const current = tries === 1 && !merges ? first : await findTarget(context, request, first);
     if ('kind' in current) return current;
+    const longer = appendedRecord(current.record, addition);
+    if (tries === 1 && merges) {
+      const work = { ...current, longer, signal, admission: body.admission, pending: merging };
+      merge = await tryToMerge(context, request, work);
+      if (merge !== undefined) written.push(merge.blob);
+    }
     merging.requireIntact();
     adding.requireIntact();
-    const record = appendedRecord(current.record, withMerge(current.record.blobs, merge), addition);
-    // Only the new blobs need the write floor.
-    withoutRemovedNodes(context, { blobs: record.blobs.slice(merge === undefined ? -1 : -2) });
+    const record = merge === undefined ? longer : withMerge(longer, merge);
+    // Only the new blob needs the write floor.
+    withoutRemovedNodes(context, { blobs: record.blobs.slice(-1) });
     return commitOnce(context, target, record, {
       kind: 'go',
       expected: { revision: current.revision },

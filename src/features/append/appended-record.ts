@@ -23,10 +23,9 @@ export function partCountOf({ appended, parts }: ObjectRecord): number {
   return appended?.parts ?? parts?.length ?? 1;
 }
 
-/** `blobs` hold the bytes of `before`. All that the request does not determine stays as it is. */
+/** All that the request does not determine stays as it is. */
 export function appendedRecord(
   before: ObjectRecord,
-  blobs: readonly BlobRecord[],
   { blob, checksums, nowMs, requestId }: Addition,
 ): ObjectRecord {
   const { parts: _parts, upload: _upload, checksums: _checksums, ...kept } = before;
@@ -41,7 +40,7 @@ export function appendedRecord(
     modified: new Date(Math.max(nowMs, Date.parse(before.modified) + 1)).toISOString(),
     ...(checksums && { checksums }),
     appended: { id, from, parts },
-    blobs: [...blobs, blob],
+    blobs: before.blobs.concat(blob),
     request: requestId,
   };
 }

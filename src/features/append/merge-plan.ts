@@ -1,8 +1,8 @@
-// Chooses the last blobs of an object that the next append first rewrites as one.
+// Chooses the last blobs of an object that an append rewrites as one, its own blob included.
 //
 // Every commit writes the whole record, and every node decodes it, so a blob for each append would make an
 // append cost more the more came before it. Blobs of similar size are merged instead, as in size-tiered
-// compaction. 10,000 appends of 4 KiB then leave a few dozen blobs, and larger ones leave one per 32 MiB.
+// compaction. 10,000 appends of 4 KiB then leave a few dozen blobs, and larger ones leave one per 8 MiB.
 //
 // Invariants:
 //   1. A merge rewrites at most MERGED_BYTES_MAX, whatever the size of the object.
@@ -14,7 +14,7 @@ import type { ObjectRecord } from '../../contracts/records.ts';
 /** This many blobs of equal size are merged. */
 const FAN_IN = 8;
 /** A blob of this size is never merged again. */
-const FINAL_BYTES = 32 * 1024 * 1024;
+const FINAL_BYTES = 8 * 1024 * 1024;
 const MERGED_BYTES_MAX = 2 * FINAL_BYTES;
 
 /** How many of the last blobs to merge: none, or at least two. */

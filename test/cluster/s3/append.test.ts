@@ -4,7 +4,10 @@ import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
+import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
 import { loadMasterKey } from '../../../src/base/platform/master-key.ts';
 import { deriveNkey } from '../../../src/net/bus/nkey.ts';
@@ -86,6 +89,87 @@ test.each(['', '-1', '3x', '9007199254740993'])(
   },
 );
 
+test('a chunked body is appended only if its trailing checksum is right', async () => {
+  await append(0, 'old');
+  const request = { Bucket, Key, WriteOffsetBytes: 3, ContentLength: 3, ChecksumAlgorithm: 'CRC32' };
+  const client = cluster.s3();
+  let corrupts = true;
+  const trailers = [];
+  const watch = (next) => async (args) => {
+    trailers.push(args.request.headers['x-amz-trailer']);
+    const sent = await text(args.request.body);
+    args.request.body = Readable.from([Buffer.from(corrupts ? sent.replace('new', 'bad') : sent)]);
+    return next(args);
+  };
+  client.middlewareStack.add(watch, { step: 'deserialize' });
+  const send = () =>
+    client.send(new PutObjectCommand({ ...request, Body: Readable.from([Buffer.from('new')]) }));
+  await expect(send()).rejects.toMatchObject({ name: 'BadDigest' });
+  corrupts = false;
+  expect((await send()).Size).toBe(6);
+  expect(trailers).toEqual(Array(2).fill('x-amz-checksum-crc32'));
+  const reply = await sdk('GetObject', { Bucket, Key, ChecksumMode: 'ENABLED' });
+  expect([String(reply.Body), reply.ContentEncoding, reply.ChecksumType]).toEqual([
+    'oldnew',
+    undefined,
+    'FULL_OBJECT',
+  ]);
+});
+
+test('a presigned URL appends once, and only at the offset that was signed', async () => {
+  await append(0, 'old');
+  const path = `/${Bucket}/${Key}`;
+  const signer = await cluster.s3().config.signer();
+  const presign = async (headers) => {
+    const all = {
+      ...headers,
+      host: new URL(cluster.endpoint(1)).host,
+      'X-Amz-Content-Sha256': 'UNSIGNED-PAYLOAD',
+    };
+    return String(new URLSearchParams((await signer.presign({ method: 'PUT', path, headers: all })).query));
+  };
+  const send = (query, headers = {}) =>
+    outcomeOf(httpText(cluster, undefined, { method: 'PUT', path, query, headers, body: 'new' }));
+  const offset = { 'x-amz-write-offset-bytes': '3' };
+  const query = await presign(offset);
+  expect([
+    await send(await presign({}), offset),
+    await send(query.replace(/x-amz-write-offset-bytes=3&?/, '')),
+    await send(query),
+    await send(query),
+    await send(query, { 'x-amz-write-offset-bytes': '6' }),
+    await content(),
+  ]).toEqual(['AccessDenied', 'SignatureDoesNotMatch', 'ok', 'InvalidWriteOffset', 'AccessDenied', 'oldnew']);
+});
+
+test('an object, its fork and its restored state each continue with their own appends', async () => {
+  const grow = async (at, from, letter, appends) => {
+    for (let done = 0; done < appends; done += 1)
+      await sdk('PutObject', { ...at, WriteOffsetBytes: from + done, Body: letter });
+  };
+  const fork = { Bucket: `${Bucket}-fork`, Key };
+  const renamed = { Bucket, Key: 'renamed' };
+  await grow({ Bucket, Key }, 0, 'a', 5);
+  const { Buckets } = await sdk('CreateSnapshot', { Buckets: [Bucket], Name: 'early' });
+  await sdk('ForkBucket', { Bucket: fork.Bucket, SourceBucket: Bucket, Snapshot: 'early' });
+  await grow(fork, 5, 'f', 9);
+  await grow({ Bucket, Key }, 5, 'b', 2);
+  await sdk('RenameObject', { ...renamed, RenameSource: `${Bucket}/${Key}` });
+  expect(await outcomeOf(append(7, 'x'))).toBe('NoSuchKey');
+  await grow(renamed, 7, 'r', 4);
+  await sdk('RestoreSnapshot', { Bucket, Snapshot: 'early', Prefix: Key });
+  expect(await outcomeOf(append(7, 'x'))).toBe('InvalidWriteOffset');
+  await grow({ Bucket, Key }, 5, 'c', 9);
+  const snapshot = { Bucket: Buckets[0].Alias, Key };
+  expect(await outcomeOf(grow(snapshot, 5, 'x', 1))).not.toBe('ok');
+  const reads = [snapshot, fork, renamed, { Bucket, Key }].map((at) =>
+    sdk('GetObject', { ...at, ChecksumMode: 'ENABLED' }),
+  );
+  expect((await Promise.all(reads)).map(({ Body }) => String(Body))).toEqual(
+    ['', 'fffffffff', 'bbrrrr', 'ccccccccc'].map((later) => `aaaaa${later}`),
+  );
+});
+
 test('a retry with an idempotency key appends once', async () => {
   await append(0, 'old');
   const send = () =>
@@ -93,7 +177,7 @@ test('a retry with an idempotency key appends once', async () => {
   expect([(await send()).Size, (await send()).Size, await content()]).toEqual([6, 6, 'oldnew']);
 });
 
-test('a quota counts the new size of the object', async () => {
+test('a quota counts the new size of the object, and the old one while a snapshot retains it', async () => {
   await cluster.ask(1, 'AdminSetQuota', { bucket: Bucket, quota_bytes: 1000 });
   await append(0, 'a'.repeat(600));
   await append(600, 'b'.repeat(300));
@@ -101,6 +185,8 @@ test('a quota counts the new size of the object', async () => {
     'QuotaExceeded',
     900,
   ]);
+  await sdk('CreateSnapshot', { Buckets: [Bucket], Name: 'quota' });
+  expect(await outcomeOf(append(900, 'c'))).toBe('QuotaExceeded');
 });
 
 test('an append causes the event of a PUT with the new size', async () => {

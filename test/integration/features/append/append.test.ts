@@ -2,15 +2,18 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { crc32 } from 'node:zlib';
-import { afterAll, afterEach, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { parseIdentityPolicy } from '../../../../src/auth/policy/document.ts';
 import { bodyOf, collect } from '../../../../src/base/core/body.ts';
+import { PredastoreError } from '../../../../src/base/core/errors.ts';
 import { digestInEtag } from '../../../../src/base/core/etag.ts';
+import { appendToObject } from '../../../../src/features/append/append-object.ts';
 import { startAppend } from '../../../../src/features/append/start-append.ts';
 import { reassemble } from '../../../../src/objects/recovery/appended-objects.ts';
 import { describeBlob } from '../../../../src/objects/repair/rebuild-shard.ts';
 import { decodeEmbeddedRecord } from '../../../../src/objects/write/embedded-record.ts';
 import { removeClusterVersion } from '../../../support/metadata-planes.ts';
+import { NEVER, WIDE } from '../../../support/reencoding-bench.ts';
 import { ACCOUNT, OTHER_ACCOUNT } from '../../../support/service-bench.ts';
 import { SnapshotReadBench } from '../../../support/snapshot-read-bench.ts';
 import { outcomeOf } from '../../../support/tenants/callers.ts';
@@ -41,7 +44,11 @@ beforeEach(async () => {
   Bucket = await bench.newBucket({ ObjectOwnership: 'ObjectWriter' });
   address = { bucketId: (await bench.stores.nodes[1].plane.buckets.get(Bucket)).record.id, key: Key };
 });
-afterEach(() => void jest.restoreAllMocks());
+afterEach(async () => {
+  jest.restoreAllMocks();
+  // A pass of the re-encoder would also copy the objects of earlier tests.
+  for (const key of [Key, 'copy']) await ask('DeleteObject', { Key: key });
+});
 
 const ask = async (operation, more = {}, asked = {}) =>
   (await services[0].ask(operation, { Bucket, Key, ...more }, asked)).result;
@@ -66,6 +73,33 @@ function sentAfter(meanwhile, text = 'new') {
     yield Buffer.from(text);
   }
   return { ...bodyOf(Buffer.from(text)), bytes: bytes() };
+}
+
+const firstNode = async () => ({
+  ...bench.stores.nodes[0],
+  bucket: (await bench.stores.plane.buckets.get(Bucket)).record,
+});
+
+/** Pauses the next commit of a longer object on the first node until `meanwhile` has run. */
+function beforeNextCommit(meanwhile) {
+  const { objects } = bench.stores.plane;
+  const commit = objects.put;
+  const spy = jest.spyOn(objects, 'put').mockImplementation(async (at, next, ...rest) => {
+    if (next.size > (await record()).size) {
+      spy.mockRestore();
+      await meanwhile(next);
+    }
+    return commit(at, next, ...rest);
+  });
+}
+
+/** The result of `work`, and the writes that it leaves although no record names them. */
+async function leaving(work) {
+  const before = new Set(bench.stores.storedWrites());
+  const result = await work();
+  await bench.stores.reclaim();
+  for (const { write } of await bench.stores.blobs()) before.add(write);
+  return { result, unnamed: bench.stores.storedWrites().filter((write) => !before.has(write)) };
 }
 
 async function grow(text, appends, { bytes = 3, ...more } = {}) {
@@ -165,23 +199,129 @@ test('one of the writers on two nodes wins each offset, also the first', async (
   expect(await read()).toBe(whole);
 });
 
-test('keeps a change of tags and of blobs that comes during the upload, also with a merge', async () => {
-  await put('old');
-  const whole = await grow('old', 8);
-  const { write } = (await record()).blobs[0];
-  const meanwhile = async () => {
-    await ask('PutObjectTagging', { Tagging: { TagSet: [{ Key: 'a', Value: 'b' }] } });
-    const { blobs } = bench.stores.plane;
-    await blobs.catchUp();
-    const { revised } = await blobs.revise(new Set([write]), (blob) => ({ ...blob, epoch: 77 }));
-    expect(revised).toBe(1);
+test('keeps the tags, class and re-encoded blobs that come during the upload and the merge', async () => {
+  await put('old', customerKey);
+  const whole = await grow('old', 7, customerKey);
+  const { bucket, objects } = await firstNode();
+  const transition = async () => {
+    const version = await bench.stores.plane.objects.get(address);
+    const request = { bucket, key: Key, version, storageClass: 'GLACIER_IR', isInForce: () => true };
+    expect(await objects.transition(request)).toBe(true);
+    expect(await bench.stores.pass(WIDE)).toEqual([]);
+    await bench.stores.reclaim();
   };
-  await append(whole.length, sentAfter(meanwhile));
+  beforeNextCommit(async () => {
+    await ask('PutObjectTagging', { Tagging: { TagSet: [{ Key: 'a', Value: 'b' }] } });
+    expect(await bench.stores.pass({ k: 3, m: 2 })).toEqual([]);
+  });
+  await append(whole.length, sentAfter(transition, 'newest'), customerKey);
+  await bench.stores.reclaim();
   expect(await record()).toMatchObject({
     tags: { a: 'b' },
-    blobs: [{ epoch: 77 }, { size: 48 }, { size: 3 }],
+    storageClass: 'GLACIER_IR',
+    blobs: [{ k: 3 }, { k: 2, size: 48 }],
   });
-  expect(await read()).toBe(`${whole}new`);
+  expect(await read(customerKey)).toBe(`${whole}newest`);
+});
+
+test('the re-encoder discards its copies of blobs that an append has merged meanwhile', async () => {
+  await put('old');
+  const whole = await grow('old', 7);
+  let appending;
+  const shards = bench.stores.intercept('stat', () => (appending ??= append(whole.length, 'newest')));
+  expect(await leaving(() => bench.stores.pass(WIDE, { shards }))).toEqual({ result: [], unnamed: [] });
+  expect([(await record()).blobs.map(({ k }) => k), await read()]).toEqual([[4, 2], `${whole}newest`]);
+});
+
+test('a read that began before the first append survives it and a re-encoding', async () => {
+  const { bucket } = await firstNode();
+  const { uploadId } = await bench.stores.upload(Key, [randomBytes(5 << 20), randomBytes(9)], { bucket });
+  await bench.stores.multipart.complete(bench.stores.request(Key, { bucket, uploadId, parts: [] }));
+  const whole = await bench.stores.read(Key, { bucket });
+  const { body } = await services[0].ask('GetObject', { Bucket, Key });
+  await append(whole.length, 'new');
+  await bench.stores.pass(WIDE);
+  await bench.stores.reclaim();
+  expect((await collect(body.bytes, whole.length)).equals(whole)).toBe(true);
+});
+
+describe('an append that is due to merge', () => {
+  const length = 3 + 7 * 6;
+  const shardReads = () => bench.stores.shards.reads.length;
+  let whole;
+  beforeEach(async () => {
+    await put('old');
+    whole = await grow('old', 7);
+  });
+
+  test.each([
+    ['has a wrong checksum', () => append(length, 'newest', { ContentMD5: md5Of('other') })],
+    ['loses its offset during the upload', () => append(length, sentAfter(winElsewhere, 'newest'))],
+  ])('copies nothing if it %s', async (_, send) => {
+    const before = shardReads();
+    const { result, unnamed } = await leaving(() => outcomeOf(send()));
+    expect([result === 'ok', shardReads() - before, unnamed]).toEqual([false, 0, []]);
+  });
+
+  test('is merged once, although several writers of a node race', async () => {
+    const before = shardReads();
+    const race = () => Promise.all([1, 2, 3].map(() => outcomeOf(append(length, 'newest'))));
+    const { result, unnamed } = await leaving(race);
+    expect(result.sort()).toEqual(['InvalidWriteOffset', 'InvalidWriteOffset', 'ok']);
+    expect([shardReads() - before, unnamed]).toEqual([8, []]);
+  });
+
+  test('takes turns with other transfers, and stops copying when another node wins', async () => {
+    const { bucket, context } = await firstNode();
+    const beforeMoving = jest.fn(() => winElsewhere().then(record));
+    const reservation = { bytes: 0, shrink: () => undefined };
+    const body = {
+      ...bodyOf(Buffer.from('newest')),
+      admission: { reserveUpload: () => reservation, beforeMoving },
+    };
+    const request = bench.stores.request(Key, { bucket, body, offsetBytes: length, signal: NEVER });
+    const { result, unnamed } = await leaving(() =>
+      appendToObject(context, { ...request, admit: () => undefined }),
+    );
+    expect([result, beforeMoving.mock.calls.length, unnamed]).toEqual([{ kind: 'wrong-offset' }, 1, []]);
+  });
+
+  test('loses to another node while it is paused before its commit', async () => {
+    beforeNextCommit(winElsewhere);
+    const outcome = await leaving(() => outcomeOf(append(length, 'newest')));
+    expect([outcome, await read()]).toEqual([{ result: 'InvalidWriteOffset', unnamed: [] }, `${whole}w`]);
+  });
+
+  test('is not committed after the orphan collector has taken the merged blob', async () => {
+    beforeNextCommit(({ blobs }) => bench.stores.nodes[1].plane.blobs.markOrphans([blobs.at(-1).write]));
+    expect([await outcomeOf(append(length, 'newest')), await read()]).toEqual(['shards-unavailable', whole]);
+  });
+
+  test('succeeds although the merge cannot read its blobs', async () => {
+    jest.spyOn(bench.stores.shards, 'get').mockResolvedValue({ kind: 'absent' });
+    await append(length, 'newest');
+    jest.restoreAllMocks();
+    expect([(await record()).blobs.length, await read()]).toEqual([9, `${whole}newest`]);
+  });
+
+  test('succeeds although the merged blob does not fit into the storage class', async () => {
+    const { shards, nodes } = bench.stores;
+    const erasure = { dataShards: 2, parityShards: 1, writeFloor: 2 };
+    nodes[0].context.classes = { erasure, storageClasses: [{ name: 'STANDARD' }] };
+    const store = shards.put.bind(shards);
+    const refuse = jest.fn(() => Promise.reject(new PredastoreError('store-full', 'no room')));
+    jest
+      .spyOn(shards, 'put')
+      .mockImplementation((node, shard) => (shard.lengthBytes > 6 ? refuse() : store(node, shard)));
+    await append(length, 'newest').finally(() => delete nodes[0].context.classes);
+    expect(refuse).toHaveBeenCalled();
+    expect([(await record()).blobs.length, await read()]).toEqual([9, `${whole}newest`]);
+  });
+
+  /** Its single byte causes no merge. */
+  function winElsewhere() {
+    return services[1].ask('PutObject', { Bucket, Key, WriteOffsetBytes: length }, { body: 'w' });
+  }
 });
 
 test.each([
@@ -245,16 +385,6 @@ test('an encrypted object takes only its own key', async () => {
   await put('old', kms);
   expect(await outcomeOf(append(3, 'new', { ...kms, SSEKMSKeyId: 'two' }))).toBe('EncryptionTypeMismatch');
   expect(await outcomeOf(append(3, 'new', { ...kms, SSEKMSKeyId: 'one' }))).toBe('ok');
-});
-
-test('a merge that cannot read its blobs does not fail the append', async () => {
-  await put('old');
-  const whole = await grow('old', 8);
-  const { shards } = bench.stores.nodes[0].context;
-  const get = jest.spyOn(shards, 'get').mockResolvedValue({ kind: 'absent' });
-  await append(whole.length, 'new');
-  get.mockRestore();
-  expect([(await record()).blobs.length, await read()]).toEqual([10, `${whole}new`]);
 });
 
 test.each([

@@ -26,28 +26,28 @@ const [KIB, MIB] = [1024, 1024 * 1024];
 
 test.each([
   ['4 KiB', () => 4 * KIB, 40, 5],
-  ['1 MiB', () => MIB, 330, 2],
+  ['1 MiB', () => MIB, 1_260, 1],
   ['mixed sizes', (part) => ((part * 7919) % 64_000) + 1, 80, 5],
-  ['1 byte and 1 MiB in turn', (part) => (part % 2 === 0 ? 1 : MIB), 200, 2],
+  ['1 byte and 1 MiB in turn', (part) => (part % 2 === 0 ? 1 : MIB), 650, 2],
 ])('10,000 appends of %s leave few blobs and rewrite few bytes', (_, sizeOf, blobsMax, rewritesMax) => {
   const record = { appended: { from: 0 }, blobs: [], size: 0 };
   const seen = { blobs: 0, mergedBytes: 0, rewrittenBytes: 0 };
   for (let part = 0; part < 10_000; part += 1) {
+    record.blobs.push({ size: sizeOf(part) });
+    record.size += sizeOf(part);
     const count = blobsToMerge(record);
     const size = record.blobs.splice(record.blobs.length - count).reduce((sum, blob) => sum + blob.size, 0);
-    record.blobs.push(...(count === 0 ? [] : [{ size }]), { size: sizeOf(part) });
-    record.size += sizeOf(part);
+    if (count > 0) record.blobs.push({ size });
     seen.blobs = Math.max(seen.blobs, record.blobs.length);
     seen.mergedBytes = Math.max(seen.mergedBytes, size);
     seen.rewrittenBytes += size;
   }
   expect(seen.blobs).toBeLessThanOrEqual(blobsMax);
-  expect(seen.mergedBytes).toBeLessThanOrEqual(64 * MIB);
+  expect(seen.mergedBytes).toBeLessThanOrEqual(16 * MIB);
   expect(seen.rewrittenBytes).toBeLessThanOrEqual(rewritesMax * record.size);
 });
 
-const after = (before, nowMs, blobs = before.blobs) =>
-  appendedRecord(before, blobs, { blob: blobAt(nowMs), nowMs, requestId: 'q' });
+const after = (before, nowMs) => appendedRecord(before, { blob: blobAt(nowMs), nowMs, requestId: 'q' });
 
 test.each([
   ['object', (record) => record],
@@ -59,11 +59,37 @@ test.each([
   expect(JSON.parse(encodeObject(record))).toEqual(JSON.parse(golden));
 });
 
+test('the golden record with a pack and further blobs is read', () => {
+  const golden = (name) => decodeObject(readFileSync(`test/golden/appended-records/${name}-v1.json`));
+  expect(golden('packed')).toEqual(golden('object'));
+});
+
+test('appends to an object of many blobs seldom pack them again', () => {
+  const blobs = Array.from({ length: 300 }, (_, at) => blobAt(at));
+  let record = objectOf(blobs[0], { size: 300 * blobs[0].size, blobs });
+  const packs = new Set();
+  for (let part = 0; part < 100; part += 1) {
+    const longer = after(record, 1_000 + part);
+    // Like a repair, this changes a blob in the pack.
+    if (part === 80) longer.blobs[5] = { ...longer.blobs[5], epoch: 2 };
+    const stored = encodeObject(longer);
+    packs.add(JSON.parse(stored).packed);
+    record = decodeObject(stored);
+    expect(record).toEqual(longer);
+  }
+  expect(packs.size).toBe(3);
+});
+
 describe('a rebuild from shards', () => {
   useRebuildBench();
   const base = objectOf(blobAt(1_000));
   const second = after(base, COPIED_MS + 2_000);
   const third = after(second, COPIED_MS + 3_000);
+  const merged = { ...third, blobs: [...base.blobs, blobAt(COPIED_MS + 4_000, 0, 200_000)] };
+  const rebuildFrom = async (record) => {
+    const copy = await copyOf([[objectSubject('b1', 'log'), encodeObject(record)]]);
+    return rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: false, copy });
+  };
   const store = (...records) => records.forEach((record) => put('log', embeddedFormOf(record)));
   const restored = () => recordOf(objectSubject('b1', 'log'));
   const listsOf = ({ reassembled, incomplete, contested }) =>
@@ -77,11 +103,31 @@ describe('a rebuild from shards', () => {
   });
 
   test('uses a merged blob in place of those that were reclaimed', async () => {
-    const blobs = [...base.blobs, blobAt(COPIED_MS + 4_000, 0, 200_000)];
-    const fourth = after(third, COPIED_MS + 4_001, blobs);
-    store(base, { ...third, blobs }, fourth);
+    const fourth = after(merged, COPIED_MS + 4_001);
+    store(base, merged, fourth);
     await rebuild();
     expect(restored()).toMatchObject(stateOf(fourth));
+  });
+
+  test.each([
+    ['a later merge', [merged], { unreadable: { names: [] }, undecided: { names: [] }, replacedSince: 1 }],
+    ['a loss', [], { unreadable: { names: ['kept/log'] }, replacedSince: 0 }],
+  ])('reports an object of the backup that lacks its last blob after %s', async (_, records, lists) => {
+    store(base, ...records);
+    expect(await rebuildFrom(second)).toMatchObject({ copied: lists });
+    expect(restored()).toMatchObject(stateOf(records[0] ?? second));
+  });
+
+  test('does not report a leftover of the merge that the backup has', async () => {
+    store(base, third, merged);
+    expect(listsOf(await rebuildFrom(merged))).toEqual([[], [], []]);
+  });
+
+  test('reports a key that was appended to after a rename, and restores the old name', async () => {
+    for (const record of [base, second]) put('old', embeddedFormOf(record));
+    store(third);
+    expect(listsOf(await rebuild())).toEqual([['kept/old'], ['kept/log'], []]);
+    expect([recordOf(objectSubject('b1', 'old')).etag, restored()]).toEqual([second.etag, undefined]);
   });
 
   test('continues an object of several blobs that only the backup has', async () => {
@@ -89,8 +135,7 @@ describe('a rebuild from shards', () => {
     for (const blob of whole.blobs) copied('source', objectOf(blob));
     const longer = after(whole, COPIED_MS + 2_000);
     store(longer);
-    const copy = await copyOf([[objectSubject('b1', 'log'), encodeObject(whole)]]);
-    await rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: false, copy });
+    await rebuildFrom(whole);
     expect(restored()).toMatchObject(stateOf(longer));
   });
 

@@ -1,0 +1,98 @@
+// Stores the last blobs of an appended object again as one blob. merge-plan.ts chooses them.
+//
+// A merge belongs to its request: it reserves memory like a copy, and takes turns with the transfers of other
+// tenants. It stops when another writer has won the offset.
+
+import { present } from '../../base/core/assert.ts';
+import type { BodyAdmission } from '../../base/core/body-admission.ts';
+import { errorCodeOf, isPredastoreError, PredastoreError } from '../../base/core/errors.ts';
+import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
+import { isS3Error } from '../../contracts/s3-errors.ts';
+import type { ObjectCipher } from '../../objects/customer-key.ts';
+import type { ObjectContext } from '../../objects/object-context.ts';
+import type { ObjectLocator } from '../../objects/object-store.ts';
+import { addressOf } from '../../objects/read/find-record.ts';
+import { openRange } from '../../objects/read/open-range.ts';
+import { copyBytes } from '../../objects/transfer-memory.ts';
+import type { PendingWrite } from '../../objects/write/pending-write.ts';
+import { storeBody } from '../../objects/write/store-body.ts';
+import { embeddedFormOf } from './appended-record.ts';
+import { blobsToMerge } from './merge-plan.ts';
+
+/** `blob` has the bytes of the last `count` blobs. */
+export interface Merge {
+  readonly count: number;
+  readonly blob: BlobRecord;
+}
+
+interface MergeWork {
+  /** The committed record. */
+  readonly record: ObjectRecord;
+  /** The record with the appended blob, which is stored. */
+  readonly longer: ObjectRecord;
+  readonly cipher: ObjectCipher | undefined;
+  readonly pending: PendingWrite;
+  readonly admission: BodyAdmission | undefined;
+  readonly signal: AbortSignal;
+}
+
+export function withMerge(record: ObjectRecord, { count, blob }: Merge): ObjectRecord {
+  return { ...record, blobs: [...record.blobs.slice(0, -count), blob] };
+}
+
+/** Undefined if there is nothing to merge, or if the merge has failed. */
+export async function tryToMerge(
+  context: ObjectContext,
+  object: ObjectLocator,
+  work: MergeWork,
+): Promise<Merge | undefined> {
+  const count = blobsToMerge(work.longer);
+  if (count === 0) return undefined;
+  try {
+    return { count, blob: await storeMerged(context, object, work, count) };
+  } catch (error) {
+    if (work.signal.aborted || errorCodeOf(error) === 'cancelled') return undefined;
+    // A full storage class is an S3Error.
+    if (!isPredastoreError(error) && !isS3Error(error)) throw error;
+    const fields = { bucket: object.bucket.name, code: error.code };
+    context.logger.warn('failed to merge the last blobs of an object; the next append tries again', fields);
+    return undefined;
+  }
+}
+
+async function storeMerged(
+  context: ObjectContext,
+  object: ObjectLocator,
+  { record, longer, cipher, pending, admission, signal }: MergeWork,
+  count: number,
+): Promise<BlobRecord> {
+  const blobs = longer.blobs.slice(-count);
+  const lengthBytes = blobs.reduce((sum, { size }) => sum + size, 0);
+  await admission?.reserveUpload(copyBytes(lengthBytes), lengthBytes);
+  const opened = await openRange(context, blobs, { start: 0, end: lengthBytes });
+  if (opened.kind === 'gone') throw new PredastoreError('shards-unavailable', 'a blob to merge is gone');
+  const source = opened.read(cipher).bytes;
+  async function* paced(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of source) {
+      await admission?.beforeMoving(chunk.length);
+      if (context.metadata.objects.peek(addressOf(object))?.record.etag !== record.etag)
+        throw new PredastoreError('cancelled', 'another request has changed the object');
+      yield chunk;
+    }
+  }
+  try {
+    const stored = await storeBody<ObjectRecord>(context, {
+      object,
+      storageClass: longer.storageClass,
+      // The digest is not used, and a CRC is far cheaper than an MD5.
+      body: { lengthBytes, bytes: paced(), announced: ['crc64nvme'], skipsMd5: true, claims: () => [] },
+      signal,
+      pending,
+      ...(cipher && { cipher }),
+      describe: ([blob]) => embeddedFormOf(withMerge(longer, { count, blob: present(blob, 'a blob') })),
+    });
+    return present(stored.record.blobs[0], 'the merged blob');
+  } finally {
+    await source[Symbol.asyncIterator]().return?.();
+  }
+}
