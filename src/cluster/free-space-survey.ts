@@ -15,7 +15,7 @@ import type { ReplyOf } from '../contracts/operations.ts';
 import type { ClassLayout } from '../contracts/storage-classes.ts';
 import type { FreeSpace } from '../objects/object-context.ts';
 import type { MoveRing } from '../objects/repair/shard-moves.ts';
-import { classHasRoom, spaceOfKind } from '../storage/shards/class-room.ts';
+import { classHasRoom, reportOfKind } from '../storage/shards/class-room.ts';
 import type { AskNode } from './health/observe.ts';
 
 const SURVEY_INTERVAL_MS = 30_000;
@@ -32,7 +32,7 @@ export interface SurveyParts {
   readonly logger: Logger;
 }
 
-type Report = Pick<ReplyOf<'AdminStatus'>, 'free_fraction' | 'disks'>;
+type Report = Pick<ReplyOf<'AdminStatus'>, 'free_fraction' | 'disks' | 'storage_classes'>;
 
 /** It answers from the last survey, without waiting. A node that has not reported is assumed to have room. */
 export class FreeSpaceSurvey implements FreeSpace {
@@ -107,6 +107,6 @@ export class FreeSpaceSurvey implements FreeSpace {
 
 function freeFractionOf(report: Report, diskKind: DiskKind | undefined): number | undefined {
   if (diskKind === undefined) return report.free_fraction;
-  const { freeBytes, capacityBytes } = spaceOfKind(report.disks ?? [], diskKind);
-  return capacityBytes === 0 ? undefined : freeBytes / capacityBytes;
+  const { free_bytes: free = 0, capacity_bytes: capacity = 0 } = reportOfKind(report, diskKind) ?? {};
+  return capacity === 0 ? undefined : free / capacity;
 }

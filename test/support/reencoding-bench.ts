@@ -199,10 +199,11 @@ export class ReencodingBench {
       const space = { capacity_bytes: 100, used_bytes: 0, free_bytes: this.fullKinds.has(kind) ? 1 : 100 };
       return SHARD_NODES.map(() => ({ kind, state: 'active', ...space }));
     });
+    const classes = disks.map(({ kind, ...space }) => ({ disk_kind: kind, ...space }));
     const nodes = this.nodes.map(({ context: { self: id } }) => ({
       id,
       member: { id, weight: 1, state: 'active', since: 1, disks: SHARD_NODES.length },
-      status: this.silent.has(id) ? undefined : { ready: true, disks },
+      status: this.silent.has(id) ? undefined : { ready: true, disks, storage_classes: classes },
     }));
     const membersOf = () => new Map(nodes.map(({ id, member }) => [id, member]));
     return Promise.resolve({ nodes, membersOf, watermark: { fullFraction: 0.05, nearFullFraction: 0.15 } });

@@ -5,6 +5,7 @@
 
 import { sumOf } from '../../base/core/amounts.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
+import { roomStateOf } from '../../storage/shards/class-room.ts';
 import { capacityOf } from './capacity.ts';
 import { counted } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
@@ -89,13 +90,10 @@ function sharesDisks({ disk_kind: one }: ClassStatus, { disk_kind: other }: Clas
 
 /** A node without a report may have any disks. The verdict counts it as failed, and names it. */
 function stateOf(width: number, reports: readonly ClassStatus[], unreported: number): ClassHealth['state'] {
-  const active = reports.map(({ active_disks: disks }) => disks).filter((disks) => disks > 0);
-  if (unreported === 0 && sumOf(active, (disks) => disks) < width) return 'lacks-disks';
-  const withRoom = reports.map((report) => report.active_disks - report.full_disks);
-  // With enough nodes, each takes one shard of an object.
-  const perNodeMax = active.length + unreported >= width ? 1 : width;
-  const slots = sumOf(withRoom, (disks) => Math.min(disks, perNodeMax)) + unreported * perNodeMax;
-  return slots < width ? 'full' : 'ok';
+  return roomStateOf(width, [
+    ...reports.map(({ active_disks: disks, full_disks: full }) => ({ disks, withRoom: disks - full })),
+    ...Array.from({ length: unreported }, () => ({ disks: width, withRoom: width })),
+  ]);
 }
 
 /** Makes the verdict count the failures that writes tolerate. For them, a node without room has failed. */

@@ -10,7 +10,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { AskNode } from '../health/observe.ts';
 import { shardBytes } from '../../objects/layout.ts';
 import { movesOf, type MoveRing } from '../../objects/repair/shard-moves.ts';
-import { spaceOfKind } from '../../storage/shards/class-room.ts';
+import { reportOfKind } from '../../storage/shards/class-room.ts';
 import { moveRingOf } from '../cluster-ring.ts';
 
 const MIB = 1024 * 1024;
@@ -50,10 +50,11 @@ export class DrainCheck {
   get obstacle(): string | undefined {
     if (this.#widest === undefined) return undefined;
     const { k, m, diskKind } = this.#widest;
-    const command = diskKind === undefined ? 'rs set' : 'class set';
+    const commands =
+      diskKind === undefined ? '"predastore rs set"' : '"predastore class set" and "class apply"';
     return (
       `no other node is free to take the shards of ${this.#stranded} stored objects or parts, because their erasure code ${k}+${m} needs ${k + m} nodes or disks${ofKind(diskKind)}. ` +
-      `Add a node, or re-encode them with "predastore ${command}"`
+      `Add a node, or re-encode them with ${commands}`
     );
   }
 
@@ -64,14 +65,9 @@ export class DrainCheck {
     await Promise.all(
       [...this.#incomingBytes].map(async ([node, byKind]) => {
         const status = await ask(node, 'AdminStatus');
-        const whole = {
-          freeBytes: status?.free_bytes ?? Infinity,
-          capacityBytes: status?.capacity_bytes ?? 0,
-        };
+        const roomOfNode = (status?.free_bytes ?? Infinity) - fullFraction * (status?.capacity_bytes ?? 0);
         for (const [kind, bytes] of byKind) {
-          const space =
-            kind === undefined || status?.disks === undefined ? whole : spaceOfKind(status.disks, kind);
-          const roomBytes = Math.max(0, space.freeBytes - fullFraction * space.capacityBytes);
+          const roomBytes = reportOfKind(status, kind)?.room_bytes ?? Math.max(0, roomOfNode);
           if (bytes <= roomBytes) continue;
           throw invalidRequest(
             `node ${this.#id} cannot be drained: node ${node} would receive ${Math.ceil(bytes / MIB)} MiB, but has room for ${Math.floor(roomBytes / MIB)} MiB. Add a disk${ofKind(kind)} or a node, or delete data`,

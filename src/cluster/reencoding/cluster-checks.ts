@@ -9,7 +9,7 @@ import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { counted, nodeList } from '../health/phrases.ts';
 import { isReady } from '../health/shard-state.ts';
-import { classHasRoom, spaceOfKind } from '../../storage/shards/class-room.ts';
+import { classHasRoom, reportOfKind } from '../../storage/shards/class-room.ts';
 import { shardSlots } from '../../storage/shards/placement.ts';
 import { codeName, type Code } from './codes.ts';
 import { hasSharedDomain } from './strict-placement.ts';
@@ -46,12 +46,12 @@ export function ofKind(observation: Observation, diskKind: DiskKind | undefined)
     const member = members?.get(id);
     if (status === undefined) return { id, member, status };
     const disks = (status.disks ?? []).filter(({ kind }) => kind === diskKind);
-    const { capacityBytes: capacity, freeBytes: free } = spaceOfKind(disks, diskKind);
-    const space = {
-      capacity_bytes: capacity,
-      used_bytes: sumOf(disks, (disk) => disk.used_bytes),
-      free_bytes: free,
-      free_fraction: capacity === 0 ? 1 : free / capacity,
+    const report = reportOfKind(status, diskKind);
+    const space = report && {
+      capacity_bytes: report.capacity_bytes,
+      used_bytes: report.used_bytes,
+      free_bytes: report.free_bytes,
+      free_fraction: report.capacity_bytes === 0 ? 1 : report.free_bytes / report.capacity_bytes,
     };
     return { id, member, status: { ...status, disks, ...space } };
   });

@@ -4,6 +4,7 @@
 import { sumOf } from '../../base/core/amounts.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
+import { diskHasRoom } from '../shards/class-room.ts';
 import type { Disk } from './disk.ts';
 import { ofKind } from './disk-kinds.ts';
 import { capacityBytes, freeBytes, roomBytes } from './disk-space.ts';
@@ -50,7 +51,7 @@ export function kindSpace(node: NodeDisks, kind: DiskKind | undefined): KindSpac
     free_bytes: freeBytes(disks),
     room_bytes: Math.floor(roomBytes(active, full)),
     active_disks: active.length,
-    full_disks: active.filter((disk) => roomBytes([disk], full) === 0).length,
+    full_disks: active.filter((disk) => !diskHasRoom(statusOf(disk, node), full)).length,
   };
 }
 
@@ -84,9 +85,9 @@ function stateOf(disk: Disk, node: NodeDisks): DiskStatus['state'] {
   return disk.condition === 'read-only' ? 'read-only' : 'active';
 }
 
-function problemOf(disk: Disk, { mover }: NodeDisks): string | undefined {
-  const stuck = mover.progressOf(disk)?.stuck;
-  if (stuck === undefined || stuck.count === 0) return disk.problem;
+function problemOf(disk: Disk, node: NodeDisks): string | undefined {
+  const stuck = node.mover.progressOf(disk)?.stuck;
+  if (stuck === undefined || stuck.count === 0 || isEmptied(disk, node)) return disk.problem;
   const text = `${stuck.count} shards cannot be moved yet (${stuck.reason}). Add a disk, or wait for repair.`;
   return disk.problem === undefined ? text : `${disk.problem} ${text}`;
 }

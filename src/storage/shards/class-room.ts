@@ -1,17 +1,50 @@
-// Decides from the disks that the nodes report whether a storage class has room. The functions are pure.
+// Decides whether a storage class has room. Writers, moves and the health verdict share these rules. The
+// functions are pure.
 
 import { sumOf } from '../../base/core/amounts.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { diskStatus } from '../../contracts/disk-status.ts';
 import type { RingMember } from '../../contracts/records.ts';
-import { withRepeats } from './placement.ts';
+import { slotsOf } from './placement.ts';
+
+/** A disk refuses the shard that would take it past the watermark, so a full disk keeps a little room. */
+const LAST_ROOM_FRACTION = 0.01;
+const LAST_ROOM_BYTES_MAX = 1024 ** 3;
 
 type ReportedDisk = Pick<typeof diskStatus.fitting, 'state' | 'kind' | 'free_bytes' | 'capacity_bytes'>;
 
+/** The disks of one node that a class uses. */
+interface NodeRoom {
+  readonly disks: number;
+  readonly withRoom: number;
+}
+
+/** Whether the disk can take further shards and keep `freeFractionMin` free. */
+export function diskHasRoom(
+  { free_bytes: free, capacity_bytes: capacity }: ReportedDisk,
+  freeFractionMin: number,
+): boolean {
+  return free - freeFractionMin * capacity >= Math.min(LAST_ROOM_FRACTION * capacity, LAST_ROOM_BYTES_MAX);
+}
+
+/** Whether each of the `width` shards of a new blob finds a disk, in whichever order the ring has the nodes. */
+export function roomStateOf(width: number, nodes: readonly NodeRoom[]): 'ok' | 'full' | 'lacks-disks' {
+  const slotsWith = (perNode: number): number => sumOf(nodes, ({ disks }) => Math.min(disks, perNode));
+  if (slotsWith(width) < width) return 'lacks-disks';
+  let perNode = 1;
+  while (slotsWith(perNode) < width) perNode += 1;
+  // Only a cluster in which each node takes one shard has spare nodes (placement.ts).
+  const fits =
+    perNode === 1
+      ? nodes.filter(({ withRoom }) => withRoom > 0).length >= width
+      : nodes.every(({ disks, withRoom }) => withRoom >= Math.min(disks, perNode));
+  return fits ? 'ok' : 'full';
+}
+
 /**
- * Whether every shard of a new blob finds a disk of which at least `freeFractionMin` is free. `members` are
- * those of the ring of the class's kind. A node that has not reported its disks is assumed to have room.
+ * `members` are those of the ring of the class's kind. A node that has not reported its disks is assumed to
+ * have room.
  */
 export function classHasRoom(
   { k, m, diskKind }: { readonly k: number; readonly m: number; readonly diskKind?: DiskKind | undefined },
@@ -19,28 +52,22 @@ export function classHasRoom(
   disksOf: (node: NodeId) => readonly ReportedDisk[] | undefined,
   freeFractionMin: number,
 ): boolean {
-  const active = new Map([...members].flatMap((one) => (one.state === 'active' ? [[one.id, one]] : [])));
-  const holders = withRepeats([...active.keys()], k + m, active);
   const hasRoom = (disk: ReportedDisk): boolean =>
-    takesShards(disk, diskKind) && disk.free_bytes >= freeFractionMin * disk.capacity_bytes;
-  const shards = sumOf([...active.values()], ({ id, disks = 1 }) =>
-    Math.min(holders.filter((node) => node === id).length, disksOf(id)?.filter(hasRoom).length ?? disks),
-  );
-  return shards >= k + m;
+    disk.state === 'active' &&
+    (diskKind === undefined || disk.kind === diskKind) &&
+    diskHasRoom(disk, freeFractionMin);
+  const active = [...members].filter(({ state }) => state === 'active');
+  const nodes = active.map((member) => {
+    const disks = slotsOf(member);
+    return { disks, withRoom: disksOf(member.id)?.filter(hasRoom).length ?? disks };
+  });
+  return roomStateOf(k + m, nodes) === 'ok';
 }
 
-/** The space of those disks of a node that take new shards of this kind. */
-export function spaceOfKind(
-  disks: readonly ReportedDisk[],
+/** The space that a node reports for a kind of disk. It reports only the kinds that classes name. */
+export function reportOfKind<Report extends { readonly disk_kind?: string | undefined }>(
+  status: { readonly storage_classes?: readonly Report[] | undefined } | undefined,
   diskKind: DiskKind | undefined,
-): { readonly freeBytes: number; readonly capacityBytes: number } {
-  const usable = disks.filter((disk) => takesShards(disk, diskKind));
-  return {
-    freeBytes: sumOf(usable, (disk) => disk.free_bytes),
-    capacityBytes: sumOf(usable, (disk) => disk.capacity_bytes),
-  };
-}
-
-function takesShards({ state, kind }: ReportedDisk, diskKind: DiskKind | undefined): boolean {
-  return state === 'active' && (diskKind === undefined || kind === diskKind);
+): Report | undefined {
+  return status?.storage_classes?.find(({ disk_kind: kind }) => kind === diskKind);
 }
