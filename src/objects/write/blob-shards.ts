@@ -6,7 +6,7 @@
 
 import { hash } from 'node:crypto';
 import { present } from '../../base/core/assert.ts';
-import { isPredastoreError, PredastoreError } from '../../base/core/errors.ts';
+import { errorCodeOf, PredastoreError, type ErrorCode } from '../../base/core/errors.ts';
 import { composeWriteId, type NodeId, type WriteId } from '../../base/core/ids.ts';
 import { SHARD_WRITE_STALL_MS } from '../../base/core/limits.ts';
 import { lagFree, type Timer } from '../../base/platform/clock.ts';
@@ -70,7 +70,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
     this.#objectHash = Buffer.from(hash('sha256', `${name.bucket}/${name.key}`), 'hex');
     const order = withRepeats(ring.order(this.#objectHash), shape.k + shape.m, ring.members);
     if (order.length === 0)
-      throw new PredastoreError('store-full', 'no active node has a disk of the kind that the class needs');
+      throw new PredastoreError('store-failed', 'no active node has a working disk of that kind');
     this.#spared = sparedNodes(context, order);
     const { nodes, spares } = place(
       shape,
@@ -162,19 +162,23 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
     }
   }
 
+  /** Throws `store-failed` only if the blob names a kind, and too few such disks work. */
   requireFloor(): void {
-    const { floor } = this.#coding;
+    const { floor, diskKind } = this.#coding;
     const safe = this.#nodes.length - this.#missing().length;
     if (safe >= floor) return;
-    const failures = [...this.failures, ...this.writes.map((write) => write.failure)].filter(
-      (error) => error !== undefined,
-    );
-    const full = failures.filter((error) => isPredastoreError(error) && error.code === 'store-full');
+    const failures = [...this.failures, ...this.writes.flatMap((write) => write.failure ?? [])];
+    const withCode = (code: ErrorCode): Error[] => failures.filter((error) => errorCodeOf(error) === code);
+    const full = withCode('store-full');
     // One full disk and one node that is briefly down must still give the client a retryable error.
+    const toSpare = this.#nodes.length - floor;
     const [first] = full;
-    if (first !== undefined && full.length > this.#nodes.length - floor) throw first;
+    if (first !== undefined && full.length > toSpare) throw first;
     const detail = `${safe} of ${this.#nodes.length} shards can be written, ${floor} are needed`;
-    const busy = failures.find((error) => isPredastoreError(error) && error.code === 'overloaded');
+    const withoutDisk = full.length + withCode('store-failed').length + this.#surplus.length;
+    if (diskKind !== undefined && withoutDisk > toSpare)
+      throw new PredastoreError('store-failed', detail, failures[0]);
+    const [busy] = withCode('overloaded');
     throw new PredastoreError(
       busy === undefined ? 'shards-unavailable' : 'overloaded',
       detail,

@@ -1,15 +1,17 @@
 // Writes a blob with the layout of its storage class, or with that of the overflow class while it is full.
 //
 // A body cannot be read twice, so the class is chosen before the first byte. If the nodes then turn out to be
-// full, the client gets a retryable error, and the next writes overflow.
+// full or to lack disks, the client gets a retryable error, and the next writes overflow.
 
-import { errorCodeOf } from '../../base/core/errors.ts';
+import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { classLayoutOf, type ClassLayout, type ClassSettings } from '../../contracts/storage-classes.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { ObjectLocator } from '../object-store.ts';
 import { contextForKey } from './full-copy.ts';
 import type { WrittenBlob } from './write-blob.ts';
+
+const RETRY = { headers: { 'Retry-After': '1' } };
 
 export interface ClassWrite {
   readonly object: ObjectLocator;
@@ -35,12 +37,21 @@ export async function writeInClass(context: BlobContext, work: ClassWrite): Prom
     context.overflows?.report(own.name, layout.name, written.blob.size);
     return { overflow: layout.name, ...written };
   } catch (error) {
-    if (errorCodeOf(error) !== 'store-full') throw error;
+    const code = errorCodeOf(error);
+    if (code !== 'store-full' && code !== 'store-failed') throw error;
     context.freeSpace?.noteFull(layout);
-    if (overflow === undefined || !hasRoom(overflow)) throw classFull(own, error);
-    const message = `The storage class ${own.name} has just become full. Send the request again; its data then goes to ${overflow.name}.`;
-    throw new S3Error('ServiceUnavailable', message, { headers: { 'Retry-After': '1' } }, error);
+    if (overflow === undefined || !hasRoom(overflow))
+      throw code === 'store-full' ? classFull(own, error) : classLacksDisks(layout, error);
+    const message = `The storage class ${own.name} has just run out of room. Send the request again; its data then goes to ${overflow.name}.`;
+    throw new S3Error('ServiceUnavailable', message, RETRY, error);
   }
+}
+
+/** The error is retryable, because a disk may return. */
+function classLacksDisks({ name, diskKind }: ClassLayout, cause: unknown): S3Error {
+  const disks = diskKind === undefined ? 'disks' : `disks of the kind ${diskKind}`;
+  const message = `The storage class ${name} has too few working ${disks}: ${messageOf(cause)}. Use another class, or ask an operator to replace the failed disks, which "predastore status" names.`;
+  return new S3Error('ServiceUnavailable', message, RETRY, cause);
 }
 
 function classFull({ name, diskKind, overflow }: ClassLayout, cause: unknown): S3Error {

@@ -46,8 +46,8 @@ export interface WrittenBlob {
 export type RecordMaker = (blob: BlobRecord, digests: VerifiedDigests) => Uint8Array;
 
 /**
- * Stores a body that is not empty. Throws `overloaded`, `shards-unavailable`, `store-full`, or what the body
- * threw.
+ * Stores a body that is not empty. Throws `overloaded`, `shards-unavailable`, `store-full`, `store-failed`,
+ * or what the body threw.
  */
 export async function writeBlob(
   context: BlobContext,

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from '@jest/globals';
 import { bodyOf } from '../../../src/base/core/body.ts';
+import { PredastoreError } from '../../../src/base/core/errors.ts';
 import { composeWriteId } from '../../../src/base/core/ids.ts';
 import { nextTurn } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
@@ -20,6 +21,7 @@ import { withoutRemovedNodes } from '../../../src/objects/commit/removed-nodes.t
 import { copyShard, rebuildShard } from '../../../src/objects/repair/rebuild-shard.ts';
 import { movesOf } from '../../../src/objects/repair/shard-moves.ts';
 import { decodeEmbeddedRecord } from '../../../src/objects/write/embedded-record.ts';
+import { classHasRoom } from '../../../src/storage/shards/class-room.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 
 const HASHES = Array.from({ length: 100 }, (_, n) => createHash('sha256').update(`${n}`).digest());
@@ -146,8 +148,8 @@ describe('the ring of a kind', () => {
     const departure = { id: 1, force: true, erasure: { ...erasure, dataShards: 1 } };
     const check = new DrainCheck(1, withDraining(ringOf(both, both, both), departure));
     check.add(blobOf(HASHES[0], 'ssd'));
-    const disks = [diskOf('ssd', 0.05), diskOf('hdd', 1)];
-    const ask = async () => ({ free_bytes: GB, capacity_bytes: 2 * GB, disks });
+    const classes = [{ disk_kind: 'ssd', room_bytes: 0 }];
+    const ask = async () => ({ free_bytes: GB, capacity_bytes: 2 * GB, storage_classes: classes });
     await expect(check.requireFeasible(ask, 0.05)).rejects.toThrow(/Add a disk of the kind ssd/);
   });
 });
@@ -160,7 +162,7 @@ function diskOf(kind: string, free: number) {
 function classBench(storageClasses: object[], ssds = [{ ssd: 1 }, { ssd: 1 }, {}]) {
   const bench = new ObjectBench();
   const ring = moveRingOf(ringOf(...ssds.map((ssd) => ({ ...ssd, hdd: 1 }))));
-  const state = { nowMs: 0, free: { ssd: 1, hdd: 1 }, refused: [], sent: [], overflows: [] };
+  const state = { nowMs: 0, free: { ssd: 1, hdd: 1 }, refused: [], failed: [], sent: [], overflows: [] };
   const freeSpace = new FreeSpaceSurvey({
     ring,
     config: { watermark: { fullFraction: 0.05, nearFullFraction: 0.15 } },
@@ -176,7 +178,8 @@ function classBench(storageClasses: object[], ssds = [{ ssd: 1 }, { ssd: 1 }, {}
     overflows,
   });
   const store = bench.shards.put.bind(bench.shards);
-  bench.shards.put = (node, request) => {
+  bench.shards.put = async (node, request) => {
+    if (state.failed.includes(request.diskKind)) throw new PredastoreError('store-failed', 'no such disk');
     bench.shards.fault(node, { full: state.refused.includes(request.diskKind) });
     state.sent.push(`${request.diskKind} of ${node}`);
     return store(node, request);
@@ -208,13 +211,27 @@ describe.each([1_000, 300_000])('a write of %i bytes', (bytes) => {
       expect(Object.keys((await put(other, bytes)).record.blobs[0])).not.toContain('diskKind');
   });
 
-  test('is refused by a full class, and by one without disks', async () => {
+  test('is refused by a full class', async () => {
     const refusal = { code: 'InsufficientStorage', message: expect.stringMatching(/STANDARD_IA.*kind ssd/) };
     const { bench, state, put } = classBench([FAST]);
     state.refused = ['ssd'];
     await expect(put('STANDARD_IA', bytes)).rejects.toMatchObject(refusal);
     expect(bench.shards.shardCount()).toBe(0);
+  });
+
+  test('is refused by a class that has lost its disks, or overflows when it is repeated', async () => {
+    const message = expect.stringMatching(/STANDARD_IA has too few working disks of the kind ssd.*replace/);
+    const refusal = { code: 'ServiceUnavailable', message };
     await expect(classBench([FAST], [{}, {}, {}]).put('STANDARD_IA', bytes)).rejects.toMatchObject(refusal);
+    const withFailedSsds = (...classes) => {
+      const { state, put } = classBench(classes);
+      state.failed = ['ssd'];
+      return () => put('STANDARD_IA', bytes);
+    };
+    await expect(withFailedSsds(FAST)()).rejects.toMatchObject(refusal);
+    const put = withFailedSsds({ ...FAST, overflow: 'STANDARD' }, SLOW);
+    await expect(put()).rejects.toThrow('Send the request again');
+    expect((await put()).overflow).toBe('STANDARD');
   });
 
   test('counts no two shards on one disk towards the write floor', async () => {
@@ -223,7 +240,9 @@ describe.each([1_000, 300_000])('a write of %i bytes', (bytes) => {
     expect(await put('STANDARD_IA', bytes)).toMatchObject({ missingShards: 1 });
     expect(sent()).toEqual(['ssd of 1']);
     const threeCopies = classBench([{ ...FAST, code: { k: 1, m: 2 } }], oneSsd);
-    await expect(threeCopies.put('STANDARD_IA', bytes)).rejects.toThrow(/1 of 3 shards can be written/);
+    await expect(threeCopies.put('STANDARD_IA', bytes)).rejects.toThrow(
+      /STANDARD_IA has too few.*1 of 3 shards/,
+    );
   });
 
   test('overflows when it is repeated after its class became full, until that has room again', async () => {
@@ -252,6 +271,16 @@ test('a class that is known to be full overflows without an error', async () => 
   await nextTurn();
   expect((await put('STANDARD_IA')).overflow).toBe('STANDARD');
 });
+
+test.each([1, 2])(
+  'two machines have no room for 2+1 when one of the two disks of node %i is full',
+  (full) => {
+    const members = [1, 2].map((id) => ({ id, state: 'active', disks: 2 }));
+    const disksOf = (id) => [diskOf('hdd', 1), diskOf('hdd', id === full ? 0.05 : 1)];
+    const hasRoom = (k) => classHasRoom({ k, m: 1, diskKind: 'hdd' }, members, disksOf, 0.05);
+    expect([hasRoom(1), hasRoom(2)]).toEqual([true, false]);
+  },
+);
 
 test('full copies keep a K of 1, with the parity and the disks of their class', async () => {
   const wide = { name: 'STANDARD_IA', diskKind: 'ssd', code: { k: 2, m: 1 } };
