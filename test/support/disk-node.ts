@@ -10,6 +10,7 @@ import { dataDirectoryOf } from '../../src/storage/data-directory/data-directory
 import { DiskAdmin } from '../../src/storage/disks/disk-admin.ts';
 import { disksStatus } from '../../src/storage/disks/disk-report.ts';
 import { NodeDisks, type ClusterLink, type NodeDisksPlan } from '../../src/storage/disks/node-disks.ts';
+import { allowsAnyDisk } from '../../src/objects/write/embedded-record.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';
 import { systemFiles, type Files, type SpaceStat } from '../../src/base/platform/files.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
@@ -91,6 +92,7 @@ export class DiskNode {
       publish: (offer: DiskNode['offers'][number]) => this.offers.push(offer),
       isFinalized: () => this.isFinalized,
       classKinds: () => this.classKinds,
+      allowsAnyDisk,
       tickMs: 50,
       createFiles: () => this.#files(),
       ...this.plan,

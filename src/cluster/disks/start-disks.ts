@@ -27,6 +27,7 @@ import { earlierDataOf } from './history/earlier-data.ts';
 import { NodeDisks, type Capacity } from '../../storage/disks/node-disks.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
 import { OLDER_THAN_STREAM } from '../../objects/maintenance/orphans.ts';
+import { allowsAnyDisk } from '../../objects/write/embedded-record.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { startStoreGauges } from '../../storage/disks/store-gauges.ts';
 import { cpuUtilization, memoryLimitBytes } from '../../base/platform/process-usage.ts';
@@ -86,6 +87,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     {
       ...{ directory, owner, keys, storeOptions, bytesPerSecondMax, publish, configuredPath },
       checksHistory: true,
+      allowsAnyDisk,
       isFinalized: () => members.isFinalized,
       classKinds: () => (plan.layout.config.storageClasses ?? []).map(({ diskKind }) => diskKind),
     },

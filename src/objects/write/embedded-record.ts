@@ -14,7 +14,8 @@
 import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import { anyFields, checked, fields, list, text, type Fields } from '../../contracts/stored-fields.ts';
 import { SHARD_RECORD_BYTES_MAX } from '../../base/core/limits.ts';
-import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.ts';
+import type { WriteId } from '../../base/core/ids.ts';
 import { decodeBucket, decodeObject, decodePart, decodeUpload } from '../../metadata/records/record-codec.ts';
 
 /** A bucket without its settings, which may be too large for an embedded record. */
@@ -109,6 +110,17 @@ export function decodeEmbeddedRecord(bytes: Uint8Array): EmbeddedRecord {
     return of === undefined ? part : { ...part, of: inner(of, decodeUpload) };
   } catch (error) {
     throw new PredastoreError('metadata-corrupt', `sealed record: ${messageOf(error)}`, error);
+  }
+}
+
+/** Whether the record shows that the blob names no kind of disk. One that cannot be decoded does not. */
+export function allowsAnyDisk(write: WriteId, bytes: Uint8Array): boolean {
+  try {
+    const { blobs } = decodeEmbeddedRecord(bytes).record;
+    return blobs.some((blob) => blob.write === write && blob.diskKind === undefined);
+  } catch (error) {
+    if (errorCodeOf(error) !== 'metadata-corrupt') throw error;
+    return false;
   }
 }
 

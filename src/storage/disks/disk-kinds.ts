@@ -1,8 +1,8 @@
 // Decides what the kinds of the disks mean for one node. The kind in the list of disks counts. A detected
 // kind is copied there once, so that it does not change under the shards with another kernel or controller.
 //
-// Invariant: a disk does not record which of its shards belong to a storage class. While a class names its
-// kind, all of them are therefore treated as if they did.
+// Invariant: the index of a disk does not record which shards belong to a storage class. While a class names
+// its kind, the checks of a whole disk therefore treat all of them as if they did.
 
 import { sumOf } from '../../base/core/amounts.ts';
 import { DISK_KINDS, type DiskKind } from '../../base/core/disk-kind.ts';
@@ -18,7 +18,7 @@ export function ofKind<T extends Listed>(disks: readonly T[], kind: DiskKind | u
   return kind === undefined ? disks : disks.filter(({ entry }) => entry.kind === kind);
 }
 
-/** The kind of disk on which the shards of this one must stay; undefined if they may move to any disk. */
+/** The kind of disk on which the class shards of this one must stay; undefined if no class names it. */
 export function requiredKind(
   { kind }: Pick<DiskEntry, 'kind'>,
   classKinds: readonly DiskKind[],

@@ -12,11 +12,12 @@
 //   3. One disk is worked on at a time.
 //   4. A disk is durably marked as having duplicates before its shards are copied for balance, so the first
 //      pass after a crash removes the second copy.
-//   5. A shard stays on its kind of disk if a storage class names that kind. With any class, only disks of
-//      one kind are balanced against each other.
+//   5. A shard stays on its kind of disk if a storage class names that kind, unless its embedded record shows
+//      that it belongs to no class. With any class, only disks of one kind are balanced against each other.
 
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.ts';
+import type { WriteId } from '../../base/core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import { nextTurn } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -47,6 +48,8 @@ const BALANCE_PAUSE_TICKS = 10_800;
 export interface MoverParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly disks: () => readonly Disk[];
   readonly classKinds: () => readonly DiskKind[];
+  /** Whether the embedded record of a shard shows that its blob names no kind of disk. */
+  readonly allowsAnyDisk: (write: WriteId, record: Uint8Array) => boolean;
   readonly allocator: DiskAllocator;
   readonly locks: KeyLocks;
   readonly bytesPerSecondMax: Rate;
@@ -237,13 +240,9 @@ export class DiskMover {
   #canSeparate(disk: Disk, key: ShardKey): boolean {
     // The shard with the lowest index stays.
     if (!neighborsOn(disk, key).some((index) => index < key.index)) return false;
-    return this.#targetsOf(disk).some((other) => neighborsOn(other, key).length === 0);
-  }
-
-  /** The disks that may hold the shards of `disk`. */
-  #targetsOf(disk: Disk): readonly Disk[] {
     const { disks, classKinds } = this.#parts;
-    return ofKind(disks(), requiredKind(disk.entry, classKinds())).filter(({ takesShards }) => takesShards);
+    const targets = ofKind(disks(), requiredKind(disk.entry, classKinds()));
+    return targets.some((other) => other.takesShards && neighborsOn(other, key).length === 0);
   }
 
   /** The disk that gives up its copy: `disk`, unless only its copy is apart from the write's other shards. */
@@ -253,21 +252,20 @@ export class DiskMover {
     return other !== undefined && neighborsOn(other, key).length > 0 ? other : disk;
   }
 
-  /** While a disk was away, repair may have put its shards that name no kind on a disk of any kind. */
   #otherHolder(disk: Disk, key: ShardKey): Disk | undefined {
-    const disks = isLeaving(disk) ? this.#targetsOf(disk) : this.#parts.disks();
-    return disks.find((other) => other !== disk && other.takesShards && holds(other, key));
+    return this.#parts.disks().find((other) => other !== disk && other.takesShards && holds(other, key));
   }
 
   /** Resolves with the bytes copied. Without `targets`, any disk of the required kind may take the copy. */
   async #copy(disk: Disk, key: ShardKey, signal: AbortSignal, targets?: readonly Disk[]): Promise<number> {
-    const { allocator, classKinds, locks, logger } = this.#parts;
+    const { allocator, allowsAnyDisk, classKinds, locks, logger } = this.#parts;
     const record = await disk.use((store) => store.record(key));
     const reader = record && (await disk.use((store) => store.read(key)));
     if (record === undefined || reader === undefined) return 0;
     let writer: GuardedWriter | undefined;
     try {
-      const diskKind = requiredKind(disk.entry, classKinds());
+      const kind = requiredKind(disk.entry, classKinds());
+      const diskKind = kind === undefined || allowsAnyDisk(key.writeId, record) ? undefined : kind;
       const request = { ...reader.stat, diskKind, replaces: true } as const;
       const target = (writer = await (targets
         ? allocator.openAmong(targets, request)

@@ -23,7 +23,7 @@ import type { ShardStore } from '../segments/shard-store.ts';
 import { Disk, TICK_MS, type DiskParts, type MasterKeys } from './disk.ts';
 import { DiskAllocator } from './disk-allocator.ts';
 import { disksByKind, ofKind } from './disk-kinds.ts';
-import { DiskMover } from './disk-mover.ts';
+import { DiskMover, type MoverParts } from './disk-mover.ts';
 import { deviceOf, isDeviceError } from './disk-probe.ts';
 import { pathOf, writeDiskList, type DiskEntry, type DiskList } from './disk-records.ts';
 import { DiskSet } from './disk-set.ts';
@@ -47,6 +47,7 @@ export interface NodeDisksPlan extends InitialPlan {
   readonly isFinalized: () => boolean;
   /** The kinds of disk that storage classes name; empty if there are no classes. */
   readonly classKinds: () => readonly DiskKind[];
+  readonly allowsAnyDisk: MoverParts['allowsAnyDisk'];
   /** Whether the caller runs `startDiskMetadata`, which releases the disks. Default false. */
   readonly checksHistory?: boolean;
   /** Tests shorten the interval of the probes, and substitute the files. */
@@ -144,6 +145,7 @@ export class NodeDisks {
     this.mover = new DiskMover({
       ...{ ...shared, bytesPerSecondMax, tickMs, clock, metrics },
       classKinds: plan.classKinds,
+      allowsAnyDisk: plan.allowsAnyDisk,
       reportDamage: async (key) => this.#cluster?.reportDamage(key),
       fullFraction: watermarks.full,
       markDuplicates: (disk) => {

@@ -1,6 +1,6 @@
 // Disks have a kind, and the shards of a storage class stay on it.
 
-import { mkdir, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import type { DiskKind } from '../../../../src/base/core/disk-kind.ts';
@@ -10,9 +10,10 @@ import { POOL_THREADS } from '../../../../src/base/platform/files.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { readDiskList } from '../../../../src/storage/disks/disk-records.ts';
+import { kindSpace } from '../../../../src/storage/disks/disk-report.ts';
 import { ShardServer } from '../../../../src/storage/shard-server.ts';
 import { decodeSmallPut, encodeSmallPut } from '../../../../src/storage/shards/wire-format.ts';
-import { DiskNode } from '../../../support/disk-node.ts';
+import { DiskNode, WRITES as FILE_WRITES } from '../../../support/disk-node.ts';
 import { bytesOf, hashOf, keyOf, load, recordOf } from '../../../support/segment-stores.ts';
 import { until } from '../../../support/until.ts';
 
@@ -66,6 +67,10 @@ test('detection follows partitions and device-mapper, and does not trust virtual
   expect(await detect('pci/nvme0n1', solid)).toBe('ssd');
   expect(await detect('virtual/block/dm-0', solid, ['pci/sda/sda1'])).toBe('hdd');
   expect(await detect('virtual/block/dm-1', solid, ['virtual/block/dm-0', 'pci/nvme0n1'])).toBeUndefined();
+  expect(await detect('virtual/nvme-subsystem/nvme-subsys1/nvme1n1', solid)).toBe('ssd');
+  expect(await detect('pci/sdc', rotating)).toBe('hdd');
+  expect(await detect('virtual/block/md0', solid, ['pci/sda/sda1', 'pci/sdc'])).toBe('hdd');
+  expect(await detect('virtual/block/md0/md0p1', { partition: '1' })).toBe('hdd');
   expect(await detect('virtual/block/loop0', solid)).toBeUndefined();
   expect(await detect('pci/virtio2/block/vda', rotating)).toBeUndefined();
   expect(await detect('pci/sdb', { ...rotating, 'device/model': 'QEMU HARDDISK' })).toBeUndefined();
@@ -142,6 +147,30 @@ test('a disk with shards of a class keeps its kind, and drains only to that kind
   await expect(node.add(3, 'ssd')).rejects.toThrow('Add it without --kind');
   await node.add(3);
   expect(kinds()).toEqual(['ssd', 'ssd', 'hdd']);
+});
+
+test('the last disk of a kind turns read-only, and only the shards of no class go to another kind', async () => {
+  await start('hdd');
+  const golden = JSON.parse(await readFile('test/golden/storage-classes/object-v1.json', 'utf8'));
+  for (const [write, diskKind] of [[1], [2, 'hdd']] as const) {
+    const blobs = [{ ...golden.blobs[0], write: keyOf(write).writeId, diskKind }];
+    const record = Buffer.from(JSON.stringify({ bucket: 'id', key: 'key', record: { ...golden, blobs } }));
+    await node.store.putSmall({ ...shardOf(write, diskKind), record });
+  }
+  // Its embedded record cannot be decoded.
+  await put(3);
+  await node.add(2, 'ssd');
+  node.fail(1, 'EROFS', FILE_WRITES);
+  await until(async () => (await node.ask({})).moves[0]?.stuck_shards === 2, 20_000);
+  expect([1, 2, 3].map((write) => node.holders(keyOf(write)))).toEqual([[1, 2], [1], [1]]);
+});
+
+test('a disk is full when it refuses shards, which it does before it reaches the watermark', async () => {
+  node.plan.storeOptions = { watermarks: { nearFull: 0.15, full: 0.05 } };
+  node.spaces.set(node.path(1), { totalBytes: 1e8, availableBytes: 5e6 + BYTES / 2 });
+  await start('ssd');
+  await expect(put(1, 'ssd')).rejects.toMatchObject({ code: 'store-full' });
+  expect(kindSpace(node.disks, 'ssd')).toMatchObject({ active_disks: 1, full_disks: 1 });
 });
 
 test('with classes, only disks of one kind are balanced', async () => {
