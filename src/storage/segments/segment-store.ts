@@ -431,6 +431,8 @@ class SegmentStore implements DiskStore {
     for (let at = 0; at < keys.length; at += DELETE_KEYS_MAX) {
       removed += await this.#committer.delete(keys.slice(at, at + DELETE_KEYS_MAX));
     }
+    // No write reaches the disks of a storage class that overflows.
+    if (removed > 0 && this.#space.pressure !== 'none') this.#compactor.startUnderPressure();
     return removed;
   }
 

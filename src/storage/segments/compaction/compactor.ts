@@ -49,6 +49,7 @@ export class Compactor {
   #pass: Promise<CompactionReport> | undefined;
   readonly #task: Task;
   #nextPressurePassMs = -Infinity;
+  #isAskedUnderPressure = false;
 
   constructor(parts: CompactorParts) {
     this.#parts = parts;
@@ -61,7 +62,11 @@ export class Compactor {
       signal: this.#stopping.signal,
       everyMs: intervalMs,
       step: async () => {
+        const wasAsked = this.#isAskedUnderPressure;
+        this.#isAskedUnderPressure = false;
         await this.#sharedPass();
+        // One more pass follows, for the requests that come too soon to start their own.
+        return wasAsked ? Math.min(intervalMs, PRESSURE_INTERVAL_MS) : undefined;
       },
       onFailure: (reason, isStopping) => {
         if (!isStopping) parts.logger.error('compaction pass failed', { reason });
@@ -77,6 +82,7 @@ export class Compactor {
 
   /** Starts a pass because of disk pressure, at most once per PRESSURE_INTERVAL_MS. */
   startUnderPressure(): void {
+    this.#isAskedUnderPressure = true;
     const nowMs = this.#parts.clock.monotonicMs();
     if (nowMs < this.#nextPressurePassMs) return;
     this.#nextPressurePassMs = nowMs + PRESSURE_INTERVAL_MS;

@@ -239,6 +239,26 @@ describe('automatic compaction', () => {
     }, FAST_DISK);
   });
 
+  test('follows deletions on a disk that is nearly full, although nothing is written', async () => {
+    await inTemporaryDirectory(async (directory) => {
+      const files = new FaultyFiles();
+      files.space = { totalBytes: 1e12, availableBytes: 1e11 };
+      const watermarks = { nearFull: 0.15, full: 0.05 };
+      const compaction = { intervalMs: 0, bytesPerS: 1e9 };
+      const clock = new TestClock({ startMs: 1_000_000, speed: 50 });
+      const shards = await openStore(directory, { ...TEN, files, watermarks, compaction, clock });
+      await fill(shards, 0, 21);
+      // The passes that the writes have asked for end meanwhile.
+      await clock.sleep(25_000);
+      for (const first of [0, 10]) {
+        await shards.delete(keysOf(first, first + 1, first + 2, first + 3));
+        await until(async () => !(await segmentFiles(directory)).includes(`${1 + first / 10}.seg`), 20_000);
+      }
+      await expectShards(shards, [4, 9, 14, 20]);
+      await shards.close();
+    }, FAST_DISK);
+  }, 60_000);
+
   test('pauses between steps, and runs at full speed when it is requested', async () => {
     await inTemporaryDirectory(async (directory) => {
       // A step would be followed by a day of rest.
