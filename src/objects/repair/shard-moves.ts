@@ -9,8 +9,8 @@
 //   V3. Shards leave nodes that are draining or removed, and nodes and failure domains that hold more of the
 //       blob than they need to. A node that joined or gained weight receives only its share.
 //   V4. All nodes compute the same moves from the same record and ring, so they need no coordination.
-//   V5. Moves end: each one empties a leaving node, spreads the blob better, or reaches a preferred node
-//       without spreading it worse.
+//   V5. Moves end: each one empties a leaving node, relieves a node with more shards than disks, spreads the
+//       blob better, or reaches a preferred node without spreading it worse.
 //   V6. A blob that names a kind of disk moves within the ring of that kind, so its shards leave a node that
 //       has no such disk any more. They stay on a node whose kinds are not known.
 
@@ -18,7 +18,7 @@ import { createHash } from 'node:crypto';
 import type { BlobRecord, RingMember } from '../../contracts/records.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { slotsOf } from '../../storage/shards/placement.ts';
+import { nodeFailuresTolerated, slotsOf } from '../../storage/shards/placement.ts';
 import { homeNodeOf } from '../write/full-copy.ts';
 
 export interface MoveRing {
@@ -136,11 +136,20 @@ class MovePlan {
   spreadOverNodes(): void {
     for (const [index, from] of this.#unmoved(this.#load)) {
       const to = this.#load(from) > 1 ? this.#bestTarget() : undefined;
-      // A node with one disk accepts a second shard while the disk of another node has failed.
-      const sharesDisk = this.#load(from) > slotsOf(this.#members.get(from));
-      if (to !== undefined && this.#excess(this.#load, from, to) > (sharesDisk ? 0 : 1))
+      // It has drained a disk, or its only disk took a second shard while that of another node had failed.
+      const lacksDisk = this.#load(from) > slotsOf(this.#members.get(from));
+      if (to === undefined) continue;
+      const excess = this.#excess(this.#load, from, to);
+      if (excess > 1 || (lacksDisk && (excess > 0 || this.#keepsTolerance(index, to))))
         this.#nodes[index] = to;
     }
+  }
+
+  /** Whether the blob tolerates as many failed nodes after this further move as it does now. */
+  #keepsTolerance(index: number, to: NodeId): boolean {
+    const { nodes, m } = this.#blob;
+    const after = this.#nodes.map((node, at) => (at === index ? to : node));
+    return nodeFailuresTolerated(after, m) >= nodeFailuresTolerated(nodes, m);
   }
 
   spreadOverDomains(): void {

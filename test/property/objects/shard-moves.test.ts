@@ -203,3 +203,10 @@ test('two shards on the only disk of a node are separated when another node has 
   expect(isSpreading(blob, movesOf(blob, ring)[0], ring)).toBe(true);
   expect(settle(blob, ring).nodes).toEqual([1, 2, 1]);
 });
+
+test('the shard of a drained disk goes to an equally loaded node, unless fewer nodes could then fail', () => {
+  const blob = { ...blobOn([1, 1, 2, 2, 3, 3].map(nodeId), 0, 1), k: 4, m: 2 };
+  const ring = ringOf(2, [member(1), member(2, { disks: 3 }), member(3, { disks: 2 })]);
+  expect(movesOf(blob, ring)).toEqual([]);
+  expect(settle({ ...blob, k: 3, m: 3 }, ring).nodes).toEqual([1, 2, 2, 2, 3, 3]);
+});
