@@ -38,7 +38,7 @@ export class NodeComponents implements Components {
     this.#settings = settings;
     this.#runtime = runtime;
     const startsAlone = startAloneReader(resources.directory, runtime.clock);
-    this.#resources = { ...resources, endpoint: new S3Endpoint(gate), startsAlone };
+    this.#resources = { ...resources, endpoint: new S3Endpoint(gate, runtime.clock), startsAlone };
     this.#keys = keys;
   }
 

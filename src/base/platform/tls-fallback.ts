@@ -3,9 +3,9 @@
 
 import { Socket } from 'node:net';
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls';
+import type { Clock } from './clock.ts';
+import { limitHandshakes } from './handshake-timeout.ts';
 
-/** The same as in the core. */
-const HANDSHAKE_TIMEOUT_MS = 10_000;
 export const ALPN_PROTOCOLS = ['http/1.1', 'http/1.0'];
 /** For TLS 1.2: forward secrecy and authenticated encryption, the same suites as in the core. */
 const CIPHERS = 'ECDHE+AESGCM:ECDHE+CHACHA20';
@@ -30,14 +30,14 @@ export class TlsFallback {
   #whenDrained: () => void = () => {};
 
   /** Throws if the certificate cannot be used. */
-  constructor(certificate: Certificate, events: FallbackEvents) {
+  constructor(certificate: Certificate, clock: Clock, events: FallbackEvents) {
     this.#events = events;
     this.#server = createServer({
       ...secureContextOf(certificate),
       ALPNProtocols: ALPN_PROTOCOLS,
-      handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
       highWaterMark: HIGH_WATER_MARK_BYTES,
     });
+    limitHandshakes(this.#server, clock);
     this.#server.on('secureConnection', (socket) => events.secured(socket));
     this.#server.on('tlsClientError', (error, socket) => {
       events.failed(error, socket);

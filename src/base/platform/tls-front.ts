@@ -10,6 +10,7 @@ import { availableParallelism } from 'node:os';
 import { getSystemErrorName } from 'node:util';
 import { messageOf, systemCodeOf } from '../core/errors.ts';
 import { FrontEvent, HANDSHAKE_REASONS, nativeCore, type Front, type NativeCore } from '../native/addon.ts';
+import type { Clock } from './clock.ts';
 import type { Logger } from './log.ts';
 import { SecuredSocket } from './secured-socket.ts';
 import { TlsFallback } from './tls-fallback.ts';
@@ -42,6 +43,7 @@ export interface FrontOptions extends FrontCertificate {
   readonly assists?: boolean | undefined;
   /** The bytes that are sent to a client that does not begin with a TLS handshake. */
   readonly refusal: Buffer;
+  readonly clock: Clock;
   readonly logger: Logger;
   /** Called for every failed handshake, except for a client that closes without having sent a byte. */
   readonly onRefused: (failure: HandshakeFailure) => void;
@@ -71,7 +73,7 @@ export class TlsFront {
   constructor(core: NativeCore, ip: string, options: FrontOptions) {
     this.#core = core;
     this.#options = options;
-    this.#fallback = new TlsFallback(options, {
+    this.#fallback = new TlsFallback(options, options.clock, {
       secured: (socket) => this.onSocket(socket),
       failed: (error, socket) => options.onRefused(handshakeFailureOf(error, socket)),
       closed: () => core.frontRelease(this.#front),

@@ -21,6 +21,7 @@ import type { S3Client } from '../../s3/gateway/s3-client.ts';
 import type { Site } from '../../s3/gateway/operation.ts';
 import type { WorkerPool } from '../../s3/gateway-workers/worker-pool.ts';
 import { nativeCore } from '../../base/native/addon.ts';
+import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { PressureGauge } from '../../base/platform/pressure.ts';
 import { descriptorsLimit } from '../../base/platform/process-usage.ts';
@@ -77,13 +78,15 @@ export class S3Endpoint {
   readonly gate: RequestGate;
   /** While this is true, stopping the gateway leaves the listeners open. */
   isRestarting = false;
+  readonly #clock: Clock;
   #open: (RunningGateway & { readonly gateway: Gateway }) | undefined;
   #workers: WorkerPool | undefined;
   #waiting: string | undefined;
   #closeWaitingListener: (() => Promise<void>) | undefined;
 
-  constructor(gate: RequestGate) {
+  constructor(gate: RequestGate, clock: Clock) {
     this.gate = gate;
+    this.#clock = clock;
   }
 
   /** Until the next `serve`, the node is not ready for this reason. */
@@ -98,6 +101,7 @@ export class S3Endpoint {
       ...at,
       tls,
       reason: () => this.#waiting ?? reason,
+      clock: this.#clock,
     });
   }
 

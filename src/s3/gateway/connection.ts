@@ -8,7 +8,7 @@
 
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { Clock, Timer } from '../../base/platform/clock.ts';
+import { lagFree, type Clock, type Timer } from '../../base/platform/clock.ts';
 
 /** Each may hold a body of up to REQUEST_BUFFER_BYTES_MAX. */
 const READ_AHEAD_REQUESTS = 4;
@@ -17,11 +17,14 @@ const WAITING_REQUESTS_MAX = 2048;
 /** Most replies begin sooner, so a half-closed client rarely sees a probe. */
 const FIRST_PROBE_MS = 2_000;
 const NEXT_PROBE_MS = 1_000;
+/** The time in which a process that was paused or stalled reads the input that has arrived meanwhile. */
+const TIMEOUT_GRACE_MS = 1_000;
 
 export class Connection {
   readonly #socket: Socket;
   readonly #clock: Clock;
   #running: ServerResponse | undefined;
+  #requests = 0;
   #waiting = 0;
   #isEnding = false;
   #probe: Timer | undefined;
@@ -50,6 +53,7 @@ export class Connection {
 
   /** Calls the handler when it is this request's turn; never, if the connection ends first. */
   serve(request: IncomingMessage, response: ServerResponse, handler: RequestListener): void {
+    this.#requests += 1;
     // Node.js gives a response the socket when all earlier responses are sent.
     if (response.socket !== null) {
       this.#start(request, response, handler);
@@ -65,6 +69,25 @@ export class Connection {
       this.#socket.setTimeout(0);
       if (this.#waiting === READ_AHEAD_REQUESTS - 1) this.#socket.resume();
       this.#start(request, response, handler);
+    });
+  }
+
+  /**
+   * The timeouts of Node.js also count the time in which this process was stalled, and fire before it reads
+   * what the client sent meanwhile. This calls `expire` only if no request turns up within a grace period.
+   */
+  confirmTimeout(expire: () => void): void {
+    const requests = this.#requests;
+    lagFree(this.#clock).after(TIMEOUT_GRACE_MS, () => {
+      if (this.#requests === requests) expire();
+    });
+  }
+
+  /** Handles the socket's timeout: between requests, or while the end of a reply waits for the client. */
+  closeIfIdle(): void {
+    const running = this.#running;
+    this.confirmTimeout(() => {
+      if (this.#running === running) this.#socket.destroy();
     });
   }
 

@@ -12,7 +12,6 @@ import { systemCodeOf } from '../../base/core/errors.ts';
 import { HTTP_HEAD_BYTES_MAX, REQUEST_BUFFER_BYTES_MAX } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import type { Logger } from '../../base/platform/log.ts';
 import { ALPN_PROTOCOLS, secureContextOf } from '../../base/platform/tls-fallback.ts';
 import {
   handshakeFailureOf,
@@ -90,7 +89,7 @@ export class Listener {
     const connectionsMax = options.connectionsMax ?? CONNECTIONS_MAX;
     const onRefused = (failure: HandshakeFailure): void =>
       context.handshakeFailures?.record(failure, options.tls?.minVersion !== 'TLSv1.3');
-    const front = await frontFor(options, connectionsMax, context.logger, onRefused);
+    const front = await frontFor(options, connectionsMax, context, onRefused);
     const server = serverFor(front === undefined ? options.tls : undefined, context);
     server.maxConnections = connectionsMax;
     // Otherwise Node.js drops the reply when a client closes its sending half.
@@ -108,10 +107,14 @@ export class Listener {
     const unparsed = new UnparsedRequests(context.logger, context.clock);
     server.on('clientError', (error: Error, socket: Socket) => {
       const connection = sockets.connectionOf(socket);
-      if (connection?.isHeld === true && systemCodeOf(error) === 'ERR_HTTP_REQUEST_TIMEOUT') return;
-      if (connection?.isBusy === true) socket.destroy();
-      else unparsed.refuse(error, socket);
+      const refuse = (): void => {
+        if (connection?.isBusy === true) socket.destroy();
+        else unparsed.refuse(error, socket);
+      };
+      if (connection === undefined || systemCodeOf(error) !== 'ERR_HTTP_REQUEST_TIMEOUT') refuse();
+      else if (!connection.isHeld) connection.confirmTimeout(refuse);
     });
+    server.on('timeout', (socket: Socket) => sockets.connectionOf(socket)?.closeIfIdle());
     server.on('drop', (client?: { readonly remoteAddress?: string }) => {
       context.handshakeFailures?.recordConnectionLimit(client?.remoteAddress);
     });
@@ -208,7 +211,7 @@ function connectionEventOf(server: Server): 'secureConnection' | 'connection' {
 async function frontFor(
   { tls, host, port, openFront }: ListenOptions,
   connectionsMax: number,
-  logger: Logger,
+  { clock, logger }: ListenerContext,
   onRefused: FrontOptions['onRefused'],
 ): Promise<ListenerFront | undefined> {
   assert(tls !== undefined || openFront === undefined, 'a front has a certificate');
@@ -220,6 +223,7 @@ async function frontFor(
     port,
     connectionsMax,
     refusal,
+    clock,
     logger,
     onRefused,
   });

@@ -9,11 +9,11 @@ import type { Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { type S3ErrorCode, S3_ERRORS } from '../../contracts/s3-errors.ts';
 import { systemCodeOf } from '../../base/core/errors.ts';
-import { lagFree, type Clock, type Timer } from '../../base/platform/clock.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import { limitHandshakes } from '../../base/platform/handshake-timeout.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { escapeXml } from './xml.ts';
 
-const HANDSHAKE_TIMEOUT_MS = 10_000;
 /** For each reason, so that a flood of malformed requests does not flood the log. */
 const WARNING_INTERVAL_MS = 1_000;
 /** OpenSSL's error codes for input that is not TLS. It recognizes only some HTTP methods. */
@@ -60,35 +60,13 @@ export class UnparsedRequests {
 /**
  * Limits the time of a TLS handshake, and answers plain HTTP with an error that explains the mistake. Without
  * that answer, curl would report an empty reply and the AWS CLI would retry silently.
- *
- * The timeout of Node.js is left at its default of two minutes, because it also counts the time in which this
- * process was too busy to read the client's bytes.
  */
 export function watchHandshakes(server: TlsServer, clock: Clock): void {
-  const handshakes = new Map<string, { readonly socket: Socket; readonly timer: Timer }>();
-  const forget = (peer: string): void => {
-    handshakes.get(peer)?.timer.cancel();
-    handshakes.delete(peer);
-  };
-  server.on('connection', (socket: Socket) => {
-    const peer = peerOf(socket);
-    forget(peer);
-    const timer = lagFree(clock).after(HANDSHAKE_TIMEOUT_MS, () => socket.destroy(handshakeTimeout()));
-    handshakes.set(peer, { socket, timer });
-    socket.once('close', () => forget(peer));
-    // The client may hang up before the answer; nothing else is written to this socket.
-    socket.on('error', () => forget(peer));
-  });
-  server.on('secureConnection', (socket) => forget(peerOf(socket)));
+  const tcpSocketOf = limitHandshakes(server, clock);
   // This runs before the socket under the failed handshake is closed, so that it takes one more write.
   server.prependListener('tlsClientError', (error, socket) => {
-    if (NOT_TLS.includes(systemCodeOf(error) ?? ''))
-      handshakes.get(peerOf(socket))?.socket.end(PLAIN_REFUSAL);
+    if (NOT_TLS.includes(systemCodeOf(error) ?? '')) tcpSocketOf(socket)?.end(PLAIN_REFUSAL);
   });
-}
-
-function handshakeTimeout(): Error {
-  return Object.assign(new Error('TLS handshake timeout'), { code: 'ERR_TLS_HANDSHAKE_TIMEOUT' });
 }
 
 /** A whole HTTP reply, after which the connection ends. */
@@ -96,9 +74,4 @@ function rawRefusal(code: S3ErrorCode, message: string = S3_ERRORS[code].message
   const body = `<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>${code}</Code><Message>${escapeXml(message)}</Message></Error>`;
   const headers = `Content-Type: application/xml\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close`;
   return `HTTP/1.1 ${S3_ERRORS[code].status} Bad Request\r\n${headers}\r\n\r\n${body}`;
-}
-
-/** One client port may be connected to several addresses of a listener. */
-function peerOf({ remoteAddress, remotePort, localAddress }: Socket): string {
-  return [remoteAddress, remotePort, localAddress].join(' ');
 }

@@ -4,12 +4,14 @@
 import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import { createServer as createSecureServer, type ServerOptions } from 'node:https';
+import type { Socket } from 'node:net';
+import { lagFree, type Clock } from '../../base/platform/clock.ts';
 import { isAnonymousRead, MINIO_PROBES } from './node-routes.ts';
 import { refuseAsWaiting } from './request-gate.ts';
 
 /** Every connection carries one request. */
 const CONNECTIONS_MAX = 256;
-const IDLE_TIMEOUT_MS = 5_000;
+const CONNECTION_LIFETIME_MS = 10_000;
 
 export interface WaitingListenerOptions {
   readonly host: string;
@@ -17,11 +19,12 @@ export interface WaitingListenerOptions {
   /** Absent: plain HTTP. */
   readonly tls: Pick<ServerOptions, 'cert' | 'key' | 'minVersion'> | undefined;
   readonly reason: () => string;
+  readonly clock: Clock;
 }
 
 /** Resolves with the function that closes the listener. */
 export async function listenWhileWaiting(options: WaitingListenerOptions): Promise<() => Promise<void>> {
-  const { host, port, tls, reason } = options;
+  const { host, port, tls, reason, clock } = options;
   const answer: RequestListener = (request, response) => {
     const { url } = request;
     const isLiveProbe = url === '/-/healthz' || (url === MINIO_PROBES.live && isAnonymousRead(request));
@@ -30,16 +33,21 @@ export async function listenWhileWaiting(options: WaitingListenerOptions): Promi
     else if (url === '/-/readyz') response.writeHead(503, headers).end(`${reason()}\n`);
     else refuseAsWaiting(response);
   };
-  const server: Server =
-    tls === undefined
-      ? createServer(answer)
-      : createSecureServer({ ...tls, handshakeTimeout: IDLE_TIMEOUT_MS }, answer);
+  const server: Server = tls === undefined ? createServer(answer) : createSecureServer(tls, answer);
   server.maxConnections = CONNECTIONS_MAX;
-  server.timeout = IDLE_TIMEOUT_MS;
+  const sockets = new Set<Socket>();
+  server.on('connection', (socket) => {
+    const timer = lagFree(clock).after(CONNECTION_LIFETIME_MS, () => socket.destroy());
+    sockets.add(socket);
+    socket.once('close', () => {
+      timer.cancel();
+      sockets.delete(socket);
+    });
+  });
   await once(server.listen({ host, port, exclusive: true }), 'listening');
   return async () => {
     const closed = once(server.close(), 'close');
-    server.closeAllConnections();
+    for (const socket of sockets) socket.destroy();
     await closed;
   };
 }

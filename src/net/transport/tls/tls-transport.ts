@@ -20,6 +20,7 @@ import { assert } from '../../../base/core/assert.ts';
 import { messageOf, PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import { PEER_OPEN_TIMEOUT_MS, TRANSPORT_SOCKETS_MAX } from '../../../base/core/limits.ts';
 import { lagFree } from '../../../base/platform/clock.ts';
+import { limitHandshakes } from '../../../base/platform/handshake-timeout.ts';
 import { REFUSAL } from '../framing/frame.ts';
 import { ChannelAcceptor, listenerClosed } from '../framing/channel-acceptor.ts';
 import { ChannelPool } from '../framing/channel-pool.ts';
@@ -62,7 +63,8 @@ export class TlsTransport implements Transport {
   }
 
   async listen(address: PeerAddress, onStream: StreamHandler): Promise<TransportListener> {
-    const server = createServer({ ...(await this.#tlsOptions()), handshakeTimeout: PEER_OPEN_TIMEOUT_MS });
+    const server = createServer(await this.#tlsOptions());
+    limitHandshakes(server, this.#options.clock);
     server.maxConnections = INCOMING_SOCKETS_MAX;
     await listening(server, address);
     const acceptor = new ChannelAcceptor({ ...this.#options, onStream });

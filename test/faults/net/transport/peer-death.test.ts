@@ -3,13 +3,17 @@
 import { describe, expect, test } from '@jest/globals';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { createServer, type AddressInfo, type Socket } from 'node:net';
+import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { PipeNetwork } from '../../../support/pipe-transport.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { createTransport } from '../../../../src/net/transport/create-transport.ts';
 import { generateNodeKey } from '../../../../src/net/transport/node-key.ts';
 import type { TransportStream } from '../../../../src/net/transport/transport.ts';
 import { newTransport } from '../../../support/transport-pair.ts';
 import { spawnEcho, spawnVisit } from '../../../support/transport-child.ts';
 import { underLoad } from '../../../support/load.ts';
+import { TestClock } from '../../../support/test-clock.ts';
+import { until } from '../../../support/until.ts';
 
 const HERE = '127.0.0.1';
 const BOUNDS_MS = [
@@ -67,6 +71,19 @@ test('a TLS dial to a peer that accepts and stays silent times out', async () =>
   for (const socket of sockets) socket.destroy();
   mute.close();
   await client.close();
+});
+
+test('a TLS listener closes a connection that never starts its handshake', async () => {
+  const runtime = { clock: new TestClock({ speed: 100 }), logger: silentLogger };
+  const identity = { nodeKey: generateNodeKey(), membership: () => true };
+  const server = createTransport({ ...runtime, ...identity, kind: 'tls' });
+  const { port } = await server.listen({ host: HERE, port: 0 }, () => undefined);
+  const socket = connect(port, HERE).resume();
+  try {
+    await expect(until(() => socket.destroyed, 20_000)).resolves.toBeUndefined();
+  } finally {
+    await server.close();
+  }
 });
 
 test('a QUIC listener survives garbage and handshakes that are never finished', async () => {

@@ -198,7 +198,7 @@ async function withFront(options, work) {
   const front = await openTlsFront({
     ...certificates.second,
     ...at,
-    logger: silentLogger,
+    ...context,
     onRefused,
     ...options,
   });

@@ -79,7 +79,13 @@ export async function openPeerSurvey(
       return (await Promise.all([named, service === undefined ? [] : probeService(service)])).flat();
     },
     answer: (reason) =>
-      listenWhileWaiting({ host: address, port, tls, reason: () => `${EMPTY_VOLUME}: ${reason()}` }),
+      listenWhileWaiting({
+        host: address,
+        port,
+        tls,
+        clock: runtime.clock,
+        reason: () => `${EMPTY_VOLUME}: ${reason()}`,
+      }),
   };
 }
 

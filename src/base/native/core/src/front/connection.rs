@@ -17,6 +17,7 @@ use rustls::ProtocolVersion;
 
 use super::buffers::{limit_unsent, set_send_buffer, BufferSize, Unmerged};
 use super::failure::{is_closed, needs_openssl, Failure, Reason};
+use super::time_limit::TimeLimit;
 use crate::panics::{contain, Site};
 
 /// The most that is read or encrypted at once.
@@ -220,7 +221,7 @@ pub struct Connection {
     has_parted: bool,
     /// So was JavaScript.
     has_passed_end: bool,
-    deadline: Option<Instant>,
+    time_limit: Option<TimeLimit>,
     /// Bytes since the client began its last request.
     exchange: usize,
     has_replied: bool,
@@ -256,7 +257,7 @@ impl Connection {
             has_closed_tls: false,
             has_parted: false,
             has_passed_end: false,
-            deadline: Some(now + HANDSHAKE_TIME),
+            time_limit: Some(TimeLimit::new(HANDSHAKE_TIME, now)),
             exchange: 0,
             has_replied: false,
             light: LIGHT_EXCHANGES,
@@ -338,8 +339,8 @@ impl Connection {
         retries
     }
 
-    pub fn is_late(&self, now: Instant) -> bool {
-        self.deadline.is_some_and(|deadline| deadline < now)
+    pub fn is_late(&mut self, now: Instant) -> bool {
+        self.time_limit.as_mut().is_some_and(|limit| limit.has_expired(now))
     }
 
     /// Moves what can be moved, for a while. Err: the client is gone, or speaks no TLS that we know.
@@ -348,7 +349,7 @@ impl Connection {
             // In this order: who has heard of the end of JavaScript finds what it lent before.
             let mut has_moved = self.flush()? | self.hear_node() | self.reply(memory, line)?;
             if has_moved && self.node.has_ended && !self.has_parted {
-                self.deadline = Some(now + FLUSH_TIME);
+                self.time_limit = Some(TimeLimit::new(FLUSH_TIME, now));
             }
             if self.client.can_read && !self.client.has_ended && self.to_node.is_empty() {
                 has_moved |= self.receive(memory, line, now)?;
@@ -424,7 +425,7 @@ impl Connection {
             let socket = line.admit(self.peer, self.tls.protocol_version())?;
             set_send_buffer(socket.as_raw_fd(), self.inbound.bytes());
             self.socket = Some(socket);
-            self.deadline = None;
+            self.time_limit = None;
         }
         if let Some(socket) = &mut self.socket {
             if let Some(bytes) = self.inbound.count(count, now) {
@@ -608,11 +609,11 @@ impl Connection {
                     traffic.queue_close_notify(sealed).map_err(Failure::internal)
                 })?;
             }
-            self.deadline = Some(now + FLUSH_TIME);
+            self.time_limit = Some(TimeLimit::new(FLUSH_TIME, now));
         }
         if self.has_closed_tls && self.to_client.is_empty() && !self.has_parted {
             self.has_parted = true;
-            self.deadline = Some(now + LINGER_TIME);
+            self.time_limit = Some(TimeLimit::new(LINGER_TIME, now));
             self.tcp.shutdown(Shutdown::Write)?;
         }
         Ok(())

@@ -8,6 +8,7 @@ mod buffers;
 mod connection;
 mod failure;
 mod line;
+mod time_limit;
 mod worker;
 
 use std::collections::HashMap;
