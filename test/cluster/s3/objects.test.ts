@@ -19,6 +19,8 @@ import { isVerifiable, longBody, sha256Of, verifiableBytes } from '../../support
 const KIB = 1024;
 const MIB = 1024 * KIB;
 const Bucket = 'objects';
+/** The pool size of `cluster.s3`. */
+const CONNECTIONS_PER_CLIENT = 64;
 
 let cluster: TestCluster;
 let clients: S3Client[];
@@ -127,8 +129,23 @@ describe('keys are opaque', () => {
   });
 });
 
+/**
+ * Fills the client's pool, one handshake at a time. If a burst of requests opens the connections instead, this
+ * process needs over a second of CPU time before it finishes their handshakes. On a busy machine that takes
+ * longer than the 10 s that a node allows.
+ */
+async function openConnections(client: S3Client): Promise<void> {
+  await put(client, 'held', Buffer.alloc(1));
+  const request = new GetObjectCommand({ Bucket, Key: 'held', Range: 'bytes=0-0' });
+  // A reply occupies its connection until its body is read.
+  const replies = [];
+  while (replies.length < CONNECTIONS_PER_CLIENT) replies.push(await client.send(request));
+  await Promise.all(replies.map(({ Body }) => Body!.transformToByteArray()));
+}
+
 test('300 writes at once, then 300 reads at once, through three gateways', async () => {
   const bodies = Array.from({ length: 300 }, (_, n) => verifiableBytes(1000 * (1 + (n % 100))));
+  await Promise.all(clients.map(openConnections));
   await Promise.all(bodies.map((body, n) => put(at(1 + n), `many/${n}`, body)));
   const read = await Promise.all(bodies.map((_, n) => get(at(2 + n), `many/${n}`)));
   expect(read.every((bytes, n) => bytes.equals(bodies[n]!))).toBe(true);
