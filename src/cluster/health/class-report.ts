@@ -2,7 +2,7 @@
 // that stored and new objects tolerate.
 //
 // The repair sweep sees blobs, not classes. A blob counts for the classes that have its kind of disk and its
-// parity. One that fits no class, because it has yet to move, counts for every class. Every blob counts for a
+// code. One that fits no class, because it has yet to move, counts for every class. Every blob counts for a
 // pending class, whose objects may have any layout.
 
 import type { DiskKind } from '../../base/core/disk-kind.ts';
@@ -58,8 +58,8 @@ export function classStatusesOf(
   });
 }
 
-function fits(group: GroupProtection, { diskKind, m }: ClassLayout): boolean {
-  return group.diskKind === diskKind && group.m === m;
+function fits(group: GroupProtection, { diskKind, k, m }: ClassLayout): boolean {
+  return group.diskKind === diskKind && (group.k ?? k) === k && group.m === m;
 }
 
 /** Objects written since the sweep have the code of their class. */

@@ -269,7 +269,12 @@ function hasSharedFileSystem({ disks = [], capacity_bytes: capacity = Infinity }
 function writeLimits(reads: number | undefined, statuses: readonly Status[]): readonly string[] {
   const writes = lowest(statuses.map(({ write_failures_tolerated: count }) => count));
   if (writes === undefined || reads === undefined || writes >= reads) return [];
-  return [`With ${counted(writes + 1, 'node')} down, reads continue but writes fail (write_floor).`];
+  const classes = statuses.flatMap(({ storage_classes: all = [] }) => all);
+  const names = new Set(
+    classes.filter((one) => one.write_failures_tolerated === writes).map(({ name }) => name),
+  );
+  const failing = names.size === 0 ? 'writes' : `writes to ${[...names].join(', ')}`;
+  return [`With ${counted(writes + 1, 'node')} down, reads continue but ${failing} fail (write_floor).`];
 }
 
 function sentencesOf(states: readonly ShardState[], kind: keyof ShardState): readonly string[] {

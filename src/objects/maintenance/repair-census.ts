@@ -8,9 +8,11 @@ import { shapeOf } from '../read/read-plan.ts';
 import type { MoveRing, ShardMove } from '../repair/shard-moves.ts';
 import { nodeFailuresTolerated } from '../../storage/shards/placement.ts';
 
-/** The weakest of the blobs that have one kind of disk and one parity. */
+/** The weakest of the blobs that have one kind of disk and one code. */
 export interface GroupProtection {
   readonly diskKind: DiskKind | undefined;
+  /** Undefined for keys that are stored as full copies, which every class may have. */
+  readonly k: number | undefined;
   readonly m: number;
   lowestParity: number;
   /** The fewest node failures that any of them tolerates. */
@@ -81,9 +83,11 @@ export class ProtectionCensus {
       if (domains.filter((other) => other === domain).length > blob.m) this.#criticalDomains.add(domain);
   }
 
-  #groupOf({ diskKind, m }: BlobRecord): GroupProtection {
-    for (const group of this.#groups) if (group.m === m && group.diskKind === diskKind) return group;
-    const added = { diskKind, m, lowestParity: m, nodeFailures: m };
+  #groupOf({ diskKind, fullCopy, k: dataShards, m }: BlobRecord): GroupProtection {
+    const k = fullCopy === true ? undefined : dataShards;
+    for (const group of this.#groups)
+      if (group.k === k && group.m === m && group.diskKind === diskKind) return group;
+    const added = { diskKind, k, m, lowestParity: m, nodeFailures: m };
     this.#groups.push(added);
     return added;
   }

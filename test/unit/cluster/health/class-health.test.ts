@@ -126,6 +126,17 @@ test('a stored blob lowers its own class, or every class if it fits none', () =>
   expect(earlier.unprotected_objects).toBe(true);
 });
 
+test('classes with the same disks and parity are told apart by their code', () => {
+  const classes = [STANDARD, COLD, { ...COPIES, name: 'GLACIER_IR' }];
+  const blobs = [{ k: 4, m: 1, diskKind: 'hdd', nodes: [1, 1, 2, 3, 4] }];
+  expect(figures(verdict({ classes, blobs }), 'failures_tolerated')).toEqual([2, 0, 1]);
+});
+
+test('the verdict names the classes whose writes fail first', () => {
+  const { reasons } = verdict({ classes: [STANDARD, { ...COLD, code: { k: 1, m: 2 } }] });
+  expect(reasons).toContain('With 2 nodes down, reads continue but writes to STANDARD fail (write_floor).');
+});
+
 test('a class that is defined without parity does not keep a restart waiting', () => {
   const classes = [STANDARD, { ...COLD, code: { k: 1, m: 0 } }];
   const health = verdict({ classes, blobs: [{ k: 1, m: 0, diskKind: 'hdd', nodes: [1] }] });
