@@ -3,6 +3,7 @@
 import { bytesText } from '../../../base/core/amounts.ts';
 import { present } from '../../../base/core/assert.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
+import { isS3Error } from '../../../contracts/s3-errors.ts';
 import type { Environment } from '../../../net/client/index.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, notFound, report } from '../command.ts';
@@ -80,7 +81,7 @@ async function classTotals(calls: NodeCalls, buckets: readonly Row[]): Promise<r
   const totals = new Map<string, ClassTotal>();
   for (const { bucket } of buckets) {
     for (let next: Counted['next'] = {}; next !== undefined;) {
-      const reply: Page = await calls.askAny('AdminUsage', { bucket, count_classes: next });
+      const reply: Page = await calls.askAny('AdminUsage', { bucket, count_classes: next }).catch(explain);
       const page = present(reply.counted_classes, 'the totals that were asked for');
       for (const { name, objects, bytes } of page.classes) {
         const before = totals.get(name) ?? { objects: 0, bytes: 0 };
@@ -90,6 +91,15 @@ async function classTotals(calls: NodeCalls, buckets: readonly Row[]): Promise<r
     }
   }
   return [...totals.values()].sort((a, b) => b.bytes - a.bytes);
+}
+
+/** A node of an earlier release refuses the member `count_classes`. */
+function explain(error: Error): never {
+  if (!isS3Error(error.cause) || error.cause.code !== 'ValidationError') throw error;
+  throw misuse(
+    'a node of an earlier release answered, which cannot count by class. Upgrade every node.',
+    error,
+  );
 }
 
 export function quota(input: Input<'quota'>): Promise<number> {
