@@ -38,6 +38,7 @@ export class Deployment {
   readonly mountPoints = mkdtempSync(join(OTHER_FILE_SYSTEM, 'predastore-disks-'));
   ledger = new Ledger();
   hasSecondClass = false;
+  #classCopies: number | undefined;
   readonly #machines: Machines;
 
   constructor(machines: Machines) {
@@ -66,7 +67,8 @@ export class Deployment {
     if (hasSecondDisk) this.disks.push(await this.#addDisk());
     await this.health();
     if (code !== '1+0') await this.run(first, `predastore rs set ${code} --wait`);
-    if (classCopies !== undefined && release === undefined) await this.#defineSecondClass(classCopies);
+    this.#classCopies = classCopies;
+    if (release === undefined) await this.defineSecondClass();
     for (const machine of this.members) cpSync(machine.configDir, this.#saved(machine), { recursive: true });
     this.ledger = await Ledger.begin(first);
   }
@@ -220,7 +222,10 @@ export class Deployment {
     return isCaughtUp && !moves && members?.length >= ([0, 1, 1, 3, 3, 5][this.members.length] ?? 5);
   }
 
-  async #defineSecondClass(copies: number): Promise<void> {
+  /** Does nothing unless the shape has one. */
+  async defineSecondClass(): Promise<void> {
+    const copies = this.#classCopies;
+    if (copies === undefined) return;
     this.hasSecondClass = true;
     await this.#setDiskKinds(this.members);
     await this.#insist(this.first, `predastore class set ${SECOND_CLASS} --kind hdd --copies ${copies}`);

@@ -8,7 +8,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
-import { PutObjectCommand } from '@aws-sdk/client-s3';
+import { PutObjectCommand, RenameObjectCommand } from '@aws-sdk/client-s3';
 import { expect } from '@jest/globals';
 import type { Machine } from '../machines.ts';
 import { until } from '../until.ts';
@@ -147,6 +147,9 @@ export async function allMetadataIsLost(site: Deployment, verdict): Promise<void
   for (const size of [100, 200_000])
     await site.ledger.put(site.first.s3(5), `later-${size}`, randomBytes(size));
   await site.ledger.put(site.first.s3(5), 'later-second-class', randomBytes(70_000), SECOND_CLASS);
+  for (const key of ['appended', 'later-second-class'])
+    await site.ledger.append(site.first.s3(5), key, randomBytes(70_000));
+  await site.ledger.rename(site.first.s3(5), 'renamed-1', 'later-name');
   await site.health();
   for (const machine of site.members) {
     await machine.kill();
@@ -155,6 +158,10 @@ export async function allMetadataIsLost(site: Deployment, verdict): Promise<void
   }
   await site.recover(site.members);
   await site.untilOrphansAreJudged();
+  // Unless a mirror or a further backup has the rename, it is undone. The object must have exactly one name.
+  const findings = await site.ledger.check(site.first.s3(5));
+  if (findings.some(({ Key, outcome }) => Key === 'later-name' && outcome === 'missing'))
+    site.ledger.noteRename('later-name', 'renamed-1');
   await site.expectIntact();
   if (site.hasSecondClass) await expectClassesKept(site);
   await site.acceptOrphans();
@@ -275,6 +282,7 @@ export async function upgradeIsRolledBack(site: Deployment, verdict): Promise<vo
         const isMixed = site.members.some((other) => other.release !== undefined);
         if (isMixed && release === undefined)
           expect((await machine.predastore('upgrade', 'finalize')).code).not.toBe(0);
+        if (release === undefined && machine === site.first) await expectNewFeaturesRefused(site);
       }
       await site.ledger.write(site.first.s3(5));
       await site.expectIntact([site.first]);
@@ -285,5 +293,38 @@ export async function upgradeIsRolledBack(site: Deployment, verdict): Promise<vo
     await Promise.all(writers);
   }
   expect(acknowledged).toBeGreaterThan(site.members.length);
+  await useNewFeaturesOnOldData(site);
   await site.expectRecovered(verdict);
+}
+
+/** The first machine runs this release, and the upgrade is not finalized. No release may change an object. */
+export async function expectNewFeaturesRefused(site: Deployment): Promise<void> {
+  for (const command of [`class set ${SECOND_CLASS} --kind hdd --copies 1`, 'disk set 1 --kind hdd']) {
+    const { code, stderr } = await site.first.predastore(...command.split(' '));
+    expect({ code, stderr }).toEqual({ code: 2, stderr: expect.stringContaining('upgrade finalize') });
+  }
+  const at = { Bucket: PLAIN, Key: 'round-1/100' };
+  const requests = [
+    new PutObjectCommand({ ...at, Body: 'more', WriteOffsetBytes: 100 }),
+    new RenameObjectCommand({ ...at, RenameSource: `${PLAIN}/round-1/5000` }),
+  ];
+  for (const machine of site.members) {
+    const name = machine.release === undefined ? 'InvalidRequest' : 'NotImplemented';
+    for (const request of requests) await expect(machine.s3(5).send(request)).rejects.toMatchObject({ name });
+  }
+  await site.expectIntact([site.first]);
+}
+
+/** The upgrade has just been finalized. */
+export async function useNewFeaturesOnOldData(site: Deployment): Promise<void> {
+  const { ledger, first } = site;
+  const isFinalized = ({ status }) => status?.cluster_version !== undefined;
+  await until(async () => (await first.json('status')).nodes.every(isFinalized), WAIT_MS);
+  ledger.isFinalized = true;
+  await site.defineSecondClass();
+  for (const key of ['multipart', 'second-class-1']) {
+    await ledger.append(first.s3(5), key, randomBytes(1000));
+    await ledger.rename(first.s3(5), key, `old-${key}`);
+  }
+  if (site.hasSecondClass) await site.run(first, `predastore class apply ${SECOND_CLASS} --wait`);
 }

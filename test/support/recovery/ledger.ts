@@ -16,6 +16,8 @@ export interface Entry {
   readonly at: { Bucket: string; Key: string; VersionId?: string };
   /** Undefined: the object was deleted. */
   readonly body: Buffer | undefined;
+  /** Absent: STANDARD. */
+  readonly storageClass?: string | undefined;
 }
 
 /** `missing` and `wrong` are wrong answers. `unreadable` is an error, which claims nothing. */
@@ -24,11 +26,11 @@ export type Finding = Entry['at'] & { outcome: 'missing' | 'wrong' | 'unreadable
 export class Ledger {
   readonly #entries: Map<string, Entry>;
   #round: number;
-  /** False for a cluster that an earlier release has set up. */
-  readonly #renamesAndAppends: boolean;
+  /** Renames and appends are left out until then. */
+  isFinalized: boolean;
 
-  constructor(entries: Iterable<[string, Entry]> = [], round = 0, renamesAndAppends = true) {
-    this.#renamesAndAppends = renamesAndAppends;
+  constructor(entries: Iterable<[string, Entry]> = [], round = 0, isFinalized = true) {
+    this.isFinalized = isFinalized;
     this.#entries = new Map(entries);
     this.#round = round;
   }
@@ -42,18 +44,18 @@ export class Ledger {
     await ledger.#uploadInParts(s3);
     await ledger.write(s3);
     await machine.json('snapshot', 'create', '--bucket', PLAIN);
-    for (const { at, body } of [...ledger.#entries.values()])
-      if (at.Bucket === PLAIN) ledger.note({ ...at, Bucket: `${PLAIN}-snap-1-s3alias` }, body);
+    for (const { at, body, storageClass } of [...ledger.#entries.values()])
+      if (at.Bucket === PLAIN) ledger.note({ ...at, Bucket: `${PLAIN}-snap-1-s3alias` }, body, storageClass);
     return ledger;
   }
 
   /** The state that a backup taken now holds. */
   copy(): Ledger {
-    return new Ledger(this.#entries, this.#round, this.#renamesAndAppends);
+    return new Ledger(this.#entries, this.#round, this.isFinalized);
   }
 
-  note(at: Entry['at'], body: Buffer | undefined): void {
-    this.#entries.set(nameOf(at), { at, body });
+  note(at: Entry['at'], body: Buffer | undefined, storageClass?: string): void {
+    this.#entries.set(nameOf(at), { at, body, storageClass });
   }
 
   /** New objects, an overwrite, a deletion, a new version, two storage classes, a rename and an append. */
@@ -70,14 +72,33 @@ export class Ledger {
     this.note(at, Body);
     await this.put(s3, `second-class-${this.#round}`, randomBytes(70_000), SECOND_CLASS);
     await this.#changeClass(s3, `moved-${this.#round}`);
-    if (!this.#renamesAndAppends) return;
-    await this.#rename(s3, `staged-${this.#round}`, `renamed-${this.#round}`);
-    for (const size of [100, 70_000]) await this.#append(s3, 'appended', randomBytes(size));
+    if (!this.isFinalized) return;
+    await this.put(s3, `staged-${this.#round}`, randomBytes(70_000), SECOND_CLASS);
+    await this.rename(s3, `staged-${this.#round}`, `renamed-${this.#round}`);
+    for (const size of [100, 70_000]) await this.append(s3, 'appended', randomBytes(size));
   }
 
   async put(s3, Key: string, Body: Buffer, StorageClass?: sdk.StorageClass): Promise<void> {
     await s3.send(new sdk.PutObjectCommand({ Bucket: PLAIN, Key, Body, StorageClass }));
-    this.note({ Bucket: PLAIN, Key }, Body);
+    this.note({ Bucket: PLAIN, Key }, Body, StorageClass);
+  }
+
+  async rename(s3, from: string, Key: string): Promise<void> {
+    await s3.send(new sdk.RenameObjectCommand({ Bucket: PLAIN, Key, RenameSource: `${PLAIN}/${from}` }));
+    this.noteRename(from, Key);
+  }
+
+  noteRename(from: string, Key: string): void {
+    const { at, body, storageClass } = this.#entries.get(nameOf({ Bucket: PLAIN, Key: from }))!;
+    this.note(at, undefined);
+    this.note({ Bucket: PLAIN, Key }, body, storageClass);
+  }
+
+  async append(s3, Key: string, Body: Buffer): Promise<void> {
+    const at = { Bucket: PLAIN, Key };
+    const { body: before = Buffer.alloc(0), storageClass } = this.#entries.get(nameOf(at)) ?? {};
+    await s3.send(new sdk.PutObjectCommand({ ...at, Body, WriteOffsetBytes: before.length }));
+    this.note(at, Buffer.concat([before, Body]), storageClass);
   }
 
   /** Reads everything, and returns what differs. */
@@ -95,24 +116,11 @@ export class Ledger {
   }
 
   async #changeClass(s3, Key: string): Promise<void> {
-    await this.put(s3, Key, randomBytes(70_000));
+    const body = randomBytes(70_000);
+    await this.put(s3, Key, body);
     const CopySource = `${PLAIN}/${Key}`;
     await s3.send(new sdk.CopyObjectCommand({ Bucket: PLAIN, Key, CopySource, StorageClass: SECOND_CLASS }));
-  }
-
-  async #rename(s3, from: string, Key: string): Promise<void> {
-    const body = randomBytes(70_000);
-    await this.put(s3, from, body);
-    await s3.send(new sdk.RenameObjectCommand({ Bucket: PLAIN, Key, RenameSource: `${PLAIN}/${from}` }));
-    this.note({ Bucket: PLAIN, Key: from }, undefined);
-    this.note({ Bucket: PLAIN, Key }, body);
-  }
-
-  async #append(s3, Key: string, Body: Buffer): Promise<void> {
-    const at = { Bucket: PLAIN, Key };
-    const before = this.#entries.get(nameOf(at))?.body ?? Buffer.alloc(0);
-    await s3.send(new sdk.PutObjectCommand({ ...at, Body, WriteOffsetBytes: before.length }));
-    this.note(at, Buffer.concat([before, Body]));
+    this.note({ Bucket: PLAIN, Key }, body, SECOND_CLASS);
   }
 
   async #uploadInParts(s3): Promise<void> {
@@ -134,10 +142,14 @@ function nameOf({ Bucket, Key, VersionId }: Entry['at']): string {
   return JSON.stringify([Bucket, Key, VersionId]);
 }
 
-async function outcomeOf(s3, { at, body }: Entry): Promise<Finding['outcome'] | undefined> {
+async function outcomeOf(
+  s3,
+  { at, body, storageClass = 'STANDARD' }: Entry,
+): Promise<Finding['outcome'] | undefined> {
   try {
     const reply = await s3.send(new sdk.GetObjectCommand(at));
-    return body?.equals(await reply.Body.transformToByteArray()) ? undefined : 'wrong';
+    const bytes = await reply.Body.transformToByteArray();
+    return body?.equals(bytes) && (reply.StorageClass ?? 'STANDARD') === storageClass ? undefined : 'wrong';
   } catch (error) {
     if ((error as sdk.S3ServiceException).$metadata?.httpStatusCode !== 404) return 'unreadable';
     return body === undefined ? undefined : 'missing';
