@@ -17,6 +17,8 @@ interface Written {
   /** The present key is the last. */
   readonly keys: string[];
   content: Buffer;
+  /** It has two while the outcome of a change is not known. */
+  classes: readonly string[];
 }
 
 export class AppendWorkload {
@@ -58,7 +60,7 @@ export class AppendWorkload {
     await this.#running;
   }
 
-  /** For a healed cluster: every object has its bytes under its last name, and no other name. */
+  /** For a healed cluster: every object has its bytes and its class under its last name, and no other name. */
   async audit(): Promise<void> {
     for (const object of this.#objects) {
       for (const key of object.keys) await this.calls.definite(() => this.#check(object, key), `GET ${key}`);
@@ -73,7 +75,7 @@ export class AppendWorkload {
     while (!this.#stopping) {
       await pause(PAUSE_MS);
       const classes = this.#chance.shuffled(['STANDARD', SECOND_CLASS]);
-      const object = { keys: [this.#newName()], content: this.#newBytes() };
+      const object = { keys: [this.#newName()], content: this.#newBytes(), classes: classes.slice(0, 1) };
       const headers = { 'x-amz-storage-class': classes[0] };
       const put = { method: 'PUT', path: pathOf(object), headers, body: object.content } as const;
       // A PUT without an answer may still arrive and replace later changes, so its key is left alone.
@@ -112,7 +114,9 @@ export class AppendWorkload {
     const path = pathOf(object);
     const headers = { 'x-amz-copy-source': path, 'x-amz-storage-class': storageClass };
     const reply = await this.calls.send(this.#actor(), 'change class', { method: 'PUT', path, headers });
-    if (textOf(reply).includes('<CopyObjectResult')) this.counts.classChanges += 1;
+    const isChanged = textOf(reply).includes('<CopyObjectResult');
+    object.classes = isChanged ? [storageClass] : [...object.classes, storageClass];
+    if (isChanged) this.counts.classChanges += 1;
   }
 
   /** `ifRepeated` is the error that a request may get because of an earlier attempt. */
@@ -130,13 +134,15 @@ export class AppendWorkload {
   }
 
   /** Returns whether the answer was definite. */
-  async #check({ keys, content }: Written, key: string): Promise<boolean> {
+  async #check({ keys, content, classes }: Written, key: string): Promise<boolean> {
     const reply = await this.calls.send(this.#actor(), 'get', { method: 'GET', path: `/${BUCKET}/${key}` });
     if (!isDefinite(reply)) return false;
-    const isRight = key === keys.at(-1) ? content.equals(reply.body) : reply.status === 404;
+    const storageClass = String(reply.headers['x-amz-storage-class'] ?? 'STANDARD');
+    const isWhole = content.equals(reply.body) && classes.includes(storageClass);
+    const isRight = key === keys.at(-1) ? isWhole : reply.status === 404;
     if (!isRight)
       this.calls.violations.push(
-        `GET ${key} answered ${reply.status} with ${reply.body.length} bytes; ${keys.at(-1)} has ${content.length}`,
+        `GET ${key} answered ${reply.status} with ${reply.body.length} bytes in ${storageClass}; ${keys.at(-1)} has ${content.length} in ${classes.join(' or ')}`,
       );
     return true;
   }
