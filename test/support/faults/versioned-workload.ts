@@ -289,7 +289,8 @@ export class VersionedWorkload {
     const beganAt = performance.now();
     const reply = await this.calls.send(actor, 'version delete', request);
     const endedAt = performance.now();
-    if (over !== undefined && reply?.status === 412) {
+    // The answer is 404 if other workers have removed every version meanwhile.
+    if (over !== undefined && (reply?.status === 412 || reply?.status === 404)) {
       this.#keys.record(actor, key, { action: { kind: 'refused', over }, beganAt, endedAt });
       return;
     }
