@@ -72,6 +72,21 @@ async function expectNoViolation(seed) {
   expect(violation && (await counterexampleOf(seed, violation))).toBeUndefined();
 }
 
+// Few random histories have an unversioned bucket with a caller who may write an object but not read it.
+test.each([undefined, 'tagged secret'])(
+  'a rename or an append reveals nothing to a caller who may only write (condition: %s)',
+  async (when) => {
+    const history = [
+      { do: 'state', in: 'key', effect: 'Allow', actions: ['s3:*'] },
+      { do: 'state', in: 'key', effect: 'Deny', actions: ['s3:GetObject'], folder: '', when },
+      { do: 'put', key: 'a/name-1', class: 'secret' },
+      { do: 'takeSnapshot', byOperator: true },
+    ];
+    expect(await violationIn(history, FIRST_SEED)).toBeUndefined();
+  },
+  120_000,
+);
+
 /** What no history has exercised yet. */
 function gaps() {
   const paths = ['direct', 'snapshot', 'read after a restore', ...Object.keys(PATHS)];
