@@ -200,7 +200,7 @@ export class StreamMetadata {
       delivered: feed.delivered,
     };
     this.records = (kind) => recordTable(tables, kind);
-    this.objects = objectTable(tables);
+    this.objects = objectTable(tables, feed.renames);
     this.versions = versionTable(tables);
     this.members = memberTable(tables, parts.disclosures);
     this.history = new CompleteHistory({ ...parts, members: this.members.list, catchUp: tables.catchUp });

@@ -68,6 +68,7 @@ export class MemoryMetadata implements MetadataStore {
       return this.#put(this.held, objectName(address), record, expected);
     },
     watchWrite: (write) => ({ isMarkedOrphan: () => this.condemned.has(write), end: () => undefined }),
+    renamedTo: () => undefined,
     isUnchanged: (address, revision, version) => {
       const found =
         version === undefined

@@ -14,6 +14,7 @@ import { isObjectSubject, uploadIdOfPart } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import { ViewWriter } from '../view/view-writer.ts';
 import type { Versioned } from './commits.ts';
+import { RecentRenames } from './recent-renames.ts';
 import { RevisionWaiters } from './revision-waiters.ts';
 
 /** A short record keeps a larger buffer alive. */
@@ -58,6 +59,7 @@ export class ViewFeed {
   readonly written: RevisionWaiters;
   listener: FeedListener | undefined;
   readonly followers = new Set<BatchFollower>();
+  readonly renames = new RecentRenames();
   readonly #view: View;
   /** By upload id: the last revision of one of its parts. */
   readonly #partChanges = new Map<string, number>();
@@ -204,7 +206,11 @@ export class ViewFeed {
   /** Accepts a batch. Resolves at once, or when the buffer has room again. */
   apply(batch: TailBatch): Promise<void> {
     const isWhole = batch.messages.length === batch.applied - this.position;
+    let before: TailMessage | undefined;
     for (const message of batch.messages) {
+      if (before?.beginsPair === true && message.sequence === before.sequence + 1)
+        this.renames.add(message.subject, { subject: before.subject, revision: before.sequence });
+      before = message;
       this.#recent.delete(message.subject);
       this.#trackPart(message);
       for (const watch of this.#watches.get(message.subject) ?? []) see(watch, message);

@@ -14,8 +14,9 @@ import type {
   WriteWatch,
 } from '../log/commits.ts';
 import type { EventNote } from '../log/event-note.ts';
+import type { RecentRenames } from '../log/recent-renames.ts';
 import { decodeObject, encodeObject } from '../records/record-codec.ts';
-import { objectSubject, versionName, versionSubject } from '../subjects.ts';
+import { objectSubject, parseSubject, versionName, versionSubject } from '../subjects.ts';
 import { scanObjects, withPosition, type ListPage, type ListQuery } from '../view/listing.ts';
 import { escapedKey, ROW_KEY_BYTES_MAX, VERSION_TAIL_BYTES } from '../view/view-rows.ts';
 import type { TableParts } from './table-parts.ts';
@@ -59,7 +60,7 @@ interface Move {
 
 export type ObjectTable = ReturnType<typeof objectTable>;
 
-export function objectTable({ log, view, readCurrent, peek, catchUp }: TableParts) {
+export function objectTable({ log, view, readCurrent, peek, catchUp }: TableParts, renames: RecentRenames) {
   // The feed returns the same buffer while it caches a record, so an object that is read range by range is
   // decoded once.
   const known = new WeakMap<Versioned<Buffer>, Versioned<ObjectRecord>>();
@@ -121,7 +122,7 @@ export function objectTable({ log, view, readCurrent, peek, catchUp }: TablePart
 
     /**
      * `committed` has the revision of the new record. It is written before the old one is removed, so its
-     * blobs are always referenced, and a single NATS server that loses power in between keeps both keys.
+     * blobs are always referenced. Readers get both messages or neither.
      */
     move: (address: ObjectAddress, { record, from, ...commit }: Move): Promise<CommitOutcome> =>
       log.commitAll([
@@ -133,6 +134,14 @@ export function objectTable({ log, view, readCurrent, peek, catchUp }: TablePart
           note: from.note,
         },
       ]),
+
+    /** The key to which recent renames have taken the record with this revision, and its revision there. */
+    renamedTo: (address: ObjectAddress, revision: number): { key: string; revision: number } | undefined => {
+      const last = renames.follow({ subject: subjectOf(address), revision });
+      if (last === undefined) return undefined;
+      const name = parseSubject(last.subject);
+      return name.kind === 'object' ? { key: name.key.toString('utf8'), revision: last.revision } : undefined;
+    },
 
     /** Writes a tombstone. */
     remove: (

@@ -1,4 +1,5 @@
-// Lets a running read continue after its object was re-encoded and the old shards were deleted.
+// Lets a running read continue after its object was re-encoded and the old shards were deleted, also if the
+// object has been renamed.
 //
 // Invariant: `blobs` always begins with the bytes that the read began with. It is replaced only by blobs that
 // begin with the same origins, so a read never continues with another object that took the name.
@@ -13,7 +14,9 @@ import { fateOfShards } from './shard-references.ts';
 
 export class FollowedBlobs {
   readonly #context: ObjectContext;
-  readonly #address: ReadAddress;
+  #address: ReadAddress;
+  /** The revision of the last rename that was followed. */
+  #renamedAt = 0;
   #found: Versioned<ObjectRecord>;
 
   constructor(context: ObjectContext, address: ReadAddress, found: Versioned<ObjectRecord>) {
@@ -27,8 +30,20 @@ export class FollowedBlobs {
     return this.#found.record.blobs;
   }
 
+  /** The node remembers only recent renames, so a long read calls this from time to time. */
+  followRenames(): void {
+    const { bucketId, snapshot } = this.#address;
+    if (snapshot !== undefined) return;
+    const revision = Math.max(this.#found.revision, this.#renamedAt);
+    const renamed = this.#context.metadata.objects.renamedTo(this.#address, revision);
+    if (renamed === undefined) return;
+    this.#address = { bucketId, key: renamed.key };
+    this.#renamedAt = renamed.revision;
+  }
+
   /** Looks for newer blobs in the local view. Returns false if no record of the key has the bytes. */
   refresh(): boolean {
+    this.followRenames();
     for (const version of [undefined, versionName(this.#found.record)]) {
       const found = peekRecord(this.#context.metadata, this.#address, version);
       if (found === undefined) continue;
@@ -47,6 +62,7 @@ export class FollowedBlobs {
   afterAppends(): FollowedBlobs | undefined {
     const { appended, customerKey } = this.#found.record;
     if (appended === undefined) return undefined;
+    this.followRenames();
     const found = peekRecord(this.#context.metadata, this.#address, undefined);
     if (found?.record.appended?.id !== appended.id || found.record.appended.parts <= appended.parts)
       return undefined;
@@ -56,6 +72,7 @@ export class FollowedBlobs {
 
   /** Whether the shards may be deleted without a successor. Never throws. */
   isReplaced(): boolean {
+    this.followRenames();
     const fate = fateOfShards(this.#context, this.#address, this.#found);
     return fate === 'reencoded' ? !this.refresh() : fate === 'lost';
   }

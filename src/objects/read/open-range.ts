@@ -169,6 +169,7 @@ async function* chain(
 ): AsyncGenerator<Uint8Array> {
   yield* first;
   for (const [at, part] of others.entries()) {
+    followed?.followRenames();
     const opened = await openPart(open, part, followed);
     if (opened.kind === 'gone') {
       const longer = followed?.afterAppends();

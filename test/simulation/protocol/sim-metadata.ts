@@ -85,6 +85,7 @@ export class SimMetadata {
         put: (address, record, expected) =>
           this.#ask(life, () => this.#commit(nameOf(address), record, expected), 'commit'),
         watchWrite: (write) => ({ isMarkedOrphan: () => this.condemned.has(write), end: () => undefined }),
+        renamedTo: () => undefined,
         isUnchanged: (address, revision) => this.truth.get(nameOf(address))?.revision === revision,
         remove: (address, _request, expected) =>
           this.#ask(life, () => this.#commit(nameOf(address), undefined, expected), 'commit'),

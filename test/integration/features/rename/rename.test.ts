@@ -6,6 +6,7 @@ import { IDEMPOTENCY_WINDOW_MS } from '../../../../src/base/core/limits.ts';
 import { aliasOf, systemClock } from '../../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { truncatedStream } from '../../../../src/cluster/node-recovery/truncated-stream.ts';
+import { startAppend } from '../../../../src/features/append/start-append.ts';
 import { renameObject } from '../../../../src/features/rename/rename-object.ts';
 import { objectSubject } from '../../../../src/metadata/subjects.ts';
 import { View } from '../../../../src/metadata/view/view.ts';
@@ -80,6 +81,54 @@ test('keeps the whole record and its shards, and replaces the object at the new 
   expect(await recordOf('new')).toEqual({ ...before, request: expect.any(String) });
   await bench.stores.reclaim();
   expect(await contents()).toEqual(['NoSuchKey', 'kept']);
+});
+
+// These tests come early, because a pass re-encodes the objects of all tests before it.
+describe('a slow download finishes although its object is renamed twice and then', () => {
+  // A memory budget without room for read-ahead makes the download reopen its shards for every cell.
+  const reservation = { tryGrow: () => false, shrink: () => undefined, release: () => undefined };
+  const admission = {
+    reserveDownload: () => Promise.resolve(reservation),
+    readOnDemand: (read) => read(),
+    ...{ beforeMoving: () => undefined, keepTurn: () => undefined, endTurn: () => undefined },
+  };
+  const PIECE_BYTES = 70_000;
+
+  async function append(Key, count) {
+    const { context } = bench.stores.nodes[0];
+    const appending = bench.serviceWith({});
+    appending.table = startAppend({ objectContext: context }).wrap(appending.parts, appending.table);
+    for (let done = 0; done < count; done += 1) {
+      const WriteOffsetBytes = (await recordOf(Key))?.size ?? 0;
+      await appending.ask(
+        'PutObject',
+        { Bucket, Key, WriteOffsetBytes },
+        { body: String(done % 10).repeat(PIECE_BYTES) },
+      );
+    }
+  }
+
+  test.each([
+    ['re-encoded', () => bench.stores.pass()],
+    ['merged by appends', () => append('last', 20)],
+  ])('%s', async (_, replaceBlobs) => {
+    await append('old', 3);
+    const [text] = await contents();
+    const { blobs } = await recordOf('old');
+    const bucket = (await bench.stores.plane.buckets.get(Bucket)).record;
+    const { body } = await bench.stores.objects.get(bench.stores.request('old', { bucket, admission }));
+    const chunks = body.bytes[Symbol.asyncIterator]();
+    const read = [Buffer.from((await chunks.next()).value)];
+    await rename();
+    await rename({ RenameSource: 'new', Key: 'last' });
+    await put('old', 'another');
+    await rename();
+    await replaceBlobs();
+    await bench.stores.reclaim();
+    expect(bench.stores.storedWrites()).not.toContain(blobs.at(-1).write);
+    for await (const chunk of { [Symbol.asyncIterator]: () => chunks }) read.push(Buffer.from(chunk));
+    expect(Buffer.concat(read).toString() === text).toBe(true);
+  });
 });
 
 test.each([
