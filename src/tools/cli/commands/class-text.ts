@@ -8,6 +8,8 @@ import { tableLines } from '../table.ts';
 type Reply = ReplyOf<'AdminStorageClasses'>;
 type Entry = Reply['classes'][number];
 
+export const COUNTING = 'Counting the stored objects.';
+
 export function classLines(reply: Reply): readonly string[] {
   const { classes } = reply;
   return [

@@ -3,15 +3,15 @@
 import { DISK_KINDS } from '../../../base/core/disk-kind.ts';
 import { SHARDS_MAX } from '../../../base/core/limits.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import { STORAGE_CLASSES } from '../../../contracts/storage-classes.ts';
+import { STORAGE_CLASSES, type StorageClassName } from '../../../contracts/storage-classes.ts';
 import type { Input } from '../command-table.ts';
-import { CommandError, EXIT, misuse, report } from '../command.ts';
-import { amountText, classLines, progressLines } from './class-text.ts';
+import { EXIT, misuse, report } from '../command.ts';
+import { configFileOf } from '../local/config-file.ts';
+import { amountText, classLines, COUNTING } from './class-text.ts';
+import { runTransitions, untilMoved } from './class-wait.ts';
 import { printReply, withCalls, type NodeCalls } from './node-calls.ts';
 import { codeOf } from './rs.ts';
 import { waitUntil } from './wait-until.ts';
-
-const COUNTING = 'Counting the stored objects.';
 
 type Request = RequestOf<'AdminStorageClasses'>;
 type Reply = ReplyOf<'AdminStorageClasses'>;
@@ -38,9 +38,12 @@ function isCounted({ classes }: Reply): boolean {
 }
 
 function bucketDefault(input: Input<'class'>): Promise<number> {
-  const [bucket = '', name] = input.args;
+  const [bucket = '', second] = input.args;
+  // Both NAME and CLUSTER are optional.
+  const isCluster = input.args.length === 2 && !isClass(second) && configFileOf(second ?? '') !== undefined;
+  const [name, access] = isCluster ? [undefined, { ...input, cluster: second }] : [second, input];
   const request: Request = { action: 'default', bucket, ...(name !== undefined && { name: nameOf(name) }) };
-  return printReply(input, 'AdminStorageClasses', request, ({ default_class: stored = 'STANDARD' }) => [
+  return printReply(access, 'AdminStorageClasses', request, ({ default_class: stored = 'STANDARD' }) => [
     `New objects in ${bucket} get the class ${stored} unless the request names another. Stored objects keep theirs.`,
   ]);
 }
@@ -75,9 +78,12 @@ function copiesOf(text: string): Request {
   throw misuse(`${JSON.stringify(text)} is not a number of copies. Give one from 1 to ${SHARDS_MAX}.`);
 }
 
-function nameOf(text: string): (typeof STORAGE_CLASSES)[number] {
-  const name = STORAGE_CLASSES.find((known) => known === text);
-  if (name !== undefined) return name;
+function isClass(text: string | undefined): text is StorageClassName {
+  return STORAGE_CLASSES.some((known) => known === text);
+}
+
+function nameOf(text: string): StorageClassName {
+  if (isClass(text)) return text;
   throw misuse(`${JSON.stringify(text)} is not a storage class. Use one of ${STORAGE_CLASSES.join(', ')}.`);
 }
 
@@ -95,38 +101,11 @@ async function move(calls: NodeCalls, request: Request, flags: Flags): Promise<n
     throw misuse(`${cause}. Repeat the command with --apply to accept that.`);
   }
   const hasTransitions = (change.transitions?.objects ?? 0) > 0;
-  if (hasTransitions) await startTransitions(calls, flags);
-  if (flags.wait === true) reply = { ...(await untilMoved(calls)), change };
+  if (hasTransitions) await runTransitions(calls, flags);
+  if (flags.wait === true) reply = { ...(await untilMoved(calls, name)), change };
   const outcome = request.action === 'apply' ? 'is applied' : 'has no definition any more';
   const more = hasTransitions ? `, and ${amountText(change.transitions)} by lifecycle rules` : '';
   const summary = `${name} ${outcome}. That moves ${amountText(change.moves)}${more}.`;
   report(flags, reply, [summary, ...classLines(reply)]);
   return EXIT.ok;
-}
-
-/** Without this request, the next lifecycle pass would start within a minute. */
-async function startTransitions(calls: NodeCalls, { wait }: Flags): Promise<void> {
-  const { lifecycle: before } = await calls.askAny('AdminMaintenance', { start: 'lifecycle' });
-  if (wait !== true) return;
-  await waitUntil(async () => {
-    const { lifecycle } = await calls.askAny('AdminMaintenance', {});
-    const hasEnded = lifecycle?.running === false && lifecycle.completed > (before?.completed ?? '');
-    return hasEnded ? undefined : 'Waiting for the lifecycle pass.';
-  });
-}
-
-async function untilMoved(calls: NodeCalls): Promise<Reply> {
-  let reply: Reply = { classes: [] };
-  await waitUntil(
-    async () => {
-      reply = await calls.askAny('AdminStorageClasses', {});
-      const { remaining_objects: remaining, classes = [] } = reply.reencoding ?? {};
-      if (classes.some(({ state }) => state === 'paused'))
-        throw new CommandError(EXIT.failed, 'Moves are paused. Continue them with predastore rs resume.');
-      if (remaining === undefined) return COUNTING;
-      return classes.length === 0 ? undefined : progressLines(reply).join('\n');
-    },
-    { isCostly: true },
-  );
-  return reply;
 }

@@ -3,7 +3,7 @@
 import { JSON_OPTION, OPERATOR } from '../shared-options.ts';
 
 const FORCE = { '--force': 'accept that objects survive fewer failures' } as const;
-const WAIT = { '--wait': 'wait until the data has moved; fail if moves are paused' } as const;
+const WAIT = { '--wait': 'wait until the data has moved; fail if moves are paused or blocked' } as const;
 
 export const CLASS = {
   ...OPERATOR,
