@@ -24,6 +24,7 @@ import { SharingRule } from './sharing-rule.ts';
 
 /** A pass ends if no request has asked for its progress for this long. */
 const ABANDONED_MS = 15_000;
+const WAIT_POLL_MS = 500;
 const PAGE = { prefix: '', delimiter: '', limit: 200, bytesMax: 1024 * 1024 };
 
 type Reply = ReplyOf<'AdminConvertBucket'>;
@@ -48,9 +49,6 @@ export class BucketConverter {
     const { metadata, objects, observe } = this.#parts;
     const bucket = await existingBucket(metadata, name);
     const observation = await observe();
-    const obstacle = metadata.room.isFull
-      ? 'The metadata storage is full. Conversion continues when new objects are accepted again.'
-      : obstacleOfAll(objects, observation);
     const last = this.#current;
     if (last?.isRunning === true && last.bucket.id !== bucket.id) {
       const cause = `Node ${objects.self} is converting the bucket ${last.bucket.name}`;
@@ -61,7 +59,7 @@ export class BucketConverter {
       ? last
       : new Conversion(this.#parts, bucket, observation, this.#stopping.signal);
     this.#current = conversion;
-    return conversion.report(obstacle, observation);
+    return conversion.report(observation);
   }
 
   async stop(): Promise<void> {
@@ -79,7 +77,8 @@ class Conversion {
   readonly #closed = new AbortController();
   readonly #totals = { converted_blobs: 0, converted_bytes: 0, failures: 0 };
   #abandonment: Timer | undefined;
-  #obstacle: string | undefined;
+  /** Why each of these blobs waits. */
+  readonly #obstacles = new Map<BlobRecord, string>();
   #observation: Observation;
   /** It does not follow changes, so it is reset for each page of objects. */
   readonly #sharing: SharingRule;
@@ -99,14 +98,12 @@ class Conversion {
     return !this.#closed.signal.aborted;
   }
 
-  /** The pass starts no further batch while there is an obstacle. */
-  report(obstacle: string | undefined, observation: Observation): Reply {
+  report(observation: Observation): Reply {
     this.#observation = observation;
-    this.#obstacle = obstacle;
     this.#abandonment?.cancel();
     if (!this.isRunning) this.#closed.abort();
     else this.#abandonment = this.#parts.objects.clock.after(ABANDONED_MS, () => this.#closed.abort());
-    const waiting = this.isRunning ? obstacle : undefined;
+    const [waiting] = this.#obstacles.values();
     const active = waiting === undefined ? 'running' : 'waiting';
     const problem = waiting ?? this.#failure;
     return {
@@ -122,10 +119,10 @@ class Conversion {
     const signal = AbortSignal.any([this.#closed.signal, stopping]);
     const pass = new ReencodingPass(this.#parts, {
       code,
-      targetOf: (blob) => this.#targetOf(blob, code),
+      targetOf: (blob) => this.#untilOpen(blob, code, signal),
       workers: [objects.self],
       bytesPerSecond: bytesPerSecond(),
-      mustWait: () => this.#obstacle !== undefined,
+      mustWait: () => false,
       signal,
       stopping,
       onReencoded: ({ size }) => {
@@ -138,19 +135,36 @@ class Conversion {
     if (signal.aborted) this.#noteFailure('The conversion was interrupted.');
   }
 
-  /** Throws if the class of the blob cannot take it now. */
-  async #targetOf(blob: BlobRecord, code: Code): Promise<Target | undefined> {
+  /** Waits until the nodes can take the blob in the layout of its class. Undefined if no record names it. */
+  async #untilOpen(blob: BlobRecord, code: Code, signal: AbortSignal): Promise<Target | undefined> {
+    try {
+      for (;;) {
+        signal.throwIfAborted();
+        const { target, obstacle = target && this.#obstacleAt(target) } = await this.#targetOf(blob, code);
+        if (obstacle === undefined) return target;
+        this.#obstacles.set(blob, obstacle);
+        await this.#parts.objects.clock.sleep(WAIT_POLL_MS, signal);
+        this.#sharing.forgetAll();
+      }
+    } finally {
+      this.#obstacles.delete(blob);
+    }
+  }
+
+  async #targetOf(blob: BlobRecord, code: Code): Promise<{ target?: Target; obstacle?: string }> {
     const { erasure, storageClasses } = this.#parts.objects.classes ?? {};
-    if (erasure === undefined || storageClasses === undefined) return code;
-    const holder = await runInSlices(this.#sharing.decide(blob.write));
-    if (holder === undefined) return undefined;
-    const { storageClass } = holder;
+    if (erasure === undefined || storageClasses === undefined) return { target: code };
+    const { storageClass } = (await runInSlices(this.#sharing.decide(blob.write))) ?? {};
+    if (storageClass === undefined) return {};
     const destination = destinationOf({ erasure, storageClasses, isCodeSet: true }, storageClass, blob);
-    if (destination === undefined)
-      throw new Error(`the class ${storageClass} is pending. Run predastore class apply ${storageClass}.`);
-    const obstacle = obstacleOf(ofKind(this.#observation, destination.diskKind), destination);
-    if (obstacle !== undefined) throw new Error(obstacle);
-    return { ...destination, storageClass };
+    if (destination !== undefined) return { target: { ...destination, storageClass } };
+    return { obstacle: `The class ${storageClass} is pending. Run predastore class apply ${storageClass}.` };
+  }
+
+  #obstacleAt(target: Target): string | undefined {
+    if (this.#parts.metadata.room.isFull)
+      return 'The metadata storage is full. Conversion continues when new objects are accepted again.';
+    return obstacleOf(ofKind(this.#observation, target.diskKind), target);
   }
 
   /** Yields the objects that are not stored as their keys ask, one page of the listing at a time. */
@@ -201,11 +215,6 @@ class Conversion {
       problem,
     });
   }
-}
-
-/** With storage classes, each blob has the obstacles of its own class instead. */
-function obstacleOfAll({ classes, coding }: BlobContext, observation: Observation): string | undefined {
-  return classes?.storageClasses === undefined ? obstacleOf(observation, coding) : undefined;
 }
 
 /** The group of those blobs of an object that are not stored as its key asks, or none. */

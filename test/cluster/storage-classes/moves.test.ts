@@ -109,3 +109,24 @@ test(
   },
   WAIT_MS,
 );
+
+test(
+  'a conversion waits while the class of an object is pending, and says so',
+  async () => {
+    await site.defineClasses([{ ...COLD, pending: true }]);
+    const rule = ['--bucket', Bucket, '--full-copy', 'locked'];
+    expect(await site.cluster.predastore('fast-reads', ...rule)).toMatchObject({ code: 0 });
+    const convert = () => site.cluster.ask(1, 'AdminConvertBucket', { bucket: Bucket });
+    expect(await untilValue(convert, ({ state }) => state !== 'running', WAIT_MS)).toMatchObject({
+      state: 'waiting',
+      failures: 0,
+      problem: expect.stringContaining(`class apply ${StorageClass}`),
+    });
+    await site.defineClasses([COLD]);
+    expect(await untilValue(convert, ({ state }) => state === 'done', WAIT_MS)).toMatchObject({
+      failures: 0,
+    });
+    expect(await site.kindsOf(Bucket, 'locked')).toEqual(['1+1 hdd']);
+  },
+  WAIT_MS,
+);
