@@ -9,7 +9,7 @@ import { withVersionId } from './null-version-id.ts';
 import { retryCommit } from './retry-commit.ts';
 import { assert } from '../../base/core/assert.ts';
 import { NULL_VERSION } from '../../base/core/ids.ts';
-import { REVISED } from '../../metadata/log/event-note.ts';
+import { REVISED, type EventNote } from '../../metadata/log/event-note.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { CommitOutcome, ViewCondition } from '../../metadata/metadata-store.ts';
@@ -43,20 +43,27 @@ async function findTarget(context: ObjectContext, request: ReviseRequest): Promi
   return 'kind' in nullVersion || nullVersion.record.versionId !== versionId ? found : nullVersion;
 }
 
+interface Replacement {
+  readonly record: ObjectRecord;
+  readonly condition?: ViewCondition | undefined;
+  /** Absent: the change causes no event. */
+  readonly note?: EventNote | undefined;
+}
+
 /** Replaces the record that was found, current or archived, unless it has changed since. */
 export function replaceRecord(
   { metadata: { objects, versions } }: ObjectContext,
   object: ObjectLocator,
   { record: before, revision, isCurrent }: FoundRecord,
-  { record, condition }: { readonly record: ObjectRecord; readonly condition?: ViewCondition | undefined },
+  { record, condition, note }: Replacement,
 ): Promise<CommitOutcome> {
   assert(
-    LISTED_FIELDS.every((name) => record[name] === before[name]),
-    'a revision changes nothing that the change feed reports',
+    note !== undefined || LISTED_FIELDS.every((name) => record[name] === before[name]),
+    'a revision without an event changes nothing that the change feed reports',
   );
   const address = addressOf(object);
-  if (isCurrent) return objects.put(address, record, { expected: { revision }, condition }, REVISED);
-  return versions.put({ ...address, version: versionName(before) }, record, { revision }, condition);
+  if (isCurrent) return objects.put(address, record, { expected: { revision }, condition }, note ?? REVISED);
+  return versions.put({ ...address, version: versionName(before) }, record, { revision, note }, condition);
 }
 
 function changed(

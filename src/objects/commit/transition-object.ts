@@ -7,19 +7,14 @@ import type { ObjectContext } from '../object-context.ts';
 import type { TransitionRequest } from '../object-store.ts';
 import { addressOf, lookUpVersion } from '../read/find-record.ts';
 import { withCaller } from './commit-note.ts';
+import { replaceRecord } from './revise-object.ts';
 
 export async function transitionObject(context: ObjectContext, request: TransitionRequest): Promise<boolean> {
-  const { objects, versions } = context.metadata;
   const { version, storageClass, isInForce: condition } = request;
-  const { revision } = version;
-  const address = addressOf(request);
   // A listed record lacks its blobs.
-  const found = await lookUpVersion(context, address, versionName(version.record));
-  if (found?.revision !== revision) return false;
+  const found = await lookUpVersion(context, addressOf(request), versionName(version.record));
+  if (found?.revision !== version.revision) return false;
   const record = { ...found.record, storageClass };
   const note = withCaller(context, request, TRANSITIONED);
-  const outcome = await (found.isCurrent
-    ? objects.put(address, record, { expected: { revision }, condition }, note)
-    : versions.put({ ...address, version: versionName(record) }, record, { revision, note }, condition));
-  return outcome.kind === 'committed';
+  return (await replaceRecord(context, request, found, { record, condition, note })).kind === 'committed';
 }
