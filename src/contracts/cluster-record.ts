@@ -86,9 +86,10 @@ export const clusterFields = that(
       erasureFromFiles: flag,
       /**
        * `started` is present since `rs set`: objects that have another code than `erasure` are re-encoded. It
-       * can be absent only with `storageClasses`, whose moves the other two fields control as well.
+       * can be absent only with `storageClasses`, whose moves the other fields control as well. `rebuilt`
+       * is the time of the last rebuild of the metadata that paused them.
        */
-      reencoding: fields({}, { started: text, paused: flag, bytesPerSecond: count }),
+      reencoding: fields({}, { started: text, paused: flag, bytesPerSecond: count, rebuilt: text }),
       /** Absent: every class is stored with `erasure`, on disks of every kind. */
       storageClasses: classDefinitions,
       /** Absent until the metadata members change for the first time. */

@@ -35,7 +35,7 @@ import { liveRows } from '../../storage/segments/store-inspection.ts';
 import { openLmdbTables } from '../../storage/segments/index/lmdb-tables.ts';
 import { replaces } from '../layout/cluster-layout.ts';
 import { readLayoutCopy } from '../layout/layout-copy.ts';
-import { withPausedMoves } from './paused-moves.ts';
+import { withRebuildPause } from '../layout/rebuild-pause.ts';
 import { readRecordFile, RECORD_FILE_END } from './record-file.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 
@@ -160,7 +160,9 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
     const nodes = new Set(gathered.nodes.filter((id) => !gathered.partialNodes.includes(id)));
     const { completesUploads, copy, stream } = plan;
     const wasFinalized = await hasDescription(plan.nodes);
-    const layout = withPausedMoves(layoutOf(plan));
+    const found = layoutOf(plan);
+    const now = new Date(systemClock.nowMs()).toISOString();
+    const layout = found?.storageClasses && withRebuildPause(found, now);
     const report = await rebuildMetadata({
       seals,
       view,

@@ -4,8 +4,6 @@ import { expect, test } from '@jest/globals';
 import { classStatusesOf, weakestTolerance } from '../../../../src/cluster/health/class-report.ts';
 import { healthOf } from '../../../../src/cluster/health/verdict.ts';
 import { streamReplicas } from '../../../../src/cluster/nats-server/stream-replicas.ts';
-import { withPausedMoves } from '../../../../src/cluster/node-recovery/paused-moves.ts';
-import { replaces } from '../../../../src/cluster/layout/cluster-layout.ts';
 import { readinessWithReach } from '../../../../src/cluster/peer-reach.ts';
 import { validateReply } from '../../../../src/contracts/validators.ts';
 import { ProtectionCensus } from '../../../../src/objects/maintenance/repair-census.ts';
@@ -188,13 +186,4 @@ test('the metadata gets the replicas that the class with the most parity needs',
   const config = { nats, erasure: { ...erasure, parityShards: 1 } };
   expect(streamReplicas(config)).toBe(3);
   expect(streamReplicas({ ...config, storageClasses: [{ ...COLD, code: { k: 3, m: 2 } }] })).toBe(5);
-});
-
-test('a rebuild pauses the moves in every copy of its layout, but does not undo a later change', () => {
-  const layout = { epoch: 7, changed: '2026-12-22T20:00:00.000Z', storageClasses: [COLD] };
-  const paused = withPausedMoves(layout);
-  expect(paused.reencoding).toEqual({ paused: true });
-  expect(replaces(paused, { ...layout, epoch: 9 })).toBe(true);
-  expect(replaces(paused, { ...layout, epoch: 8, changed: '2026-12-22T20:00:01.000Z' })).toBe(false);
-  expect(withPausedMoves({ ...layout, storageClasses: undefined })).toBeUndefined();
 });
