@@ -4,6 +4,7 @@ import type { MaintenanceContext } from '../../objects/maintenance/maintenance-c
 import { ScanThrottle } from '../../objects/maintenance/scan-throttle.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { CodeCensus } from './code-census.ts';
+import { SlowCount } from './slow-count.ts';
 
 export interface CounterParts extends Pick<MaintenanceContext, 'clock' | 'cpuUtilization'> {
   readonly metadata: Pick<MetadataPlane, 'blobs'>;
@@ -14,10 +15,9 @@ export class CodeCounter {
   readonly #stopping: AbortSignal;
   readonly #throttle: ScanThrottle;
   #completed: CodeCensus | undefined;
-  #running: { readonly census: CodeCensus; readonly ended: Promise<void> } | undefined;
+  #running: CodeCensus | undefined;
   #replacements = 0;
-  /** When the last scan ended, on the monotonic clock, and how long it took. */
-  lastScan = { endedMs: -Infinity, tookMs: 0 };
+  readonly scans: SlowCount<void>;
   /** Ends the watch of the view. */
   readonly close: () => void;
 
@@ -25,11 +25,12 @@ export class CodeCounter {
     this.#parts = parts;
     this.#stopping = stopping;
     this.#throttle = new ScanThrottle(parts, stopping);
+    this.scans = new SlowCount(parts.clock, () => this.#scan().finally(() => (this.#running = undefined)));
     this.close = parts.metadata.blobs.changes.watch({
       onChange: (_subject, change) => {
         if (change.keepsWrites) return;
         this.#completed?.noteChange(change);
-        this.#running?.census.noteChange(change);
+        this.#running?.noteChange(change);
       },
       onReplaced: () => {
         this.#completed = undefined;
@@ -45,7 +46,7 @@ export class CodeCounter {
 
   /** The census, or else what the running scan has counted so far. */
   get sample(): CodeCensus | undefined {
-    return this.#completed ?? this.#running?.census;
+    return this.#completed ?? this.#running;
   }
 
   /** Lets the running scan, or the next one, take half of the event loop. */
@@ -53,26 +54,11 @@ export class CodeCounter {
     this.#throttle.expedite();
   }
 
-  /** Joins the running scan, if there is one. */
-  count(): Promise<void> {
-    if (this.#running === undefined) {
-      const census = new CodeCensus();
-      const ended = this.#scan(census).finally(() => (this.#running = undefined));
-      this.#running = { census, ended };
-    }
-    return this.#running.ended;
-  }
-
-  /** Resolves when no scan reads the view. The callers of `count` get its error. */
-  async idle(): Promise<void> {
-    await Promise.allSettled([this.#running?.ended]);
-  }
-
-  async #scan(census: CodeCensus): Promise<void> {
-    const { metadata, clock } = this.#parts;
+  async #scan(): Promise<void> {
+    const { metadata } = this.#parts;
+    const census = (this.#running = new CodeCensus());
     const replacements = this.#replacements;
     await metadata.blobs.catchUp();
-    const startedMs = clock.monotonicMs();
     this.#throttle.beginScan();
     for (const page of metadata.blobs.records()) {
       for (const { blobs } of page) census.add(blobs);
@@ -81,6 +67,5 @@ export class CodeCounter {
     }
     census.isComplete = true;
     this.#completed = census;
-    this.lastScan = { endedMs: clock.monotonicMs(), tookMs: clock.monotonicMs() - startedMs };
   }
 }

@@ -17,15 +17,14 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { nodeFailuresOfCode } from '../../storage/shards/placement.ts';
-import type { ClassCounter } from './class-census.ts';
+import type { ClassCensus } from './class-census.ts';
 import { ofKind, refusalOf, type Growth, type Observation } from './cluster-checks.ts';
 import { codeName, codeOf, isSameCode, type Code } from './codes.ts';
 import type { MoveRules } from './destinations.ts';
 import type { ClassProgress, Job, Progress, Reencoder } from './reencoder.ts';
+import { COUNT_WAIT_MS } from './slow-count.ts';
 
 const MIB = 1024 * 1024;
-/** How long a request waits for the count of a large cluster. */
-export const CENSUS_WAIT_MS = 3_000;
 
 type Request = RequestOf<'AdminErasure'>;
 type Reply = ReplyOf<'AdminErasure'>;
@@ -42,7 +41,7 @@ export interface ErasureAdminParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly layout: Layout;
   readonly reencoder: Reencoder;
   readonly metadata: Pick<MetadataPlane, 'blobs'>;
-  readonly classCounter: ClassCounter;
+  readonly classCensus: () => Promise<ClassCensus | undefined>;
   readonly ring: BlobContext['ring'];
   readonly observe: () => Promise<Observation>;
 }
@@ -148,26 +147,21 @@ async function setCode(parts: ErasureAdminParts, request: Request): Promise<void
 
 /** How the stored shards would grow, if that is known, and the highest parity that would be replaced. */
 async function effectOf(
-  { layout, reencoder, classCounter }: ErasureAdminParts,
+  { layout, reencoder, classCensus }: ErasureAdminParts,
   erasure: Config['erasure'],
   { force }: Request,
 ): Promise<{ readonly growth: Growth | undefined; readonly parity: number }> {
   const { storageClasses } = layout.config;
   if (storageClasses !== undefined) {
-    const rules = { erasure, storageClasses, isCodeSet: true };
-    const census = await classCounter.census(CENSUS_WAIT_MS);
-    if (census === undefined && force !== true)
-      throw invalidRequest(
-        'The stored objects are still being counted, so it is not known whether some would lose parity. Repeat the command later, or add --force.',
-      );
-    if (census === undefined) return { growth: undefined, parity: 0 };
-    return {
-      growth: { addedBytes: census.growthBytes(rules, undefined) },
-      parity: census.replacedParity(rules),
-    };
+    const moves = (await classCensus())?.movesTo({ erasure, storageClasses, isCodeSet: true }, undefined);
+    if (moves !== undefined) return { growth: { addedBytes: moves.growthBytes(0) }, parity: moves.parity };
+    if (force === true) return { growth: undefined, parity: 0 };
+    throw invalidRequest(
+      'The stored objects are still being counted, so it is not known whether some would lose parity. Repeat the command later, or add --force.',
+    );
   }
   const code = codeOf(erasure);
-  const census = await reencoder.census(CENSUS_WAIT_MS);
+  const census = await reencoder.census(COUNT_WAIT_MS);
   if (census === undefined) return { growth: undefined, parity: 0 };
   // If no object has to be re-encoded, no room is needed.
   const growth = census.hasOnly(code) ? 0 : census.growth(code);
@@ -258,7 +252,7 @@ function withJobChange(
 
 async function reportOf(parts: ErasureAdminParts): Promise<Reply> {
   const { layout, reencoder } = parts;
-  const [census] = await Promise.all([reencoder.census(CENSUS_WAIT_MS), reencoder.refresh(CENSUS_WAIT_MS)]);
+  const [census] = await Promise.all([reencoder.census(COUNT_WAIT_MS), reencoder.refresh(COUNT_WAIT_MS)]);
   const { dataShards, parityShards, writeFloor } = layout.config.erasure;
   const job = jobOf(layout);
   const started = layout.record?.reencoding?.started;

@@ -11,6 +11,7 @@
 //   3. Memory use is bounded. Changes above the limit are dropped, and another scan replaces them.
 
 import type { BlobRecord } from '../../contracts/records.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { settledWithin, type Clock } from '../../base/platform/clock.ts';
 import { runInSlices, type Steps } from '../../base/platform/steps.ts';
@@ -24,12 +25,10 @@ import { codeName } from './codes.ts';
 import { moveOf, type Destination, type MoveRules } from './destinations.ts';
 import { MoveQueue } from './move-queue.ts';
 import { SharingRule } from './sharing-rule.ts';
+import { SlowCount } from './slow-count.ts';
 
 /** The limit of each queue, and of the candidates that changes have named. */
 const BLOBS_MAX = 20_000;
-/** An excess is only an estimate, so it is counted again after this time, or after that of many scans. */
-const RECOUNT_MS = 60_000;
-const RECOUNT_FACTOR = 20;
 const SHORT_UPDATE_MS = 250;
 
 export interface BacklogParts extends CounterParts {
@@ -51,6 +50,9 @@ export class MoveBacklog {
   readonly #throttle: ScanThrottle;
   readonly #sharing: SharingRule;
   readonly #queues = new Map<string, MoveQueue>();
+  readonly #scans: SlowCount<void>;
+  /** The kinds of disk that the scan and the checks have seen, since nothing was last left to move. */
+  readonly #kinds = new Set<DiskKind | undefined>();
   readonly #endWatch: () => void;
   /** The changes of the transaction in progress. */
   #unsettled: (readonly [string, BlobChange])[] = [];
@@ -59,7 +61,6 @@ export class MoveBacklog {
   #isScanning = false;
   #isScanDue = true;
   #hasLostChanges = false;
-  #lastScan = { endedMs: -Infinity, tookMs: 0 };
   isComplete = false;
 
   constructor(parts: BacklogParts, rules: MoveRules, onFailure: (error: unknown) => Promise<void>) {
@@ -71,6 +72,7 @@ export class MoveBacklog {
     this.#blobsMax = parts.backlogBlobsMax ?? BLOBS_MAX;
     this.#throttle = new ScanThrottle(parts, this.#closed.signal);
     this.#sharing = new SharingRule(this.#ledger);
+    this.#scans = new SlowCount(parts.clock, () => this.#scan().finally(() => (this.#isScanning = false)));
     this.#endWatch = this.#ledger.changes.watch({
       onChange: (subject, change) => void this.#unsettled.push([subject, change]),
       onSettled: () => this.#noteChanges(),
@@ -88,7 +90,12 @@ export class MoveBacklog {
 
   /** How long a pass takes to find its work. */
   get searchMs(): number {
-    return this.queues.some(({ hasExcess }) => hasExcess) ? this.#lastScan.tookMs : 0;
+    return this.queues.some(({ hasExcess }) => hasExcess) ? this.#scans.tookMs : 0;
+  }
+
+  /** Whether a blob may still have this kind of disk, even if no definition names it any more. */
+  mayHave(kind: DiskKind): boolean {
+    return !this.isComplete || this.#kinds.has(kind);
   }
 
   /** Scans the view if that is due, and checks the candidates. Joins a running update. Never rejects. */
@@ -189,23 +196,23 @@ export class MoveBacklog {
 
   async #update(): Promise<void> {
     if (this.#closed.signal.aborted || this.#metadata.viewProblem !== undefined) return;
-    const { endedMs, tookMs } = this.#lastScan;
-    const restedMs = this.#clock.monotonicMs() - endedMs;
-    const isOld = restedMs > Math.max(RECOUNT_MS, RECOUNT_FACTOR * tookMs);
-    const isDue = this.#isScanDue || (isOld && this.queues.some(({ hasExcess }) => hasExcess));
-    if (isDue && restedMs >= tookMs) await this.#scan().finally(() => (this.#isScanning = false));
+    // An excess is only an estimate, so it is counted again.
+    const isDue = this.#isScanDue || (this.#scans.isOld && this.queues.some(({ hasExcess }) => hasExcess));
+    if (isDue && this.#scans.hasRested) await this.#scans.run();
     await this.#checkCandidates([]);
+    const isPending = this.rules.storageClasses?.some(({ pending }) => pending) === true;
+    if (this.isComplete && this.queues.length === 0 && !isPending) this.#kinds.clear();
   }
 
   async #scan(): Promise<void> {
     await this.#ledger.catchUp();
-    const startedMs = this.#clock.monotonicMs();
     const mayBeOutdated = this.isComplete ? [] : this.queues.flatMap(({ blobs }) => blobs);
     this.#hasLostChanges = false;
     this.#isScanning = true;
     this.#throttle.beginScan();
     await this.#checkCandidates(mayBeOutdated);
     for (const page of this.#ledger.records()) {
+      for (const { blobs } of page) for (const { diskKind } of blobs) this.#kinds.add(diskKind);
       const found = page.flatMap((record) => record.blobs.filter((blob) => this.mayMove(record, blob)));
       await this.#checkCandidates(found.filter(({ write }) => !this.#isQueued(write)));
       // The routine scan after a start is slow, until it finds work.
@@ -216,7 +223,6 @@ export class MoveBacklog {
     for (const queue of this.#queues.values()) queue.endScan();
     this.#isScanDue = this.#hasLostChanges;
     this.isComplete = !this.#isScanDue;
-    this.#lastScan = { endedMs: this.#clock.monotonicMs(), tookMs: this.#clock.monotonicMs() - startedMs };
   }
 
   /** Checks `found`, and the candidates that changes have named so far. */
@@ -234,7 +240,8 @@ export class MoveBacklog {
   *#check(blobs: readonly BlobRecord[]): Steps {
     for (const blob of blobs) {
       if (this.#closed.signal.aborted) return;
-      const { write, size } = blob;
+      const { write, size, diskKind } = blob;
+      this.#kinds.add(diskKind);
       const holder = yield* this.#sharing.decide(write);
       const destination = holder && moveOf(this.rules, holder.storageClass, blob);
       for (const queue of this.#queues.values()) queue.delete(write);

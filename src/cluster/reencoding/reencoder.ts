@@ -14,6 +14,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { StorageClassName } from '../../contracts/storage-classes.ts';
 import { sumOf } from '../../base/core/amounts.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId, WriteId } from '../../base/core/ids.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
@@ -39,9 +40,6 @@ const RETRY_MIN_MS = 1_000;
 const RETRY_MAX_MS = 5 * 60_000;
 /** A pass is repeated no sooner than this many times the duration of a scan. */
 const RETRY_REST_FACTOR = 5;
-/** A census that is older than this, and than many scans take, is renewed when an operator asks for it. */
-const CENSUS_AGE_MAX_MS = 60_000;
-const CENSUS_AGE_FACTOR = 20;
 
 export interface Job {
   readonly code: Code;
@@ -162,11 +160,9 @@ export class Reencoder {
   /** Starts a count if none is recent, and waits for it at most `waitMs`. The result may be incomplete. */
   async census(waitMs: number): Promise<CodeCensus | undefined> {
     const { clock, objects } = this.#parts;
-    const { endedMs, tookMs } = this.#counter.lastScan;
-    const isOld = clock.monotonicMs() - endedMs > Math.max(CENSUS_AGE_MAX_MS, CENSUS_AGE_FACTOR * tookMs);
-    if (this.#counter.census === undefined || isOld) {
+    if (this.#counter.census === undefined || this.#counter.scans.isOld) {
       this.#counter.expedite();
-      const counting = this.#counter.count().catch((error: unknown) => {
+      const counting = this.#counter.scans.run().catch((error: unknown) => {
         objects.logger.warn('the erasure codes could not be counted', { reason: messageOf(error) });
       });
       await settledWithin(clock, waitMs, counting);
@@ -174,15 +170,21 @@ export class Reencoder {
     return this.#counter.sample;
   }
 
-  /** Call it when the job may have changed. */
+  /** See `MoveBacklog.mayHave`. */
+  mayHaveBlobsOn(kind: DiskKind): boolean {
+    return this.#backlog?.mayHave(kind) ?? true;
+  }
+
+  /** Call it as soon as the job may have changed. */
   wake(): void {
+    this.#backlogOf(this.#parts.job());
     this.#ticks.wake();
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#ticks.stop();
-    await Promise.all([this.#task?.ended, this.#counter.idle(), this.#backlog?.close(), this.#closing]);
+    await Promise.all([this.#task?.ended, this.#counter.scans.idle(), this.#backlog?.close(), this.#closing]);
     this.#counter.close();
   }
 
@@ -302,7 +304,7 @@ export class Reencoder {
 
   #beginDueTask(job: Job, state: ReencodingState, remaining: Amount | undefined): void {
     if (job.rules === undefined && this.#isCountDue(state, remaining))
-      this.#begin(job, () => this.#counter.count());
+      this.#begin(job, () => this.#counter.scans.run());
     else if (state === 'running') this.#beginPassIfDue(job);
   }
 
@@ -359,8 +361,7 @@ export class Reencoder {
   /** Only a scan can prove that nothing is left. */
   #isCountDue(state: ReencodingState, remaining: Amount | undefined): boolean {
     if (state === 'done' || this.#parts.metadata.viewProblem !== undefined) return false;
-    const { endedMs, tookMs } = this.#counter.lastScan;
-    const hasRested = this.#parts.clock.monotonicMs() - endedMs >= tookMs;
+    const { hasRested } = this.#counter.scans;
     return remaining === undefined || (remaining.objects === 0 && hasRested && this.#isViewComplete());
   }
 
@@ -369,7 +370,7 @@ export class Reencoder {
     if (this.#lastPass === undefined || !isDeepStrictEqual(plan, this.#lastPass.plan)) return true;
     const nowMs = this.#parts.clock.monotonicMs();
     const restedMs = nowMs - this.#lastPass.endedMs;
-    const searchMs = this.#backlog?.searchMs ?? this.#counter.lastScan.tookMs;
+    const searchMs = this.#backlog?.searchMs ?? this.#counter.scans.tookMs;
     if (restedMs < Math.max(this.#retryMs, RETRY_REST_FACTOR * searchMs)) return false;
     return restedMs >= RETRY_MAX_MS || nowMs - this.#lastProgress.atMs >= this.#retryMs;
   }
@@ -392,7 +393,7 @@ export class Reencoder {
     if (plan.job.rules === undefined) {
       // The counts may have drifted, so that they never reach zero.
       this.#counter.expedite();
-      if (isRepeated) await this.#counter.count();
+      if (isRepeated) await this.#counter.scans.run();
     }
     this.#lastPass = { plan, endedMs: clock.monotonicMs() };
     this.#retryMs = Math.min(RETRY_MAX_MS, 2 * this.#retryMs);

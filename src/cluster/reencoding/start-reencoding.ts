@@ -6,26 +6,19 @@ import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
-import type { ClassSettings } from '../../contracts/storage-classes.ts';
 import { askOverBus } from '../health/observe.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
 import { cpuUtilization } from '../../base/platform/process-usage.ts';
 import { BucketConverter } from './bucket-conversion.ts';
-import { ClassCounter, type ClassAmount } from './class-census.ts';
+import { countClasses, type ClassCensus } from './class-census.ts';
 import type { Observation } from './cluster-checks.ts';
-import {
-  answerErasure,
-  bytesPerSecondOf,
-  CENSUS_WAIT_MS,
-  jobOf,
-  progressFields,
-  rulesOf,
-} from './erasure-admin.ts';
+import { answerErasure, bytesPerSecondOf, jobOf, progressFields } from './erasure-admin.ts';
 import type { Code } from './codes.ts';
 import { startFirstCode } from './first-code.ts';
 import { Reencoder } from './reencoder.ts';
+import { COUNT_WAIT_MS, SlowCount } from './slow-count.ts';
 
 export interface ReencodingPlan {
   readonly layout: ClusterLayout;
@@ -45,14 +38,9 @@ export interface Reencoding {
   readonly status: () => Pick<ReplyOf<'AdminStatus'>, 'reencoding' | 'serves_small_requests'>;
   /** The same progress, after every change that was acknowledged before the call. */
   readonly progress: () => Promise<ReplyOf<'AdminStatus'>['reencoding']>;
-  /** What would move if these settings were in force. Undefined while the records are being counted. */
-  readonly preview: (settings: ClassSettings) => Promise<readonly ClassAmount[] | undefined>;
-  /** See `ClassCensus.growthBytes`. Undefined while the records are being counted. */
-  readonly growthBytes: (
-    settings: ClassSettings,
-    storageClass: string,
-    unplacedShare: number,
-  ) => Promise<number | undefined>;
+  /** Undefined while the records are being counted. */
+  readonly classCensus: () => Promise<ClassCensus | undefined>;
+  readonly mayHaveBlobsOn: Reencoder['mayHaveBlobsOn'];
   /** Asks every node for its status. */
   readonly observe: () => Promise<Observation>;
   stop(): Promise<void>;
@@ -93,17 +81,12 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
   const unsubscribe = layout.onChange(() => reencoder.wake());
   const bytesPerSecond = (): number => bytesPerSecondOf(layout);
   const converter = new BucketConverter({ objects: plan.objects, metadata, observe, bytesPerSecond });
-  const classCounter = new ClassCounter({ metadata, clock, cpuUtilization, logger });
-  const admin = {
-    layout,
-    reencoder,
-    classCounter,
-    metadata,
-    ring: plan.objects.ring,
-    observe,
-    clock,
-    logger,
-  };
+  const stopping = new AbortController();
+  const classes = new SlowCount(clock, () =>
+    countClasses({ metadata, clock, cpuUtilization }, stopping.signal),
+  );
+  const classCensus = (): Promise<ClassCensus | undefined> => classes.result();
+  const admin = { layout, reencoder, classCensus, metadata, ring: plan.objects.ring, observe, clock, logger };
   const answer: Reencoding['answer'] = (request) => answerErasure(admin, request);
   const firstCode =
     plan.firstCode && startFirstCode({ code: plan.firstCode, layout, ring, set: answer }, { clock, logger });
@@ -116,17 +99,16 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
     }),
     progress: async () => {
       await metadata.blobs.catchUp();
-      await reencoder.refresh(CENSUS_WAIT_MS);
+      await reencoder.refresh(COUNT_WAIT_MS);
       return progressFields(reencoder.progress).reencoding;
     },
-    preview: async (settings) =>
-      (await classCounter.census(CENSUS_WAIT_MS))?.moves(rulesOf(layout, settings)),
-    growthBytes: async (settings, ...ofClass) =>
-      (await classCounter.census(CENSUS_WAIT_MS))?.growthBytes(rulesOf(layout, settings), ...ofClass),
+    classCensus,
+    mayHaveBlobsOn: (kind) => reencoder.mayHaveBlobsOn(kind),
     observe,
     stop: async () => {
       unsubscribe();
-      await Promise.all([reencoder.stop(), converter.stop(), classCounter.stop(), firstCode?.stop()]);
+      stopping.abort();
+      await Promise.all([reencoder.stop(), converter.stop(), classes.idle(), firstCode?.stop()]);
     },
   };
 }

@@ -8,8 +8,15 @@
 import { isDeepStrictEqual } from 'node:util';
 import { sumOf } from '../../base/core/amounts.ts';
 import type { Logger } from '../../base/platform/log.ts';
+import type { ClassCensus, ClassMoves } from '../../cluster/reencoding/class-census.ts';
 import { ofKind, refusalOf, type Observation } from '../../cluster/reencoding/cluster-checks.ts';
-import { observeWithRetry, requireForce, requireTolerance } from '../../cluster/reencoding/erasure-admin.ts';
+import type { Amount } from '../../cluster/reencoding/code-census.ts';
+import {
+  observeWithRetry,
+  requireForce,
+  requireTolerance,
+  rulesOf,
+} from '../../cluster/reencoding/erasure-admin.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
@@ -25,7 +32,6 @@ import {
 import { currentBucket, storeSetting } from '../../s3/service/bucket-settings.ts';
 import type { FeatureContext } from '../feature.ts';
 import { definitionOf, withApplied, withDefinition, withoutDefinition } from './definitions.ts';
-import type { Amount, TransitionPreview } from './transition-preview.ts';
 
 type Request = RequestOf<'AdminStorageClasses'>;
 type Reply = ReplyOf<'AdminStorageClasses'>;
@@ -35,7 +41,8 @@ export interface ClassAdminParts extends Pick<
   FeatureContext,
   'layout' | 'reencoding' | 'metadata' | 'ring' | 'buckets'
 > {
-  readonly transitions: TransitionPreview;
+  /** Undefined while it is counted. */
+  readonly transitionsInto: (name: StorageClassName) => Promise<ClassCensus | undefined>;
   readonly logger: Logger;
 }
 
@@ -87,14 +94,13 @@ async function define(parts: ClassAdminParts, name: StorageClassName, request: R
 
 async function apply(parts: ClassAdminParts, name: StorageClassName): Promise<NonNullable<Reply['change']>> {
   const before = settingsOf(parts);
-  const after = withApplied(before, name);
-  const [moves, transitions] = await Promise.all([movesOf(parts, after, name), parts.transitions.into(name)]);
+  const [moves, transitions] = await effectOfApplying(parts, name);
   if (moves === undefined || transitions === undefined) return { done: false };
   if (definitionOf(before, name).pending === true) {
-    if (!(await checkRoom(parts, after, name, transitions.bytes))) return { done: false };
+    await requireRoom(parts, classLayoutOf(before, name), [moves, transitions]);
     await commit(parts, before, { action: 'apply', name }, (record) => withApplied(record, name));
   }
-  return { done: true, moves, transitions };
+  return { done: true, moves: amountOf(moves), transitions: amountOf(transitions) };
 }
 
 async function remove(
@@ -112,15 +118,15 @@ async function remove(
     const remedy = `Change that first with predastore class default ${user.record.name} STANDARD`;
     throw invalidRequest(`${name} is the default class of the bucket ${user.record.name}. ${remedy}.`);
   }
-  const moves = await movesOf(parts, after, name);
+  const moves = (await parts.reencoding.classCensus())?.movesTo(rulesOf(parts.layout, after), name);
   if (moves === undefined) return { done: false };
   if (moves.objects > 0) {
-    if (request.apply !== true) return { done: false, moves };
+    if (request.apply !== true) return { done: false, moves: amountOf(moves) };
     requireProtection(parts, classLayoutOf(before, name), classLayoutOf(after, name), request);
-    if (!(await checkRoom(parts, after, name, 0))) return { done: false };
+    await requireRoom(parts, classLayoutOf(after, name), [moves]);
   }
   await commit(parts, before, request, (record) => withoutDefinition(record, name));
-  return { done: true, moves };
+  return { done: true, moves: amountOf(moves) };
 }
 
 async function bucketDefault(parts: ClassAdminParts, request: Request): Promise<StorageClassName> {
@@ -167,42 +173,34 @@ function requireProtection(
   requireTolerance(placed(from), placed(to), request);
 }
 
-/** Throws if the disks cannot take what moves. Resolves with false while the objects are being counted. */
-async function checkRoom(
+async function requireRoom(
   { reencoding }: ClassAdminParts,
-  after: ClassSettings,
-  name: StorageClassName,
-  transitionBytes: number,
-): Promise<boolean> {
-  const target = classLayoutOf(after, name);
+  target: ClassLayout,
+  arriving: readonly ClassMoves[],
+): Promise<void> {
   const whole = await observeWithRetry(reencoding.observe);
   const own = ofKind(whole, target.diskKind);
-  const growthBytes = await reencoding.growthBytes(
-    after,
-    name,
-    usedBytes(own) / Math.max(1, usedBytes(whole)),
-  );
-  if (growthBytes === undefined) return false;
-  const addedBytes = growthBytes + (transitionBytes * (target.k + target.m)) / target.k;
+  const unplacedShare = usedBytes(own) / Math.max(1, usedBytes(whole));
+  const addedBytes = sumOf(arriving, ({ growthBytes }) => growthBytes(unplacedShare));
   const refusal = refusalOf(own, target, { addedBytes });
   if (refusal !== undefined) throw invalidRequest(refusal);
-  return true;
 }
 
 function usedBytes({ nodes }: Observation): number {
   return sumOf(nodes, ({ status }) => status?.used_bytes ?? 0);
 }
 
-/** What would move to the layout that the class has in `settings`. Undefined while it is counted. */
-async function movesOf(
-  { reencoding }: ClassAdminParts,
-  settings: ClassSettings,
+/** What would move at once, and what lifecycle rules would add. Each is undefined while it is counted. */
+async function effectOfApplying(
+  parts: ClassAdminParts,
   name: StorageClassName,
-): Promise<Amount | undefined> {
-  const all = await reencoding.preview(settings);
-  if (all === undefined) return undefined;
-  const target = classLayoutOf(settings, name).name;
-  const { objects = 0, bytes = 0 } = all.find(({ storageClass }) => storageClass === target) ?? {};
+): Promise<readonly (ClassMoves | undefined)[]> {
+  const rules = rulesOf(parts.layout, withApplied(settingsOf(parts), name));
+  const counts = await Promise.all([parts.reencoding.classCensus(), parts.transitionsInto(name)]);
+  return counts.map((census) => census?.movesTo(rules, name));
+}
+
+function amountOf({ objects, bytes }: Amount): Amount {
   return { objects, bytes };
 }
 
@@ -217,9 +215,6 @@ async function entryOf(parts: ClassAdminParts, layout: ClassLayout): Promise<Rep
     pending,
   };
   if (!pending) return entry;
-  const [moves, transitions] = await Promise.all([
-    movesOf(parts, withApplied(settingsOf(parts), name), name),
-    parts.transitions.into(name),
-  ]);
+  const [moves, transitions] = (await effectOfApplying(parts, name)).map((one) => one && amountOf(one));
   return { ...entry, ...(moves && { moves }), ...(transitions && { transitions }) };
 }

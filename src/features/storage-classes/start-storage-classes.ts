@@ -1,25 +1,30 @@
 // Wires the admin operation for storage classes.
 
 import type { Runtime } from '../../base/platform/runtime.ts';
+import { SlowCount } from '../../cluster/reencoding/slow-count.ts';
+import { STORAGE_CLASSES } from '../../contracts/storage-classes.ts';
 import { resultHandlers } from '../../s3/service/handler.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
-import { answerClasses } from './class-admin.ts';
-import { TransitionPreview } from './transition-preview.ts';
+import { answerClasses, type ClassAdminParts } from './class-admin.ts';
+import { countTransitions } from './transition-preview.ts';
 
 export function startStorageClasses(node: FeatureContext, { clock, logger }: Runtime) {
   const { layout, reencoding, metadata, ring, buckets, objects } = node;
-  const transitions = new TransitionPreview({ config: layout.config, metadata, objects, clock });
-  const parts = {
-    layout,
-    reencoding,
-    metadata,
-    ring,
-    buckets,
-    transitions,
+  const stopping = new AbortController();
+  const sources = { config: layout.config, metadata, objects, clock, stopping: stopping.signal };
+  const counts = new Map(
+    STORAGE_CLASSES.map((name) => [name, new SlowCount(clock, () => countTransitions(sources, name))]),
+  );
+  const parts: ClassAdminParts = {
+    ...{ layout, reencoding, metadata, ring, buckets },
+    transitionsInto: async (name) => counts.get(name)?.result(),
     logger: logger.child({ part: 'classes' }),
   };
   return {
     handlers: () => resultHandlers({ AdminStorageClasses: (request) => answerClasses(parts, request) }),
-    stop: () => transitions.stop(),
+    stop: async () => {
+      stopping.abort();
+      await Promise.all([...counts.values()].map((count) => count.idle()));
+    },
   } satisfies Feature;
 }

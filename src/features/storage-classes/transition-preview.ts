@@ -1,114 +1,70 @@
-// Counts what the lifecycle rules of all buckets would move into a class now, if it were applied. It runs the
-// scan of a lifecycle pass against a store that only counts.
+// Counts the data that the lifecycle rules of all buckets would move into a class now, if it were applied. It
+// runs the scan of a lifecycle pass against a store that only counts.
+//
+// Invariant: a blob counts only for the version that decides its class. Shared data therefore counts once,
+// and not if it belongs to the class already, which is what the census of the stored data counts.
 
-import { settledWithin } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import { runInSlices } from '../../base/platform/steps.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
+import { ClassCensus } from '../../cluster/reencoding/class-census.ts';
+import { SharingRule } from '../../cluster/reencoding/sharing-rule.ts';
+import { objectSubject, versionName, versionSubject } from '../../metadata/subjects.ts';
 import { calendarOf } from '../../objects/expiry.ts';
 import { BucketWalk, type WalkParts } from '../../objects/maintenance/lifecycle-bucket.ts';
 import { hasTransitionTo, transitionTargets } from '../../objects/transitions.ts';
 import type { FeatureContext } from '../feature.ts';
 
-/** How long a request waits for a count. */
-const WAIT_MS = 3_000;
-/** A count that took longer than that stays valid for this many times its duration. */
-const REUSE_FACTOR = 20;
-
-export interface Amount {
-  readonly objects: number;
-  readonly bytes: number;
+interface Parts extends Pick<FeatureContext, 'config' | 'metadata' | 'objects'>, Pick<Runtime, 'clock'> {
+  readonly stopping: AbortSignal;
 }
 
-interface Count {
-  readonly amount: Promise<Amount>;
-  /** On the monotonic clock; undefined while the count runs. */
-  validUntilMs?: number;
-}
-
-type Parts = Pick<FeatureContext, 'config' | 'metadata' | 'objects'> & Pick<Runtime, 'clock'>;
-
-export class TransitionPreview {
-  readonly #parts: Parts;
-  readonly #counts = new Map<string, Count>();
-  readonly #stopping = new AbortController();
-
-  constructor(parts: Parts) {
-    this.#parts = parts;
-  }
-
-  /** Undefined while the count is still running. */
-  async into(name: string): Promise<Amount | undefined> {
-    const { clock } = this.#parts;
-    const known = this.#counts.get(name);
-    const isValid = known !== undefined && clock.monotonicMs() < (known.validUntilMs ?? Infinity);
-    const count = isValid ? known : this.#start(name);
-    await settledWithin(clock, WAIT_MS, count.amount);
-    return count.validUntilMs === undefined ? undefined : count.amount;
-  }
-
-  async stop(): Promise<void> {
-    this.#stopping.abort();
-    await Promise.allSettled([...this.#counts.values()].map(({ amount }) => amount));
-  }
-
-  #start(name: string): Count {
-    const { clock } = this.#parts;
-    const startedMs = clock.monotonicMs();
-    const count: Count = {
-      amount: this.#count(name).then(
-        (amount) => {
-          const tookMs = clock.monotonicMs() - startedMs;
-          count.validUntilMs = tookMs < WAIT_MS ? 0 : startedMs + REUSE_FACTOR * tookMs;
-          return amount;
-        },
-        (error: unknown) => {
-          count.validUntilMs = 0;
-          throw error;
-        },
-      ),
-    };
-    this.#counts.set(name, count);
-    return count;
-  }
-
-  async #count(name: string): Promise<Amount> {
-    const { config, metadata } = this.#parts;
-    const amount = { objects: 0, bytes: 0 };
-    if (!config.maintenance.lifecycle.enabled) return amount;
-    const parts = this.#walkParts(name, amount);
-    for (const { record } of await metadata.buckets.list()) {
-      if (record.settings?.lifecycle?.Rules.some((rule) => hasTransitionTo(rule, [name])) !== true) continue;
-      await new BucketWalk(parts, record).run(undefined, () => Promise.resolve(true));
-      this.#stopping.signal.throwIfAborted();
+export async function countTransitions(parts: Parts, name: string): Promise<ClassCensus> {
+  const { config, metadata, stopping } = parts;
+  const census = new ClassCensus();
+  if (!config.maintenance.lifecycle.enabled) return census;
+  const sharing = new SharingRule(metadata.blobs);
+  const walkParts = walkPartsOf(parts, name, async ({ bucket, key, version, storageClass }) => {
+    if (storageClass !== name) return true;
+    const subject = version.isLatest
+      ? objectSubject(bucket.id, key)
+      : versionSubject(bucket.id, versionName(version.record), key);
+    const { blobs = [] } = metadata.blobs.recordAt(subject) ?? {};
+    for (const blob of blobs) {
+      const decider = await runInSlices(sharing.decide(blob.write));
+      if (decider?.subject === subject) census.add(name, blob, 1, blobs.length);
     }
-    return amount;
+    return true;
+  });
+  for (const { record } of await metadata.buckets.list()) {
+    if (record.settings?.lifecycle?.Rules.some((rule) => hasTransitionTo(rule, [name])) !== true) continue;
+    await new BucketWalk(walkParts, record).run(undefined, () => Promise.resolve(true));
+    stopping.throwIfAborted();
   }
+  return census;
+}
 
-  #walkParts(name: string, amount: { objects: number; bytes: number }): WalkParts {
-    const { config, metadata, objects, clock } = this.#parts;
-    const absent = (): Promise<{ kind: 'no-such-bucket' }> => Promise.resolve({ kind: 'no-such-bucket' });
-    return {
-      objects: {
-        listVersions: (request) => objects.listVersions(request),
-        remove: () => Promise.resolve({ kind: 'removed' }),
-        transition: ({ storageClass, version }) => {
-          if (storageClass === name) {
-            amount.objects += 1;
-            amount.bytes += version.record.size;
-          }
-          return Promise.resolve(true);
-        },
-      },
-      multipart: { listUploads: absent, abort: () => Promise.reject(new Error('no upload is listed')) },
-      current: (bucket) => metadata.viewedBucket(bucket),
-      targets: () => [...transitionTargets(config.storageClasses), name],
-      calendar: calendarOf(config.maintenance.lifecycle),
-      pace: new Throttle(clock, Infinity),
-      clock,
-      stopping: this.#stopping.signal,
-      requestId: () => '',
-      examined: () => undefined,
-      ended: () => undefined,
-    };
-  }
+function walkPartsOf(
+  { config, metadata, objects, clock, stopping }: Parts,
+  name: string,
+  transition: WalkParts['objects']['transition'],
+): WalkParts {
+  const absent = (): Promise<{ kind: 'no-such-bucket' }> => Promise.resolve({ kind: 'no-such-bucket' });
+  return {
+    objects: {
+      listVersions: (request) => objects.listVersions(request),
+      remove: () => Promise.resolve({ kind: 'removed' }),
+      transition,
+    },
+    multipart: { listUploads: absent, abort: () => Promise.reject(new Error('no upload is listed')) },
+    current: (bucket) => metadata.viewedBucket(bucket),
+    targets: () => [...transitionTargets(config.storageClasses), name],
+    calendar: calendarOf(config.maintenance.lifecycle),
+    pace: new Throttle(clock, Infinity),
+    clock,
+    stopping,
+    requestId: () => '',
+    examined: () => undefined,
+    ended: () => undefined,
+  };
 }

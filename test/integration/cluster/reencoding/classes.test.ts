@@ -1,11 +1,10 @@
 // The re-encoder moves each blob to the class that its records decide, once, and without a scan for each change.
 
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { ClassCounter } from '../../../../src/cluster/reencoding/class-census.ts';
+import { countClasses } from '../../../../src/cluster/reencoding/class-census.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
-import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { decodeEmbeddedRecord } from '../../../../src/objects/write/embedded-record.ts';
-import { NARROW, ReencodingBench, WIDE } from '../../../support/reencoding-bench.ts';
+import { NARROW, NEVER, ReencodingBench, WIDE } from '../../../support/reencoding-bench.ts';
 import { until } from '../../../support/until.ts';
 import { verifiableBytes } from '../../../support/verifiable-bytes.ts';
 
@@ -84,10 +83,9 @@ test(
     await bench.put('cold', body, inClass(COLD));
     await bench.copy('cold', 'copy', inClass(COLD));
     await bench.upload('open', [body], inClass(COLD));
-    const counter = new ClassCounter({ metadata: bench.plane, clock: systemClock, logger: silentLogger });
-    expect((await counter.census(WAIT_MS)).moves(rulesOf([COLD]))).toEqual([
-      { storageClass: COLD.name, objects: 2, bytes: 2_000, storedBytes: 6_000 },
-    ]);
+    const census = await countClasses({ metadata: bench.plane, clock: systemClock }, NEVER);
+    const preview = census.movesTo(rulesOf([COLD]), COLD.name);
+    expect([preview.objects, preview.bytes, preview.growthBytes(0)]).toEqual([2, 2_000, 6_000]);
     const reencoder = bench.startReencoder();
     for (const [classes, layout, moves] of [
       [[{ ...COLD, pending: true }], '1+0 any', 0],
@@ -101,6 +99,28 @@ test(
       await until(async () => reencoder.totals.blobs >= moves, WAIT_MS);
       expect([await layouts(), reencoder.totals.blobs]).toEqual([[layout, layout, layout, '1+0 any'], moves]);
     }
+  },
+  WAIT_MS,
+);
+
+test(
+  'a move that is interrupted between two copies leaves two blobs, until one is copied over the other',
+  async () => {
+    await bench.put('key', body, inClass(COLD));
+    await bench.copy('key', 'copy', inClass(COLD));
+    // The node stops once it has switched one record.
+    let checks = 0;
+    const stopping = { throwIfAborted: () => undefined };
+    Object.defineProperty(stopping, 'aborted', { get: () => (checks += 1) > 1 });
+    await bench.pass({ ...WIDE, diskKind: 'hdd' }, { stopping });
+    expect((await layouts()).sort()).toEqual(['2+1 any', '4+2 hdd']);
+    define([COLD]);
+    await untilProgress(bench.startReencoder());
+    await bench.reclaim();
+    expect([await layouts(), bench.storedWrites().length]).toEqual([['4+2 hdd', '4+2 hdd'], 2]);
+    await bench.copy('key', 'copy', inClass(COLD));
+    await bench.reclaim();
+    expect([body.equals(await bench.read('copy')), bench.storedWrites().length]).toEqual([true, 1]);
   },
   WAIT_MS,
 );

@@ -8,7 +8,7 @@ test('a new code is refused while the parity of the stored objects is unknown', 
   const parts = {
     layout: { config: { erasure, storageClasses: [{ name: 'STANDARD', diskKind: 'ssd' }] } },
     metadata: { blobs: { catchUp: async () => undefined } },
-    classCounter: { census: async () => undefined },
+    classCensus: async () => undefined,
     observe: async () => ({ nodes: [], membersOf: () => new Map() }),
   };
   const request = { action: 'set', data_shards: 4, parity_shards: 1 };

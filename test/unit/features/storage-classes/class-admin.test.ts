@@ -2,6 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { ClassCensus } from '../../../../src/cluster/reencoding/class-census.ts';
 import { answerClasses } from '../../../../src/features/storage-classes/class-admin.ts';
 
 const GIB = 2 ** 30;
@@ -15,6 +16,12 @@ const disk = (kind, free) => ({
   used_bytes: 0,
 });
 
+function censusOf(gib: number): ClassCensus {
+  const census = new ClassCensus();
+  census.add(name, { k: 1, m: 0, diskKind: 'ssd', size: gib * GIB }, 1, 1);
+  return census;
+}
+
 /** The hard disks have 20 GiB above their reserve, and the class stores two copies. */
 function clusterWith({ movesGib = 0, transitionsGib = 0, isCounted = true, isFinalized = true }) {
   const config = {
@@ -22,21 +29,19 @@ function clusterWith({ movesGib = 0, transitionsGib = 0, isCounted = true, isFin
     storageClasses: [{ name, diskKind: 'hdd', code: { k: 1, m: 1 }, pending: true }],
   };
   const status = { ready: true, disks: [disk('ssd', 100), disk('hdd', 20), disk('hdd', 20)] };
-  const moves = [{ storageClass: name, objects: 1, bytes: movesGib * GIB }];
   const parts = {
     layout: { config, change: async (edit) => Object.assign(config, edit(config)) },
     metadata: { blobs: { catchUp: async () => undefined }, members: { isFinalized } },
     reencoding: {
       progress: async () => undefined,
-      preview: async () => (isCounted ? moves : undefined),
-      growthBytes: async () => 2 * movesGib * GIB,
+      classCensus: async () => (isCounted ? censusOf(movesGib) : undefined),
       observe: async () => ({
         nodes: [{ id: 1, member, status }],
         watermark: { fullFraction: 0.05, nearFullFraction: 0.15 },
         membersOf: () => new Map([[1, member]]),
       }),
     },
-    transitions: { into: async () => ({ objects: 1, bytes: transitionsGib * GIB }) },
+    transitionsInto: async () => censusOf(transitionsGib),
     logger: silentLogger,
   };
   return {
