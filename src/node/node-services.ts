@@ -269,7 +269,6 @@ export class NodeServices {
       () => startLostObjects({ bus, layout, maintenance, ...stored }, this.#runtime),
       ({ count }) => Promise.resolve().then(() => count.stop()),
     );
-    disks.connect({ config, self, metadata, ring, maintenance, coverage: sweeps.coverage });
     const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
     const reencoding = await this.#startReencoding({
       bus,
@@ -277,6 +276,8 @@ export class NodeServices {
       firstCode: this.#settings.firstCode,
       ...stored,
     });
+    const { mayHaveBlobsOn } = reencoding;
+    disks.connect({ config, self, metadata, ring, maintenance, coverage: sweeps.coverage, mayHaveBlobsOn });
     const reported = { ...sources, members, features: this.#features, reencoding: reencoding.status };
     const reports = await this.#startReports(bus, ring, reported);
     const reach = await this.#startPeerWatch({ layout, ring, membership, shards });

@@ -6,7 +6,7 @@ import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { highestParity } from '../../contracts/storage-classes.ts';
-import type { DiskKind } from '../../base/core/disk-kind.ts';
+import { DISK_KINDS, type DiskKind } from '../../base/core/disk-kind.ts';
 import { wrapError } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
@@ -44,6 +44,11 @@ export interface DisksPlan extends Pick<NodeSettings, 'config' | 'node'> {
   readonly layout: ClusterLayout;
 }
 
+interface ConnectedParts extends ClusterLinkParts {
+  readonly maintenance: Maintenance;
+  readonly mayHaveBlobsOn: (kind: DiskKind) => boolean;
+}
+
 export interface RunningDisks {
   readonly store: ShardStore;
   readonly status: () => DisksStatus &
@@ -53,7 +58,7 @@ export interface RunningDisks {
   readonly outdatedMirrors: () => readonly string[];
   readonly pausesReclaim: () => boolean;
   readonly answer: DiskAdmin['answer'];
-  connect(parts: ClusterLinkParts & { readonly maintenance: Maintenance }): void;
+  connect(parts: ConnectedParts): void;
   stop(): Promise<void>;
 }
 
@@ -83,13 +88,14 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
   const bytesPerSecondMax = (): number => config.maintenance.bytesPerSecondMax;
   const publish = (capacity: Capacity): void => void plan.weights.publishCapacity(capacity);
   const configuredPath = await configuredDiskPath(node, directory);
+  let connected: ConnectedParts | undefined;
   const disks = await NodeDisks.open(
     {
       ...{ directory, owner, keys, storeOptions, bytesPerSecondMax, publish, configuredPath },
       checksHistory: true,
       allowsAnyDisk,
       isFinalized: () => members.isFinalized,
-      classKinds: () => (plan.layout.config.storageClasses ?? []).map(({ diskKind }) => diskKind),
+      classKinds: () => classKindsOf(plan.layout, connected),
     },
     own,
   );
@@ -105,7 +111,6 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     throw error;
   });
   const { histories, mirrors } = carried;
-  let maintenance: Maintenance | undefined;
   const [storeGauges, diskGauges] = [startStoreGauges(disks.store, runtime), startDiskGauges(disks, runtime)];
   const unwatch = members.onChange(() => void disks.storeDetectedKinds());
   return {
@@ -114,7 +119,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
       ...disksStatus(disks),
       room_bytes: roomForShards(disks),
       ...(mirrors.status && { metadata_mirrors: mirrors.status }),
-      ...(maintenance?.report.orphans.held === OLDER_THAN_STREAM && { foreign_shards: true }),
+      ...(connected?.maintenance.report.orphans.held === OLDER_THAN_STREAM && { foreign_shards: true }),
     }),
     spaceOf: (kind) => kindSpace(disks, kind),
     held: histories,
@@ -122,7 +127,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     pausesReclaim: () => mirrors.pausesReclaim,
     answer: (request) => admin.answer(request),
     connect: (parts) => {
-      ({ maintenance } = parts);
+      connected = parts;
       disks.attach(clusterLink(parts, disks, runtime.clock));
       void disks.storeDetectedKinds();
     },
@@ -133,6 +138,16 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
       await disks.store.close();
     },
   };
+}
+
+/** Blobs keep the kind of a removed or changed definition until they have moved. */
+function classKindsOf({ config }: ClusterLayout, parts: ConnectedParts | undefined): readonly DiskKind[] {
+  const { storageClasses } = config;
+  if (storageClasses === undefined) return [];
+  return DISK_KINDS.filter(
+    (kind) =>
+      storageClasses.some(({ diskKind }) => diskKind === kind) || parts?.mayHaveBlobsOn(kind) !== false,
+  );
 }
 
 function startCarriedMetadata(plan: DisksPlan, disks: NodeDisks, runtime: Runtime): Promise<DiskMetadata> {

@@ -139,7 +139,10 @@ export class DiskAdmin {
   /** For a disk that may hold shards. */
   #requireSameKind(former: DiskKind | undefined, kind: DiskKind | undefined, remedy: string): void {
     if (former === undefined || former === kind || !this.#node.plan.classKinds().includes(former)) return;
-    throw refusal(`the disk may hold shards of a storage class that uses ${former} disks`, remedy);
+    throw refusal(
+      `the disk may hold shards of a storage class that uses or used ${former} disks`,
+      `${remedy}. If no class uses them any more, wait until \`predastore class list\` shows nothing to move`,
+    );
   }
 
   /** The directory holds a listed disk, which has been mounted somewhere else or is to be tried again now. */

@@ -45,7 +45,7 @@ export interface NodeDisksPlan extends InitialPlan {
   readonly publish: (offer: Capacity) => void;
   /** Whether the list may store the kinds of the disks. */
   readonly isFinalized: () => boolean;
-  /** The kinds of disk that storage classes name; empty if there are no classes. */
+  /** The kinds of disk that storage classes name, or that their stored data may still have. */
   readonly classKinds: () => readonly DiskKind[];
   readonly allowsAnyDisk: MoverParts['allowsAnyDisk'];
   /** Whether the caller runs `startDiskMetadata`, which releases the disks. Default false. */

@@ -1,15 +1,21 @@
 // `predastore class`, bucket defaults and lifecycle transitions on one node with SSDs and hard disks.
 
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { readFile, writeFile } from 'node:fs/promises';
+import { request as httpsRequest } from 'node:https';
+import { join } from 'node:path';
 import * as sdk from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { EVENT_STREAM } from '../../../src/features/events/event-log.ts';
 import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
 import { awsCli, environmentAt } from '../../support/aws-clients/aws-clients.ts';
 import { ClassCluster } from '../../support/class-cluster.ts';
-import { TEST_CREDENTIALS } from '../../support/cluster.ts';
+import { TEST_CREDENTIALS, TEST_REGION } from '../../support/cluster.ts';
 import { isInstalled } from '../../support/outside-client.ts';
+import { overHttp } from '../../support/tenants/callers.ts';
 import { until, untilValue } from '../../support/until.ts';
+import { BOUNDARY, formBody, signedFields } from '../../support/upload-form.ts';
 
 const WAIT_MS = 180_000;
 const Bucket = 'photos';
@@ -22,10 +28,41 @@ let s3;
 const send = (name, request = {}) => s3.send(new sdk[`${name}Command`]({ Bucket, ...request }));
 const ask = (request = {}) => site.cluster.ask(1, 'AdminStorageClasses', request);
 const command = (...args) => site.cluster.predastore('class', ...args);
-const placeOf = async (Key) => [
-  (await send('HeadObject', { Key })).StorageClass,
-  ...(await site.kindsOf(Bucket, Key)),
+const caFile = () => join(site.cluster.directory, 'certs', 'ca.pem');
+const placeIn = async (bucket, Key) => [
+  (await send('HeadObject', { Bucket: bucket, Key })).StorageClass,
+  ...(await site.kindsOf(bucket, Key)),
 ];
+const placeOf = (Key) => placeIn(Bucket, Key);
+
+async function postForm(fields): Promise<number> {
+  const { accessKeyId: accessKey, secretAccessKey: secret } = TEST_CREDENTIALS;
+  const signed = signedFields({ fields, accessKey, secret, region: TEST_REGION, bucket: Bucket });
+  const headers = { 'content-type': `multipart/form-data; boundary=${BOUNDARY}` };
+  const options = { method: 'POST', headers, ca: await readFile(caFile()) };
+  const sent = httpsRequest(`${site.cluster.endpoint(1)}/${Bucket}`, options);
+  const [answer] = await once(sent.end(formBody(signed, { bytes: Body })), 'response');
+  return answer.resume().statusCode;
+}
+
+/** Replicates the keys below `sent/` into the first bucket, with the node itself as the other site. */
+async function replicateFrom(source: string): Promise<void> {
+  const secretFile = join(site.cluster.directory, 'site.secret');
+  await writeFile(secretFile, TEST_CREDENTIALS.secretAccessKey, { mode: 0o600 });
+  const added = await site.cluster.predastore(
+    ...['site', 'add', 'self', '--endpoint', site.cluster.endpoint(1), '--site-ca', caFile()],
+    ...['--access-key-id', TEST_CREDENTIALS.accessKeyId, '--secret-file', secretFile, '--account', '*'],
+  );
+  expect(added).toMatchObject({ code: 0 });
+  const Rules = [undefined, 'STANDARD'].map((StorageClass, Priority) => ({
+    Status: 'Enabled',
+    Priority,
+    Filter: { Prefix: `sent/${StorageClass ?? 'default'}` },
+    DeleteMarkerReplication: { Status: 'Disabled' },
+    Destination: { Bucket: `arn:aws:s3:self::${Bucket}`, StorageClass },
+  }));
+  await send('PutBucketReplication', { Bucket: source, ReplicationConfiguration: { Role: '', Rules } });
+}
 
 beforeAll(async () => {
   const config = '[lifecycle]\ndebug_day_seconds = 5\n[access_log]\nfile = "-"\n';
@@ -130,6 +167,13 @@ test(
     await ask({ action: 'set', name: 'STANDARD', kind: 'ssd', data_shards: 1, parity_shards: 1 });
     await until(async () => (await ask({ action: 'apply', name: 'STANDARD' })).change.done);
     expect((await command('default', Bucket, COLD)).text).toContain(`get the class ${COLD}`);
+    expect((await command('default', Bucket)).text).toContain(`get the class ${COLD}`);
+    expect(await postForm({ key: 'form' })).toBe(204);
+    expect(await postForm({ key: 'hot-form', 'x-amz-storage-class': 'STANDARD' })).toBe(204);
+    expect([await placeOf('form'), await placeOf('hot-form')]).toEqual([
+      [COLD, '2+1 hdd'],
+      [undefined, '1+1 ssd'],
+    ]);
     await send('PutObject', { Key: 'put', Body });
     await send('PutObject', { Key: 'hot', Body, StorageClass: 'STANDARD' });
     const upload = {
@@ -157,6 +201,100 @@ test(
       ([, layout]) => layout !== '2+1 hdd',
     );
     expect(moved).toEqual([undefined, '1+1 ssd']);
+  },
+  WAIT_MS,
+);
+
+test(
+  'a fork keeps the classes of the snapshot, and has no default',
+  async () => {
+    const call = overHttp(site.cluster, TEST_CREDENTIALS);
+    await call('CreateSnapshot', { Buckets: [Bucket], Name: 'forked' });
+    await call('ForkBucket', { Bucket: 'fork', SourceBucket: Bucket, Snapshot: 'forked' });
+    await send('PutObject', { Bucket: 'fork', Key: 'added', Body });
+    expect(await Promise.all(['form', 'hot', 'added'].map((key) => placeIn('fork', key)))).toEqual([
+      [COLD, '2+1 hdd'],
+      [undefined, '1+1 ssd'],
+      [undefined, '1+1 ssd'],
+    ]);
+    // Its current object would keep the data of the next test in STANDARD.
+    await send('DeleteObject', { Bucket: 'fork', Key: 'put' });
+  },
+  WAIT_MS,
+);
+
+test(
+  'transitions move locked and replicated versions and those that a snapshot holds, and change only their class',
+  async () => {
+    const [vault, WARM] = ['vault', 'INTELLIGENT_TIERING'];
+    const inVault = (name, request = {}) => send(name, { Bucket: vault, ...request });
+    const read = async (request) => {
+      const { $metadata: _request, Body: stream, ...fields } = await inVault('GetObject', request);
+      return { ...fields, isIntact: Body.equals(await stream.transformToByteArray()) };
+    };
+    await inVault('CreateBucket', { ObjectLockEnabledForBucket: true });
+    await replicateFrom(vault);
+    const lock = { ObjectLockMode: 'COMPLIANCE', ObjectLockRetainUntilDate: new Date('2999-01-01') };
+    const locked = await inVault('PutObject', {
+      Key: 'locked',
+      Body,
+      ...lock,
+      ObjectLockLegalHoldStatus: 'ON',
+    });
+    const sent = ['sent/default', 'sent/STANDARD'];
+    for (const Key of sent) await inVault('PutObject', { Key, Body });
+    await inVault('CopyObject', { Key: 'copy', CopySource: `${vault}/locked` });
+    const held = { Key: 'held', VersionId: (await inVault('PutObject', { Key: 'held', Body })).VersionId };
+    const snapshot = await overHttp(site.cluster, TEST_CREDENTIALS)('CreateSnapshot', {
+      Buckets: [vault],
+      Name: 'holding',
+    });
+    const inSnapshot = { Bucket: snapshot.Buckets[0].Alias, Key: 'held' };
+    await inVault('PutObject', { Key: 'held', Body: 'small' });
+    for (const Key of sent)
+      await until(async () => (await read({ Key })).ReplicationStatus === 'COMPLETED', WAIT_MS);
+    const replicas = async () => (await send('ListObjectVersions', { Prefix: 'sent/' })).Versions;
+    const state = async () => ({
+      moved: await Promise.all([...['locked', 'copy', ...sent].map((Key) => ({ Key })), held].map(read)),
+      kept: [await read(inSnapshot), await replicas()],
+    });
+    const before = await state();
+    expect(await Promise.all(sent.map(placeOf))).toEqual([
+      [COLD, '2+1 hdd'],
+      [undefined, '1+1 ssd'],
+    ]);
+
+    const rule = {
+      Status: 'Enabled',
+      Filter: {},
+      Transitions: [{ Days: 0, StorageClass: WARM }],
+      NoncurrentVersionTransitions: [{ NoncurrentDays: 0, StorageClass: WARM }],
+    };
+    await inVault('PutBucketLifecycleConfiguration', { LifecycleConfiguration: { Rules: [rule] } });
+    await ask({ ...cold, name: WARM, data_shards: 1, parity_shards: 2 });
+    const { classes } = await untilValue(ask, (reply) => reply.classes[1].transitions !== undefined, WAIT_MS);
+    // The copy shares its data with the locked version.
+    expect(classes[1]).toMatchObject({ name: WARM, transitions: { objects: 4, bytes: 4 * Body.length } });
+    expect(await command('apply', WARM, '--wait')).toMatchObject({ code: 0 });
+
+    const moved = before.moved.map((fields) => ({ ...fields, StorageClass: WARM, isIntact: true }));
+    expect(await state()).toEqual({ moved, kept: before.kept });
+    const bytesInWarm = async () =>
+      (await site.cluster.ask(1, 'AdminErasure', {})).codes.find((code) => code.parity_shards === 2).bytes;
+    // Here, the copy and the record that the snapshot retains count too.
+    expect(await bytesInWarm()).toBe(6 * Body.length);
+    await expect(
+      inVault('DeleteObject', { Key: 'locked', VersionId: locked.VersionId }),
+    ).rejects.toMatchObject({
+      name: 'AccessDenied',
+    });
+    // Without the version, the snapshot decides, and it has the class STANDARD.
+    await inVault('DeleteObject', held);
+    await until(async () => (await bytesInWarm()) === 4 * Body.length, WAIT_MS);
+    expect(await read(inSnapshot)).toEqual(before.kept[0]);
+    await until(
+      async () => (await ask({ action: 'remove', name: WARM, apply: true, force: true })).change.done,
+    );
   },
   WAIT_MS,
 );
@@ -194,8 +332,19 @@ test(
       text: expect.stringMatching(/would move \d+ objects.*--apply/),
     });
     expect(await placeOf('new')).toEqual([COLD, '2+1 hdd']);
-    expect(await command('remove', COLD, '--apply', '--wait')).toMatchObject({ code: 0 });
+    await site.cluster.ask(1, 'AdminErasure', { action: 'pause' });
+    expect(await command('remove', COLD, '--apply', '--wait')).toMatchObject({
+      code: 1,
+      text: expect.stringContaining('rs resume'),
+    });
+    // No class names the kind any more, but the records of the shards on this disk still do.
+    const changeKind = () =>
+      site.cluster.ask(1, 'AdminDisks', { node: 1, action: 'set', disk: '3', kind: 'ssd' });
+    await expect(changeKind()).rejects.toThrow('may hold shards of a storage class');
+    await site.cluster.ask(1, 'AdminErasure', { action: 'resume' });
+    await until(async () => (await ask()).reencoding.state === 'done', WAIT_MS);
     expect(await placeOf('new')).toEqual([COLD, '1+1 ssd']);
+    await changeKind();
   },
   WAIT_MS,
 );
