@@ -25,6 +25,11 @@ test('paused moves without a re-encoding', () => {
   expect(decodeCluster(golden('cluster-paused-v1.json')).reencoding).toEqual({ paused: true });
 });
 
+test('moves that a rebuild has paused', () => {
+  const { reencoding } = decodeCluster(golden('cluster-rebuilt-v1.json'));
+  expect(reencoding).toEqual({ paused: true, rebuilt: '2026-01-03T04:05:06.789Z' });
+});
+
 test('the kind in the put of a shard', () => {
   const bytes = Buffer.from(String(golden('shard-put-v1.txt')), 'hex');
   const request = decodeWholeRequest(bytes);
