@@ -28,7 +28,11 @@ function clusterWith({ movesGib = 0, transitionsGib = 0, isCounted = true, isFin
     erasure: { dataShards: 1, parityShards: 0, writeFloor: 1, degradedWrites: true },
     storageClasses: [{ name, diskKind: 'hdd', code: { k: 1, m: 1 }, pending: true }],
   };
-  const status = { ready: true, disks: [disk('ssd', 100), disk('hdd', 20), disk('hdd', 20)] };
+  const status = {
+    ready: true,
+    disks: [disk('ssd', 100), disk('hdd', 20), disk('hdd', 20)],
+    storage_classes: [{ disk_kind: 'hdd', capacity_bytes: 200 * GIB, free_bytes: 40 * GIB, used_bytes: 0 }],
+  };
   const parts = {
     layout: { config, change: async (edit) => Object.assign(config, edit(config)) },
     metadata: { blobs: { catchUp: async () => undefined }, members: { isFinalized } },
