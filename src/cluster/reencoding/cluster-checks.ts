@@ -64,8 +64,8 @@ export function workersOf({ nodes }: Observation): readonly NodeId[] {
 }
 
 /**
- * Whether moves between classes must yield to clients. A move uses the CPU of every node that holds one of its
- * shards, so the requests of all nodes count. Free space on the SSDs has priority over latency.
+ * Whether moves between classes must yield to clients. A move uses the CPU of every node that holds one of
+ * its shards, so the requests of all nodes count. Free space on the SSDs has priority over latency.
  */
 export function mustYield({ nodes, watermark }: Observation): boolean {
   const isShortOfSsd = nodes

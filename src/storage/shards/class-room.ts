@@ -28,7 +28,7 @@ export function diskHasRoom(
   return free - freeFractionMin * capacity >= Math.min(LAST_ROOM_FRACTION * capacity, LAST_ROOM_BYTES_MAX);
 }
 
-/** Whether each of the `width` shards of a new blob finds a disk, in whichever order the ring has the nodes. */
+/** Whether each of the `width` shards of a new blob finds a disk, in any order of the nodes. */
 export function roomStateOf(width: number, nodes: readonly NodeRoom[]): 'ok' | 'full' | 'lacks-disks' {
   const slotsWith = (perNode: number): number => sumOf(nodes, ({ disks }) => Math.min(disks, perNode));
   if (slotsWith(width) < width) return 'lacks-disks';
