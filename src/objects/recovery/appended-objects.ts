@@ -2,11 +2,13 @@
 //
 // The record in the shards of an append describes the whole object, but names only its own blob and the
 // one before it. It is a fragment, which must never be restored as it is. The chain of fragments ends at the
-// first byte, or in a blob of a complete record of the same key.
+// first byte, or in a blob of a complete record. After a rename, a copy or a fork, it passes through writes
+// of other keys.
 
 import type { WriteId } from '../../base/core/ids.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
+import type { EmbeddedRecord } from '../write/embedded-record.ts';
 
 /** What is known of one key. */
 export interface KeyWrites {
@@ -14,6 +16,8 @@ export interface KeyWrites {
   readonly candidates: readonly ObjectRecord[];
   /** All embedded records, and those that the view has. */
   readonly records: readonly ObjectRecord[];
+  /** The record in the shards of a write of any key. */
+  readonly embeddedIn: (origin: WriteId) => EmbeddedRecord | undefined;
   readonly isReadable: (blob: BlobRecord) => boolean;
 }
 
@@ -29,12 +33,13 @@ interface Link {
   readonly after: WriteId | undefined;
 }
 
-export function reassemble({ candidates, records, isReadable }: KeyWrites): Reassembly {
+export function reassemble(writes: KeyWrites): Reassembly {
+  const { candidates, records, isReadable } = writes;
   const complete = candidates.filter((record) => !isFragment(record) && record.blobs.every(isReadable));
   const fragments = candidates.filter(isFragment).sort((a, b) => b.modified.localeCompare(a.modified));
   const [newest] = fragments;
   if (newest === undefined) return { written: complete, outcome: undefined };
-  const made = firstCompleted(fragments, linksOf(records, isReadable));
+  const made = firstCompleted(fragments, writes);
   const origins = new Set(made?.blobs.map(originOf));
   const others = complete.filter(({ blobs }) => !blobs.some((blob) => origins.has(originOf(blob))));
   const written = made === undefined ? others : [...others, made];
@@ -67,17 +72,25 @@ function linksOf(records: readonly ObjectRecord[], isReadable: KeyWrites['isRead
   return links;
 }
 
-/** Removes each link that it follows, so that a broken chain is followed only once. */
+/** Follows each link only once, because a chain that joins a broken one is broken too. */
 function firstCompleted(
   fragments: readonly ObjectRecord[],
-  links: Map<WriteId, Link>,
+  { records, embeddedIn, isReadable }: KeyWrites,
 ): ObjectRecord | undefined {
+  const links = linksOf(records, isReadable);
+  const linkElsewhere = (origin: WriteId): Link | undefined => {
+    const found = embeddedIn(origin);
+    // A part does not show which parts came before it.
+    if (found === undefined || found.upload !== undefined) return undefined;
+    return linksOf([found.record], isReadable).get(origin);
+  };
+  const followed = new Set<WriteId>();
   for (const fragment of fragments) {
     const blobs: BlobRecord[] = [];
     let [origin] = fragment.blobs.map(originOf);
-    while (origin !== undefined) {
-      const link = links.get(origin);
-      links.delete(origin);
+    while (origin !== undefined && !followed.has(origin)) {
+      followed.add(origin);
+      const link = links.get(origin) ?? linkElsewhere(origin);
       if (link !== undefined) blobs.push(link.blob);
       origin = link?.after;
     }

@@ -49,17 +49,18 @@ interface Waiting {
 export class EmbeddedRecordTable {
   /**
    *   seals   group ‖ write → sealed record
+   *   groups  write → group
    *   shards  write ‖ index ‖ node → nothing
    *   reencodings  origin ‖ write → blob
    */
-  readonly #tables: ReturnType<typeof openRows<'seals' | 'shards' | 'reencodings'>>;
+  readonly #tables: ReturnType<typeof openRows<'seals' | 'groups' | 'shards' | 'reencodings'>>;
   readonly #path: string;
   #waiting: Waiting = { seals: new Map(), shards: [], reencodings: [] };
 
   private constructor(path: string) {
     this.#path = path;
     // The next attempt discards whatever a crash leaves behind.
-    this.#tables = openRows(path, ['seals', 'shards', 'reencodings'], { noSync: true });
+    this.#tables = openRows(path, ['seals', 'groups', 'shards', 'reencodings'], { noSync: true });
   }
 
   /** In a directory of its own, which `close` removes. */
@@ -101,7 +102,10 @@ export class EmbeddedRecordTable {
     const { seals, shards, reencodings } = this.#waiting;
     this.#waiting = { seals: new Map(), shards: [], reencodings: [] };
     this.#tables.root.transactionSync(() => {
-      for (const [key, seal] of seals.values()) this.#tables.seals.putSync(key, seal);
+      for (const [key, seal] of seals.values()) {
+        this.#tables.seals.putSync(key, seal);
+        this.#tables.groups.putSync(key.subarray(GROUP_BYTES), key.subarray(0, GROUP_BYTES));
+      }
       for (const shard of shards) this.#tables.shards.putSync(shard, NOTHING);
       for (const [key, blob] of reencodings) this.#tables.reencodings.putSync(key, blob);
     });
@@ -135,6 +139,17 @@ export class EmbeddedRecordTable {
     const start = writeIdBytes(origin);
     const end = Buffer.concat([start, Buffer.alloc(WRITE_BYTES, 0xff)]);
     return Array.from(this.#tables.reencodings.getRange({ start, end }), ({ value }) => queuedBlob(value));
+  }
+
+  /** The record in the shards of a write, or else in those of a re-encoded copy. */
+  embeddedIn(origin: WriteId): EmbeddedRecord | undefined {
+    const { groups, seals } = this.#tables;
+    for (const write of [origin, ...this.reencodingsOf(origin).map((copy) => copy.write)].map(writeIdBytes)) {
+      const group = groups.getBinary(write);
+      const seal = group && seals.getBinary(Buffer.concat([group, write]));
+      if (seal !== undefined) return decodeEmbeddedRecord(seal);
+    }
+    return undefined;
   }
 
   /** Which nodes have which shard of a write. */

@@ -401,6 +401,7 @@ class MetadataRebuild {
     const { written, outcome } = reassemble({
       candidates: uncovered.flatMap(objectOf),
       records: group.flatMap(objectOf).concat(current ?? []),
+      embeddedIn: (origin) => this.#plan.seals.embeddedIn(origin),
       isReadable: (blob) => this.#blobs.isReadable({ blobs: [blob] }),
     });
     if (outcome !== undefined) this.#guesses[outcome].add(this.#nameOf(bucket, key));

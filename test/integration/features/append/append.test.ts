@@ -373,7 +373,12 @@ test('the records in the shards of merged appends give the object again', async 
     whole.blobs.map((blob) => describeBlob(bench.stores.nodes[0].context, blob)),
   );
   const records = described.map((shard) => decodeEmbeddedRecord(shard.record).record);
-  const made = reassemble({ candidates: records, records, isReadable: () => true });
+  const made = reassemble({
+    candidates: records,
+    records,
+    embeddedIn: () => undefined,
+    isReadable: () => true,
+  });
   expect(made).toMatchObject({ written: [whole], outcome: 'reassembled' });
 });
 

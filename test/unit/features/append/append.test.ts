@@ -123,11 +123,15 @@ describe('a rebuild from shards', () => {
     expect(listsOf(await rebuildFrom(merged))).toEqual([[], [], []]);
   });
 
-  test('reports a key that was appended to after a rename, and restores the old name', async () => {
-    for (const record of [base, second]) put('old', embeddedFormOf(record));
+  test('joins appends with the bytes that were written under another key, also after a re-encoding', async () => {
+    const moved = { ...blobAt(9_000), origin: base.blobs[0].write };
+    put('old', { ...base, blobs: [moved] });
+    put('old', embeddedFormOf(second));
     store(third);
-    expect(listsOf(await rebuild())).toEqual([['kept/old'], ['kept/log'], []]);
-    expect([recordOf(objectSubject('b1', 'old')).etag, restored()]).toEqual([second.etag, undefined]);
+    const { reassembled, incomplete } = await rebuild();
+    expect([reassembled.names.toSorted(), incomplete.names]).toEqual([['kept/log', 'kept/old'], []]);
+    expect(restored()).toMatchObject(stateOf({ ...third, blobs: third.blobs.with(0, moved) }));
+    expect(recordOf(objectSubject('b1', 'old')).etag).toBe(second.etag);
   });
 
   test('continues an object of several blobs that only the backup has', async () => {
