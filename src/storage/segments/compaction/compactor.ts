@@ -5,9 +5,10 @@
 //   P1. A segment is compacted only if it is retired, has no writer and is less than LIVE_FRACTION_MIN live.
 //       An active segment must be retired first.
 //   P2. An interrupted pass leaves at worst dead copies. The next pass starts from the state of the index.
-//   P3. A segment that cannot be emptied is skipped for an hour, so it never blocks the others.
+//   P3. A segment that cannot be emptied is skipped for an hour, so it never blocks the others. One that
+//       found no room is tried again as soon as more of its shards are dead.
 
-import { PredastoreError, messageOf } from '../../../base/core/errors.ts';
+import { PredastoreError, errorCodeOf, messageOf } from '../../../base/core/errors.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import { Task } from '../../../base/platform/task.ts';
 import { CompactionThrottle, type CompactionThrottleParts } from './compaction-throttle.ts';
@@ -44,8 +45,8 @@ export class Compactor {
   readonly #parts: CompactorParts;
   readonly #stopping = new AbortController();
   readonly #pace: CompactionThrottle;
-  /** Segments that could not be emptied, and when they may be tried again. */
-  readonly #setAside = new Map<number, number>();
+  /** Segments that could not be emptied. They are tried again at that time, or with fewer live shards. */
+  readonly #setAside = new Map<number, { readonly untilMs: number; readonly liveShards: number }>();
   #pass: Promise<CompactionReport> | undefined;
   readonly #task: Task;
   #nextPressurePassMs = -Infinity;
@@ -139,8 +140,10 @@ export class Compactor {
   /** Removes segments from the skip list if they no longer exist or may be retried. */
   #forgetSetAside(): void {
     const nowMs = this.#parts.clock.monotonicMs();
-    for (const [number, untilMs] of this.#setAside) {
-      if (untilMs <= nowMs || this.#parts.segments.find(number) === undefined) this.#setAside.delete(number);
+    for (const [number, { untilMs, liveShards }] of this.#setAside) {
+      const segment = this.#parts.segments.find(number);
+      if (untilMs <= nowMs || segment === undefined || segment.totals.liveShards < liveShards)
+        this.#setAside.delete(number);
     }
   }
 
@@ -158,7 +161,9 @@ export class Compactor {
     const { mover, logger, metrics, clock } = this.#parts;
     const { number, extentBytes } = segment;
     // Whatever the outcome, a segment is tried only once per pass.
-    this.#setAside.set(number, clock.monotonicMs() + SET_ASIDE_MS);
+    const untilMs = clock.monotonicMs() + SET_ASIDE_MS;
+    this.#setAside.set(number, { untilMs, liveShards: 0 });
+    const { liveShards } = segment.totals;
     try {
       this.#pace.begin();
       const moved = await mover.empty(segment, (step) => this.#afterStep(step, report));
@@ -177,6 +182,7 @@ export class Compactor {
       logger.info('compacted a segment', { segment: number, ...moved, extentBytes });
     } catch (error) {
       if (this.#isStopping()) return;
+      if (errorCodeOf(error) === 'store-full') this.#setAside.set(number, { untilMs, liveShards });
       report.failedSegments += 1;
       metrics.failedCompactions.add(1);
       logger.error('failed to compact a segment', { segment: number, reason: messageOf(error) });

@@ -259,6 +259,24 @@ describe('automatic compaction', () => {
     }, FAST_DISK);
   }, 60_000);
 
+  test('tries a segment that found no room again when more of its shards are deleted', async () => {
+    await inTemporaryDirectory(async (directory) => {
+      const files = new FaultyFiles();
+      const shards = await openStore(directory, { ...TEN, files });
+      await fill(shards, 0, 11);
+      await shards.delete(keysOf(0, 1, 2, 3));
+      files.fault = ({ operation, path }) =>
+        operation === 'pwrite' && path.endsWith('.seg') ? 'ENOSPC' : undefined;
+      expect(await shards.compact()).toMatchObject({ segments: 0, failedSegments: 1 });
+      expect(await shards.compact()).toMatchObject({ segments: 0, failedSegments: 0 });
+      files.fault = () => undefined;
+      await shards.delete(keysOf(4));
+      expect(await shards.compact()).toMatchObject({ segments: 1, shards: 5 });
+      await expectShards(shards, [5, 9, 10]);
+      await shards.close();
+    }, FAST_DISK);
+  });
+
   test('pauses between steps, and runs at full speed when it is requested', async () => {
     await inTemporaryDirectory(async (directory) => {
       // A step would be followed by a day of rest.
