@@ -105,6 +105,7 @@ export class DiskNode {
       reportDamage: (key) => Promise.resolve(void this.damaged.push(key)),
       whyTooFew: (disks) => this.link.whyTooFew?.(disks),
       whyTooFewOfKind: (kind, disks) => this.link.whyTooFewOfKind?.(kind, disks),
+      whyLessTolerant: (kind, disks) => this.link.whyLessTolerant?.(kind, disks),
       formerKind: async (path, store) => this.link.formerKind?.(path, store),
       refusePendingWrites: async () => this.link.refusePendingWrites?.(),
       onShardsChanged: (event) => this.events.push(event),

@@ -10,7 +10,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import { EVERY_PENDING_WRITE } from '../../metadata/log/commits.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';
-import { shardSlots } from '../../storage/shards/placement.ts';
+import { nodeFailuresOfCode, shardSlots, slotsOf } from '../../storage/shards/placement.ts';
 import { holds } from '../../storage/disks/disk-set.ts';
 import type { ClusterLink, NodeDisks } from '../../storage/disks/node-disks.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
@@ -72,6 +72,21 @@ export function clusterLink(
         wider &&
         `the cluster has ${slots} ${kind} disks, and the storage class ${wider.name} needs ${wider.k + wider.m}`
       );
+    },
+    whyLessTolerant: (kind, disks) => {
+      const others = (member: RingMember): number =>
+        kind === undefined ? slotsOf(member) : disksOf(member.id, kind);
+      const membersWith = (own: number): RingMember[] =>
+        active()
+          .map((member) => ({ ...member, disks: member.id === self ? own : others(member) }))
+          .filter((member) => member.disks > 0);
+      for (const layout of classLayoutsOf(config).filter(({ diskKind }) => diskKind === kind)) {
+        const now = nodeFailuresOfCode(membersWith(disks), layout);
+        const then = nodeFailuresOfCode(membersWith(disks - 1), layout);
+        if (then < now)
+          return `the node failures that the erasure code ${layout.k}+${layout.m} tolerates would fall from ${now} to ${then}`;
+      }
+      return undefined;
     },
     formerKind,
     onShardsChanged: (event) => {

@@ -177,8 +177,20 @@ export class DiskAdmin {
     this.#requireEnoughWithout(disk);
     const kind = requiredKind(disk.entry, this.#node.plan.classKinds());
     this.#requireRoomFor(disk, isEmptied(disk, this.#node) ? undefined : kind);
+    this.#requireToleranceWithout(disk);
     await this.#node.setState(disk, 'draining');
     return { disk: disk.id, warnings: [] };
+  }
+
+  /** No node takes a shard at that cost (objects/repair/shard-moves.ts), so the drain would never end. */
+  #requireToleranceWithout(disk: Disk): void {
+    const active = this.#node.all.filter(({ entry }) => entry.state === 'active');
+    for (const kind of new Set([undefined, disk.entry.kind])) {
+      const reason = this.#node.cluster?.whyLessTolerant(kind, ofKind(active, kind).length);
+      if (reason === undefined) continue;
+      const added = kind === undefined ? 'a disk' : `a disk with \`--kind ${kind}\``;
+      throw refusal(`without disk ${disk.id}, ${reason}`, `Add ${added} to this node first`);
+    }
   }
 
   #requireRoomFor(disk: Disk, kind: DiskKind | undefined): void {

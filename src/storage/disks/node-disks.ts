@@ -64,6 +64,8 @@ export interface ClusterLink {
   whyTooFew(disks: number): string | undefined;
   /** The same for the storage classes, with this number of disks of one kind. */
   whyTooFewOfKind(kind: DiskKind, disks: number): string | undefined;
+  /** Why fewer nodes could fail if this one had one disk less than these, of a kind or of all kinds. */
+  whyLessTolerant(kind: DiskKind | undefined, disks: number): string | undefined;
   /** The kind that the disk with this store had when the node last used it. */
   formerKind(path: string, store: string): Promise<DiskKind | undefined>;
   /** A disk has failed, returned or left, so the node may have other shards than before. */

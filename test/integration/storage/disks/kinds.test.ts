@@ -135,6 +135,8 @@ test('a disk with shards of a class keeps its kind, and drains only to that kind
   await node.add(3, 'hdd');
   node.link.whyTooFewOfKind = (kind, disks) => `${disks} ${kind} is too few`;
   await expect(node.ask({ action: 'drain', disk: '2' })).rejects.toThrow('1 hdd is too few');
+  node.link = { whyLessTolerant: (kind, disks) => kind && `one of ${disks} ${kind} disks is needed` };
+  await expect(node.ask({ action: 'drain', disk: '2' })).rejects.toThrow('one of 2 hdd disks is needed');
   node.link = {};
   await node.ask({ action: 'drain', disk: '2' });
   await node.untilStates('active', 'drained', 'active');

@@ -49,6 +49,16 @@ test('a node keeps the disks of a kind that a storage class needs, and then hold
   expect(await link.isLeftover(keyOf(1))).toBe(false);
 });
 
+test('a node keeps a disk whose shards would crowd another node', () => {
+  const classes = [{ name: 'STANDARD_IA', diskKind: 'hdd', code: { k: 4, m: 2 } }];
+  const { link } = linkOf([3, 4, 3], 'unused', classes);
+  expect(link.whyLessTolerant('hdd', 2)).toMatch(/4\+2 tolerates would fall from 1 to 0/);
+  expect([link.whyLessTolerant('hdd', 3), link.whyLessTolerant(undefined, 3)]).toEqual([
+    undefined,
+    undefined,
+  ]);
+});
+
 test('a shard is a leftover only if no record places it here and every node takes one shard', async () => {
   expect(await linkOf([2, 1, 1]).link.isLeftover(keyOf(1))).toBe(true);
   expect(await linkOf([2, 1, 1], 'used').link.isLeftover(keyOf(1))).toBe(false);
