@@ -37,14 +37,16 @@ export async function writeInClass(context: BlobContext, work: ClassWrite): Prom
     context.overflows?.report(own.name, layout.name, written.blob.size);
     return { overflow: layout.name, ...written };
   } catch (error) {
-    const code = errorCodeOf(error);
-    if (code !== 'store-full' && code !== 'store-failed') throw error;
+    if (!['store-full', 'store-failed'].includes(errorCodeOf(error))) throw error;
     context.freeSpace?.noteFull(layout);
-    if (overflow === undefined || !hasRoom(overflow))
-      throw code === 'store-full' ? classFull(own, error) : classLacksDisks(layout, error);
+    if (overflow === undefined || !hasRoom(overflow)) throw refusalOf(own, layout, error);
     const message = `The storage class ${own.name} has just run out of room. Send the request again; its data then goes to ${overflow.name}.`;
     throw new S3Error('ServiceUnavailable', message, RETRY, error);
   }
+}
+
+function refusalOf(own: ClassLayout, tried: ClassLayout, cause: unknown): S3Error {
+  return errorCodeOf(cause) === 'store-full' ? classFull(own, cause) : classLacksDisks(tried, cause);
 }
 
 /** The error is retryable, because a disk may return. */
