@@ -4,7 +4,12 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { encodeNote, TRANSITIONED } from '../../../../src/metadata/log/event-note.ts';
 import { decodeCluster, decodeNode } from '../../../../src/metadata/records/record-codec.ts';
-import { NOTE_HEADER, PAIR_HEADER } from '../../../../src/net/bus/jetstream/stream-client.ts';
+import {
+  NOTE_HEADER,
+  PAIR_ANNOUNCEMENT,
+  PAIR_HEADER,
+} from '../../../../src/net/bus/jetstream/stream-client.ts';
+import { decodeRecord } from '../../../../src/s3/service/idempotency/idempotency-record.ts';
 import { readDiskList } from '../../../../src/storage/disks/disk-records.ts';
 import { decodeWholeRequest, encodeRequest } from '../../../../src/storage/shards/wire-format.ts';
 
@@ -40,4 +45,10 @@ test('the kind in the put of a shard', () => {
 test('the headers of a transition and of a rename', () => {
   const lines = `${NOTE_HEADER}: ${encodeNote(TRANSITIONED)}\n${PAIR_HEADER}: 1\n`;
   expect(lines).toBe(String(golden('headers-v1.txt')));
+  expect([...golden('pair-guard-v1.txt')]).toEqual([PAIR_ANNOUNCEMENT]);
+});
+
+test('the reply to the token of a rename', () => {
+  const answer = { result: {}, headers: { 'x-amz-object-size': '5' } };
+  expect(decodeRecord(golden('token-v1.json'))).toMatchObject({ state: 'done', answer });
 });
