@@ -177,20 +177,25 @@ export class DiskAdmin {
     this.#requireEnoughWithout(disk);
     const kind = requiredKind(disk.entry, this.#node.plan.classKinds());
     this.#requireRoomFor(disk, isEmptied(disk, this.#node) ? undefined : kind);
-    this.#requireToleranceWithout(disk);
+    const warnings = this.#checkToleranceWithout(disk);
     await this.#node.setState(disk, 'draining');
-    return { disk: disk.id, warnings: [] };
+    return { disk: disk.id, warnings };
   }
 
-  /** No node takes a shard at that cost (objects/repair/shard-moves.ts), so the drain would never end. */
-  #requireToleranceWithout(disk: Disk): void {
+  /**
+   * No node takes a shard at that cost (objects/repair/shard-moves.ts), so the drain may never end. A cluster
+   * without classes only gets a warning, because earlier releases accept such a drain.
+   */
+  #checkToleranceWithout(disk: Disk): string[] {
     const active = this.#node.all.filter(({ entry }) => entry.state === 'active');
     for (const kind of new Set([undefined, disk.entry.kind])) {
       const reason = this.#node.cluster?.whyLessTolerant(kind, ofKind(active, kind).length);
       if (reason === undefined) continue;
+      if (this.#node.plan.classKinds().length === 0) return [toleranceWarning(disk, reason)];
       const added = kind === undefined ? 'a disk' : `a disk with \`--kind ${kind}\``;
       throw refusal(`without disk ${disk.id}, ${reason}`, `Add ${added} to this node first`);
     }
+    return [];
   }
 
   #requireRoomFor(disk: Disk, kind: DiskKind | undefined): void {
@@ -406,6 +411,10 @@ function notEmpty(disk: Disk): S3Error {
     `disk ${disk.id} still holds ${disk.totals.shards + disk.writers} shards`,
     `${first}, or ${force}`,
   );
+}
+
+function toleranceWarning({ id }: Disk, reason: string): string {
+  return `Without disk ${id}, ${reason}, and the drain may not end. Add a disk to this node, or cancel the drain by adding this disk again.`;
 }
 
 function lossWarning({ id }: Disk): string {

@@ -151,6 +151,14 @@ test('a disk with shards of a class keeps its kind, and drains only to that kind
   expect(kinds()).toEqual(['ssd', 'ssd', 'hdd']);
 });
 
+test('without classes, a drain that lowers the fault tolerance is accepted with a warning', async () => {
+  await node.start(2);
+  node.link = { whyLessTolerant: () => 'fewer nodes could fail' };
+  const { warnings } = await node.ask({ action: 'drain', disk: '2' });
+  expect(warnings).toEqual([expect.stringContaining('Without disk 2, fewer nodes could fail')]);
+  await node.untilStates('active', 'drained');
+});
+
 test('the last disk of a kind turns read-only, and only the shards of no class go to another kind', async () => {
   await start('hdd');
   const golden = JSON.parse(await readFile('test/golden/storage-classes/object-v1.json', 'utf8'));
