@@ -26,13 +26,14 @@ export function truncatedStream(
     // The message at `lastSequence` may have been a guard, which is purged after its use.
     const end = await new StreamClient(connection, METADATA_STREAM).last(METADATA_SUBJECTS, STEP_TIMEOUT_MS);
     if (end.kind !== 'message') throw silent();
+    const admin = await StreamAdmin.open(connection);
+    const pairs = new MessagePairs((await admin.state(METADATA_STREAM))?.completeFrom);
     const session = await StreamSession.open({
-      ...{ connection, clock, admin: await StreamAdmin.open(connection) },
+      ...{ connection, clock, admin },
       ...{ stream: METADATA_STREAM, subjects: [METADATA_SUBJECTS], filter: METADATA_SUBJECTS },
       consumer: `rebuild-${random.bytes(6).toString('hex')}`,
       startSequence: truncatedTo + 1,
     });
-    const pairs = new MessagePairs();
     try {
       for (let last = truncatedTo; last < end.message.sequence;) {
         const messages = await within(
