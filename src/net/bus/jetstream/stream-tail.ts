@@ -14,7 +14,7 @@
 
 import { errorCodeOf, messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { TAIL_BATCH_MESSAGES } from '../../../base/core/limits.ts';
-import { settledWithin } from '../../../base/platform/clock.ts';
+import { settledWithin, type Clock } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { backoffMs } from '../../../base/platform/random.ts';
 import { supervise } from '../../../base/platform/task.ts';
@@ -221,8 +221,7 @@ export class StreamTail {
     let delivered: readonly TailMessage[];
     try {
       const next = session.next(TAIL_BATCH_MESSAGES);
-      if (pairs.held !== undefined && (await this.#isLate(next)))
-        await this.#options.follower.appendBarrier?.();
+      if (pairs.held !== undefined) await this.#appendBarriersUntil(next);
       delivered = await next;
     } catch (error) {
       if (session === this.#session) throw error;
@@ -245,14 +244,11 @@ export class StreamTail {
     this.#safe = safe;
   }
 
-  async #isLate(next: Promise<unknown>): Promise<boolean> {
-    let isLate = true;
-    await settledWithin(
-      this.#options.clock,
-      PAIR_WAIT_MS,
-      next.finally(() => (isLate = false)),
-    );
-    return isLate;
+  /** A full stream stores no barrier, and later reads append none, so one attempt is not enough. */
+  async #appendBarriersUntil(next: Promise<unknown>): Promise<void> {
+    const { clock, follower } = this.#options;
+    while (follower.appendBarrier !== undefined && (await isLate(clock, next)))
+      await follower.appendBarrier();
   }
 
   async #raiseFence(): Promise<void> {
@@ -275,4 +271,14 @@ export class StreamTail {
     this.#safe = position?.safe ?? this.#safe;
     throw new PredastoreError('metadata-unavailable', 'the stream no longer has the next messages');
   }
+}
+
+async function isLate(clock: Clock, next: Promise<unknown>): Promise<boolean> {
+  let isPending = true;
+  await settledWithin(
+    clock,
+    PAIR_WAIT_MS,
+    next.finally(() => (isPending = false)),
+  );
+  return isPending;
 }

@@ -8,7 +8,7 @@ import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { truncatedStream } from '../../../../src/cluster/node-recovery/truncated-stream.ts';
 import { startAppend } from '../../../../src/features/append/start-append.ts';
 import { renameObject } from '../../../../src/features/rename/rename-object.ts';
-import { objectSubject } from '../../../../src/metadata/subjects.ts';
+import { barrierSubject, METADATA_STREAM, objectSubject } from '../../../../src/metadata/subjects.ts';
 import { View } from '../../../../src/metadata/view/view.ts';
 import { StreamClient } from '../../../../src/net/bus/jetstream/stream-client.ts';
 import { StreamSession } from '../../../../src/net/bus/jetstream/stream-session.ts';
@@ -278,6 +278,14 @@ describe('readers see both halves:', () => {
 
 describe('a power cut that keeps only the new name in the stream', () => {
   const control = () => bench.stores.nodes[0].bus.control;
+  const haveReceived = (torn) => bench.stores.nodes.every(({ plane }) => plane.messages.end.sequence >= torn);
+
+  /** Nodes purge their barriers while the stream is nearly full. */
+  async function purgeBarriersAfter(torn) {
+    await until(() => haveReceived(torn), 20_000);
+    await bench.newBucket();
+    await new StreamClient(control(), METADATA_STREAM).thin(barrierSubject('*'), 20_000, 0);
+  }
 
   /** Stores the next batch without its last message, then calls `afterwards` in place of the reply. */
   function tearNextBatch(afterwards) {
@@ -304,7 +312,7 @@ describe('a power cut that keeps only the new name in the stream', () => {
   test('shows readers, snapshots and watchers only the old name, and loses no shard', async () => {
     await Promise.all([put('old'), put('new')]);
     const torn = await tornRename();
-    await until(() => bench.stores.nodes.every(({ plane }) => plane.messages.end.sequence >= torn), 20_000);
+    await until(() => haveReceived(torn), 20_000);
     await bench.stores.reclaim();
     expect(await contents()).toEqual(['old', 'new']);
     expect(await bench.read((await bench.snapshot(Bucket)).alias, 'new')).toBe('new');
@@ -341,10 +349,29 @@ describe('a power cut that keeps only the new name in the stream', () => {
     expect(new MessagePairs(completeFrom).pass(messages).map(({ sequence }) => sequence)).toEqual(passed);
   });
 
-  test('is not replayed by a rebuild', async () => {
+  test('delays the views of a full stream only until it has space again', async () => {
+    await put('old');
+    const { append } = StreamClient.prototype;
+    const refused = new Set();
+    const full = jest.spyOn(StreamClient.prototype, 'append').mockImplementation(function (message, ms) {
+      if (!message.subject.startsWith(barrierSubject(''))) return append.call(this, message, ms);
+      refused.add(message.subject);
+      return Promise.resolve({ kind: 'full', reason: 'maximum bytes exceeded' });
+    });
+    const torn = await tornRename();
+    await until(() => refused.size === bench.stores.nodes.length || haveReceived(torn), 20_000);
+    full.mockRestore();
+    await until(() => haveReceived(torn), 20_000);
+    expect(await contents()).toEqual(['old', 'NoSuchKey']);
+  });
+
+  test.each([
+    ['ends the stream', () => undefined],
+    ['precedes a purged barrier', purgeBarriersAfter],
+  ])('is not replayed by a rebuild if it %s', async (_, afterwards) => {
     const truncatedTo = bench.stores.plane.messages.end.sequence;
     await put('old');
-    await tornRename();
+    await afterwards(await tornRename());
     const runtime = { clock: systemClock, random: systemRandom };
     const subjects = [];
     for await (const { subject } of truncatedStream(control(), { truncatedTo }, runtime).read())
