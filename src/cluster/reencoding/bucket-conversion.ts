@@ -13,13 +13,12 @@ import { messageOf } from '../../base/core/errors.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ListedVersion } from '../../metadata/view/version-listing.ts';
-import type { BlobContext } from '../../objects/object-context.ts';
 import type { Timer } from '../../base/platform/clock.ts';
 import { runInSlices } from '../../base/platform/steps.ts';
 import { obstacleOf, ofKind, type Observation } from './cluster-checks.ts';
 import { isSameCode, type Code } from './codes.ts';
 import { destinationOf } from './destinations.ts';
-import { objectGroup, ReencodingPass, type Group, type Target } from './reencoding-pass.ts';
+import { objectGroup, ReencodingPass, type Group, type PassParts, type Target } from './reencoding-pass.ts';
 import { SharingRule } from './sharing-rule.ts';
 
 /** A pass ends if no request has asked for its progress for this long. */
@@ -30,7 +29,7 @@ const PAGE = { prefix: '', delimiter: '', limit: 200, bytesMax: 1024 * 1024 };
 type Reply = ReplyOf<'AdminConvertBucket'>;
 
 export interface ConversionParts {
-  readonly objects: BlobContext;
+  readonly objects: PassParts['objects'];
   readonly metadata: MetadataPlane;
   readonly observe: () => Promise<Observation>;
   readonly bytesPerSecond: () => number;

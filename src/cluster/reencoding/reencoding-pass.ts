@@ -22,7 +22,7 @@ import type { Replacement } from '../../metadata/blobs/blob-replacement.ts';
 import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
 import type { MetadataPlane, WriteWatch } from '../../metadata/metadata-store.ts';
 import { countsRemovedNode } from '../../objects/commit/removed-nodes.ts';
-import type { BlobContext } from '../../objects/object-context.ts';
+import type { BlobContext, ObjectContext } from '../../objects/object-context.ts';
 import { dropBlobs } from '../../objects/write/after-write.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
@@ -47,7 +47,7 @@ const FAILURE_PAUSE_MS = 100;
 const WAIT_POLL_MS = 500;
 
 export interface PassParts {
-  readonly objects: BlobContext;
+  readonly objects: BlobContext & Pick<ObjectContext, 'bodyTurns'>;
   readonly metadata: Pick<MetadataPlane, 'blobs' | 'objects' | 'room' | 'viewProblem'>;
 }
 
@@ -208,7 +208,7 @@ export class ReencodingPass {
     fullCopy: boolean | undefined,
   ): Promise<BlobRecord> {
     const code = targetOf(target, fullCopy);
-    const { objects } = this.#parts;
+    const objects = { ...this.#parts.objects, bodyTurns: this.#parts.objects.bodyTurns.background };
     const { signal } = this.#plan;
     const pace = (bytes: number): Promise<void> => this.#rate.take(bytes, signal);
     const copy = (): Promise<BlobRecord> => {

@@ -49,7 +49,6 @@ export interface Reencoding {
 export function startReencoding(plan: ReencodingPlan, { clock, logger: root, metrics }: Runtime): Reencoding {
   const { layout, metadata, ring, maintenance } = plan;
   const logger = root.child({ part: 'reencoding' });
-  const { bodyTurns } = plan.objects;
   const ask = askOverBus(plan.bus);
   const observe = async (): Promise<Observation> => {
     const { members } = ring;
@@ -66,7 +65,7 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
   };
   const reencoder = new Reencoder({
     // The copy keeps the code of this moment, but every pass passes its own.
-    objects: { ...plan.objects, logger, bodyTurns: bodyTurns.background },
+    objects: { ...plan.objects, logger },
     metadata,
     job: () => jobOf(layout),
     observe,
@@ -95,7 +94,7 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
     answer,
     status: () => ({
       ...progressFields(reencoder.progress),
-      ...(bodyTurns.hasRecentShortBodies && { serves_small_requests: true }),
+      ...(plan.objects.bodyTurns.hasRecentShortBodies && { serves_small_requests: true }),
     }),
     progress: async () => {
       await metadata.blobs.catchUp();
