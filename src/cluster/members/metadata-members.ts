@@ -203,7 +203,14 @@ export class MetadataMembers {
     const { change } = memberStateOf(layout.record);
     if (change === undefined) return this.#changeAutomatically();
     if (system === undefined) return IDLE_MS;
-    const parts = { layout, streams: this.#streams, servers: new ServerAdmin(system), ...runtime };
+    const { isFinalized } = this.#parts.metadata.members;
+    const parts = {
+      layout,
+      streams: this.#streams,
+      servers: new ServerAdmin(system),
+      isFinalized,
+      ...runtime,
+    };
     this.#waitFor(await advanceChange(parts, change));
     return STEP_MS;
   }

@@ -29,10 +29,10 @@ interface NatsPermissions {
   readonly subscribe: readonly string[];
 }
 
-/** The client tokens of renames. It exists only after the upgrade is finalized. */
-export const TOKEN_STREAM = 'KV_s3_tokens';
+/** The client tokens of renames. */
+const TOKEN_STREAM = 'KV_s3_tokens';
 /** The streams that nodes create and maintain. */
-export const OWN_STREAMS = [
+const OWN_STREAMS = [
   'KV_s3',
   'KV_s3_answers',
   'KV_s3_events',
@@ -41,6 +41,12 @@ export const OWN_STREAMS = [
   'S3_EVENTS',
   'S3_WEBHOOKS',
 ];
+
+/** Servers of earlier releases deny questions about the stream that exists only after `upgrade finalize`. */
+export function ownStreams(isFinalized: boolean): readonly string[] {
+  return OWN_STREAMS.filter((stream) => isFinalized || stream !== TOKEN_STREAM);
+}
+
 const IAM_STREAMS = Object.values(IAM_BUCKETS).map((bucket) => `KV_${bucket}`);
 /** Operations and their old names, discovery, and the pieces of body streams. */
 const CALLS = ['s3.*', 's3.multipart.*', 's3.io.>', '$SRV.>'];

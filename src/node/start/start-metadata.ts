@@ -21,7 +21,7 @@ import type { Logger } from '../../base/platform/log.ts';
 import { supervise } from '../../base/platform/task.ts';
 import { discardCarriedStreams, restoreCarriedStreams } from '../../cluster/nats-server/carried-streams.ts';
 import { storageOfServers, syncsEveryWrite } from '../../cluster/nats-server/nats-monitor.ts';
-import { OWN_STREAMS, TOKEN_STREAM } from '../../cluster/nats-server/nats-permissions.ts';
+import { ownStreams } from '../../cluster/nats-server/nats-permissions.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { natsServers, replicaNotices, streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import { BACKLOG_STREAM } from '../../features/webhooks/backlog-stream.ts';
@@ -126,11 +126,8 @@ async function runReplicaKeeper(
     admin: await StreamAdmin.open(bus.control),
     // External NATS servers need to grant access to a later stream only once it can exist.
     get streams() {
-      const mayExist: Record<string, boolean> = {
-        [BACKLOG_STREAM]: webhooks.list().length > 0,
-        [TOKEN_STREAM]: members.isFinalized,
-      };
-      return OWN_STREAMS.filter((stream) => mayExist[stream] ?? true);
+      const hasWebhooks = webhooks.list().length > 0;
+      return ownStreams(members.isFinalized).filter((stream) => hasWebhooks || stream !== BACKLOG_STREAM);
     },
     get plan() {
       return replicaPlanOf(layout);
