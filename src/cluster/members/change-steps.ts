@@ -22,6 +22,7 @@ import { ownStreams } from '../nats-server/nats-permissions.ts';
 import { describeBlockedRoutes } from '../nats-server/port-probes.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
+import { METADATA_STREAM } from '../../metadata/subjects.ts';
 import { memberStateOf, withoutMember } from './member-plan.ts';
 import { replicaPlanOf } from './replica-plan.ts';
 
@@ -84,8 +85,9 @@ async function finishWithout(
     const state = await streams.state(stream);
     if (state === undefined) continue;
     const { configured } = state.replicas;
-    if (configured < replicaPlanOf(layout).replicas || configured > members.length)
-      return describeMissing(parts, change, missing);
+    // The other streams may have been created while a member was down. They grow once it is back or removed.
+    const mustGrow = stream === METADATA_STREAM && configured < replicaPlanOf(layout).replicas;
+    if (mustGrow || configured > members.length) return describeMissing(parts, change, missing);
     // JetStream may have forgotten the names of the missing servers, so they are only counted.
     const isCopied =
       state.servers.length === configured &&

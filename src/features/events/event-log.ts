@@ -12,6 +12,7 @@ import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
 import type { ObjectEvent } from '../../contracts/messages.ts';
 import { EVENTS_AGE_MAX_MS, EVENTS_BYTES_MAX, METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
+import { METADATA_STREAM } from '../../metadata/subjects.ts';
 import { withoutAddress } from './event-document.ts';
 
 /** @internal */
@@ -80,6 +81,7 @@ function settingsOf(replicas: number): StreamSettings {
     name: EVENT_STREAM,
     subjects: [SUBJECTS],
     replicas,
+    replicasLike: METADATA_STREAM,
     purpose: 'log',
     history: 0,
     messageBytesMax: EVENT_BYTES_MAX,

@@ -16,6 +16,7 @@ import { KvLease, type LeaseStore } from '../../base/platform/kv-lease.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { DONE, Task } from '../../base/platform/task.ts';
 import { count, fields, firstVersion, flag, parsed, text } from '../../contracts/stored-fields.ts';
+import { METADATA_STREAM } from '../../metadata/subjects.ts';
 
 /** How often the lease is renewed and the position is stored. */
 export const LEASE_RENEW_MS = 4_000;
@@ -39,6 +40,7 @@ export function leaseSettings(replicas: number): KvSettings {
   return {
     bucket: 's3_events',
     replicas,
+    replicasLike: METADATA_STREAM,
     messageBytesMax: 4 * 1024,
     bytesMax: 1024 * 1024,
   };

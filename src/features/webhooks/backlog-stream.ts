@@ -17,6 +17,7 @@ import type { WebhookTable } from '../../contracts/webhooks.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS as TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { WebhookEvent } from '../events/event-publisher.ts';
+import { METADATA_STREAM } from '../../metadata/subjects.ts';
 
 export const BACKLOG_STREAM = 'S3_WEBHOOKS';
 const SUBJECT_ROOT = 's3.webhooks';
@@ -161,6 +162,7 @@ function settingsOf(replicas: number): StreamSettings {
     name: BACKLOG_STREAM,
     subjects: [BACKLOG_SUBJECTS],
     replicas,
+    replicasLike: METADATA_STREAM,
     purpose: 'log',
     history: 0,
     messageBytesMax: EVENT_BYTES_MAX,

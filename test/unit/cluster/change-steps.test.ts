@@ -18,7 +18,8 @@ const REPLACED = {
   isPlaced: false,
 };
 
-async function stepWith(differences: Partial<typeof REPLACED>) {
+/** `others` are the fields in which the other streams differ from the metadata stream. */
+async function stepWith(differences: Partial<typeof REPLACED>, others = {}) {
   const { members, down, change, holders, behind, replicas, isPlaced } = { ...REPLACED, ...differences };
   const state = {
     servers: holders.map(nameOf),
@@ -39,7 +40,7 @@ async function stepWith(differences: Partial<typeof REPLACED>) {
   const parts = {
     layout,
     streams: {
-      state: async () => state,
+      state: async (stream: string) => (stream === 'KV_s3' ? state : { ...state, ...others }),
       look: async () => state,
       dropPlacement: async (stream: string) => void unplaced.push(stream),
     },
@@ -56,6 +57,11 @@ async function stepWith(differences: Partial<typeof REPLACED>) {
 
 test('the change ends without the member that it neither adds nor removes', async () => {
   expect(await stepWith({})).toEqual({ waiting: undefined, change: undefined, unplaced: [] });
+});
+
+test('the change ends although a stream that was created on first use has too few replicas', async () => {
+  const small = { servers: [2, 4, 5].map(nameOf), replicas: { configured: 3, following: 2 } };
+  expect(await stepWith({}, small)).toMatchObject({ waiting: undefined, change: undefined });
 });
 
 test.each([

@@ -32,7 +32,7 @@ export interface KvContext extends Pick<Runtime, 'clock' | 'random'> {
 
 export interface KvSettings extends Pick<
   StreamSettings,
-  'replicas' | 'messageBytesMax' | 'bytesMax' | 'messagesMax' | 'ageMaxMs' | 'whenFull'
+  'replicas' | 'replicasLike' | 'messageBytesMax' | 'bytesMax' | 'messagesMax' | 'ageMaxMs' | 'whenFull'
 > {
   readonly bucket: string;
 }

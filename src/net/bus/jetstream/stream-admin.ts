@@ -51,6 +51,8 @@ export interface StreamSettings {
   readonly name: string;
   readonly subjects: readonly string[];
   readonly replicas: number;
+  /** A new stream gets at least the replicas of this one, because the cluster may have grown. */
+  readonly replicasLike?: string;
   readonly purpose: 'key-value' | 'work-queue' | 'log';
   /** Messages kept of one subject (key-value only). */
   readonly history: number;
@@ -182,8 +184,10 @@ export class StreamAdmin {
   async ensure(settings: StreamSettings): Promise<StreamState> {
     const existing = await this.verify(settings);
     if (existing !== undefined) return existing;
+    const model = settings.replicasLike === undefined ? 'unknown' : await this.look(settings.replicasLike);
+    const replicas = Math.max(settings.replicas, typeof model === 'string' ? 0 : model.replicas.configured);
     try {
-      await this.#add(settings);
+      await this.#add({ ...settings, replicas });
     } catch (error) {
       // Another node may have been faster with the same settings; anything else shows in the verification.
       if (!(error instanceof JetStreamApiError) || error.code === STREAM_NOT_FOUND) throw error;

@@ -27,6 +27,7 @@ import {
   type KvSettings,
   KvBucket,
 } from '../../../net/bus/jetstream/kv-bucket.ts';
+import { METADATA_STREAM } from '../../../metadata/subjects.ts';
 import { decodeRecord, encodeClaim, type ClaimRecord, type DoneRecord } from './idempotency-record.ts';
 import { Claim, type ClaimParts } from './claim.ts';
 
@@ -133,6 +134,7 @@ export function openIdempotencyBucket(
     settings: {
       ...BUCKETS[kind],
       replicas,
+      replicasLike: METADATA_STREAM,
       // Base64 expands by 4/3. The rest is room for headers and the other fields of the record.
       messageBytesMax: Math.ceil((IDEMPOTENCY_ANSWER_BYTES_MAX * 4) / 3) + 16 * 1024,
       bytesMax: IDEMPOTENCY_BYTES_MAX,

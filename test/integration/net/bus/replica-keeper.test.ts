@@ -49,3 +49,9 @@ test('a stream with too few replicas is used, gains one, and keeps its identity 
 test('a stream that should have five replicas begins with three where only three servers run', async () => {
   expect((await admin.ensure(settings('wide', 5))).replicas.configured).toBe(3);
 }, 30_000);
+
+test('a stream that is created on first use gets the replicas that the cluster has gained meanwhile', async () => {
+  await admin.ensure(settings('model', 3));
+  const late = await admin.ensure({ ...settings('late', 1), replicasLike: 'model' });
+  expect(late.replicas.configured).toBe(3);
+}, 30_000);
