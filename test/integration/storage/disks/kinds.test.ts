@@ -172,6 +172,7 @@ test('the last disk of a kind turns read-only, and only the shards of no class g
   await node.add(2, 'ssd');
   node.fail(1, 'EROFS', FILE_WRITES);
   await until(async () => (await node.ask({})).moves[0]?.stuck_shards === 2, 20_000);
+  await until(async () => node.holders(keyOf(1)).length === 2, 20_000);
   expect([1, 2, 3].map((write) => node.holders(keyOf(write)))).toEqual([[1, 2], [1], [1]]);
 });
 
