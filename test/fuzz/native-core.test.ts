@@ -12,6 +12,7 @@ import { connect as connectTls } from 'node:tls';
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { nativeCore } from '../../src/base/native/addon.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { openTlsFront } from '../../src/base/platform/tls-front.ts';
 import { PipeNetwork } from '../support/pipe-transport.ts';
@@ -59,6 +60,7 @@ async function echoingFront(directory) {
     port: 0,
     connectionsMax: 1000,
     refusal: Buffer.from('no'),
+    clock: systemClock,
     logger: silentLogger,
   });
   front.onSocket = (socket) => socket.on('error', () => socket.destroy()).pipe(socket);
