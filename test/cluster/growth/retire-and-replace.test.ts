@@ -5,7 +5,12 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
+import {
+  CreateBucketCommand,
+  GetObjectCommand,
+  PutBucketTaggingCommand,
+  PutObjectCommand,
+} from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { recordOf } from '../../../src/storage/data-directory/process-record.ts';
 import { PREDASTORE } from '../../support/cluster.ts';
@@ -13,6 +18,7 @@ import { Machines } from '../../support/machines.ts';
 import { until } from '../../support/until.ts';
 
 const Bucket = 'kept';
+const TAGS = [{ Key: 'tag', Value: 'any' }];
 const bodies = Array.from({ length: 4 }, () => randomBytes(150_000));
 const started = [];
 let machines;
@@ -54,7 +60,7 @@ async function replace(successor, ...args) {
   for (const name of ['stdout', 'stderr']) child[name].on('data', (bytes) => (printed[name] += bytes));
   const closed = once(child, 'close');
   await until(async () => printed.stdout.includes('\n') || child.exitCode !== null, 60_000);
-  expect(printed).toMatchObject({ stdout: expect.stringMatching(/^echo pdjoin/) });
+  expect(printed.stdout || printed.stderr).toMatch(/^echo pdjoin/);
   const joined = await successor.run([
     'sh',
     '-c',
@@ -95,6 +101,10 @@ test('a dead machine blocks a restart, is replaced with --force, and is reset on
     stderr: expect.stringMatching(/no answer came from node 3.*No restart was completed/),
   });
   expect((await first.predastore('node', 'replace', '3')).stderr).toContain('add --force');
+  // Node 3 may have led the metadata, and --force is refused until the others have elected a leader.
+  const commit = () => first.s3(5).send(new PutBucketTaggingCommand({ Bucket, Tagging: { TagSet: TAGS } }));
+  await until(() => commit().then(Boolean, () => false), 120_000);
+  await until(async () => (await first.predastore('status')).stdout.includes('Degraded'), 120_000);
   const { stdout } = await replace(machines.add(), '3', '--force');
   expect(stdout).toContain('Node 3 is removed, and node 4 has replaced it.');
   expect((await first.json('node')).nodes).toMatchObject([
