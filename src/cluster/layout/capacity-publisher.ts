@@ -1,6 +1,7 @@
 // Publishes the capacity and the number of disks of this node, in all and by kind, in its member record, and
 // updates the weights of the ring from it (weights.ts). A failed attempt is repeated until the node stops.
 
+import { isDeepStrictEqual } from 'node:util';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
 import { DISK_KINDS } from '../../base/core/disk-kind.ts';
@@ -22,11 +23,17 @@ export class CapacityPublisher {
   #members: MemberTable | undefined;
   #capacity: Capacity | undefined;
   #publishing: Promise<void> = Promise.resolve();
+  #published: Capacity | undefined;
   #retry: Timer | undefined;
 
   constructor(layout: ClusterLayout, runtime: Pick<Runtime, 'clock' | 'logger'>) {
     this.#layout = layout;
     this.#runtime = runtime;
+  }
+
+  /** Whether the member record and the ring have the last capacity that the node reported. */
+  get isPublished(): boolean {
+    return isDeepStrictEqual(this.#published, this.#capacity);
   }
 
   /** Resolves after one attempt, or at once before `start`. It never rejects. */
@@ -68,6 +75,7 @@ export class CapacityPublisher {
     await updateRing({ config: layout.config, members, clock: this.#runtime.clock }, (ring) =>
       reweighed(layout.record?.capacityWeights === true ? byCapacity(ring) : ring, members.list()),
     );
+    this.#published = capacity;
   }
 }
 

@@ -5,7 +5,7 @@ import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { shardBytes } from '../layout.ts';
 import { shapeOf } from '../read/read-plan.ts';
-import type { MoveRing, ShardMove } from '../repair/shard-moves.ts';
+import { isSpreading, type MoveRing, type ShardMove } from '../repair/shard-moves.ts';
 import { nodeFailuresTolerated } from '../../storage/shards/placement.ts';
 
 /** The weakest of the blobs that have one kind of disk and one code. */
@@ -25,6 +25,8 @@ export interface Protection {
   readonly groups: readonly Readonly<GroupProtection>[];
   /** Shards that await a move to any node. */
   readonly toMove: number;
+  /** Those of them that are on a removed node, or in a crowded failure domain or disk. */
+  readonly toRestore: number;
   /** Shards of removed nodes that no node can take, because each holds another shard of the blob. */
   readonly unplaced: number;
   /** Failure domains that hold more shards of some blob than it has parity shards. */
@@ -34,6 +36,7 @@ export interface Protection {
 export class ProtectionCensus {
   readonly #groups: GroupProtection[] = [];
   #toMove = 0;
+  #toRestore = 0;
   #unplaced = 0;
   readonly #criticalDomains = new Set<string>();
 
@@ -44,6 +47,7 @@ export class ProtectionCensus {
       lowestParity: groups.length === 0 ? undefined : Math.min(...groups.map((group) => group.lowestParity)),
       groups,
       toMove: this.#toMove,
+      toRestore: this.#toRestore,
       unplaced: this.#unplaced,
       criticalDomains,
     };
@@ -60,6 +64,9 @@ export class ProtectionCensus {
     ).length;
     this.#unplaced += unplaced;
     this.#toMove += moves.length;
+    this.#toRestore += moves.filter((move) =>
+      ring.members.has(move.from) ? isSpreading(blob, move, ring) : hasBytes(move.index),
+    ).length;
     const parity = Math.max(0, blob.m - unplaced);
     const group = this.#groupOf(blob);
     group.lowestParity = Math.min(group.lowestParity, parity);

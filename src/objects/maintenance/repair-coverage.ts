@@ -149,9 +149,9 @@ export class SweepCoverage {
   }
 
   #retryIfDue(): void {
-    const { running, completedPass, missing, walkMs, protection } = this.#parts.report();
+    const { running, completedPass, missing, crowded, walkMs, protection } = this.#parts.report();
     // A move of one node can change the moves of another, and only a later sweep sees the result.
-    const left = missing + (protection?.toMove ?? 0);
+    const left = missing + crowded + (protection?.toMove ?? 0);
     if (!running && left < this.#leftBefore) this.#retries = 0;
     if (!running) this.#leftBefore = left;
     if (running || (completedPass >= this.#neededPass && left === 0)) {

@@ -17,7 +17,7 @@ afterEach(() => coverage.stop());
 
 function startCoverage({ isRepairEnabled = true } = {}) {
   const clock = new TestClock();
-  const report = { running: false, startedPass: 0, completedPass: 0, missing: 0, walkMs: 0 };
+  const report = { running: false, startedPass: 0, completedPass: 0, missing: 0, crowded: 0, walkMs: 0 };
   const node = {
     clock,
     requests: 0,
@@ -100,6 +100,18 @@ test('sweeps repeat while shards await a move to any node, and stop when none do
   }
   await node.wait(60);
   expect([coverage.gap, node.requests]).toEqual([undefined, 1 + 3]);
+});
+
+test('a sweep that spreads shards after many failures is soon followed by one that confirms it', async () => {
+  const node = startCoverage();
+  for (let failures = 0; failures < 8; failures += 1) {
+    node.sweep({ crowded: 3, protection: { toMove: 3 } });
+    await node.wait(2 ** failures + 1);
+  }
+  const { requests } = node;
+  node.sweep({ crowded: 0, protection: { toMove: 3 } });
+  await node.wait(2);
+  expect(node.requests).toBe(requests + 1);
 });
 
 /** Node 1 has finished a sweep under a ring from which node 4 was removed. `put` commits a record of one blob. */
