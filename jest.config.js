@@ -1,11 +1,12 @@
 // One suite for everything: `npm test` runs it all, `npm test -- test/unit` one kind.
 // ESM through SWC; relative imports carry the .ts extension, as Node's own type stripping wants them.
 
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 
 /** Nobody listens there. */
 const NOWHERE = 'http://127.0.0.1:9';
 const PROXIES = ['http_proxy', 'https_proxy', 'all_proxy'];
+const TOOL_FOLDERS = ['test/support/aws-clients/bin', '.cache/bin'];
 
 // Tests run programs of other people, which inherit this. Whoever is not told where the test's own cluster is finds nobody, and neither the
 // settings nor the keys of whoever runs the tests. test/support/loopback-only.ts does the same for the tests themselves.
@@ -14,6 +15,10 @@ Object.assign(process.env, {
   ...Object.fromEntries(PROXIES.flatMap((name) => [name, name.toUpperCase()]).map((name) => [name, NOWHERE])),
   no_proxy: 'localhost,127.0.0.0/8',
   NO_PROXY: 'localhost,127.0.0.0/8',
+  // `aws` is the pinned AWS CLI, also in the shells that tests start. .cache/bin has promtool.
+  PATH: [...TOOL_FOLDERS.map((folder) => join(import.meta.dirname, folder)), process.env.PATH].join(
+    delimiter,
+  ),
   // Commands must not find a node that is installed on this machine.
   PREDASTORE_CONFIG_DIR: '/dev/null/predastore',
   AWS_ENDPOINT_URL: NOWHERE,

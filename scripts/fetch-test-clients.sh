@@ -1,11 +1,16 @@
 #!/usr/bin/env bash
-# Installs the outside S3 clients and servers, the browser and the Vault that tests run, where this user may: root on a machine with apt. What cannot be had is skipped by
-# the tests, which say so. Never fails.
+# Installs the outside S3 clients and servers, the browsers and the Vault that tests run. Packages of the system
+# need root and apt. The tests skip what could not be installed, and say so. This script never fails.
 set -uo pipefail
 
 missing=()
-need() { command -v "$1" >/dev/null || missing+=("$2"); }
-need aws awscli
+need() { command -v "$1" >/dev/null || missing+=("$2"); } # PROGRAM PACKAGE
+# A minimal Debian lacks these, and tests use them without checking.
+need curl curl
+need git git
+need openssl openssl
+# For the AWS CLI and boto3. pip also needs the certificates.
+python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv ca-certificates)
 need rclone rclone
 need restic restic
 need s3cmd s3cmd
@@ -13,16 +18,41 @@ need s3fs s3fs
 # The console is tested in them.
 need chromium chromium
 command -v firefox >/dev/null || need firefox-esr firefox-esr
-python3 -c 'import boto3' 2>/dev/null || missing+=(python3-boto3)
 
-# promtool comes with a server that would be started: only the tool is taken.
+install_packages() {
+  if [ "$(id -u)" -ne 0 ] || ! command -v apt-get >/dev/null; then
+    echo "tests need packages that only root can install: apt-get install $*" >&2
+    return
+  fi
+  # A new container has no package lists.
+  timeout 120 apt-get update -qq >/dev/null 2>&1
+  for package in "$@"; do
+    DEBIAN_FRONTEND=noninteractive timeout 300 apt-get install -y -qq --no-install-recommends "$package" >/dev/null 2>&1 ||
+      echo "a package that tests need could not be installed: $package" >&2
+  done
+}
+[ ${#missing[@]} -eq 0 ] || install_packages "${missing[@]}"
+
+# Debian's AWS CLI and boto3 lack operations that the tests call, and ignore AWS_ENDPOINT_URL.
+install_aws_clients() {
+  local pins=test/support/aws-clients/requirements.txt folder=.cache/aws-clients
+  cmp -s "$pins" "$folder/requirements.txt" && "$folder/bin/python" -I -c 'import awscli' 2>/dev/null && return
+  rm -rf "$folder"
+  python3 -m venv "$folder" &&
+    timeout 300 "$folder/bin/python" -I -m pip install --quiet --disable-pip-version-check \
+      --no-deps --only-binary :all: --requirement "$pins" &&
+    cp "$pins" "$folder/requirements.txt" ||
+    echo 'the AWS CLI and boto3 could not be installed: they need Python 3.10 with venv, and PyPI' >&2
+}
+install_aws_clients
+
+# The package of promtool would start a server, so only the tool is unpacked.
 fetch_promtool() {
-  type -P promtool >/dev/null && return
-  [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null || return
-  local folder
+  [ -x .cache/bin/promtool ] || type -P promtool >/dev/null && return
+  local folder target=$PWD/.cache/bin/promtool
   folder=$(mktemp -d)
   (cd "$folder" && timeout 120 apt-get download -qq prometheus && dpkg-deb -x prometheus_*.deb . &&
-    install usr/bin/promtool /usr/local/bin/promtool) >/dev/null 2>&1 || echo 'tests skip what could not be had: promtool' >&2
+    install -D usr/bin/promtool "$target") >/dev/null 2>&1 || echo 'tests skip what could not be had: promtool' >&2
   rm -rf "$folder"
 }
 fetch_promtool
@@ -50,14 +80,3 @@ build_node_status_client
 # Downloads the modules of the Go client and fills the build cache, so that its test needs no network.
 timeout 300 go -C src/net/client/go test -c -vet=off -o /dev/null >/dev/null 2>&1 ||
   echo 'the tests of the Go client could not be built (they need Go 1.25)' >&2
-
-[ ${#missing[@]} -eq 0 ] && exit 0
-if [ "$(id -u)" -ne 0 ] || ! command -v apt-get >/dev/null; then
-  echo "tests skip what is not installed: apt-get install ${missing[*]}" >&2
-  exit 0
-fi
-for package in "${missing[@]}"; do
-  DEBIAN_FRONTEND=noninteractive timeout 300 apt-get install -y -qq --no-install-recommends "$package" >/dev/null 2>&1 ||
-    echo "tests skip what could not be installed: $package" >&2
-done
-exit 0

@@ -5,8 +5,8 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { CreateBucketCommand, PutBucketLifecycleConfigurationCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { hasAwsClients } from '../../support/aws-clients/pinned-clients.ts';
 import { documentedCommands, documentedSections } from '../../support/documented-commands.ts';
-import { isInstalled } from '../../support/outside-client.ts';
 import { Deployment, WAIT_MS } from '../../support/recovery/deployment.ts';
 
 let site: Deployment;
@@ -24,7 +24,7 @@ function follow(page: string, heading: string, blocks: number): Promise<string> 
   return site.run(site.first, documentedCommands(page, heading, blocks).join(''));
 }
 
-(isInstalled('aws', '--version') ? test : test.skip)(
+(hasAwsClients ? test : test.skip)(
   'Expire objects',
   async () => {
     const { address } = site.first;

@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { predastoreVersion } from '../../../src/base/platform/version.ts';
+import { hasAwsClients } from '../../support/aws-clients/pinned-clients.ts';
 import { natsServerPath } from '../../support/cluster.ts';
 import { documentedCommands, documentedSections } from '../../support/documented-commands.ts';
 import { Machines } from '../../support/machines.ts';
@@ -54,7 +55,7 @@ test('a test runs every command of the README', () => {
 
 // `make dev` has fixed addresses, so it gets its own network. Its processes end with the namespace.
 const UNSHARE = ['--map-root-user', '--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
-const canRunClone = isInstalled('unshare', ...UNSHARE, 'ip', 'link') && isInstalled('aws', '--version');
+const canRunClone = isInstalled('unshare', ...UNSHARE, 'ip', 'link') && hasAwsClients;
 const hasNats = isInstalled('nats', '--version');
 const DONE = 'the last command has ended';
 

@@ -1,12 +1,10 @@
 // Appends on a real node, with the AWS SDK, the AWS CLI and the client library.
 
-import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import { promisify } from 'node:util';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
 import { loadMasterKey } from '../../../src/base/platform/master-key.ts';
@@ -14,8 +12,8 @@ import { deriveNkey } from '../../../src/net/bus/nkey.ts';
 import { CLIENT_INBOX_PREFIX } from '../../../src/net/client/environment.ts';
 import { connectStore } from '../../../src/net/client/index.ts';
 import { environmentAt } from '../../support/aws-clients/aws-clients.ts';
+import { hasAwsClients, runAws } from '../../support/aws-clients/pinned-clients.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
-import { isInstalled } from '../../support/outside-client.ts';
 import { httpText, outcomeOf, overHttp, overLibrary } from '../../support/tenants/callers.ts';
 import { until } from '../../support/until.ts';
 
@@ -205,13 +203,13 @@ test('an append causes the event of a PUT with the new size', async () => {
   expect(events).toMatchObject([{ eventName: 'ObjectCreated:Put', s3: { object: { key: Key, size: 6 } } }]);
 });
 
-(isInstalled('aws', '--version') ? test : test.skip)('the AWS CLI appends (needs aws)', async () => {
+(hasAwsClients ? test : test.skip)('the AWS CLI appends', async () => {
   await append(0, 'old');
   const file = join(cluster.directory, 'more.txt');
   await writeFile(file, 'new');
   const keys = { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey };
-  const env = { ...process.env, ...environmentAt(cluster, 1), ...keys };
+  const env = { ...environmentAt(cluster, 1), ...keys };
   const options = ['--bucket', Bucket, '--key', Key, '--body', file, '--write-offset-bytes', '3'];
-  const { stdout } = await promisify(execFile)('aws', ['s3api', 'put-object', ...options], { env });
+  const stdout = await runAws(cluster.endpoint(1), ['s3api', 'put-object', ...options], env);
   expect([JSON.parse(stdout).Size, await content()]).toEqual([6, 'oldnew']);
 });

@@ -1,15 +1,16 @@
-// The AWS command line against a cluster, where it is installed.
+// The AWS command line against a cluster.
 
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { hasAwsClients, runAws } from '../../support/aws-clients/pinned-clients.ts';
 import { TEST_KEYS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
-import { CLIENT_LIMIT_MS, follow, isInstalled, runClient } from '../../support/outside-client.ts';
+import { CLIENT_LIMIT_MS, follow } from '../../support/outside-client.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
-(isInstalled('aws', '--version') ? describe : describe.skip)('the aws command line', () => {
+(hasAwsClients ? describe : describe.skip)('the aws command line', () => {
   let cluster: TestCluster;
   let directory: string;
 
@@ -25,8 +26,7 @@ import { verifiableBytes } from '../../support/verifiable-bytes.ts';
   const aws = (...args: string[]): Promise<string> => awsIn(TEST_REGION, ...args);
 
   function awsIn(region: string, ...args: string[]): Promise<string> {
-    const endpoint = cluster.endpoint(1);
-    return runClient(endpoint, ['aws', '--endpoint-url', endpoint, ...args], {
+    return runAws(cluster.endpoint(1), args, {
       ...TEST_KEYS,
       AWS_CA_BUNDLE: join(cluster.directory, 'certs/ca.pem'),
       AWS_DEFAULT_REGION: region,

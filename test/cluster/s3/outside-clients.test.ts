@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { CreateBucketCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { hasAwsClients, PYTHON } from '../../support/aws-clients/pinned-clients.ts';
 import { TEST_CREDENTIALS, TEST_KEYS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
 import { CLIENT_LIMIT_MS, follow, isInstalled, runClient } from '../../support/outside-client.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
@@ -188,12 +189,12 @@ s3.delete_bucket(Bucket='from-boto3')
 print('all is well')
 `;
 
-testIf(isInstalled('python3', '-c', 'import boto3'))(
+testIf(hasAwsClients)(
   'boto3: managed transfers in parts, metadata, pages, errors, presigned URLs and forms, deletes',
   async () => {
     const back = join(directory, 'boto3-back');
     const source = join(directory, 'source/deep/large');
-    const said = await run('python3', ['-c', BOTO3, cluster.endpoint(1), authority, source, back]);
+    const said = await run(PYTHON, ['-I', '-c', BOTO3, cluster.endpoint(1), authority, source, back]);
     expect(said).toMatch(/all is well/);
     expect((await readFile(back)).equals(files.get('deep/large')!)).toBe(true);
   },

@@ -9,8 +9,8 @@ import { deriveNkey } from '../../../src/net/bus/nkey.ts';
 import { CLIENT_INBOX_PREFIX } from '../../../src/net/client/environment.ts';
 import { connectStore } from '../../../src/net/client/index.ts';
 import { awsCli, environmentAt } from '../../support/aws-clients/aws-clients.ts';
+import { hasAwsClients } from '../../support/aws-clients/pinned-clients.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
-import { isInstalled } from '../../support/outside-client.ts';
 import { httpText, outcomeOf, overHttp, overLibrary } from '../../support/tenants/callers.ts';
 import { until } from '../../support/until.ts';
 
@@ -105,11 +105,7 @@ test.each([
   expect((await store.headObject({ Bucket, Key: 'old' })).ContentLength).toBe(3);
 });
 
-const hasCli = isInstalled(
-  'aws',
-  ...['s3api', 'rename-object', '--generate-cli-skeleton', '--region', 'us-east-1'],
-);
-(hasCli ? test : test.skip)('the AWS CLI renames (needs an aws that has s3api rename-object)', async () => {
+(hasAwsClients ? test : test.skip)('the AWS CLI renames', async () => {
   const keys = { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey };
   const environment = { ...environmentAt(cluster, 1), ...keys };
   const asked = request({ DestinationIfNoneMatch: '*' });

@@ -10,6 +10,7 @@ import * as sdk from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { connectStore, optionsFrom } from '../../../src/net/client/index.ts';
+import { hasAwsClients, runAws } from '../../support/aws-clients/pinned-clients.ts';
 import { awsSigner } from '../../support/aws-signer.ts';
 import { TEST_CREDENTIALS, TEST_KEYS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
 import { CLIENT_LIMIT_MS, isInstalled, runClient } from '../../support/outside-client.ts';
@@ -198,12 +199,14 @@ test('du shows what snapshots retain', async () => {
   expect(table).toMatch(/2 objects of 5\.0 MiB in snapshots/);
 });
 
-testIf(isInstalled('aws', '--version'))(
+testIf(hasAwsClients)(
   'aws s3 sync copies it',
   async () => {
     const [endpoint, folder] = [cluster.endpoint(1), join(directory, 'aws')];
-    const command = ['aws', '--endpoint-url', endpoint, 's3', 'sync', `s3://${alias}`, folder];
-    await runClient(endpoint, command, { ...TEST_KEYS, AWS_CA_BUNDLE: authority });
+    await runAws(endpoint, ['s3', 'sync', `s3://${alias}`, folder], {
+      ...TEST_KEYS,
+      AWS_CA_BUNDLE: authority,
+    });
     await expectSnapshotIn(folder);
   },
   CLIENT_LIMIT_MS,

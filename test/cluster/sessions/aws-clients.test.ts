@@ -7,9 +7,10 @@ import { GetObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { awsCli, boto3, environmentAt, javaScriptSdk } from '../../support/aws-clients/aws-clients.ts';
 import { BAD_TOKENS } from '../../support/aws-clients/bad-tokens.ts';
+import { hasAwsClients } from '../../support/aws-clients/pinned-clients.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { TestOidcProvider } from '../../support/oidc-provider.ts';
-import { follow, isInstalled } from '../../support/outside-client.ts';
+import { follow } from '../../support/outside-client.ts';
 import { caFileOf, outcomeOf, overHttp } from '../../support/tenants/callers.ts';
 
 jest.setTimeout(120_000);
@@ -33,8 +34,8 @@ const SESSION_POLICY = JSON.stringify({
 });
 
 const CLIENTS = [
-  { name: 'the AWS CLI', start: awsCli, isPresent: isInstalled('aws', '--version'), hasKms: true },
-  { name: 'boto3', start: boto3, isPresent: isInstalled('python3', '-c', 'import boto3'), hasKms: true },
+  { name: 'the AWS CLI', start: awsCli, isPresent: hasAwsClients, hasKms: true },
+  { name: 'boto3', start: boto3, isPresent: hasAwsClients, hasKms: true },
   { name: 'the JavaScript SDK', start: javaScriptSdk, isPresent: true, hasKms: false },
 ];
 

@@ -10,9 +10,9 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { EVENT_STREAM } from '../../../src/features/events/event-log.ts';
 import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
 import { awsCli, environmentAt } from '../../support/aws-clients/aws-clients.ts';
+import { hasAwsClients } from '../../support/aws-clients/pinned-clients.ts';
 import { ClassCluster } from '../../support/class-cluster.ts';
 import { TEST_CREDENTIALS, TEST_REGION } from '../../support/cluster.ts';
-import { isInstalled } from '../../support/outside-client.ts';
 import { overHttp } from '../../support/tenants/callers.ts';
 import { until, untilValue } from '../../support/until.ts';
 import { BOUNDARY, formBody, signedFields } from '../../support/upload-form.ts';
@@ -299,7 +299,7 @@ test(
   WAIT_MS,
 );
 
-(isInstalled('aws', '--version') ? test : test.skip)(
+(hasAwsClients ? test : test.skip)(
   'the AWS CLI changes the class with a copy onto itself',
   async () => {
     const environment = {

@@ -8,6 +8,7 @@ import { S3 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { connect } from '@nats-io/transport-node';
 import { signHeaders } from '../../../src/auth/signer.ts';
+import { hasAwsClients } from '../../support/aws-clients/pinned-clients.ts';
 import { documentedCommands } from '../../support/documented-commands.ts';
 import { NodeClocks } from '../../support/faults/node-clocks.ts';
 import { Machines } from '../../support/machines.ts';
@@ -87,7 +88,7 @@ test('init leads to a key without admin rights', () => {
   expect(printedByInit).toContain('predastore user add NAME --bucket BUCKET');
 });
 
-testIf(isInstalled('aws', '--version'))('the printed key works at once with the AWS CLI', async () => {
+testIf(hasAwsClients)('the printed key works at once with the AWS CLI', async () => {
   expect((await shell(WITH_AWS)).stdout).toMatch(/ 6 hello.txt/);
 });
 

@@ -2,7 +2,8 @@
 //
 // `call({ service, operation, request, environment })` resolves with the reply. If the client has parsed an
 // error of the service, it rejects with that `code`. The operation `Presign` returns the `Url` of a GET.
-// Endpoint and credentials come only from the environment, as for an unmodified application.
+// Credentials come only from the environment, as for an unmodified application. The CLI and boto3 also get
+// its endpoint as an argument.
 
 import { spawn } from 'node:child_process';
 import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
@@ -10,8 +11,8 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { TEST_REGION } from '../cluster.ts';
-import { runClient } from '../outside-client.ts';
 import { caFileOf } from '../tenants/callers.ts';
+import { PYTHON, runAws } from './pinned-clients.ts';
 
 const fileOf = (name) => fileURLToPath(new URL(name, import.meta.url));
 
@@ -36,7 +37,7 @@ export function awsCli(cluster) {
     // The CLI caches sessions in its home directory.
     const HOME = await mkdtemp(join(cluster.directory, 'aws-cli-'));
     const aws = (...args) =>
-      runClient(environment.AWS_ENDPOINT_URL, ['aws', ...args], { ...environment, HOME }).catch((error) => {
+      runAws(environment.AWS_ENDPOINT_URL, args, { ...environment, HOME }).catch((error) => {
         const code = /An error occurred \((\w+)\)/.exec(error.stderr)?.[1];
         throw Object.assign(new Error(error.stderr), { code });
       });
@@ -54,7 +55,7 @@ export function awsCli(cluster) {
   return { call, close: () => undefined };
 }
 
-export const boto3 = () => lineClient(['python3', fileOf('boto3-calls.py')], {});
+export const boto3 = () => lineClient([PYTHON, '-I', fileOf('boto3-calls.py')], {});
 
 export const javaScriptSdk = (cluster) =>
   lineClient([process.execPath, '--no-warnings', fileOf('sdk-calls.js')], {

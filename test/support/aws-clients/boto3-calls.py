@@ -22,7 +22,8 @@ def perform(call):
     session.register_component("data_loader", LOADER)
     presigns = call["operation"] == "Presign"
     config = Config(signature_version="s3v4") if presigns else None
-    client = boto3.Session(botocore_session=session).client(call["service"], config=config)
+    endpoint = call["environment"]["AWS_ENDPOINT_URL"]
+    client = boto3.Session(botocore_session=session).client(call["service"], endpoint_url=endpoint, config=config)
     if presigns:
         return {"Url": client.generate_presigned_url("get_object", call["request"])}
     reply = getattr(client, botocore.xform_name(call["operation"]))(**call["request"])
