@@ -8,9 +8,12 @@ LONG_TESTS := 'test/cluster/(console|growth|manual|recovery|snapshots|storage-cl
 	'test/cluster/tenants/(access-paths|feature-matrix|isolation|nats-logins|users)' 'test/cluster/host/(rolling-restart|routine-tasks|vpc-endpoint)' \
 	'test/cluster/s3/(gateway-workers|import|kms|membership|metadata-loss|repair|replication|snapshot-reads|watch)' \
 	'test/faults/cluster/' 'test/integration/features/snapshots/(fork|restore)' 'test/simulation/([a-z]+/canaries|segments/faults)'
+# The test files whose behaviour depends on the native core, and the options of grep that match the long ones.
+CORE_TESTS := node dist/scripts/native-core-tests.js
+IS_LONG := -E $(addprefix -e ,$(LONG_TESTS))
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev test-tools test test-long test-without-core test-faults test-growth test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized check preflight audit certs bench bench-overload clean \
+.PHONY: help build dev test-tools test test-long test-with-core test-without-core test-long-without-core test-faults test-growth test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized check preflight audit certs bench bench-overload clean \
 	package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
@@ -41,9 +44,16 @@ test: test-tools ## every test but the long scenarios, against real servers
 test-long: test-tools ## the long scenarios: recovery, faults of whole clusters, the console, planted bugs
 	npm test -- $(LONG_TESTS)
 
+# CI runs `make test` without the core, Go and conda's servers. FILES names the files that skipped tests there.
+test-with-core: test-tools
+	files=$$($(CORE_TESTS) | grep -v $(IS_LONG)) && npm test -- --runTestsByPath $$(printf '%s\n' $$files $(FILES) | sort -u)
+
+test-long-without-core: test-tools
+	files=$$($(CORE_TESTS) | grep $(IS_LONG)) && PREDASTORE_NATIVE=off npm test -- --runTestsByPath $$files
+
 test-without-core: build ## the tests that depend on the native core, with its TypeScript fallbacks
 	@node dist/scripts/fetch-nats-server.js
-	files=$$(node dist/scripts/native-core-tests.js) && PREDASTORE_NATIVE=off npm test -- --runTestsByPath $$files
+	files=$$($(CORE_TESTS)) && PREDASTORE_NATIVE=off npm test -- --runTestsByPath $$files
 
 test-faults: build ## real clusters under faults for SECONDS (300) each; SEED=... repeats a schedule
 	@node dist/scripts/fetch-nats-server.js

@@ -30,6 +30,8 @@ Object.assign(process.env, {
   NODE_COMPILE_CACHE: join(import.meta.dirname, '.cache/compiled'),
 });
 
+const fileLog = process.env.TEST_FILE_LOG;
+
 export default {
   testEnvironment: '<rootDir>/test/support/environment.js',
   roots: ['<rootDir>/test'],
@@ -47,6 +49,7 @@ export default {
       },
     ],
   },
+  ...(fileLog && { reporters: ['default', ['<rootDir>/test/support/file-log.js', { path: fileLog }]] }),
   testTimeout: 30_000,
   testSequencer: '<rootDir>/test/support/clusters-first.js',
   // For two cores: tests of clusters leave a third of their time to others.

@@ -1,5 +1,5 @@
 // Prints the test files whose behaviour depends on whether the native core is there, one per line.
-// `make test-without-core` runs them with the TypeScript fallbacks. The list follows from the imports:
+// CI runs them both with the core and with its TypeScript fallbacks. The list follows from the imports:
 //
 //   1. Tests that import the loader of the core, directly or through test helpers. A test that expects
 //      different results with and without the core needs the loader to know which.

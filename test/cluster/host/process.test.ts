@@ -17,6 +17,7 @@ import {
   type S3Client,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { nativeCore } from '../../../src/base/native/addon.ts';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
 import { DRAIN_LIMIT_MS } from '../../../src/node/lifecycle.ts';
 import { until } from '../../support/until.ts';
@@ -169,6 +170,7 @@ test('a cluster is operated remotely, with its configuration and key or with an 
     nodes: [1, 2, 3].map((node) => ({ node, endpoint: cluster.endpoint(node), status: { ready: true } })),
   });
   const { native_core: core } = await cluster.ask<ReplyOf<'AdminStatus'>>(1, 'AdminStatus');
+  expect(core === 'loaded').toBe(nativeCore !== null);
   expect(await cluster.probe(1, '/-/metrics')).toMatch(
     new RegExp(`^predastore_native_core_loaded\\{.*state="${core}".*\\} ${core === 'loaded' ? 1 : 0}$`, 'm'),
   );
