@@ -8,6 +8,7 @@ import type { Config } from '../contracts/config/config.ts';
 import { natsNodes, storageNodes } from '../contracts/config/config.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import type { Readiness } from '../s3/gateway/node-routes.ts';
+import type { ViewPosition } from './health/layout-lag.ts';
 import { askOverBus, firstAnswer, membersOf } from './health/observe.ts';
 import { isReady } from './health/shard-state.ts';
 import type { SweepCoverage } from '../objects/maintenance/repair-coverage.ts';
@@ -46,6 +47,8 @@ export interface StatusSources {
     readonly coverage: Pick<SweepCoverage, 'gap' | 'invalidate'>;
   };
   /** Absent on a fenced node. */
+  readonly layoutLag?: (position: ViewPosition) => Promise<string | undefined>;
+  /** Absent on a fenced node. */
   readonly reencoding?: () => StatusFields;
   /** Absent on a fenced node. */
   readonly members?: { readonly isAboutToGrow: boolean };
@@ -64,6 +67,8 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
   const space = disks?.store.status().catch(() => undefined);
   const [status, pending] = await Promise.all([metadata.status(), metadata.pendingRepairCount()]);
   const freeFraction = (await space)?.freeFraction;
+  // Nothing may be awaited after this, so that the report describes the layout that was just confirmed.
+  const lag = await sources.layoutLag?.(status);
   const { ready, reason } = judge(status, sources);
   const leader = natsNodes(config).find((node) => natsServerName(node) === status.leader);
   const { viewProblem } = metadata;
@@ -89,7 +94,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     ...disks?.status(),
     data_shards: config.erasure.dataShards,
     parity_shards: config.erasure.parityShards,
-    ...redundancyOf(status, pending, sources),
+    ...redundancyOf(status, { pending, lag }, sources),
     supports_reencoding: true,
     full_copy_buckets: status.fullCopyBuckets,
     ...sources.reencoding?.(),
@@ -133,11 +138,11 @@ function statusPortOf({ statusPort }: StatusSources): StatusFields {
 
 function redundancyOf(
   status: PlaneStatus,
-  pending: number | undefined,
+  { pending, lag }: { readonly pending: number | undefined; readonly lag: string | undefined },
   sources: StatusSources,
 ): StatusFields {
   const { replicas, servers } = status;
-  const shards = shardsOf(sources);
+  const shards = { ...(lag !== undefined && { shards_unchecked: lag }), ...shardsOf(sources) };
   const hasShards = pending === 0 && shards.shards_missing === 0 && shards.shards_unchecked === undefined;
   const members = natsNodes(sources.config);
   const holders = members.filter((node) => servers?.includes(natsServerName(node)));
@@ -176,6 +181,7 @@ function shardsOf({ config, metadata, sweeps, disks }: StatusSources): StatusFie
     ...(protection && {
       ...weakestTolerance(seen, protection),
       shards_to_move: protection.toMove,
+      shards_to_restore: protection.toRestore,
       shards_unplaced: protection.unplaced,
       critical_domains: [...protection.criticalDomains],
     }),

@@ -27,6 +27,7 @@ import { ClusterRing } from '../cluster/cluster-ring.ts';
 import { FreeSpaceSurvey } from '../cluster/free-space-survey.ts';
 import type { GatewayLink } from '../cluster/gateways/gateway-link.ts';
 import type { GatewayRegistry } from '../cluster/gateways/gateway-registry.ts';
+import { layoutLagOf, type ViewPosition } from '../cluster/health/layout-lag.ts';
 import { askOverBus } from '../cluster/health/observe.ts';
 import type { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
 import { finalizeUpgrade } from '../cluster/upgrade/finalize-upgrade.ts';
@@ -278,7 +279,14 @@ export class NodeServices {
     });
     const { mayHaveBlobsOn } = reencoding;
     disks.connect({ config, self, metadata, ring, maintenance, coverage: sweeps.coverage, mayHaveBlobsOn });
-    const reported = { ...sources, members, features: this.#features, reencoding: reencoding.status };
+    const layoutLag = (position: ViewPosition) => layoutLagOf(position, { metadata, disks, clock });
+    const reported = {
+      ...sources,
+      layoutLag,
+      members,
+      features: this.#features,
+      reencoding: reencoding.status,
+    };
     const reports = await this.#startReports(bus, ring, reported);
     const reach = await this.#startPeerWatch({ layout, ring, membership, shards });
     const logger = this.#runtime.logger.child({ part: 'ring' });

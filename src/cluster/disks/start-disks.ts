@@ -57,6 +57,8 @@ export interface RunningDisks {
   readonly held: DiskMetadata['histories'];
   readonly outdatedMirrors: () => readonly string[];
   readonly pausesReclaim: () => boolean;
+  /** Whether the ring has the last change of the disks. */
+  readonly arePublished: () => boolean;
   readonly answer: DiskAdmin['answer'];
   connect(parts: ConnectedParts): void;
   stop(): Promise<void>;
@@ -125,6 +127,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     held: histories,
     outdatedMirrors: () => mirrors.outdated(),
     pausesReclaim: () => mirrors.pausesReclaim,
+    arePublished: () => plan.weights.isPublished,
     answer: (request) => admin.answer(request),
     connect: (parts) => {
       connected = parts;

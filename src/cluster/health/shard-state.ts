@@ -46,6 +46,26 @@ export function shardStateOf({ id, status, repair }: NodeObservation, ring: Ring
   };
 }
 
+/**
+ * Says so until a sweep has found no shard on a removed node or in a crowded place. It is not enough that each
+ * node has taken its own: a move that commits after a node's sweep can make another shard due on that node.
+ * Every sweep covers the whole cluster, so one is enough. Empty while some node reports such work itself.
+ */
+export function unconfirmedMovesOf(
+  nodes: readonly NodeObservation[],
+  states: readonly ShardState[],
+): readonly string[] {
+  const counts = nodes.flatMap(({ status }) => status?.shards_to_restore ?? []);
+  const isReported =
+    states.some(({ faults, unknowns }) => faults.length + unknowns.length > 0) ||
+    nodes.some(({ status }) => (status?.shards_to_spread ?? 0) > 0);
+  if (isReported || counts.length === 0 || counts.includes(0)) return [];
+  const shards = counted(Math.min(...counts), 'shard');
+  return [
+    `No repair sweep has confirmed the move of ${shards} from removed nodes or crowded failure domains yet.`,
+  ];
+}
+
 /** Versions before 0.2 report only their state. */
 export function isReady({ ready, state }: Status): boolean {
   return ready ?? ['Leader', 'Follower'].includes(state);

@@ -18,7 +18,7 @@ import {
 } from './disk-protection.ts';
 import { counted, nodeList } from './phrases.ts';
 import { reachabilityOf, type Reachability } from './reachability.ts';
-import { shardStateOf, type NodeObservation, type ShardState } from './shard-state.ts';
+import { shardStateOf, unconfirmedMovesOf, type NodeObservation, type ShardState } from './shard-state.ts';
 
 export type Health = ReplyOf<'AdminHealth'>;
 export type Membership = ReplyOf<'AdminMembership'>;
@@ -97,7 +97,8 @@ function toleranceOf(observed: Observations): Health {
   // A failed disk needs an operator even after its shards were rebuilt, but it does not delay a restart.
   const diskFaults = [...holders.flatMap(diskFaultsOf), ...holders.flatMap(protectionFaultsOf)];
   const state = stateOf({ outage, tolerated, isWhole: caughtUp && diskFaults.length === 0 });
-  const reasons = [...diskFaults, ...faults, ...unknowns, ...aspects.flatMap(({ limits }) => limits)];
+  // Commands that wait print the first reason, so it must be one that delays them.
+  const reasons = [...faults, ...unknowns, ...diskFaults, ...aspects.flatMap(({ limits }) => limits)];
   return {
     state,
     caught_up: caughtUp,
@@ -212,7 +213,7 @@ function assessShards(
       ...holders.flatMap(crowdingFaultsOf),
       ...(unplaced === 0 ? [] : [unplacedSentence(unplaced)]),
     ],
-    unknowns: [...unlisted, ...sentencesOf(states, 'unknowns')],
+    unknowns: [...unlisted, ...sentencesOf(states, 'unknowns'), ...unconfirmedMovesOf(holders, states)],
     limits: [
       ...parityLimits(parity, statuses),
       ...sharedNodeLimits(holders, membership, parity, nodes),

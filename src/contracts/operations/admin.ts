@@ -217,6 +217,9 @@ export const adminStatus = operation('AdminStatus', {
     shards_to_move: counter(
       'Shards of the whole cluster that await rebalancing, as of its last sweep.',
     ).optional(),
+    shards_to_restore: counter(
+      'Those of them that are on a removed node, or in a crowded failure domain or disk, as of its last sweep.',
+    ).optional(),
     shards_to_spread: counter(
       'Shards that it has yet to take from a crowded failure domain or disk; absent if there are none.',
     ).optional(),
