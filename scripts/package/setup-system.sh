@@ -24,7 +24,7 @@ if [ -d /run/systemd/system ]; then
     --prefix=/net/core/wmem_max || echo 'Warning: the UDP buffers were not raised. See: predastore doctor' >&2
   if systemctl is-active --quiet predastore.service; then
     echo 'The node still runs the previous version. Restart one machine at a time:'
-    echo '  systemctl restart predastore && until predastore status --caught-up; do sleep 5; done'
+    echo '  systemctl restart predastore && predastore status --wait'
     exit 0
   fi
 fi

@@ -73,7 +73,7 @@ function checkVersions(natsServer: string | undefined, nowMs: number): readonly 
   const [running, installed] = [releaseText(RUNNING_RELEASE), releaseText(installedRelease())];
   const detail = `The node runs Predastore ${running} on Node.js ${process.versions.node}, and uses nats-server ${natsServer ?? '(not connected)'}.`;
   const patch = newerPatchOf(natsServer ?? '');
-  const restart = 'Restart one node at a time, and wait for `predastore status --caught-up` in between.';
+  const restart = 'Restart one node at a time, and run `predastore status --wait` in between.';
   const upgradeNode = 'Upgrade Node.js, or install a package that was built with a current release of it.';
   const problems = [
     ...warningsAboutNode(process.versions.node, nowMs).map((text) =>

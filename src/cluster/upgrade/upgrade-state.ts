@@ -51,7 +51,7 @@ export function upgradeStateOf(nodes: readonly NodeRelease[]): UpgradeState {
   const oldest = silent.length > 0 ? undefined : Math.min(3, ...reports.map(supportedVersionOf));
   const clusterVersion = stored > 0 ? stored : oldest;
   const release = `release ${predastoreVersion()}`;
-  const install = `Install ${release} on ${nodeList(earlier)}, one node at a time. Wait for "predastore status --caught-up" after each restart.`;
+  const install = `Install ${release} on ${nodeList(earlier)}, one node at a time. Run "predastore status --wait" after each restart.`;
   if (later.length > 0) {
     const summary = `A release after ${predastoreVersion()} runs on ${nodeList(later)}.`;
     const nextStep = 'Run "predastore upgrade status" of that release.';

@@ -166,13 +166,15 @@ PREDA_DIR. It refuses a cluster with a node that it cannot stop, and leaves othe
     summary: 'show the health and capacity of the cluster, and every node',
     options: {
       '--caught-up': 'also exit with 1 until it is safe to stop the next node',
+      '--wait': 'wait until --caught-up would succeed, also for nodes that do not answer yet',
+      '--timeout TIME': 'with --wait, exit with 1 after a time such as 90s or 2h; default: no limit',
       '--allow-unprotected':
-        'with --caught-up, accept objects without parity, for restarts that keep every disk',
+        'with --wait or --caught-up, accept objects without parity, for restarts that keep every disk',
       ...JSON_OPTION,
     },
     details: `Exits with 1 while a node is not ready. With --caught-up it also exits with 1 while a shard or a
 metadata replica is missing, a node has not checked its shards yet, or objects of an earlier [rs] setting
-have no parity, because losing a disk would destroy them.`,
+have no parity, because losing a disk would destroy them. --wait prints what it waits for to standard error.`,
     load: async () => (await import('./commands/status.ts')).status,
   },
   doctor: DOCTOR,

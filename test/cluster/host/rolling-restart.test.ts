@@ -44,11 +44,21 @@ test('a node reports its repair debt while it cannot rebuild the shards', async 
     30_000,
   );
   expect(await cluster.ask(2, 'AdminStatus')).toMatchObject({ caught_up: false });
-  await cluster.restart(3);
 }, 180_000);
 
+test('status --wait ends at its timeout, with the state and the reason', async () => {
+  const { code, text } = await cluster.predastore('status', '--wait', '--timeout', '1s');
+  expect(code).toBe(1);
+  expect(text).toMatch(/^node 3 +down/m);
+  expect(text).toMatch(/timed out\. Waiting for the cluster to catch up\. .*\d/);
+  for (const flags of [['--timeout', '1s'], ['--wait', '--timeout', 'soon'], ['--allow-unprotected']])
+    expect(await cluster.predastore('status', ...flags)).toMatchObject({ code: 2 });
+}, 60_000);
+
 test('the next node may restart once all have caught up', async () => {
-  await until(async () => (await cluster.predastore('status', '--caught-up')).code === 0, 90_000);
+  const waiting = cluster.predastore('status', '--wait');
+  await cluster.restart(3);
+  expect(await waiting).toMatchObject({ code: 0, text: expect.stringMatching(/^Healthy: /m) });
   await cluster.stop(3);
   expect((await wire.send({ method: 'GET', path: '/kept/meanwhile' })).body.equals(body)).toBe(true);
 }, 120_000);

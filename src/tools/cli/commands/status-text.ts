@@ -19,15 +19,15 @@ export interface StatusFindings extends ClusterState {
 type Status = NonNullable<NodeState['status']>;
 type Disk = NonNullable<Status['disks']>[number];
 
-const UNPROTECTED =
-  '  Replace no disk while objects have no parity. For a restart, wait with --caught-up --allow-unprotected.';
+export const UNPROTECTED =
+  'Replace no disk while objects have no parity. For a restart, wait with "predastore status --wait --allow-unprotected".';
 
 export function statusLines(findings: StatusFindings): readonly string[] {
   const { nodes, health } = findings;
   return [
     summaryOf(findings),
     ...health.reasons.map((reason) => `  ${reason}`),
-    ...(health.unprotected_objects === true ? [UNPROTECTED] : []),
+    ...(health.unprotected_objects === true ? [`  ${UNPROTECTED}`] : []),
     ...conflictsOf(nodes),
     ...capacityOf(findings),
     ...classCapacityLines(health.storage_classes),

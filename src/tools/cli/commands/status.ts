@@ -1,51 +1,89 @@
-// predastore status [CLUSTER]: the state of every node, and the health verdict of the cluster.
+// predastore status [CLUSTER]: the state of every node, and the health verdict of the cluster. With
+// --wait, it first waits until the cluster has caught up.
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { Input } from '../command-table.ts';
-import { misuse, report } from '../command.ts';
+import { EXIT, misuse, report } from '../command.ts';
 import { accountRemovalLines } from './account-removal-text.ts';
 import { clusterAccess } from './cluster-access.ts';
-import { ClusterWatcher } from './cluster-state.ts';
-import { placeOf, statusLines, summaryOf, type StatusFindings } from './status-text.ts';
+import { ClusterWatcher, type ClusterState } from './cluster-state.ts';
+import { placeOf, statusLines, summaryOf, UNPROTECTED, type StatusFindings } from './status-text.ts';
+import { timeoutMsOf, waitUntil } from './wait-until.ts';
 import { webhookStatusLines } from './webhook-text.ts';
 
 export async function status(input: Input<'status'>): Promise<number> {
   const { flags } = input;
-  const [waits, allowsUnprotected] = [flags['caught-up'] === true, flags['allow-unprotected'] === true];
-  if (allowsUnprotected && !waits)
-    throw misuse('--allow-unprotected belongs to: predastore status --caught-up');
+  const { wait = false, timeout, 'allow-unprotected': allowsUnprotected = false } = flags;
+  const mustCatchUp = wait || flags['caught-up'] === true;
+  if (allowsUnprotected && !mustCatchUp) throw misuse('--allow-unprotected needs --wait or --caught-up.');
+  if (timeout !== undefined && !wait) throw misuse('--timeout needs --wait.');
+  const timeoutMs = timeout === undefined ? Infinity : timeoutMsOf(timeout);
   const access = clusterAccess(input);
   const watcher = new ClusterWatcher(access);
+  const show = (cluster: ClusterState): Promise<void> =>
+    print(flags, watcher, { ...cluster, hasConfig: access.config !== undefined });
   try {
+    if (wait) return await untilCaughtUp(watcher, { timeoutMs, allowsUnprotected }, show);
     const cluster = await watcher.assess();
-    const { nodes, health } = cluster;
-    const [listed, removals] = await Promise.all([
-      watcher.askNodeWith<ReplyOf<'AdminListWebhooks'>>(cluster, 'webhooks', 'AdminListWebhooks'),
-      watcher.askNodeWith<ReplyOf<'AdminAccountRemovals'>>(
-        cluster,
-        'removes_accounts',
-        'AdminAccountRemovals',
-      ),
-    ]);
-    const webhooks = typeof listed === 'object' ? listed.webhooks : listed;
-    const findings = {
-      ...cluster,
-      featureLines: [...webhookStatusLines(webhooks), ...accountRemovalLines(removals)],
-      natsProblem: watcher.natsProblem,
-      hasConfig: access.config !== undefined,
-    };
-    const document = {
-      ...documentOf(findings),
-      [typeof webhooks === 'string' ? 'webhooks_problem' : 'webhooks']: webhooks,
-      [typeof removals === 'string' ? 'account_removals_problem' : 'account_removals']: removals,
-    };
-    report(flags, document, statusLines(findings));
-    const isAtRisk = health.unprotected_objects === true && !allowsUnprotected;
-    const isBehind = waits && (!health.caught_up || isAtRisk);
-    return nodes.every((node) => node.ready) && !isBehind ? 0 : 1;
+    await show(cluster);
+    const isBehind = mustCatchUp && obstacleOf(cluster, allowsUnprotected) !== undefined;
+    return cluster.nodes.every((node) => node.ready) && !isBehind ? EXIT.ok : EXIT.failed;
   } finally {
     await watcher.close();
   }
+}
+
+/** Shows the state that ended the wait, or the last one before the timeout. */
+async function untilCaughtUp(
+  watcher: ClusterWatcher,
+  { timeoutMs, allowsUnprotected }: { readonly timeoutMs: number; readonly allowsUnprotected: boolean },
+  show: (cluster: ClusterState) => Promise<void>,
+): Promise<number> {
+  let last: ClusterState | undefined;
+  const look = async (): Promise<string | undefined> => {
+    // After a look that fails, an earlier state must not be shown as the current one.
+    last = undefined;
+    last = await watcher.assess();
+    const obstacle = obstacleOf(last, allowsUnprotected);
+    return obstacle && `Waiting for the cluster to catch up. ${obstacle}`;
+  };
+  try {
+    await waitUntil(look, { limit: { timeoutMs, remedy: 'Remove the cause, or raise --timeout.' } });
+    return EXIT.ok;
+  } finally {
+    if (last !== undefined) await show(last);
+  }
+}
+
+/** Why the cluster has not caught up, as a sentence; undefined if it has. */
+function obstacleOf({ nodes, health }: ClusterState, allowsUnprotected: boolean): string | undefined {
+  if (!health.caught_up) return health.reasons[0] ?? health.summary;
+  const unready = nodes.find(({ ready }) => !ready);
+  if (unready !== undefined) return `Node ${unready.id} is ${unready.condition}.`;
+  return health.unprotected_objects === true && !allowsUnprotected ? UNPROTECTED : undefined;
+}
+
+async function print(
+  flags: Input<'status'>['flags'],
+  watcher: ClusterWatcher,
+  cluster: ClusterState & Pick<StatusFindings, 'hasConfig'>,
+): Promise<void> {
+  const [listed, removals] = await Promise.all([
+    watcher.askNodeWith<ReplyOf<'AdminListWebhooks'>>(cluster, 'webhooks', 'AdminListWebhooks'),
+    watcher.askNodeWith<ReplyOf<'AdminAccountRemovals'>>(cluster, 'removes_accounts', 'AdminAccountRemovals'),
+  ]);
+  const webhooks = typeof listed === 'object' ? listed.webhooks : listed;
+  const findings = {
+    ...cluster,
+    featureLines: [...webhookStatusLines(webhooks), ...accountRemovalLines(removals)],
+    natsProblem: watcher.natsProblem,
+  };
+  const document = {
+    ...documentOf(findings),
+    [typeof webhooks === 'string' ? 'webhooks_problem' : 'webhooks']: webhooks,
+    [typeof removals === 'string' ? 'account_removals_problem' : 'account_removals']: removals,
+  };
+  report(flags, document, statusLines(findings));
 }
 
 /**

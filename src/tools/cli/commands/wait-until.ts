@@ -2,18 +2,28 @@
 
 import { isPredastoreError } from '../../../base/core/errors.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
-import { CommandError, EXIT } from '../command.ts';
+import { CommandError, EXIT, misuse } from '../command.ts';
+import { periodSeconds } from '../durations.ts';
 
 const POLL_MS = 500;
 /** No node answers for a few seconds while the metadata moves from one server to three. */
 const UNANSWERED_MAX_MS = 120_000;
 const COSTLY_PAUSE_FACTOR = 3;
+/** A line in which only numbers have changed is printed this often at most, because a wait may take hours. */
+const COUNT_INTERVAL_MS = 5_000;
 
 interface WaitOptions {
   /** Without it, the wait ends only if no node answers for two minutes. */
   readonly limit?: { readonly timeoutMs: number; readonly remedy: string };
   /** A look is work for the cluster, so the pause is a multiple of its duration. */
   readonly isCostly?: boolean;
+}
+
+/** The value of `--timeout`. */
+export function timeoutMsOf(text: string): number {
+  const timeoutMs = periodSeconds(text) * 1_000;
+  if (!(timeoutMs > 0)) throw misuse(`--timeout must be a time such as 90s, 30m or 2h, got "${text}".`);
+  return timeoutMs;
 }
 
 export function showProgress(line: string): void {
@@ -27,7 +37,7 @@ export async function waitUntil(
 ): Promise<void> {
   const sinceMs = systemClock.monotonicMs();
   let answeredMs = sinceMs;
-  let printed: string | undefined;
+  const showChange = changePrinter();
   const lookOnce = async (): Promise<string | undefined> => {
     try {
       const missing = await look();
@@ -36,7 +46,7 @@ export async function waitUntil(
     } catch (error) {
       const isTooLong = limit === undefined && systemClock.monotonicMs() - answeredMs > UNANSWERED_MAX_MS;
       if (!isPredastoreError(error) || !error.retryable || isTooLong) throw error;
-      return 'State: waiting for a node to answer';
+      return 'State: waiting for a node to answer.';
     }
   };
   for (;;) {
@@ -46,8 +56,18 @@ export async function waitUntil(
     const nowMs = systemClock.monotonicMs();
     if (limit !== undefined && nowMs - sinceMs > limit.timeoutMs)
       throw new CommandError(EXIT.failed, `timed out. ${missing} ${limit.remedy}`);
-    if (missing !== printed && missing !== '') showProgress(missing);
-    printed = missing;
+    showChange(missing, nowMs);
     await systemClock.sleep(Math.max(POLL_MS, isCostly ? COSTLY_PAUSE_FACTOR * (nowMs - begunMs) : 0));
   }
+}
+
+function changePrinter(): (line: string, nowMs: number) => void {
+  const wordsOf = (line: string): string => line.replace(/\d+/g, '');
+  let last = { line: '', atMs: -Infinity };
+  return (line, nowMs) => {
+    if (line === last.line) return;
+    if (wordsOf(line) === wordsOf(last.line) && nowMs - last.atMs < COUNT_INTERVAL_MS) return;
+    if (line !== '') showProgress(line);
+    last = { line, atMs: nowMs };
+  };
 }

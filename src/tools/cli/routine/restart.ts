@@ -14,8 +14,7 @@ import { CommandError, EXIT, misuse, notFound, report } from '../command.ts';
 import { ClusterWatcher, type ClusterState, type NodeState } from '../commands/cluster-state.ts';
 import { withCalls, type NodeCalls } from '../commands/node-calls.ts';
 import { nodeIdOf } from '../commands/ring-calls.ts';
-import { showProgress, waitUntil } from '../commands/wait-until.ts';
-import { periodSeconds } from '../durations.ts';
+import { showProgress, timeoutMsOf, waitUntil } from '../commands/wait-until.ts';
 
 /** A smaller cluster has no metadata quorum without its first node, so it can never spare every node. */
 const MACHINES_WITHOUT_PAUSE_MIN = 3;
@@ -35,8 +34,7 @@ interface NodeProcess {
 export function restart(input: Input<'restart'>): Promise<number> {
   const { node: named = [], force = false, timeout = '30m' } = input.flags;
   const chosen = named.map((text) => nodeIdOf(text, 'predastore restart --node ID'));
-  const timeoutMs = periodSeconds(timeout) * 1_000;
-  if (!(timeoutMs > 0)) throw misuse(`--timeout must be a time such as 90s, 30m or 2h, got "${timeout}".`);
+  const timeoutMs = timeoutMsOf(timeout);
   return withCalls(input, async (calls, access) => {
     const watcher = new ClusterWatcher(access);
     try {
