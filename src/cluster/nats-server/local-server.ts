@@ -11,6 +11,7 @@ import { natsNodes, type NatsNode } from '../../contracts/config/config.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
+import { startJetStreamRecovery } from './jetstream-recovery.ts';
 import { startLoginResponder, type LoginResponder } from './logins/login-responder.ts';
 import { natsServerName, natsStoreOf } from './nats-conf.ts';
 import { natsConfFile, stopLeftoverServer, type NatsSupervisor } from './nats-supervisor.ts';
@@ -20,6 +21,7 @@ import { natsConfOf, startNatsServer } from './start-nats-server.ts';
 interface Running {
   readonly supervisor: NatsSupervisor;
   readonly logins: LoginResponder;
+  readonly recovery: { stop(): Promise<void> };
   readonly name: string;
   readonly isSingle: boolean;
 }
@@ -69,7 +71,11 @@ export class LocalServer {
       { config: this.#settings.config, node, masterKey },
       this.#runtime,
     );
-    this.#running = { supervisor, logins, name, isSingle };
+    const recovery = await startJetStreamRecovery(
+      { ...plan, config: settings.config, supervisor },
+      this.#runtime,
+    );
+    this.#running = { supervisor, logins, recovery, name, isSingle };
   }
 
   /**
@@ -87,6 +93,7 @@ export class LocalServer {
   }
 
   async stop(): Promise<void> {
+    await this.#running?.recovery.stop();
     await this.#running?.logins.stop();
     await this.#running?.supervisor.stop();
     this.#running = undefined;

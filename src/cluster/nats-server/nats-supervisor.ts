@@ -126,7 +126,7 @@ export class NatsSupervisor {
     return this.#child?.pid;
   }
 
-  /** How often the server has ended without being asked to. */
+  /** How often the server has ended before `stop`. */
   get exits(): number {
     return this.#exits;
   }
@@ -139,12 +139,21 @@ export class NatsSupervisor {
   /** Stops the server and its supervision, however long the server takes to flush. It is idempotent. */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    const child = this.#child?.pid === undefined ? undefined : await recordOf(this.#child.pid);
-    if (child !== undefined) await endProcess(child, loggedStop('nats-server', this.#options));
+    await this.#endChild();
     await this.#guarding;
     await rm(natsRecordFile(this.#options.directory), { force: true });
     process.off('exit', this.#endWithUs);
     living.delete(this);
+  }
+
+  /** Ends the running process, which is then started again like one that has exited by itself. */
+  async restart(): Promise<void> {
+    await this.#endChild();
+  }
+
+  async #endChild(): Promise<void> {
+    const child = this.#child?.pid === undefined ? undefined : await recordOf(this.#child.pid);
+    if (child !== undefined) await endProcess(child, loggedStop('nats-server', this.#options));
   }
 
   /** Replaces nats.conf and makes the server read it again. Its connections stay open. */

@@ -23,11 +23,27 @@ interface MetaPeer {
   readonly active?: number;
 }
 
-interface ApiReply {
+interface ApiReply<Data> {
   readonly error?: { readonly description?: string };
-  readonly data?: {
-    readonly meta_cluster?: { readonly leader?: string; readonly replicas?: readonly MetaPeer[] };
-  };
+  readonly data?: Data;
+}
+
+/** Indexes in the log of a Raft group, as one server has them. */
+interface GroupProgress {
+  readonly committed: number;
+  readonly applied: number;
+}
+
+type GroupReports = Readonly<
+  Record<string, Readonly<Record<string, GroupProgress & { readonly state: string }>> | undefined>
+>;
+
+interface Standings {
+  readonly meta_cluster?: { readonly leader?: string; readonly replicas?: readonly MetaPeer[] };
+}
+
+interface HealthReport {
+  readonly errors?: readonly { readonly error?: string }[];
 }
 
 export class ServerAdmin {
@@ -39,7 +55,7 @@ export class ServerAdmin {
 
   /** Asks the leader of the meta group. The returned function looks a server up by its name. */
   async standings(): Promise<(server: string) => ServerStanding> {
-    const { data } = await this.#ask('$SYS.REQ.SERVER.PING.JSZ', { leader_only: true });
+    const { data } = await this.#ask<Standings>('$SYS.REQ.SERVER.PING.JSZ', { leader_only: true });
     const { leader = '', replicas = [] } = data?.meta_cluster ?? {};
     if (leader === '') throw new PredastoreError('metadata-unavailable', 'JetStream has no leader');
     return (server) => {
@@ -49,6 +65,25 @@ export class ServerAdmin {
       const { offline = false, active = 0 } = found;
       return offline || active === 0 || active > SILENT_MAX_NS ? 'silent' : 'following';
     };
+  }
+
+  /** How far `server` is in a Raft group; undefined if it does not run that group. */
+  async progress(server: string, account: string, group: string): Promise<GroupProgress | undefined> {
+    const report = (await this.#askServer<GroupReports>(server, 'RAFTZ', { account, group }))?.[account]?.[
+      group
+    ];
+    return report?.state === 'CLOSED' ? undefined : report;
+  }
+
+  /** Whether `server` takes part in the meta group. */
+  async runsJetStream(server: string): Promise<boolean> {
+    return (await this.progress(server, '$SYS', '_meta_')) !== undefined;
+  }
+
+  /** What the health check of `server` objects to, in the server's words. */
+  async complaints(server: string): Promise<readonly string[]> {
+    const report = await this.#askServer<HealthReport>(server, 'HEALTHZ', { details: true });
+    return (report?.errors ?? []).flatMap(({ error }) => error ?? []);
   }
 
   /** Copies the replica on `server` to another server, and then drops it. JetStream does that by itself. */
@@ -66,9 +101,14 @@ export class ServerAdmin {
     await this.#ask('$JS.API.SERVER.REMOVE', { peer: server, peer_id: peerIdOf(server) });
   }
 
-  async #ask(subject: string, request: object): Promise<ApiReply> {
+  async #askServer<Data>(server: string, report: string, options: object): Promise<Data | undefined> {
+    const request = { ...options, server_name: server, exact_match: true };
+    return (await this.#ask<Data>(`$SYS.REQ.SERVER.PING.${report}`, request)).data;
+  }
+
+  async #ask<Data>(subject: string, request: object): Promise<ApiReply<Data>> {
     const answer = await this.#system.ask(subject, JSON.stringify(request), METADATA_REQUEST_TIMEOUT_MS);
-    const reply = JSON.parse(answer.toString('utf8')) as ApiReply;
+    const reply = JSON.parse(answer.toString('utf8')) as ApiReply<Data>;
     if (reply.error === undefined) return reply;
     throw new PredastoreError('metadata-unavailable', `${subject}: ${reply.error.description ?? 'refused'}`);
   }

@@ -1,0 +1,143 @@
+// Restarts the embedded NATS server when its JetStream has stopped after a write error and its disk works again.
+//
+// On a full disk nats-server disables JetStream. After another write error it stops the stream or Raft group
+// concerned. The process keeps running in both cases, and resumes only when it is started again.
+//
+// Invariants:
+//   1. The server is restarted only on its own report of such a fault, never because it is slow or silent.
+//   2. It is restarted only after a probe has been written and synced in its store, with room to spare. Until
+//      then it keeps routing messages, and a single server keeps answering what it can.
+//   3. If the fault returns although the probe succeeds, the pause between restarts doubles up to PAUSE_MS.max.
+
+import { messageOf } from '../../base/core/errors.ts';
+import { systemFiles, type Files } from '../../base/platform/files.ts';
+import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import { Task } from '../../base/platform/task.ts';
+import { natsUrlOf, type Config, type NatsNode } from '../../contracts/config/config.ts';
+import { connectBus, type Bus } from '../../net/bus/connection.ts';
+import { ServerAdmin } from '../../net/bus/jetstream/server-admin.ts';
+import { probeWrite } from '../../storage/disks/disk-probe.ts';
+import { natsServerName, natsStoreOf } from './nats-conf.ts';
+import type { NatsSupervisor } from './nats-supervisor.ts';
+import { busOptionsOf } from './start-bus.ts';
+
+const LOOK_INTERVAL_MS = 5_000;
+const PAUSE_MS = { least: 10_000, max: 300_000 };
+const NOTICE_INTERVAL_MS = 60_000;
+/** Enough for a block of a stream and one of its Raft log. A small file system needs a twentieth of its size. */
+const ROOM_BYTES = 16 * 1024 * 1024;
+/** The complaints of the server's health check that only a restart ends. */
+const STOPPED =
+  /not enabled|write error|meta layer is not running|no space left|input\/output error|read-only file system/i;
+/**
+ * These also occur while streams are created or moved. They count if they outlast a fault of the disk, as on a
+ * server that started during that fault.
+ */
+const NOT_LOADED = /could not be recovered|stream not found|node missing|monitor goroutine not running/;
+
+interface RecoveryParts extends Pick<Runtime, 'clock' | 'logger'> {
+  /** Rejects if the server does not answer. */
+  readonly complaints: () => Promise<readonly string[]>;
+  readonly restart: () => Promise<void>;
+  readonly files: Files;
+  /** The directory of the server's streams. */
+  readonly store: string;
+}
+
+interface RecoveryPlan {
+  readonly config: Config;
+  readonly node: NatsNode;
+  readonly masterKey: Uint8Array;
+  readonly directory: string;
+  readonly supervisor: Pick<NatsSupervisor, 'restart'>;
+}
+
+export async function startJetStreamRecovery(
+  { config, node, masterKey, directory, supervisor }: RecoveryPlan,
+  { clock, random, ...runtime }: Runtime,
+): Promise<{ stop(): Promise<void> }> {
+  const logger = runtime.logger.child({ part: 'nats-server' });
+  const login = { config, masterKey, role: 'system', name: `predastore-${node.id} supervisor` } as const;
+  const options = await busOptionsOf(
+    { ...login, servers: () => [natsUrlOf(node)], connectTimeoutMs: 0 },
+    { clock, random, logger },
+  );
+  let bus: Bus | undefined;
+  const recovery = new JetStreamRecovery({
+    complaints: async () => {
+      bus ??= await connectBus(options);
+      return new ServerAdmin(bus.control).complaints(natsServerName(node));
+    },
+    restart: () => supervisor.restart(),
+    files: systemFiles,
+    store: natsStoreOf(directory),
+    clock,
+    logger,
+  });
+  const task = new Task({
+    name: 'watching JetStream',
+    clock,
+    everyMs: LOOK_INTERVAL_MS,
+    sharedTickMs: LOOK_INTERVAL_MS,
+    step: () => recovery.look(),
+    onFailure: (reason) => logger.debug('nats-server did not report its health', { reason }),
+  }).start(logger);
+  return { stop: () => task.stop().then(() => bus?.close()) };
+}
+
+/** @internal */
+export class JetStreamRecovery {
+  readonly #parts: RecoveryParts;
+  readonly #notice = new RepeatedNotice(NOTICE_INTERVAL_MS);
+  #restartedMs = -Infinity;
+  #pauseMs = 0;
+  #hasDiskFailed = false;
+
+  constructor(parts: RecoveryParts) {
+    this.#parts = parts;
+  }
+
+  /** Asks the server once, and restarts it if that is due. */
+  async look(): Promise<void> {
+    const { clock, logger, store } = this.#parts;
+    const complaints = await this.#parts.complaints();
+    const stopped = complaints.find((complaint) => STOPPED.test(complaint));
+    const fault = stopped ?? complaints.find((complaint) => NOT_LOADED.test(complaint));
+    if (complaints.length === 0) this.#hasDiskFailed = false;
+    if (fault === undefined) return;
+    const obstacle = await this.#obstacle().catch(messageOf);
+    if (obstacle === undefined) {
+      if (stopped !== undefined || this.#hasDiskFailed) await this.#restartIfDue(fault);
+      return;
+    }
+    this.#hasDiskFailed = true;
+    if (this.#notice.isDue(obstacle, clock.monotonicMs()))
+      logger.error('JetStream has stopped, and is restarted once its disk takes writes', {
+        fault,
+        obstacle,
+        store,
+      });
+  }
+
+  async #restartIfDue(fault: string): Promise<void> {
+    const { clock, logger } = this.#parts;
+    const sinceMs = clock.monotonicMs() - this.#restartedMs;
+    if (sinceMs < this.#pauseMs) return;
+    // A disk that was seen to fail explains the fault, so the previous restart was not in vain.
+    const isRepeated = !this.#hasDiskFailed && sinceMs < 2 * PAUSE_MS.max;
+    this.#pauseMs = isRepeated ? Math.min(2 * this.#pauseMs, PAUSE_MS.max) : PAUSE_MS.least;
+    this.#hasDiskFailed = false;
+    logger.warn('JetStream has stopped, and its disk takes writes: restarting nats-server', { fault });
+    await this.#parts.restart();
+    this.#restartedMs = clock.monotonicMs();
+  }
+
+  /** Why the server could not work on its disk; undefined if it could. Rejects on an I/O error. */
+  async #obstacle(): Promise<string | undefined> {
+    const { files, store } = this.#parts;
+    const { availableBytes, totalBytes } = await files.statfs(store);
+    if (availableBytes < Math.min(ROOM_BYTES, totalBytes / 20)) return 'the disk is full';
+    return (await probeWrite(files, store)) === 'read-only' ? 'the disk is read-only' : undefined;
+  }
+}
