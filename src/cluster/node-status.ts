@@ -28,6 +28,9 @@ import { natsServerName } from './nats-server/nats-conf.ts';
 import type { ServedCertificate } from '../net/pki/served-certificate.ts';
 import { RUNNING_RELEASE } from '../base/platform/version.ts';
 
+/** Leaves room in a reply's field for the sentence around a reason. */
+const REASON_MAX = 512;
+
 export interface StatusSources {
   readonly config: Config;
   readonly layout: ClusterLayout;
@@ -65,13 +68,17 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
   const { config, self, metadata, disks } = sources;
   // The gauges report a store that cannot answer; the rest of the status is still returned.
   const space = disks?.store.status().catch(() => undefined);
-  const [status, pending] = await Promise.all([metadata.status(), metadata.pendingRepairCount()]);
+  const [seen, pending, ownProblem] = await Promise.all([
+    metadata.status(),
+    metadata.pendingRepairCount(),
+    metadata.replicaProblem(),
+  ]);
+  const status = withOwnReplica(seen, ownProblem, sources);
   const freeFraction = (await space)?.freeFraction;
   // Nothing may be awaited after this, so that the report describes the layout that was just confirmed.
   const lag = await sources.layoutLag?.(status);
-  const { ready, reason } = judge(status, sources);
+  const { ready, reason } = judge(seen, sources);
   const leader = natsNodes(config).find((node) => natsServerName(node) === status.leader);
-  const { viewProblem } = metadata;
   const isLeader = leader?.id === self;
   return {
     node_id: String(self),
@@ -101,8 +108,40 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     ...sources.features?.status(),
     ...statusPortOf(sources),
     ...conflictsOf(sources),
-    ...(viewProblem !== undefined && { view_problem: viewProblem }),
+    ...problemsOf(status, metadata.viewProblem),
     ...certificateOf(sources),
+  };
+}
+
+interface MemberStatus extends PlaneStatus {
+  readonly replicaProblem?: string;
+}
+
+/**
+ * Combines what the stream's leader and this node know of its replica. The count is corrected too, because
+ * earlier releases compute their verdict from it alone.
+ */
+function withOwnReplica(
+  status: PlaneStatus,
+  replicaProblem: string | undefined,
+  { config, self }: StatusSources,
+): MemberStatus {
+  const own = natsNodes(config).find(({ id }) => id === self);
+  if (own === undefined) return status;
+  const { replicas, servers = [], behind = [] } = status;
+  if (behind.includes(natsServerName(own)))
+    return { ...status, replicaProblem: replicaProblem ?? 'its replica is not up to date' };
+  if (replicaProblem === undefined) return status;
+  const isCounted = replicas !== undefined && servers.includes(natsServerName(own));
+  const corrected = isCounted && { replicas: { ...replicas, following: replicas.following - 1 } };
+  return { ...status, replicaProblem, ...corrected };
+}
+
+function problemsOf({ replicaProblem, commitProblem }: MemberStatus, viewProblem?: string): StatusFields {
+  return {
+    ...(viewProblem !== undefined && { view_problem: viewProblem }),
+    ...(replicaProblem !== undefined && { metadata_replica_problem: replicaProblem.slice(0, REASON_MAX) }),
+    ...(commitProblem !== undefined && { commit_problem: commitProblem.slice(0, REASON_MAX) }),
   };
 }
 
@@ -236,6 +275,8 @@ function judge(status: PlaneStatus, { config, layout, membership, metadata }: St
     const reason = `metadata has no quorum: ${replicas.following} of ${replicas.configured} replicas follow`;
     return { ready: false, reason };
   }
+  if (status.commitProblem !== undefined)
+    return { ready: false, reason: `metadata commits fail (${status.commitProblem.slice(0, REASON_MAX)})` };
   const { writeFloor } = config.erasure;
   if (membership.knownSlots < writeFloor) {
     return {

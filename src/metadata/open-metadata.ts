@@ -4,6 +4,7 @@
 import type { BusConnection } from '../net/bus/connection.ts';
 import { accountOf, LeaderProof } from '../net/bus/jetstream/leader-proof.ts';
 import { newerPatchOf, requireSuitableServer } from '../net/bus/server-version.ts';
+import { ServerAdmin } from '../net/bus/jetstream/server-admin.ts';
 import { StreamAdmin } from '../net/bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../net/bus/jetstream/stream-client.ts';
 import { WorkQueue } from '../net/bus/jetstream/work-queue.ts';
@@ -13,9 +14,11 @@ import type { SpaceStat } from '../base/platform/files.ts';
 import type { Logger } from '../base/platform/log.ts';
 import type { Metrics } from '../base/platform/metrics.ts';
 import { RepairJournal } from './blobs/repair-journal.ts';
+import { CommitProbe } from './log/commit-probe.ts';
 import { Disclosures } from './log/disclosures.ts';
 import { MetadataLog } from './log/metadata-log.ts';
 import { PeerProof } from './log/peer-proof.ts';
+import { ReplicaWatch } from './log/replica-watch.ts';
 import { StreamTrust } from './log/stream-trust.ts';
 import { ViewFeed } from './log/view-feed.ts';
 import { isWorthReopening, openStreams, replicasOf, type StreamsOptions } from './open-streams.ts';
@@ -58,6 +61,10 @@ export interface MetadataOptions
   readonly serverDisk?: () => Promise<SpaceStat>;
   /** The number of messages that the stream keeps. Older records exist only in the nodes' views. */
   readonly streamMessages?: number;
+  /** Appends a message to an idle stream now and then, to see that it still stores. Default false. */
+  readonly probesCommits?: boolean;
+  /** The name of this node's embedded NATS server; undefined while it has none. */
+  readonly ownServer?: () => string | undefined;
 }
 
 /**
@@ -98,6 +105,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
     room,
     disks,
     maintenance,
+    ...openHealthChecks(options, { admin, log, feed, trust }),
     isWorthReopening: () => isWorthReopening(options, admin, view),
     comparison,
     deletions: new DeletionQuorum({ ...options, view, feed, log }),
@@ -138,6 +146,18 @@ async function openLog(
     peerProof: peers,
   });
   return { log, disclosures, peers };
+}
+
+function openHealthChecks(
+  options: MetadataOptions,
+  parts: Pick<PlaneParts, 'admin' | 'log' | 'feed' | 'trust'>,
+): Pick<PlaneParts, 'commitProbe' | 'replicaWatch'> {
+  const { probesCommits = false, system, ownServer, clock } = options;
+  const watch = system && ownServer && { servers: new ServerAdmin(system), ownServer, clock };
+  return {
+    ...(probesCommits && { commitProbe: new CommitProbe({ ...options, ...parts }) }),
+    ...(watch && { replicaWatch: new ReplicaWatch({ ...watch, admin: parts.admin }) }),
+  };
 }
 
 async function openVersion(plane: StreamMetadata): Promise<void> {

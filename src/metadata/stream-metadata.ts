@@ -25,10 +25,12 @@ import { ReclaimClock, releasedAt, type ReclaimEntry } from './blobs/reclaim-que
 import type { QueuedRepair, RepairEntry, RepairJournal } from './blobs/repair-journal.ts';
 import { openLeases, type Leases } from './leases/open-leases.ts';
 import type { Versioned } from './log/commits.ts';
+import type { CommitProbe } from './log/commit-probe.ts';
 import { CompleteHistory } from './log/complete-history.ts';
 import type { Disclosures } from './log/disclosures.ts';
 import type { PeerProof } from './log/peer-proof.ts';
 import type { MetadataLog } from './log/metadata-log.ts';
+import type { ReplicaWatch } from './log/replica-watch.ts';
 import { StreamMessages } from './log/stream-messages.ts';
 import type { StreamTrust } from './log/stream-trust.ts';
 import { VersionKeeper } from './log/version-keeper.ts';
@@ -108,6 +110,10 @@ export interface PlaneStatus {
   readonly replicas?: { readonly configured: number; readonly following: number };
   /** Names of the NATS servers that hold a replica of the stream; absent if the stream did not answer. */
   readonly servers?: readonly string[];
+  /** Those of them that do not keep up. */
+  readonly behind?: readonly string[];
+  /** Why the commits of this node fail; absent if the stream stores them. */
+  readonly commitProblem?: string;
   readonly appliedRevision: number;
   readonly safeRevision: number;
   readonly lastRevision: number;
@@ -139,6 +145,8 @@ export interface PlaneParts extends Runtime {
   readonly truncation: Pick<StreamTruncation, 'run' | 'look' | 'truncateThrough'>;
   readonly durability: Durability;
   readonly isWorthReopening: () => Promise<boolean>;
+  readonly commitProbe?: CommitProbe;
+  readonly replicaWatch?: ReplicaWatch;
 }
 
 export class StreamMetadata {
@@ -303,6 +311,8 @@ export class StreamMetadata {
       this.history.run(signal),
       this.version.run(signal),
       this.revokedSessions.run(signal),
+      this.#parts.commitProbe?.run(signal),
+      this.#parts.replicaWatch?.run(signal),
     ]);
     supervise(running, logger, 'feeding the metadata view');
     return running;
@@ -446,6 +456,7 @@ export class StreamMetadata {
     const { view, trust, durability } = this.#parts;
     const { reachable, state } = await this.#lookAtStream();
     const buckets = view.decoded.buckets.list();
+    const commitProblem = this.#parts.commitProbe?.problem;
     return {
       fenced: trust.fenced,
       fenceReason: view.fence,
@@ -456,13 +467,23 @@ export class StreamMetadata {
       safeRevision: view.position.safe,
       lastRevision: state?.lastSequence ?? view.position.applied,
       leader: state?.leader ?? '',
-      ...(state !== undefined && { replicas: votingReplicas(state), servers: state.servers }),
+      ...(state !== undefined && {
+        replicas: votingReplicas(state),
+        servers: state.servers,
+        behind: state.behind,
+      }),
+      ...(commitProblem !== undefined && { commitProblem }),
       objects: view.objectCount,
       buckets: buckets.length,
       fullCopyBuckets: buckets.filter(({ record }) => hasFullCopyRule(record.settings)).length,
       reclaimQueue: view.reclaim.length,
       room: this.room.report,
     };
+  }
+
+  /** Why the NATS server of this node does not count as a metadata member; undefined if it does. */
+  async replicaProblem(): Promise<string | undefined> {
+    return this.#parts.replicaWatch?.problem();
   }
 
   async #lookAtStream(): Promise<{ readonly reachable: boolean; readonly state?: StreamState }> {

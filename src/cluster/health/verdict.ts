@@ -166,6 +166,8 @@ function outageOf(
     return 'Unavailable: the metadata is fenced, because its stream lost acknowledged records.';
   if (statuses.every(({ state }) => state === 'Fenced' || state === 'Unavailable'))
     return 'Unavailable: the metadata has no leader. More than half of its replicas must be running.';
+  if (statuses.every((status) => status.commit_problem !== undefined))
+    return 'Unavailable: the metadata stores no changes. Check the disks of its NATS servers.';
   const silent = holders.filter(({ status }) => status === undefined).length;
   if (parity === undefined || silent + withoutShards <= parity) return undefined;
   const away = `${counted(silent + withoutShards, 'node')} ${withoutShards === 0 ? 'down' : 'down or unreachable'}`;
@@ -332,8 +334,8 @@ function assessQuorum(replicas: Replicas | undefined, { nodes, membership }: Obs
   }
   const { count } = replicas;
   // The stream's leader counts a dead replica as following for several seconds.
-  const silent = nodes.filter(({ id, status }) => status === undefined && replicas.nodes.includes(id));
-  const following = Math.max(0, Math.min(replicas.following, count - silent.length));
+  const failed = nodes.filter((node) => isFailedMember(node) && replicas.nodes.includes(node.id));
+  const following = Math.max(0, Math.min(replicas.following, count - failed.length));
   const quorum = Math.floor(count / 2) + 1;
   const best = count - quorum;
   const parity = lowest(nodes.map(({ status }) => status && highestParityOf(status))) ?? 0;
@@ -343,6 +345,7 @@ function assessQuorum(replicas: Replicas | undefined, { nodes, membership }: Obs
     best,
     faults: [
       ...(following < count ? [`Only ${following} of ${count} metadata replicas are up to date.`] : []),
+      ...nodes.flatMap(replicaFaultsOf),
       ...(nodes.some(({ status }) => status?.metadata_changing)
         ? ['The metadata members are changing.']
         : []),
@@ -356,6 +359,18 @@ function assessQuorum(replicas: Replicas | undefined, { nodes, membership }: Obs
   };
 }
 
+function isFailedMember({ status }: NodeObservation): boolean {
+  return status === undefined || status.metadata_replica_problem !== undefined;
+}
+
+function replicaFaultsOf({ id, status }: NodeObservation): readonly string[] {
+  const problem = status?.metadata_replica_problem;
+  if (problem === undefined) return [];
+  return [
+    `Node ${id} does not count as a metadata member: ${problem}. If this lasts, check that its metadata disk has free space and takes writes.`,
+  ];
+}
+
 function highestParityOf(status: Status): number | undefined {
   const ofClasses = status.storage_classes?.map(({ parity_shards: shards }) => shards);
   return ofClasses === undefined ? status.parity_shards : Math.max(...ofClasses);
@@ -365,8 +380,8 @@ function highestParityOf(status: Status): number | undefined {
 function serverMargin(nodes: readonly NodeObservation[]): number {
   const members = new Set(nodes.flatMap(({ status }) => status?.metadata_members ?? []));
   if (members.size === 0) return Infinity;
-  const silent = nodes.filter(({ id, status }) => status === undefined && members.has(id));
-  return members.size - silent.length - (Math.floor(members.size / 2) + 1);
+  const failed = nodes.filter((node) => isFailedMember(node) && members.has(node.id));
+  return members.size - failed.length - (Math.floor(members.size / 2) + 1);
 }
 
 function domainsWithQuorum(

@@ -155,6 +155,11 @@ export const adminStatus = operation('AdminStatus', {
     ).optional(),
     metadata_replicas: integer(65_535, 'Configured replicas of the metadata stream.').optional(),
     metadata_replicas_following: integer(65_535, 'Replicas that are up to date.').optional(),
+    metadata_replica_problem: text(
+      1024,
+      'Why its own NATS server does not count as a metadata member; absent if it does, or if it has none.',
+    ).optional(),
+    commit_problem: text(1024, 'Why its metadata commits fail; absent if they succeed.').optional(),
     repairs_owed: counter(
       'Pending repairs of this node; absent if the repair journal is unavailable.',
     ).optional(),

@@ -81,6 +81,7 @@ export class MetadataLog {
   readonly #instance: string;
   #commits = 0;
   #committedTo = 0;
+  #failedCommits = 0;
   #enforcedTo = 0;
 
   constructor(options: LogOptions) {
@@ -104,6 +105,11 @@ export class MetadataLog {
   /** The last message of this process that the stream has acknowledged. */
   get committedTo(): number {
     return this.#committedTo;
+  }
+
+  /** How many commits have ended because the stream was unavailable. */
+  get failedCommits(): number {
+    return this.#failedCommits;
   }
 
   /**
@@ -209,6 +215,7 @@ export class MetadataLog {
       if (disclosing !== undefined) await disclosing;
       return outcome;
     } catch (error) {
+      if (error instanceof PredastoreError && error.code === 'metadata-unavailable') this.#failedCommits += 1;
       // A try may still be on its way, so the guard is written again before its next use.
       if (pending.guard !== undefined) pending.guard.revision = undefined;
       throw error;

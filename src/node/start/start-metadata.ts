@@ -20,6 +20,7 @@ import { systemFiles } from '../../base/platform/files.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { supervise } from '../../base/platform/task.ts';
 import { discardCarriedStreams, restoreCarriedStreams } from '../../cluster/nats-server/carried-streams.ts';
+import { natsServerName } from '../../cluster/nats-server/nats-conf.ts';
 import { storageOfServers, syncsEveryWrite } from '../../cluster/nats-server/nats-monitor.ts';
 import { ownStreams } from '../../cluster/nats-server/nats-permissions.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -101,6 +102,8 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
       servers: natsServers(config),
       hasOwn: existsSync(natsServer) && natsNodes(config).some(({ id }) => id === self),
     }),
+    probesCommits: true,
+    ownServer: () => ownServerOf(config, self),
     clock: runtime.clock,
     random: runtime.random,
     logger: runtime.logger.child({ part: 'metadata' }),
@@ -150,6 +153,11 @@ function peersOf(config: Config, self: NodeId): readonly Peer[] {
   const servers = new Set(natsNodes(config).map(({ id }) => id));
   const others = storageNodes(config).filter(({ id }) => id !== self);
   return others.map(({ id }) => ({ id, isRequired: servers.has(id) || config.clusterId !== undefined }));
+}
+
+function ownServerOf(config: Config, self: NodeId): string | undefined {
+  const own = natsNodes(config).find(({ id }) => id === self);
+  return own && natsServerName(own);
 }
 
 async function durabilityOf({ nats }: Config, logger: Logger): Promise<Durability> {

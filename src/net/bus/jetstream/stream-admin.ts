@@ -88,6 +88,8 @@ export interface StreamState {
   /** Present if releases before this cluster version refuse the stream. */
   readonly clusterVersion?: number;
   readonly leader: string;
+  /** The name of its Raft group; absent if it is not replicated. */
+  readonly group?: string;
   readonly replicas: { readonly configured: number; readonly following: number };
   /** Names of the servers that have a copy. */
   readonly servers: readonly string[];
@@ -118,6 +120,8 @@ export class StreamAdmin {
   readonly #clock: Clock | undefined;
   readonly #ledMs = new Map<string, number>();
   readonly #lastStates = new Map<string, StreamState>();
+  /** By stream: the replicas that its leader had heard from, as of the last state. */
+  readonly #heardPeers = new Map<string, readonly string[]>();
 
   private constructor(connection: BusConnection, manager: JetStreamManager, clock: Clock | undefined) {
     this.#connection = connection;
@@ -146,7 +150,12 @@ export class StreamAdmin {
   }
 
   #observe(stream: string, info: StreamInfo): StreamState {
-    const state = stateOf(info);
+    const heard = (info.cluster?.replicas ?? []).filter(({ active }) => active > 0 && active < SILENT_MAX_NS);
+    const state = stateOf(info, this.#heardPeers.get(stream) ?? []);
+    this.#heardPeers.set(
+      stream,
+      heard.map(({ name }) => name),
+    );
     this.#lastStates.set(stream, state);
     return state;
   }
@@ -391,16 +400,26 @@ function limitOf(value: number): number {
 const SILENT_MAX_NS = 10_000_000_000;
 const LAG_MAX = 1000;
 
-/** `current` alone is false for a moment whenever something is written. Servers leave out a `lag` of zero. */
-function follows({ current, offline, active, lag }: PeerInfo): boolean {
+/**
+ * `current` alone is false for a moment whenever something is written. Servers leave out a `lag` of zero.
+ *
+ * `active` is zero for a replica that has never answered this leader, and also for one that answered while the
+ * leader wrote the report. The previous report tells them apart.
+ */
+function isFollowing(
+  { name, current, offline, active, lag }: PeerInfo,
+  heardBefore: readonly string[],
+): boolean {
   const isFar = lag >= LAG_MAX;
-  return !offline && active < SILENT_MAX_NS && (current || !isFar);
+  const isHeard = active > 0 ? active < SILENT_MAX_NS : current || heardBefore.includes(name);
+  return !offline && isHeard && (current || !isFar);
 }
 
-function stateOf(info: StreamInfo): StreamState {
+function stateOf(info: StreamInfo, heardBefore: readonly string[]): StreamState {
+  const follows = (peer: PeerInfo): boolean => isFollowing(peer, heardBefore);
   const { messages, bytes } = info.state;
   const bytesMax = limitOf(info.config.max_bytes);
-  const { leader = '', replicas = [] } = info.cluster ?? {};
+  const { leader = '', replicas = [], raft_group: group } = info.cluster ?? {};
   const completeFrom = completeFromOf(info.config);
   const clusterVersion = clusterVersionOf(info.config);
   return {
@@ -411,6 +430,7 @@ function stateOf(info: StreamInfo): StreamState {
     ...(completeFrom !== undefined && { completeFrom }),
     ...(clusterVersion !== undefined && { clusterVersion }),
     leader,
+    ...(group !== undefined && { group }),
     servers: [leader, ...replicas.map(({ name }) => name)],
     behind: replicas.filter((peer) => !follows(peer)).map(({ name }) => name),
     isPlaced: (info.config.placement?.tags ?? []).length > 0,
