@@ -16,4 +16,6 @@ if [ -z "${PREVIOUS_RELEASE:-}" ]; then
   make -C "$PREVIOUS_RELEASE" build
 fi
 export PREVIOUS_RELEASE RECOVERY_CELLS=all
-unshare --map-root-user --net sh -c 'ip link set lo up && npm test -- test/cluster/recovery/matrix --maxConcurrency 3 "$@"' sh "$@"
+# Only the real root may mount the ext4 images of the disk events, which are skipped for other users.
+if [ "$(id -u)" = 0 ]; then namespaces=-n; else namespaces=-rn; fi
+unshare "$namespaces" sh -c 'ip link set lo up && npm test -- test/cluster/recovery/matrix --maxConcurrency 3 "$@"' sh "$@"

@@ -2,7 +2,9 @@
 // commands of the manual. `make test-long` runs a sample, and `make test-recovery` runs every cell.
 
 import { describe, expect, test } from '@jest/globals';
+import { faultyDiskObstacle } from '../../support/faulty-disk.ts';
 import { Deployment } from '../../support/recovery/deployment.ts';
+import { ON_FOLLOWER, ON_LEADER } from '../../support/recovery/disk-events.ts';
 import * as events from '../../support/recovery/events.ts';
 
 const SHAPES = {
@@ -22,9 +24,15 @@ const EVENTS = {
   'a port is blocked one way': events.portIsBlocked,
   'a node is removed during slow uploads': events.nodeIsRemovedDuringUploads,
   'an upgrade is rolled back under writes': events.upgradeIsRolledBack,
+  ...ON_LEADER,
+  ...ON_FOLLOWER,
 };
 
+const DISK_EVENTS = Object.values({ ...ON_LEADER, ...ON_FOLLOWER });
+const DISK_OBSTACLE = faultyDiskObstacle();
+
 const SAMPLE = [
+  ['one machine with one disk', ON_LEADER['the metadata disk of the leader is briefly full']],
   ['one machine with two disks', events.eachDiskIsLost],
   ['two machines', events.oneIsRestored],
   ['three machines', events.allMetadataIsLost],
@@ -33,16 +41,22 @@ const SAMPLE = [
 function isCell(shape: string, event): boolean {
   if (process.env['RECOVERY_CELLS'] !== 'all')
     return SAMPLE.some((cell) => cell[0] === shape && cell[1] === event);
+  if (Object.values(ON_FOLLOWER).includes(event)) return SHAPES[shape].domains.length >= 3;
   // A single machine has no peer whose port could be blocked.
   return event !== events.portIsBlocked || SHAPES[shape].domains.length > 1;
 }
 
 describe.each(Object.entries(SHAPES))('%s:', (name, shape) => {
   for (const [title, event] of Object.entries(EVENTS).filter((entry) => isCell(name, entry[1]))) {
+    const hasFaultyDisks = DISK_EVENTS.includes(event);
+    if (hasFaultyDisks && DISK_OBSTACLE !== undefined) {
+      test.skip(`${title} (${DISK_OBSTACLE})`, () => undefined);
+      continue;
+    }
     test.concurrent(
       title,
       async () => {
-        const site = await Deployment.create();
+        const site = await Deployment.create({ hasFaultyDisks });
         try {
           await site.setUp(
             shape,

@@ -1,11 +1,12 @@
 // A cluster of one shape, set up with `init` and `join`, and the procedures that the manual gives its operator.
 
-import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from '@jest/globals';
 import { documentedCommands } from '../documented-commands.ts';
+import { MountNamespace, type FaultyDisk } from '../faulty-disk.ts';
 import { Machines, type Machine } from '../machines.ts';
 import { until } from '../until.ts';
 import { Ledger, SECOND_CLASS } from './ledger.ts';
@@ -40,13 +41,24 @@ export class Deployment {
   hasSecondClass = false;
   #classCopies: number | undefined;
   readonly #machines: Machines;
+  readonly #mounts: MountNamespace | undefined;
+  readonly #dataDisks = new Map<Machine, FaultyDisk>();
 
-  constructor(machines: Machines) {
+  constructor(machines: Machines, mounts?: MountNamespace) {
     this.#machines = machines;
+    this.#mounts = mounts;
   }
 
-  static async create(): Promise<Deployment> {
-    return new Deployment(await Machines.create());
+  /** With `hasFaultyDisks`, each data directory is a file system of its own. That needs root. */
+  static async create({ hasFaultyDisks = false } = {}): Promise<Deployment> {
+    return new Deployment(
+      await Machines.create(),
+      hasFaultyDisks ? await MountNamespace.create() : undefined,
+    );
+  }
+
+  dataDiskOf(machine: Machine): FaultyDisk {
+    return this.#dataDisks.get(machine)!;
   }
 
   get first(): Machine {
@@ -54,7 +66,7 @@ export class Deployment {
   }
 
   async setUp({ domains, hasSecondDisk, code, classCopies }: Shape, release?: string): Promise<void> {
-    const first = Object.assign(this.#machines.add(), { release });
+    const first = this.#newMachine(release);
     await first.init('--no-start');
     await this.run(first, `printf '\\n${SHORT_GRACES}' >> /etc/predastore/cluster.toml`);
     await first.start();
@@ -77,8 +89,14 @@ export class Deployment {
     domain = '',
     release,
   }: { domain?: string; release?: string | undefined } = {}): Promise<Machine> {
-    const machine = Object.assign(this.#machines.add(), { release });
-    await machine.join(this.first, ...(domain === '' ? [] : ['--domain', domain]));
+    const machine = this.#newMachine(release);
+    const flags = domain === '' ? [] : ['--domain', domain];
+    if (this.#mounts === undefined) await machine.join(this.first, ...flags);
+    else {
+      // `start` keeps the node's log off the faulty disk.
+      await machine.join(this.first, ...flags, '--no-start');
+      await machine.start();
+    }
     this.members.push(machine);
     await this.#setDiskKinds([machine]);
     return machine;
@@ -215,7 +233,19 @@ export class Deployment {
 
   async close(): Promise<void> {
     await this.#machines.close();
+    await this.#mounts?.close();
     rmSync(this.mountPoints, { recursive: true, force: true });
+  }
+
+  #newMachine(release: string | undefined): Machine {
+    const mounts = this.#mounts;
+    const machine = Object.assign(this.#machines.add({ prefix: mounts?.prefix ?? [] }), { release });
+    if (mounts === undefined) return machine;
+    this.#dataDisks.set(machine, mounts.addDisk(machine.dataDir));
+    // The test is outside the namespace, where the link lies in the directory that the mount covers.
+    const nodeDir = join(machine.dataDir, `node-${this.#machines.all.length}`);
+    symlinkSync(mounts.outside(nodeDir), nodeDir);
+    return machine;
   }
 
   #isSettled({ caught_up: isCaughtUp, shards_to_move: moves, metadata_nodes: members }): boolean {
