@@ -38,6 +38,14 @@ const LOG_FILES_MAX = 4;
  * machine, and a node that timed out would conclude that its credentials are wrong.
  */
 const HANDSHAKE_TIMEOUT_S = 30;
+/**
+ * A server that stops answering stays in the queue groups until this many pings of its routes are unanswered.
+ * A pong waits behind the data on its route, and the widest window of a body stream takes 34 s at 1 Mbit/s,
+ * so a shorter limit would drop routes that are only congested.
+ */
+const ROUTE_PINGS = { intervalS: 2, unansweredMax: 20 };
+/** The same for a client, such as an s3d that hangs. A client that is blocked for 30 s stays connected. */
+const CLIENT_PINGS = { intervalS: 10, unansweredMax: 3 };
 const ROUTE_USER = 'predastore';
 /** The holder of a node's key also has the master key, so restrictions would protect nothing. */
 const LIMITED_ROLES: readonly NatsRole[] = ['gateway', 'client', 'operator'];
@@ -85,6 +93,8 @@ max_pending: ${MAX_PENDING_BYTES}
 max_control_line: ${MAX_CONTROL_LINE_BYTES}
 max_subscriptions: ${MAX_SUBSCRIPTIONS}
 write_deadline: "10s"
+ping_interval: "${CLIENT_PINGS.intervalS}s"
+ping_max: ${CLIENT_PINGS.unansweredMax}
 logtime: true
 log_file: ${quoted(`${directory}/nats.log`)}
 log_size_limit: ${LOG_FILE_BYTES_MAX}
@@ -153,6 +163,8 @@ cluster {
   name: predastore
   listen: ${address(node.natsServer.host, node.natsServer.clusterPort)}
   no_advertise: true
+  ping_interval: "${ROUTE_PINGS.intervalS}s"
+  ping_max: ${ROUTE_PINGS.unansweredMax}
 ${tls === undefined ? '' : `  tls { ${tlsFiles(tls)}, verify: true, timeout: ${HANDSHAKE_TIMEOUT_S} }\n`}  authorization { user: ${ROUTE_USER}, password: ${quoted(password)}, timeout: ${HANDSHAKE_TIMEOUT_S} }
   routes: [
 ${routes.join('\n')}
