@@ -108,7 +108,7 @@ export class RemoteAccessKeys implements AccessKeyRecords {
   }
 
   async #askNode(id: string, isUser: boolean): Promise<Uint8Array | undefined> {
-    const { record, problem } = await LOOKUP.ask(this.#connection, { id, isUser });
+    const { record, problem } = await LOOKUP.askQueue(this.#connection, this.#clock, { id, isUser });
     this.#wasAnswered = true;
     if (problem !== undefined) throw new PredastoreError('metadata-unavailable', problem);
     return record === undefined ? undefined : Buffer.from(record, 'base64');

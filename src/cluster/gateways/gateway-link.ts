@@ -59,7 +59,7 @@ export class GatewayLink {
   }
 
   async #report(): Promise<number> {
-    const { layout, connection, peerId, file, logger } = this.#parts;
+    const { layout, connection, peerId, file, clock, logger } = this.#parts;
     const { record: own } = layout;
     const report: GatewayReport = {
       ...RUNNING_RELEASE,
@@ -69,7 +69,7 @@ export class GatewayLink {
       settings: { file, problems: layout.settings.problems() },
       ...(own && { copy: { id: own.id, epoch: own.epoch, changed: own.changed } }),
     };
-    const { record, problem } = await GATEWAY_REPORT.ask(connection, report);
+    const { record, problem } = await GATEWAY_REPORT.askQueue(connection, clock, report);
     if (problem !== undefined && problem !== this.#refusal)
       logger.error('the cluster does not accept this gateway', { reason: problem });
     this.#refusal = problem;

@@ -163,7 +163,7 @@ export class TrafficExchange {
     await clock.sleep(SETTLED_MS, signal);
     if (signal.aborted) return;
     try {
-      this.#hour.inherit(await HOUR.ask(control, ''), clock.nowMs());
+      this.#hour.inherit(await HOUR.askQueue(control, clock, ''), clock.nowMs());
     } catch (error) {
       logger.debug('no other node sent the traffic history', { reason: messageOf(error) });
     }

@@ -10,7 +10,9 @@
 import { checked, type Check } from '../../contracts/stored-fields.ts';
 import { errorCodeOf } from '../../base/core/errors.ts';
 import { nodeId, type NodeId } from '../../base/core/ids.ts';
+import type { Clock } from '../../base/platform/clock.ts';
 import type { BusConnection } from './connection.ts';
+import { hedged } from './hedged.ts';
 import type { BusMessage } from './rpc/reply-inbox.ts';
 
 export interface Codec<T> {
@@ -59,16 +61,16 @@ export class PeerEndpoint<Request, Reply> {
     this.#declared = declared;
   }
 
-  /** The same endpoint on `<subject>.<node>`. */
-  at(node: NodeId | 'any'): PeerEndpoint<Request, Reply> {
-    return new PeerEndpoint({ ...this.#declared, subject: `${this.#declared.subject}.${node}` });
+  /** The same endpoint on `<subject>.<name>`, where the name is that of a node or a process. */
+  at(name: NodeId | string): PeerEndpoint<Request, Reply> {
+    return new PeerEndpoint({ ...this.#declared, subject: `${this.#declared.subject}.${name}` });
   }
 
   serve(connection: Serving, handler: Handler<Request, Reply>): Subscription {
     return this.#subscribe(connection, handler, {});
   }
 
-  /** Each request reaches only one of the nodes that serve the endpoint in this way. */
+  /** Each request reaches only one of the nodes that serve the endpoint in this way. See `askQueue`. */
   serveInQueue(connection: Serving, handler: Handler<Request, Reply>): Subscription {
     return this.#subscribe(connection, handler, { queue: 'predastore' });
   }
@@ -78,6 +80,11 @@ export class PeerEndpoint<Request, Reply> {
     const { subject, request: codec, reply } = this.#declared;
     const data = await connection.ask(subject, codec.encode(request), timeoutMs);
     return reply.decode(data, `reply on ${subject}`);
+  }
+
+  /** Repeats the request until a member of the queue group answers, because one of them may be silent. */
+  askQueue(connection: Asking, clock: Clock, request: Request): Promise<Reply> {
+    return hedged(clock, () => this.ask(connection, request));
   }
 
   /** Undefined if no node answers. It still rejects if the reply is malformed. */

@@ -143,7 +143,7 @@ export class LoginResponder {
   /** No verdicts once the responder is stopped. */
   async #check(logins: readonly LoginCheck[]): Promise<readonly LoginVerdict[]> {
     const bus = await this.#openNodeBus();
-    return bus === undefined ? [] : askNodes(bus.control, logins);
+    return bus === undefined ? [] : askNodes(bus, logins);
   }
 
   #openNodeBus(): Promise<Bus | undefined> {

@@ -5,16 +5,15 @@ import { PredastoreError } from '../../../base/core/errors.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import { isReplySubject } from '../body/body-stream.ts';
-import type { BusConnection } from '../connection.ts';
+import type { Bus, BusConnection } from '../connection.ts';
+import { hedged } from '../hedged.ts';
 import { parseObject, textOf } from '../rpc/envelope.ts';
 import type { EventGrant } from './login-subjects.ts';
 
 const SUBJECT = 's3.logins.check';
 const QUEUE_GROUP = 'logins';
 const VERSION = 1;
-/** Each attempt goes to a random node, so one that hangs is soon avoided. */
-const ATTEMPTS = 4;
-const ATTEMPT_TIMEOUT_MS = 1_000;
+const TIMEOUT_MS = 4_000;
 
 /** With these limits a request always fits a message. */
 export const CHECKS_PER_REQUEST_MAX = 16;
@@ -40,20 +39,14 @@ export type LoginVerdict = AcceptedLogin | { readonly refusal: string };
 
 /** One verdict for each check. Rejects if no node answers. */
 export async function askNodes(
-  connection: BusConnection,
+  { control, clock }: Pick<Bus, 'control' | 'clock'>,
   logins: readonly LoginCheck[],
 ): Promise<readonly LoginVerdict[]> {
   const request = JSON.stringify({ v: VERSION, logins });
-  for (let attempt = 1; ; attempt += 1) {
-    try {
-      const reply = await connection.ask(SUBJECT, request, ATTEMPT_TIMEOUT_MS);
-      const verdicts = parseObject(textOf(reply))?.['verdicts'];
-      if (Array.isArray(verdicts) && verdicts.length === logins.length) return verdicts as LoginVerdict[];
-      throw new PredastoreError('peer-protocol', `the answer on ${SUBJECT} is malformed`);
-    } catch (error) {
-      if (attempt === ATTEMPTS) throw error;
-    }
-  }
+  const reply = await hedged(clock, () => control.ask(SUBJECT, request, TIMEOUT_MS));
+  const verdicts = parseObject(textOf(reply))?.['verdicts'];
+  if (Array.isArray(verdicts) && verdicts.length === logins.length) return verdicts as LoginVerdict[];
+  throw new PredastoreError('peer-protocol', `the answer on ${SUBJECT} is malformed`);
 }
 
 /** A node that cannot decide stays silent, so another is asked. The returned function unsubscribes. */
