@@ -3,6 +3,7 @@
 import type { Bus, BusConnection } from '../../net/bus/connection.ts';
 import { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
+import { RelayChoice } from '../../net/bus/shared/relay-choice.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { EventLog } from './event-log.ts';
@@ -32,8 +33,8 @@ export function createPublisher(
     disclosures: metadata.disclosures,
     holds: metadata.leases.holds,
     localSequence: () => metadata.localSequence,
-    lease: new LeaderLease({ values, clock, holder }),
-    events: new EventLog(connection, replicas, loginBus),
+    lease: new LeaderLease({ values, clock, holder, connection }),
+    events: new EventLog(connection, replicas, { loginBus, relays: new RelayChoice(connection, clock) }),
     webhooks,
     clock,
     random,

@@ -9,6 +9,8 @@
 import type { Bus, BusConnection } from '../../net/bus/connection.ts';
 import { StreamAdmin, type StreamSettings } from '../../net/bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
+import { HANDED_OVER, type RelayedEvent } from '../../net/bus/shared/event-relay.ts';
+import type { RelayChoice } from '../../net/bus/shared/relay-choice.ts';
 import type { ObjectEvent } from '../../contracts/messages.ts';
 import { EVENTS_AGE_MAX_MS, EVENTS_BYTES_MAX, METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
@@ -22,6 +24,8 @@ const SUBJECTS = 's3.events.>';
 const EVENT_DUPLICATE_WINDOW_MS = 120_000;
 const CONSUMERS_MAX = 1_000;
 const EVENT_BYTES_MAX = 16 * 1024;
+/** After this many relays have failed to confirm an event, it is left to their queue group. */
+const HANDOVERS_MAX = 2;
 
 export interface OutgoingEvent {
   readonly subject: string;
@@ -30,15 +34,23 @@ export interface OutgoingEvent {
   readonly document: ObjectEvent;
 }
 
+/** Where events go besides the stream. */
+interface EventCopies {
+  readonly loginBus?: Bus | undefined;
+  readonly relays?: RelayChoice;
+}
+
 export class EventLog {
   readonly #connection: BusConnection;
   readonly #replicas: number;
   readonly #client: StreamClient;
   readonly #loginBus: Bus | undefined;
+  readonly #relays: RelayChoice | undefined;
   #toLogins: Promise<Bus> | undefined;
   #opened = false;
 
-  constructor(connection: BusConnection, replicas: number, loginBus?: Bus) {
+  constructor(connection: BusConnection, replicas: number, { loginBus, relays }: EventCopies = {}) {
+    this.#relays = relays;
     this.#loginBus = loginBus;
     this.#connection = connection;
     this.#replicas = replicas;
@@ -49,13 +61,26 @@ export class EventLog {
   async publish({ subject, accountSubject, messageId, document }: OutgoingEvent): Promise<void> {
     await this.#open();
     const toLogins = await this.#loginConnection();
-    const payload = Buffer.from(JSON.stringify(document));
-    const outcome = await this.#client.append({ subject, messageId, payload }, METADATA_REQUEST_TIMEOUT_MS);
-    if (outcome.kind === 'stored') {
-      if (toLogins?.isBacklogged === false)
-        toLogins.publish(accountSubject, Buffer.from(JSON.stringify(withoutAddress(document))));
-      return;
+    const event = { subject, messageId, document: JSON.stringify(document) };
+    let relay = await this.#relays?.current();
+    await this.#append(event, relay !== undefined);
+    if (toLogins?.isBacklogged === false)
+      toLogins.publish(accountSubject, Buffer.from(JSON.stringify(withoutAddress(document))));
+    for (let attempt = 1; relay !== undefined; attempt += 1) {
+      if ((await this.#relays?.handOver(relay, event)) === true) return;
+      relay = attempt < HANDOVERS_MAX ? await this.#relays?.current() : undefined;
+      // The stream drops the duplicate, and the queue group of the relays receives it.
+      if (relay === undefined) await this.#append(event, false);
     }
+  }
+
+  async #append({ subject, messageId, document }: RelayedEvent, isHandedOver: boolean): Promise<void> {
+    const message = { subject, messageId, payload: Buffer.from(document) };
+    const outcome = await this.#client.append(
+      isHandedOver ? { note: HANDED_OVER, ...message } : message,
+      METADATA_REQUEST_TIMEOUT_MS,
+    );
+    if (outcome.kind === 'stored') return;
     const reason = outcome.kind === 'unanswered' ? outcome.reason : outcome.kind;
     throw new PredastoreError('metadata-unavailable', `an event was not stored: ${reason}`);
   }

@@ -243,6 +243,7 @@ class Following {
       stream: METADATA_STREAM,
       filter: METADATA_SUBJECTS,
       name: 'events',
+      preferLocalConsumer: true,
       start,
       follower: {
         accept: (state, position) => {

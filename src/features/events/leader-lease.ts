@@ -8,6 +8,8 @@
 //   2. A leader whose write conflicts has lost the lease and stops. Two overlapping publishers send the same
 //      message ids in the same order, so JetStream drops the duplicates.
 //   3. While a checkpoint leaves nothing to do, no node reads or renews the lease, and it may expire.
+//   4. With a `connection`, a candidate also takes the lease of a holder that has stopped answering
+//      (holder-probe.ts). By invariant 2 that loses nothing if the holder was only busy.
 
 import { leaseStore, type KvSettings, type KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import type { NodeId } from '../../base/core/ids.ts';
@@ -17,11 +19,14 @@ import type { Logger } from '../../base/platform/log.ts';
 import { DONE, Task } from '../../base/platform/task.ts';
 import { count, fields, firstVersion, flag, parsed, text } from '../../contracts/stored-fields.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
+import { HolderProbe, type ProbeConnection } from './holder-probe.ts';
 
 /** How often the lease is renewed and the position is stored. */
 export const LEASE_RENEW_MS = 4_000;
 const LEASE_MS = 16_000;
 const POLL_MS = 2_000;
+/** While there is work and the holder can be probed. */
+const PROBING_POLL_MS = 1_000;
 const PUBLISHER = 'publisher';
 const VERSION = 1;
 const recordFields = fields({ v: firstVersion, active: flag, sequence: count }, { holder: text });
@@ -53,17 +58,21 @@ export interface LeaseParts {
   readonly holder: string;
   /** The key of the lease. Default: that of the event publisher. */
   readonly key?: string;
+  /** For probing the holder. Without it, a successor waits until the lease has expired. */
+  readonly connection?: ProbeConnection;
 }
 
 export class LeaderLease {
   readonly #parts: LeaseParts;
   readonly #store: LeaseStore<Uint8Array>;
   readonly #lease: KvLease<Uint8Array>;
+  readonly #probe: HolderProbe | undefined;
 
   constructor(parts: LeaseParts) {
     this.#parts = parts;
     this.#store = leaseStore(parts.values, parts.key ?? PUBLISHER);
     this.#lease = new KvLease(this.#store, parts.clock, LEASE_MS);
+    this.#probe = parts.connection && new HolderProbe(parts.connection, parts.clock);
   }
 
   /**
@@ -71,6 +80,7 @@ export class LeaderLease {
    * Nothing is sent while `isIdle` holds for the last checkpoint that this node has seen.
    */
   async take(signal: AbortSignal, isIdle: IdleCheck = () => false): Promise<EventPosition | undefined> {
+    this.#probe?.answerAs(this.#parts.holder, signal);
     let wasIdle = false;
     while (!signal.aborted) {
       const known = this.#lease.record;
@@ -78,18 +88,22 @@ export class LeaderLease {
       wasIdle ||= isIdleNow;
       const position = isIdleNow ? undefined : await this.#tryToTake(wasIdle);
       if (position !== undefined) return position;
-      await this.#parts.clock.sleep(untilTickMs(this.#parts.clock, POLL_MS), signal);
+      const pollMs = isIdleNow || this.#probe === undefined ? POLL_MS : PROBING_POLL_MS;
+      await this.#parts.clock.sleep(untilTickMs(this.#parts.clock, pollMs), signal);
     }
     return undefined;
   }
 
   async #tryToTake(wasIdle: boolean): Promise<EventPosition | undefined> {
     const own = this.#parts.holder;
-    const hasExpired = await this.#lease.poll();
+    const probed = recordIn(this.#lease.record).holder;
+    // The poll may have to wait for an election, which the same silence has caused.
+    const [hasExpired, isSilent] = await Promise.all([this.#lease.poll(), this.#probe?.isSilent(probed)]);
     const { holder, ...position } = recordIn(this.#lease.record);
     // A process that was not idle has failed. It lets its lease expire so that another node can take over.
     const isOwn = holder === own ? wasIdle : nodeOf(holder) === nodeOf(own);
-    return (hasExpired || isOwn) && (await this.hold(position)) ? position : undefined;
+    const isFree = hasExpired || (isSilent === true && holder === probed);
+    return (isFree || isOwn) && (await this.hold(position)) ? position : undefined;
   }
 
   /** Takes the lease from any holder, and resolves with the checkpoint. No other node may be connected. */

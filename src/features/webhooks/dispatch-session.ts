@@ -61,6 +61,7 @@ export class DispatchSession {
       stream: BACKLOG_STREAM,
       filter: BACKLOG_SUBJECTS,
       name: 'webhooks',
+      preferLocalConsumer: true,
       start: { applied: 0, safe: 0 },
       follower: {
         accept: (state, position) => Promise.resolve(this.#accept(state, position)),

@@ -34,7 +34,7 @@ export function startWebhooks(plan: FeatureContext, runtime: Runtime) {
   const dispatcher = new WebhookDispatcher({
     ...common,
     connection,
-    lease: new LeaderLease({ values, clock, holder, key: DISPATCHER_LEASE }),
+    lease: new LeaderLease({ values, clock, holder, connection, key: DISPATCHER_LEASE }),
     metrics: new WebhookMetrics(runtime.metrics),
     eventsMax: WEBHOOK_BACKLOG_EVENTS_MAX,
     bytesMax: config.nats.maxFileStoreBytes * METADATA_STORAGE_FRACTION,

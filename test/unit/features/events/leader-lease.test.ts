@@ -2,6 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { LeaderLease } from '../../../../src/features/events/leader-lease.ts';
+import { PredastoreError } from '../../../../src/base/core/errors.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 
 test('a node takes its own lease at once after a restart, and that of another one when it has ended', async () => {
@@ -32,6 +33,36 @@ test('a node takes its own lease at once after a restart, and that of another on
   expect(await before.hold({ active: true, sequence: 8 })).toBe(false);
   for (let second = 0; second < 30; second += 1) await clock.advance(1_000);
   expect(other.position).toEqual({ active: true, sequence: 7 });
+});
+
+test.each([
+  ['is replaced within five seconds if it stops answering', [true, false], true],
+  ['keeps the lease while it answers', [true, true], false],
+  ['of an earlier release, which never answers, keeps the lease', [false, false], false],
+])('a holder %s', async (_name, answers, isReplaced) => {
+  const clock = new TestClock();
+  let kept, isAnswering, position;
+  const values = {
+    read: async () => kept,
+    write: async ({ value, expectedSequence }) => {
+      kept = { payload: value, sequence: expectedSequence + 1 };
+      return { kind: 'written', sequence: kept.sequence };
+    },
+  };
+  const connection = {
+    subscribe: () => ({ unsubscribe: () => undefined }),
+    ask: async (_subject, _request, timeoutMs) => {
+      if (isAnswering) return Buffer.alloc(0);
+      await clock.sleep(timeoutMs);
+      throw new PredastoreError('peer-unreachable', 'timeout');
+    },
+  };
+  await new LeaderLease({ values, clock, holder: '1.first' }).hold({ active: true, sequence: 7 });
+  void new LeaderLease({ values, clock, connection, holder: '2.other' })
+    .take(new AbortController().signal)
+    .then((taken) => (position = taken));
+  for (isAnswering of answers) for (let tick = 0; tick < 20; tick += 1) await clock.advance(250);
+  expect(position).toEqual(isReplaced ? { active: true, sequence: 7 } : undefined);
 });
 
 test('a lease with nothing to do is neither read nor written until there is work', async () => {
