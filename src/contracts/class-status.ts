@@ -55,6 +55,9 @@ export const classHealths = list(
       ['ok', 'full', 'overflowing', 'lacks-disks', 'nodes-down'],
       '`full`: too few of its disks have room for all shards of an object. `overflowing`: it is full, and `overflow` is not. `lacks-disks`: too few of its disks work. `nodes-down`: too few of them are in nodes that answer.',
     ),
+    underprotected_objects: counter(
+      'Its objects, versions and parts that have less parity until they have moved; absent if none has.',
+    ).optional(),
     shares_disks_with: list(CLASSES_MAX, text(NAME_MAX), 'Classes whose capacity includes the same disks.'),
     capacity: object(capacityFields, 'The space of its disks; absent if no node reports one.').optional(),
     failures_tolerated: integer(SHARDS_MAX, 'As for the cluster, but only for this class.').optional(),

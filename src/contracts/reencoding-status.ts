@@ -22,6 +22,12 @@ export const reencodingStatus = object(
         state: oneOf(['running', 'waiting', 'paused'], 'A class that waits does not hold up the others.'),
         remaining_objects: counter('Objects, versions and parts that were found so far. Copies count once.'),
         remaining_bytes: counter('Their bytes.'),
+        underprotected_objects: counter(
+          'Those that have less parity than the class; absent if none has.',
+        ).optional(),
+        node_failures_tolerated: counter(
+          'The node failures that all remaining objects tolerate where they are; absent in earlier releases.',
+        ).optional(),
         problem: text(1024, 'Why the class waits.').optional(),
       }),
       'The storage classes that data has to move to; absent if no class was ever defined.',

@@ -96,6 +96,8 @@ export interface PutRequest extends ObjectLocator, Requested {
   readonly note?: EventNote | undefined;
   /** Encrypts the body. Readers must supply the same key. */
   readonly customerKey?: CustomerKey;
+  /** The body is that of these blobs, which the write releases. It fails rather than protect it less. */
+  readonly rewrites?: ObjectRecord['blobs'];
   /** A version from another store, which keeps its version id and time. */
   readonly replica?: Replica;
   /** A checksum to compute and keep even when the sender does not announce it. */

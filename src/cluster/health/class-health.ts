@@ -1,7 +1,8 @@
 // Judges each storage class from the reports of the nodes: its capacity, and whether it takes writes.
 //
 // A node reports a class in the same terms as itself. With those figures in place of its own, the rules of
-// the verdict give the failures that the class tolerates.
+// the verdict give the failures that the class tolerates. Those figures cover the data that has the layout of
+// the class. The re-encoder reports the data of the class that is still elsewhere.
 
 import { sumOf } from '../../base/core/amounts.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
@@ -48,9 +49,13 @@ function healthOfClass(
   const { name, disk_kind: kind, data_shards, parity_shards, write_floor, overflow, pending } = own;
   const reportOf = (status: Status): ClassStatus | undefined =>
     status.storage_classes?.find((one) => one.name === name);
+  const { underprotected, limitOf } = misplacedDataOf(name, holders);
   const narrow = (status: Status): Status => {
     const report = reportOf(status);
-    return report === undefined ? status : { ...status, ...report, storage_classes: [report] };
+    if (report === undefined) return status;
+    const { node_failures_tolerated: placed } = report;
+    const limited = placed !== undefined && { node_failures_tolerated: Math.min(placed, limitOf(status)) };
+    return { ...status, ...report, ...limited, storage_classes: [report] };
   };
   const reports = holders.flatMap(({ id, status }) => {
     const report = status && reportOf(status);
@@ -74,6 +79,7 @@ function healthOfClass(
     ...(overflow !== undefined && { overflow }),
     ...(pending === true && { pending }),
     state: state === 'ok' && !isObserved ? 'nodes-down' : state,
+    ...(underprotected > 0 && { underprotected_objects: underprotected }),
     shares_disks_with: sharing.map((other) => other.name),
     ...(capacity && { capacity }),
     ...(reads !== undefined && {
@@ -81,6 +87,25 @@ function healthOfClass(
       write_failures_tolerated: Math.min(reads, writes),
     }),
     ...(best !== undefined && { failures_tolerated_max: best }),
+  };
+}
+
+interface MisplacedData {
+  readonly underprotected: number;
+  /** The node failures that the data tolerates. */
+  readonly limitOf: (status: Status) => number;
+}
+
+/** Every node counts that of the whole cluster. Until one has finished, any stored data may be of the class. */
+function misplacedDataOf(name: string, holders: readonly NodeObservation[]): MisplacedData {
+  const progress = holders.flatMap(({ status }) => status?.reencoding ?? []);
+  const moves = progress.flatMap(({ classes = [] }) => classes).filter((one) => one.storage_class === name);
+  const isCounting = progress.length > 0 && progress.every((one) => one.remaining_objects === undefined);
+  const limit = Math.min(...moves.map(({ node_failures_tolerated: count = Infinity }) => count));
+  return {
+    underprotected: Math.max(0, ...moves.map(({ underprotected_objects: count = 0 }) => count)),
+    limitOf: ({ node_failures_tolerated: ofAll = Infinity }) =>
+      Math.min(limit, isCounting ? ofAll : Infinity),
   };
 }
 
@@ -106,6 +131,13 @@ function forWrites(status: Status, shardsPerNode: number): Status {
 
 /** What is wrong with a class, and the remedy. */
 export function classFaultsOf(one: ClassHealth): readonly string[] {
+  const { name, underprotected_objects: weak } = one;
+  if (weak === undefined) return diskFaultsOf(one);
+  const fault = `Storage class ${name} has ${counted(weak, 'object')} with less parity than its code. The nodes restore it in the background, unless moves are paused or the class lacks room or disks.`;
+  return [fault, ...diskFaultsOf(one)];
+}
+
+function diskFaultsOf(one: ClassHealth): readonly string[] {
   const { name, state, disk_kind: kind, data_shards: k, parity_shards: m, write_floor: floor } = one;
   const disks = kind === undefined ? 'disk' : `${kind} disk`;
   const add = `"predastore disk add PATH${kind === undefined ? '' : ` --kind ${kind}`}"`;

@@ -9,17 +9,17 @@ import { hasFastReadOption } from '../../contracts/fast-reads.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BlobRecord, BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
+import { STORAGE_CLASS_DEFAULT } from '../../contracts/storage-classes.ts';
 import { messageOf } from '../../base/core/errors.ts';
+import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import { versionName } from '../../metadata/subjects.ts';
+import { objectSubject, versionName, versionSubject } from '../../metadata/subjects.ts';
 import type { ListedVersion } from '../../metadata/view/version-listing.ts';
 import type { Timer } from '../../base/platform/clock.ts';
-import { runInSlices } from '../../base/platform/steps.ts';
 import { obstacleOf, ofKind, type Observation } from './cluster-checks.ts';
 import { isSameCode, type Code } from './codes.ts';
 import { destinationOf } from './destinations.ts';
-import { objectGroup, ReencodingPass, type Group, type PassParts, type Target } from './reencoding-pass.ts';
-import { SharingRule } from './sharing-rule.ts';
+import { objectGroup, ReencodingPass, type Group, type PassParts } from './reencoding-pass.ts';
 
 /** A pass ends if no request has asked for its progress for this long. */
 const ABANDONED_MS = 15_000;
@@ -79,13 +79,10 @@ class Conversion {
   /** Why each of these blobs waits. */
   readonly #obstacles = new Map<BlobRecord, string>();
   #observation: Observation;
-  /** It does not follow changes, so it is reset for each page of objects. */
-  readonly #sharing: SharingRule;
   #failure: string | undefined;
 
   constructor(parts: ConversionParts, bucket: BucketRecord, observation: Observation, stopping: AbortSignal) {
     this.#observation = observation;
-    this.#sharing = new SharingRule(parts.metadata.blobs);
     this.#parts = parts;
     this.bucket = bucket;
     this.ended = this.#run(stopping)
@@ -118,7 +115,8 @@ class Conversion {
     const signal = AbortSignal.any([this.#closed.signal, stopping]);
     const pass = new ReencodingPass(this.#parts, {
       code,
-      targetOf: (blob) => this.#untilOpen(blob, code, signal),
+      layoutOf: (storageClass, blob) => this.#layoutOf(storageClass, blob),
+      mayCopy: (storageClass, blob) => this.#untilOpen(storageClass, blob, signal),
       workers: [objects.self],
       bytesPerSecond: bytesPerSecond(),
       mustWait: () => false,
@@ -134,33 +132,33 @@ class Conversion {
     if (signal.aborted) this.#noteFailure('The conversion was interrupted.');
   }
 
-  /** Waits until the nodes can take the blob in the layout of its class. Undefined if no record names it. */
-  async #untilOpen(blob: BlobRecord, code: Code, signal: AbortSignal): Promise<Target | undefined> {
+  /** Waits until the nodes can take the blob in the layout of its class. */
+  async #untilOpen(storageClass: string | undefined, blob: BlobRecord, signal: AbortSignal): Promise<true> {
+    const name = storageClass ?? STORAGE_CLASS_DEFAULT;
+    const pending = `The class ${name} is pending. Run predastore class apply ${name}.`;
     try {
       for (;;) {
         signal.throwIfAborted();
-        const { target, obstacle = target && this.#obstacleAt(target) } = await this.#targetOf(blob, code);
-        if (obstacle === undefined) return target;
+        const layout = this.#layoutOf(storageClass, blob);
+        const obstacle = layout === undefined ? pending : this.#obstacleAt(layout);
+        if (obstacle === undefined) return true;
         this.#obstacles.set(blob, obstacle);
         await this.#parts.objects.clock.sleep(WAIT_POLL_MS, signal);
-        this.#sharing.forgetAll();
       }
     } finally {
       this.#obstacles.delete(blob);
     }
   }
 
-  async #targetOf(blob: BlobRecord, code: Code): Promise<{ target?: Target; obstacle?: string }> {
-    const { erasure, storageClasses } = this.#parts.objects.classes ?? {};
-    if (erasure === undefined || storageClasses === undefined) return { target: code };
-    const { storageClass } = (await runInSlices(this.#sharing.decide(blob.write))) ?? {};
-    if (storageClass === undefined) return {};
-    const destination = destinationOf({ erasure, storageClasses, isCodeSet: true }, storageClass, blob);
-    if (destination !== undefined) return { target: { ...destination, storageClass } };
-    return { obstacle: `The class ${storageClass} is pending. Run predastore class apply ${storageClass}.` };
+  /** Undefined while the class is pending. */
+  #layoutOf(storageClass: string | undefined, blob: BlobRecord): Code | undefined {
+    const { classes, coding } = this.#parts.objects;
+    const { erasure, storageClasses } = classes ?? {};
+    if (erasure === undefined || storageClasses === undefined) return { k: coding.k, m: coding.m };
+    return destinationOf({ erasure, storageClasses, isCodeSet: true }, storageClass, blob);
   }
 
-  #obstacleAt(target: Target): string | undefined {
+  #obstacleAt(target: Code): string | undefined {
     if (this.#parts.metadata.room.isFull)
       return 'The metadata storage is full. Conversion continues when new objects are accepted again.';
     return obstacleOf(ofKind(this.#observation, target.diskKind), target);
@@ -174,10 +172,7 @@ class Conversion {
       const settings = await this.#settings(code);
       const page = await metadata.versions.list({ bucketId: this.bucket.id, ...PAGE, ...markers });
       const versions = page.entries.flatMap((entry) => (entry.kind === 'version' ? entry.version : []));
-      const groups = versions.map(async (version) =>
-        groupsOf(settings, version.key, await this.#blobsOf(version)),
-      );
-      yield (await Promise.all(groups)).flat();
+      yield versions.flatMap((version) => groupsOf(settings, version.key, this.#recordOf(version)));
       const last = versions.at(-1);
       if (last !== undefined) markers = { keyMarker: last.key, versionMarker: versionName(last.record) };
       hasMore = page.truncated;
@@ -185,25 +180,25 @@ class Conversion {
     // Records that snapshots retain come last, because an overwrite moves blobs there.
     for (const page of metadata.snapshots.retainedBlobs(this.bucket.id)) {
       const settings = await this.#settings(code);
-      yield page.flatMap(({ key, blobs }) => groupsOf(settings, key, blobs));
+      yield page.flatMap((record) => groupsOf(settings, record.key, record));
     }
   }
 
   async #settings(code: Code): Promise<BucketRecord['settings']> {
     const { metadata, objects } = this.#parts;
     const { settings } = await existingBucket(metadata, this.bucket.name);
-    this.#sharing.forgetAll();
     if (!isSameCode(code, objects.coding)) throw new Error('the erasure code of the cluster has changed');
     return settings;
   }
 
-  async #blobsOf({ key, record }: ListedVersion): Promise<readonly BlobRecord[]> {
-    const { metadata } = this.#parts;
-    const address = { bucketId: this.bucket.id, key };
+  /** The version may have been archived, or have become current, since it was listed. */
+  #recordOf({ key, record }: ListedVersion): ScannedRecord | undefined {
+    const { blobs, objects } = this.#parts.metadata;
+    const { id: bucketId } = this.bucket;
     const version = versionName(record);
-    const current = await metadata.objects.get(address);
-    if (current !== undefined && versionName(current.record) === version) return current.record.blobs;
-    return (await metadata.versions.get({ ...address, version }))?.record.blobs ?? [];
+    const current = objects.peek({ bucketId, key });
+    const isCurrent = current !== undefined && versionName(current.record) === version;
+    return blobs.recordAt(isCurrent ? objectSubject(bucketId, key) : versionSubject(bucketId, version, key));
   }
 
   #noteFailure(problem: string): void {
@@ -220,11 +215,12 @@ class Conversion {
 function groupsOf(
   settings: BucketRecord['settings'],
   key: string,
-  blobs: readonly BlobRecord[],
+  record: ScannedRecord | undefined,
 ): readonly Group[] {
+  if (record === undefined) return [];
   const fullCopy = hasFastReadOption(settings, 'fullCopy', key);
-  const others = blobs.filter((blob) => (blob.fullCopy === true) !== fullCopy);
-  return objectGroup(blobs, others).map((group) => ({ ...group, fullCopy }));
+  const others = record.blobs.filter((blob) => (blob.fullCopy === true) !== fullCopy);
+  return objectGroup(record, others).map((group) => ({ ...group, fullCopy }));
 }
 
 async function existingBucket(metadata: MetadataPlane, name: string): Promise<BucketRecord> {

@@ -1,4 +1,4 @@
-// Counts the stored data by the storage class that applies to it, and by its layout. Shared data counts once.
+// Counts the stored data by storage class and layout. Data that records of one class share counts once.
 //
 // The counts do not depend on the definitions, so one scan tells what any set of definitions would move.
 // Changes during the scan can make them slightly wrong.
@@ -8,13 +8,13 @@ import { classLayoutOf } from '../../contracts/storage-classes.ts';
 import { sumOf } from '../../base/core/amounts.ts';
 import { CELL_BYTES } from '../../base/core/limits.ts';
 import { runInSlices, type Steps } from '../../base/platform/steps.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
 import { ScanThrottle } from '../../objects/maintenance/scan-throttle.ts';
 import { shardBytesOf, type Amount, type Tally } from './code-census.ts';
 import type { CounterParts } from './code-counter.ts';
 import { codeName, targetOf } from './codes.ts';
 import { moveOf, type MoveRules } from './destinations.ts';
-import { SharingRule } from './sharing-rule.ts';
 
 type ClassTally = Tally & { readonly storageClass: string | undefined };
 
@@ -31,16 +31,16 @@ export interface ClassMoves extends Amount {
 export class ClassCensus {
   readonly #tallies = new Map<string, ClassTally>();
 
-  /** `share` is the part of the blob that counts for this record, which has `blobs` blobs. */
-  add(storageClass: string | undefined, blob: BlobRecord, share: number, blobs: number): void {
+  /** The record of the blob has `blobs` blobs. */
+  add(storageClass: string | undefined, blob: BlobRecord, blobs: number): void {
     const { k, m, fullCopy, diskKind, size } = blob;
     const key = `${storageClass} ${codeName(blob)} ${fullCopy} ${diskKind}`;
     const layout = { k, m, ...(fullCopy && { fullCopy }), ...(diskKind && { diskKind }) };
     const tally = this.#tallies.get(key) ?? { storageClass, ...layout, objects: 0, bytes: 0, smallBytes: 0 };
     this.#tallies.set(key, tally);
-    tally.objects += share / blobs;
-    tally.bytes += share * size;
-    if (size <= CELL_BYTES) tally.smallBytes += share * size;
+    tally.objects += 1 / blobs;
+    tally.bytes += size;
+    if (size <= CELL_BYTES) tally.smallBytes += size;
   }
 
   /** What would move to the layout that `rules` give this class. */
@@ -67,28 +67,38 @@ export class ClassCensus {
   }
 }
 
+/**
+ * Those of the blobs that count for the record. A shared blob counts for its first holder, and for every
+ * holder of another class than that one. The result may thus be too high, but needs no list of all holders.
+ */
+export function* countedBlobs(
+  ledger: MetadataPlane['blobs'],
+  { subject, storageClass }: ScannedRecord,
+  blobs: readonly BlobRecord[],
+): Steps<readonly BlobRecord[]> {
+  const counts = new Map([[subject, true]]);
+  const counted: BlobRecord[] = [];
+  for (const blob of blobs) {
+    const [first = subject] = ledger.holders(blob.write);
+    if (!counts.has(first)) counts.set(first, ledger.recordAt(first)?.storageClass !== storageClass);
+    if (counts.get(first) === true) counted.push(blob);
+    yield;
+  }
+  return counted;
+}
+
 /** Scans the view at the pace for a caller that waits. */
 export async function countClasses(parts: CounterParts, stopping: AbortSignal): Promise<ClassCensus> {
   const ledger = parts.metadata.blobs;
   const census = new ClassCensus();
-  const sharing = new SharingRule(ledger);
-  function* count({ blobs, upload, storageClass }: ScannedRecord): Steps {
-    for (const blob of blobs) {
-      stopping.throwIfAborted();
-      const holders = ledger.holderCount(blob.write);
-      const isOwn = holders === 1 && upload === undefined;
-      const decider = isOwn ? { storageClass } : yield* sharing.decide(blob.write);
-      if (decider !== undefined && holders > 0)
-        census.add(decider.storageClass, blob, 1 / holders, blobs.length);
-      yield;
-    }
-  }
   await ledger.catchUp();
   const throttle = new ScanThrottle(parts, stopping);
   throttle.expedite();
   throttle.beginScan();
   for (const page of ledger.records()) {
-    for (const record of page) await runInSlices(count(record));
+    for (const record of page)
+      for (const blob of await runInSlices(countedBlobs(ledger, record, record.blobs)))
+        census.add(record.storageClass, blob, record.blobs.length);
     await throttle.rest();
     stopping.throwIfAborted();
   }

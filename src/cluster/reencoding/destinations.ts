@@ -1,4 +1,4 @@
-// Decides where the bytes of a blob belong, given the storage class that applies to them (sharing-rule.ts).
+// Decides where the bytes of a blob belong, given the storage class of a record that names it.
 //
 // Invariants:
 //   1. Nothing moves into a pending definition, or out of one while it applies to the blob.

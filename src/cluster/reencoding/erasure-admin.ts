@@ -88,12 +88,21 @@ export function progressFields(progress: Progress | undefined): Pick<Reply, 'ree
   };
 }
 
-function classFields({ storageClass, state, remaining, problem }: ClassProgress) {
+function classFields({
+  storageClass,
+  state,
+  remaining,
+  underprotected,
+  nodeFailures,
+  problem,
+}: ClassProgress) {
   return {
     storage_class: storageClass,
     state,
     remaining_objects: remaining.objects,
     remaining_bytes: remaining.bytes,
+    ...(underprotected.objects > 0 && { underprotected_objects: underprotected.objects }),
+    node_failures_tolerated: nodeFailures,
     ...(problem !== undefined && { problem: problem.slice(0, 1024) }),
   };
 }

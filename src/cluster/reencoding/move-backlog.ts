@@ -1,18 +1,17 @@
-// Knows which blobs of the cluster are not stored as their storage class asks. It holds no lasting state: one
-// scan of the view fills it, and the changes of the view keep it current.
+// Knows which records of the cluster have blobs that are not stored as their storage class asks. It holds no
+// lasting state: one scan of the view fills it, and the changes of the view keep it current.
 //
 // The scan and the changes only name candidates. Each candidate is then checked against the view, so a change
 // that is announced twice, or whose transaction fails, does no harm.
 //
 // Invariants:
-//   1. While `isComplete`, every misplaced blob is in a queue, in its excess, or about to be checked.
-//   2. A blob is misplaced only if the record that decides its class says so. The scan therefore looks up no
-//      blob that is stored as its own record asks.
+//   1. While `isComplete`, every record with a misplaced blob is in a queue, in its excess, or about to be checked.
+//   2. Each record is judged by its own class, whichever other records share its blobs.
 //   3. Memory use is bounded. Changes above the limit are dropped, and another scan replaces them.
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
-import type { WriteId } from '../../base/core/ids.ts';
+import { sumOf } from '../../base/core/amounts.ts';
 import { settledWithin, type Clock } from '../../base/platform/clock.ts';
 import { runInSlices, type Steps } from '../../base/platform/steps.ts';
 import type { BlobChange } from '../../metadata/blobs/record-changes.ts';
@@ -20,24 +19,33 @@ import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { uploadIdOfPart } from '../../metadata/subjects.ts';
 import { ScanThrottle } from '../../objects/maintenance/scan-throttle.ts';
+import { nodeFailuresTolerated } from '../../storage/shards/placement.ts';
+import { countedBlobs } from './class-census.ts';
+import type { Amount } from './code-census.ts';
 import type { CounterParts } from './code-counter.ts';
 import { codeName } from './codes.ts';
 import { moveOf, type Destination, type MoveRules } from './destinations.ts';
 import { MoveQueue } from './move-queue.ts';
-import { SharingRule } from './sharing-rule.ts';
 import { SlowCount } from './slow-count.ts';
 
 /** The limit of each queue, and of the candidates that changes have named. */
-const BLOBS_MAX = 20_000;
+const RECORDS_MAX = 20_000;
 const SHORT_UPDATE_MS = 250;
 
 export interface BacklogParts extends CounterParts {
   readonly metadata: Pick<MetadataPlane, 'blobs' | 'viewProblem'>;
-  readonly backlogBlobsMax?: number;
+  readonly backlogRecordsMax?: number;
 }
 
 /** Whether the nodes can take shards for this destination now. */
 type IsOpen = (destination: Destination) => boolean;
+
+/** The misplaced blobs of one record for one queue. */
+interface Move {
+  readonly queue: MoveQueue;
+  readonly amount: Amount;
+  readonly nodeFailures: number;
+}
 
 export class MoveBacklog {
   readonly rules: MoveRules;
@@ -45,10 +53,9 @@ export class MoveBacklog {
   readonly #metadata: BacklogParts['metadata'];
   readonly #onFailure: (error: unknown) => Promise<void>;
   readonly #clock: Clock;
-  readonly #blobsMax: number;
+  readonly #recordsMax: number;
   readonly #closed = new AbortController();
   readonly #throttle: ScanThrottle;
-  readonly #sharing: SharingRule;
   readonly #queues = new Map<string, MoveQueue>();
   readonly #scans: SlowCount<void>;
   /** The kinds of disk that the scan and the checks have seen, since nothing was last left to move. */
@@ -56,7 +63,9 @@ export class MoveBacklog {
   readonly #endWatch: () => void;
   /** The changes of the transaction in progress. */
   #unsettled: (readonly [string, BlobChange])[] = [];
-  #candidates = new Map<WriteId, BlobRecord>();
+  #candidates = new Set<string>();
+  /** The record that is being checked counts as queued, so that a change meanwhile has it checked again. */
+  #checking: string | undefined;
   #updating: Promise<void> | undefined;
   #isScanning = false;
   #isScanDue = true;
@@ -69,17 +78,13 @@ export class MoveBacklog {
     this.#onFailure = onFailure;
     this.#ledger = parts.metadata.blobs;
     this.#clock = parts.clock;
-    this.#blobsMax = parts.backlogBlobsMax ?? BLOBS_MAX;
+    this.#recordsMax = parts.backlogRecordsMax ?? RECORDS_MAX;
     this.#throttle = new ScanThrottle(parts, this.#closed.signal);
-    this.#sharing = new SharingRule(this.#ledger);
     this.#scans = new SlowCount(parts.clock, () => this.#scan().finally(() => (this.#isScanning = false)));
     this.#endWatch = this.#ledger.changes.watch({
       onChange: (subject, change) => void this.#unsettled.push([subject, change]),
       onSettled: () => this.#noteChanges(),
-      onReplaced: () => {
-        this.#sharing.forgetAll();
-        this.#noteLoss();
-      },
+      onReplaced: () => this.#noteLoss(),
     });
   }
 
@@ -116,21 +121,8 @@ export class MoveBacklog {
     this.#throttle.expedite();
   }
 
-  /** Whether a pass has to ask `destinationOf` for this blob. A part does not show its class. */
-  mayMove({ upload, storageClass }: ScannedRecord, blob: BlobRecord): boolean {
-    return upload !== undefined || moveOf(this.rules, storageClass, blob) !== undefined;
-  }
-
-  /** Where the blob has to move according to the view as it is now, and the class that decides it. */
-  async destinationOf(blob: BlobRecord): Promise<(Destination & { storageClass: string }) | undefined> {
-    const holder = await runInSlices(this.#sharing.decide(blob.write));
-    if (holder === undefined) return undefined;
-    const destination = moveOf(this.rules, holder.storageClass, blob);
-    return destination && { ...destination, storageClass: holder.storageClass };
-  }
-
   /**
-   * The records for a pass, in pages: those of the untried blobs, or with `all` those of every misplaced one.
+   * The records for a pass, in pages: the untried ones, or with `all` every one that has a misplaced blob.
    * Recent changes do not wait for the end of a scan.
    */
   *records(isOpen: IsOpen, all: boolean): Generator<readonly ScannedRecord[], void> {
@@ -162,30 +154,26 @@ export class MoveBacklog {
     this.#unsettled = [];
     for (const [subject, change] of changes) {
       if (change.keepsWrites && change.classBefore === change.classAfter) continue;
-      this.#sharing.forget(subject, change);
-      for (const blob of this.#candidatesOf(subject, change)) {
-        if (this.#candidates.size < this.#blobsMax) this.#candidates.set(blob.write, blob);
-        else this.#noteLoss();
+      if (!this.#isQueued(subject)) {
+        this.#reduceExcess(change);
+        if (!this.#addsMisplaced(subject, change)) continue;
       }
+      if (this.#candidates.size < this.#recordsMax) this.#candidates.add(subject);
+      else this.#noteLoss();
     }
   }
 
-  /** An ordinary write or deletion has none. */
-  *#candidatesOf(subject: string, change: BlobChange): Generator<BlobRecord, void> {
-    const { added, released, classBefore, classAfter } = change;
-    const { before, after } = classBefore === classAfter ? withoutKept(change) : change;
-    if (released.length < before.length) yield* before;
-    for (const blob of released) {
-      if (this.#isQueued(blob.write)) yield blob;
-      else this.#reduceExcess(classBefore, blob, change.before.length);
-    }
-    if (added.length < after.length || uploadIdOfPart(subject) !== undefined) yield* after;
-    else yield* after.filter((blob) => moveOf(this.rules, classAfter, blob) !== undefined);
+  /** False for an ordinary write or deletion. The change of a part does not show its class. */
+  #addsMisplaced(subject: string, { before, after, classBefore, classAfter }: BlobChange): boolean {
+    if (uploadIdOfPart(subject) !== undefined) return after.length > 0;
+    // An append keeps up to 10,000 blobs that need no check.
+    const kept = new Set(classBefore === classAfter ? before.map(({ write }) => write) : []);
+    return after.some((blob) => !kept.has(blob.write) && moveOf(this.rules, classAfter, blob) !== undefined);
   }
 
-  #reduceExcess(storageClass: string | undefined, blob: BlobRecord, blobs: number): void {
-    const destination = moveOf(this.rules, storageClass, blob);
-    if (destination) this.#queueOf(destination).reduceExcess({ objects: 1 / blobs, bytes: blob.size });
+  #reduceExcess({ released, before, classBefore }: BlobChange): void {
+    for (const blob of released)
+      this.#queueOf(classBefore, blob)?.reduceExcess({ objects: 1 / before.length, bytes: blob.size });
   }
 
   #noteLoss(): void {
@@ -206,15 +194,17 @@ export class MoveBacklog {
 
   async #scan(): Promise<void> {
     await this.#ledger.catchUp();
-    const mayBeOutdated = this.isComplete ? [] : this.queues.flatMap(({ blobs }) => blobs);
+    const mayBeOutdated = this.isComplete ? [] : this.queues.flatMap(({ subjects }) => subjects);
     this.#hasLostChanges = false;
     this.#isScanning = true;
     this.#throttle.beginScan();
     await this.#checkCandidates(mayBeOutdated);
     for (const page of this.#ledger.records()) {
       for (const { blobs } of page) for (const { diskKind } of blobs) this.#kinds.add(diskKind);
-      const found = page.flatMap((record) => record.blobs.filter((blob) => this.mayMove(record, blob)));
-      await this.#checkCandidates(found.filter(({ write }) => !this.#isQueued(write)));
+      const found = page.filter(({ blobs, storageClass }) =>
+        blobs.some((blob) => moveOf(this.rules, storageClass, blob) !== undefined),
+      );
+      await this.#checkCandidates(found.map(({ subject }) => subject).filter((one) => !this.#isQueued(one)));
       // The routine scan after a start is slow, until it finds work.
       if (!this.isComplete && this.queues.length > 0) this.expedite();
       await this.#throttle.rest();
@@ -226,53 +216,66 @@ export class MoveBacklog {
   }
 
   /** Checks `found`, and the candidates that changes have named so far. */
-  async #checkCandidates(found: readonly BlobRecord[]): Promise<void> {
-    const blobs = [...found, ...this.#candidates.values()];
-    this.#candidates = new Map();
+  async #checkCandidates(found: readonly string[]): Promise<void> {
+    const subjects = new Set([...found, ...this.#candidates]);
+    this.#candidates = new Set();
     try {
-      await runInSlices(this.#check(blobs));
+      await runInSlices(this.#check(subjects));
     } catch (error) {
       this.#noteLoss();
       throw error;
     }
   }
 
-  *#check(blobs: readonly BlobRecord[]): Steps {
-    for (const blob of blobs) {
+  *#check(subjects: Iterable<string>): Steps {
+    for (const subject of subjects) {
       if (this.#closed.signal.aborted) return;
-      const { write, size, diskKind } = blob;
-      this.#kinds.add(diskKind);
-      const holder = yield* this.#sharing.decide(write);
-      const destination = holder && moveOf(this.rules, holder.storageClass, blob);
-      for (const queue of this.#queues.values()) queue.delete(write);
-      // The release of a blob is noticed only while the blob is in a queue.
-      if (holder !== undefined && destination !== undefined && this.#ledger.stateOf(write) === 'named') {
-        const queued = { blob, subject: holder.subject, objects: 1 / holder.blobs, bytes: size };
-        this.#queueOf(destination).add(write, queued, this.#isScanning);
-      }
+      this.#checking = subject;
+      const record = this.#ledger.recordAt(subject);
+      const moves = record === undefined ? [] : yield* this.#movesOf(record);
+      for (const queue of this.#queues.values()) queue.delete(subject);
+      for (const { queue, amount, nodeFailures } of moves)
+        queue.add(subject, amount, nodeFailures, this.#isScanning);
+      this.#checking = undefined;
       yield;
     }
   }
 
-  #isQueued(write: WriteId): boolean {
-    for (const queue of this.#queues.values()) if (queue.has(write)) return true;
+  *#movesOf(record: ScannedRecord): Steps<readonly Move[]> {
+    const misplaced = new Map<MoveQueue, BlobRecord[]>();
+    for (const blob of record.blobs) {
+      this.#kinds.add(blob.diskKind);
+      const queue = this.#queueOf(record.storageClass, blob);
+      if (queue !== undefined && misplaced.get(queue)?.push(blob) === undefined) misplaced.set(queue, [blob]);
+      yield;
+    }
+    const moves: Move[] = [];
+    for (const [queue, blobs] of misplaced) {
+      const counted = yield* countedBlobs(this.#ledger, record, blobs);
+      const amount = {
+        objects: counted.length / record.blobs.length,
+        bytes: sumOf(counted, ({ size }) => size),
+      };
+      const nodeFailures = Math.min(...blobs.map(({ nodes, m }) => nodeFailuresTolerated(nodes, m)));
+      moves.push({ queue, amount, nodeFailures });
+    }
+    return moves;
+  }
+
+  #isQueued(subject: string): boolean {
+    if (subject === this.#checking) return true;
+    for (const queue of this.#queues.values()) if (queue.has(subject)) return true;
     return false;
   }
 
-  #queueOf(destination: Destination): MoveQueue {
-    const key = `${destination.name} ${codeName(destination)} ${destination.diskKind}`;
-    const queue = this.#queues.get(key) ?? new MoveQueue(destination, this.#blobsMax);
+  /** Undefined if the blob stays where it is. */
+  #queueOf(storageClass: string | undefined, blob: BlobRecord): MoveQueue | undefined {
+    const destination = moveOf(this.rules, storageClass, blob);
+    if (destination === undefined) return undefined;
+    const raisesParity = blob.m < destination.m;
+    const key = `${destination.name} ${codeName(destination)} ${destination.diskKind} ${raisesParity}`;
+    const queue = this.#queues.get(key) ?? new MoveQueue(destination, raisesParity, this.#recordsMax);
     this.#queues.set(key, queue);
     return queue;
   }
-}
-
-/** An append, or the move of a batch of parts, keeps up to 10,000 blobs that need no check. */
-function withoutKept({ before, after }: BlobChange): Pick<BlobChange, 'before' | 'after'> {
-  if (before.length <= 1 && after.length <= 1) return { before, after };
-  const except = (blobs: readonly BlobRecord[], others: readonly BlobRecord[]): readonly BlobRecord[] => {
-    const writes = new Set(others.map(({ write }) => write));
-    return blobs.filter(({ write }) => !writes.has(write));
-  };
-  return { before: except(before, after), after: except(after, before) };
 }

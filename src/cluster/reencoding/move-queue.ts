@@ -1,33 +1,31 @@
-// Holds the blobs that have to move to one destination, and estimates those that exceed its limit.
+// Holds the records that have blobs for one destination, and estimates those that exceed its limit.
 
-import type { BlobRecord } from '../../contracts/records.ts';
-import type { WriteId } from '../../base/core/ids.ts';
 import type { Amount } from './code-census.ts';
 import type { Destination } from './destinations.ts';
-
-/** A blob counts as its share of the object that decides its class. */
-interface QueuedBlob extends Amount {
-  readonly blob: BlobRecord;
-  readonly subject: string;
-}
 
 const NOTHING: Amount = { objects: 0, bytes: 0 };
 
 export class MoveQueue {
   readonly destination: Destination;
-  readonly #blobsMax: number;
-  readonly #blobs = new Map<WriteId, QueuedBlob>();
-  /** The blobs that no pass has been given yet. */
-  readonly #untried = new Set<WriteId>();
+  /** Its blobs have less parity than the destination. */
+  readonly raisesParity: boolean;
+  /** The fewest node failures that any of its blobs has tolerated since the queue was last empty. */
+  nodeFailures = Infinity;
+  readonly #recordsMax: number;
+  /** What has to move of each record, by subject. */
+  readonly #records = new Map<string, Amount>();
+  /** The records that no pass has been given yet. */
+  readonly #untried = new Set<string>();
   #queued = NOTHING;
-  /** What did not fit. Only a scan can find these blobs. */
+  /** What did not fit. Only a scan can find these records. */
   #excess: Amount | undefined;
   /** The same, as far as the running scan has counted it. */
   #recounted: Amount | undefined;
 
-  constructor(destination: Destination, blobsMax: number) {
+  constructor(destination: Destination, raisesParity: boolean, recordsMax: number) {
+    this.raisesParity = raisesParity;
     this.destination = destination;
-    this.#blobsMax = blobsMax;
+    this.#recordsMax = recordsMax;
   }
 
   get hasExcess(): boolean {
@@ -35,15 +33,15 @@ export class MoveQueue {
   }
 
   get hasWork(): boolean {
-    return this.#blobs.size > 0 || this.hasExcess;
+    return this.#records.size > 0 || this.hasExcess;
   }
 
   get hasUntried(): boolean {
     return this.#untried.size > 0;
   }
 
-  get blobs(): readonly BlobRecord[] {
-    return [...this.#blobs.values()].map(({ blob }) => blob);
+  get subjects(): readonly string[] {
+    return [...this.#records.keys()];
   }
 
   get remaining(): Amount {
@@ -51,25 +49,26 @@ export class MoveQueue {
     return { objects: Math.max(Number(this.hasWork), Math.round(objects)), bytes };
   }
 
-  has(write: WriteId): boolean {
-    return this.#blobs.has(write);
+  has(subject: string): boolean {
+    return this.#records.has(subject);
   }
 
-  add(write: WriteId, blob: QueuedBlob, isScanning: boolean): void {
-    if (this.#blobs.size < this.#blobsMax) {
-      this.#blobs.set(write, blob);
-      this.#untried.add(write);
-      this.#queued = plus(this.#queued, blob);
-    } else if (isScanning) this.#recounted = plus(this.#recounted ?? NOTHING, blob);
-    else this.#excess = plus(this.#excess ?? NOTHING, blob);
+  add(subject: string, amount: Amount, nodeFailures: number, isScanning: boolean): void {
+    this.nodeFailures = this.hasWork ? Math.min(this.nodeFailures, nodeFailures) : nodeFailures;
+    if (this.#records.size < this.#recordsMax) {
+      this.#records.set(subject, amount);
+      this.#untried.add(subject);
+      this.#queued = plus(this.#queued, amount);
+    } else if (isScanning) this.#recounted = plus(this.#recounted ?? NOTHING, amount);
+    else this.#excess = plus(this.#excess ?? NOTHING, amount);
   }
 
-  delete(write: WriteId): void {
-    const blob = this.#blobs.get(write);
-    if (blob === undefined) return;
-    this.#blobs.delete(write);
-    this.#untried.delete(write);
-    this.#queued = plus(this.#queued, blob, -1);
+  delete(subject: string): void {
+    const amount = this.#records.get(subject);
+    if (amount === undefined) return;
+    this.#records.delete(subject);
+    this.#untried.delete(subject);
+    this.#queued = plus(this.#queued, amount, -1);
   }
 
   /** A blob that did not fit has been moved or deleted. */
@@ -83,11 +82,11 @@ export class MoveQueue {
     this.#recounted = undefined;
   }
 
-  /** The records of the untried blobs, or of all. */
+  /** The untried records, or all. */
   take(all: boolean): readonly string[] {
-    const writes = [...(all ? this.#blobs.keys() : this.#untried)];
+    const subjects = [...(all ? this.#records.keys() : this.#untried)];
     this.#untried.clear();
-    return writes.flatMap((write) => this.#blobs.get(write)?.subject ?? []);
+    return subjects;
   }
 }
 

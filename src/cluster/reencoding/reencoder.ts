@@ -12,6 +12,7 @@
 // misplaced then gets a short pass at once, without a scan.
 
 import { isDeepStrictEqual } from 'node:util';
+import type { BlobRecord } from '../../contracts/records.ts';
 import type { StorageClassName } from '../../contracts/storage-classes.ts';
 import { sumOf } from '../../base/core/amounts.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
@@ -24,7 +25,7 @@ import { mustYield, obstacleOf, ofKind, workersOf, type Observation } from './cl
 import type { Amount, CodeCensus } from './code-census.ts';
 import { CodeCounter } from './code-counter.ts';
 import { codeName, type Code } from './codes.ts';
-import type { Destination, MoveRules } from './destinations.ts';
+import { destinationOf, moveOf, type Destination, type MoveRules } from './destinations.ts';
 import { MoveBacklog, type BacklogParts } from './move-backlog.ts';
 import { ProgressEstimate } from './progress-estimate.ts';
 import { ReencodingMetrics } from './reencoding-metrics.ts';
@@ -56,6 +57,10 @@ export interface ClassProgress {
   readonly storageClass: StorageClassName;
   readonly state: 'running' | 'waiting' | 'paused';
   readonly remaining: Amount;
+  /** The part of `remaining` that has less parity than the class. */
+  readonly underprotected: Amount;
+  /** The fewest node failures that any of `remaining` tolerates where it is. */
+  readonly nodeFailures: number;
   /** Why the class waits. */
   readonly problem: string | undefined;
 }
@@ -212,7 +217,14 @@ export class Reencoder {
       const obstacle = job.isPaused ? undefined : obstacles.find((one) => one !== undefined);
       const active = obstacles.includes(undefined) ? 'running' : 'waiting';
       const problem = obstacle && `Moves to ${storageClass} wait. ${obstacle}`;
-      return { storageClass, state: job.isPaused ? 'paused' : active, remaining: remainingIn(own), problem };
+      return {
+        storageClass,
+        state: job.isPaused ? 'paused' : active,
+        remaining: remainingIn(own),
+        underprotected: remainingIn(own.filter(({ raisesParity }) => raisesParity)),
+        nodeFailures: Math.min(...own.map(({ nodeFailures }) => nodeFailures)),
+        problem,
+      };
     });
   }
 
@@ -405,6 +417,7 @@ export class Reencoder {
     const plan: PassPlan = {
       ...job,
       workers,
+      layoutOf: (storageClass, blob) => layoutIn(this.#parts.job(), storageClass, blob),
       mustWait: () => this.#obstacle(job) !== undefined,
       signal,
       stopping: this.#stopping.signal,
@@ -414,14 +427,14 @@ export class Reencoder {
     if (backlog === undefined) return new ReencodingPass(this.#parts, plan).run();
     // The pass is aborted only at the next tick after the rules have changed.
     const isOpen = (to: Destination): boolean => backlog === this.#backlog && this.#isOpen(to);
-    const targetOf: PassPlan['targetOf'] = async (blob) => {
-      const destination = await backlog.destinationOf(blob);
-      return destination !== undefined && isOpen(destination) ? destination : undefined;
+    const mayCopy = (storageClass: string | undefined, blob: BlobRecord): boolean => {
+      const destination = moveOf(backlog.rules, storageClass, blob);
+      return destination !== undefined && isOpen(destination);
     };
     const yields = (): boolean => this.#observed !== undefined && mustYield(this.#observed.observation);
     const records = backlog.records(isOpen, scope === 'all');
-    const groups = groupsOf(records, (blob, record) => backlog.mayMove(record, blob));
-    return new ReencodingPass(this.#parts, { ...plan, targetOf, mustYield: yields }).run(groups);
+    const groups = groupsOf(records, (blob, { storageClass }) => mayCopy(storageClass, blob));
+    return new ReencodingPass(this.#parts, { ...plan, mayCopy, mustYield: yields }).run(groups);
   }
 
   #noteFailure(write: WriteId, error: unknown): void {
@@ -441,6 +454,14 @@ export class Reencoder {
     else objects.logger.info('all objects have the erasure code of the cluster', { code: codeName(code) });
     requestSweep();
   }
+}
+
+function layoutIn(
+  job: Job | undefined,
+  storageClass: string | undefined,
+  blob: BlobRecord,
+): Code | undefined {
+  return job?.rules === undefined ? job?.code : destinationOf(job.rules, storageClass, blob);
 }
 
 function remainingIn(queues: MoveBacklog['queues']): Amount {

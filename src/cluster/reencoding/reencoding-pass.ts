@@ -2,8 +2,9 @@
 //
 // The unit of work is a group: the blobs of one object, or those of all parts of one upload. Every node
 // computes the same owner for a group by rendezvous hashing over the nodes that are up, so the nodes need no
-// coordination. Copies of an object have the same owner and keep sharing their blobs. If two nodes take the
-// same group, because they disagree on who is up, one loses the compare-and-set and deletes its shards.
+// coordination. Copies of an object have the same owner, and keep sharing their blobs if they ask for the
+// same layout. If two nodes take the same group, because they disagree on who is up, one loses the
+// compare-and-set and deletes its shards.
 //
 // The records are the only state: a pass that was interrupted leaves at most one batch of orphans for each
 // running group, and the next pass finds the blobs that are still not stored as they should be.
@@ -16,6 +17,7 @@
 import { hash } from 'node:crypto';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
+import { STORAGE_CLASS_DEFAULT } from '../../contracts/storage-classes.ts';
 import { composeWriteId, type NodeId, type WriteId } from '../../base/core/ids.ts';
 import { ScanThrottle } from '../../objects/maintenance/scan-throttle.ts';
 import type { Replacement } from '../../metadata/blobs/blob-replacement.ts';
@@ -24,6 +26,7 @@ import type { MetadataPlane, WriteWatch } from '../../metadata/metadata-store.ts
 import { countsRemovedNode } from '../../objects/commit/removed-nodes.ts';
 import type { BlobContext, ObjectContext } from '../../objects/object-context.ts';
 import { dropBlobs } from '../../objects/write/after-write.ts';
+import { KeyLocks } from '../../base/platform/key-locks.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
 import { isOnTarget, targetOf, type Code } from './codes.ts';
@@ -51,13 +54,15 @@ export interface PassParts {
   readonly metadata: Pick<MetadataPlane, 'blobs' | 'objects' | 'room' | 'viewProblem'>;
 }
 
-/** The layout of a new blob, and the storage class that asks for it. */
-export type Target = Code & { readonly storageClass?: string };
-
 export interface PassPlan {
   readonly code: Code;
-  /** Replaces `code`. It is asked just before a blob is copied. Undefined: the blob stays as it is. */
-  readonly targetOf?: ((source: BlobRecord) => Promise<Target | undefined>) | undefined;
+  /**
+   * Replaces `code`: the layout that a record of this class asks for now. It is asked before a blob is
+   * copied, and again for each record that names the blob. Undefined: the blob stays as it is.
+   */
+  readonly layoutOf?: (storageClass: string | undefined, source: BlobRecord) => Code | undefined;
+  /** Is asked first, and may wait. False: the pass leaves the blob out. */
+  readonly mayCopy?: (storageClass: string | undefined, source: BlobRecord) => boolean | Promise<boolean>;
   /** The nodes that share the work. */
   readonly workers: readonly NodeId[];
   readonly bytesPerSecond: number;
@@ -75,8 +80,11 @@ export interface PassPlan {
 
 export interface Group {
   readonly name: string;
+  /** The record of the object. Absent for the parts of an upload. */
+  readonly subject?: string;
+  readonly storageClass: string | undefined;
   /** Those that have not been tried yet. */
-  readonly blobs: BlobRecord[];
+  blobs: BlobRecord[];
   readonly batchBlobs: number;
   /** Whether the new blobs are full copies. Absent: those of full copies are. */
   readonly fullCopy?: boolean;
@@ -95,6 +103,7 @@ export class ReencodingPass {
   readonly #groups: Limiter;
   readonly #streams: Limiter;
   readonly #single = new Limiter(1, GROUPS_AT_ONCE);
+  readonly #turns = new KeyLocks();
   readonly #running = new Map<string, Promise<void>>();
 
   constructor(parts: PassParts, plan: PassPlan) {
@@ -129,15 +138,29 @@ export class ReencodingPass {
     }
   }
 
-  /** Waits for a free place. A running group of the same name is a copy, and changes this record as well. */
+  /** Waits for a free place. A running group of the same name and class changes this record as well. */
   async #start(group: Group): Promise<void> {
-    if (this.#running.has(group.name) || this.#plan.signal.aborted) return;
+    const key = `${group.name} ${group.storageClass}`;
+    if (this.#running.has(key) || this.#plan.signal.aborted) return;
     const release = await this.#groups.acquire();
-    const running = this.#reencodeGroup(group).finally(() => {
-      this.#running.delete(group.name);
-      release();
-    });
-    this.#running.set(group.name, running);
+    // A copy of another class may ask for the same layout, and then shares the new blobs.
+    const running = this.#turns
+      .run([group.name], () => this.#reencodeGroup(group))
+      .finally(() => {
+        this.#running.delete(key);
+        release();
+      });
+    this.#running.set(key, running);
+  }
+
+  /** Drops the blobs that the record has exchanged since the scan, as with the group of a copy. */
+  #dropOutdated(group: Group): void {
+    if (group.subject === undefined) return;
+    const record = this.#parts.metadata.blobs.recordAt(group.subject);
+    // After a rename or an overwrite, another record may name the blobs.
+    if (record === undefined || objectGroup(record, group.blobs)[0]?.name !== group.name) return;
+    const named = new Set(record.blobs.map(({ write }) => write));
+    group.blobs = group.blobs.filter(({ write }) => named.has(write));
   }
 
   /** Never rejects. */
@@ -146,6 +169,7 @@ export class ReencodingPass {
     const { signal } = this.#plan;
     const nextWriteId = writeIdSeries(this.#parts.objects);
     let committedMs = -Infinity;
+    this.#dropOutdated(group);
     while (group.blobs.length > 0 && !signal.aborted) {
       if (this.#plan.mustWait()) {
         await clock.sleep(WAIT_POLL_MS, signal);
@@ -165,7 +189,7 @@ export class ReencodingPass {
 
   /** Takes the blobs that it tries out of the group, and adds a watch for each of them to `watches`. */
   async #copyBatch(
-    { blobs, batchBlobs, fullCopy }: Group,
+    { blobs, batchBlobs, fullCopy, storageClass }: Group,
     watches: WriteWatch[],
     nextWriteId: () => WriteId,
     streams: number,
@@ -183,14 +207,21 @@ export class ReencodingPass {
         taken += 1;
         try {
           if (metadata.blobs.stateOf(replaces) !== 'named') continue;
-          const target = this.#plan.targetOf ? await this.#plan.targetOf(source) : this.#plan.code;
-          if (target === undefined) continue;
+          if ((await this.#plan.mayCopy?.(storageClass, source)) === false) continue;
+          const requiredBy = this.#requirementsOf(source);
+          const layout = requiredBy(storageClass)?.layout;
+          if (layout === undefined) continue;
           const writeId = nextWriteId();
           const watch = metadata.objects.watchWrite(writeId);
           watches.push(watch);
-          const blob = await this.#copy(source, writeId, target, fullCopy ?? source.fullCopy);
+          const blob = await this.#copy(
+            source,
+            writeId,
+            targetOf(layout, fullCopy ?? source.fullCopy),
+            storageClass,
+          );
           const isIntact = (): boolean => !watch.isMarkedOrphan() && !countsRemovedNode(objects, [blob]);
-          batch.push({ replaces, blob, isIntact });
+          batch.push({ replaces, blob, isIntact, requiredBy });
         } catch (error) {
           await this.#noteFailure(replaces, error);
         }
@@ -200,14 +231,23 @@ export class ReencodingPass {
     return batch;
   }
 
+  #requirementsOf(source: BlobRecord): Replacement['requiredBy'] {
+    const { code, layoutOf = (): Code => code } = this.#plan;
+    return (storageClass) => {
+      const layout = layoutOf(storageClass, source);
+      return layout && { layout, members: this.#parts.objects.ring().members };
+    };
+  }
+
   /** If the shards have moved since the scan, the copy may fail. The next pass then has their new places. */
   async #copy(
     source: BlobRecord,
     writeId: WriteId,
-    target: Target,
-    fullCopy: boolean | undefined,
+    code: Code,
+    storageClass = STORAGE_CLASS_DEFAULT,
   ): Promise<BlobRecord> {
-    const code = targetOf(target, fullCopy);
+    // The shards embed the record of the first upload, which must not get the weaker class of its copy.
+    const namesClass = code.m >= source.m || this.#parts.metadata.blobs.holderCount(source.write) === 1;
     const objects = { ...this.#parts.objects, bodyTurns: this.#parts.objects.bodyTurns.background };
     const { signal } = this.#plan;
     const pace = (bytes: number): Promise<void> => this.#rate.take(bytes, signal);
@@ -216,7 +256,7 @@ export class ReencodingPass {
       return reencodeBlob(objects, {
         source,
         code,
-        storageClass: target.storageClass,
+        storageClass: namesClass ? storageClass : undefined,
         writeId,
         pace,
         signal,
@@ -274,9 +314,12 @@ export class ReencodingPass {
 }
 
 /** The group that re-encodes `chosen` of the blobs of an object, or none if nothing is chosen. */
-export function objectGroup([first]: readonly BlobRecord[], chosen: BlobRecord[]): readonly Group[] {
+export function objectGroup(
+  { subject, storageClass, blobs: [first] }: ScannedRecord,
+  chosen: BlobRecord[],
+): readonly Group[] {
   if (first === undefined || chosen.length === 0) return [];
-  return [{ name: originOf(first), blobs: chosen, batchBlobs: BATCH_BLOBS }];
+  return [{ name: originOf(first), subject, storageClass, blobs: chosen, batchBlobs: BATCH_BLOBS }];
 }
 
 /** For each page of records, the groups of the chosen blobs. */
@@ -294,8 +337,14 @@ export function* groupsOf(
       }
       const blobs = record.blobs.filter((blob) => isChosen(blob, record));
       if (blobs.length === 0) continue;
-      if (record.upload === undefined) groups.push(...objectGroup(record.blobs, blobs));
-      else (upload ??= { name: record.upload, blobs: [], batchBlobs: BATCH_PARTS }).blobs.push(...blobs);
+      if (record.upload === undefined) groups.push(...objectGroup(record, blobs));
+      else
+        (upload ??= {
+          name: record.upload,
+          storageClass: record.storageClass,
+          blobs: [],
+          batchBlobs: BATCH_PARTS,
+        }).blobs.push(...blobs);
     }
     yield groups;
   }

@@ -6,7 +6,8 @@
 //      of tags has written meanwhile. That record must have the bytes that the request first saw.
 //   3. The commit has the condition that the bucket was never versioned.
 //   4. A merge (merge-blobs.ts) begins only after the body was verified and the offset checked again. A node
-//      runs one for each key at a time. It is committed with the append, which goes on if the merge fails.
+//      runs one for each key at a time. It is committed with the append, which goes on if the merge fails
+//      or would lower the protection of earlier bytes.
 
 import { present } from '../../base/core/assert.ts';
 import type { IncomingBody } from '../../base/core/body.ts';
@@ -37,8 +38,7 @@ import {
   partCountOf,
   type Addition,
 } from './appended-record.ts';
-import { tryToMerge, withMerge, type Merge } from './merge-blobs.ts';
-import { blobsToMerge } from './merge-plan.ts';
+import { countToMerge, tryToMerge, withMerge, type Merge } from './merge-blobs.ts';
 
 export interface AppendRequest extends Pick<
   CommitTarget,
@@ -126,7 +126,7 @@ function haveSameBytes(one: ObjectRecord, other: ObjectRecord): boolean {
 async function write(context: ObjectContext, request: AppendRequest, work: Work): Promise<AppendOutcome> {
   const { addition, ...warnings } = await storeAddition(context, request, work);
   const written = [addition.blob];
-  const merges = blobsToMerge(appendedRecord(work.first.record, addition)) > 0;
+  const merges = countToMerge(context, appendedRecord(work.first.record, addition)) > 0;
   const run = (): Promise<Committed> => commit(context, request, { ...work, addition, merges, written });
   const committing = merges ? context.turns.run([`${request.bucket.id}\0${request.key}`], run) : run();
   // After any other failure the commit may have taken place. The shards are left to the orphan collector.
@@ -198,7 +198,13 @@ function commit(context: ObjectContext, request: AppendRequest, stored: Stored):
     }
     merging.requireIntact();
     adding.requireIntact();
-    const record = merge === undefined ? longer : withMerge(longer, merge);
+    // Repair or re-encoding may have strengthened the old blobs since the last try.
+    const merged = merge && withMerge(context, longer, merge);
+    if (merge !== undefined && merged === undefined) {
+      dropBlobs(context, written.splice(1));
+      merge = undefined;
+    }
+    const record = merged ?? longer;
     // Only the new blob needs the write floor.
     withoutRemovedNodes(context, { blobs: record.blobs.slice(-1) });
     return commitOnce(context, target, record, {

@@ -2,17 +2,22 @@
 //
 // A merge belongs to its request: it reserves memory like a copy, and takes turns with the transfers of other
 // tenants. It stops when another writer has won the offset.
+//
+// Invariant: a merged blob that survives fewer failures than one of its sources is never committed.
 
 import { present } from '../../base/core/assert.ts';
 import type { BodyAdmission } from '../../base/core/body-admission.ts';
 import { errorCodeOf, isPredastoreError, PredastoreError } from '../../base/core/errors.ts';
 import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';
+import { keepsProtection } from '../../objects/commit/rewrite-protection.ts';
 import type { ObjectCipher } from '../../objects/customer-key.ts';
+import { shardBytes } from '../../objects/layout.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
 import type { ObjectLocator } from '../../objects/object-store.ts';
 import { addressOf } from '../../objects/read/find-record.ts';
 import { openRange } from '../../objects/read/open-range.ts';
+import { shapeOf } from '../../objects/read/read-plan.ts';
 import { copyBytes } from '../../objects/transfer-memory.ts';
 import type { PendingWrite } from '../../objects/write/pending-write.ts';
 import { storeBody } from '../../objects/write/store-body.ts';
@@ -36,8 +41,40 @@ interface MergeWork {
   readonly signal: AbortSignal;
 }
 
-export function withMerge(record: ObjectRecord, { count, blob }: Merge): ObjectRecord {
+/** Undefined if the merge would lower the protection of any of its bytes. */
+export function withMerge(
+  context: ObjectContext,
+  record: ObjectRecord,
+  merge: Merge,
+): ObjectRecord | undefined {
+  const rewrite = {
+    storageClass: record.storageClass,
+    replaced: record.blobs.slice(-merge.count),
+    blobs: [merge.blob],
+  };
+  return keepsProtection(context, rewrite) ? mergedRecord(record, merge) : undefined;
+}
+
+function mergedRecord(record: ObjectRecord, { count, blob }: Merge): ObjectRecord {
   return { ...record, blobs: [...record.blobs.slice(0, -count), blob] };
+}
+
+/**
+ * How many of the last blobs are worth merging. A merged blob would be stored like the appended one, so an
+ * outage or a full class does not make every append read and write bytes for a merge that is then refused.
+ */
+export function countToMerge(context: ObjectContext, longer: ObjectRecord): number {
+  const appended = present(longer.blobs.at(-1), 'the appended blob');
+  return blobsToMerge(longer, (count, size) => {
+    const shape = shapeOf({ ...appended, size });
+    // The appended blob may be so small that it has no bytes for a node that is down.
+    const missing = appended.nodes.flatMap((node, index) => {
+      const isAway = appended.missing?.includes(index) === true || context.shards.condition(node) === 'down';
+      return isAway && shardBytes(shape, index) > 0 ? index : [];
+    });
+    const blob = { ...appended, size, ...(missing.length > 0 && { missing }) };
+    return withMerge(context, longer, { count, blob }) !== undefined;
+  });
 }
 
 /** Undefined if there is nothing to merge, or if the merge has failed. */
@@ -46,7 +83,7 @@ export async function tryToMerge(
   object: ObjectLocator,
   work: MergeWork,
 ): Promise<Merge | undefined> {
-  const count = blobsToMerge(work.longer);
+  const count = countToMerge(context, work.longer);
   if (count === 0) return undefined;
   try {
     return { count, blob: await storeMerged(context, object, work, count) };
@@ -89,7 +126,7 @@ async function storeMerged(
       signal,
       pending,
       ...(cipher && { cipher }),
-      describe: ([blob]) => embeddedFormOf(withMerge(longer, { count, blob: present(blob, 'a blob') })),
+      describe: ([blob]) => embeddedFormOf(mergedRecord(longer, { count, blob: present(blob, 'a blob') })),
     });
     return present(stored.record.blobs[0], 'the merged blob');
   } finally {

@@ -1,19 +1,20 @@
 // Counts the data that the lifecycle rules of all buckets would move into a class now, if it were applied. It
 // runs the scan of a lifecycle pass against a store that only counts.
 //
-// Invariant: a blob counts only for the version that decides its class. Shared data therefore counts once,
-// and not if it belongs to the class already, which is what the census of the stored data counts.
+// A blob that several of these versions share counts once, unless very many shared blobs come between them.
 
+import { LRUCache } from 'lru-cache';
+import type { WriteId } from '../../base/core/ids.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { runInSlices } from '../../base/platform/steps.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
 import { ClassCensus } from '../../cluster/reencoding/class-census.ts';
-import { SharingRule } from '../../cluster/reencoding/sharing-rule.ts';
 import { objectSubject, versionName, versionSubject } from '../../metadata/subjects.ts';
 import { calendarOf } from '../../objects/expiry.ts';
 import { BucketWalk, type WalkParts } from '../../objects/maintenance/lifecycle-bucket.ts';
 import { hasTransitionTo, transitionTargets } from '../../objects/transitions.ts';
 import type { FeatureContext } from '../feature.ts';
+
+const SHARED_BLOBS_MAX = 100_000;
 
 interface Parts extends Pick<FeatureContext, 'config' | 'metadata' | 'objects'>, Pick<Runtime, 'clock'> {
   readonly stopping: AbortSignal;
@@ -23,18 +24,18 @@ export async function countTransitions(parts: Parts, name: string): Promise<Clas
   const { config, metadata, stopping } = parts;
   const census = new ClassCensus();
   if (!config.maintenance.lifecycle.enabled) return census;
-  const sharing = new SharingRule(metadata.blobs);
-  const walkParts = walkPartsOf(parts, name, async ({ bucket, key, version, storageClass }) => {
-    if (storageClass !== name) return true;
+  const shared = new LRUCache<WriteId, true>({ max: SHARED_BLOBS_MAX });
+  const walkParts = walkPartsOf(parts, name, ({ bucket, key, version, storageClass }) => {
+    if (storageClass !== name) return Promise.resolve(true);
     const subject = version.isLatest
       ? objectSubject(bucket.id, key)
       : versionSubject(bucket.id, versionName(version.record), key);
     const { blobs = [] } = metadata.blobs.recordAt(subject) ?? {};
     for (const blob of blobs) {
-      const decider = await runInSlices(sharing.decide(blob.write));
-      if (decider?.subject === subject) census.add(name, blob, 1, blobs.length);
+      if (!shared.has(blob.write)) census.add(name, blob, blobs.length);
+      if (metadata.blobs.holderCount(blob.write) > 1) shared.set(blob.write, true);
     }
-    return true;
+    return Promise.resolve(true);
   });
   for (const { record } of await metadata.buckets.list()) {
     if (record.settings?.lifecycle?.Rules.some((rule) => hasTransitionTo(rule, [name])) !== true) continue;

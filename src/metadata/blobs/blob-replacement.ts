@@ -1,5 +1,5 @@
-// Makes every record that names certain blobs name other blobs with the same bytes. The view then queues the
-// old blobs for reclaim, as it does after an overwrite.
+// Makes the records that name certain blobs name other blobs with the same bytes. Once no record names an old
+// blob, the view queues it for reclaim, as it does after an overwrite.
 //
 // Invariants:
 //   1. A record is changed by compare-and-set, and only in its blobs. The commit causes no bucket event.
@@ -8,6 +8,8 @@
 //      condition that this record is unchanged, so the blob cannot have been reclaimed. The stream enforces
 //      both through a guard (log/guards.ts).
 //   3. Parts change in one atomic batch, so that a CompleteMultipartUpload loses at most one race.
+//   4. A record takes a new blob only if its own storage class asks for that layout, and blob-exchange.ts
+//      allows it. Records of other classes keep the old blob.
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import { errorOf } from '../../base/core/errors.ts';
@@ -15,9 +17,12 @@ import type { WriteId } from '../../base/core/ids.ts';
 import { runInSlices } from '../../base/platform/steps.ts';
 import type { Commit, ViewCondition } from '../log/commits.ts';
 import { REVISED } from '../log/event-note.ts';
-import { withBlobs } from '../records/record-codec.ts';
+import { decodeSummary, withBlobs } from '../records/record-codec.ts';
+import { markIn } from '../snapshots/retained-rows.ts';
 import { uploadIdOfPart } from '../subjects.ts';
 import type { TableParts } from '../tables/table-parts.ts';
+import { isOnTarget, mayExchange, type Requirement } from './blob-exchange.ts';
+import { recordAt } from './record-scan.ts';
 
 /** The limit on attempts to change a record that other writers keep changing. */
 const TRIES_MAX = 8;
@@ -28,6 +33,8 @@ export interface Replacement {
   readonly blob: BlobRecord;
   /** False once the orphan collector may have deleted the shards of `blob`. */
   readonly isIntact: ViewCondition;
+  /** What a record of this class asks of the bytes now. Undefined: they stay as they are. */
+  readonly requiredBy: (storageClass: string | undefined) => Requirement | undefined;
 }
 
 export interface ReplacementOutcome {
@@ -45,14 +52,16 @@ interface Holder {
   readonly revision: number;
 }
 
+type Parts = Pick<TableParts, 'log' | 'read' | 'peek' | 'view'>;
+
 export class BlobReplacement {
-  readonly #parts: Pick<TableParts, 'log' | 'read' | 'peek'>;
+  readonly #parts: Parts;
   readonly #byOldWrite: ReadonlyMap<WriteId, Replacement>;
   readonly #holders = new Map<Replacement, Holder>();
   readonly #committed = new Set<Replacement>();
   readonly #mayBeNamed = new Set<Replacement>();
 
-  constructor(parts: Pick<TableParts, 'log' | 'read' | 'peek'>, replacements: readonly Replacement[]) {
+  constructor(parts: Parts, replacements: readonly Replacement[]) {
     this.#parts = parts;
     this.#byOldWrite = new Map(replacements.map((one) => [one.replaces, one]));
   }
@@ -102,17 +111,28 @@ export class BlobReplacement {
   async #commitsFor(subjects: readonly string[], used: Set<Replacement>): Promise<readonly Commit[]> {
     const records = await Promise.all(subjects.map((subject) => this.#parts.read(subject)));
     const usable = new Set(this.#usable([...this.#byOldWrite.values()]));
-    const replace = (blob: BlobRecord): BlobRecord => {
+    const replace = (blob: BlobRecord, storageClass: string | undefined): BlobRecord => {
       const replacement = this.#byOldWrite.get(blob.write);
       if (replacement === undefined || !usable.has(replacement)) return blob;
+      const required = replacement.requiredBy(storageClass);
+      if (required === undefined || !isOnTarget(replacement.blob, required.layout)) return blob;
+      if (!mayExchange([blob], replacement.blob, required)) return blob;
       used.add(replacement);
       return replacement.blob;
     };
     const commits: Commit[] = [];
     for (const [at, subject] of subjects.entries()) {
       const kept = records[at];
-      if (kept === undefined) continue;
-      const record = await runInSlices(withBlobs(subject, kept.record, replace));
+      if (kept === undefined || markIn(kept.record) !== undefined) continue;
+      // The class of a part is in the record of its upload, and never changes.
+      const isPart = uploadIdOfPart(subject) !== undefined;
+      const owner = isPart
+        ? this.#parts.view.read((tables) => recordAt(tables, subject))
+        : decodeSummary(kept.record);
+      if (owner === undefined) continue;
+      const record = await runInSlices(
+        withBlobs(subject, kept.record, (blob) => replace(blob, owner.storageClass)),
+      );
       if (record !== undefined)
         commits.push({ subject, record, expected: { revision: kept.revision }, note: REVISED });
     }

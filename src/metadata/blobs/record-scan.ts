@@ -9,23 +9,23 @@ import { errorCodeOf } from '../../base/core/errors.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
 import { decodeObject, decodePart, decodeUpload } from '../records/record-codec.ts';
 import { markIn } from '../snapshots/retained-rows.ts';
-import { parseSubject } from '../subjects.ts';
-import { storedRow } from '../view/stored-row.ts';
-import { openUploadKey, storedRecord, UPLOAD_ID_BYTES } from '../view/view-rows.ts';
+import { parseSubject, uploadIdOfPart } from '../subjects.ts';
+import { storedRow, subjectOfRow } from '../view/stored-row.ts';
+import { openUploadKey, storedRecord } from '../view/view-rows.ts';
 import type { ViewTables } from '../view/view-tables.ts';
 import type { ReadView } from './blob-records.ts';
 
 /** In the direction in which blobs usually move. */
 export const BLOB_TABLES = ['parts', 'objects', 'versions', 'retained'] as const;
 const PAGE_ROWS = 200;
-const PART_NUMBER_BYTES = 2;
 const ZERO = Buffer.from([0]);
 
 type Table = (typeof BLOB_TABLES)[number];
 
 export interface ScannedRecord {
+  readonly subject: string;
   readonly blobs: readonly BlobRecord[];
-  /** Undefined for STANDARD. A scan does not look up the class of a part, which is that of its upload. */
+  /** Undefined for STANDARD. A part has the class of its upload. */
   readonly storageClass?: string | undefined;
   /** Of a part: the id of its upload. The parts of one upload are reported one after the other. */
   readonly upload?: string;
@@ -81,26 +81,12 @@ export function* recordsAt(
   if (page.length > 0) yield page;
 }
 
-/** Undefined if there is no such record, or if it cannot be read. A part has the class of its upload. */
+/** Undefined if there is no such record, or if it cannot be read. */
 export function recordAt(tables: ViewTables, subject: string): ScannedRecord | undefined {
-  try {
+  return readable(() => {
     const row = storedRow(tables, subject);
-    const record = row && storedRecord(row);
-    if (record === undefined || markIn(record) !== undefined) return undefined;
-    const name = parseSubject(subject);
-    if (name.kind !== 'part') {
-      const { blobs, storageClass } = decodeObject(record);
-      return { blobs, storageClass };
-    }
-    const uploadKey = tables.openUploads.getBinary(openUploadKey(name.bucketId, name.uploadId));
-    const upload = uploadKey && tables.uploads.getBinary(uploadKey);
-    if (upload === undefined) return undefined;
-    const { storageClass } = decodeUpload(storedRecord(upload));
-    return { blobs: decodePart(record).blobs, storageClass, upload: name.uploadId };
-  } catch (error) {
-    if (errorCodeOf(error) === 'metadata-corrupt') return undefined;
-    throw error;
-  }
+    return row && decoded(tables, subject, storedRecord(row));
+  });
 }
 
 function readPage(tables: ViewTables, table: Table, range: Range): Page {
@@ -108,7 +94,7 @@ function readPage(tables: ViewTables, table: Table, range: Range): Page {
   const records: ScannedRow[] = [];
   let rows = 0;
   for (const { key, value } of tables[table].getRange({ ...range, limit: PAGE_ROWS })) {
-    const record = recordIn(table, key, value);
+    const record = recordIn(tables, table, key, value);
     if (record !== undefined) records.push(record);
     rows += 1;
     if (rows === PAGE_ROWS || slice.isOver) return { records, next: Buffer.concat([key, ZERO]) };
@@ -116,17 +102,31 @@ function readPage(tables: ViewTables, table: Table, range: Range): Page {
   return { records, next: undefined };
 }
 
-function recordIn(table: Table, rowKey: Buffer, row: Buffer): ScannedRow | undefined {
+function recordIn(tables: ViewTables, table: Table, rowKey: Buffer, row: Buffer): ScannedRow | undefined {
+  return readable(() => {
+    const payload = storedRecord(row);
+    const record = decoded(tables, subjectOfRow(table, rowKey, payload), payload);
+    return record && { rowKey, ...record };
+  });
+}
+
+function decoded(tables: ViewTables, subject: string, payload: Buffer): ScannedRecord | undefined {
+  if (markIn(payload) !== undefined) return undefined;
+  const name = uploadIdOfPart(subject) === undefined ? undefined : parseSubject(subject);
+  if (name?.kind !== 'part') {
+    const { blobs, storageClass } = decodeObject(payload);
+    return { subject, blobs, storageClass };
+  }
+  const uploadKey = tables.openUploads.getBinary(openUploadKey(name.bucketId, name.uploadId));
+  const upload = uploadKey && tables.uploads.getBinary(uploadKey);
+  if (upload === undefined) return undefined;
+  const { storageClass } = decodeUpload(storedRecord(upload));
+  return { subject, blobs: decodePart(payload).blobs, storageClass, upload: name.uploadId };
+}
+
+function readable<T>(read: () => T): T | undefined {
   try {
-    const record = storedRecord(row);
-    if (table === 'retained' && markIn(record) !== undefined) return undefined;
-    if (table !== 'parts') {
-      const { blobs, storageClass } = decodeObject(record);
-      return { rowKey, blobs, storageClass };
-    }
-    const end = rowKey.length - PART_NUMBER_BYTES;
-    const upload = rowKey.toString('latin1', end - UPLOAD_ID_BYTES, end);
-    return { rowKey, blobs: decodePart(record).blobs, upload };
+    return read();
   } catch (error) {
     if (errorCodeOf(error) === 'metadata-corrupt') return undefined;
     throw error;

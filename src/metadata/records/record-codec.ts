@@ -143,6 +143,7 @@ const summary = fields(
     sources: list(text),
     deleteMarker: yes,
     appended: fields({ id: text, from: count, parts: count }, { after: is(isWriteId) }),
+    loweredTo: text,
   },
 );
 const plainBlobs = fields({ blobs: list(blob) }, { parts: list(part) });

@@ -1,10 +1,9 @@
 // Finds the row that holds a key in a snapshot: the retained row with the lowest number that is not below
 // the snapshot's, or else the live record.
 
-import type { BlobRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { ReadView } from '../blobs/blob-records.ts';
-import { scanRange } from '../blobs/record-scan.ts';
+import { scanRange, type ScannedRecord } from '../blobs/record-scan.ts';
 import { objectSubject, retainedSubject } from '../subjects.ts';
 import { REVISION_BYTES, storedRecord, ViewCorruptionError, viewKey } from '../view/view-rows.ts';
 import type { ViewTables } from '../view/view-tables.ts';
@@ -74,12 +73,11 @@ export function retainedRow(tables: ViewTables, bucketId: string, number: number
   );
 }
 
+export type RetainedRecord = ScannedRecord & { readonly key: string };
+
 /** The blobs of the retained rows of a bucket, in pages. */
-export function* retainedBlobs(
-  view: ReadView,
-  bucketId: string,
-): Generator<readonly { readonly key: string; readonly blobs: readonly BlobRecord[] }[], void> {
+export function* retainedBlobs(view: ReadView, bucketId: string): Generator<readonly RetainedRecord[], void> {
   const range = { start: retainedRowsEnd(bucketId, 0), end: retainedRowsEnd(bucketId, Infinity) };
   for (const page of scanRange(view, 'retained', range))
-    yield page.map(({ rowKey, blobs }) => ({ key: splitRetainedKey(rowKey).key.toString('utf8'), blobs }));
+    yield page.map((row) => ({ key: splitRetainedKey(row.rowKey).key.toString('utf8'), ...row }));
 }

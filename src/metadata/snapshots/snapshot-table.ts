@@ -10,7 +10,7 @@
 
 import type { LastPolicyRecord } from '../../contracts/snapshot-buckets.ts';
 import { SNAPSHOT_NUMBER_MAX, type SnapshotRecord, type StoredSnapshot } from '../../contracts/snapshots.ts';
-import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
+import type { ObjectRecord } from '../../contracts/records.ts';
 import { assert } from '../../base/core/assert.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
@@ -30,7 +30,14 @@ import { decodeCounter, decodeSnapshot, encodeCounter, encodeSnapshot } from './
 import { diffPage, type ChangesPage, type ChangesQuery } from './snapshot-diff.ts';
 import { limitExceededBy } from './snapshot-limits.ts';
 import { listSnapshot } from './snapshot-listing.ts';
-import { covers, locate, retainedAt, retainedBlobs, type Located } from './snapshot-lookup.ts';
+import {
+  covers,
+  locate,
+  retainedAt,
+  retainedBlobs,
+  type Located,
+  type RetainedRecord,
+} from './snapshot-lookup.ts';
 
 /** Each conflict means that another node has created a snapshot. */
 const CREATE_TRIES_MAX = 20;
@@ -221,9 +228,7 @@ export class SnapshotTable {
   }
 
   /** The blobs of the records that snapshots retain of a bucket, in pages. Some pages may be empty. */
-  retainedBlobs(
-    bucketId: string,
-  ): Generator<readonly { readonly key: string; readonly blobs: readonly BlobRecord[] }[], void> {
+  retainedBlobs(bucketId: string): Generator<readonly RetainedRecord[], void> {
     return retainedBlobs(this.#parts.view, bucketId);
   }
 

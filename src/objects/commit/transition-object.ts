@@ -1,8 +1,12 @@
-// Changes the storage class of a version for a lifecycle rule. Only that field of the record changes; the
-// re-encoder moves the data afterwards.
+// Changes the storage class of a version for a lifecycle rule. The re-encoder moves the data afterwards.
+//
+// Invariant: a transition to a weaker class affects no snapshot. A snapshot reads the live record until that
+// differs in more than its class (metadata/snapshots/same-object.ts), so such a transition sets `loweredTo`.
 
+import { classLayoutOf } from '../../contracts/storage-classes.ts';
 import { TRANSITIONED } from '../../metadata/log/event-note.ts';
 import { versionName } from '../../metadata/subjects.ts';
+import { nodeFailuresOfCode } from '../../storage/shards/placement.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { TransitionRequest } from '../object-store.ts';
 import { addressOf, lookUpVersion } from '../read/find-record.ts';
@@ -14,7 +18,16 @@ export async function transitionObject(context: ObjectContext, request: Transiti
   // A listed record lacks its blobs.
   const found = await lookUpVersion(context, addressOf(request), versionName(version.record));
   if (found?.revision !== version.revision) return false;
-  const record = { ...found.record, storageClass };
+  const lowered = isWeaker(context, storageClass, found.record.storageClass) && { loweredTo: storageClass };
+  const record = { ...found.record, storageClass, ...lowered };
   const note = withCaller(context, request, TRANSITIONED);
   return (await replaceRecord(context, request, found, { record, condition, note })).kind === 'committed';
+}
+
+function isWeaker({ classes, ring }: ObjectContext, name: string, than: string | undefined): boolean {
+  if (classes === undefined) return false;
+  const [after, before] = [classLayoutOf(classes, name), classLayoutOf(classes, than)];
+  const nodeFailures = (layout: typeof after): number =>
+    nodeFailuresOfCode(ring(layout.diskKind).members?.values() ?? [], layout);
+  return after.m < before.m || nodeFailures(after) < nodeFailures(before);
 }

@@ -1,5 +1,6 @@
-// Implements CopyObject. Unless encryption requires `copyThrough`, the copy is by reference: the new record
-// names the blobs of the source, and no data moves.
+// Implements CopyObject. Unless encryption or a stronger storage class requires `copyThrough`, the copy is by
+// reference: the new record names the blobs of the source, and no data moves. If its class has another layout,
+// the re-encoder then gives it blobs of its own.
 //
 // The commit has the condition that the source is unchanged, so its blobs cannot have been reclaimed or
 // moved. An object copied onto itself is committed by compare-and-set on what was read, so that a PUT in
@@ -16,6 +17,7 @@ import { versionName } from '../../metadata/subjects.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
+import { classLayoutOf } from '../../contracts/storage-classes.ts';
 import type { DigestAlgorithm } from '../../base/core/body.ts';
 import type { CopyOutcome, CopyRequest, CopySource, SourceRefusal } from '../multipart/multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
@@ -44,6 +46,7 @@ export async function copyObject(
     if ('kind' in source) return source;
     // A copy by reference would keep the KMS key of the source.
     if (source.record.kms !== undefined) return copyThrough(context, request, signal);
+    if (needsMoreParity(context, request, source.record)) return copyThrough(context, request, signal);
     const { checksum } = request;
     if (lacks(source.record, checksum) && !belongsTo(computed, source.record)) {
       const result = await computeChecksum(context, request.source, checksum, signal);
@@ -59,6 +62,16 @@ export async function copyObject(
     }
     return tryToCopy(context, request, source, computed);
   });
+}
+
+/**
+ * A new object must not be acknowledged with the protection of a weaker class. An object that changes its own
+ * class keeps its protection until it has moved, as after a transition.
+ */
+function needsMoreParity({ classes }: ObjectContext, request: CopyRequest, source: ObjectRecord): boolean {
+  if (classes === undefined || isOntoItself(request)) return false;
+  const { name, m } = classLayoutOf(classes, request.properties?.storageClass);
+  return name !== classLayoutOf(classes, source.storageClass).name && source.blobs.some((blob) => blob.m < m);
 }
 
 async function tryToCopy(
@@ -188,7 +201,10 @@ export async function copyThrough(
   const opened = await openSource<never>(context, request.source, () => undefined);
   if (opened.kind !== 'open') return opened;
   const body = { ...opened.body, announced: [], claims: () => [] };
-  const put = putObject(context, putOf(request, opened.record), body, signal);
+  // Only with versioning enabled does the source remain, as a noncurrent version.
+  const isRewrite = isOntoItself(request) && versioningOf(context, request.bucket) !== 'Enabled';
+  const rewrite = isRewrite && { rewrites: opened.record.blobs };
+  const put = putObject(context, { ...putOf(request, opened.record), ...rewrite }, body, signal);
   const outcome = await put.finally(() => letGo(opened));
   if (outcome.kind !== 'stored') return outcome;
   const { record, missingShards } = outcome;

@@ -3,11 +3,13 @@
 //
 // If the version already uses a KMS key, only the key of its blobs is wrapped again, and no data moves.
 // Otherwise the data is read, encrypted and stored as new blobs, and the record is changed to name those.
+// The request fails if the new blobs survive fewer failures than the old ones.
 
 import { assert } from '../../base/core/assert.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { countsRemovedNode, withoutRemovedNodes } from '../commit/removed-nodes.ts';
 import { replaceRecord } from '../commit/revise-object.ts';
+import { keepsProtection, protectionError } from '../commit/rewrite-protection.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import { isKeyRefusal, newKeyRecord, replacedKeyRecord, unlock, unlockObject } from '../customer-key.ts';
 import { lockVerdict } from '../object-lock.ts';
@@ -69,6 +71,11 @@ async function reencrypt(
     if (writesOf(found.record) !== rewritten.source) return { kind: 'conflict' };
     work.pending.requireIntact();
     const change = withoutRemovedNodes(context, rewritten.change);
+    const { storageClass, blobs: replaced } = found.record;
+    if (!keepsProtection(context, { storageClass, replaced, blobs: change.blobs })) {
+      dropBlobs(context, change.blobs);
+      throw protectionError();
+    }
     const condition = (): boolean => work.pending.isIntact() && !countsRemovedNode(context, change.blobs);
     return commit(context, request, found, { change, condition });
   });

@@ -22,6 +22,7 @@ import { firstVersion, replicaOf, retained, versioningOf } from '../commit/next-
 import { addressOf } from '../read/find-record.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import { isQuotaRefusal, withRoomForObject } from '../commit/within-quota.ts';
+import { keepsProtection, protectionError } from '../commit/rewrite-protection.ts';
 import { withPendingWrite, type PendingWrite } from './pending-write.ts';
 import { checksumsOf, storeBody, type BodyToStore, type StoredBody } from './store-body.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
@@ -41,6 +42,14 @@ export async function putObject(
   return withRoomForObject(context, request, body.lengthBytes, (reservation) =>
     withPendingWrite(context.metadata, async (pending): Promise<PutOutcome> => {
       const { record, nearFull, overflow } = await store(context, request, { body, signal, pending });
+      const { rewrites: replaced } = request;
+      if (
+        replaced &&
+        !keepsProtection(context, { replaced, storageClass: record.storageClass, blobs: record.blobs })
+      ) {
+        dropBlobs(context, record.blobs);
+        throw protectionError();
+      }
       // If this throws, the commit may have taken place. The shards are left to the orphan collector.
       const outcome = await commit(
         context,

@@ -64,7 +64,7 @@ test(
     await site.defineClasses([COLD]);
     const paused = await untilValue(erasure, ({ reencoding }) => reencoding.remaining_objects > 0, WAIT_MS);
     expect(paused).toMatchObject({
-      reencoding: { state: 'paused', classes: [{ storage_class: StorageClass, remaining_objects: 18 }] },
+      reencoding: { state: 'paused', classes: [{ storage_class: StorageClass, remaining_objects: 19 }] },
       reencoded_blobs: 0,
     });
     expect(paused.started).toBeUndefined();
@@ -79,12 +79,11 @@ test(
       expect(await site.kindsOf(Bucket, key)).toEqual(['2+1 hdd']);
       expect(await site.kindsOf('fork', key)).toEqual(['2+1 hdd']);
     }
-    // The fork has a current object of the class STANDARD with these bytes, until that is deleted.
-    expect(await site.kindsOf(Bucket, 'shared')).toEqual(['1+0 any']);
+    // The fork keeps the bytes that it shared with the copy.
+    expect(await site.kindsOf('fork', 'shared')).toEqual(['1+0 any']);
+    expect(await site.kindsOf(Bucket, 'shared')).toEqual(['2+1 hdd']);
     expect(await state()).toEqual(before);
     await send('DeleteObject', { Bucket: 'fork', Key: 'shared' });
-    await untilDone();
-    expect(await site.kindsOf(Bucket, 'shared')).toEqual(['2+1 hdd']);
     expect(await read({ Key: 'shared', VersionId })).toEqual(before.objects.at(-1));
     expect(await read({ Bucket: buckets[2], Key: 'shared' })).toMatchObject({ isIntact: true });
   },

@@ -23,7 +23,9 @@ export function classLines(reply: Reply): readonly string[] {
 export function progressLines({ reencoding }: Reply): readonly string[] {
   return (reencoding?.classes ?? []).map((moving) => {
     const left = amountText({ objects: moving.remaining_objects, bytes: moving.remaining_bytes });
-    return `The move to ${moving.storage_class} is ${moving.state}: ${left} left. ${moving.problem ?? ''}`.trim();
+    const { underprotected_objects: weak } = moving;
+    const risk = weak === undefined ? '' : `, ${weak} of them with less parity than the class`;
+    return `The move to ${moving.storage_class} is ${moving.state}: ${left} left${risk}. ${moving.problem ?? ''}`.trim();
   });
 }
 

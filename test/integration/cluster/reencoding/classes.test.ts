@@ -1,4 +1,4 @@
-// The re-encoder moves each blob to the class that its records decide, once, and without a scan for each change.
+// The re-encoder moves the blobs of each record to its own class, once, and without a scan for each change.
 
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { countClasses } from '../../../../src/cluster/reencoding/class-census.ts';
@@ -38,7 +38,7 @@ async function untilProgress(reencoder, isReached = ({ state }) => state === 'do
 }
 
 test(
-  'shared data follows the record that decides, and each change moves it once without a scan',
+  'records share data while they ask for one layout, and each change moves it once without a scan',
   async () => {
     const bucket = bench.versioned;
     const source = bench.request('key', { bucket });
@@ -48,29 +48,29 @@ test(
     await untilProgress(reencoder);
     await until(async () => bench.sweepRequests === 1, WAIT_MS);
     const scans = jest.spyOn(bench.plane.blobs, 'records');
-    for (const [change, layout, moves] of [
-      // The noncurrent version is STANDARD, but the current one decides.
-      [() => bench.copy('key', 'key', inClass(COLD, { bucket, source })), '4+2 hdd', 2],
-      [() => bench.copy('key', 'warm', inClass(WARM, { source })), '3+1 hdd', 3],
-      [() => bench.copy('key', 'cold', inClass(COLD, { source })), '3+1 hdd', 3],
-      [() => bench.copy('warm', 'warm', inClass(COLD)), '4+2 hdd', 4],
+    const [hot, warm, cold] = ['2+1 ssd', '3+1 hdd', '4+2 hdd'];
+    for (const [change, expected, moves] of [
+      // The noncurrent version stays STANDARD.
+      [() => bench.copy('key', 'key', inClass(COLD, { bucket, source })), [hot, cold], 2],
+      [() => bench.copy('key', 'warm', inClass(WARM, { source })), [hot, warm, cold], 3],
+      [() => bench.copy('key', 'cold', inClass(COLD, { source })), [hot, warm, cold, cold], 3],
+      [() => bench.copy('warm', 'warm', inClass(COLD)), [hot, cold, cold, cold], 4],
       [
         () => Promise.all(['warm', 'cold'].map((key) => bench.objects.remove(bench.request(key)))),
-        '4+2 hdd',
+        [hot, cold],
         4,
       ],
-      // Behind a delete marker only noncurrent versions are left.
-      [() => bench.objects.remove(source), '2+1 ssd', 5],
+      [() => bench.objects.remove(source), [hot, cold], 4],
     ]) {
       await change();
       await untilProgress(reencoder);
       await until(async () => reencoder.totals.blobs >= moves, WAIT_MS);
       expect([scans.mock.calls.length, reencoder.totals.blobs]).toEqual([0, moves]);
-      expect(new Set(await layouts())).toEqual(new Set([layout]));
+      expect((await layouts()).sort()).toEqual(expected);
       scans.mockClear();
     }
     await bench.reclaim();
-    expect([bench.storedWrites().length, bench.sweepRequests]).toEqual([1, 1]);
+    expect([bench.storedWrites().length, bench.sweepRequests]).toEqual([2, 1]);
   },
   WAIT_MS,
 );
@@ -132,7 +132,7 @@ test(
       Promise.all(Array.from({ length: 9 }, (_, n) => bench.put(`${prefix}-${n}`, body, more)));
     bench.fullKinds.add('ssd');
     define([HOT, COLD], { isPaused: true });
-    const reencoder = bench.startReencoder(undefined, { backlogBlobsMax: 3 });
+    const reencoder = bench.startReencoder(undefined, { backlogRecordsMax: 3 });
     await untilProgress(reencoder);
     // The bench writes to disks of any kind, so these are misplaced like writes that overflowed.
     await Promise.all([putMany('hot'), putMany('cold', inClass(COLD))]);

@@ -28,6 +28,7 @@ function verdict({
   space = () => ({}),
   down = [],
   unreachable = [],
+  reencoding = undefined,
 } = {}) {
   const census = new ProtectionCensus();
   const members = new Map(ring.nodes.map((node) => [node.id, node]));
@@ -50,6 +51,7 @@ function verdict({
       ...{ metadata_replicas: 5, metadata_replicas_following: 5 },
       unreachable_ports: id === 1 ? unreachable : [],
       ...{ data_shards: 3, parity_shards: 2, capacity_bytes: 6_600, used_bytes: 200, free_bytes: 6_400 },
+      reencoding,
       ...weakestTolerance(seen, seen.protection),
       ...(reports.length > 0 && { storage_classes: reports }),
     };
@@ -68,6 +70,17 @@ function verdict({
 const figures = (health, name) => health.storage_classes.map((one) => one[name]);
 const fullOn = (wanted) => (id, kind) =>
   id === 1 && kind === wanted ? { room_bytes: 0, full_disks: 1 } : {};
+
+test('a class does not claim the tolerance of its code for objects that are stored like a weaker class', () => {
+  const moving = { storage_class: 'STANDARD', remaining_objects: 3, underprotected_objects: 2 };
+  const health = verdict({
+    reencoding: { remaining_objects: 3, classes: [{ ...moving, node_failures_tolerated: 1 }] },
+  });
+  expect(figures(health, 'failures_tolerated')).toEqual([1, 1]);
+  expect(health.reasons).toContainEqual(expect.stringContaining('STANDARD has 2 objects with less parity'));
+  expect(figures(verdict({ reencoding: { state: 'counting' } }), 'failures_tolerated')).toEqual([1, 1]);
+  expect(figures(verdict({ reencoding: { remaining_objects: 0 } }), 'failures_tolerated')).toEqual([2, 1]);
+});
 
 test('without definitions, nothing mentions classes', () => {
   const health = verdict({ classes: [] });

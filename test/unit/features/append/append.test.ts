@@ -35,7 +35,7 @@ test.each([
   for (let part = 0; part < 10_000; part += 1) {
     record.blobs.push({ size: sizeOf(part) });
     record.size += sizeOf(part);
-    const count = blobsToMerge(record);
+    const count = blobsToMerge(record, () => true);
     const size = record.blobs.splice(record.blobs.length - count).reduce((sum, blob) => sum + blob.size, 0);
     if (count > 0) record.blobs.push({ size });
     seen.blobs = Math.max(seen.blobs, record.blobs.length);

@@ -3,7 +3,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { encodeNote, TRANSITIONED } from '../../../../src/metadata/log/event-note.ts';
-import { decodeCluster, decodeNode } from '../../../../src/metadata/records/record-codec.ts';
+import { decodeCluster, decodeNode, decodeObject } from '../../../../src/metadata/records/record-codec.ts';
+import { isSameObject } from '../../../../src/metadata/snapshots/same-object.ts';
 import {
   NOTE_HEADER,
   PAIR_ANNOUNCEMENT,
@@ -24,6 +25,11 @@ test('the kinds in a member record and in a list of disks', async () => {
   });
   const { disks } = await readDiskList({ diskListFile: `${FOLDER}/disks-v1.json` });
   expect(disks.map(({ kind }) => kind)).toEqual(['ssd', 'hdd']);
+});
+
+test('an object whose protection a transition has lowered is not the object that a snapshot holds', () => {
+  const [plain, lowered] = ['object-v1.json', 'lowered-v1.json'].map((name) => decodeObject(golden(name)));
+  expect([lowered.loweredTo, isSameObject(plain, lowered)]).toEqual(['STANDARD_IA', false]);
 });
 
 test('paused moves without a re-encoding', () => {

@@ -1,0 +1,35 @@
+// Applies the rule of metadata/blobs/blob-exchange.ts to a request that stores the bytes of an object again.
+
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { BlobRecord } from '../../contracts/records.ts';
+import { classLayoutOf } from '../../contracts/storage-classes.ts';
+import { mayExchange } from '../../metadata/blobs/blob-exchange.ts';
+import type { BlobContext } from '../object-context.ts';
+import { withoutRemovedNodes } from './removed-nodes.ts';
+
+type Context = Pick<BlobContext, 'coding' | 'classes' | 'ring'>;
+
+interface Rewrite {
+  /** That of the record after the request. */
+  readonly storageClass?: string | undefined;
+  readonly replaced: readonly BlobRecord[];
+  /** The new blob; none for an empty object. */
+  readonly blobs: readonly BlobRecord[];
+}
+
+export function keepsProtection(context: Context, rewrite: Rewrite): boolean {
+  const { classes, coding } = context;
+  const layout = classes?.storageClasses?.[0] ? classLayoutOf(classes, rewrite.storageClass) : coding;
+  const required = { layout, members: context.ring().members };
+  const { blobs } = withoutRemovedNodes(context, rewrite, 'none');
+  return blobs.every((blob) => mayExchange(rewrite.replaced, blob, required));
+}
+
+/** The error is retryable. */
+export function protectionError(): PredastoreError {
+  return new PredastoreError(
+    'shards-unavailable',
+    'the rewritten object would survive fewer failures than the stored one, because a node is down or its storage class is full. ' +
+      'Nothing was changed; repeat the request when "predastore status" reports a healthy cluster',
+  );
+}
