@@ -296,7 +296,7 @@ function parityLimits(parity: number | undefined, statuses: readonly Status[]): 
   const domains = new Set(statuses.flatMap(({ critical_domains: names = [] }) => names));
   const older =
     `Some stored objects have ${counted(parity, 'parity shard')}, although new ones get ${configured}. ` +
-    '"predastore rs" shows whether they are being re-encoded, and "predastore rs set" starts that.';
+    '"predastore rs" shows whether they are being re-encoded, and "predastore rs set K+M" with the code that it shows starts that.';
   return [
     ...(parity < configured ? [older] : []),
     ...[...domains].map((name) => `Some objects become unreadable if all of failure domain ${name} fails.`),
@@ -415,7 +415,7 @@ function withUnreadableObjects(health: Health, statuses: readonly Status[]): Hea
   const lost = Math.max(0, ...statuses.map(({ lost_objects: count = 0 }) => count));
   const unavailable = Math.max(0, ...statuses.map(({ unavailable_objects: count = 0 }) => count));
   if (lost + unavailable === 0) return health;
-  const loss = `${objectsAre(lost)} lost. "predastore lost list" shows which, and "predastore lost discard" gives up what cannot be restored.`;
+  const loss = `${objectsAre(lost)} lost. "predastore lost list" shows which, and "predastore lost discard --all" gives up what cannot be restored.`;
   const outage = `${objectsAre(unavailable)} unreadable until a node or a disk returns. "predastore lost list" shows which.`;
   const reasons = [...(lost > 0 ? [loss] : []), ...(unavailable > 0 ? [outage] : []), ...health.reasons];
   const summary =
@@ -439,7 +439,7 @@ function crowdingFaultsOf({ id, status }: NodeObservation): readonly string[] {
   const waiting = `Node ${id} has yet to take ${counted(crowded, 'shard')} from a crowded failure domain or disk.`;
   const full =
     `Node ${id} could not store ${counted(refused, 'shard')} because its disk is full, so waiting does not help. ` +
-    'Free space on it or add a disk with "predastore disk add", then run "predastore repair start".';
+    `Free space on it or add a disk with "predastore disk add PATH --node ${id}", then run "predastore repair start".`;
   return [...(crowded > 0 ? [waiting] : []), ...(refused > 0 ? [full] : [])];
 }
 
