@@ -326,6 +326,7 @@ export class NodeParts {
             weights: this.#weights,
             metadata,
             layout: this.#layout,
+            scannedDisks: this.#recovery?.scannedDisks ?? [],
           },
           this.#runtime,
         ),

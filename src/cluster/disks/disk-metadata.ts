@@ -35,6 +35,8 @@ export interface DiskMetadataPlan {
     readonly parity: number;
     readonly isFinalized: boolean;
   };
+  /** The disks whose shards the recovery at this start has accounted for. Default: none. */
+  readonly scannedDisks?: readonly number[];
   /** Tests shorten the interval, and have mirrors replaced sooner. */
   readonly tickMs?: number;
   readonly changesBytesMax?: number;
@@ -42,7 +44,7 @@ export interface DiskMetadataPlan {
 
 export interface DiskMetadata {
   readonly histories: Pick<DiskHistories, 'reason' | 'accept' | 'areAllReadable'>;
-  readonly mirrors: Pick<MetadataMirrors, 'status' | 'outdated' | 'pausesReclaim'>;
+  readonly mirrors: Pick<MetadataMirrors, 'status' | 'outdated' | 'pausesReclaim' | 'scrub'>;
   /** Completes the mirrors and writes the last changes. It waits only a limited time for a slow disk. */
   stop(): Promise<void>;
 }
@@ -56,12 +58,11 @@ export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime
   const shared = { disks: () => node.all, cipher, clock, logger };
   const nodeKey = encryptNodeKey(await readFile(directory.nodeKeyFile), cipher, random);
   const usesIamKey = existsSync(directory.iamKeyMarker);
-  // It is set at each tick, so that it does not change when the mirrors are closed.
-  let currentMirrors: readonly number[] = [];
   const histories = new DiskHistories({
     ...{ ...shared, metadata, signal: stopping.signal },
     positions: await NotedPositions.open(directory.metadata, logger),
-    facts: () => ({ ...factsOf(plan), nodeKey, usesIamKey, currentMirrors }),
+    facts: () => ({ ...factsOf(plan), nodeKey, usesIamKey }),
+    scannedDisks: plan.scannedDisks ?? [],
     isFinalized: () => cluster().isFinalized,
     onReleased: () => node.mover.restart(),
   });
@@ -78,17 +79,14 @@ export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime
     supervise(update, logger, 'describing the disks');
     await settledWithin(clock, tickMs / 4, update);
     mirrors.tick();
-    currentMirrors = mirrors.status?.disks ?? [];
   };
   const task = new Task({ name: 'keeping the metadata on the disks', clock, intervalMs: tickMs, step }).start(
     logger,
   );
   const stop = async (): Promise<void> => {
     if (!stopping.signal.aborted) await completeMirrors(mirrors, metadata, runtime);
-    const wasRunning = !stopping.signal.aborted;
     stopping.abort();
     await task.stop();
-    if (wasRunning) currentMirrors = mirrors.status?.disks ?? [];
     const lastUpdate = Promise.allSettled(updates).then(() => histories.update());
     await Promise.all([mirrors.stop(), settledWithin(clock, STOP_WAIT_MS, lastUpdate)]);
   };

@@ -36,7 +36,8 @@ import type { ShardStore } from '../../storage/segments/shard-store.ts';
 /** Of the memory: an image that was just imported is read from there. */
 const CACHED_BURST_SHARE = 1 / 16;
 
-export interface DisksPlan extends Pick<NodeSettings, 'config' | 'node'> {
+export interface DisksPlan
+  extends Pick<NodeSettings, 'config' | 'node'>, Pick<DiskMetadataPlan, 'scannedDisks'> {
   readonly directory: DataDirectory;
   readonly keys: NodeKeys;
   readonly weights: CapacityPublisher;
@@ -55,6 +56,7 @@ export interface RunningDisks {
     Pick<ReplyOf<'AdminStatus'>, 'room_bytes' | 'metadata_mirrors' | 'foreign_shards'>;
   readonly spaceOf: (kind: DiskKind | undefined) => KindSpace;
   readonly held: DiskMetadata['histories'];
+  readonly scrubMirrors: DiskMetadata['mirrors']['scrub'];
   readonly outdatedMirrors: () => readonly string[];
   readonly pausesReclaim: () => boolean;
   /** Whether the ring has the last change of the disks. */
@@ -125,6 +127,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     }),
     spaceOf: (kind) => kindSpace(disks, kind),
     held: histories,
+    scrubMirrors: (signal) => mirrors.scrub(signal),
     outdatedMirrors: () => mirrors.outdated(),
     pausesReclaim: () => mirrors.pausesReclaim,
     arePublished: () => plan.weights.isPublished,
@@ -154,7 +157,7 @@ function classKindsOf({ config }: ClusterLayout, parts: ConnectedParts | undefin
 }
 
 function startCarriedMetadata(plan: DisksPlan, disks: NodeDisks, runtime: Runtime): Promise<DiskMetadata> {
-  const { config, node, keys, metadata, layout } = plan;
+  const { config, node, keys, metadata, layout, scannedDisks = [] } = plan;
   const cluster: DiskMetadataPlan['cluster'] = () => ({
     layout: layout.record,
     // A node registers only when its view is complete. The views of one machine may share a disk.
@@ -165,5 +168,8 @@ function startCarriedMetadata(plan: DisksPlan, disks: NodeDisks, runtime: Runtim
     parity: highestParity(config),
     isFinalized: metadata.members.isFinalized,
   });
-  return startDiskMetadata({ node: disks, metadata, clusterKey: keys.clusterKey, cluster }, runtime);
+  return startDiskMetadata(
+    { node: disks, metadata, clusterKey: keys.clusterKey, cluster, scannedDisks },
+    runtime,
+  );
 }

@@ -2,7 +2,7 @@
 //
 // Stopped nodes cannot compare what they have, so the command leaves that to the start. The node reports to
 // its peers and does what recovery-rules.ts decides, until it may open the stream or is the one to restore
-// it.
+// it. Before a restore it completes its view from the shards of all nodes (complete-view.ts).
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,18 +13,18 @@ import type { NodeId } from '../../base/core/ids.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import type { StoreKeys } from '../../storage/data-directory/node-keys.ts';
 import { startAloneMarker } from '../../storage/data-directory/rollback-evidence.ts';
-import { mayHoldShards } from '../../storage/disks/stored-disks.ts';
+import { mayHoldShards, storedDisks } from '../../storage/disks/stored-disks.ts';
 import { originOf } from '../../metadata/recovery/stream-succession.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT } from '../../metadata/subjects.ts';
 import { View } from '../../metadata/view/view.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
-import { systemFiles } from '../../base/platform/files.ts';
 import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
-import { BackupDirectory } from '../../objects/recovery/backup-directory.ts';
-import { verifyBackup, type VerifiedBackup } from '../../objects/recovery/backup-loader.ts';
+import { MaintenanceState } from '../../objects/maintenance/maintenance-state.ts';
+import { verifyBackup } from '../../objects/recovery/backup-loader.ts';
+import { completeView } from './complete-view.ts';
 import { StreamDiscarded } from './discard-stream.ts';
-import { describeShardMetadata } from './rebuild-text.ts';
+import { describeCompletion, describeShardMetadata } from './rebuild-text.ts';
 import {
   askReport,
   askStream,
@@ -38,6 +38,7 @@ import {
   readRecoveryRequest,
   recoveryDirectory,
   recoveryFile,
+  REPORT_FILE,
   writeRecoveryRequest,
   type RecoveryRequest,
 } from './recovery-request.ts';
@@ -48,7 +49,7 @@ import {
   type RecoveryStep,
   type StreamFacts,
 } from './recovery-rules.ts';
-import { markForRestoring, rebuildView, type RebuildSources } from './shard-metadata.ts';
+import { markForRestoring, rebuildView } from './shard-metadata.ts';
 import { truncatedStream } from './truncated-stream.ts';
 
 const LOOK_MS = 250;
@@ -57,7 +58,6 @@ const NOTICE_INTERVAL_MS = 10_000;
 const DISCARD_AFTER_MS = 4_000;
 /** A member that was slow to stop can bring the outdated stream back. */
 const DISCARDS_MAX = 3;
-const REPORT_FILE = 'rebuild-report.json';
 
 export interface FinishPlan extends OfferParts {
   /** Its nodes change when a peer passes on a newer layout. */
@@ -70,6 +70,8 @@ export interface FinishPlan extends OfferParts {
 export interface FinishedRecovery {
   /** The operator has named nodes that will not return. */
   readonly hasLostNodes: boolean;
+  /** The disks whose shards the restored metadata accounts for. They need not be held. */
+  readonly scannedDisks: readonly number[];
 }
 
 /**
@@ -84,16 +86,19 @@ export async function finishRecovery(
   if (request === undefined) return undefined;
   // The request may come from an archive, and a node that was lost then may have returned since.
   const without = runtime.clock.nowMs() < request.writtenMs + DAY_MS ? request.without : [];
-  await new Recovery(plan, { ...request, without }, runtime).run();
-  return { hasLostNodes: without.length > 0 };
+  const recovery = new Recovery(plan, { ...request, without }, runtime);
+  await recovery.run();
+  return { hasLostNodes: without.length > 0, scannedDisks: await recovery.settleDisks() };
 }
 
 class Recovery {
   readonly #plan: FinishPlan;
-  readonly #request: RecoveryRequest;
+  #request: RecoveryRequest;
   readonly #runtime: Runtime;
   #reports: readonly PeerReport[] = [];
   #hasRebuilt = false;
+  /** Set when the shards of this node have been compared with the best view, which follows `stream`. */
+  #scan: { readonly stream: string; readonly mayHaveOrphans: boolean } | undefined;
   #stable = { kind: '', sinceMs: 0 };
   readonly #notice = new RepeatedNotice(NOTICE_INTERVAL_MS);
 
@@ -107,22 +112,21 @@ class Recovery {
     const { clock, logger } = this.#runtime;
     const { connection, directory } = this.#plan;
     let offer = await this.#readOffer();
-    const stop = serveOffer(this.#plan, () => offer);
+    const stop = serveOffer(this.#plan, () => offer, this.#onSent);
     try {
       while (!connection.nats.isClosed()) {
         const step = this.#whenStable(await this.#nextStep(offer));
-        if (step.kind === 'join' || step.kind === 'restore') {
-          await (step.kind === 'join' ? this.#join() : this.#restore(offer));
-          return;
-        }
+        if (step.kind === 'join') return await this.#join();
         if ('reason' in step) {
           await this.#tell(step.reason);
           if (step.kind === 'discard-stream') await this.#discardStream(step.reason);
           await clock.sleep(LOOK_MS);
           continue;
         }
-        if (step.kind === 'rebuild') await this.#rebuild(step.stream);
-        else logger.warn('moved the damaged view aside', { aside: await moveAside(directory.view, clock) });
+        if (step.kind === 'discard-view')
+          logger.warn('moved the damaged view aside', { aside: await moveAside(directory.view, clock) });
+        else if (step.kind === 'rebuild') await this.#tryWithPeers(() => this.#rebuild(step.stream));
+        else if (await this.#tryWithPeers(() => this.#restore(offer))) return;
         offer = await this.#readOffer();
       }
       throw new PredastoreError('store-closed', 'the node is closing');
@@ -130,6 +134,26 @@ class Recovery {
       stop();
     }
   }
+
+  /** Returns the disks that need no hold. The orphan collector keeps their unused shards instead. */
+  async settleDisks(): Promise<readonly number[]> {
+    const { directory } = this.#plan;
+    if (this.#scan === undefined) return [];
+    const state = await MaintenanceState.open(directory.maintenanceFile, this.#runtime.logger);
+    if (this.#scan.mayHaveOrphans && state.notes.stream === '')
+      await state.update({ stream: this.#scan.stream });
+    return (await storedDisks(directory)).flatMap(({ id, problem }) => (problem === undefined ? id : []));
+  }
+
+  /** If no node has a view, the records go into a rebuild, whose guesses the operator has to check. */
+  readonly #onSent = (file: string): void => {
+    const [newest] = this.#reports
+      .filter(({ applied }) => applied > 0)
+      .map(({ stream }) => stream)
+      .sort()
+      .reverse();
+    if (file === 'records' && newest !== undefined) this.#scan = { stream: newest, mayHaveOrphans: true };
+  };
 
   /** Delays the steps that take the stream for final. */
   #whenStable(step: RecoveryStep): RecoveryStep {
@@ -144,7 +168,7 @@ class Recovery {
 
   async #readOffer(): Promise<Offer> {
     const { directory } = this.#plan;
-    const { isDamaged, isRebuild, completesUploads, backup } = this.#request;
+    const { isDamaged, isRebuild, completesUploads, backup, described, foreignUntilMs } = this.#request;
     const view = await View.open({
       ...this.#runtime,
       logger: this.#runtime.logger,
@@ -155,6 +179,8 @@ class Recovery {
         ...originOf(view),
         ...(view.appliedMs !== undefined && { appliedMs: view.appliedMs }),
         ...{ completesUploads, ...(backup && { backup }) },
+        ...(described && { described }),
+        ...(foreignUntilMs !== undefined && { foreignUntilMs }),
         isRebuild: isRebuild || this.#hasRebuilt,
         holdsShards: await mayHoldShards(directory),
         hasRecords: existsSync(recoveryFile(directory, 'records')),
@@ -207,6 +233,7 @@ class Recovery {
         : instead('a rebuild needs the shard records of every node', recoverThere(ids));
     }
     if (step.kind !== 'discard-stream') return step;
+    if (step.isViewComplete) this.#request = { ...this.#request, isViewComplete: true };
     const members = natsNodes(this.#plan.config).map(({ id }) => id);
     if (members.length === 0)
       return instead(
@@ -235,38 +262,33 @@ class Recovery {
       await replaceFile(startAloneMarker(this.#plan.directory), '', PRIVATE_MODE);
   }
 
-  async #restore({ stream, applied }: Offer): Promise<void> {
+  async #restore({ stream, applied, isDamaged }: Offer): Promise<void> {
+    const { logger } = this.#runtime;
     const views = this.#reports.map(({ id, applied: change }) => ({ node: id, applied: change }));
-    this.#runtime.logger.warn('this node has the newest view, and restores the stream', {
-      stream,
-      applied,
-      views,
-    });
-    // The shard records of other nodes are not available here.
-    const copy = this.#reports.length === 1 ? await this.#backUpOutdatedMirror() : undefined;
-    await (copy ? this.#rebuildFrom({ copy, recordFiles: [] }) : markForRestoring(this.#plan.directory));
+    logger.warn('this node has the newest view, and restores the stream', { stream, applied, views });
+    if (isDamaged) logger.warn('the view is damaged, so later objects are not added from their shards');
+    else await this.#complete();
+    await markForRestoring(this.#plan.directory);
   }
 
-  /** A mirror that had fallen behind is as good as a backup of its time. Undefined for any other view. */
-  async #backUpOutdatedMirror(): Promise<VerifiedBackup | undefined> {
-    const { directory, self } = this.#plan;
-    const mirror = this.#request.outdatedMirror;
-    if (mirror === undefined) return undefined;
-    const view = await View.open({
-      ...this.#runtime,
-      logger: this.#runtime.logger,
-      directory: directory.view,
-    });
-    const snapshot = view.snapshot();
-    try {
-      if (view.stream !== mirror.stream || view.position.applied !== mirror.applied) return undefined;
-      const job = { snapshot, node: self, takenMs: mirror.writtenMs, pace: () => Promise.resolve() };
-      const { path } = await new BackupDirectory(recoveryDirectory(directory), systemFiles).add(job);
-      return await verifyBackup(path);
-    } finally {
-      snapshot.close();
-      await view.close();
-    }
+  async #complete(): Promise<void> {
+    const { directory, self, keys } = this.#plan;
+    const report = await completeView(
+      {
+        ...{ node: { id: self, directory }, keys, completesUploads: this.#completesUploads },
+        recordFiles: () => this.#obtainRecords(),
+        foreignUntilMs: Math.max(...this.#reports.map(({ foreignUntilMs = 0 }) => foreignUntilMs)),
+        isViewComplete: this.#request.isViewComplete === true,
+        publish: (made) =>
+          this.#publish('the view was completed from the shards', made, describeCompletion(made)),
+      },
+      this.#runtime,
+    );
+    if (report) this.#scan = { stream: report.later.stream, mayHaveOrphans: report.later.hasOrphans };
+  }
+
+  get #completesUploads(): boolean {
+    return this.#reports.some(({ completesUploads }) => completesUploads === true);
   }
 
   async #discardStream(reason: string): Promise<never> {
@@ -279,40 +301,51 @@ class Recovery {
     throw new StreamDiscarded(reason);
   }
 
-  async #rebuild(facts: StreamFacts | undefined): Promise<void> {
-    const { connection, self } = this.#plan;
+  /** False if the work has to be repeated. */
+  async #tryWithPeers(work: () => Promise<void>): Promise<boolean> {
     const { clock, logger } = this.#runtime;
+    try {
+      await work();
+      return true;
+    } catch (error) {
+      if (!['peer-unreachable', 'metadata-unavailable'].includes(errorCodeOf(error))) throw error;
+      logger.warn('a node or the stream stopped sending: the recovery repeats its step', {
+        reason: messageOf(error),
+      });
+      await clock.sleep(LOOK_MS);
+      return false;
+    }
+  }
+
+  async #rebuild(facts: StreamFacts | undefined): Promise<void> {
+    const { connection, directory, self, keys } = this.#plan;
     await this.#tell('no node has a view, so this node rebuilds the metadata');
     const rank = ({ backup }: PeerReport): number => Number(backup?.isChosen === true);
     const [holder] = this.#reports
       .filter(({ backup }) => backup !== undefined)
       .toSorted((a, b) => rank(b) - rank(a) || (b.backup?.takenMs ?? 0) - (a.backup?.takenMs ?? 0));
-    try {
-      const copy = holder && (await verifyBackup(await this.#obtain(holder.id, 'backup')));
-      const recordFiles: string[] = [];
-      for (const { id } of this.#reports)
-        if (id !== self) recordFiles.push(await this.#obtain(id, 'records'));
-      const stream = facts && truncatedStream(connection, facts, this.#runtime);
-      await this.#rebuildFrom({ copy, recordFiles, stream });
-    } catch (error) {
-      if (!['peer-unreachable', 'metadata-unavailable'].includes(errorCodeOf(error))) throw error;
-      logger.warn('a node or the stream stopped sending: the rebuild starts again', {
-        reason: messageOf(error),
-      });
-      await clock.sleep(LOOK_MS);
-    }
+    const target = { id: self, directory };
+    const report = await rebuildView({
+      ...{ nodes: [target], target, keys, completesUploads: this.#completesUploads, applies: true },
+      copy: holder && (await verifyBackup(await this.#obtain(holder.id, 'backup'))),
+      recordFiles: await this.#obtainRecords(),
+      stream: facts && truncatedStream(connection, facts, this.#runtime),
+    });
+    this.#hasRebuilt = true;
+    await this.#publish('the metadata was rebuilt', report, describeShardMetadata(report));
   }
 
-  async #rebuildFrom(sources: Pick<RebuildSources, 'copy' | 'recordFiles' | 'stream'>): Promise<void> {
-    const { directory, self, keys } = this.#plan;
-    const target = { id: self, directory };
-    const completesUploads = this.#reports.some((report) => report.completesUploads === true);
-    const plan = { nodes: [target], target, keys, completesUploads, applies: true };
-    const report = await rebuildView({ ...sources, ...plan });
-    this.#hasRebuilt = true;
-    const file = join(directory.path, REPORT_FILE);
+  async #publish(event: string, report: object, text: string): Promise<void> {
+    const file = join(this.#plan.directory.path, REPORT_FILE);
     await replaceFile(file, `${JSON.stringify(report, undefined, 2)}\n`, PRIVATE_MODE);
-    this.#runtime.logger.warn('the metadata was rebuilt', { report: describeShardMetadata(report), file });
+    this.#runtime.logger.warn(event, { report: text, file });
+  }
+
+  async #obtainRecords(): Promise<readonly string[]> {
+    const files: string[] = [];
+    for (const { id, hasRecords } of this.#reports)
+      if (id !== this.#plan.self && hasRecords === true) files.push(await this.#obtain(id, 'records'));
+    return files;
   }
 
   async #obtain(from: NodeId, file: 'backup' | 'records'): Promise<string> {

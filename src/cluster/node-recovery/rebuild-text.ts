@@ -1,11 +1,41 @@
-// Describes metadata backups, and the result of a rebuild from backups and shards, for the operator.
+// Describes metadata backups, and what a recovery has taken from backups and shards, for the operator.
 
 import type { BackupFile } from '../../objects/recovery/backup-directory.ts';
 import type { BackupRestoreReport, ReplayReport } from '../../objects/recovery/metadata-rebuild.ts';
 import type { NamedKeys } from '../../objects/recovery/name-list.ts';
+import type { CompletionReport } from './complete-view.ts';
 import type { ShardMetadataReport } from './shard-metadata.ts';
 
 export function describeShardMetadata(report: ShardMetadataReport): string {
+  return [
+    ...describeShards(report),
+    ...(report.copied === undefined ? [] : describeCopied(report.copied)),
+    ...report.refusedCopies.map(({ path, reason }) => `Passed over: ${path}: ${reason}`),
+    ...(report.copied === undefined ? LOST_WITHOUT_COPY : LOST_WITH_COPY),
+    ...UNLESS_IN_COPY,
+    ...(report.pausesMoves === true ? [MOVES_PAUSED] : []),
+    ...(report.replayed === undefined ? [] : describeReplayed(report.replayed)),
+  ].join('\n');
+}
+
+export function describeCompletion(report: CompletionReport): string {
+  const { applied, appliedMs, added, open, overwritten, leftOut, relocated } = report.later;
+  return [
+    `The view goes to change ${applied} of ${new Date(appliedMs).toISOString()}. Added to it from`,
+    ...describeShards({ ...report, partialNodes: [] }),
+    ...report.partialNodes.map((id) => `A disk of node ${id} was not read.`),
+    ...describeLists([
+      [added, 'keys got an object or a version from the shards'],
+      [overwritten, 'of them had an object in the view, which the later write replaces'],
+      [open, 'uploads got parts and are open, though they may have been completed: complete or abort each'],
+      [leftOut, 'keys have a write that is left out, because it failed, or was replaced or deleted'],
+    ]),
+    ...(relocated > 0 ? [`${relocated} records now name the places to which their shards had moved.`] : []),
+    ...(report.pausesMoves === true ? [MOVES_PAUSED] : []),
+  ].join('\n');
+}
+
+function describeShards(report: Omit<ShardMetadataReport, 'refusedCopies'>): readonly string[] {
   const { nodes, shards, buckets, objects, versions, uploads, parts } = report;
   const left: readonly (readonly [number, string])[] = [
     [report.replaced, 'writes were replaced by later ones'],
@@ -42,13 +72,7 @@ export function describeShardMetadata(report: ShardMetadataReport): string {
         'keys have several readable writes; the newest counts, though it may never have been committed: check them',
       ],
     ]),
-    ...(report.copied === undefined ? [] : describeCopied(report.copied)),
-    ...report.refusedCopies.map(({ path, reason }) => `Passed over: ${path}: ${reason}`),
-    ...(report.copied === undefined ? LOST_WITHOUT_COPY : LOST_WITH_COPY),
-    ...UNLESS_IN_COPY,
-    ...(report.pausesMoves === true ? [MOVES_PAUSED] : []),
-    ...(report.replayed === undefined ? [] : describeReplayed(report.replayed)),
-  ].join('\n');
+  ];
 }
 
 function describeReplayed({ isOutdated, changes, uncommitted }: ReplayReport): readonly string[] {
@@ -126,7 +150,7 @@ function describeLists(lists: readonly (readonly [NamedKeys, string])[]): readon
     .flatMap(([{ count, names }, what]) => [
       `${count} ${what}:`,
       ...names.slice(0, NAMES_SHOWN).map((name) => `  ${name}`),
-      ...(count > NAMES_SHOWN ? ['  … (--json names up to 1000)'] : []),
+      ...(count > NAMES_SHOWN ? ['  … (the JSON report names up to 1000)'] : []),
     ]);
 }
 

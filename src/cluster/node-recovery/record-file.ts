@@ -2,6 +2,7 @@
 //
 // The format is gzipped JSON lines: `{ "v": 1, "node": 2 }`, then `{ "write", "index", "seal" }` for each
 // shard, then `{ "shards": <count> }`. The first line also has `"partial": true` if a disk was not read.
+// A shard has `"known": true` if the view of the node knows its write.
 //
 // Invariants:
 //   1. A truncated or malformed file is rejected as a whole, because the rebuild would treat the missing
@@ -27,9 +28,10 @@ export async function writeRecordFile(
   let count = 0;
   async function* lines(): AsyncGenerator<string> {
     yield `${JSON.stringify({ v: 1, node, ...(isPartial && { partial: true }) })}\n`;
-    for await (const { write, index, seal } of shards) {
+    for await (const { write, index, seal, isKnown } of shards) {
       count += 1;
-      yield `${JSON.stringify({ write, index, seal: Buffer.from(seal).toString('utf8') })}\n`;
+      const line = { write, index, seal: Buffer.from(seal).toString('utf8') };
+      yield `${JSON.stringify(isKnown === true ? { ...line, known: true } : line)}\n`;
     }
     yield `${JSON.stringify({ shards: count })}\n`;
   }
@@ -68,11 +70,12 @@ export async function readRecordFile(path: string, handlers: RecordFileHandlers)
   if (!isWhole) throw new PredastoreError('invalid-config', `${path} was cut off: export it again`);
 }
 
-function shardOf(node: NodeId, { write, index, seal }: Readonly<Record<string, unknown>>): FoundShard {
+function shardOf(node: NodeId, { write, index, seal, known }: Readonly<Record<string, unknown>>): FoundShard {
   return {
     node,
     write: parseWriteId(String(write)),
     index: Number(index),
     seal: Buffer.from(String(seal), 'utf8'),
+    ...(known === true && { isKnown: true }),
   };
 }

@@ -24,7 +24,7 @@ import { decodeSuccession, decodeTruncation } from '../../metadata/records/recor
 import { answerPeers, askPeer } from '../../metadata/recovery/peer-views.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../../metadata/subjects.ts';
 import { PRIVATE_MODE } from '../../base/platform/atomic-file.ts';
-import { backupFields, recoveryFile } from './recovery-request.ts';
+import { backupFields, positionFields, recoveryFile } from './recovery-request.ts';
 import { RECOVERING, type NodeReport, type StreamFacts } from './recovery-rules.ts';
 
 const CHUNK_TIMEOUT_MS = 20_000;
@@ -42,7 +42,7 @@ const offerFields = fields(
     /** It has exported the records of its shards. */
     hasRecords: flag,
   },
-  { backup: backupFields, appliedMs: count },
+  { backup: backupFields, appliedMs: count, described: positionFields, foreignUntilMs: count },
 );
 
 type SharedFile = 'backup' | 'records';
@@ -67,14 +67,19 @@ const OFFER = new PeerEndpoint({
 });
 const FILES = new PeerEndpoint({ ...RECOVER, reply: rawBytes, timeoutMs: CHUNK_TIMEOUT_MS });
 
-/** Answers until the returned function is called. */
-export function serveOffer({ connection, self, directory }: OfferParts, offer: () => Offer): () => void {
+/** Answers until the returned function is called. `onSent`: a peer has fetched a file to its end. */
+export function serveOffer(
+  { connection, self, directory }: OfferParts,
+  offer: () => Offer,
+  onSent: (file: SharedFile) => void,
+): () => void {
   const answer = async (request: string): Promise<Buffer> => {
     if (request === '') return Buffer.from(JSON.stringify(offer()));
     const { file, offset } = checked(chunkFields, JSON.parse(request), 'request');
     const handle = await open(recoveryFile(directory, file));
     try {
       const { buffer, bytesRead } = await handle.read(Buffer.alloc(VIEW_CHUNK_BYTES), { position: offset });
+      if (bytesRead === 0) onSent(file);
       return buffer.subarray(0, bytesRead);
     } finally {
       await handle.close();

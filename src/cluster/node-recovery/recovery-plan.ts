@@ -5,7 +5,7 @@
 //   1. Every refusal comes before the first change.
 //   2. Nothing is deleted. An interrupted recovery is planned again from what it has left.
 
-import { createWriteStream, existsSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { copyFile, open, rename, rm } from 'node:fs/promises';
 import { storageNodes } from '../../contracts/config/config.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
@@ -17,12 +17,10 @@ import {
 } from '../../storage/data-directory/data-directory.ts';
 import { persistKeyChoice } from '../../storage/data-directory/node-keys.ts';
 import { notedPeers } from '../../storage/data-directory/rollback-evidence.ts';
-import { PRIVATE_MODE } from '../../base/platform/atomic-file.ts';
 import type { VerifiedBackup } from '../../objects/recovery/backup-loader.ts';
 import { discardStream, holdsStream } from './discard-stream.ts';
-import { writeRecordFile } from './record-file.ts';
 import { recoveryFile, writeRecoveryRequest, type RecoveryRequest } from './recovery-request.ts';
-import { lacksDisk, nodesNamedByShards, shardsOf, type StoppedNode } from './shard-metadata.ts';
+import { nodesNamedByShards, type StoppedNode } from './shard-metadata.ts';
 import { bestBackup, namedBackups } from './survey-backups.ts';
 import {
   assumedLayout,
@@ -34,6 +32,7 @@ import {
 } from './survey-directory.ts';
 import { surveyDisks, surveyIndexes, type SurveyedDisks } from './survey-disks.ts';
 import { configOf, surveyPeers, type SurveyedPeers } from './survey-peers.ts';
+import { exportShards, surveyShards } from './survey-shards.ts';
 import { surveyView, type SurveyedView } from './survey-view.ts';
 import { refusal, type Step, type Survey } from './survey.ts';
 
@@ -101,12 +100,15 @@ async function planMetadata(
     if (isAlone && local === undefined) await requireNoOtherNodes(survey, stopped);
     planRebuild(survey, { disks, backup, isAlone });
   }
+  const isServed = answered.served !== undefined;
+  const shards = await surveyShards(survey, { node: stopped, disks, view, isServed });
+  if (!isServed && !isAlone) planExport(survey, disks, view);
   const isAwaited = (id: NodeId): boolean =>
     !survey.options.without.includes(id) && !answered.reports.some((report) => report.id === id);
   return {
     ...{ survey, peers, silent: peers.filter(isAwaited) },
     source: sourceOf(answered, view, isAlone),
-    request: requestOf(survey, { view, backup, hasPeers }),
+    request: { ...requestOf(survey, { view, backup, hasPeers }), ...shards },
     ...(needsRebuild && { forRebuild: { node: stopped, backup } }),
   };
 }
@@ -176,7 +178,6 @@ function requestOf(
     ...{ isPrepared: false, isRebuild, completesUploads, without, hasPeers, discards: 0 },
     writtenMs: Math.floor(runtime.clock.nowMs()),
     isDamaged: view.isDamaged,
-    ...(view.outdatedMirror && { outdatedMirror: view.outdatedMirror }),
     ...(backup && { backup: { takenMs: backup.summary.takenMs, isChosen } }),
   };
 }
@@ -185,7 +186,7 @@ function planRebuild(
   survey: Survey,
   { disks, backup, isAlone }: { disks: SurveyedDisks; backup: VerifiedBackup | undefined; isAlone: boolean },
 ): void {
-  const { directory, settings, keys, options, steps } = survey;
+  const { directory, options, steps } = survey;
   const hasDisk = disks.all.some(({ problem }) => problem === undefined);
   if (isAlone && !hasDisk && !holdsStream(directory))
     throw refusal(
@@ -200,22 +201,14 @@ function planRebuild(
       text: 'keep a copy of the backup for the rebuild',
       run: () => produce(recoveryFile(directory, 'backup'), (path) => copyFile(backup.path, path)),
     });
-  if (isAlone) return;
-  const node = { id: settings.node.id, directory, disks: disks.all };
-  const exportTo = async (path: string): Promise<unknown> => {
-    const shards = shardsOf(node, keys, (bytes) =>
-      survey.runtime.logger.warn('a sidecar is damaged', { bytes }),
-    );
-    return writeRecordFile(
-      node.id,
-      shards,
-      createWriteStream(path, { mode: PRIVATE_MODE }),
-      await lacksDisk(node),
-    );
-  };
+}
+
+function planExport(survey: Survey, { all }: SurveyedDisks, view: SurveyedView): void {
+  const { directory, settings, steps } = survey;
+  const node = { id: settings.node.id, directory, disks: all };
   steps.push({
-    text: 'export the records beside the shards, in case no node has a view',
-    run: () => produce(recoveryFile(directory, 'records'), exportTo),
+    text: 'export the records beside the shards, in case another node restores the metadata',
+    run: () => produce(recoveryFile(directory, 'records'), (path) => exportShards(survey, node, view, path)),
   });
 }
 

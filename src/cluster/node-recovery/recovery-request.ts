@@ -14,6 +14,7 @@ import { systemFiles } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 
 export const backupFields = fields({ takenMs: count, isChosen: flag }, {});
+export const positionFields = fields({ stream: text, applied: count }, {});
 
 const requestFields = fields(
   {
@@ -35,13 +36,19 @@ const requestFields = fields(
   {
     /** Describes the file `backup`. */
     backup: backupFields,
-    /** The view is that of a mirror which had fallen behind, so the shards may have later writes. */
-    outdatedMirror: fields({ stream: text, applied: count, writtenMs: count }, {}),
+    /** The furthest position that a disk which is not held has seen. */
+    described: positionFields,
+    /** The disks have writes from before this time that the view has forgotten, or never knew. */
+    foreignUntilMs: count,
+    /** The start has discarded an intact stream that ended with the best view. */
+    isViewComplete: flag,
   },
 );
 
 export type RecoveryRequest = Omit<TypeOf<typeof requestFields>, 'v'>;
 
+/** In the data directory. It says what the last recovery has taken from the shards. */
+export const REPORT_FILE = 'rebuild-report.json';
 const FILES = { request: 'request.json', backup: 'backup.copy', records: 'shards.records.gz' } as const;
 
 export function recoveryDirectory({ path }: DataDirectory): string {

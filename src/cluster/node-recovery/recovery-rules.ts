@@ -6,7 +6,8 @@
 //   2. Nothing is restored, rebuilt or moved aside while a node is silent, unless the operator has excused
 //      it.
 //   3. A view with changes that the chosen source lacks is given up only by the operator.
-//   4. A backup and the shards are used only if no node has a view.
+//   4. A backup is used only if no node has a view.
+//   5. Only a restore adds what the shards prove, so a stream is given up if the disks have more than it.
 
 import type { NodeId } from '../../base/core/ids.ts';
 
@@ -25,6 +26,9 @@ export interface NodeReport {
   readonly isRestored?: boolean;
   /** It was recovered with --rebuild. */
   readonly isRebuild?: boolean;
+  /** See `RecoveryRequest`. */
+  readonly described?: { readonly stream: string; readonly applied: number } | undefined;
+  readonly foreignUntilMs?: number | undefined;
 }
 
 export interface StreamFacts {
@@ -51,7 +55,9 @@ export interface RecoveryFacts {
 export type RecoveryStep =
   /** The stream is right, and the node starts as usual. */
   | { readonly kind: 'join' }
-  | { readonly kind: 'wait' | 'discard-stream'; readonly reason: string }
+  | { readonly kind: 'wait'; readonly reason: string }
+  /** `isViewComplete`: a view has every change that was committed to the stream. */
+  | { readonly kind: 'discard-stream'; readonly reason: string; readonly isViewComplete?: true }
   /** The view of this node is damaged, and another node has an intact one. */
   | { readonly kind: 'discard-view' }
   | { readonly kind: 'restore' }
@@ -87,7 +93,28 @@ export function nextRecoveryStep({ self, reports, silent, stream }: RecoveryFact
   }
   if (views.length === 0)
     return stream === undefined ? chooseRebuilder(self, reports) : judgeAlone(self, stream, reports);
-  return reasonToRefuse(views, stream) ?? chooseSource(self, views, stream);
+  const step = reasonToRefuse(views, stream) ?? chooseSource(self, views, stream);
+  return (step.kind === 'join' && stream !== undefined && judgeDisks(stream, reports)) || step;
+}
+
+/** For a stream that agrees with the views. Undefined if the disks have nothing that it lacks. */
+function judgeDisks(stream: StreamFacts, reports: readonly NodeReport[]): RecoveryStep | undefined {
+  const { created, lastSequence } = stream;
+  const intact = reports.filter((node) => follows(node, stream) && !node.isDamaged);
+  if (!intact.some(({ applied }) => applied >= Math.max(1, stream.truncatedTo))) return undefined;
+  const ahead = reports.filter(({ described: seen }) =>
+    seen?.stream === created ? seen.applied > lastSequence : (seen?.stream ?? '') > created,
+  );
+  if (ahead.length > 0)
+    return {
+      kind: 'discard-stream',
+      reason: `a disk of ${namesOf(ahead)} has seen changes that the stream lacks`,
+    };
+  // A view of an earlier stream shows that the restore has taken place.
+  const foreign = reports.filter((node) => node.foreignUntilMs !== undefined && node.stream === created);
+  if (foreign.length === 0 || !intact.some(({ applied }) => applied === lastSequence)) return undefined;
+  const reason = `${namesOf(foreign)} has shards of objects that the stream lacks`;
+  return { kind: 'discard-stream', reason, isViewComplete: true };
 }
 
 function chooseSource(

@@ -67,7 +67,7 @@ export interface RebuildSources extends Omit<ShardMetadataPlan, 'fromCopies'> {
   readonly working?: string;
 }
 
-export interface ShardMetadataReport extends RebuildReport {
+export interface ScanReport {
   /** The nodes whose shards were scanned. */
   readonly nodes: readonly NodeId[];
   /** The scanned nodes that had an unreadable disk. A shard that they lack may still exist. */
@@ -77,6 +77,9 @@ export interface ShardMetadataReport extends RebuildReport {
   readonly unreadableSeals: number;
   /** Bytes of sidecars in which no record can be read. */
   readonly damagedBytes: number;
+}
+
+export interface ShardMetadataReport extends RebuildReport, ScanReport {
   /** Present if the rebuilt metadata pauses the moves between storage classes. */
   readonly pausesMoves?: true;
   /** Backups that were rejected, newest first. */
@@ -160,9 +163,7 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
     const nodes = new Set(gathered.nodes.filter((id) => !gathered.partialNodes.includes(id)));
     const { completesUploads, copy, stream } = plan;
     const wasFinalized = await hasDescription(plan.nodes);
-    const found = layoutOf(plan);
-    const now = new Date(systemClock.nowMs()).toISOString();
-    const layout = found?.storageClasses && withRebuildPause(found, now);
+    const layout = pausedLayout(layoutOf(plan));
     const report = await rebuildMetadata({
       seals,
       view,
@@ -186,6 +187,11 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
     await seals.close();
     await rm(working, { recursive: true, force: true });
   }
+}
+
+/** Undefined if the cluster has no storage classes, between which data could move. */
+export function pausedLayout(layout: ClusterRecord | undefined): ClusterRecord | undefined {
+  return layout?.storageClasses && withRebuildPause(layout, new Date(systemClock.nowMs()).toISOString());
 }
 
 /** A dry run may precede the repair of the node's copy, and writes no layout. */
@@ -242,7 +248,11 @@ export async function copiesOf(nodes: readonly StoppedNode[]): Promise<readonly 
   return found.sort((a, b) => b.takenMs - a.takenMs || b.applied - a.applied);
 }
 
-async function gather({ nodes, recordFiles, keys }: RebuildSources, seals: EmbeddedRecordTable) {
+/** Fills `seals` from the disks of the local nodes and from the files of the others. */
+export async function gather(
+  { nodes, recordFiles, keys }: Pick<RebuildSources, 'nodes' | 'recordFiles' | 'keys'>,
+  seals: EmbeddedRecordTable,
+): Promise<ScanReport> {
   const found = { nodes: nodes.map(({ id }) => id), shards: 0, unreadableSeals: 0, damagedBytes: 0 };
   const add = (shard: FoundShard): void => {
     found.shards += 1;

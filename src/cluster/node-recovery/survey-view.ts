@@ -4,29 +4,28 @@
 // while another node serves.
 
 import { existsSync } from 'node:fs';
-import { rename, rm } from 'node:fs/promises';
+import { copyFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
-import type { DiskDescription } from '../disks/history/disk-description.ts';
+import { MIRROR_FILE } from '../disks/mirror/mirror-format.ts';
 import { inspectMirror, restoreMirror, type MirrorSummary } from '../disks/mirror/restore-mirror.ts';
 import { systemFiles } from '../../base/platform/files.ts';
-import type { RecoveryRequest } from './recovery-request.ts';
 import type { StreamFacts } from './recovery-rules.ts';
 import type { SurveyedDisks } from './survey-disks.ts';
 import type { FoundView, Survey } from './survey.ts';
 
-export interface SurveyedView extends Pick<RecoveryRequest, 'outdatedMirror'> {
+export interface SurveyedView {
   readonly source: 'view' | 'mirror' | undefined;
   readonly isDamaged: boolean;
+  /** The view has the history of a held disk, because it was restored from the mirror of that disk. */
+  readonly isOfHeldDisk?: boolean;
 }
 
 interface FoundMirror extends MirrorSummary {
   readonly path: string;
   /** The node has served without the changes of this mirror. */
   readonly isHeld: boolean;
-  /** The node has made later changes while this mirror was not current. */
-  readonly isOutdated: boolean;
 }
 
 const NONE = { source: undefined, isDamaged: false } as const;
@@ -43,22 +42,13 @@ export async function surveyView(
   const { rebuilds, replacesView } = survey.options;
   const mirror = rebuilds || (replacesView && !isAlone) ? undefined : await bestMirror(survey, disks);
   const chosen = chooseLocally(survey, view, mirror);
-  if (mirror?.isOutdated !== true) return chosen;
   // An earlier run may have restored the view from this mirror.
-  const isOfMirror = chosen.source === 'mirror' || isAt(view, mirror);
-  return isOfMirror ? { ...chosen, ...planAddition(survey, mirror) } : chosen;
+  const isOfHeldDisk = mirror?.isHeld === true && (chosen.source === 'mirror' || isAt(view, mirror));
+  return { ...chosen, isOfHeldDisk };
 }
 
 function isAt(view: FoundView | undefined, { stream, applied }: MirrorSummary): boolean {
   return view?.stream === stream && view.applied === applied;
-}
-
-function planAddition({ losses }: Survey, mirror: FoundMirror): Pick<SurveyedView, 'outdatedMirror'> {
-  losses.push(
-    'what a rebuild loses of the later changes, because the mirror had fallen behind. A single machine adds later objects from their shards when it starts, and writes rebuild-report.json',
-  );
-  const { stream, applied, writtenMs } = mirror;
-  return { outdatedMirror: { stream, applied, writtenMs: Math.floor(writtenMs) } };
 }
 
 function chooseLocally(
@@ -75,10 +65,8 @@ function chooseLocally(
     if (view !== undefined) planAside(survey);
     return NONE;
   }
-  if (mirror !== undefined && (mirror.isHeld || mirror.stream !== view.stream))
-    survey.losses.push(
-      `the mirror on ${mirror.path} is of another history, and is not used. A single machine uses it with --replace-view`,
-    );
+  if (mirror !== undefined && (mirror.isHeld || mirror.stream !== view.stream) && !isAt(view, mirror))
+    planUnusedMirror(survey, mirror);
   if (view.damage !== undefined)
     survey.losses.push(
       'the corrupt records of the view, unless another node has an intact one that goes as far. --rebuild uses a backup and the shards instead',
@@ -131,19 +119,22 @@ async function bestMirror(
     });
     if (mirror === undefined) continue;
     found.push(
-      `a metadata mirror on disk ${id} up to change ${mirror.applied} of the stream of ${mirror.stream}`,
+      `a metadata mirror on disk ${id} up to change ${mirror.applied} of the stream of ${mirror.stream}${flawsOf(mirror, descriptions)}`,
     );
     const isHeld = descriptions.some(({ disk, held }) => disk === id && held !== undefined);
-    const isOutdated = !isHeld && descriptions.some((description) => showsOutdated(description, id, mirror));
-    if (best === undefined || isBetter(mirror, best)) best = { ...mirror, path, isHeld, isOutdated };
+    if (best === undefined || isBetter(mirror, best)) best = { ...mirror, path, isHeld };
   }
   return best;
 }
 
-function showsOutdated(description: DiskDescription, disk: number, mirror: MirrorSummary): boolean {
-  const { stream, position, currentMirrors } = description;
-  const isLater = stream === mirror.stream ? position > mirror.applied : stream > mirror.stream;
-  return isLater && currentMirrors?.includes(disk) === false;
+function flawsOf(mirror: MirrorSummary, descriptions: SurveyedDisks['descriptions']): string {
+  const { stream, applied, unreadBytes } = mirror;
+  const seen = Math.max(...descriptions.flatMap((one) => (one.stream === stream ? one.position : [])));
+  const flaws = [
+    ...(unreadBytes > 0 ? [`damaged or cut off: its last ${unreadBytes} bytes cannot be read`] : []),
+    ...(seen > applied ? [`the disks have seen change ${seen}`] : []),
+  ];
+  return flaws.length === 0 ? '' : ` (${flaws.join('; ')})`;
 }
 
 /** The name of a rebuilt view sorts after that of its stream, so no mirror undoes a rebuild. */
@@ -152,10 +143,21 @@ function isBetter(mirror: MirrorSummary, other: Pick<FoundView, 'stream' | 'appl
   return mirror.applied > other.applied || (mirror.applied === other.applied && other.damage !== undefined);
 }
 
+/** The node writes a new mirror once the hold of the disk has ended. */
+function planUnusedMirror({ losses, steps }: Survey, mirror: FoundMirror): void {
+  losses.push(
+    `the renames, deletions, snapshots and settings that only the mirror on ${mirror.path} has, because it is of another history. A single machine uses it instead of the view with --replace-view`,
+  );
+  if (!mirror.isHeld) return;
+  const file = join(mirror.path, MIRROR_FILE);
+  const aside = `${file}.aside-${mirror.applied}`;
+  steps.push({ text: `keep a copy of that mirror as ${aside}`, run: () => copyFile(file, aside) });
+}
+
 function planMirror(survey: Survey, mirror: FoundMirror): void {
   const { directory, keys, runtime } = survey;
   survey.losses.push(
-    `the changes after ${new Date(mirror.writtenMs).toISOString()}, unless the stream or another node has them`,
+    `the changes after ${new Date(mirror.writtenMs).toISOString()} other than uploads and appends, unless the stream or another node has them. Multipart uploads that were completed since then are open again, unless you add --complete-uploads`,
   );
   const run = async (): Promise<void> => {
     const made = join(directory.metadata, 'view.from-mirror');

@@ -25,6 +25,8 @@ export interface MaintenanceContext extends Pick<Runtime, 'clock' | 'logger' | '
     /** Whether a scan of the store sees every disk. */
     areAllReadable(): boolean;
   };
+  /** Reads the metadata mirrors of this node, and returns how many are damaged. Default: it has none. */
+  readonly scrubMirrors?: ((signal: AbortSignal) => Promise<number>) | undefined;
   /** Used to rebuild shards: it reads from every node and writes to this one. */
   readonly objects: BlobContext;
   /** The current ring, which determines where each shard belongs. */

@@ -1,5 +1,5 @@
 // Reads every shard of this node once in each period and authenticates every fragment. Each pass also
-// verifies the metadata view.
+// verifies the metadata view and its mirrors.
 //
 // Scrubbing detects silent corruption in rarely read data while enough intact shards remain to repair it.
 //
@@ -73,7 +73,10 @@ export class Scrub {
       'predastore_scrub_bytes_total',
       'Bytes of shards read and authenticated by scrubbing',
     );
-    this.#damaged = metrics.counter('predastore_scrub_damaged_total', 'Shards that scrubbing found damaged');
+    this.#damaged = metrics.counter(
+      'predastore_scrub_damaged_total',
+      'Shards and metadata mirrors that scrubbing found damaged',
+    );
     this.#completed = metrics.gauge(
       'predastore_scrub_completed_seconds',
       'When the last pass of scrubbing ended, in seconds since 1970; 0 before the first',
@@ -111,6 +114,9 @@ export class Scrub {
       if (this.#note.after === '') {
         this.#note = { ...this.#note, startedMs: clock.nowMs(), shards: 0, damaged: 0 };
         await metadata.scrubView({ isRoutine: !this.#isExpedited });
+        const damaged = (await this.#context.scrubMirrors?.(this.#stopping)) ?? 0;
+        this.#damaged.add(damaged);
+        this.#note = { ...this.#note, damaged };
       }
       let keys = await this.#nextKeys();
       while (keys.length > 0 && !this.#stopping.aborted) {

@@ -30,6 +30,7 @@ export interface MaintenanceParts {
   readonly metadata: MetadataPlane;
   readonly store: ShardStore;
   readonly heldDisks: NonNullable<MaintenanceContext['heldDisks']>;
+  readonly scrubMirrors?: MaintenanceContext['scrubMirrors'];
   readonly objects: BlobContext;
   readonly ring: MoveRing;
   /** What lifecycle rules end things through. */
@@ -45,6 +46,7 @@ export async function startMaintenance(parts: MaintenanceParts, runtime: Runtime
     metadata,
     store,
     heldDisks: parts.heldDisks,
+    scrubMirrors: parts.scrubMirrors,
     objects,
     ring,
     state: await MaintenanceState.open(parts.stateFile, logger),

@@ -32,7 +32,7 @@ import {
 import { withDeletionCancelled } from '../../metadata/tables/key-tables.ts';
 import { newestVersion } from '../../metadata/view/version-listing.ts';
 import type { View } from '../../metadata/view/view.ts';
-import type { FoundBlobs } from './found-blobs.ts';
+import type { FoundBlobs, ScannedNodes } from './found-blobs.ts';
 import { NameList } from './name-list.ts';
 import { SnapshotLoader } from './snapshot-loader.ts';
 import type { ViewFiller } from './view-filler.ts';
@@ -74,7 +74,7 @@ export interface CopyParts {
   readonly view: View;
   readonly filler: ViewFiller;
   readonly blobs: FoundBlobs;
-  readonly asked: ReadonlySet<NodeId>;
+  readonly asked: ScannedNodes;
 }
 
 /** Larger than the number of records that the view filler buffers. */

@@ -23,6 +23,8 @@ export interface FoundShard {
   readonly write: WriteId;
   readonly index: number;
   readonly seal: Uint8Array;
+  /** The view of that node names the write, or has queued it for reclaim. */
+  readonly isKnown?: boolean;
 }
 
 /** An embedded record, and the write that first stored its bytes. */
@@ -43,6 +45,7 @@ const NOTHING = Buffer.alloc(0);
 interface Waiting {
   readonly seals: Map<string, readonly [Buffer, Buffer]>;
   readonly shards: Buffer[];
+  readonly known: Buffer[];
   readonly reencodings: (readonly [Buffer, Buffer])[];
 }
 
@@ -51,16 +54,17 @@ export class EmbeddedRecordTable {
    *   seals   group ‖ write → sealed record
    *   groups  write → group
    *   shards  write ‖ index ‖ node → nothing
+   *   known   write → nothing
    *   reencodings  origin ‖ write → blob
    */
-  readonly #tables: ReturnType<typeof openRows<'seals' | 'groups' | 'shards' | 'reencodings'>>;
+  readonly #tables: ReturnType<typeof openRows<'seals' | 'groups' | 'shards' | 'known' | 'reencodings'>>;
   readonly #path: string;
-  #waiting: Waiting = { seals: new Map(), shards: [], reencodings: [] };
+  #waiting: Waiting = { seals: new Map(), shards: [], known: [], reencodings: [] };
 
   private constructor(path: string) {
     this.#path = path;
     // The next attempt discards whatever a crash leaves behind.
-    this.#tables = openRows(path, ['seals', 'groups', 'shards', 'reencodings'], { noSync: true });
+    this.#tables = openRows(path, ['seals', 'groups', 'shards', 'known', 'reencodings'], { noSync: true });
   }
 
   /** In a directory of its own, which `close` removes. */
@@ -70,11 +74,12 @@ export class EmbeddedRecordTable {
     return new EmbeddedRecordTable(join(directory, FILE));
   }
 
-  add({ node, write, index, seal }: FoundShard): AddOutcome {
+  add({ node, write, index, seal, isKnown }: FoundShard): AddOutcome {
     const tail = Buffer.alloc(INDEX_BYTES + 2);
     tail.writeUInt16BE(index, 0);
     tail.writeUInt16BE(node, INDEX_BYTES);
     this.#waiting.shards.push(Buffer.concat([writeIdBytes(write), tail]));
+    if (isKnown === true) this.#waiting.known.push(writeIdBytes(write));
     const outcome = this.#addSeal(write, seal);
     if (this.#waiting.shards.length >= BATCH_SHARDS) this.flush();
     return outcome;
@@ -99,14 +104,15 @@ export class EmbeddedRecordTable {
 
   /** Must be called before any query. */
   flush(): void {
-    const { seals, shards, reencodings } = this.#waiting;
-    this.#waiting = { seals: new Map(), shards: [], reencodings: [] };
+    const { seals, shards, known, reencodings } = this.#waiting;
+    this.#waiting = { seals: new Map(), shards: [], known: [], reencodings: [] };
     this.#tables.root.transactionSync(() => {
       for (const [key, seal] of seals.values()) {
         this.#tables.seals.putSync(key, seal);
         this.#tables.groups.putSync(key.subarray(GROUP_BYTES), key.subarray(0, GROUP_BYTES));
       }
       for (const shard of shards) this.#tables.shards.putSync(shard, NOTHING);
+      for (const write of known) this.#tables.known.putSync(write, NOTHING);
       for (const [key, blob] of reencodings) this.#tables.reencodings.putSync(key, blob);
     });
   }
@@ -150,6 +156,11 @@ export class EmbeddedRecordTable {
       if (seal !== undefined) return decodeEmbeddedRecord(seal);
     }
     return undefined;
+  }
+
+  /** Whether the view of a node that has a shard of this write knows it. */
+  isKnownElsewhere(write: WriteId): boolean {
+    return this.#tables.known.doesExist(writeIdBytes(write));
   }
 
   /** Which nodes have which shard of a write. */

@@ -17,12 +17,14 @@ interface WithBlobs {
   readonly blobs: readonly BlobRecord[];
 }
 
+export type ScannedNodes = Pick<ReadonlySet<NodeId>, 'has'>;
+
 export class FoundBlobs {
   readonly #seals: EmbeddedRecordTable;
-  readonly #asked: ReadonlySet<NodeId>;
+  readonly #asked: ScannedNodes;
 
   /** `asked` holds the nodes whose shards were scanned into `seals`. */
-  constructor(seals: EmbeddedRecordTable, asked: ReadonlySet<NodeId>) {
+  constructor(seals: EmbeddedRecordTable, asked: ScannedNodes) {
     this.#seals = seals;
     this.#asked = asked;
   }
@@ -30,6 +32,15 @@ export class FoundBlobs {
   /** Whether every blob may be readable. A node that was not scanned is assumed to have its shards. */
   isReadable({ blobs }: WithBlobs): boolean {
     return blobs.every((blob) => this.#hasEnough(this.#bestCopy(blob)));
+  }
+
+  /** Whether every blob is readable from the nodes that the record names. */
+  isInPlace({ blobs }: WithBlobs): boolean {
+    return blobs.every((blob) => {
+      const holders = this.#seals.holders(blob.write);
+      const absent = countedShards(blob).filter(({ node, index }) => !holders.get(index)?.includes(node));
+      return blob.nodes.length - absent.length >= blob.k;
+    });
   }
 
   /** Like `isReadable`. `gone` means that the scanned nodes have no shard of the record. */

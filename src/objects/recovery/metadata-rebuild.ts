@@ -27,8 +27,10 @@
 //
 // A truncated stream overrules both for the time that it covers (stream-replay.ts).
 //
+// A recovery that has a view starts from that, and restores only the writes that later-writes.ts selects.
+//
 // Invariants:
-//   R1. The rebuild writes only to a view that was empty.
+//   R1. The rebuild writes only to a view that was empty, or to a copy of the view that it starts from.
 //   R2. Everything that is not restored is counted in the report, by reason.
 //   R3. A guessed upload never replaces or hides a certain record, or another guess. It stays open instead.
 
@@ -73,21 +75,33 @@ import { assembledObject } from '../multipart/assembled-object.ts';
 import { checksumOfParts } from '../multipart/part-checksums.ts';
 import { reassemble } from './appended-objects.ts';
 import { BackupLoader, type VerifiedBackup } from './backup-loader.ts';
-import { FoundBlobs } from './found-blobs.ts';
+import { FoundBlobs, type ScannedNodes } from './found-blobs.ts';
 import { NameList, type NamedKeys } from './name-list.ts';
 import type { SnapshotsReport } from './snapshot-loader.ts';
 import { CLOCK_SLACK_MS, StreamReplay, type TruncatedStream } from './stream-replay.ts';
 import { ViewFiller } from './view-filler.ts';
 
+/** What a view that is not empty decides for the rebuild. */
+export interface BaseView {
+  /** Its position. */
+  readonly applied: number;
+  /** Receives the keys at which a newer write replaces an object that is still readable. */
+  readonly overwritten: NameList;
+  isLater(write: WriteId): boolean;
+  /** Whether its versioning state is newer than the one that this write has embedded. */
+  knowsVersioning(bucket: EmbeddedBucket, write: WriteId): boolean;
+}
+
 export interface RebuildPlan {
   readonly seals: EmbeddedRecordTable;
-  /** Must be empty. */
+  /** Must be empty, unless there is a `base`. */
   readonly view: View;
+  readonly base?: BaseView;
   /** The backup to start from. Its records are checked against the shards. */
   readonly copy?: VerifiedBackup;
   readonly stream?: TruncatedStream | undefined;
   /** The nodes whose shards were scanned. */
-  readonly nodes: ReadonlySet<NodeId>;
+  readonly nodes: ScannedNodes;
   /** If true, uploads with consecutive parts from 1 become objects. Otherwise they are reopened. */
   readonly completesUploads: boolean;
   /** The disks show that the cluster was finalized. Default false. */
@@ -175,10 +189,8 @@ type Counts = Record<
   number
 >;
 
-const BATCH_ROWS = 1_000;
-
 export async function rebuildMetadata(plan: RebuildPlan): Promise<RebuildReport> {
-  assert(plan.view.position.applied === 0, 'metadata is rebuilt into an empty view');
+  assert(plan.base !== undefined || plan.view.position.applied === 0, 'the rebuild has an empty view');
   plan.seals.flush();
   return new MetadataRebuild(plan).run();
 }
@@ -200,7 +212,7 @@ class MetadataRebuild {
   };
   readonly #filler: ViewFiller;
   readonly #copied: BackupLoader | undefined;
-  readonly #undecided = new NameList();
+  readonly #undecided: NameList;
   readonly #early = new NameList();
   readonly #guesses = {
     guessed: new NameList(),
@@ -216,6 +228,7 @@ class MetadataRebuild {
   constructor(plan: RebuildPlan) {
     this.#plan = plan;
     const { copy, view, nodes } = plan;
+    this.#undecided = plan.base?.overwritten ?? new NameList();
     this.#blobs = new FoundBlobs(plan.seals, nodes);
     this.#filler = new ViewFiller(view);
     const parts = { view, filler: this.#filler, blobs: this.#blobs, asked: nodes };
@@ -284,7 +297,7 @@ class MetadataRebuild {
 
   async #report(): Promise<RebuildReport> {
     const { copy } = this.#plan;
-    await this.#keepReplaced();
+    await this.#filler.keepReleased(this.#plan.base?.applied ?? 0);
     const counts = { ...this.#counts, ...this.#guesses };
     if (this.#copied === undefined || copy === undefined) return counts;
     const { path, summary } = copy;
@@ -307,19 +320,6 @@ class MetadataRebuild {
       droppedParts,
     };
     return { ...counts, copied: { ...copied, ...told, snapshots: this.#copied.snapshots.report() } };
-  }
-
-  /**
-   * Keeps the shards that the rebuild replaced until an operator confirms their deletion. Orphan collection
-   * is suspended after a restore.
-   */
-  async #keepReplaced(): Promise<void> {
-    const { reclaim } = this.#plan.view;
-    for (;;) {
-      const queued = reclaim.dueEntries(Number.MAX_SAFE_INTEGER - 1, BATCH_ROWS);
-      if (queued.length === 0) return;
-      await reclaim.remove(queued.map(({ id }) => id));
-    }
   }
 
   /** Returns the buckets of the backup whose names belong to newer buckets. */
@@ -346,7 +346,8 @@ class MetadataRebuild {
 
   /** Whether the backup or the view already says what became of this write, or of a re-encoded copy of it. */
   #isKnown(origin: WriteId): boolean {
-    const { copy, view, seals } = this.#plan;
+    const { copy, view, seals, base } = this.#plan;
+    if (base?.isLater(origin) === false) return true;
     const writes = [origin, ...seals.reencodingsOf(origin).map(({ write }) => write)];
     return writes.some(
       (write) => copy?.replaced.has(write) === true || view.blobs.stateOf(write) !== 'unknown',
@@ -372,7 +373,7 @@ class MetadataRebuild {
       for (const { write, sealed } of group) {
         if (sealed.in === undefined || this.#isKnown(write) || !this.#blobs.isReadable(sealed.record))
           continue;
-        if (this.#wasBucketBefore(sealed.in)) continue;
+        if (this.#wasBucketBefore(sealed.in) || this.#plan.base?.knowsVersioning(sealed.in, write)) continue;
         const known = byName.get(sealed.in.name);
         const writtenMs = writeTimeMs(write);
         if (known === undefined || isNewer({ writtenMs, bucket: sealed.in }, known))

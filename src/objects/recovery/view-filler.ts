@@ -1,6 +1,7 @@
 // Writes records in batches to a view that follows no stream, and assigns their revisions. The metadata
 // rebuild uses it.
 
+import { releasedAt } from '../../metadata/blobs/reclaim-queue.ts';
 import type { View } from '../../metadata/view/view.ts';
 
 const BATCH_MESSAGES = 1_000;
@@ -9,11 +10,12 @@ const TOMBSTONE = Buffer.alloc(0);
 export class ViewFiller {
   readonly #view: View;
   #messages: { readonly subject: string; readonly payload: Buffer; readonly sequence: number }[] = [];
-  #sequence = 0;
+  #sequence: number;
 
-  /** `view` must be empty. */
+  /** Nothing else may write to `view` before the last `flush`. */
   constructor(view: View) {
     this.#view = view;
+    this.#sequence = view.position.applied;
   }
 
   async put(subject: string, payload: Buffer): Promise<void> {
@@ -37,6 +39,18 @@ export class ViewFiller {
   async reach(revision: number): Promise<void> {
     await this.flush();
     await this.#apply([], Math.max(revision, this.#sequence));
+  }
+
+  /**
+   * Takes the blobs that lost their last reference after `revision` out of the reclaim queue. Their shards
+   * stay until an operator confirms their deletion, because orphan collection is suspended after a restore.
+   */
+  async keepReleased(revision: number): Promise<void> {
+    const { reclaim } = this.#view;
+    const queued = reclaim.dueEntries(Number.MAX_SAFE_INTEGER - 1, Infinity);
+    const ids = queued.filter((entry) => releasedAt(entry) > revision).map(({ id }) => id);
+    for (let at = 0; at < ids.length; at += BATCH_MESSAGES)
+      await reclaim.remove(ids.slice(at, at + BATCH_MESSAGES));
   }
 
   async #apply(messages: Parameters<View['apply']>[0]['messages'], applied: number): Promise<void> {

@@ -2,9 +2,15 @@
 
 import { cp, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { CreateBucketCommand, PutObjectCommand } from '@aws-sdk/client-s3';
+import {
+  CreateBucketCommand,
+  DeleteObjectCommand,
+  ListObjectsV2Command,
+  PutObjectCommand,
+} from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { Machines } from '../../support/machines.ts';
+import { followRemedy } from '../../support/remedies.ts';
 import { FAST_DISK, temporaryDirectory } from '../../support/segment-stores.ts';
 import { until, untilValue } from '../../support/until.ts';
 
@@ -42,26 +48,73 @@ test('the verdict promises the loss of a disk on another file system, and asks f
   expect(reasons).toContain('off this machine');
 });
 
-test('a disk that is ahead of the restored data directory is held until the operator accepts the loss', async () => {
-  const backup = join(machine.directory, 'backup');
+async function keys() {
+  const { Contents } = await machine.s3(10).send(new ListObjectsV2Command({ Bucket: 'bucket' }));
+  return Contents.map(({ Key }) => Key);
+}
+
+/** Restores the data directory to before the upload of `key`, and serves that old metadata. */
+async function forget(key) {
+  const backup = join(machine.directory, `before ${key}`);
   await machine.stop();
   await cp(machine.nodeDir, backup, { recursive: true });
   await machine.start();
-  await put('after the backup');
+  await put(key);
   await machine.stop();
   await rm(machine.nodeDir, { recursive: true });
   await cp(backup, machine.nodeDir, { recursive: true });
   await machine.launch();
-  await until(async () => (await machine.log()).includes('disk 2 was written under newer metadata'), WAIT_MS);
-  await machine.json('node', 'start-alone');
-  const health = await untilHealth(({ caught_up: isCaughtUp }) => isCaughtUp);
-  expect(health.state).toBe('degraded');
-  expect(health.reasons[0]).toMatch(/^Disk 2 of node 1 is held.*predastore recover/);
+  await followRemedy(machine, 'status', 'was written under newer metadata', ({ run }) =>
+    run('predastore node start-alone'),
+  );
+  expect((await untilHealth(({ caught_up: isCaughtUp }) => isCaughtUp)).state).toBe('degraded');
+}
+
+async function recoverAsPrinted({ run }) {
+  await machine.stop();
+  await run('predastore recover');
+  await machine.start();
+  await untilHealth(({ state }) => state === 'healthy');
+}
+
+test('a disk that is ahead of the restored data directory is held until the operator accepts the loss', async () => {
+  await forget('given up');
   await machine.predastore('orphans', 'start');
   await until(async () => (await machine.predastore('orphans')).stdout.includes('disk 2 is held'), WAIT_MS);
-
-  await machine.json('orphans', 'start', '--accept');
+  await followRemedy(machine, 'status', 'is held, and nothing is deleted from it', ({ run }) =>
+    run('predastore orphans start --accept'),
+  );
   await untilHealth(({ state }) => state === 'healthy');
+  expect(await keys()).toEqual(['first']);
+});
+
+test('the recovery of a held disk restores its objects, and keeps what clients did meanwhile', async () => {
+  await forget('forgotten');
+  await put('meanwhile');
+  await machine.s3(10).send(new DeleteObjectCommand({ Bucket: 'bucket', Key: 'first' }));
+  await followRemedy(machine, 'status', 'is held, and nothing is deleted from it', recoverAsPrinted);
+  // The orphan collector has not deleted the shard of the test before yet.
+  expect(await keys()).toEqual(['forgotten', 'given up', 'meanwhile']);
+});
+
+test('the recovery restores the shards of earlier metadata on a disk without a description', async () => {
+  await machine.stop();
+  const view = join(machine.directory, 'view');
+  await cp(join(machine.nodeDir, 'view'), view, { recursive: true });
+  await machine.start();
+  await put('foreign');
+  await machine.stop();
+  for (const name of ['nats', 'view', 'maintenance.json'])
+    await rm(join(machine.nodeDir, name), { recursive: true });
+  for (const path of [disk, join(machine.nodeDir, 'segments')]) await rm(join(path, 'description.json'));
+  await cp(view, join(machine.nodeDir, 'view'), { recursive: true });
+  // This single step restores the stream without a look at the shards.
+  await writeFile(join(machine.nodeDir, 'restore-metadata'), '');
+  await machine.start();
+  await untilHealth(({ caught_up: isCaughtUp }) => isCaughtUp);
+  await machine.json('orphans', 'start');
+  await followRemedy(machine, 'status', 'keeps shards of earlier metadata', recoverAsPrinted);
+  expect(await keys()).toContain('foreign');
 });
 
 test('an empty data directory with a saved layout does not start as an empty store', async () => {

@@ -1,7 +1,7 @@
-// `predastore recover` on one machine that has a part of its metadata: an outdated mirror, a truncated
+// `predastore recover` on one machine that has a part of its metadata: a damaged mirror, a truncated
 // stream, or the records of shards.
 
-import { copyFile, mkdir, readFile, rm } from 'node:fs/promises';
+import { mkdir, open, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   CreateBucketCommand,
@@ -13,8 +13,6 @@ import {
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { readDescription, writeDescription } from '../../../src/cluster/disks/history/disk-description.ts';
-import { systemFiles } from '../../../src/base/platform/files.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { until } from '../../support/until.ts';
 
@@ -51,29 +49,56 @@ beforeAll(async () => {
 
 afterAll(() => machines.close());
 
-test('a mirror that had fallen behind is completed from the shards', async () => {
+const mirrorFile = () => join(disk, 'metadata-mirror');
+
+async function flipBit(position) {
+  const file = await open(mirrorFile(), 'r+');
+  const { buffer } = await file.read(Buffer.alloc(1), 0, 1, position);
+  await file.write(Buffer.of(buffer[0] ^ 1), 0, 1, position);
+  await file.close();
+}
+
+test('scrubbing reports a damaged mirror, and has it written again', async () => {
+  await caughtUp();
+  const { ino } = await stat(mirrorFile());
+  await flipBit(5_000);
+  await machine.json('scrub', 'start');
+  await until(async () => (await machine.predastore('scrub')).stdout.includes(' 1 damaged'), 60_000);
+  await until(async () => (await stat(mirrorFile())).ino !== ino, 60_000);
+});
+
+test('a damaged mirror is completed from the shards, and the node is healthy afterwards', async () => {
   await put('empty', '');
   await put('replaced', 'first');
-  await caughtUp();
+  await put('deleted', 'deleted');
+  await send(new DeleteObjectCommand({ Bucket, Key: 'deleted' }));
   await machine.stop();
-  const [mirror, outdated] = [join(disk, 'metadata-mirror'), join(machine.directory, 'outdated')];
-  await copyFile(mirror, outdated);
   await machine.start();
+  await caughtUp();
+  const { size } = await stat(mirrorFile());
   await put('replaced', 'second');
   await put('later', 'later');
   await machine.stop();
-  const description = await readDescription(disk);
-  expect(description.currentMirrors).toEqual([2]);
-  await writeDescription(systemFiles, disk, { ...description, currentMirrors: [] });
-  await copyFile(outdated, mirror);
+  await flipBit(size + 60);
   await rm(machine.nodeDir, { recursive: true });
 
   // The second run finds the view that the first has restored.
-  await machine.json('recover', '--disk', disk, '--apply');
+  const { stdout } = await machine.predastore('recover', '--disk', disk, '--apply');
+  expect(stdout).toMatch(/mirror on disk 2 .*damaged or cut off/);
   await machine.json('recover', '--disk', disk, '--apply');
   await machine.start();
   expect(await contents()).toEqual({ empty: '', replaced: 'second', later: 'later' });
-  expect((await report()).copied.undecided.names).toEqual(['kept/replaced']);
+  const { added, overwritten } = (await report()).later;
+  expect([added.names.sort(), overwritten.names]).toEqual([
+    ['kept/later', 'kept/replaced'],
+    ['kept/replaced'],
+  ]);
+  await caughtUp();
+  expect((await machine.json('status')).health.state).toBe('healthy');
+  // The replaced object keeps its shard until the operator has read the report.
+  await machine.json('orphans', 'start');
+  await until(async () => (await machine.predastore('orphans')).stdout.includes('HELD'), 60_000);
+  expect((await machine.json('status')).health.state).toBe('healthy');
 });
 
 // The restore above has left a truncated stream.
@@ -86,7 +111,8 @@ test('a rebuild includes the changes of a truncated stream', async () => {
   await rm(join(disk, 'metadata-mirror'), { force: true });
   await machine.json('recover', '--apply');
   await machine.start();
-  expect(await contents()).toEqual({ replaced: '' });
+  // Only the view knew of the deletion before the restore.
+  expect(await contents()).toEqual({ deleted: 'deleted', replaced: '' });
   expect((await report()).replayed).toMatchObject({ isOutdated: false });
   await put('last', 'last');
   await caughtUp();

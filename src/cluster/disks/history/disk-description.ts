@@ -4,16 +4,7 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { clusterFields, type ClusterRecord } from '../../../contracts/cluster-record.ts';
-import {
-  count,
-  fields,
-  flag,
-  is,
-  list,
-  text,
-  type Check,
-  type TypeOf,
-} from '../../../contracts/stored-fields.ts';
+import { count, fields, flag, is, text, type Check, type TypeOf } from '../../../contracts/stored-fields.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { Files } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
@@ -52,8 +43,6 @@ const DESCRIPTION = fields(
     layout,
     /** Where `nats` and `view` are, if not in the data directory. */
     metadataPath: text,
-    /** The disks whose metadata mirror was current. Any other mirror may lack many changes. */
-    currentMirrors: list(count),
     /** Why nothing is deleted from the disk. The other fields then stay as the other history left them. */
     held: text,
   },

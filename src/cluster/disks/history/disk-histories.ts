@@ -3,7 +3,7 @@
 // Invariants:
 //   1. Nothing is deleted or moved from a disk before its check, or while it is held (`Disk.isHeld`).
 //   2. The description of a held disk keeps the position of its own history, so every later check finds the
-//      same. Only `accept` replaces it.
+//      same. Only `accept` or a recovery replaces it.
 //   3. A position is noted next to the view before any description has it.
 
 import { isDeepStrictEqual } from 'node:util';
@@ -28,6 +28,8 @@ export interface HistoriesParts extends HistoryCheckParts {
   readonly disks: () => readonly Disk[];
   readonly positions: NotedPositions;
   readonly facts: () => NodeFacts;
+  /** The disks whose shards a recovery has just accounted for. Their first check does not hold them. */
+  readonly scannedDisks: readonly number[];
   readonly isFinalized: () => boolean;
   /** A disk has passed its check, or was accepted. */
   readonly onReleased: () => void;
@@ -47,10 +49,12 @@ interface Progress {
 export class DiskHistories {
   readonly #parts: HistoriesParts;
   readonly #progress = new WeakMap<Disk, Progress>();
+  readonly #scanned: Set<number>;
   #noting: Promise<void> | undefined;
 
   constructor(parts: HistoriesParts) {
     this.#parts = parts;
+    this.#scanned = new Set(parts.scannedDisks);
   }
 
   isDescribed(disk: Disk): boolean {
@@ -109,11 +113,14 @@ export class DiskHistories {
   async #check(disk: Disk): Promise<void> {
     const { store } = disk;
     if (store === undefined) return;
-    const { description, holdReason } = await checkHistory(disk, this.#parts).catch((error: unknown) => {
-      if ((this.#of(disk).failedChecks += 1) >= REPORTED_FAILURES)
-        disk.checkFailure = `its history cannot be checked (${messageOf(error)})`;
-      throw error;
-    });
+    const { description, holdReason: found } = await checkHistory(disk, this.#parts).catch(
+      (error: unknown) => {
+        if ((this.#of(disk).failedChecks += 1) >= REPORTED_FAILURES)
+          disk.checkFailure = `its history cannot be checked (${messageOf(error)})`;
+        throw error;
+      },
+    );
+    const holdReason = this.#scanned.delete(disk.id) ? undefined : found;
     disk.checkFailure = undefined;
     Object.assign(this.#of(disk), { description, isOwn: false, failedChecks: 0 });
     disk.checked = { store, holdReason };

@@ -15,7 +15,7 @@ import { MirrorWriter, removeUnfinishedMirrors, type MirrorWriterParts } from '.
 
 /** The pause after a failure doubles from one tick to this, because each attempt may copy the whole view. */
 const RETRY_MS_MAX = 5 * 60_000;
-/** Nothing reads a mirror until it is needed, so a damaged one would otherwise stay. */
+/** Scrubbing reads a mirror less often, so this limits how long damage stays. */
 const AGE_MS_MAX = DAY_MS;
 
 export interface DiskMirrorParts extends MirrorWriterParts {
@@ -88,6 +88,22 @@ export class DiskMirror {
       return;
     if (this.#stored === 'none') this.#stored = 'unknown';
     this.#replacement = new MirrorWriter(this.#parts, this.disk);
+  }
+
+  /** Reads the mirror, and ends its writer if it is damaged. Returns whether it is. */
+  async scrub(signal: AbortSignal): Promise<boolean> {
+    const writer = this.#writer;
+    const damage = await writer?.findDamage(signal);
+    // A replacement may have taken the name of the file, and the writer has then read the wrong one.
+    const isReplaced = this.#writer !== writer || this.#replacement?.isInPlace === true;
+    if (writer === undefined || damage === undefined || isReplaced) return false;
+    this.#parts.logger.error('scrubbing found a damaged metadata mirror', {
+      disk: this.disk.id,
+      reason: damage,
+    });
+    writer.fail(`its mirror is damaged, and is written again: ${damage}`);
+    this.observe();
+    return true;
   }
 
   /** Ends the mirror and deletes its file. */

@@ -7,6 +7,8 @@
 //   1. The mirror of a held disk is neither replaced nor removed. It may be all that is left of its history.
 //   2. A mirror that is no longer needed is removed only when the needed ones are current.
 //   3. The shards that an outdated mirror names are kept, unless a disk needs their space.
+//   4. So is the reclaim queue while a disk is held. Nothing is deleted from that disk, and only the queue
+//      tells a recovery which of its shards are of deleted objects.
 
 import { sep } from 'node:path';
 import type { MirrorsStatus } from '../../../contracts/disk-status.ts';
@@ -87,10 +89,12 @@ export class MetadataMirrors {
   /** Whether replaced shards have to stay, because a mirror that a recovery would use may still name them. */
   get pausesReclaim(): boolean {
     const state = this.status?.state;
-    if (state !== 'failed') return state === 'writing';
+    if (state === 'writing') return true;
     const { disks, nearFull } = this.#parts;
     const writable = disks().filter(({ condition }) => condition === 'ok');
     if (writable.some(({ space }) => space.availableBytes < nearFull * space.totalBytes)) return false;
+    if (disks().some(({ holdReason }) => holdReason !== undefined)) return true;
+    if (state !== 'failed') return false;
     return this.#candidates().some(
       (disk) => disk.store !== undefined && disk.holdReason === undefined && this.#mirrorOf(disk).isBehind,
     );
@@ -111,6 +115,13 @@ export class MetadataMirrors {
         const problem = this.#problemOf(disk) ?? 'it is being replaced';
         return `Disk ${disk.id} may still have an earlier metadata mirror (${problem}).`;
       });
+  }
+
+  /** Reads the mirrors, and returns how many are damaged. Those stop counting, and are written again. */
+  async scrub(signal: AbortSignal): Promise<number> {
+    let damaged = 0;
+    for (const mirror of [...this.#mirrors.values()]) if (await mirror.scrub(signal)) damaged += 1;
+    return damaged;
   }
 
   async stop(): Promise<void> {

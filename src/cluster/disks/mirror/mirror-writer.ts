@@ -20,7 +20,7 @@ import { ifExists } from '../../../base/platform/if-exists.ts';
 import { settled } from '../../../base/platform/task.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';
 import type { DiskCipher } from '../../../storage/disks/disk-cipher.ts';
-import { CHANGES_BYTES_MAX, encodedBytes, MIRROR_FILE, MirrorAppender } from './mirror-format.ts';
+import { CHANGES_BYTES_MAX, encodedBytes, MIRROR_FILE, MirrorAppender, readFrames } from './mirror-format.ts';
 
 /** Changes wait this long, so that they share one write and one sync. */
 const FLUSH_DELAY_MS = 250;
@@ -51,6 +51,8 @@ export class MirrorWriter {
   failure: string | undefined;
   /** The generation of the view in the image; undefined until the file is the mirror of the disk. */
   generation: number | undefined;
+  /** Whether the file has the name of the mirror, or is about to get it. */
+  isInPlace = false;
   readonly startedMs: number;
   readonly #parts: MirrorWriterParts;
   readonly #disk: Disk;
@@ -62,6 +64,7 @@ export class MirrorWriter {
   /** Since when the changes that are being written have waited. */
   #writingSinceMs: number | undefined;
   #changesBytes = 0;
+  #syncedBytes = 0;
   #wake = new AbortController();
 
   constructor(parts: MirrorWriterParts, disk: Disk) {
@@ -84,6 +87,35 @@ export class MirrorWriter {
 
   get isOversized(): boolean {
     return this.#changesBytes > this.#changesBytesMax;
+  }
+
+  /** Reads the mirror of the disk. Undefined if everything that this writer has synced is intact. */
+  async findDamage(signal: AbortSignal): Promise<string | undefined> {
+    const disk = this.#disk;
+    const path = join(disk.path, MIRROR_FILE);
+    const syncedBytes = this.#syncedBytes;
+    let readBytes = 0;
+    try {
+      const file = await disk.guard(disk.files.open(path, 'read'));
+      try {
+        const frames = readFrames(file, path, this.#parts.cipher);
+        while (readBytes < syncedBytes && !signal.aborted) {
+          const frame = await disk.guard(frames.next());
+          if (frame.done === true) return `it cannot be read after byte ${readBytes} of ${syncedBytes}`;
+          readBytes = frame.value.endsAt;
+        }
+        return undefined;
+      } finally {
+        settled(file.close(), 'it was only read');
+      }
+    } catch (error) {
+      return messageOf(error);
+    }
+  }
+
+  /** Ends the writer, whose mirror is no longer current. */
+  fail(failure: string): void {
+    this.#end(failure);
   }
 
   /** Writes the changes that are waiting. It does not wait long for a slow disk. */
@@ -134,6 +166,7 @@ export class MirrorWriter {
       await this.#flush(file, appender);
       this.#ending.signal.throwIfAborted();
       const identity = await disk.guard(files.identityOf(temporary));
+      this.isInPlace = true;
       await disk.guard(files.rename(temporary, path));
       await disk.guard(files.syncDirectory(disk.path));
       this.generation = generation;
@@ -204,6 +237,7 @@ export class MirrorWriter {
     this.#writingSinceMs = pending?.sinceMs;
     if (pending !== undefined) await this.#disk.guard(appender.changes(pending, this.#parts.clock.nowMs()));
     await this.#disk.guard(file.datasync());
+    this.#syncedBytes = appender.bytes;
     this.#changesBytes += pending?.bytes ?? 0;
     this.#writingSinceMs = undefined;
   }

@@ -17,6 +17,7 @@ import {
   planRecovery,
   type RecoveryPlan,
 } from '../../../cluster/node-recovery/recovery-plan.ts';
+import { REPORT_FILE } from '../../../cluster/node-recovery/recovery-request.ts';
 import { rebuildView, type ShardMetadataReport } from '../../../cluster/node-recovery/shard-metadata.ts';
 import { NATS_PORT_DEFAULT } from '../../../cluster/node-recovery/survey-directory.ts';
 import { refusal, type RecoverOptions, type Survey } from '../../../cluster/node-recovery/survey.ts';
@@ -32,14 +33,15 @@ import type { PeerAddress } from '../../../net/transport/transport.ts';
 
 type Flags = Input<'recover'>['flags'];
 
+const ADDED = `Otherwise the start adds the later objects from their shards, and lists them in ${REPORT_FILE}`;
 const SOURCES = {
   peers: 'from the other nodes, which serve',
-  view: 'from the view of this node, and from the stream if that is intact',
-  mirror: 'from the mirror, and from the stream if that is intact',
+  view: `from the view of this node, and from the stream if that is intact. ${ADDED}`,
+  mirror: `from the mirror, and from the stream if that is intact. ${ADDED}`,
   rebuild:
     'from the stream if that has every record, and otherwise rebuilt at the start, with the changes that the stream still has',
   undecided:
-    'chosen when the nodes start: the stream if it is intact, or else the newest view, or else the newest backup and the shards',
+    'chosen when the nodes start: the stream if it is intact, or else the newest view and the shards, or else the newest backup and the shards',
 } as const;
 
 export async function recover(input: Input<'recover'>): Promise<number> {

@@ -1,7 +1,7 @@
 // The metadata mirror: it restores the view exactly, and a disk that fails it harms neither it nor the node.
 
 import { existsSync } from 'node:fs';
-import { cp, readdir, readFile, stat, truncate, writeFile } from 'node:fs/promises';
+import { cp, open, readdir, readFile, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { nodeKeyIn, readDescription } from '../../../../src/cluster/disks/history/disk-description.ts';
@@ -122,6 +122,26 @@ test('the disk reveals no names, a torn end costs only its changes, and other da
   expect(existsSync(directory)).toBe(false);
 }, 60_000);
 
+test('scrubbing finds a flipped bit, and the mirror does not count until it is written again', async () => {
+  await one.start(2);
+  await one.untilMirrors('current');
+  await one.put('a');
+  await untilMirrored();
+  const { mirrors } = one.carried;
+  const scrub = () => mirrors.scrub(new AbortController().signal);
+  expect(await scrub()).toBe(0);
+  const file = await open(fileOf(2), 'r+');
+  const { buffer } = await file.read(Buffer.alloc(1), 0, 1, 5_000);
+  await file.write(Buffer.of(buffer[0] ^ 1), 0, 1, 5_000);
+  await file.close();
+
+  expect(await scrub()).toBe(1);
+  expect(mirrors.status).toMatchObject({ disks: [], problem: expect.stringContaining('damaged') });
+  await one.untilMirrors('current');
+  await untilMirrored();
+  expect(await scrub()).toBe(0);
+}, 60_000);
+
 test('a full disk keeps its last mirror and is reported, another disk takes over, and one mirror remains', async () => {
   await one.start(2);
   await one.put('before');
@@ -142,15 +162,12 @@ test('a full disk keeps its last mirror and is reported, another disk takes over
 test('the shards that an outdated mirror names are kept until a disk needs their space', async () => {
   await one.start(2);
   await one.untilMirrors('current');
-  const currentMirrors = async () => (await readDescription(one.node.path(1)))?.currentMirrors?.join();
-  await until(async () => (await currentMirrors()) === '2');
   expect(one.carried.mirrors.pausesReclaim).toBe(false);
   const failing = jest.spyOn(MirrorAppender.prototype, 'changes').mockRejectedValue(new Error('no room'));
   const image = jest.spyOn(ViewExport.prototype, 'image').mockRejectedValue(new Error('no room'));
   try {
     await one.put('meanwhile', 1);
     await one.untilMirrors('failed');
-    await until(async () => (await currentMirrors()) === '');
     const [first, second] = one.node.disks.all;
     first.space = second.space = { totalBytes: 1e12, availableBytes: 1e12 };
     expect(one.carried.mirrors.pausesReclaim).toBe(true);

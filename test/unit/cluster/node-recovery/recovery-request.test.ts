@@ -25,9 +25,9 @@ test('the golden sample of version 1 is read', async () => {
   });
 });
 
-test('the golden sample with an outdated mirror is read', async () => {
+test('the request of an earlier release that names an outdated mirror is read', async () => {
   await cp(new URL('../../../golden/recovery/request-v1-outdated-mirror.json', import.meta.url), file);
-  expect((await readRecoveryRequest(directory)).outdatedMirror).toMatchObject({ applied: 4 });
+  expect(await readRecoveryRequest(directory)).toMatchObject({ isPrepared: true });
 });
 
 test('another version is refused with the remedy', async () => {

@@ -117,3 +117,19 @@ test.each([
     reason: expect.stringMatching(/node 3 does not answer.*--without 3/),
   });
 });
+
+const seen = (stream, applied) => ({ described: { stream, applied } });
+const HELD = { foreignUntilMs: 1 };
+
+test.each([
+  ['has seen what the stream has', [view(90, seen(OLD, 100))], STREAM, 'join'],
+  ['has seen later changes', [view(100), view(100, seen(OLD, 101))], STREAM, 'discard-stream discard-stream'],
+  ['has seen a later stream', [view(100, seen(NEW, 1))], STREAM, 'discard-stream'],
+  ['has seen more than was restored', [view(100, seen(OLD, 150))], SUCCESSOR, 'join'],
+  ['is held', [view(90, HELD), view(100)], STREAM, 'discard-stream discard-stream'],
+  ['is held, and only the stream has the last changes', [view(90, HELD)], STREAM, 'join'],
+  ['is held while a node serves', [view(100, HELD), view(100, { state: 'serving' })], STREAM, 'join -'],
+  ['is held, after the restore', [view(100, HELD), view(102, { stream: NEW })], SUCCESSOR, 'join join'],
+])('a disk that %s', (_name, views, stream, steps) => {
+  expect(stepsOf(views, stream)).toBe(steps);
+});

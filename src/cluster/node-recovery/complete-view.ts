@@ -1,0 +1,97 @@
+// Completes the view that is about to restore the stream with the later writes in the shards of all nodes
+// (objects/recovery/later-writes.ts).
+//
+// Invariant: the work is done on a copy. The view is moved aside only for a finished copy that has changed,
+// and that copy counts as rebuilt, so no node takes its revisions for those of the lost stream.
+
+import { copyFile, mkdir, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { systemFiles } from '../../base/platform/files.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import { encodeRecord } from '../../metadata/records/record-codec.ts';
+import { originOf, rebuiltStreamName } from '../../metadata/recovery/stream-succession.ts';
+import { CLUSTER_SUBJECT } from '../../metadata/subjects.ts';
+import { VIEW_FILE } from '../../metadata/view/view-file.ts';
+import { View } from '../../metadata/view/view.ts';
+import { EmbeddedRecordTable } from '../../objects/recovery/embedded-record-table.ts';
+import {
+  addLaterWrites,
+  type LaterWritesPlan,
+  type LaterWritesReport,
+} from '../../objects/recovery/later-writes.ts';
+import { ViewFiller } from '../../objects/recovery/view-filler.ts';
+import { moveAside } from '../../storage/data-directory/move-aside.ts';
+import type { StoreKeys } from '../../storage/data-directory/node-keys.ts';
+import { readLayoutCopy } from '../layout/layout-copy.ts';
+import { gather, pausedLayout, type ScanReport, type StoppedNode } from './shard-metadata.ts';
+
+export interface CompletionPlan extends Omit<LaterWritesPlan, 'seals' | 'view'> {
+  readonly node: StoppedNode;
+  readonly keys: StoreKeys;
+  /** Fetches the exported records of the other nodes. */
+  readonly recordFiles: () => Promise<readonly string[]>;
+  /** Called before the view is replaced, so that no addition goes unreported. */
+  readonly publish: (report: CompletionReport) => Promise<void>;
+}
+
+export interface CompletionReport extends LaterWritesReport, ScanReport {
+  /** Present if the metadata pauses the moves between storage classes. */
+  readonly pausesMoves?: true;
+}
+
+/** Undefined for a view that has been rebuilt or completed already. */
+export async function completeView(
+  plan: CompletionPlan,
+  { clock, logger }: Pick<Runtime, 'clock' | 'logger'>,
+): Promise<CompletionReport | undefined> {
+  const { directory } = plan.node;
+  // On the file system of the view, because the result is renamed into its place.
+  const working = join(directory.metadata, 'rebuild', 'working');
+  const made = join(working, 'view');
+  await rm(working, { recursive: true, force: true });
+  try {
+    await mkdir(made, { recursive: true, mode: 0o700 });
+    await copyFile(join(directory.view, VIEW_FILE), join(made, VIEW_FILE));
+    const view = await View.open({ directory: made, clock, logger });
+    const { applied } = view.position;
+    let isChanged = false as boolean;
+    const report = await completeCopy(plan, view, join(working, 'seals')).finally(() => {
+      isChanged = view.position.applied > applied;
+      return view.close();
+    });
+    if (report !== undefined) await plan.publish(report);
+    if (!isChanged) return report;
+    await moveAside(directory.view, clock);
+    await rename(made, directory.view);
+    await systemFiles.syncDirectory(directory.metadata);
+    return report;
+  } finally {
+    await rm(working, { recursive: true, force: true });
+  }
+}
+
+async function completeCopy(
+  plan: CompletionPlan,
+  view: View,
+  working: string,
+): Promise<CompletionReport | undefined> {
+  const { node, keys } = plan;
+  const { stream } = view;
+  if (originOf(view).stream !== stream || Number.isNaN(Date.parse(stream))) return undefined;
+  const seals = await EmbeddedRecordTable.open(working);
+  try {
+    const scan = await gather({ nodes: [node], keys, recordFiles: await plan.recordFiles() }, seals);
+    const report = { ...scan, ...(await addLaterWrites({ ...plan, seals, view })) };
+    // An object whose shards have moved may have changed its class, and would be moved back.
+    const own =
+      report.later.relocated > 0 ? readLayoutCopy(node.directory, { file: node.directory.path }) : undefined;
+    const layout = pausedLayout(own);
+    const filler = new ViewFiller(view);
+    if (layout !== undefined) await filler.put(CLUSTER_SUBJECT, encodeRecord(layout));
+    await filler.flush();
+    await view.adopt(rebuiltStreamName({ stream, applied: view.position.applied }));
+    return { ...report, ...(layout && { pausesMoves: true }) };
+  } finally {
+    await seals.close();
+  }
+}

@@ -1,0 +1,109 @@
+// Finds out whether the disks of a stopped node have more than its view, and exports their records. The start
+// adds those writes to the best view (complete-view.ts).
+
+import { createWriteStream, existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { writeTimeMs } from '../../base/core/ids.ts';
+import { PRIVATE_MODE } from '../../base/platform/atomic-file.ts';
+import { View } from '../../metadata/view/view.ts';
+import { MaintenanceState } from '../../objects/maintenance/maintenance-state.ts';
+import type { FoundShard } from '../../objects/recovery/embedded-record-table.ts';
+import { DESCRIPTION_FILE } from '../disks/history/disk-description.ts';
+import { writeRecordFile } from './record-file.ts';
+import { type RecoveryRequest } from './recovery-request.ts';
+import { lacksDisk, shardsOf, type StoppedNode } from './shard-metadata.ts';
+import type { SurveyedDisks } from './survey-disks.ts';
+import type { SurveyedView } from './survey-view.ts';
+import type { Survey } from './survey.ts';
+
+/** A description is written within this time of a change. */
+const DESCRIPTION_DELAY_MS = 5_000;
+
+interface ShardSources {
+  readonly node: StoppedNode;
+  readonly disks: SurveyedDisks;
+  readonly view: SurveyedView;
+  /** Another node serves, so nothing is restored. */
+  readonly isServed: boolean;
+}
+
+export async function surveyShards(
+  survey: Survey,
+  sources: ShardSources,
+): Promise<Pick<RecoveryRequest, 'described' | 'foreignUntilMs'>> {
+  const { disks, isServed } = sources;
+  const foreignUntilMs = await foreignUntil(survey, sources);
+  if (foreignUntilMs > 0) survey.found.push('shards that may be of objects which the metadata has forgotten');
+  if (isServed && foreignUntilMs > 0)
+    survey.losses.push(
+      'those objects, because other nodes serve. To restore them, stop every node and recover all of them instead',
+    );
+  if (isServed || survey.options.rebuilds) return {};
+  if (foreignUntilMs > 0)
+    survey.losses.push(
+      'sessions and undelivered events, because the start replaces the stream to add those objects',
+    );
+  // The operator gives up the history of the disks together with the view.
+  const last = survey.options.replacesView
+    ? undefined
+    : disks.descriptions.find(({ held }) => held === undefined);
+  return {
+    ...(last && { described: { stream: last.stream, applied: last.position } }),
+    ...(foreignUntilMs > 0 && { foreignUntilMs }),
+  };
+}
+
+/** The time before which the shards may have been written under other metadata; zero if none were. */
+async function foreignUntil(survey: Survey, { node, disks, view }: ShardSources): Promise<number> {
+  const { directory, runtime } = survey;
+  if (view.source !== 'view' || view.isDamaged || view.isOfHeldDisk === true) return 0;
+  const held = disks.descriptions.filter((description) => description.held !== undefined);
+  if (held.length > 0)
+    return Math.ceil(Math.max(...held.map(({ writtenMs }) => writtenMs)) + DESCRIPTION_DELAY_MS);
+  const hasDamagedDescription = disks.all.some(
+    ({ id, path }) =>
+      existsSync(join(path, DESCRIPTION_FILE)) && !disks.descriptions.some(({ disk }) => disk === id),
+  );
+  const { notes } = await MaintenanceState.open(directory.maintenanceFile, runtime.logger);
+  if (notes.stream !== '' && !hasDamagedDescription) return 0;
+  return withView(survey, async (own) => {
+    const untilMs = hasDamagedDescription ? Math.ceil(runtime.clock.nowMs()) : Date.parse(own.stream);
+    for await (const { write, isKnown } of markedShards(survey, node, own))
+      if (isKnown !== true && writeTimeMs(write) < untilMs) return untilMs;
+    return 0;
+  });
+}
+
+/** Call it when the view that the node starts with is in place. */
+export async function exportShards(
+  survey: Survey,
+  node: StoppedNode,
+  view: SurveyedView,
+  path: string,
+): Promise<unknown> {
+  const isPartial = await lacksDisk(node);
+  const write = (own?: View): Promise<number> =>
+    writeRecordFile(
+      node.id,
+      markedShards(survey, node, own),
+      createWriteStream(path, { mode: PRIVATE_MODE }),
+      isPartial,
+    );
+  return view.source === undefined || view.isDamaged ? write() : withView(survey, write);
+}
+
+async function* markedShards(
+  { keys, runtime }: Survey,
+  node: StoppedNode,
+  view: View | undefined,
+): AsyncGenerator<FoundShard> {
+  const onDamage = (bytes: number): void => runtime.logger.warn('a sidecar is damaged', { bytes });
+  for await (const shard of shardsOf(node, keys, onDamage))
+    yield { ...shard, isKnown: view !== undefined && view.blobs.stateOf(shard.write) !== 'unknown' };
+}
+
+/** The view has passed its check in another process. */
+async function withView<T>({ directory, runtime }: Survey, work: (view: View) => Promise<T>): Promise<T> {
+  const view = await View.open({ directory: directory.view, clock: runtime.clock, logger: runtime.logger });
+  return work(view).finally(() => view.close());
+}

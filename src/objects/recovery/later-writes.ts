@@ -1,0 +1,258 @@
+// Adds to a view what the shards prove to be later than it. Every restore of the stream begins with this,
+// whether its view is that of a node or of a mirror.
+//
+// The view decides everything up to its position. This module selects the writes that may have been committed
+// after that, and metadata-rebuild.ts restores them by its usual rules. A write is not selected if
+//   - any view names it, or knows that it was deleted or replaced;
+//   - it began before the position and cannot have been in progress there: its writer has started again
+//     since, or more time has passed than an upload of its size takes;
+//   - it began before the position, and the view knows a later write that would have replaced it; or
+//   - its bucket or its upload had ended by the position.
+//
+// Invariants:
+//   1. No record of the view is dropped because its shards are missing.
+//   2. A write is added only if the shards that were found are enough to read it.
+//   3. Nothing is queued for deletion. What is left out or replaced waits for the operator, as an orphan.
+
+import { isDeepStrictEqual } from 'node:util';
+import type { BucketRecord, ObjectRecord, PartRecord } from '../../contracts/records.ts';
+import { NULL_VERSION, writerOf, writeTimeMs, type WriteId } from '../../base/core/ids.ts';
+import {
+  decoded,
+  decodeNode,
+  decodeObject,
+  decodePart,
+  encodeObject,
+  encodeRecord,
+} from '../../metadata/records/record-codec.ts';
+import { markIn } from '../../metadata/snapshots/retained-rows.ts';
+import {
+  nodeSubject,
+  objectSubject,
+  parseSubject,
+  uploadSubject,
+  versionName,
+  versionSubject,
+} from '../../metadata/subjects.ts';
+import type { View } from '../../metadata/view/view.ts';
+import type { EmbeddedBucket, EmbeddedObject, EmbeddedPart } from '../write/embedded-record.ts';
+import type { EmbeddedRecordTable, FoundEmbeddedRecord } from './embedded-record-table.ts';
+import { FoundBlobs } from './found-blobs.ts';
+import { rebuildMetadata, type BaseView, type RebuildReport } from './metadata-rebuild.ts';
+import { NameList, type NamedKeys } from './name-list.ts';
+import { SnapshotLoader } from './snapshot-loader.ts';
+import { CLOCK_SLACK_MS } from './stream-replay.ts';
+import { ViewFiller } from './view-filler.ts';
+
+/** An upload is taken to be at least this fast. */
+const UPLOAD_BYTES_PER_MS = 32;
+/** A node that was not scanned proves no shard. */
+const EVERY_NODE = { has: (): boolean => true };
+
+export interface LaterWritesPlan {
+  readonly seals: EmbeddedRecordTable;
+  /** It follows no stream while it is changed. */
+  readonly view: View;
+  readonly completesUploads: boolean;
+  /** Writes that began before this time may be of a history that the view never had. Zero: there are none. */
+  readonly foreignUntilMs: number;
+  /** The stream was intact and ended with the view, so no other write was committed. */
+  readonly isViewComplete: boolean;
+}
+
+export interface LaterWritesReport extends RebuildReport {
+  readonly later: {
+    /** The stream of the view, its last change, and the time of that change. */
+    readonly stream: string;
+    readonly applied: number;
+    readonly appliedMs: number;
+    readonly added: NamedKeys;
+    /** Uploads that got parts. Shards do not show whether they were completed. */
+    readonly open: NamedKeys;
+    /** Keys at which a later write replaced a record of the view that is still readable. */
+    readonly overwritten: NamedKeys;
+    /** Keys with a readable write that the view does not know, and that was not added. */
+    readonly leftOut: NamedKeys;
+    /** Records of the view whose shards had been moved or re-encoded. */
+    readonly relocated: number;
+    /** Whether there are shards that no record names. */
+    readonly hasOrphans: boolean;
+  };
+}
+
+type Group = readonly FoundEmbeddedRecord[];
+
+export async function addLaterWrites(plan: LaterWritesPlan): Promise<LaterWritesReport> {
+  const { seals, view, completesUploads } = plan;
+  seals.flush();
+  const blobs = new FoundBlobs(seals, EVERY_NODE);
+  const base = new LaterWrites(plan);
+  const { applied } = view.position;
+  const relocated = await relocateRecords(view, blobs);
+  const report = await rebuildMetadata({ seals, view, nodes: EVERY_NODE, completesUploads, base });
+  // Snapshots that were taken after the position are lost, and their numbers must not be used again.
+  if (view.position.applied > applied) await new SnapshotLoader(view, new ViewFiller(view)).finish([]);
+  const { appliedMs, overwritten } = base;
+  const origin = { stream: view.stream, applied, appliedMs };
+  return { ...report, later: { ...origin, ...base.outcome(blobs), overwritten, relocated } };
+}
+
+/** Points the records whose shards have left their places to those shards. Returns their number. */
+async function relocateRecords(view: View, blobs: FoundBlobs): Promise<number> {
+  const filler = new ViewFiller(view);
+  const snapshot = view.snapshot();
+  const moved = <T extends ObjectRecord | PartRecord>(record: T): T | undefined => {
+    if (blobs.isInPlace(record) || !blobs.isReadable(record)) return undefined;
+    const relocated = blobs.relocated(record);
+    return isDeepStrictEqual(relocated, record) ? undefined : relocated;
+  };
+  const changed = (subject: string, payload: Buffer): Buffer | undefined => {
+    const { kind } = parseSubject(subject);
+    const isObject = kind === 'object' || kind === 'version' || (kind === 'retained' && !markIn(payload));
+    const object = isObject ? moved(decodeObject(payload)) : undefined;
+    const part = kind === 'part' ? moved(decodePart(payload)) : undefined;
+    return object ? encodeObject(object) : part && encodeRecord(part);
+  };
+  let count = 0;
+  try {
+    for (const { subject, payload } of snapshot.records()) {
+      const relocated = changed(subject, payload);
+      if (relocated === undefined) continue;
+      await filler.put(subject, relocated);
+      count += 1;
+    }
+  } finally {
+    snapshot.close();
+  }
+  await filler.flush();
+  return count;
+}
+
+class LaterWrites implements BaseView {
+  readonly applied: number;
+  readonly appliedMs: number;
+  readonly overwritten = new NameList();
+  readonly #plan: LaterWritesPlan;
+  readonly #buckets: readonly BucketRecord[];
+  /** The writes that no view knows, and for each whether it is selected. */
+  readonly #unknown = new Map<WriteId, boolean>();
+
+  constructor(plan: LaterWritesPlan) {
+    const { view, seals } = plan;
+    this.#plan = plan;
+    this.#buckets = view.decoded.buckets.list().map(({ record }) => record);
+    this.applied = view.position.applied;
+    this.appliedMs = Math.floor(view.appliedMs ?? this.#newestKnownMs());
+    for (const group of seals.groups()) {
+      const known = group.filter(({ write }) => this.#isKnown(write));
+      if (known.length === group.length) continue;
+      const knownWrites = new Set(known.map(({ write }) => write));
+      for (const found of group.filter(({ write }) => !knownWrites.has(write)))
+        this.#unknown.set(found.write, this.#isSelected(found, known));
+    }
+  }
+
+  isLater(write: WriteId): boolean {
+    return this.#unknown.get(write) === true;
+  }
+
+  knowsVersioning({ id }: EmbeddedBucket, write: WriteId): boolean {
+    const isVersioned = this.#buckets.some((bucket) => bucket.id === id && bucket.versioning !== undefined);
+    return isVersioned && writeTimeMs(write) <= this.appliedMs;
+  }
+
+  /** What has become of the unknown writes. Call it after the rebuild. */
+  outcome(blobs: FoundBlobs): Pick<LaterWritesReport['later'], 'added' | 'open' | 'leftOut' | 'hasOrphans'> {
+    const { view, seals } = this.#plan;
+    const [added, open, leftOut] = [new NameList(), new NameList(), new NameList()];
+    let hasOrphans = false;
+    for (const group of seals.groups()) {
+      hasOrphans ||= group.some(({ write }) => !this.#isInView(write));
+      const unknown = group.filter(({ write }) => this.#unknown.has(write));
+      const sealed = unknown[0]?.sealed;
+      if (sealed === undefined) continue;
+      const { bucket, key, upload } = sealed;
+      const name = `${this.#buckets.find(({ id }) => id === bucket)?.name ?? sealed.in?.name ?? bucket}/${key}`;
+      const isOpen = upload !== undefined && view.recordAt(uploadSubject(bucket, upload, key)) !== undefined;
+      if (!unknown.some(({ write }) => this.#isInView(write))) {
+        if (unknown.some((found) => blobs.isReadable(found.sealed.record))) leftOut.add(name);
+      } else if (isOpen) open.add(`${name}?uploadId=${upload}`);
+      else added.add(name);
+    }
+    return { added, open, leftOut, hasOrphans };
+  }
+
+  #copiesOf(origin: WriteId): readonly WriteId[] {
+    return [origin, ...this.#plan.seals.reencodingsOf(origin).map(({ write }) => write)];
+  }
+
+  #isInView(origin: WriteId): boolean {
+    return this.#copiesOf(origin).some((write) => this.#plan.view.blobs.stateOf(write) !== 'unknown');
+  }
+
+  /** No view goes further than this one, so a write that another view knows is not later either. */
+  #isKnown(origin: WriteId): boolean {
+    const { seals } = this.#plan;
+    return this.#isInView(origin) || this.#copiesOf(origin).some((write) => seals.isKnownElsewhere(write));
+  }
+
+  /** A lower bound of the time of a view that does not record it. */
+  #newestKnownMs(): number {
+    const { seals, view } = this.#plan;
+    let newestMs = Date.parse(view.stream) || 0;
+    for (const group of seals.groups())
+      for (const { write } of group)
+        if (this.#isKnown(write)) newestMs = Math.max(newestMs, writeTimeMs(write));
+    return newestMs;
+  }
+
+  #isSelected({ write, sealed }: FoundEmbeddedRecord, known: Group): boolean {
+    const isForeign = writeTimeMs(write) < this.#plan.foreignUntilMs;
+    if (!isForeign && !this.#mayBeUnfinished(write, sealed.record.size)) return false;
+    if (sealed.in !== undefined && this.#wasBucketDeleted(sealed.in, isForeign)) return false;
+    if (sealed.upload !== undefined) return !this.#hadUploadEnded(sealed, known, isForeign);
+    return !this.#hasVersion(sealed) && !this.#wasOvertaken({ write, sealed }, known);
+  }
+
+  /** Whether the write may have been committed after the position. */
+  #mayBeUnfinished(write: WriteId, sizeBytes: number): boolean {
+    const { view, isViewComplete } = this.#plan;
+    const beganMs = writeTimeMs(write);
+    if (isViewComplete) return false;
+    if (beganMs > this.appliedMs) return true;
+    const writer = decoded(view.recordAt(nodeSubject(writerOf(write))), decodeNode)?.record;
+    if (writer !== undefined && beganMs < Date.parse(writer.startedAt)) return false;
+    return beganMs + sizeBytes / UPLOAD_BYTES_PER_MS + CLOCK_SLACK_MS > this.appliedMs;
+  }
+
+  /** A bucket takes the name of one in the view only if it was created after the position. */
+  #wasBucketDeleted({ id, name, created }: EmbeddedBucket, isForeign: boolean): boolean {
+    const namesake = this.#buckets.find((bucket) => bucket.name === name);
+    if (namesake?.id === id) return false;
+    if (namesake !== undefined) return created <= namesake.created || Date.parse(created) <= this.appliedMs;
+    return !isForeign && Date.parse(created) + CLOCK_SLACK_MS < this.appliedMs;
+  }
+
+  #hadUploadEnded({ bucket, upload, key, of }: EmbeddedPart, known: Group, isForeign: boolean): boolean {
+    if (this.#plan.view.recordAt(uploadSubject(bucket, upload, key)) !== undefined) return false;
+    if (known.length > 0) return true;
+    return !isForeign && of !== undefined && Date.parse(of.initiated) + CLOCK_SLACK_MS < this.appliedMs;
+  }
+
+  /** Replication and imports choose the id of a version, and repeat it after a failed attempt. */
+  #hasVersion({ bucket, key, record: { versionId } }: EmbeddedObject): boolean {
+    if (versionId === undefined) return false;
+    const { view } = this.#plan;
+    const current = decoded(view.recordAt(objectSubject(bucket, key)), decodeObject)?.record;
+    return (
+      current?.versionId === versionId || view.recordAt(versionSubject(bucket, versionId, key)) !== undefined
+    );
+  }
+
+  /** The later write counts even if it has been deleted or renamed. */
+  #wasOvertaken({ write, sealed }: { write: WriteId; sealed: EmbeddedObject }, known: Group): boolean {
+    const beganMs = writeTimeMs(write);
+    if (beganMs > this.appliedMs || versionName(sealed.record) !== NULL_VERSION) return false;
+    return known.some((other) => writeTimeMs(other.write) > beganMs);
+  }
+}
