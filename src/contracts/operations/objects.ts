@@ -105,7 +105,7 @@ export const copyObject = operation('CopyObject', {
   kind: 'create',
   needsAccount: 'Anonymous users cannot copy objects. Please authenticate.',
   about: 'Creates a copy of an object.',
-  support: { partly: 'moves no data; keeps ETag and parts' },
+  support: { partly: 'within a storage class, moves no data and keeps ETag and parts' },
   http: 'PUT+copy object',
   action: 's3:PutObject',
   replyHeaders: ['X-Spx-Degraded-Write', OBJECT_SIZE_HEADER],
