@@ -55,3 +55,23 @@ test('a stream that is created on first use gets the replicas that the cluster h
   const late = await admin.ensure({ ...settings('late', 1), replicasLike: 'model' });
   expect(late.replicas.configured).toBe(3);
 }, 30_000);
+
+test('a replica that has never answered a new leader does not count as following', async () => {
+  const { leader } = await admin.ensure(settings('elected', 3));
+  await bus.control.ask('elected.key', 'value', 5_000);
+  const frozen = nats.servers.find(({ name }) => name === leader)!;
+  const urls = nats.urls.filter((url) => url !== frozen.url);
+  const other = await connectBus(busOptions(urls, 'observer'));
+  frozen.pause();
+  try {
+    const observer = await StreamAdmin.open(other.control);
+    await until(async () => {
+      const state = await observer.look('elected');
+      if (typeof state === 'string' || state.leader === leader) return false;
+      return state.replicas.following === 2 && state.behind.includes(leader);
+    }, 30_000);
+  } finally {
+    frozen.resume();
+    await other.close();
+  }
+}, 60_000);

@@ -1,10 +1,10 @@
-// `/-/readyz` fails on a node that cannot serve reads.
+// `/-/readyz` fails on a node that cannot serve reads, or whose commits fail.
 
 import { expect, test } from '@jest/globals';
 import { readinessOf } from '../../../../src/cluster/node-status.ts';
 
-function readiness({ viewProblem = undefined, following = 3, reachable = true }) {
-  const status = { reachable, replicas: { configured: 3, following }, room: { isLow: false } };
+function readiness({ viewProblem = undefined, following = 3, reachable = true, ...more }) {
+  const status = { reachable, replicas: { configured: 3, following }, room: { isLow: false }, ...more };
   const metadata = { viewProblem, status: () => Promise.resolve(status) };
   return readinessOf({
     config: { erasure: { writeFloor: 2 } },
@@ -23,4 +23,13 @@ test('the node is ready only while the metadata has a quorum', async () => {
   expect(await readiness({ following: 2 })).toEqual({ ready: true });
   expect(await readiness({ following: 1 })).toMatchObject({ ready: false });
   expect(await readiness({ reachable: false })).toMatchObject({ ready: false });
+});
+
+test('a node whose commits fail is not ready, but one whose metadata is merely full is', async () => {
+  expect(await readiness({ commitProblem: 'timed out' })).toEqual({
+    ready: false,
+    reason: 'metadata commits fail (timed out)',
+  });
+  const room = { isLow: true, isFull: true, of: 'server', usedFraction: 1 };
+  expect(await readiness({ room })).toMatchObject({ ready: true });
 });

@@ -79,6 +79,11 @@ describe('with RS(2,1) on three nodes', () => {
     ],
     ['owes a degraded write', up(3, { repairs_owed: 1 }), 'Node 3 has at least 1 shard to rebuild.'],
     [
+      'has a replica that stores nothing',
+      up(3, { metadata_replica_problem: 'it has stopped' }),
+      expect.stringMatching(/^Node 3 does not count as a metadata member: it has stopped/),
+    ],
+    [
       'sees a replica lag',
       up(3, { metadata_replicas_following: 2 }),
       'Only 2 of 3 metadata replicas are up to date.',
@@ -327,4 +332,22 @@ test('a silent node comes with the command that it may need', () => {
   expect(advice([1, 2, 3], [up(2), down(3)])).toContain('"predastore node replace 3 --force"');
   expect(advice([1], [down(2)])).toMatch(/wait for node 2, or for "predastore node start-alone"/);
   expect(advice([1, 2, 3], [up(2), up(3), down(4)])).not.toContain('predastore');
+});
+
+test('members that are down and members whose replicas store nothing add up', () => {
+  const wide = {
+    ...WIDE,
+    parity_shards: 3,
+    lowest_parity: 3,
+    metadata_nodes: FIVE,
+    metadata_replicas_following: 4,
+  };
+  const nodes = [up(1, wide), up(2, wide), up(3, wide), up(4, { ...wide, metadata_replica_problem: 'x' })];
+  expect(brief(verdict([...nodes, down(5)]))).toEqual(['degraded', 0, false]);
+});
+
+test('the cluster is unavailable when the commits of every node fail', () => {
+  const failing = (id) => up(id, { ready: false, commit_problem: 'timed out' });
+  expect(verdict([up(1), up(2), failing(3)]).state).toBe('degraded');
+  expect(verdict([1, 2, 3].map(failing)).state).toBe('unavailable');
 });
