@@ -23,7 +23,7 @@ const IDLE_JITTER_MS = 5_000;
 const FAILURES_MAX = 2;
 
 export interface CommitProbeParts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
-  readonly log: Pick<MetadataLog, 'mark' | 'committedTo' | 'failedCommits'>;
+  readonly log: Pick<MetadataLog, 'probe' | 'committedTo' | 'failedCommits'>;
   readonly feed: Pick<ViewFeed, 'position'>;
   readonly trust: Pick<StreamTrust, 'fenced'>;
 }
@@ -64,7 +64,7 @@ export class CommitProbe {
     this.#observe();
     if (trust.fenced || (this.#failures === 0 && clock.monotonicMs() < this.#dueMs)) return;
     try {
-      await log.mark();
+      await log.probe();
       this.#succeed();
     } catch (error) {
       if (signal.aborted) return;

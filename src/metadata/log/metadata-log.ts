@@ -396,10 +396,34 @@ export class MetadataLog {
   }
 
   /** Appends an empty message, whose sequence is above that of every commit acknowledged before the call. */
-  async mark(subject = barrierSubject(this.#options.self)): Promise<number> {
+  mark(subject = barrierSubject(this.#options.self)): Promise<number> {
+    return this.#mark(subject);
+  }
+
+  /**
+   * Like `mark`, but every try first checks that the stream is the one that the view follows. A message in a
+   * stream that was created again would keep a restore from replacing it (recovery/stream-succession.ts).
+   */
+  probe(): Promise<number> {
+    return this.#mark(barrierSubject(this.#options.self), (attempt) => this.#untilOwnStream(attempt));
+  }
+
+  async #untilOwnStream(attempt: Attempt): Promise<void> {
+    const { client, trust } = this.#options;
+    for (;;) {
+      const appliedBefore = trust.applied;
+      const extent = await client.extent(attempt.timeoutMs());
+      if (extent.kind === 'extent' && trust.pictures(extent.created) && extent.lastSequence >= appliedBefore)
+        return;
+      await attempt.again(extent.kind === 'extent' ? 'the stream lacks records of the view' : extent.reason);
+    }
+  }
+
+  async #mark(subject: string, beforeTry?: (attempt: Attempt) => Promise<void>): Promise<number> {
     const { client, trust, room } = this.#options;
     const attempt = this.#begin('barrier');
     for (;;) {
+      if (beforeTry !== undefined) await beforeTry(attempt);
       this.#refuse();
       const appliedBefore = trust.applied;
       const outcome = await client.append({ subject, payload: NO_PAYLOAD }, attempt.timeoutMs());

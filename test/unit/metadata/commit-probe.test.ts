@@ -18,7 +18,7 @@ function start() {
     await clock.sleep(8_000);
     throw new Error('timed out');
   };
-  const log = { mark, committedTo: 0, failedCommits: 0 };
+  const log = { probe: mark, committedTo: 0, failedCommits: 0 };
   const random = { fraction: () => 0 };
   const probe = new CommitProbe({ log, feed, trust, clock, random, logger: silentLogger });
   stopping = new AbortController();

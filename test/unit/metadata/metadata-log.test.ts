@@ -367,3 +367,24 @@ test.each([
   expect(await log.mark()).toBe(9);
   expect(purged).toEqual(Array(purges).fill('$KV.s3._b.1'));
 });
+
+test.each([
+  ['the stream of the view', { created: 'then', lastSequence: 5 }, 'fulfilled', 1],
+  ['a stream that was created again', { created: 'now', lastSequence: 5 }, 'rejected', 0],
+  ['a stream that is behind the view', { created: 'then', lastSequence: 4 }, 'rejected', 0],
+])('a probe appends only to the stream that the view follows: %s', async (_name, found, status, appends) => {
+  const clock = new TestClock();
+  let appended = 0;
+  const log = new MetadataLog({
+    client: {
+      extent: async () => ({ kind: 'extent', ...found }),
+      append: async () => ((appended += 1), { kind: 'stored', sequence: 6 }),
+    },
+    trust: { applied: 5, pictures: (created) => created === 'then', throwIfFenced() {}, check() {} },
+    room: { refuses: () => false },
+    ...{ self: 1, clock, random: systemRandom, logger: silentLogger, metrics: noMetrics },
+  });
+  const probing = Promise.allSettled([log.probe()]);
+  await clock.advance(2 * METADATA_RETRY_TIMEOUT_MS);
+  expect([(await probing)[0].status, appended]).toEqual([status, appends]);
+});
