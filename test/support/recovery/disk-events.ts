@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { get } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { PutObjectTaggingCommand } from '@aws-sdk/client-s3';
+import { PutObjectCommand, PutObjectTaggingCommand } from '@aws-sdk/client-s3';
 import { expect } from '@jest/globals';
 import type { FaultyDisk } from '../faulty-disk.ts';
 import type { Machine } from '../machines.ts';
@@ -16,6 +16,8 @@ import { PLAIN } from './ledger.ts';
 
 interface DiskFault {
   readonly begin: (disk: FaultyDisk) => void;
+  /** Runs every second while clients write. */
+  readonly renew?: (disk: FaultyDisk) => void;
   readonly end: (disk: FaultyDisk, machine: Machine) => Promise<void> | void;
   /** Without clients, only the node's own probes can notice the fault. */
   readonly hasWriters: boolean;
@@ -25,11 +27,17 @@ const RESTART = 'restarting nats-server';
 const WAITING = 'is restarted once its disk takes writes';
 
 const FAULTS: Record<string, DiskFault> = {
-  'is briefly full': { begin: (disk) => disk.fill(), end: (disk) => disk.free(), hasWriters: true },
+  'is briefly full': {
+    begin: (disk) => disk.fill(),
+    // Compaction may free some room.
+    renew: (disk) => disk.fill(),
+    end: (disk) => disk.free(),
+    hasWriters: true,
+  },
   'returns I/O errors': {
     begin: (disk) => disk.failWrites(),
     end: (disk) => disk.acceptWrites(),
-    hasWriters: false,
+    hasWriters: true,
   },
   'turns read-only': {
     begin: (disk) => disk.turnReadOnly(),
@@ -69,8 +77,7 @@ async function diskFails(site: Deployment, verdict, fault: DiskFault, isLeader: 
   const logged = async (text: string) => (await victim.log()).slice(length).split(text).length - 1;
 
   fault.begin(disk);
-  // Compaction and the space reserve may free some room, so the other program keeps writing.
-  const stopWriting = fault.hasWriters ? keepWriting(entry, () => fault.begin(disk)) : undefined;
+  const stopWriting = fault.hasWriters ? keepWriting(entry, () => fault.renew?.(disk)) : undefined;
   try {
     await until(async () => (await logged(WAITING)) > 0, WAIT_MS);
     await until(async () => (await readinessOf(victim)) === 503 || verdict.failures_tolerated > 0, WAIT_MS);
@@ -112,7 +119,7 @@ async function expectServing(site: Deployment, machine: Machine): Promise<void> 
   await site.expectIntact([machine]);
 }
 
-/** Tags change only the metadata, so they go on when the disk takes no more shards. Returns how to stop. */
+/** Writes mostly tags, which go on when the disk takes no more shards. Returns the function that stops. */
 function keepWriting(machine: Machine, everySecond: () => void): () => Promise<void> {
   const s3 = machine.s3();
   const stopping = new AbortController();
@@ -120,8 +127,11 @@ function keepWriting(machine: Machine, everySecond: () => void): () => Promise<v
   const writing = (async () => {
     for (let count = 0; !stopping.signal.aborted; count += 1) {
       const Tagging = { TagSet: [{ Key: 'count', Value: String(count).padEnd(200, 'x') }] };
-      const command = new PutObjectTaggingCommand({ Bucket: PLAIN, Key: 'overwritten', Tagging });
-      // Failures are expected while the disk is full.
+      const command =
+        count % 5 === 4
+          ? new PutObjectCommand({ Bucket: PLAIN, Key: 'unchecked', Body: randomBytes(70_000) })
+          : new PutObjectTaggingCommand({ Bucket: PLAIN, Key: 'overwritten', Tagging });
+      // Failures are expected during the fault.
       await Promise.allSettled([s3.send(command, { abortSignal: stopping.signal }), sleep(50)]);
     }
   })();
