@@ -3,6 +3,9 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import type { Bus } from '../../net/bus/connection.ts';
+import { keepLeadersTogether } from '../../net/bus/jetstream/leader-placement.ts';
+import { natsServerName } from '../../cluster/nats-server/nats-conf.ts';
+import { METADATA_STREAM } from '../../metadata/subjects.ts';
 import { reconcileReplicas } from '../../net/bus/jetstream/replica-reconciler.ts';
 import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
@@ -20,7 +23,6 @@ import { systemFiles } from '../../base/platform/files.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { supervise } from '../../base/platform/task.ts';
 import { discardCarriedStreams, restoreCarriedStreams } from '../../cluster/nats-server/carried-streams.ts';
-import { natsServerName } from '../../cluster/nats-server/nats-conf.ts';
 import { storageOfServers, syncsEveryWrite } from '../../cluster/nats-server/nats-monitor.ts';
 import { ownStreams } from '../../cluster/nats-server/nats-permissions.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -120,7 +122,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
 
 /** Runs until the connection closes. */
 async function runReplicaKeeper(
-  { config, layout, bus }: MetadataPlan,
+  { config, layout, bus, system }: MetadataPlan,
   { webhooks, members }: MetadataPlane,
   { clock, logger }: Runtime,
 ): Promise<void> {
@@ -139,8 +141,18 @@ async function runReplicaKeeper(
     clock,
     logger: logger.child({ part: 'replicas' }),
   };
+  const placement = system && {
+    ...{ admin: options.admin, clock, logger: options.logger },
+    connection: bus.control,
+    system: system.control,
+    server: () => natsServerName(layout.node),
+    main: METADATA_STREAM,
+    streams: () => options.streams,
+  };
   await Promise.all([
     reconcileReplicas(options, closed.signal),
+    // The leaders of external servers are their operator's to place.
+    options.ownsPlacement && placement && keepLeadersTogether(placement, closed.signal),
     bus.control.closed.finally(() => closed.abort()),
   ]);
 }
