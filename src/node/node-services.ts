@@ -263,7 +263,8 @@ export class NodeServices {
     const { clock } = this.#runtime;
     const { ring } = data;
     const self = node.id;
-    const stored = { ...data, metadata, store: disks.store, heldDisks: disks.held };
+    const { store, held: heldDisks, scrubMirrors } = disks;
+    const stored = { ...data, metadata, store, heldDisks, scrubMirrors };
     const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, stored);
     const lost = await this.#parts.start(
       'lost objects',

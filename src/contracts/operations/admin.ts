@@ -347,7 +347,7 @@ export const adminMaintenance = operation('AdminMaintenance', {
         running: flag('A pass is running.'),
         shards: counter('Shards read in this pass, or the last one.'),
         shards_in_store: counter('Shards of this node.'),
-        damaged: counter('Corrupt shards among those read.'),
+        damaged: counter('Corrupt shards among those read, and corrupt metadata mirrors.'),
         bytes_per_second: number([0, 9007199254740991], 'Read rate.'),
         started: text(64, 'When the pass began. ISO 8601; empty: never.'),
         completed: text(64, 'When the last pass ended. ISO 8601; empty: never.'),

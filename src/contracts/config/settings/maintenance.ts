@@ -94,7 +94,7 @@ export const MAINTENANCE = {
     }),
     page_size: integer(GO_ONLY, { ...UNBOUNDED, min: 1, ignored: 'only the Go version reads it' }),
   }),
-  scrub: table('Scrubbing reads every shard to detect corruption (bit rot).', {
+  scrub: table('Scrubbing reads every shard and metadata mirror to detect corruption (bit rot).', {
     enabled: flag('Enable scrubbing.', { default: true }),
     period_days: number('Duration of one pass.', {
       min: 0.01,
