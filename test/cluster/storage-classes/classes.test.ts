@@ -217,14 +217,12 @@ test(
       [undefined, '1+1 ssd'],
       [undefined, '1+1 ssd'],
     ]);
-    // Its current object would keep the data of the next test in STANDARD.
-    await send('DeleteObject', { Bucket: 'fork', Key: 'put' });
   },
   WAIT_MS,
 );
 
 test(
-  'transitions move locked and replicated versions and those that a snapshot holds, and change only their class',
+  'transitions move locked, replicated and noncurrent versions, and change only their class',
   async () => {
     const [vault, WARM] = ['vault', 'INTELLIGENT_TIERING'];
     const inVault = (name, request = {}) => send(name, { Bucket: vault, ...request });
@@ -281,14 +279,13 @@ test(
     expect(await state()).toEqual({ moved, kept: before.kept });
     const bytesInWarm = async () =>
       (await site.cluster.ask(1, 'AdminErasure', {})).codes.find((code) => code.parity_shards === 2).bytes;
-    // Here, the copy and the record that the snapshot retains count too.
-    expect(await bytesInWarm()).toBe(6 * Body.length);
+    // Here, the copy counts too. The record that the snapshot retains has stayed in STANDARD.
+    expect(await bytesInWarm()).toBe(5 * Body.length);
     await expect(
       inVault('DeleteObject', { Key: 'locked', VersionId: locked.VersionId }),
     ).rejects.toMatchObject({
       name: 'AccessDenied',
     });
-    // Without the version, the snapshot decides, and it has the class STANDARD.
     await inVault('DeleteObject', held);
     await until(async () => (await bytesInWarm()) === 4 * Body.length, WAIT_MS);
     expect(await read(inSnapshot)).toEqual(before.kept[0]);
