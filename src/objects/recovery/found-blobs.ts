@@ -60,9 +60,17 @@ export class FoundBlobs {
     return [blob, ...this.#seals.reencodingsOf(originOf(blob)).filter(({ write }) => write !== blob.write)];
   }
 
-  /** Of equally good copies, the given one is kept. */
+  /**
+   * Of equally good copies, the given one is kept. A copy of the object in a weaker storage class has the same
+   * origin, so a blob that lacks shards is not exchanged for one that tolerates fewer further losses.
+   */
   #bestCopy(blob: BlobRecord): BlobRecord {
-    return this.#copies(blob).reduce((best, copy) => (this.#flaws(copy) < this.#flaws(best) ? copy : best));
+    const spare = (one: BlobRecord): number => one.m - countedShards(one).length + this.#present(one).length;
+    const isSeen = (one: BlobRecord): boolean => this.#seals.holders(one.write).size > 0;
+    return this.#copies(blob).reduce((best, copy) => {
+      const isWeaker = isSeen(best) && spare(copy) < spare(best);
+      return this.#flaws(copy) < this.#flaws(best) && !isWeaker ? copy : best;
+    });
   }
 
   /** Being unreadable is worst, then having no shard that was seen, then each missing shard. */

@@ -390,6 +390,17 @@ test('a re-encoded object is restored once, from its most complete copy, and doe
     expect(recordOf(objectSubject('b1', key))).toEqual(record);
 });
 
+test('an object that lacks a shard is not restored from the complete blob of a copy with less parity', async () => {
+  const [strong] = reencoded(objectOf(blobAt(1_000))).blobs;
+  const { origin: _origin, ...original } = strong;
+  const record = objectOf(original);
+  const [copied] = reencoded(record, 2).blobs;
+  put('key', record, [0, 1]);
+  put('key', { ...record, blobs: [{ ...copied, m: 0, nodes: copied.nodes.slice(0, 1) }] }, [0]);
+  await rebuild();
+  expect(recordOf(objectSubject('b1', 'key')).blobs).toMatchObject([{ write: original.write, m: 2 }]);
+});
+
 test('a backup from before re-encoding finds the new shards, and keeps its tags, copies and completed uploads', async () => {
   const [first, second] = [1, 2].map((salt) => objectOf(blobAt(COPIED_MS - 600_000, salt)));
   const once = reencoded(second, 3);
