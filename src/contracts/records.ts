@@ -190,8 +190,8 @@ export interface ObjectRecord extends ObjectProperties {
   /** Present after an append, in place of `parts` and `upload`. A copy or a restored object lacks it. */
   readonly appended?: AppendHistory;
   /**
-   * The last class to which a transition has lowered the object's protection. Views compare this field, unlike
-   * `storageClass`, so they retain the earlier record for snapshots.
+   * The last class to which a transition has lowered the object's protection. Views compare this field,
+   * unlike `storageClass`, so they retain the earlier record for snapshots.
    */
   readonly loweredTo?: string;
   /** Id of the request that wrote the record: recognises our own commit after an ambiguous timeout. */

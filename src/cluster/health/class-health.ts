@@ -96,7 +96,7 @@ interface MisplacedData {
   readonly limitOf: (status: Status) => number;
 }
 
-/** Every node counts that of the whole cluster. Until one has finished, any stored data may be of the class. */
+/** Every node counts that of the whole cluster. Until one has finished, any data may be of the class. */
 function misplacedDataOf(name: string, holders: readonly NodeObservation[]): MisplacedData {
   const progress = holders.flatMap(({ status }) => status?.reencoding ?? []);
   const moves = progress.flatMap(({ classes = [] }) => classes).filter((one) => one.storage_class === name);

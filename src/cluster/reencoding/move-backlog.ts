@@ -5,7 +5,8 @@
 // that is announced twice, or whose transaction fails, does no harm.
 //
 // Invariants:
-//   1. While `isComplete`, every record with a misplaced blob is in a queue, in its excess, or about to be checked.
+//   1. While `isComplete`, every record with a misplaced blob is in a queue, in its excess, or about to be
+//      checked.
 //   2. Each record is judged by its own class, whichever other records share its blobs.
 //   3. Memory use is bounded. Changes above the limit are dropped, and another scan replaces them.
 

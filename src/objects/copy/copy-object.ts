@@ -1,6 +1,6 @@
 // Implements CopyObject. Unless encryption or a stronger storage class requires `copyThrough`, the copy is by
-// reference: the new record names the blobs of the source, and no data moves. If its class has another layout,
-// the re-encoder then gives it blobs of its own.
+// reference: the new record names the blobs of the source, and no data moves. If its class has another
+// layout, the re-encoder then gives it blobs of its own.
 //
 // The commit has the condition that the source is unchanged, so its blobs cannot have been reclaimed or
 // moved. An object copied onto itself is committed by compare-and-set on what was read, so that a PUT in
