@@ -14,6 +14,7 @@
 
 import {
   credsAuthenticator,
+  PermissionViolationError,
   tokenAuthenticator,
   usernamePasswordAuthenticator,
   type Authenticator,
@@ -34,6 +35,7 @@ import { supervise } from '../../base/platform/task.ts';
 import {
   connectWired,
   type ChunkWire,
+  type CurrentSocket,
   type DialedServer,
   type Pacing,
   type WiredOptions,
@@ -47,6 +49,7 @@ import {
 import { inboxPrefixOf, loginOf } from './logins/login-subjects.ts';
 import { signChallenge } from './nkey.ts';
 import { Outbox } from './outbox.ts';
+import { ServerWatchdog } from './server-watchdog.ts';
 import type { FloodGuard } from './logins/floods.ts';
 
 export type BusAuth =
@@ -112,11 +115,10 @@ const RECONNECT_WAIT_MS = 250;
 const LOGIN_RECONNECT_WAIT_MS = 2_000;
 const RECONNECT_JITTER_MS = 250;
 const RETRY_MAX_MS = 5_000;
-/** A server that answers no ping for two of these intervals counts as failed. */
-const PING_INTERVAL_MS = 5_000;
+/** A client that has several servers in no particular order tries the next one after this long. */
+const GREETING_TIMEOUT_MS = 2_000;
 const LAG_ALLOWANCE_MS = 30_000;
 const timedOut = (): Error => new PredastoreError('peer-stalled', 'timeout');
-const PINGS_OUT_MAX = 2;
 const CLOSE_TIMEOUT_MS = 5_000;
 const DEFAULT_MAX_PAYLOAD_BYTES = 1024 * 1024;
 const LOST_EVENTS: ReadonlySet<Status['type']> = new Set(['disconnect', 'staleConnection', 'forceReconnect']);
@@ -140,6 +142,7 @@ export class BusConnection {
   readonly #replyPrefixes: readonly string[] | undefined;
   readonly #pacing: Pacing | undefined;
   readonly #lostListeners = new Set<LostListener>();
+  readonly #refusalListeners = new Set<(subject: string) => void>();
   readonly #reconnectWaiters = new Set<() => void>();
   #connected = true;
   #closing = false;
@@ -214,6 +217,12 @@ export class BusConnection {
   onLost(listener: LostListener): () => void {
     this.#lostListeners.add(listener);
     return () => this.#lostListeners.delete(listener);
+  }
+
+  /** Calls `listener` whenever the server has dropped a message because of this connection's permissions. */
+  onRefusedPublish(listener: (subject: string) => void): () => void {
+    this.#refusalListeners.add(listener);
+    return () => this.#refusalListeners.delete(listener);
   }
 
   /** Calls `listener` whenever a lost connection is back. */
@@ -306,6 +315,7 @@ export class BusConnection {
       case 'error':
         this.lastError = status.error.message;
         this.#logger.warn('NATS reports an error', { reason: status.error.message });
+        this.#noteRefusal(status.error);
         return;
       case 'disconnect':
       case 'reconnect':
@@ -316,6 +326,11 @@ export class BusConnection {
         this.#logger.warn(`NATS ${status.type}`);
         return;
     }
+  }
+
+  #noteRefusal(error: Error): void {
+    if (!(error instanceof PermissionViolationError) || error.operation !== 'publish') return;
+    for (const listener of this.#refusalListeners) listener(error.subject);
   }
 
   #lose(message: string): void {
@@ -451,7 +466,13 @@ async function openConnection(options: BusOptions, wire?: ChunkWire): Promise<Bu
 async function connectOnce(options: BusOptions, wire?: ChunkWire): Promise<BusConnection> {
   const { shared, isPaced, clock, floods } = options;
   const pacing: Pacing = { clock, floods };
+  const hasChoice = options.servers.length > 1 && options.inOrder !== true;
+  const current: CurrentSocket = {
+    greetsFirst: options.tls?.handshakeFirst !== true,
+    greetingTimeoutMs: hasChoice ? GREETING_TIMEOUT_MS : undefined,
+  };
   const guards = {
+    current: () => current,
     ...(shared && { checkServer: shared.checkServer }),
     ...(isPaced && { pacing: () => pacing }),
   };
@@ -459,7 +480,10 @@ async function connectOnce(options: BusOptions, wire?: ChunkWire): Promise<BusCo
   // The library forgets every server that failed before the first connection, as one does whose name does
   // not resolve yet. Other lists are left alone, because this also drops the servers that were announced.
   if (options.inOrder === true) nats.setServers([...options.servers]);
-  return new BusConnection(nats, options, pacing);
+  const connection = new BusConnection(nats, options, pacing);
+  const report = (): void => options.logger.warn('the NATS server is silent', { server: nats.getServer() });
+  new ServerWatchdog(nats, current, () => connection.connected, report);
+  return connection;
 }
 
 /** A login that timed out on a busy server has the same error name as a wrong one. */
@@ -494,8 +518,6 @@ function connectionOptions(options: BusOptions): WiredOptions {
     // A server may refuse credentials briefly while it reloads. Without this option the client would never
     // reconnect.
     ignoreAuthErrorAbort: true,
-    pingInterval: PING_INTERVAL_MS,
-    maxPingOut: PINGS_OUT_MAX,
     noAsyncTraces: true,
     ...(auth === undefined || auth.kind === 'access-key' ? {} : { authenticator: authenticatorOf(auth) }),
     ...(login && loginOptions(login, auth === undefined)),

@@ -23,8 +23,9 @@ import {
 } from '@nats-io/transport-node';
 import { NodeTransport, nodeResolveHost } from '@nats-io/transport-node/lib/node_transport.js';
 
+import { PredastoreError } from '../../../base/core/errors.ts';
 import { STREAM_CHUNK_BYTES_MAX } from '../../../base/core/limits.ts';
-import type { TimeoutClock } from '../../../base/platform/clock.ts';
+import { systemClock, within, type TimeoutClock } from '../../../base/platform/clock.ts';
 import { trustedAuthorities, trustedContext } from '../../../base/platform/trusted-authorities.ts';
 import type { FloodGuard } from '../logins/floods.ts';
 import { LoginQueues } from '../logins/login-queues.ts';
@@ -99,6 +100,18 @@ export interface Pacing {
   queues?: LoginQueues;
 }
 
+/** The transport updates it for each new socket of a connection (server-watchdog.ts). */
+export interface CurrentSocket {
+  /** False if the servers wait for a TLS handshake before they send their greeting. */
+  readonly greetsFirst: boolean;
+  /** How long a server has to accept a connection and send its greeting. Absent: as long as for the login. */
+  readonly greetingTimeoutMs?: number | undefined;
+  socket?: Socket;
+  address?: string;
+  /** The next attempt to connect fails at once if it goes to this address. */
+  skipOnce?: string | undefined;
+}
+
 /** Options of the library, which hands unknown ones through to the transport. */
 export type WiredOptions = NodeConnectionOptions & {
   chunkWire?: ChunkWire;
@@ -106,14 +119,44 @@ export type WiredOptions = NodeConnectionOptions & {
   checkServer?: (server: DialedServer) => void;
   /** A function, because the library copies the objects among its options. */
   pacing?: () => Pacing;
+  current?: () => CurrentSocket;
 };
 
 class WiredTransport extends NodeTransport {
   #info: ServerInfo | undefined;
   #pacer: ReadPacer | undefined;
 
+  #greeted: () => void = () => undefined;
+
+  override async connect(
+    server: Parameters<NodeTransport['connect']>[0],
+    options: WiredOptions,
+  ): Promise<void> {
+    const current = options.current?.();
+    if (current === undefined) return super.connect(server, options);
+    const { skipOnce, greetingTimeoutMs } = current;
+    const address = `${server.hostname}:${server.port}`;
+    const silent = (): Error => new PredastoreError('peer-unreachable', `${address} does not answer`);
+    current.skipOnce = undefined;
+    if (address === skipOnce) throw silent();
+    const greeting = new Promise<void>((resolve) => (this.#greeted = resolve));
+    const connecting = super.connect(server, options);
+    if (greetingTimeoutMs !== undefined)
+      await within(systemClock, greetingTimeoutMs, Promise.race([greeting, connecting]), silent).catch(
+        (error: unknown) => {
+          // A socket that connects later is destroyed too.
+          this.discard();
+          throw error;
+        },
+      );
+    await connecting;
+    current.socket = this.socket;
+    current.address = address;
+  }
+
   override async peekInfo(): Promise<ServerInfo> {
     this.#info = await super.peekInfo();
+    this.#greeted();
     return this.#info;
   }
 
@@ -172,7 +215,7 @@ class WiredTransport extends NodeTransport {
 
   /** The library first waits for what is unsent, which a server that has stopped reading never takes. */
   override disconnect(): void {
-    if (this.#pacer === undefined || this.done) super.disconnect();
+    if (this.done || (this.#pacer === undefined && this.socket.writableLength === 0)) super.disconnect();
     else this.socket.destroy();
   }
 }
