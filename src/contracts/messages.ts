@@ -41,6 +41,9 @@ export const acceptHeader = message(
     v: integer([1, 1], 'Version of the envelope.'),
     stream: flag('Raw bodies and body streams.').optional(),
     alive: integer([1, 600_000], 'Requested heartbeat interval in milliseconds.').optional(),
+    node: flag(
+      'The first heartbeat comes within a second. Heartbeats and offers of streams name the node in `S3-Node`.',
+    ).optional(),
     local: text(64, 'Obsolete and ignored.').optional(),
     quic: text(
       64,

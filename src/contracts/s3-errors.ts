@@ -262,6 +262,7 @@ export const S3_ERRORS = {
   },
   UnmodifiableEntity: { status: 400, message: 'The access key cannot be changed at run time.' },
   ValidationError: { status: 400, message: 'The request does not match its schema.' },
+  WriteCancelled: { status: 409, message: 'The write was cancelled, and has stored nothing.' },
   XAmzContentSHA256Mismatch: {
     status: 400,
     message: "The provided 'x-amz-content-sha256' header does not match what was computed.",

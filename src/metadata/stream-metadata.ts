@@ -203,7 +203,7 @@ export class StreamMetadata {
       read: (subject) => this.#catchUp().then(() => this.#recordAt(subject)),
       readCurrent: (subject) => log.readCurrent(() => this.#recordAt(subject)),
       peek: (subject) => feed.recordAt(subject),
-      lastPartChange: (uploadId) => feed.lastPartChange(uploadId),
+      lastPartChange: (uploadId) => feed.lastChange(uploadId),
       catchUp: () => this.#catchUpWritten(),
       delivered: feed.delivered,
     };

@@ -268,6 +268,10 @@ export function orphanMarkSubject(write: WriteId): string {
   return ORPHAN_MARKS + write;
 }
 
+export function isOrphanMarkSubject(subject: string): boolean {
+  return subject.startsWith(ORPHAN_MARKS);
+}
+
 export function repairSubject(id: NodeId): string {
   return `s3.journal.repair.${id}`;
 }

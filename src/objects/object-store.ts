@@ -9,6 +9,7 @@ import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../
 import type { BucketRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
 import type { Requested } from './commit/commit-note.ts';
 import type { CustomerKey, KeyRefusal, DecryptionKeys } from './customer-key.ts';
+import type { WriteWatch } from '../metadata/log/commits.ts';
 import type { EventNote } from '../metadata/log/event-note.ts';
 import type {
   ListedVersion,
@@ -107,6 +108,8 @@ export interface PutRequest extends ObjectLocator, Requested {
    * stream sequence: the request is then confirmed only if the stream still ends there.
    */
   readonly confirm?: ((mayDefer: boolean) => Promise<number | undefined>) | undefined;
+  /** Nothing is committed once this watch has seen its mark. */
+  readonly cancellation?: WriteWatch | undefined;
   readonly requestId: string;
 }
 

@@ -167,6 +167,7 @@ const UNRESTRICTED = {
 /** Stand-ins for the parts that need a running node. They answer only what ordinary requests ask. */
 const WITHOUT_NODE = {
   changeFeed: absent('ServiceUnavailable', { positionOf: () => undefined }),
+  writeTokens: absent('NotImplemented'),
   sessions: absent('InvalidToken'),
   sts: { missingSupport: () => undefined, audit: { issued: () => undefined, refused: () => undefined } },
   usage: absent('ServiceUnavailable', { catchUp: async () => undefined, buckets: () => [] }),

@@ -63,6 +63,7 @@ export const putObject = operation('PutObject', {
     'ConditionalRequestConflict',
     'EncryptionTypeMismatch',
     'InvalidWriteOffset',
+    'WriteCancelled',
     'NoSuchKey',
     'PreconditionFailed',
     'TooManyParts',

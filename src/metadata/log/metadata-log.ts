@@ -389,6 +389,12 @@ export class MetadataLog {
     return isExpected || last.beginsPair ? { ...place, over: last.sequence } : place;
   }
 
+  /** The first message of a subject after `revision`, as the leader has it. */
+  next(subject: string, revision: number): Promise<LastMessage | undefined> {
+    this.#refuse();
+    return this.#get((timeoutMs) => this.#options.client.next(subject, revision + 1, timeoutMs));
+  }
+
   /** The last message of a subject as the leader has it, tombstones included. */
   last(subject: string): Promise<LastMessage | undefined> {
     this.#refuse();
@@ -457,10 +463,14 @@ export class MetadataLog {
     this.#closing.abort();
   }
 
-  async #last(subject: string): Promise<LastMessage | undefined> {
+  #last(subject: string): Promise<LastMessage | undefined> {
+    return this.#get((timeoutMs) => this.#options.client.last(subject, timeoutMs));
+  }
+
+  async #get(ask: (timeoutMs: number) => ReturnType<StreamClient['last']>): Promise<LastMessage | undefined> {
     const attempt = this.#begin('read');
     for (;;) {
-      const outcome = await this.#options.client.last(subject, attempt.timeoutMs());
+      const outcome = await ask(attempt.timeoutMs());
       if (outcome.kind === 'none') return undefined;
       if (outcome.kind === 'message') {
         this.#options.disclosures?.note(outcome.message.sequence);

@@ -9,12 +9,12 @@ import { MessagePairs } from '../../net/bus/jetstream/message-pairs.ts';
 import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { StreamSession, type TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
-import type { NodeId } from '../../base/core/ids.ts';
+import type { NodeId, WriteId } from '../../base/core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { lagFree, within } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { supervise } from '../../base/platform/task.ts';
-import { METADATA_STREAM, METADATA_SUBJECTS } from '../subjects.ts';
+import { METADATA_STREAM, METADATA_SUBJECTS, orphanMarkSubject } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import type { StreamPoint } from './commits.ts';
 import type { MetadataLog } from './metadata-log.ts';
@@ -63,6 +63,11 @@ export class StreamMessages {
   /** Messages up to this sequence may have been truncated, as far as this node knows. */
   get truncatedTo(): number {
     return this.#parts.feed.truncatedTo;
+  }
+
+  /** This node has received no orphan mark of the write after the returned sequence. */
+  lastOrphanMark(write: WriteId): number {
+    return this.#parts.feed.lastChange(orphanMarkSubject(write));
   }
 
   /** There is at most one listener. Undefined removes it. */

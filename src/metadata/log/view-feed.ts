@@ -10,7 +10,7 @@ import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_RETRY_TIMEOUT_MS, RECENT_OBJECT_RECORDS_BYTES_MAX } from '../../base/core/limits.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
-import { isObjectSubject, uploadIdOfPart } from '../subjects.ts';
+import { isObjectSubject, isOrphanMarkSubject, uploadIdOfPart } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import { ViewWriter } from '../view/view-writer.ts';
 import type { Versioned } from './commits.ts';
@@ -19,7 +19,7 @@ import { RevisionWaiters } from './revision-waiters.ts';
 
 /** A short record keeps a larger buffer alive. */
 const RECENT_BYTES_MIN = 1_024;
-const TRACKED_UPLOADS_MAX = 10_000;
+const TRACKED_CHANGES_MAX = 10_000;
 
 /** The messages that were delivered on the subjects of a commit since before it was sent. */
 export interface CommitWatch {
@@ -61,9 +61,9 @@ export class ViewFeed {
   readonly followers = new Set<BatchFollower>();
   readonly renames = new RecentRenames();
   readonly #view: View;
-  /** By upload id: the last revision of one of its parts. */
-  readonly #partChanges = new Map<string, number>();
-  /** No part has changed after this revision, except those in `#partChanges`. */
+  /** By upload id, the last revision of one of its parts; by subject, that of an orphan mark. */
+  readonly #lastChanges = new Map<string, number>();
+  /** No part or orphan mark came after this revision, except those in `#lastChanges`. */
   #untrackedTo = 0;
   readonly #writer: ViewWriter;
   readonly #watches = new Map<string, Set<CommitWatch>>();
@@ -141,21 +141,21 @@ export class ViewFeed {
     return this.#recent.get(subject) ?? this.#remember(subject, this.#find(subject));
   }
 
-  /** No part of the upload was delivered after this revision. */
-  lastPartChange(uploadId: string): number {
-    return Math.max(this.#untrackedTo, this.#partChanges.get(uploadId) ?? 0);
+  /** No part of the upload with this id, or no orphan mark with this subject, was delivered after the result. */
+  lastChange(name: string): number {
+    return Math.max(this.#untrackedTo, this.#lastChanges.get(name) ?? 0);
   }
 
-  #trackPart({ subject, sequence }: TailMessage): void {
-    const uploadId = uploadIdOfPart(subject);
-    if (uploadId === undefined) return;
-    if (this.#partChanges.size >= TRACKED_UPLOADS_MAX) this.#forgetPartChanges(sequence);
-    this.#partChanges.set(uploadId, sequence);
+  #track({ subject, sequence }: TailMessage): void {
+    const name = isOrphanMarkSubject(subject) ? subject : uploadIdOfPart(subject);
+    if (name === undefined) return;
+    if (this.#lastChanges.size >= TRACKED_CHANGES_MAX) this.#forgetChanges(sequence);
+    this.#lastChanges.set(name, sequence);
   }
 
-  #forgetPartChanges(revision: number): void {
+  #forgetChanges(revision: number): void {
     this.#untrackedTo = Math.max(this.#untrackedTo, revision);
-    this.#partChanges.clear();
+    this.#lastChanges.clear();
   }
 
   #find(subject: string): Versioned<Buffer> | undefined {
@@ -212,7 +212,7 @@ export class ViewFeed {
         this.renames.add(message.subject, { subject: before.subject, revision: before.sequence });
       before = message;
       this.#recent.delete(message.subject);
-      this.#trackPart(message);
+      this.#track(message);
       for (const watch of this.#watches.get(message.subject) ?? []) see(watch, message);
     }
     if (!isWhole) this.#miss(0);
@@ -226,12 +226,12 @@ export class ViewFeed {
   /** Switches to another view: `replace` empties or exchanges the file. */
   async replace(replace: () => Promise<void>): Promise<TailPosition> {
     // What was read from the old view says nothing about the new one, even at the same position.
-    this.#forgetPartChanges(this.position + 1);
+    this.#forgetChanges(this.position + 1);
     this.delivered.restart();
     this.written.restart();
     await this.#writer.reset(replace).finally(() => {
       this.#forgetRecent();
-      this.#forgetPartChanges(this.position);
+      this.#forgetChanges(this.position);
       this.#miss(Infinity);
       this.listener?.onReplaced();
       for (const follower of this.followers) follower.onReplaced();

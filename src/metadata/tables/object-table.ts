@@ -58,9 +58,13 @@ interface Move {
   readonly condition: ViewCondition;
 }
 
+/** `findSince` asks the leader for each record. */
+const HISTORY_RECORDS_MAX = 1_000;
+
 export type ObjectTable = ReturnType<typeof objectTable>;
 
-export function objectTable({ log, view, readCurrent, peek, catchUp }: TableParts, renames: RecentRenames) {
+export function objectTable(parts: TableParts, renames: RecentRenames) {
+  const { log, view, readCurrent, peek, catchUp } = parts;
   // The feed returns the same buffer while it caches a record, so an object that is read range by range is
   // decoded once.
   const known = new WeakMap<Versioned<Buffer>, Versioned<ObjectRecord>>();
@@ -106,6 +110,13 @@ export function objectTable({ log, view, readCurrent, peek, catchUp }: TablePart
         asOf,
       });
     },
+
+    /**
+     * The first record that `isWanted` accepts among those that were committed under a key after a revision.
+     * Throws `metadata-unavailable` unless it is certain.
+     */
+    findSince: (address: ObjectAddress, revision: number, isWanted: (record: ObjectRecord) => boolean) =>
+      findSince(parts, subjectOf(address), revision, isWanted),
 
     /** Must be called before any shard of the write is stored. */
     watchWrite: (write: WriteId): WriteWatch => log.watchWrite(write),
@@ -164,6 +175,32 @@ export function objectTable({ log, view, readCurrent, peek, catchUp }: TablePart
 
 function subjectOf({ bucketId, key }: ObjectAddress, version?: string): string {
   return version === undefined ? objectSubject(bucketId, key) : versionSubject(bucketId, version, key);
+}
+
+async function findSince(
+  { log, view, read }: TableParts,
+  subject: string,
+  since: number,
+  isWanted: (record: ObjectRecord) => boolean,
+): Promise<ObjectRecord | undefined> {
+  const current = await read(subject);
+  if (current !== undefined && current.revision <= since) return undefined;
+  const head = current && decodeObject(current.record);
+  if (head !== undefined && isWanted(head)) return head;
+  let readTo = since;
+  for (let count = 0; count < HISTORY_RECORDS_MAX; count += 1) {
+    const message = await log.next(subject, readTo);
+    if (message === undefined) {
+      // Truncation commits its note before it removes a message.
+      await read(subject);
+      if (readTo >= (current?.revision ?? 0) && (view.truncatedTo ?? 0) <= since) return undefined;
+      break;
+    }
+    const record = message.payload.length === 0 ? undefined : decodeObject(Buffer.from(message.payload));
+    if (record !== undefined && isWanted(record)) return record;
+    readTo = message.sequence;
+  }
+  throw new PredastoreError('metadata-unavailable', 'the history of the key is incomplete or too long');
 }
 
 function conditionalOf(expected: Expectation | Conditional): Conditional {

@@ -43,6 +43,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { present } from '../../base/core/assert.ts';
 import { predastoreVersion } from '../../base/platform/version.ts';
 import type { ChangeFeed } from '../../s3/watch/change-feed.ts';
+import { WriteTokens } from '../../s3/service/objects/write-tokens.ts';
 import type { AccessLog } from '../../features/access-log/start-access-log.ts';
 import { startAppend } from '../../features/append/start-append.ts';
 import { startIam } from '../../features/iam/start-iam.ts';
@@ -67,6 +68,7 @@ interface ServerPlan {
   readonly tickets?: TicketRegistry;
   readonly logins?: LoginCallers | undefined;
   readonly changeFeed?: ChangeFeed;
+  readonly writeTokens?: ServiceParts['writeTokens'];
 }
 
 export interface NodeReports {
@@ -98,7 +100,7 @@ export async function startService(
   const { cephAccount } = plan.config.s3;
   const table = cephAccount === undefined ? service : withCephDialect(service, cephAccount);
   const logins = natsLoginsOf(plan, parts);
-  const server = await serveEverywhere({ ...plan, logins }, table, runtime);
+  const server = await serveEverywhere({ ...plan, logins, writeTokens: parts.writeTokens }, table, runtime);
   const stopLoginChecks =
     logins && answerLoginChecks(bus.control, (checks) => logins.judge(checks), bus.logger);
   return {
@@ -140,6 +142,11 @@ function servicePartsOf(plan: ServicePlan, runtime: Runtime): ServiceParts {
     keyService: plan.keys.keyService,
     explicitReplicaPermission: config.s3.explicitReplicaPermission,
     changeFeed: plan.changeFeed,
+    writeTokens: new WriteTokens({
+      ...runtime,
+      metadata: plan.metadata,
+      positions: plan.keys.positionTokens,
+    }),
     definesClasses: () => (config.storageClasses ?? []).length > 0,
     usage: plan.metadata.usage,
     snapshots: { historyProblem: () => plan.metadata.history.problem() },
@@ -264,7 +271,7 @@ function serviceOf(
   plan: ServerPlan,
   handlers: OperationTable,
   { tracer }: Runtime,
-): Pick<OperationServerOptions, 'node' | 'operations' | 'version' | 'cannotServe'> {
+): Pick<OperationServerOptions, 'node' | 'operations' | 'version' | 'cannotServe' | 'issueWriteToken'> {
   return {
     node: plan.self,
     operations: operationNames.map((name) => ({
@@ -273,6 +280,7 @@ function serviceOf(
       validate: (parameters) => validateRequest(name, parameters),
     })),
     version: predastoreVersion(),
+    issueWriteToken: () => plan.writeTokens?.issue(),
     cannotServe: () =>
       plan.layout.isRemoved ? 'it was removed from the cluster' : plan.metadata.viewProblem,
   };

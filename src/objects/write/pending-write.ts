@@ -9,6 +9,8 @@ import type { WriteId } from '../../base/core/ids.ts';
 import type { MetadataStore, ViewCondition, WriteWatch } from '../../metadata/metadata-store.ts';
 
 export class PendingWrite {
+  /** Watches for a second mark, with which the caller can refuse the commit. */
+  cancellation: WriteWatch | undefined;
   readonly #metadata: MetadataStore;
   #watch: WriteWatch | undefined;
 
@@ -16,8 +18,9 @@ export class PendingWrite {
     this.#metadata = metadata;
   }
 
-  /** The condition for a commit that names the shards. An empty body has none, so it always holds. */
-  readonly isIntact: ViewCondition = () => this.#watch?.isMarkedOrphan() !== true;
+  /** The condition for a commit that names the shards. An empty body has none that could be marked. */
+  readonly isIntact: ViewCondition = () =>
+    this.#watch?.isMarkedOrphan() !== true && this.cancellation?.isMarkedOrphan() !== true;
 
   /** Must be called before the first shard is durable. */
   begin(write: WriteId): void {
@@ -29,7 +32,7 @@ export class PendingWrite {
     if (this.isIntact()) return;
     throw new PredastoreError(
       'shards-unavailable',
-      'the commit came too late: its shards may have been collected as orphans, or removed with a disk. Nothing was changed; write again',
+      'the commit came too late: the caller may have cancelled it, or its shards may have been collected as orphans, or removed with a disk. Nothing was changed; write again',
     );
   }
 

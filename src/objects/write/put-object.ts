@@ -41,6 +41,7 @@ export async function putObject(
   if (before.kind === 'refused') return { kind: before.verdict };
   return withRoomForObject(context, request, body.lengthBytes, (reservation) =>
     withPendingWrite(context.metadata, async (pending): Promise<PutOutcome> => {
+      pending.cancellation = request.cancellation;
       const { record, nearFull, overflow } = await store(context, request, { body, signal, pending });
       const { rewrites: replaced } = request;
       if (

@@ -17,6 +17,7 @@ import type { RateLimiter } from '../rate-limits/rate-limiter.ts';
 import type { ChangeFeed } from '../watch/change-feed.ts';
 import type { AccountRemoval } from './access/account-remover.ts';
 import type { UserKeyStore } from './user-key-store.ts';
+import type { WriteTokens } from './objects/write-tokens.ts';
 import type { RequestBarrier } from '../../metadata/log/commits.ts';
 
 type AdminAnswer<Name extends OperationName> = (request: RequestOf<Name>) => Promise<ReplyOf<Name>>;
@@ -77,6 +78,7 @@ export interface ServiceParts {
     readonly holds: Pick<ChangeHolds, 'isHolding' | 'wait' | 'noted'>;
   };
   readonly changeFeed: Pick<ChangeFeed, 'poll' | 'positionOf'>;
+  readonly writeTokens: Pick<WriteTokens, 'issue' | 'watch' | 'cancel'>;
   readonly identities: IdentitySource;
   readonly sessions: Sessions;
   readonly accounts: AccountDirectory;

@@ -30,6 +30,14 @@ export const HEADER = {
   send: 'S3-Send',
   /** Request: the reply formats that the caller supports (AcceptHeader). */
   accept: 'S3-Accept',
+  /** Request: it only asks which node is there, and runs nothing. */
+  probe: 'S3-Probe',
+  /** Reply: the suffix with which the operation's subject reaches the answering node alone. */
+  node: 'S3-Node',
+  /** Reply to a probe, and request: with this token the caller can cancel its PutObject. */
+  writeToken: 'S3-Write-Token',
+  /** Request: it stores nothing, but cancels the PutObject that had this token. */
+  cancel: 'S3-Cancel',
   /** Reply: where to send the body (GrantHeader). */
   grant: 'S3-Grant',
   /** Reply: how the body travels (BodyHeader). */
@@ -111,6 +119,8 @@ export function readContext(headers: HeaderMap, newRequestId: () => string): Cal
   const accountId = accountIn(headers);
   const principalArn = optional(headers, NAME.principalArn);
   const idempotencyKey = optional(headers, NAME.idempotencyKey);
+  const writeToken = optional(headers, NAME.writeToken);
+  const cancels = optional(headers, NAME.cancel);
   const traceparent = optional(headers, NAME.traceparent);
   const tracestate = optional(headers, NAME.tracestate);
   if (accountId !== undefined && !ACCOUNT_PATTERN.test(accountId)) {
@@ -121,6 +131,8 @@ export function readContext(headers: HeaderMap, newRequestId: () => string): Cal
     ...(accountId === undefined ? {} : { accountId }),
     ...(principalArn === undefined ? {} : { principalArn }),
     ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
+    ...(writeToken === undefined ? {} : { writeToken }),
+    ...(cancels === undefined ? {} : { cancels }),
     ...(traceparent === undefined ? {} : { traceparent }),
     ...(tracestate === undefined ? {} : { tracestate }),
   };
@@ -161,6 +173,11 @@ export function asciiJson(json: string): string {
     NOT_PRINTABLE_ASCII,
     (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
+}
+
+/** The subject on which only the node that has named `suffix` serves an operation. */
+export function withSuffix(subject: string, suffix: string): string {
+  return `${subject}-${suffix}`;
 }
 
 /** One header set, for replies and stream control. */

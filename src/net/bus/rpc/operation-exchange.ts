@@ -56,6 +56,8 @@ import {
 const EMPTY = new Uint8Array(0);
 /** Room for the headers beside an inline body or result. */
 const HEADER_ROOM_BYTES = 64 * 1024;
+/** For a caller that asks which node has its request. The sweep of the server adds up to half a second. */
+const FIRST_HEARTBEAT_MS = 250;
 
 export class OperationExchange {
   readonly #parts: ServerParts;
@@ -71,6 +73,7 @@ export class OperationExchange {
   #aborter: AbortController | undefined;
   #abortReason: Error | undefined;
   #keepAliveSentMs: number;
+  #hasSentHeartbeat = false;
   #replied = false;
 
   constructor(parts: ServerParts, operation: ServedOperation, msg: Msg, replyTo: string) {
@@ -116,11 +119,19 @@ export class OperationExchange {
 
   /** Sends a heartbeat if the caller requested them. */
   sayAlive(nowMs: number): void {
-    const { alive } = this.#accept;
+    const { alive, node } = this.#accept;
     if (alive === undefined || this.#replied || this.#receiver !== undefined) return;
-    if (nowMs - this.#keepAliveSentMs < alive) return;
+    const dueMs = node === true && !this.#hasSentHeartbeat ? FIRST_HEARTBEAT_MS : alive;
+    if (nowMs - this.#keepAliveSentMs < dueMs) return;
     this.#keepAliveSentMs = nowMs;
-    this.#parts.publish(this.#replyTo, EMPTY, singleHeader(HEADER.alive, '1'));
+    this.#hasSentHeartbeat = true;
+    this.#parts.publish(this.#replyTo, EMPTY, this.#withNode(singleHeader(HEADER.alive, '1')));
+  }
+
+  #withNode(headers: MsgHdrs): MsgHdrs {
+    const suffix = this.#accept.node === true ? this.#parts.suffixOf(this.#operation) : undefined;
+    if (suffix !== undefined) headers.append(HEADER.node, suffix);
+    return headers;
   }
 
   #readHeaders(): void {
@@ -318,7 +329,7 @@ export class OperationExchange {
     }
     const sending = this.#sendBody(sender, window).finally(() => ticket?.withdraw());
     supervise(sending, this.#parts.logger, 'sending a body');
-    this.#respond(result, headers);
+    this.#respond(result, this.#withNode(headers));
   }
 
   /** Issues a ticket for a direct transfer, if both the caller and this node support it. */

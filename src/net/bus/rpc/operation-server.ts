@@ -15,6 +15,9 @@
 //   O7. The subjects of logins are served only with `logins`, and only for user operations. Their
 //       requests, replies and bodies have paced connections that carry nothing else.
 //   O8. With `held`, a request above its limits gets SlowDown before anything of it is parsed.
+//   O9. A caller that has reached this node through a queue group can reach it again, alone, on the same
+//       subject with a random suffix. Each operation has its own suffix, so it grants nothing that NATS
+//       permissions deny on the general subject. These subjects are served until the last request has ended.
 
 import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
 
@@ -54,6 +57,7 @@ import { onFloodReport, reportFlood } from '../logins/flood-reports.ts';
 import { FloodGuard } from '../logins/floods.ts';
 import { LOGIN_STREAMS, ownerOf, requestSubjectOf } from '../logins/login-subjects.ts';
 import { callDirectly, type DirectCalls, type DirectOptions, type DirectReply } from './direct-call.ts';
+import { HEADER, singleHeader, withSuffix } from './envelope.ts';
 import { HeldRequests, LOGIN_LIMITS } from './held-requests.ts';
 import { MicroService, type EndpointStats } from './micro-service.ts';
 import { OperationExchange } from './operation-exchange.ts';
@@ -85,12 +89,15 @@ export interface OperationServerOptions {
   /** The subjects that address this node are not served. */
   readonly generalSubjectsOnly?: true;
   readonly held?: HeldRequests;
+  /** A token for the answer to a probe of PutObject; undefined if writes cannot be cancelled. */
+  readonly issueWriteToken?: (() => string | undefined) | undefined;
 }
 
 const SERVICE_NAME = 'predastore';
 const SERVICE_DESCRIPTION = 'S3 operations of a Predastore node';
 const SWEEP_MS = CALL_ALIVE_INTERVAL_MS / 4;
 const SERVING_CHECK_MS = 250;
+const SUFFIX_BYTES = 12;
 const TOO_MANY = new S3Error('SlowDown', undefined, { headers: { 'Retry-After': '1' } });
 
 interface Listening {
@@ -114,6 +121,8 @@ export class OperationServer implements DirectCalls {
   readonly #subscriptions: Subscription[] = [];
   /** The queue subscriptions of user operations; undefined while the node has left them. */
   #shared: readonly Subscription[] | undefined;
+  /** The subscriptions of O9, which are made on first use. */
+  readonly #suffixed = new Map<Listening, { suffix: string; subscriptions: readonly Subscription[] }>();
   readonly #servingCheck: Sweep;
   readonly #listening = new Map<string, Listening>();
   readonly #sweep: Sweep;
@@ -139,6 +148,7 @@ export class OperationServer implements DirectCalls {
       maxPayloadBytes: () => bus.control.maxPayloadBytes,
       allowsReplyTo: (subject) => bus.control.allowsReplyTo(subject),
       newRequestId: () => bus.random.bytes(8).toString('hex').toUpperCase(),
+      suffixOf: ({ description }) => this.#suffixOf(this.#listening.get(description.name)),
       publish: (subject, payload, headers) => this.#publish(bus.control, subject, payload, headers),
     };
     this.#main = { connection: bus.control, parts: this.#parts, held: options.held };
@@ -249,18 +259,23 @@ export class OperationServer implements DirectCalls {
     const drained = Promise.allSettled(subscriptions.map((subscription) => subscription.drain()));
     await settledWithin(clock, rest(), drained);
     this.#options.endLongPolls?.();
-    await settledWithin(clock, rest(), this.#idle());
-    for (const { parts } of this.#channels()) {
-      const link = parts.bulk.opened;
-      if (link === undefined) continue;
-      await settledWithin(clock, rest(), link.idle());
-      link.abortAll(new PredastoreError('store-closed', 'the node is shutting down'));
-    }
+    await settledWithin(clock, rest(), this.#finished());
+    const suffixed = [...this.#suffixed.values()].flatMap((own) => own.subscriptions);
+    await settledWithin(clock, rest(), Promise.allSettled(suffixed.map((own) => own.drain())));
+    await settledWithin(clock, rest(), this.#finished());
+    for (const { parts } of this.#channels())
+      parts.bulk.opened?.abortAll(new PredastoreError('store-closed', 'the node is shutting down'));
     for (const { connection } of this.#channels()) {
       await connection.outbox.turn();
       await settledWithin(clock, rest(), connection.nats.flush());
     }
     this.#sweep.stop();
+  }
+
+  /** Resolves when no request and no body stream is left. */
+  async #finished(): Promise<void> {
+    await this.#idle();
+    for (const { parts } of this.#channels()) await parts.bulk.opened?.idle();
   }
 
   #listen(operation: ServedOperation): void {
@@ -307,9 +322,36 @@ export class OperationServer implements DirectCalls {
   #subscribeGeneral(listening: Listening): readonly Subscription[] {
     const { subject, aliases } = listening.operation.description;
     const queue = this.#queueGroupOf(listening.operation);
-    const general = [subject, ...aliases].map((name) => this.#subscribe(this.#main, name, queue, listening));
-    if (this.#logins === undefined || !isShared(listening.operation)) return general;
-    return [...general, this.#subscribe(this.#logins, requestSubjectOf('*', subject), queue, listening)];
+    const others = aliases.map((name) => this.#subscribe(this.#main, name, queue, listening));
+    return [...this.#subscribeChannels(subject, queue, listening), ...others];
+  }
+
+  #subscribeChannels(subject: string, queue: string | undefined, listening: Listening): Subscription[] {
+    const main = this.#subscribe(this.#main, subject, queue, listening);
+    if (this.#logins === undefined || !isShared(listening.operation)) return [main];
+    return [main, this.#subscribe(this.#logins, requestSubjectOf('*', subject), queue, listening)];
+  }
+
+  /** A node that is stopping makes no new subscription. */
+  #suffixOf(listening: Listening | undefined): string | undefined {
+    if (listening === undefined) return undefined;
+    const known = this.#suffixed.get(listening);
+    if (known !== undefined || this.#listening.size === 0) return known?.suffix;
+    const suffix = this.#options.bus.random.bytes(SUFFIX_BYTES).toString('hex');
+    const subject = withSuffix(listening.operation.description.subject, suffix);
+    const subscriptions = this.#subscribeChannels(subject, undefined, listening);
+    this.#suffixed.set(listening, { suffix, subscriptions });
+    return suffix;
+  }
+
+  #answerProbe({ parts }: Channel, listening: Listening, replyTo: string): void {
+    const headers = singleHeader(HEADER.probe, '1');
+    const suffix = this.#suffixOf(listening);
+    const isPut = listening.operation.description.name === 'PutObject';
+    const token = isPut ? this.#options.issueWriteToken?.() : undefined;
+    if (suffix !== undefined) headers.append(HEADER.node, suffix);
+    if (token !== undefined) headers.append(HEADER.writeToken, token);
+    parts.publish(replyTo, '{}', headers);
   }
 
   #subscribe(
@@ -331,6 +373,10 @@ export class OperationServer implements DirectCalls {
       this.#parts.logger.debug('a request without a usable reply subject was dropped', {
         subject: msg.subject,
       });
+      return;
+    }
+    if (msg.data.length === 0 && msg.headers?.has(HEADER.probe) === true) {
+      this.#answerProbe(channel, listening, msg.reply);
       return;
     }
     const exchange = new OperationExchange(parts, listening.operation, msg, msg.reply);

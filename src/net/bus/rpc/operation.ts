@@ -20,6 +20,10 @@ export interface CallContext {
    */
   readonly sessionToken?: string;
   readonly idempotencyKey?: string;
+  /** The token with which the caller can cancel this PutObject (s3/service/objects/write-tokens.ts). */
+  readonly writeToken?: string;
+  /** The request stores nothing, but cancels the PutObject that had this token. */
+  readonly cancels?: string;
   readonly traceparent?: string;
   readonly tracestate?: string;
   readonly origin?: RequestOrigin;

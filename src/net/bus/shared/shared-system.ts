@@ -3,7 +3,7 @@
 //
 // Invariants:
 //   H1. Nothing waits for that system: not the start of the node, and not a request that came another way.
-//   H2. Only operations that S3 policies govern are served there, and only on their general subjects.
+//   H2. Only operations that S3 policies govern are served there, and not on `s3.node.>`.
 //   H3. Admission control treats all its callers together as one tenant, whichever accounts they name.
 //   H4. Nothing is served twice: the cluster's own NATS system is never treated as a shared one.
 
@@ -30,7 +30,7 @@ export interface SharedSystemOptions {
   readonly own: Bus;
   readonly service: Pick<
     OperationServerOptions,
-    'node' | 'operations' | 'callers' | 'queueGroup' | 'version' | 'cannotServe'
+    'node' | 'operations' | 'callers' | 'queueGroup' | 'version' | 'cannotServe' | 'issueWriteToken'
   >;
   readonly admission: Pick<Admission, 'admit'>;
   readonly relaysEvents: boolean;

@@ -8,12 +8,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import type { AclRecord, BucketRecord, ObjectProperties } from '../../../contracts/records.ts';
+import type { AclRecord, BucketRecord, ObjectProperties, ObjectRecord } from '../../../contracts/records.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { IncomingBody } from '../../../base/core/body.ts';
 import { whenResolved, type MaybePromise } from '../../../base/core/maybe-promise.ts';
 import { PUT_BYTES_MAX } from '../../../base/core/limits.ts';
-import type { PutOutcome } from '../../../objects/object-store.ts';
+import type { WriteWatch } from '../../../metadata/metadata-store.ts';
+import type { PutOutcome, PutRequest } from '../../../objects/object-store.ts';
+import { missingShardsOf } from '../../../objects/write/after-write.ts';
 import { settled } from '../../../base/platform/task.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
 import { authorizeBucket, noSuchBucket } from '../access/access.ts';
@@ -53,18 +55,29 @@ interface Asked {
 export function putObject(parts: ServiceParts): TypedHandler<'PutObject'> {
   let running = 0;
   return async (request, call) => {
+    const { writeToken } = call.context;
     const barrier = defersBarrier(call) ? parts.view.barrier() : undefined;
+    const cancellation = writeToken === undefined ? undefined : parts.writeTokens.watch(writeToken);
     running += 1;
     try {
       const needsQuery = barrier !== undefined && running === 1 && !barrier.isSoleWriter();
-      return await put(parts, request, call, needsQuery ? started(barrier) : barrier);
+      return await put(parts, request, call, {
+        barrier: needsQuery ? started(barrier) : barrier,
+        cancellation,
+      });
     } finally {
+      cancellation?.end();
       running -= 1;
     }
   };
 }
 
 type Barrier = ReturnType<LocalView['barrier']>;
+
+interface CommitChecks {
+  readonly barrier: Barrier | undefined;
+  readonly cancellation: WriteWatch | undefined;
+}
 
 /** A lone PUT cannot use another commit as its barrier, so it starts one during the shard writes. */
 function started(barrier: Barrier): Barrier {
@@ -77,7 +90,7 @@ async function put(
   parts: ServiceParts,
   request: Asked['request'],
   call: OperationCall,
-  barrier: Barrier | undefined,
+  { barrier, cancellation }: CommitChecks,
 ): ReturnType<TypedHandler<'PutObject'>> {
   requireKey(request.Key);
   const body = withMd5Choice(parts, request, requestBody(request, call, PUT_BYTES_MAX));
@@ -116,9 +129,13 @@ async function put(
     ...replica,
     ...(key.customerKey && { customerKey: key.customerKey }),
     confirm: barrier && ((mayDefer: boolean) => confirm(barrier, admitAgain, mayDefer)),
+    cancellation,
     requestId,
   };
-  const outcome = await parts.objects.put(write, body, call.signal);
+  const { cancels } = call.context;
+  const outcome = await (cancels === undefined
+    ? parts.objects.put(write, body, call.signal)
+    : cancel(parts, cancels, write, body));
   if (outcome.kind !== 'stored') throw commitErrorOf(outcome.kind, request);
   return {
     result: {
@@ -129,6 +146,21 @@ async function put(
     },
     headers: writeWarnings(outcome),
   };
+}
+
+/** Cancels an earlier attempt of this request. If that was stored, its outcome is that of the request. */
+async function cancel(
+  { writeTokens }: ServiceParts,
+  token: string,
+  { bucket, key, requestId, confirm: confirmAccess }: PutRequest,
+  { lengthBytes }: IncomingBody,
+): Promise<Stored> {
+  await confirmAccess?.(false);
+  const isOfWrite = ({ request, size }: ObjectRecord): boolean =>
+    request === requestId && size === lengthBytes;
+  const record = await writeTokens.cancel(token, { bucketId: bucket.id, key }, isOfWrite);
+  if (record === undefined) throw new S3Error('WriteCancelled');
+  return { kind: 'stored', record, missingShards: missingShardsOf(record.blobs), nearFull: false };
 }
 
 /**
