@@ -10,6 +10,7 @@ import (
 	"iter"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/iotest"
 
@@ -141,11 +142,11 @@ func TestAFailedBodyStoresNothing(t *testing.T) {
 	expectEqual(t, fmt.Sprint(b.count()), "0 0")
 }
 
-func TestAWriteWhoseReplyIsLostIsRetriedOnlyWithAKey(t *testing.T) {
+func TestAWriteWhoseReplyIsLostIsNeverAppliedTwice(t *testing.T) {
 	network := new(cutter)
 	b := sharedBucket(t, nats.SetCustomDialer(network))
 	b.enableVersioning()
-	network.cutAfter("s3.putobject")
+	network.cutAfter("s3.putobject-")
 	_, err := b.PutObject(t.Context(), &PutObjectInput{Bucket: b.name, Key: "k", Body: strings.NewReader("1"), IdempotencyKey: b.name})
 	must(t, err)
 	expectEqual(t, fmt.Sprint(b.count()), "1 0")
@@ -153,9 +154,47 @@ func TestAWriteWhoseReplyIsLostIsRetriedOnlyWithAKey(t *testing.T) {
 	network.cutAfter("s3.getobject")
 	b.expectBody(b.open("k", ""), []byte("1"))
 
-	network.cutAfter("s3.putobject")
-	_, err = b.PutObject(t.Context(), &PutObjectInput{Bucket: b.name, Key: "k"})
+	network.cutAfter("s3.putobject-")
+	b.put("k", []byte("2"))
+	expectEqual(t, fmt.Sprint(b.count()), "2 0")
+
+	network.cutAfter("s3.deleteobject-")
+	_, err = b.DeleteObject(t.Context(), &DeleteObjectInput{Bucket: b.name, Key: "k"})
 	expectEqual(t, expectCode(t, err, "ServiceUnavailable").OutcomeUnknown, true)
+}
+
+func TestASilentMemberOfTheQueueGroupCostsNoRequest(t *testing.T) {
+	b, member := sharedBucket(t), dial(t, variable(t, "SHARED_NATS_URL"))
+	b.enableVersioning()
+	b.options.Attempts = 2
+	var lost atomic.Int64
+	for _, subject := range []string{"s3.putobject", "s3.getobject"} {
+		_, err := member.QueueSubscribe(subject, "predastore", func(msg *nats.Msg) {
+			if msg.Header.Get("S3-Probe") == "" {
+				lost.Add(1)
+			}
+		})
+		must(t, err)
+	}
+	must(t, member.Flush())
+	for range 20 {
+		data := randomBytes(100)
+		b.put("k", data)
+		b.expectBody(b.open("k", ""), data)
+	}
+	expectEqual(t, fmt.Sprint(b.count()), "20 0")
+	expectEqual(t, lost.Load() <= 1, true)
+}
+
+func TestAConnectionLeavesASilentServer(t *testing.T) {
+	url := variable(t, "SHARED_NATS_URL")
+	front := startFreezableProxy(t, strings.TrimPrefix(url, "nats://"))
+	b := newBucket(t, clientOn(t, dial(t, front.url+","+url, nats.DontRandomize(), Failover()), Options{AccountID: variable(t, "TEST_ACCOUNT")}))
+	front.isFrozen.Store(true)
+	data := randomBytes(8 * mib)
+	b.put("k", data)
+	b.expectBody(b.open("k", ""), data)
+	expectEqual(t, b.inbox.conn.ConnectedUrl(), url)
 }
 
 func TestTransfersSurviveALostConnection(t *testing.T) {

@@ -52,7 +52,7 @@ func Connect(ctx context.Context, config Config, more ...nats.Option) (*Client, 
 	if config.CAFile != "" {
 		options = append(options, nats.RootCAs(config.CAFile))
 	}
-	conn, err := nats.Connect(config.URL, append(options, more...)...)
+	conn, err := nats.Connect(config.URL, append(append(options, more...), Failover())...)
 	if err != nil {
 		return nil, local("ServiceUnavailable", "no NATS server accepted the connection", err)
 	}

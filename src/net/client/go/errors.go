@@ -26,6 +26,8 @@ type Error struct {
 
 	cause       error
 	unreachable bool
+	undelivered bool // NATS has given the request to no node
+	cancelled   bool // a node has confirmed that the write stores nothing
 	retryAfter  time.Duration
 }
 
@@ -76,6 +78,12 @@ func unreachable(message string, cause error) *Error {
 	return &Error{Code: "ServiceUnavailable", Message: message, cause: cause, unreachable: true}
 }
 
+func noResponders(subject string) *Error {
+	failure := unreachable("no node serves "+subject+" on this NATS system", nats.ErrNoResponders)
+	failure.undelivered = true
+	return failure
+}
+
 func canceled(ctx context.Context) *Error {
 	return local("RequestCanceled", "the call was given up", ctx.Err())
 }
@@ -88,6 +96,9 @@ func errorIn(msg *nats.Msg) *Error {
 	}
 	failure := local(document.Code, document.Message, nil)
 	failure.RequestID = msg.Header.Get("X-Amz-Request-Id")
+	if failure.Code == "WriteCancelled" {
+		failure.Code, failure.cancelled = "ServiceUnavailable", true
+	}
 	// Only a reply has these headers.
 	if status, err := strconv.Atoi(msg.Header.Get("Nats-Service-Error-Code")); err == nil {
 		failure.StatusCode = status

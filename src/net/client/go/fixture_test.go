@@ -161,3 +161,38 @@ func (c *cutConn) Read(data []byte) (int, error) {
 	}
 	return n, err
 }
+
+// freezableProxy stands for a server that stops answering without closing its sockets.
+type freezableProxy struct {
+	url      string
+	isFrozen atomic.Bool
+}
+
+func startFreezableProxy(t *testing.T, target string) *freezableProxy {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	t.Cleanup(func() { listener.Close() })
+	proxy := &freezableProxy{url: "nats://" + listener.Addr().String()}
+	forward := func(to, from net.Conn) {
+		defer to.Close()
+		for buffer := make([]byte, 64<<10); ; {
+			n, err := from.Read(buffer)
+			if proxy.isFrozen.Load() {
+				<-t.Context().Done()
+				return
+			}
+			if _, writeErr := to.Write(buffer[:n]); err != nil || writeErr != nil {
+				return
+			}
+		}
+	}
+	go func() {
+		for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {
+			if server, err := net.Dial("tcp", target); err == nil {
+				go forward(server, client)
+				go forward(client, server)
+			}
+		}
+	}()
+	return proxy
+}

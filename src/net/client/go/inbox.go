@@ -24,7 +24,7 @@ const (
 	maxWindow = 32
 	// A window of chunks or acknowledgements, a refusal for each, and the control messages.
 	queueLength = 3 * maxWindow
-	tick        = 500 * time.Millisecond
+	tick        = 250 * time.Millisecond
 	// A node sends a heartbeat every 2 s until it replies.
 	replyTimeout  = 10 * time.Second
 	streamTimeout = 30 * time.Second
@@ -37,10 +37,12 @@ type inbox struct {
 	close     func()
 	lastID    atomic.Uint64
 	exchanges sync.Map // by id
+	nodes     nodes
 }
 
 func openInbox(ctx context.Context, conn *nats.Conn) (*inbox, error) {
 	in := &inbox{conn: conn, prefix: conn.NewInbox() + ".", closed: make(chan struct{})}
+	in.nodes.probed, in.nodes.answered = map[string]time.Time{}, map[answer]time.Time{}
 	subscription, err := conn.Subscribe(in.prefix+">", in.deliver)
 	if err != nil {
 		return nil, local("ServiceUnavailable", "the connection cannot subscribe", err)
@@ -69,6 +71,10 @@ func isRefusalOf(err error, subject string) bool {
 
 func (in *inbox) deliver(msg *nats.Msg) {
 	id, tail, _ := strings.Cut(strings.TrimPrefix(msg.Subject, in.prefix), ".")
+	if id == probeID {
+		in.nodes.noteAnswer(tail, msg)
+		return
+	}
 	found, ok := in.exchanges.Load(id)
 	if !ok || tail == "q" {
 		return // the exchange is over, or the message is a probe, which needs no answer
@@ -93,9 +99,11 @@ type exchange struct {
 	queue      chan *nats.Msg
 	reconnects uint64
 	consumed   atomic.Int64 // chunks of a download that the reader has finished
+	request    string       // the subject of the request
 	// What was last published, and the connection's last error before that.
 	published    string
 	earlierError error
+	watch        *watch // set if the exchange can be repeated on another node
 }
 
 func (in *inbox) newExchange() *exchange {
@@ -124,7 +132,9 @@ func (x *exchange) check() *Error {
 		return unreachable("the connection to NATS was lost", nats.ErrDisconnected)
 	}
 	if err := conn.LastError(); isRefusalOf(err, x.published) && err != x.earlierError {
-		return local("AccessDenied", "the NATS server refuses the subject", err)
+		failure := local("AccessDenied", "the NATS server refuses the subject", err)
+		failure.undelivered = x.published == x.request
+		return failure
 	}
 	return nil
 }
@@ -152,35 +162,46 @@ func (x *exchange) notify(subject string, payload []byte) {
 	_ = x.inbox.conn.Publish(subject, payload)
 }
 
-// next returns the next message. It sends probe, if there is one, at every silent tick. It counts
+// next returns the next message. It sends probe, if there is one, at every second silent tick. It counts
 // ticks instead of reading the clock, so that a pause of this process is not blamed on the node.
 func (x *exchange) next(ctx context.Context, timeout time.Duration, probe *nats.Msg) (*nats.Msg, *Error) {
 	if ctx.Err() != nil {
 		return nil, canceled(ctx)
 	}
 	if len(x.queue) > 0 {
-		return <-x.queue, nil
+		return x.take(<-x.queue), nil
 	}
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
 	for silence := time.Duration(0); silence < timeout; silence += tick {
 		select {
 		case msg := <-x.queue:
-			return msg, nil
+			return x.take(msg), nil
 		case <-ctx.Done():
 			return nil, canceled(ctx)
 		case <-x.inbox.closed:
 		case <-ticker.C:
 		}
 		err := x.check()
-		if err == nil && probe != nil {
+		if err == nil && probe != nil && silence/tick%2 == 1 {
 			err = x.publish(probe)
 		}
 		if err != nil {
 			return nil, err
 		}
+		if x.watch != nil && x.watch.isSilent(x.inbox) {
+			x.inbox.nodes.noteSilence()
+			return nil, interrupted("the node has stopped answering, while others answer")
+		}
 	}
 	return nil, interrupted("the node was silent for " + timeout.String())
+}
+
+func (x *exchange) take(msg *nats.Msg) *nats.Msg {
+	if x.watch != nil {
+		x.watch.noteSign(msg)
+	}
+	return msg
 }
 
 func isNoResponders(msg *nats.Msg) bool {

@@ -51,12 +51,12 @@ func (s *source) claims(digest hash.Hash) string {
 
 func digestText(digest hash.Hash) string { return base64.StdEncoding.EncodeToString(digest.Sum(nil)) }
 
-// send returns the successful reply of one attempt.
-func (c *Client) send(ctx context.Context, x *exchange, req request) (*nats.Msg, *Error) {
+// sendTo sends a request once, and returns its successful reply.
+func (c *Client) sendTo(ctx context.Context, x *exchange, req request, to route) (*nats.Msg, *Error) {
 	if ctx.Err() != nil {
 		return nil, canceled(ctx)
 	}
-	msg, streamed, err := c.messageOf(ctx, x, req)
+	msg, streamed, err := c.messageOf(ctx, x, req, to)
 	if err == nil && c.inlineSlots != nil && len(msg.Data) > smallMessageBytes {
 		select {
 		case c.inlineSlots <- struct{}{}:
@@ -66,6 +66,8 @@ func (c *Client) send(ctx context.Context, x *exchange, req request) (*nats.Msg,
 		}
 	}
 	if err == nil {
+		// The refusal of an earlier subject of this exchange must not end the request.
+		x.published, x.request, x.watch = "", msg.Subject, c.watchOf(req, to)
 		err = x.publish(msg)
 	}
 	if err != nil {
@@ -77,7 +79,10 @@ func (c *Client) send(ctx context.Context, x *exchange, req request) (*nats.Msg,
 		reply, err = x.next(ctx, replyTimeout, nil)
 	}
 	if err == nil && isNoResponders(reply) {
-		return nil, unreachable("no node serves "+msg.Subject+" on this NATS system", nats.ErrNoResponders)
+		return nil, noResponders(msg.Subject)
+	}
+	if err == nil && to.cancels && reply.Header.Get("S3-Grant") != "" {
+		return nil, invalid("the node asks for the body of a cancellation")
 	}
 	if err == nil && streamed != nil && reply.Header.Get("S3-Grant") != "" {
 		stream := sender{exchange: x, body: streamed}
@@ -85,26 +90,44 @@ func (c *Client) send(ctx context.Context, x *exchange, req request) (*nats.Msg,
 		isComplete = stream.sentBytes == streamed.length
 	}
 	if err != nil {
-		err.OutcomeUnknown = isComplete
+		err.OutcomeUnknown = isComplete && !err.undelivered
 		return nil, err
 	}
 	if reply.Header.Get("Nats-Service-Error-Code") == "" {
 		return reply, nil
 	}
 	err = errorIn(reply)
-	err.OutcomeUnknown = isComplete && err.isTransient() && err.Code != "SlowDown"
+	err.OutcomeUnknown = isComplete && err.isTransient() && err.Code != "SlowDown" && !err.cancelled
 	return nil, err
 }
 
+// watchOf returns nil for a write that cannot be repeated, because a busy node may still answer it.
+func (c *Client) watchOf(req request, to route) *watch {
+	if !isRead(req.operation) && !req.repeatable && req.idempotencyKey == "" && to.writeToken == "" {
+		return nil
+	}
+	name := strings.ToLower(req.operation)
+	return &watch{operation: name, subject: c.subjectOf(name), suffix: to.suffix}
+}
+
 // messageOf returns the request message, and the body if that has to follow as a stream.
-func (c *Client) messageOf(ctx context.Context, x *exchange, req request) (*nats.Msg, *source, *Error) {
+func (c *Client) messageOf(ctx context.Context, x *exchange, req request, to route) (*nats.Msg, *source, *Error) {
 	parameters, err := encode(req.input)
 	if err != nil {
 		return nil, nil, err
 	}
 	name := strings.ToLower(req.operation)
-	header := nats.Header{"S3-Accept": {`{"v":1,"stream":true,"alive":2000}`}}
+	header := nats.Header{"S3-Accept": {`{"v":1,"stream":true,"alive":2000,"node":true}`}}
 	msg := &nats.Msg{Subject: c.subjectOf(name), Reply: x.subject, Header: header, Data: parameters}
+	if to.suffix != "" {
+		msg.Subject += "-" + to.suffix
+	}
+	if to.cancels {
+		header.Set("S3-Cancel", to.writeToken)
+	} else {
+		setIfGiven(header, "S3-Write-Token", to.writeToken)
+	}
+	setIfGiven(header, "X-Amz-Request-Id", to.requestID)
 	room := c.inbox.conn.MaxPayload() - headerRoom
 	streamed, kind := req.body, `"kind":"stream"`
 	switch body := req.body; {
@@ -112,7 +135,7 @@ func (c *Client) messageOf(ctx context.Context, x *exchange, req request) (*nats
 		streamed = &source{data: parameters, length: int64(len(parameters)), algorithm: "crc32c"}
 		kind += `,"document":true`
 		msg.Data = nil
-	case body != nil && body.reader == nil && body.length <= max(0, min(maxInlineBytes, room)):
+	case body != nil && !to.cancels && body.reader == nil && body.length <= max(0, min(maxInlineBytes, room)):
 		digest := newDigest(body.algorithm)
 		digest.Write(body.data)
 		header.Set("S3-Send", fmt.Sprintf(`{"v":1,"kind":"raw","announced":[%q],%s}`, body.algorithm, body.claims(digest)))

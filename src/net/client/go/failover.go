@@ -1,0 +1,285 @@
+// Keeps requests away from a node that has gone silent. docs/silent-nodes.md specifies the probes.
+//
+// Invariants:
+//  1. A write is sent only to a node that has just answered a probe.
+//  2. A node counts as silent only if it sends nothing for a second after another node has answered.
+//  3. A PutObject whose outcome is unknown is cancelled, which tells whether it was stored.
+
+package predastore
+
+import (
+	"context"
+	"crypto/rand"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+)
+
+const (
+	probeAfter   = time.Second
+	confirmAfter = time.Second
+	lostAfter    = 3 * time.Second
+	// For cautionTime after a lost probe or request, reads too go only to a node that has answered.
+	cautionTime  = 30 * time.Second
+	probesAtOnce = 3
+	// After an answer of an earlier release, the client does not probe for this long.
+	unsupportedTime = 5 * time.Second
+	// The answers to the probes of waiting exchanges arrive below this id.
+	probeID = "_"
+)
+
+var validSuffix = regexp.MustCompile(`^[0-9a-f]{1,64}$`)
+
+// route says how one attempt is sent. The zero value uses the general subject.
+type route struct {
+	suffix     string
+	writeToken string
+	requestID  string
+	cancels    bool // the request cancels the write that had the token
+}
+
+// nodes is what the probes of a client have shown.
+type nodes struct {
+	sync.Mutex
+	cautiousUntil, unsupportedUntil time.Time
+	isForbidden                     bool                 // NATS permissions allow only general subjects
+	probed                          map[string]time.Time // by subject
+	answered                        map[answer]time.Time
+}
+
+type answer struct{ operation, suffix string }
+
+func (n *nodes) update(change func()) {
+	n.Lock()
+	defer n.Unlock()
+	change()
+}
+
+func (n *nodes) noteSilence() { n.update(func() { n.cautiousUntil = time.Now().Add(cautionTime) }) }
+
+func (n *nodes) noteAnswer(operation string, msg *nats.Msg) {
+	if suffix := suffixIn(msg); suffix != "" {
+		n.update(func() { n.answered[answer{operation, suffix}] = time.Now() })
+	}
+}
+
+// answersSince reports whether the node with the suffix has answered, and whether another one has.
+func (n *nodes) answersSince(since time.Time, operation, suffix string) (own, other bool) {
+	n.Lock()
+	defer n.Unlock()
+	for from, at := range n.answered {
+		if time.Since(at) > cautionTime {
+			delete(n.answered, from)
+		} else if from.operation == operation && at.After(since) {
+			own, other = own || from.suffix == suffix, other || from.suffix != suffix
+		}
+	}
+	return own, other
+}
+
+// isProbeDue lets the exchanges that wait share one probe for each subject and tick.
+func (n *nodes) isProbeDue(subject string) bool {
+	n.Lock()
+	defer n.Unlock()
+	for other, at := range n.probed {
+		if time.Since(at) > tick*3/4 {
+			delete(n.probed, other)
+		}
+	}
+	_, isRecent := n.probed[subject]
+	if !isRecent {
+		n.probed[subject] = time.Now()
+	}
+	return !isRecent
+}
+
+func suffixIn(msg *nats.Msg) string {
+	if suffix := msg.Header.Get("S3-Node"); validSuffix.MatchString(suffix) {
+		return suffix
+	}
+	return ""
+}
+
+// probeOf returns a request that runs nothing. Earlier releases refuse its version.
+func probeOf(subject, reply string) *nats.Msg {
+	return &nats.Msg{Subject: subject, Reply: reply, Header: nats.Header{"S3-Probe": {"1"}, "S3-Accept": {`{"v":0}`}}}
+}
+
+// send returns the successful reply of one attempt.
+func (c *Client) send(ctx context.Context, x *exchange, req request) (*nats.Msg, *Error) {
+	to, err := c.locate(ctx, req.operation, !isRead(req.operation))
+	if err != nil {
+		return nil, err
+	}
+	if req.body == nil {
+		to.writeToken = ""
+	}
+	reply, err := c.sendTo(ctx, x, req, to)
+	if err != nil && err.undelivered && to.suffix != "" {
+		c.inbox.nodes.update(func() { c.inbox.nodes.isForbidden = c.inbox.nodes.isForbidden || !err.unreachable })
+		return c.sendTo(ctx, x, req, route{})
+	}
+	if err != nil && err.OutcomeUnknown && err.isTransient() && to.writeToken != "" {
+		return c.cancel(ctx, req, to, err)
+	}
+	return reply, err
+}
+
+// cancel returns the reply of a PutObject if it was stored. The error has OutcomeUnknown if that
+// stays unknown.
+func (c *Client) cancel(ctx context.Context, req request, write route, cause *Error) (*nats.Msg, *Error) {
+	req.idempotencyKey = "" // the cancelled write may still hold it
+	write.cancels = true
+	for retry := c.newRetry(); ; {
+		to, err := c.locate(ctx, req.operation, true)
+		if err == nil && to.suffix == "" {
+			return nil, cause
+		}
+		if err == nil {
+			var reply *nats.Msg
+			x := c.inbox.newExchange()
+			write.suffix = to.suffix
+			reply, err = c.sendTo(ctx, x, req, write)
+			x.close()
+			if err == nil {
+				return reply, nil
+			}
+		}
+		if err.cancelled {
+			cause.OutcomeUnknown, cause.retryAfter = false, 0
+			return nil, cause
+		}
+		if retry.wait(ctx, err) != nil {
+			return nil, cause
+		}
+	}
+}
+
+// locate finds a node that answers, if the request is a write or a node was silent lately.
+func (c *Client) locate(ctx context.Context, operation string, isWrite bool) (route, *Error) {
+	var isCautious, isUnsupported bool
+	known := &c.inbox.nodes
+	known.update(func() {
+		now := time.Now()
+		isCautious, isUnsupported = now.Before(known.cautiousUntil), known.isForbidden || now.Before(known.unsupportedUntil)
+	})
+	if isUnsupported || !isWrite && !isCautious {
+		return route{}, nil
+	}
+	x := c.inbox.newExchange()
+	reply, sent, err := x.search(ctx, c.subjectOf(strings.ToLower(operation)), isCautious)
+	if err != nil || sent == 1 {
+		x.close()
+	} else {
+		go x.countAnswers(sent - 1)
+	}
+	if err != nil {
+		return route{}, err
+	}
+	if reply.Header.Get("S3-Probe") == "" {
+		known.update(func() { known.unsupportedUntil = time.Now().Add(unsupportedTime) })
+	}
+	if suffixIn(reply) == "" {
+		return route{}, nil
+	}
+	to := route{suffix: suffixIn(reply), writeToken: reply.Header.Get("S3-Write-Token")}
+	if to.writeToken != "" {
+		to.requestID = rand.Text()
+	}
+	return to, nil
+}
+
+// search probes at once, and again after 100, 100, 200, 200, 400 ms and so on, until a node answers.
+func (x *exchange) search(ctx context.Context, subject string, isCautious bool) (*nats.Msg, int, *Error) {
+	sent, count := 0, 1
+	if isCautious {
+		count = probesAtOnce
+	}
+	for round, waited := 0, time.Duration(0); waited < replyTimeout; round++ {
+		if ctx.Err() != nil {
+			return nil, sent, canceled(ctx)
+		}
+		for range count {
+			if err := x.publish(probeOf(subject, x.subject)); err != nil {
+				err.OutcomeUnknown = false
+				return nil, sent, err
+			}
+			sent++
+		}
+		delay := min(100*time.Millisecond<<(round/2), time.Second)
+		select {
+		case reply := <-x.queue:
+			if isNoResponders(reply) {
+				return nil, sent, noResponders(subject)
+			}
+			return reply, sent, nil
+		case <-ctx.Done():
+		case <-x.inbox.closed:
+		case <-time.After(delay):
+			waited += delay
+		}
+	}
+	return nil, sent, interrupted("no node answered for " + replyTimeout.String())
+}
+
+// countAnswers waits for the other probes of a search. A lost one shows that a node is still silent.
+func (x *exchange) countAnswers(expected int) {
+	defer x.close()
+	deadline := time.After(lostAfter)
+	for range expected {
+		select {
+		case <-x.queue:
+		case <-deadline:
+			x.inbox.nodes.noteSilence()
+			return
+		}
+	}
+}
+
+// watch detects that the node of an exchange has gone silent.
+type watch struct {
+	operation, subject string // the subject is the general one
+	suffix             string // empty until the node has named itself
+	quiet, confirming  time.Duration
+	checked            time.Time
+}
+
+func (w *watch) noteSign(msg *nats.Msg) {
+	w.quiet, w.confirming = 0, 0
+	if w.suffix == "" {
+		w.suffix = suffixIn(msg)
+	}
+}
+
+// isSilent is called at every tick without a message.
+func (w *watch) isSilent(in *inbox) bool {
+	since := w.checked
+	w.checked, w.quiet = time.Now(), w.quiet+tick
+	if w.quiet < probeAfter {
+		return false
+	}
+	own, other := in.nodes.answersSince(since, w.operation, w.suffix)
+	if own {
+		w.quiet, w.confirming = 0, 0
+		return false
+	}
+	if w.confirming > 0 || other && w.quiet > probeAfter+tick {
+		w.confirming += tick
+	}
+	if w.suffix != "" {
+		in.probe(w.subject+"-"+w.suffix, w.operation)
+	}
+	if w.confirming == 0 && w.quiet > probeAfter {
+		in.probe(w.subject, w.operation)
+	}
+	return w.confirming >= confirmAfter
+}
+
+func (in *inbox) probe(subject, operation string) {
+	if in.nodes.isProbeDue(subject) && in.conn.IsConnected() {
+		_ = in.conn.PublishMsg(probeOf(subject, in.prefix+probeID+"."+operation)) // the next tick repeats it
+	}
+}
