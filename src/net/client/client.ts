@@ -4,8 +4,8 @@
 // Invariants:
 //   T1. Every failure is an S3Error. If no node is subscribed, the call fails immediately with
 //       ServiceUnavailable and Retry-After.
-//   T2. The client never retries. The outcome of an unanswered write is unknown, and only the caller knows
-//       whether repeating it is safe.
+//   T2. The client never repeats a write, because only the caller knows whether that is safe. It repeats a
+//       read only if its node has gone silent (failover.ts).
 //   T3. The client reads a request body to its end or releases it. The caller must read a reply body or call
 //       `return()` on it, as `break` does.
 //   T4. A body takes the cheapest available path: a direct call within the process, inline in the message, or
@@ -32,6 +32,7 @@ import {
   PROTOCOL_VERSION,
   contextHeaders,
   headerJson,
+  withSuffix,
 } from '../bus/rpc/envelope.ts';
 import type { AcceptHeader } from '../../contracts/messages.ts';
 import type { DirectCalls } from '../bus/rpc/direct-call.ts';
@@ -43,11 +44,14 @@ import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { CallOptions, CallReply, ClientParts } from './call.ts';
+import { Failover, type Route, type RoutedCall } from './failover.ts';
+import { NodeLocator, suffixIn } from './node-locator.ts';
 import { PendingExchange } from './pending-exchange.ts';
 import type { QuicBodyClient } from './quic-body-client.ts';
-import { readReply } from './reply.ts';
+import { readReply, type Reader } from './reply.ts';
 import { sendRequest } from './request-body.ts';
 import { messageSigner, type SigningOptions } from './request-signer.ts';
+import { CONFIRM_MS, SilenceWatch, type WatchedCall } from './silence-watch.ts';
 
 export interface ClientOptions {
   readonly bus: Bus;
@@ -86,6 +90,9 @@ export class Client {
   readonly #signing: SigningOptions | undefined;
   readonly #login: AccessKeyLogin | undefined;
   readonly #sendsAddress: boolean;
+  readonly #locator: NodeLocator;
+  readonly #silence: SilenceWatch;
+  readonly #failover: Failover;
   readonly #usual: Liveness;
   readonly #longPoll: Liveness;
   readonly #subjects = new Map<OperationName, string>();
@@ -106,10 +113,14 @@ export class Client {
       bulk: new LazyBulkLink(bus, bus.control.inboxPrefix),
       quic: options.quic,
     };
+    this.#locator = new NodeLocator(this.#parts.inbox, bus.control, bus.clock);
+    this.#silence = new SilenceWatch(this.#locator, bus.clock);
+    this.#failover = new Failover(this.#locator, bus.control);
     const accept: AcceptHeader = {
       v: PROTOCOL_VERSION,
       stream: true,
       alive: Math.min(CALL_ALIVE_INTERVAL_MS, Math.ceil(silenceTimeoutMs / 4)),
+      ...(node === undefined && { node: true }),
       ...(options.quic === undefined ? {} : { quic: options.quic.self }),
     };
     this.#usual = { accept: headerJson(accept), silenceTimeoutMs };
@@ -155,48 +166,87 @@ export class Client {
 
   /** Fails all pending calls. The bus stays open, because its owner closes it. */
   close(): void {
+    this.#locator.close();
     this.#parts.inbox.close();
     this.#parts.bulk.opened?.abortAll(new PredastoreError('store-closed', 'the client is closed'));
   }
 
   async #call(operation: OperationName, parameters: object, options: CallOptions): Promise<CallReply> {
     if (this.#login === undefined || operations[operation].longPoll === true)
-      return this.#send(operation, parameters, options);
+      return this.#route(operation, parameters, options);
     const bytes = options.body?.lengthBytes ?? 0;
     // The queue is in order, so calls that each need several slots cannot block one another.
     const length = bytes > INLINE_BODY_BYTES_MAX ? 1 : Math.max(1, Math.ceil(bytes / SLOT_BYTES));
     const releases = await Promise.all(Array.from({ length }, () => this.#slots.acquire()));
     try {
-      return await this.#send(operation, parameters, options);
+      return await this.#route(operation, parameters, options);
     } finally {
       for (const release of releases) release();
     }
   }
 
-  async #send(operation: OperationName, parameters: object, options: CallOptions): Promise<CallReply> {
-    const { context, body, signal, node } = options;
-    const headers = this.#headersOf(operation, context);
+  #route(operation: OperationName, parameters: object, options: CallOptions): Promise<CallReply> {
+    const { node } = options;
+    const subject = node === undefined ? this.#subjectOf(operation) : this.#subjectAt(operation, node);
+    const send = (attempt: CallOptions, route: Route): Promise<CallReply> =>
+      this.#send({ operation, subject, parameters }, attempt, route);
+    const hasChoice = (node ?? this.#node) === undefined && operations[operation].queueGroup !== undefined;
+    if (!hasChoice) return send(options, {});
+    return this.#failover.call({ operation, subject, parameters, options, send });
+  }
+
+  async #send(
+    { operation, subject, parameters }: Pick<RoutedCall, 'operation' | 'subject' | 'parameters'>,
+    { context, body, signal, canRepeat }: CallOptions,
+    route: Route,
+  ): Promise<CallReply> {
+    const { suffix, cancels, confirmMs } = route;
+    const headers = this.#headersOf(operation, context, route);
     const { accept, silenceTimeoutMs } =
       operations[operation].longPoll === true ? this.#longPoll : this.#usual;
     headers.append(HEADER.accept, accept);
     const sign =
       this.#signing && messageSigner(this.#signing, this.#parts.bus.clock, operations[operation].subject);
-    const subject = node === undefined ? this.#subjectOf(operation) : this.#subjectAt(operation, node);
-    const exchange = new PendingExchange(this.#parts.inbox, subject, headers, {
+    const toGeneral = (): string => {
+      // Any node may receive it there, also one that ignores the token.
+      headers.delete(HEADER.writeToken);
+      route.onGeneral?.();
+      watched?.end();
+      return subject;
+    };
+    const target = suffix === undefined ? subject : withSuffix(subject, suffix);
+    const exchange = new PendingExchange(this.#parts.inbox, target, headers, {
       signal,
       sign,
       silenceTimeoutMs,
+      onHeartbeat: (msg) => watched?.noteSign(suffixIn(msg)),
+      fallback: suffix === undefined || cancels !== undefined ? undefined : toGeneral,
     });
+    const watched: WatchedCall | undefined =
+      confirmMs === undefined
+        ? undefined
+        : this.#silence.watch(subject, suffix, confirmMs, (error) => exchange.onFailure(error));
     try {
       const answer = await sendRequest(this.#parts, exchange, parameters, body);
-      return await readReply(this.#parts, answer, context.accountId);
+      watched?.end();
+      const watch = canRepeat === true ? this.#watchOfBody(subject, suffixIn(answer)) : undefined;
+      return await readReply(this.#parts, answer, { accountId: context.accountId, watch });
     } finally {
+      watched?.end();
       exchange.end();
     }
   }
 
-  #headersOf(operation: OperationName, context: CallContext): BusHeaders {
+  #watchOfBody(subject: string, suffix: string | undefined): Reader['watch'] {
+    return suffix === undefined
+      ? undefined
+      : (onSilent) => this.#silence.watch(subject, suffix, CONFIRM_MS.repeatable, onSilent);
+  }
+
+  #headersOf(operation: OperationName, context: CallContext, { writeToken, cancels }: Route): BusHeaders {
     const headers = contextHeaders(context);
+    if (writeToken !== undefined) headers.append(HEADER.writeToken, writeToken);
+    if (cancels !== undefined) headers.append(HEADER.cancel, cancels);
     if (this.#originSigner !== undefined && context.origin !== undefined) {
       headers.append(HEADER.origin, this.#originSigner.sign(operation, context, context.origin));
       if (context.sessionToken !== undefined) headers.append(HEADER.sessionToken, context.sessionToken);

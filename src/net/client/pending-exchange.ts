@@ -1,10 +1,11 @@
 // Tracks one request until its reply arrives, and exposes the reply as a promise.
 //
-// Invariant:
+// Invariants:
 //   P1. Heartbeats never reach the caller. A subject without subscribers fails with ServiceUnavailable, and
 //       an aborted call fails with `cancelled`.
+//   P2. The request is sent to the fallback subject only if NATS has delivered it to no node.
 
-import { PredastoreError } from '../../base/core/errors.ts';
+import { errorOf, PredastoreError } from '../../base/core/errors.ts';
 import { isNoResponders } from '../bus/body/body-stream.ts';
 import { HEADER } from '../bus/rpc/envelope.ts';
 import type { BusHeaders, BusMessage, ReplyInbox, ReplyListener } from '../bus/rpc/reply-inbox.ts';
@@ -18,16 +19,23 @@ export interface ExchangeOptions {
   /** Called last, when payload and headers are complete. */
   readonly sign?: Sign | undefined;
   readonly silenceTimeoutMs?: number | undefined;
+  readonly onHeartbeat?: ((msg: BusMessage) => void) | undefined;
+  /** Returns another subject for a request that has reached no node. It may change the headers. */
+  readonly fallback?: (() => string) | undefined;
 }
 
 export class PendingExchange implements ReplyListener {
   readonly headers: BusHeaders;
   readonly silenceTimeoutMs: number | undefined;
   readonly #inbox: ReplyInbox;
-  readonly #subject: string;
+  readonly #onHeartbeat: ExchangeOptions['onHeartbeat'];
   readonly #signal: AbortSignal | undefined;
   readonly #sign: Sign | undefined;
   readonly #onAbort: (() => void) | undefined;
+  #subject: string;
+  #fallback: ExchangeOptions['fallback'];
+  #payload: Uint8Array | string = '';
+  #failure: Error | undefined;
   #id: string | undefined;
   #answer: { resolve(msg: BusMessage): void; reject(error: Error): void } | undefined;
   #abandon: ((error: Error) => void) | undefined;
@@ -40,6 +48,8 @@ export class PendingExchange implements ReplyListener {
     this.silenceTimeoutMs = options.silenceTimeoutMs;
     this.#signal = signal;
     this.#sign = sign;
+    this.#onHeartbeat = options.onHeartbeat;
+    this.#fallback = options.fallback;
     if (signal === undefined) return;
     this.#onAbort = () => this.onFailure(gaveUp());
     signal.addEventListener('abort', this.#onAbort, { once: true });
@@ -53,8 +63,10 @@ export class PendingExchange implements ReplyListener {
 
   #send(payload: Uint8Array | string): Promise<BusMessage> {
     if (this.#signal?.aborted === true) return Promise.reject(gaveUp());
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
     return new Promise((resolve, reject) => {
       this.#answer = { resolve, reject };
+      this.#payload = payload;
       this.#id = this.#inbox.send(this.#subject, payload, this.headers, this);
     });
   }
@@ -63,23 +75,47 @@ export class PendingExchange implements ReplyListener {
   onAbandon(abandon: (error: Error) => void): void {
     this.#abandon = abandon;
     if (this.#signal?.aborted === true) abandon(gaveUp());
+    else if (this.#failure !== undefined) abandon(this.#failure);
   }
 
   onMessage(msg: BusMessage): void {
     if (isNoResponders(msg)) {
+      if (this.#fallBack()) return;
       const detail = { headers: { 'Retry-After': '1' } };
       const cause = new PredastoreError('peer-unreachable', 'no node is subscribed');
       this.onFailure(new S3Error('ServiceUnavailable', 'No node answers this operation now.', detail, cause));
       return;
     }
-    if (msg.data.length === 0 && msg.headers?.has(HEADER.alive) === true) return;
+    if (msg.data.length === 0 && msg.headers?.has(HEADER.alive) === true) {
+      this.#onHeartbeat?.(msg);
+      return;
+    }
     const answer = this.#answer;
     this.#answer = undefined;
     this.#forget();
     answer?.resolve(msg);
   }
 
+  onRefusedPublish(subject: string): void {
+    if (subject === this.#subject) this.#fallBack();
+  }
+
+  #fallBack(): boolean {
+    const fallback = this.#fallback;
+    if (fallback === undefined) return false;
+    this.#fallback = undefined;
+    this.#subject = fallback();
+    this.#forget();
+    try {
+      this.#id = this.#inbox.send(this.#subject, this.#payload, this.headers, this);
+    } catch (error) {
+      this.onFailure(errorOf(error));
+    }
+    return true;
+  }
+
   onFailure(error: Error): void {
+    this.#failure ??= error;
     this.#forget();
     this.#answer?.reject(error);
     this.#answer = undefined;

@@ -12,23 +12,26 @@ import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { CallReply, ClientParts } from './call.ts';
+import type { WatchedCall } from './silence-watch.ts';
 
 /** A body that is not read within this time gives its window back, because it may never be read. */
 const UNREAD_WINDOW_MS = 1_000;
 const PROTOCOL_HEADERS: ReadonlySet<string> = new Set(Object.values(NAME));
 
+export interface Reader {
+  readonly accountId: string | undefined;
+  /** Watches the node that sends a body stream. */
+  readonly watch: ((onSilent: (error: PredastoreError) => void) => WatchedCall) | undefined;
+}
+
 /** Decodes a reply, or throws the error that it carries. */
-export async function readReply(
-  parts: ClientParts,
-  msg: BusMessage,
-  accountId: string | undefined,
-): Promise<CallReply> {
+export async function readReply(parts: ClientParts, msg: BusMessage, reader: Reader): Promise<CallReply> {
   const all = headerMap(msg);
   if (all.has(NAME.errorCode)) throw readError(textOf(msg.data), all.get(NAME.errorDetail));
   const bodyHeader = all.get(NAME.body);
   const headers = ownHeaders(all);
   if (bodyHeader === undefined) return { result: parseResult(textOf(msg.data)), headers };
-  const body = await openBody(parts, msg, bodyHeader, accountId);
+  const body = await openBody(parts, msg, bodyHeader, reader);
   const resultHeader = all.get(NAME.result);
   if (resultHeader !== undefined) return { result: parseResult(resultHeader), body, headers };
   if (msg.data.length > 0) return { result: parseResult(textOf(msg.data)), body, headers };
@@ -55,7 +58,7 @@ async function openBody(
   parts: ClientParts,
   msg: BusMessage,
   header: string,
-  accountId: string | undefined,
+  reader: Reader,
 ): Promise<OutgoingBody> {
   const { kind, length, ack, chunk, window, quic } = parseObject(header) ?? {};
   if (typeof length !== 'number') throw unreadable(header);
@@ -67,7 +70,7 @@ async function openBody(
       if (typeof ack !== 'string') throw unreadable(header);
       return {
         lengthBytes: length,
-        bytes: await streamBytes(parts, { accountId, ack, lengthBytes: length, chunk, window, quic }),
+        bytes: await streamBytes(parts, { ack, lengthBytes: length, chunk, window, quic, ...reader }),
       };
     default:
       throw unreadable(header);
@@ -78,8 +81,7 @@ function unreadable(header: string): S3Error {
   return new S3Error('InternalError', `the reply's body cannot be understood: ${header}`);
 }
 
-interface OfferedStream {
-  readonly accountId: string | undefined;
+interface OfferedStream extends Reader {
   readonly ack: string;
   readonly lengthBytes: number;
   readonly chunk: unknown;
@@ -134,8 +136,12 @@ async function receive(
       lengthBytes,
       shape,
       ownerFinishes: false,
-      onClose: release,
+      onClose: () => {
+        release();
+        watched?.end();
+      },
     });
+    const watched = stream.watch?.((error) => receiver.abort(error));
     const admitted = await parts.quic?.pipeFor(stream.quic, receiver.subject);
     if (admitted !== undefined) {
       if (!receiver.takePipe(admitted.reader))

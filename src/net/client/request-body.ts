@@ -34,6 +34,8 @@ export async function sendRequest(
   body: IncomingBody | undefined,
 ): Promise<BusMessage> {
   const document = JSON.stringify(parameters);
+  if (body !== undefined && exchange.headers.has(HEADER.cancel))
+    return sendStream(parts, exchange, { payload: document, body, isDocument: false });
   if (body !== undefined) return sendWithBody(parts, exchange, document, body);
   const room = roomBytes(parts);
   // A UTF-16 unit takes at most three bytes: only long documents need to be measured.

@@ -5,8 +5,8 @@
 //   await store.putObject({ Bucket: 'photos', Key: 'cat', Body: 'meow' });
 //   const { Body } = await store.getObject({ Bucket: 'photos', Key: 'cat' });
 //
-// Reads are retried. A write is retried only if it has an idempotency key and its body can be sent again. An
-// interrupted download resumes where it stopped (resuming-body.ts).
+// Reads are retried. A write is retried if its body can be sent again, and if it has an idempotency key or is
+// known to have had no effect. An interrupted download resumes where it stopped (resuming-body.ts).
 //
 // Invariants:
 //   S1. Every failure is an S3Error. A method makes at most `attempts` attempts, if that is given.
@@ -29,10 +29,11 @@ import { S3Error } from '../../contracts/s3-errors.ts';
 import { once, type IncomingBody } from '../../base/core/body.ts';
 import { createDigest, type Digest } from '../../base/platform/digests.ts';
 import { systemRandom } from '../../base/platform/random.ts';
-import type { CallReply } from './call.ts';
+import type { CallOptions, CallReply } from './call.ts';
 import type { Client } from './client.ts';
 import { connectClient, type ConnectOptions } from './connect-client.ts';
 import { optionsFrom } from './environment.ts';
+import { isUnapplied } from './failover.ts';
 import { resumingBody, type ReceivedBody } from './resuming-body.ts';
 import { Retry, type RetryOptions } from './retry.ts';
 import { watchMethods, type WatchMethods } from './watch.ts';
@@ -116,6 +117,8 @@ function assemble(caller: StoreCaller, close: () => Promise<void>): Store {
   });
 }
 
+const CANCELLING = { cancelIf: 'unknown' } as const;
+
 class StoreCaller {
   readonly closing = new AbortController();
   readonly #client: Client;
@@ -132,15 +135,23 @@ class StoreCaller {
     const source = operations[name].takesBody ? incomingBody(given ?? '', parameters) : undefined;
     const isSafe =
       operations[name].readOnly || (parameters['ClientToken'] ?? context.idempotencyKey) !== undefined;
+    // A request id that the caller has chosen may be that of another write too.
+    const cancelling = source?.repeatable === true && options.requestId === undefined ? CANCELLING : {};
     const retry = new Retry(this.#options, options.signal, this.closing.signal);
     for (;;) {
       const body = source?.open();
       try {
-        const reply = await this.#once(name, parameters, { context, ...options, ...(body && { body }) });
+        const reply = await this.#once(name, parameters, {
+          context,
+          ...options,
+          ...cancelling,
+          ...(body && { body }),
+        });
         return this.#outputOf(name, parameters, reply, options);
       } catch (error) {
-        const canRepeat = isSafe && (source === undefined || source.repeatable);
-        await retry.again(s3ErrorOf(error), canRepeat);
+        const failure = s3ErrorOf(error);
+        const canRepeat = (isSafe || isUnapplied(failure)) && source?.repeatable !== false;
+        await retry.again(failure, canRepeat);
       }
     }
   }
@@ -148,10 +159,12 @@ class StoreCaller {
   #once(
     name: OperationName,
     parameters: object,
-    { context, body, signal }: { context: CallContext; body?: IncomingBody; signal?: AbortSignal },
+    { context, body, signal, cancelIf }: CallOptions,
   ): Promise<CallReply> {
     return this.#client.call(name, parameters, {
       context,
+      canRepeat: true,
+      ...(cancelIf && { cancelIf }),
       ...(body === undefined ? {} : { body }),
       ...(signal === undefined ? {} : { signal }),
     });

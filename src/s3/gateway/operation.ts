@@ -14,7 +14,7 @@ import type { RequestTarget } from './request-target.ts';
 import type { AnnouncedChecksum, Headers } from './checksum-headers.ts';
 import { readText, readXmlBody } from './request-document.ts';
 import type { InFlight, StoreCall } from './running-requests.ts';
-import type { CallReply } from '../../net/client/call.ts';
+import type { CallOptions, CallReply } from '../../net/client/call.ts';
 import type { RequestContext, S3Client } from './s3-client.ts';
 import type { SocketBody } from './socket-body.ts';
 import { describeUpload } from './upload.ts';
@@ -133,7 +133,8 @@ export class GatewayRequest {
     body?: IncomingBody,
   ): Promise<CallReply<ReplyOf<Name>>> {
     const { client, context, signal, entry } = this.#parts;
-    const options = body === undefined ? { context, signal } : { context, signal, body };
+    const options: CallOptions =
+      body === undefined ? { context, signal } : { context, signal, body, cancelIf: 'unanswered' };
     const call: StoreCall = {
       operation,
       parameters,

@@ -139,6 +139,11 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     this.#close();
   }
 
+  /** Fails the stream, and tells the sender. */
+  abort(error: Error): void {
+    this.#fail(error, 'notify');
+  }
+
   onLost(error: PredastoreError): void {
     this.#fail(error, 'quiet');
   }

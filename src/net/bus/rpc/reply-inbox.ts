@@ -25,6 +25,8 @@ export interface ReplyListener {
   readonly silenceTimeoutMs?: number | undefined;
   /** Receives every message to this call's reply subject, including heartbeats and "no responders". */
   onMessage(msg: Msg): void;
+  /** The server has dropped a message to `subject`, because this connection may not publish there. */
+  onRefusedPublish?(subject: string): void;
   /** Called if no message arrives within the silence timeout, or if the connection is lost. */
   onFailure(error: PredastoreError): void;
 }
@@ -44,7 +46,7 @@ export class ReplyInbox {
   readonly #pending = new Map<string, PendingCall>();
   readonly #sweep: Sweep;
   readonly #subscription: Subscription;
-  readonly #stopListening: () => void;
+  readonly #stopListening: readonly (() => void)[];
   #refusal: PredastoreError | undefined;
   #lastId = 0;
 
@@ -58,7 +60,12 @@ export class ReplyInbox {
       onMessage: (msg) => this.#dispatch(msg),
       onError: (error) => this.#refuse(error),
     });
-    this.#stopListening = connection.onLost((error) => this.#failAll(error));
+    this.#stopListening = [
+      connection.onLost((error) => this.#failAll(error)),
+      connection.onRefusedPublish((subject) => {
+        for (const { listener } of [...this.#pending.values()]) listener.onRefusedPublish?.(subject);
+      }),
+    ];
   }
 
   /** Resolves when the server has taken the subscription; rejects when it has refused it. */
@@ -87,7 +94,7 @@ export class ReplyInbox {
   }
 
   close(): void {
-    this.#stopListening();
+    for (const stop of this.#stopListening) stop();
     this.#subscription.unsubscribe();
     this.#failAll(new PredastoreError('store-closed', 'the client is closed'));
   }

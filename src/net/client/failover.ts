@@ -1,0 +1,158 @@
+// Keeps the calls of a client away from a node that has gone silent (docs/decisions/0055-silent-nodes.md).
+//
+// Invariants:
+//   F1. A write is sent only to a node that has just answered a probe, and only once.
+//   F2. A read whose node goes silent is sent again. A PutObject is cancelled instead, which tells whether it
+//       was stored. Any other write waits for its timeout, because a node that is only busy may still answer.
+
+import type { IncomingBody } from '../../base/core/body.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { settled } from '../../base/platform/task.ts';
+import { operations, type OperationName } from '../../contracts/operations.ts';
+import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
+import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
+import type { BusConnection } from '../bus/connection.ts';
+import type { CallOptions, CallReply } from './call.ts';
+import type { LocatedNode, NodeLocator } from './node-locator.ts';
+import { CONFIRM_MS, NodeSilentError } from './silence-watch.ts';
+
+/** How one attempt of a call is sent. */
+export interface Route {
+  /** Without it, the request goes to the general subject. */
+  readonly suffix?: string | undefined;
+  /** If it is set, the attempt fails with NodeSilentError when its node goes silent (silence-watch.ts). */
+  readonly confirmMs?: number | undefined;
+  readonly writeToken?: string | undefined;
+  /** The token of the write that the request cancels. It is never sent to the general subject. */
+  readonly cancels?: string;
+  /** Called if the request went to the general subject after all, without its token. */
+  readonly onGeneral?: () => void;
+}
+
+export interface RoutedCall {
+  readonly operation: OperationName;
+  /** The general subject. */
+  readonly subject: string;
+  readonly parameters: object;
+  readonly options: CallOptions;
+  readonly send: (options: CallOptions, route: Route) => Promise<CallReply>;
+}
+
+const ATTEMPTS = 3;
+const RECONNECT_TIMEOUT_MS = 5_000;
+const WATCHED: Route = { confirmMs: CONFIRM_MS.repeatable };
+const unapplied = new WeakSet<S3Error>();
+
+/** Whether the write that failed with `error` has had no effect, and never will. */
+export function isUnapplied(error: S3Error): boolean {
+  return unapplied.has(error);
+}
+
+function asUnapplied(error: unknown): S3Error {
+  const failure = s3ErrorOf(error);
+  unapplied.add(failure);
+  return failure;
+}
+
+export class Failover {
+  readonly #locator: NodeLocator;
+  readonly #connection: BusConnection;
+
+  constructor(locator: NodeLocator, connection: BusConnection) {
+    this.#locator = locator;
+    this.#connection = connection;
+  }
+
+  call(call: RoutedCall): Promise<CallReply> {
+    return operations[call.operation].readOnly ? this.#read(call) : this.#write(call);
+  }
+
+  async #read({ subject, options, send }: RoutedCall): Promise<CallReply> {
+    for (let attempt = 1; ; attempt += 1) {
+      const locating = this.#locator.isCautious ? this.#locator.locateShared(subject) : undefined;
+      const node = locating && (await unlessAborted(locating, options.signal));
+      try {
+        return await send(options, node === undefined ? WATCHED : { suffix: node.suffix, ...WATCHED });
+      } catch (error) {
+        if (!(error instanceof NodeSilentError) || attempt === ATTEMPTS) throw error;
+      }
+    }
+  }
+
+  async #write(call: RoutedCall): Promise<CallReply> {
+    const { options, parameters, send } = call;
+    const node = await this.#locateFor(call);
+    // An append is committed by other code, which knows no token.
+    const isAppend = (parameters as { WriteOffsetBytes?: unknown }).WriteOffsetBytes !== undefined;
+    let writeToken = options.cancelIf === undefined || isAppend ? undefined : node?.writeToken;
+    const waitMs = options.canRepeat === true ? CONFIRM_MS.repeatable : CONFIRM_MS.failing;
+    const confirmMs = writeToken === undefined ? undefined : waitMs;
+    try {
+      const onGeneral = (): void => (writeToken = undefined);
+      return await send(options, { suffix: node?.suffix, confirmMs, writeToken, onGeneral });
+    } catch (error) {
+      if (isS3Error(error) && error.code === 'WriteCancelled') throw notStored(error);
+      if (writeToken === undefined || !needsCancelling(error, options)) throw error;
+      return this.#cancel(call, writeToken, error);
+    }
+  }
+
+  async #locateFor({ subject, options: { body, signal } }: RoutedCall): Promise<LocatedNode | undefined> {
+    try {
+      return await unlessAborted(this.#locator.locate(subject), signal);
+    } catch (error) {
+      settled(Promise.resolve(body?.bytes[Symbol.asyncIterator]().return?.()), 'the call has failed already');
+      throw asUnapplied(error);
+    }
+  }
+
+  /** Resolves with the reply of the write if it was stored. Rejects with `cause` if that stays unknown. */
+  async #cancel({ subject, options, send }: RoutedCall, token: string, cause: unknown): Promise<CallReply> {
+    // The cancelled write may still hold its idempotency key.
+    const { idempotencyKey: _key, ...context } = options.context;
+    const body = withheld(options.body?.lengthBytes ?? 0);
+    for (let attempt = 1; attempt <= ATTEMPTS && options.signal?.aborted !== true; attempt += 1) {
+      try {
+        await this.#connection.whenConnected(RECONNECT_TIMEOUT_MS);
+        const node = await unlessAborted(this.#locator.locate(subject), options.signal);
+        if (node === undefined) break;
+        return await send({ ...options, context, body }, { ...WATCHED, suffix: node.suffix, cancels: token });
+      } catch (error) {
+        const { code, status } = s3ErrorOf(error);
+        if (code === 'WriteCancelled') throw notStored(cause);
+        if (status < 500 || this.#connection.nats.isClosed()) break;
+      }
+    }
+    throw cause;
+  }
+}
+
+/** An error that a node has sent has no cause. */
+function needsCancelling(error: unknown, { cancelIf }: CallOptions): boolean {
+  const { code, cause } = s3ErrorOf(error);
+  return code === 'ServiceUnavailable' && (cause !== undefined || cancelIf === 'unknown');
+}
+
+function notStored(cause: unknown): S3Error {
+  const detail = { headers: { 'Retry-After': '0' } };
+  const reason =
+    isS3Error(cause) && cause.cause === undefined ? cause.message : 'The node stopped answering.';
+  return asUnapplied(new S3Error('ServiceUnavailable', `${reason} Nothing was stored.`, detail));
+}
+
+/** A request that cancels a write declares its body as a stream, and the node never asks for it. */
+function withheld(lengthBytes: number): IncomingBody {
+  const refusal = new PredastoreError('peer-protocol', 'the node asks for the body of a cancellation');
+  const bytes = { [Symbol.asyncIterator]: () => ({ next: () => Promise.reject(refusal) }) };
+  return { lengthBytes, bytes, announced: [], claims: () => [] };
+}
+
+function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) return work;
+  return new Promise((resolve, reject) => {
+    const onAbort = (): void => reject(new PredastoreError('cancelled', 'the caller gave up'));
+    if (signal.aborted) onAbort();
+    signal.addEventListener('abort', onAbort, { once: true });
+    void work.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
+  });
+}

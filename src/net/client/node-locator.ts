@@ -1,0 +1,111 @@
+// Finds a node that answers, so that a request is not sent to a silent member of the queue group.
+//
+// A probe is an empty request on the general subject of an operation. The node that receives it names the
+// suffix with which that subject reaches it alone (docs/decisions/0055-silent-nodes.md).
+//
+// Invariant: a probe never runs an operation. Earlier releases refuse the version in its `S3-Accept`.
+
+import { errorCodeOf } from '../../base/core/errors.ts';
+import { lagFree, type Clock } from '../../base/platform/clock.ts';
+import type { BusConnection } from '../bus/connection.ts';
+import { hedged } from '../bus/hedged.ts';
+import { HEADER, singleHeader } from '../bus/rpc/envelope.ts';
+import type { BusMessage, ReplyInbox } from '../bus/rpc/reply-inbox.ts';
+import { PendingExchange } from './pending-exchange.ts';
+
+export interface LocatedNode {
+  readonly suffix: string;
+  readonly writeToken: string | undefined;
+}
+
+const UNKNOWN_VERSION = '{"v":0}';
+const SUFFIX = /^[0-9a-f]{1,64}$/;
+const ENDS_IN_SUFFIX = /-[0-9a-f]{24}$/;
+const LOST_AFTER_MS = 3_000;
+/** For this long after a lost probe or request, reads too are sent only to a node that has answered. */
+const CAUTION_MS = 30_000;
+/** Meanwhile each search sends this many probes at once, and reads share its result for a moment. */
+const PROBES_AT_ONCE = 3;
+const SHARED_MS = 250;
+/** After an answer of an earlier release, the client does not probe for this long. */
+const UNSUPPORTED_MS = 5_000;
+
+/** The suffix that a heartbeat, an offer of a stream or the answer to a probe names. */
+export function suffixIn({ headers }: BusMessage): string | undefined {
+  const suffix = headers?.get(HEADER.node) ?? '';
+  return SUFFIX.test(suffix) ? suffix : undefined;
+}
+
+export class NodeLocator {
+  readonly #inbox: ReplyInbox;
+  readonly #clock: Clock;
+  readonly #shared = new Map<string, { untilMs: number; node: Promise<LocatedNode | undefined> }>();
+  readonly close: () => void;
+  #cautiousUntilMs = -Infinity;
+  #unsupportedUntilMs = -Infinity;
+
+  constructor(inbox: ReplyInbox, connection: BusConnection, clock: Clock) {
+    this.#inbox = inbox;
+    this.#clock = clock;
+    // The permissions of this NATS user list single operations.
+    this.close = connection.onRefusedPublish((subject) => {
+      if (ENDS_IN_SUFFIX.test(subject)) this.#unsupportedUntilMs = Infinity;
+    });
+  }
+
+  /** Whether a node was silent lately. */
+  get isCautious(): boolean {
+    return this.#clock.monotonicMs() < this.#cautiousUntilMs;
+  }
+
+  noteSilence(): void {
+    this.#cautiousUntilMs = this.#clock.monotonicMs() + CAUTION_MS;
+  }
+
+  /** Undefined if requests have to use the general subject. Rejects like a request that no node answers. */
+  locate(subject: string): Promise<LocatedNode | undefined> {
+    if (this.#clock.monotonicMs() < this.#unsupportedUntilMs) return Promise.resolve(undefined);
+    let sent = 0;
+    const send = (): Promise<LocatedNode | undefined> => {
+      sent += 1;
+      // The first probe has the timeout of a request, which ends the search.
+      if (sent === 1) return this.#probe(subject, undefined);
+      return new Promise((resolve) => this.ask(subject, resolve));
+    };
+    const length = this.isCautious ? PROBES_AT_ONCE : 1;
+    return hedged(this.#clock, () => Promise.race(Array.from({ length }, send)));
+  }
+
+  /** Like `locate`, for requests that need no token of their own. */
+  locateShared(subject: string): Promise<LocatedNode | undefined> {
+    const nowMs = lagFree(this.#clock).monotonicMs();
+    const known = this.#shared.get(subject);
+    if (known !== undefined && nowMs < known.untilMs) return known.node;
+    const node = this.locate(subject);
+    this.#shared.set(subject, { untilMs: nowMs + SHARED_MS, node });
+    return node;
+  }
+
+  /** Sends one probe, and calls `onAnswer` if a node answers it. */
+  ask(subject: string, onAnswer: (node: LocatedNode | undefined) => void): void {
+    this.#probe(subject, LOST_AFTER_MS).then(onAnswer, (error: unknown) => {
+      // Any other failure is one of the connection or the subject, which the caller's request meets too.
+      if (errorCodeOf(error) === 'peer-stalled') this.noteSilence();
+    });
+  }
+
+  async #probe(subject: string, silenceTimeoutMs: number | undefined): Promise<LocatedNode | undefined> {
+    const headers = singleHeader(HEADER.probe, '1');
+    headers.append(HEADER.accept, UNKNOWN_VERSION);
+    const answer = await new PendingExchange(this.#inbox, subject, headers, { silenceTimeoutMs }).send('');
+    if (answer.headers?.has(HEADER.probe) !== true) {
+      this.#unsupportedUntilMs = Math.max(
+        this.#unsupportedUntilMs,
+        this.#clock.monotonicMs() + UNSUPPORTED_MS,
+      );
+      return undefined;
+    }
+    const [suffix, token] = [suffixIn(answer), answer.headers.get(HEADER.writeToken)];
+    return suffix === undefined ? undefined : { suffix, writeToken: token === '' ? undefined : token };
+  }
+}
