@@ -360,7 +360,10 @@ export class StreamMetadata {
     if (this.#follower.fetch !== undefined)
       return 'The metadata view is outdated and is being fetched from another node.';
     const { stall } = feed;
-    return stall && `The metadata view cannot be written (${stall}). Check the disk and its free space.`;
+    return (
+      stall &&
+      `The metadata view cannot be written (${stall}). Check the disk and its free space, and restart the node if both are in order.`
+    );
   }
 
   /** Whether the metadata, opened again, would restore its lost stream or follow a restored one. */
