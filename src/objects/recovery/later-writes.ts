@@ -6,7 +6,8 @@
 //   - any view names it, or knows that it was deleted or replaced;
 //   - it began before the position and cannot have been in progress there: its writer has started again
 //     since, or more time has passed than an upload of its size takes;
-//   - it began before the position, and the view knows a later write that would have replaced it; or
+//   - it began before the position, and the view knows a later write that would have replaced it;
+//   - it would replace a locked version; or
 //   - its bucket or its upload had ended by the position.
 //
 // Invariants:
@@ -172,7 +173,7 @@ class LaterWrites implements BaseView {
       const sealed = unknown[0]?.sealed;
       if (sealed === undefined) continue;
       const { bucket, key, upload } = sealed;
-      const name = `${this.#buckets.find(({ id }) => id === bucket)?.name ?? sealed.in?.name ?? bucket}/${key}`;
+      const name = this.#nameOf(sealed);
       const isOpen = upload !== undefined && view.recordAt(uploadSubject(bucket, upload, key)) !== undefined;
       if (!unknown.some(({ write }) => this.#isInView(write))) {
         if (unknown.some((found) => blobs.isReadable(found.sealed.record))) leftOut.add(name);
@@ -180,6 +181,10 @@ class LaterWrites implements BaseView {
       else added.add(name);
     }
     return { added, open, leftOut, hasOrphans };
+  }
+
+  #nameOf({ bucket, key, in: home }: EmbeddedObject | EmbeddedPart): string {
+    return `${this.#buckets.find(({ id }) => id === bucket)?.name ?? home?.name ?? bucket}/${key}`;
   }
 
   #copiesOf(origin: WriteId): readonly WriteId[] {
@@ -211,7 +216,7 @@ class LaterWrites implements BaseView {
     if (!isForeign && !this.#mayBeUnfinished(write, sealed.record.size)) return false;
     if (sealed.in !== undefined && this.#wasBucketDeleted(sealed.in, isForeign)) return false;
     if (sealed.upload !== undefined) return !this.#hadUploadEnded(sealed, known, isForeign);
-    return !this.#hasVersion(sealed) && !this.#wasOvertaken({ write, sealed }, known);
+    return !this.#isVersionTaken(sealed) && !this.#wasOvertaken({ write, sealed }, known);
   }
 
   /** Whether the write may have been committed after the position. */
@@ -239,14 +244,17 @@ class LaterWrites implements BaseView {
     return !isForeign && of !== undefined && Date.parse(of.initiated) + CLOCK_SLACK_MS < this.appliedMs;
   }
 
-  /** Replication and imports choose the id of a version, and repeat it after a failed attempt. */
-  #hasVersion({ bucket, key, record: { versionId } }: EmbeddedObject): boolean {
-    if (versionId === undefined) return false;
-    const { view } = this.#plan;
-    const current = decoded(view.recordAt(objectSubject(bucket, key)), decodeObject)?.record;
-    return (
-      current?.versionId === versionId || view.recordAt(versionSubject(bucket, versionId, key)) !== undefined
-    );
+  /**
+   * Only a `null` version without a lock may be replaced. Replication and imports choose the id of a version,
+   * and repeat it after a failed attempt.
+   */
+  #isVersionTaken({ bucket, key, record }: EmbeddedObject): boolean {
+    const name = versionName(record);
+    const taken = [objectSubject(bucket, key), versionSubject(bucket, name, key)]
+      .flatMap((subject) => decoded(this.#plan.view.recordAt(subject), decodeObject)?.record ?? [])
+      .find((known) => versionName(known) === name);
+    if (taken === undefined) return false;
+    return name !== NULL_VERSION || taken.retention !== undefined || taken.legalHold === 'ON';
   }
 
   /** The later write counts even if it has been deleted or renamed. */

@@ -179,15 +179,18 @@ test('a record whose bytes were re-encoded after the position finds the new shar
   expect(recordOf(at('moved')).blobs).toEqual([blob]);
 });
 
-test('the writes of a held disk are added however old they are, but replace nothing newer', async () => {
+test('the writes of a held disk are added however old they are, but replace nothing newer or locked', async () => {
   const forgotten = stored('forgotten', AT - 2 * HOUR);
   stored('written again', AT - 2 * HOUR + 1);
   const again = await committed('written again', AT - 2_000);
   stored('refused', AT - 1_000);
+  const locked = await committed('locked', AT - 3 * HOUR, { legalHold: 'ON' });
+  stored('locked', AT - 2 * HOUR + 2);
   await add({ foreignUntilMs: AT - HOUR, isViewComplete: true });
-  expect(['forgotten', 'written again', 'refused'].map((key) => etagOf(key))).toEqual([
+  expect(['forgotten', 'written again', 'locked', 'refused'].map((key) => etagOf(key))).toEqual([
     forgotten.etag,
     again.etag,
+    locked.etag,
     undefined,
   ]);
 });
