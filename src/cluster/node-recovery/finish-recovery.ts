@@ -22,6 +22,7 @@ import { DAY_MS } from '../../base/platform/clock.ts';
 import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
 import { MaintenanceState } from '../../objects/maintenance/maintenance-state.ts';
 import { verifyBackup } from '../../objects/recovery/backup-loader.ts';
+import { catchUpView } from './catch-up-view.ts';
 import { completeView } from './complete-view.ts';
 import { StreamDiscarded } from './discard-stream.ts';
 import { describeCompletion, describeShardMetadata } from './rebuild-text.ts';
@@ -109,23 +110,24 @@ class Recovery {
   }
 
   async run(): Promise<void> {
-    const { clock, logger } = this.#runtime;
-    const { connection, directory } = this.#plan;
+    const { clock } = this.#runtime;
+    const { connection } = this.#plan;
     let offer = await this.#readOffer();
     const stop = serveOffer(this.#plan, () => offer, this.#onSent);
     try {
       while (!connection.nats.isClosed()) {
         const step = this.#whenStable(await this.#nextStep(offer));
-        if (step.kind === 'join') return await this.#join();
+        if (step.kind === 'join') {
+          await this.#join();
+          return;
+        }
         if ('reason' in step) {
           await this.#tell(step.reason);
           if (step.kind === 'discard-stream') await this.#discardStream(step.reason);
           await clock.sleep(LOOK_MS);
           continue;
         }
-        if (step.kind === 'discard-view')
-          logger.warn('moved the damaged view aside', { aside: await moveAside(directory.view, clock) });
-        else if (step.kind === 'rebuild') await this.#tryWithPeers(() => this.#rebuild(step.stream));
+        if (step.kind !== 'restore') await this.#tryWithPeers(() => this.#changeView(step));
         else if (await this.#tryWithPeers(() => this.#restore(offer))) return;
         offer = await this.#readOffer();
       }
@@ -299,6 +301,16 @@ class Recovery {
     // The other members decide a moment later, and need this server for that.
     if (natsNodes(this.#plan.config).length > 1) await this.#runtime.clock.sleep(DISCARD_AFTER_MS / 2);
     throw new StreamDiscarded(reason);
+  }
+
+  async #changeView(step: RecoveryStep): Promise<void> {
+    const { clock, logger } = this.#runtime;
+    if (step.kind === 'rebuild') await this.#rebuild(step.stream);
+    else if (step.kind === 'catch-up') await catchUpView(this.#plan, step.stream, this.#runtime);
+    else
+      logger.warn('moved the damaged view aside', {
+        aside: await moveAside(this.#plan.directory.view, clock),
+      });
   }
 
   /** False if the work has to be repeated. */

@@ -100,14 +100,13 @@ async function planMetadata(
     if (isAlone && local === undefined) await requireNoOtherNodes(survey, stopped);
     planRebuild(survey, { disks, backup, isAlone });
   }
-  const isServed = answered.served !== undefined;
-  const shards = await surveyShards(survey, { node: stopped, disks, view, isServed });
-  if (!isServed && !isAlone) planExport(survey, disks, view);
+  const source = sourceOf(answered, view, isAlone);
+  const shards = await surveyShards(survey, { node: stopped, disks, view, isServed: source === 'peers' });
+  if (source === 'undecided') planExport(survey, disks, view);
   const isAwaited = (id: NodeId): boolean =>
     !survey.options.without.includes(id) && !answered.reports.some((report) => report.id === id);
   return {
-    ...{ survey, peers, silent: peers.filter(isAwaited) },
-    source: sourceOf(answered, view, isAlone),
+    ...{ survey, source, peers, silent: peers.filter(isAwaited) },
     request: { ...requestOf(survey, { view, backup, hasPeers }), ...shards },
     ...(needsRebuild && { forRebuild: { node: stopped, backup } }),
   };

@@ -61,6 +61,8 @@ export type RecoveryStep =
   /** The view of this node is damaged, and another node has an intact one. */
   | { readonly kind: 'discard-view' }
   | { readonly kind: 'restore' }
+  /** The stream is about to be given up, and this node has to apply its last changes first. */
+  | { readonly kind: 'catch-up'; readonly stream: StreamFacts }
   /** `stream`: a truncated one, whose changes the rebuild includes. */
   | { readonly kind: 'rebuild'; readonly stream?: StreamFacts | undefined };
 
@@ -94,11 +96,15 @@ export function nextRecoveryStep({ self, reports, silent, stream }: RecoveryFact
   if (views.length === 0)
     return stream === undefined ? chooseRebuilder(self, reports) : judgeAlone(self, stream, reports);
   const step = reasonToRefuse(views, stream) ?? chooseSource(self, views, stream);
-  return (step.kind === 'join' && stream !== undefined && judgeDisks(stream, reports)) || step;
+  return step.kind === 'join' && stream !== undefined ? (judgeDisks(self, stream, reports) ?? step) : step;
 }
 
 /** For a stream that agrees with the views. Undefined if the disks have nothing that it lacks. */
-function judgeDisks(stream: StreamFacts, reports: readonly NodeReport[]): RecoveryStep | undefined {
+function judgeDisks(
+  self: NodeId,
+  stream: StreamFacts,
+  reports: readonly NodeReport[],
+): RecoveryStep | undefined {
   const { created, lastSequence } = stream;
   const intact = reports.filter((node) => follows(node, stream) && !node.isDamaged);
   if (!intact.some(({ applied }) => applied >= Math.max(1, stream.truncatedTo))) return undefined;
@@ -112,7 +118,14 @@ function judgeDisks(stream: StreamFacts, reports: readonly NodeReport[]): Recove
     };
   // A view of an earlier stream shows that the restore has taken place.
   const foreign = reports.filter((node) => node.foreignUntilMs !== undefined && node.stream === created);
-  if (foreign.length === 0 || !intact.some(({ applied }) => applied === lastSequence)) return undefined;
+  const [best] = intact
+    .filter(({ state }) => state === RECOVERING)
+    .toSorted((a, b) => b.applied - a.applied || a.id - b.id);
+  if (foreign.length === 0 || best === undefined || best.applied < stream.truncatedTo) return undefined;
+  if (best.applied < lastSequence)
+    return best.id === self
+      ? { kind: 'catch-up', stream }
+      : wait(`node ${best.id} reads the end of the stream`);
   const reason = `${namesOf(foreign)} has shards of objects that the stream lacks`;
   return { kind: 'discard-stream', reason, isViewComplete: true };
 }

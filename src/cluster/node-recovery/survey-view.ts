@@ -65,8 +65,7 @@ function chooseLocally(
     if (view !== undefined) planAside(survey);
     return NONE;
   }
-  if (mirror !== undefined && (mirror.isHeld || mirror.stream !== view.stream) && !isAt(view, mirror))
-    planUnusedMirror(survey, mirror);
+  if (mirror !== undefined) planUnusedMirror(survey, view, mirror);
   if (view.damage !== undefined)
     survey.losses.push(
       'the corrupt records of the view, unless another node has an intact one that goes as far. --rebuild uses a backup and the shards instead',
@@ -144,7 +143,8 @@ function isBetter(mirror: MirrorSummary, other: Pick<FoundView, 'stream' | 'appl
 }
 
 /** The node writes a new mirror once the hold of the disk has ended. */
-function planUnusedMirror({ losses, steps }: Survey, mirror: FoundMirror): void {
+function planUnusedMirror({ losses, steps }: Survey, view: FoundView, mirror: FoundMirror): void {
+  if (isAt(view, mirror) || (!mirror.isHeld && mirror.stream === view.stream)) return;
   losses.push(
     `the renames, deletions, snapshots and settings that only the mirror on ${mirror.path} has, because it is of another history. A single machine uses it instead of the view with --replace-view`,
   );

@@ -9,6 +9,7 @@ import {
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { HOLD_REMEDY } from '../../../src/contracts/disk-status.ts';
 import { Machines } from '../../support/machines.ts';
 import { followRemedy } from '../../support/remedies.ts';
 import { FAST_DISK, temporaryDirectory } from '../../support/segment-stores.ts';
@@ -81,6 +82,7 @@ test('a disk that is ahead of the restored data directory is held until the oper
   await forget('given up');
   await machine.predastore('orphans', 'start');
   await until(async () => (await machine.predastore('orphans')).stdout.includes('disk 2 is held'), WAIT_MS);
+  expect((await machine.predastore('disk', 'drain', '2')).stderr).toContain(HOLD_REMEDY);
   await followRemedy(machine, 'status', 'is held, and nothing is deleted from it', ({ run }) =>
     run('predastore orphans start --accept'),
   );
@@ -90,9 +92,18 @@ test('a disk that is ahead of the restored data directory is held until the oper
 
 test('the recovery of a held disk restores its objects, and keeps what clients did meanwhile', async () => {
   await forget('forgotten');
+  await machine.stop();
+  const view = join(machine.directory, 'view behind the stream');
+  await cp(join(machine.nodeDir, 'view'), view, { recursive: true });
+  await machine.start();
   await put('meanwhile');
   await machine.s3(10).send(new DeleteObjectCommand({ Bucket: 'bucket', Key: 'first' }));
-  await followRemedy(machine, 'status', 'is held, and nothing is deleted from it', recoverAsPrinted);
+  await followRemedy(machine, 'status', 'is held, and nothing is deleted from it', async (remedy) => {
+    // After a power cut, only the stream has the last changes.
+    await machine.stop();
+    await cp(view, join(machine.nodeDir, 'view'), { recursive: true });
+    await recoverAsPrinted(remedy);
+  });
   // The orphan collector has not deleted the shard of the test before yet.
   expect(await keys()).toEqual(['forgotten', 'given up', 'meanwhile']);
 });

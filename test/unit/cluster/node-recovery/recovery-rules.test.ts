@@ -127,7 +127,7 @@ test.each([
   ['has seen a later stream', [view(100, seen(NEW, 1))], STREAM, 'discard-stream'],
   ['has seen more than was restored', [view(100, seen(OLD, 150))], SUCCESSOR, 'join'],
   ['is held', [view(90, HELD), view(100)], STREAM, 'discard-stream discard-stream'],
-  ['is held, and only the stream has the last changes', [view(90, HELD)], STREAM, 'join'],
+  ['is held, and only the stream has the last changes', [view(80, HELD), view(90)], STREAM, 'wait catch-up'],
   ['is held while a node serves', [view(100, HELD), view(100, { state: 'serving' })], STREAM, 'join -'],
   ['is held, after the restore', [view(100, HELD), view(102, { stream: NEW })], SUCCESSOR, 'join join'],
 ])('a disk that %s', (_name, views, stream, steps) => {
