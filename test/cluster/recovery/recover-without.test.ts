@@ -4,7 +4,9 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { probeEndpoint, READY_PATH } from '../../../src/tools/cli/local/endpoint-probe.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
+import { followRemedy } from '../../support/remedies.ts';
 import { until } from '../../support/until.ts';
 
 jest.setTimeout(400_000);
@@ -36,9 +38,19 @@ test('two members restore the stream, and a new machine replaces the third', asy
   await Promise.all([first.stop(), second.stop(), third.kill()]);
   for (const machine of [first, second]) {
     await rm(join(machine.nodeDir, 'nats'), { recursive: true });
-    await machine.json('recover', '--without', '3', '--apply');
+    await machine.json('recover', '--apply');
   }
-  await Promise.all([first.start(), second.start()]);
+  await Promise.all([first.launch(), second.launch()]);
+  const readiness = async () => {
+    const { endpoint, access } = first;
+    const outcome = await probeEndpoint({ endpoint, path: READY_PATH, ca: [access.ca], names: [] });
+    return outcome.kind === 'answer' ? outcome.body : '';
+  };
+  await followRemedy(first, readiness, 'does not answer, and may have newer metadata', async ({ run }) => {
+    await Promise.all([first.stop(), second.stop()]);
+    for (const on of [first, second]) await run('predastore recover --without 3', { on });
+    await Promise.all([first.start(), second.start()]);
+  });
   expect(await read(second)).toBe('before');
 
   const fourth = machines.add();

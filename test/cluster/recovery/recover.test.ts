@@ -14,6 +14,7 @@ import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { writeLabel } from '../../../src/storage/disks/disk-records.ts';
 import { documentedCommands } from '../../support/documented-commands.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
+import { followRemedy } from '../../support/remedies.ts';
 import { until } from '../../support/until.ts';
 
 jest.setTimeout(400_000);
@@ -128,9 +129,18 @@ test('one machine returns from its second disk, and an interrupted recovery has 
     request,
     (await readFile(request, 'utf8')).replace('"isPrepared":true', '"isPrepared":false'),
   );
-  await expect(first.start()).rejects.toThrow('was interrupted');
-  await recover(first, `--disk ${disk}`);
-  await first.start();
+  const start = () =>
+    first.start().then(
+      () => '',
+      ({ message }) => message,
+    );
+  await followRemedy(first, start, 'was interrupted in', ({ run }) =>
+    run('predastore recover', { append: `--disk ${disk}` }),
+  );
+  await first.stop();
+  await recover(first);
+  await writeFile(request, '{');
+  await followRemedy(first, start, 'request.json cannot be used', ({ run }) => run('predastore recover'));
   await expectAllObjects(first);
   expect(existsSync(request)).toBe(false);
   await caughtUp();
