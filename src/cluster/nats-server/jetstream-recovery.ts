@@ -1,4 +1,4 @@
-// Restarts the embedded NATS server when its JetStream has stopped after a write error and its disk works again.
+// Restarts the embedded NATS server if JetStream has stopped after a write error and the disk works again.
 //
 // On a full disk nats-server disables JetStream. After another write error it stops the stream or Raft group
 // concerned. The process keeps running in both cases, and resumes only when it is started again.
@@ -7,7 +7,7 @@
 //   1. The server is restarted only on its own report of such a fault, never because it is slow or silent.
 //   2. It is restarted only after a probe has been written and synced in its store, with room to spare. Until
 //      then it keeps routing messages, and a single server keeps answering what it can.
-//   3. If the fault returns although the probe succeeds, the pause between restarts doubles up to PAUSE_MS.max.
+//   3. If the fault returns although the probe succeeds, the pause between restarts doubles, to a limit.
 
 import { messageOf } from '../../base/core/errors.ts';
 import { systemFiles, type Files } from '../../base/platform/files.ts';
@@ -25,14 +25,14 @@ import { busOptionsOf } from './start-bus.ts';
 const LOOK_INTERVAL_MS = 5_000;
 const PAUSE_MS = { least: 10_000, max: 300_000 };
 const NOTICE_INTERVAL_MS = 60_000;
-/** Enough for a block of a stream and one of its Raft log. A small file system needs a twentieth of its size. */
+/** Enough for a block of a stream and one of its Raft log. A small file system needs 5 % of its size. */
 const ROOM_BYTES = 16 * 1024 * 1024;
 /** The complaints of the server's health check that only a restart ends. */
 const STOPPED =
   /not enabled|write error|meta layer is not running|no space left|input\/output error|read-only file system/i;
 /**
- * These also occur while streams are created or moved. They count if they outlast a fault of the disk, as on a
- * server that started during that fault.
+ * These also occur while streams are created or moved. They count if they outlast a fault of the disk, as on
+ * a server that started during that fault.
  */
 const NOT_LOADED = /could not be recovered|stream not found|node missing|monitor goroutine not running/;
 

@@ -1,11 +1,11 @@
-// Checks that the embedded NATS server of this node stores new messages in its replica of the metadata stream.
+// Checks that this node's embedded NATS server stores new messages in its replica of the metadata stream.
 //
 // The stream's leader knows only what a follower has written to its Raft log, and learns late that one has
 // stopped. The node therefore asks its own server. commit-probe.ts keeps an idle stream growing.
 //
 // Invariants:
-//   1. A success is a replica that has applied all that the leader had committed, or more than at the previous
-//      look. A busy replica is therefore sound for as long as it advances.
+//   1. A success is a replica that has applied all that the leader had committed, or more than at the
+//      previous look. A busy replica is therefore sound for as long as it advances.
 //   2. There is a problem until the first success, and after PATIENCE_MS without one. A server that says that
 //      it does not run its Raft group has a problem at once.
 

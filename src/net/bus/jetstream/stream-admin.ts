@@ -403,8 +403,8 @@ const LAG_MAX = 1000;
 /**
  * `current` alone is false for a moment whenever something is written. Servers leave out a `lag` of zero.
  *
- * `active` is zero for a replica that has never answered this leader, and also for one that answered while the
- * leader wrote the report. The previous report tells them apart.
+ * `active` is zero for a replica that has never answered this leader, and also for one that answered while
+ * the leader wrote the report. The previous report tells them apart.
  */
 function isFollowing(
   { name, current, offline, active, lag }: PeerInfo,
