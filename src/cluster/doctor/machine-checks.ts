@@ -7,6 +7,7 @@
 
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import { messageOf } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
 import { dataDirectoryOf, type DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { requireMetadataMounted } from '../../storage/data-directory/metadata-location.ts';
 import { clusterKeyFileOf } from '../../storage/data-directory/node-keys.ts';
@@ -16,7 +17,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files } from '../../base/platform/files.ts';
 import { nativeCoreState } from '../../base/platform/native-status.ts';
 import { checkCertificate } from './certificates.ts';
-import { attempt, failed, unknown, warning, type Check, type CheckName } from './check.ts';
+import { attempt, failed, quoted, unknown, warning, type Check, type CheckName } from './check.ts';
 import { checkConfigFile } from './config-file.ts';
 import { checkDirectory, checkFile, type Account, type NeededFile } from './file-access.ts';
 import { checkFsync, hungDisk } from './fsync-latency.ts';
@@ -74,7 +75,7 @@ export class MachineChecks {
       ...paths.map((path) => this.#onDisk('fsync', path, () => checkFsync(path, this.#runtime))),
       this.#checkCertificate(settings, directory),
     ]);
-    return [...groups.flat(), ...disks.flatMap(diskProblem), ...file.checks];
+    return [...groups.flat(), ...disks.flatMap((disk) => diskProblem(disk, node.id)), ...file.checks];
   }
 
   async #checkCertificate(
@@ -136,10 +137,11 @@ function metadataDisk({ path, metadata }: DataDirectory): readonly CheckedDisk[]
   }
 }
 
-function diskProblem({ path, state, problem }: CheckedDisk): readonly Check[] {
+function diskProblem({ path, state, problem }: CheckedDisk, node: NodeId): readonly Check[] {
   if (problem === undefined) return [];
   const detail = `The disk ${path} has a problem and was not measured: ${problem}`;
   if (state === 'metadata') return [failed('disks', `The metadata disk ${path} cannot be used.`, problem)];
   if (state === 'draining') return [warning('disks', detail, 'See `predastore disk list`.')];
-  return [failed('disks', detail, 'Mount or repair the disk, or replace it with `predastore disk replace`.')];
+  const remedy = `Mount or repair the disk, or replace it with \`predastore disk replace ${quoted(path)} --node ${node}\` while the node runs.`;
+  return [failed('disks', detail, remedy)];
 }

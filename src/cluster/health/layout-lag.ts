@@ -18,7 +18,7 @@ interface LagSources {
 
 export type ViewPosition = Pick<PlaneStatus, 'appliedRevision' | 'lastRevision'>;
 
-/** The reason as a clause; undefined if the node has every change that was made before `position` was read. */
+/** The reason as a clause; undefined if the node has every change from before `position` was read. */
 export async function layoutLagOf(
   position: ViewPosition,
   { metadata, disks, clock }: LagSources,

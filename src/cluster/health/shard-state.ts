@@ -47,9 +47,9 @@ export function shardStateOf({ id, status, repair }: NodeObservation, ring: Ring
 }
 
 /**
- * Says so until a sweep has found no shard on a removed node or in a crowded place. It is not enough that each
- * node has taken its own: a move that commits after a node's sweep can make another shard due on that node.
- * Every sweep covers the whole cluster, so one is enough. Empty while some node reports such work itself.
+ * Delays the verdict until a sweep has found no shard on a removed node or in a crowded place. It is not
+ * enough that each node has taken its own: a move that commits after a node's sweep can make another shard
+ * due on that node. Every sweep covers the whole cluster, so one is enough. Empty while a node reports work.
  */
 export function unconfirmedMovesOf(
   nodes: readonly NodeObservation[],

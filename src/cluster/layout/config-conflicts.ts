@@ -9,6 +9,7 @@ import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { Logger } from '../../base/platform/log.ts';
+import { quoted } from '../doctor/check.ts';
 import { codeText, describeFile, fileDifferences } from '../settings/file-differences.ts';
 import type { ClusterLayout } from './cluster-layout.ts';
 import { fileDecidesErasure, machineOf } from './machines.ts';
@@ -66,8 +67,9 @@ export function logConfigConflicts(layout: Layout, members: MemberTable, logger:
 function erasureConflicts(file: Config, record: ClusterRecord): readonly string[] {
   const [ours, theirs] = [codeText(file.erasure), codeText(record.erasure)];
   if (!file.namesErasure || fileDecidesErasure(file, record) || ours === theirs) return [];
+  const { dataShards, parityShards, writeFloor } = file.erasure;
   return [
-    `The file sets [rs] to ${ours}, but the cluster uses ${theirs}. Change the code with "predastore rs set", or correct the file.`,
+    `The file sets [rs] to ${ours}, but the cluster uses ${theirs}. Change the code with "predastore rs set ${dataShards}+${parityShards} --write-floor ${writeFloor}", or correct the file.`,
   ];
 }
 
@@ -124,7 +126,7 @@ function ringConflicts(file: Config, ring: RingRecord): readonly string[] {
     ];
     return differences.map(
       ([name, ours, theirs]) =>
-        `The file gives node ${id} the ${name} ${ours}, but the cluster uses ${theirs}. Change it with "predastore node set ${id} --${name}", or correct the file.`,
+        `The file gives node ${id} the ${name} ${ours}, but the cluster uses ${theirs}. Change it with "predastore node set ${id} --${name} ${quoted(String(ours))}", or correct the file.`,
     );
   });
 }

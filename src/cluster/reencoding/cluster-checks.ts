@@ -16,6 +16,8 @@ import { hasSharedDomain } from './strict-placement.ts';
 
 const GIB = 1024 ** 3;
 
+const START_OR_REMOVE = 'Start every node, or remove a lost one with "predastore node remove ID --force".';
+
 export interface ObservedNode {
   readonly id: NodeId;
   /** Absent: the node is not in the ring. It stores no new shards, but it serves reads. */
@@ -87,7 +89,7 @@ export function refusalOf(observation: Observation, code: Code, growth: Growth):
   }
   const down = nodes.filter((node) => node.member !== undefined && !isUp(node)).map(({ id }) => id);
   if (down.length > 0)
-    return `No ready answer came from ${nodeList(down)}. Start every node, or remove a lost one with predastore node remove --force.`;
+    return `No ready answer came from ${nodeList(down)}. ${START_OR_REMOVE}`;
   return observation.missingSupport ?? missingRoom(observation, code, growth);
 }
 
@@ -100,7 +102,7 @@ export function obstacleOf(observation: Observation, code: Code): string | undef
     return `RS ${codeName(code)} needs ${width} ${placesOf(observation)}, but only ${slots} can take shards now. Start the others, or add more.`;
   const needed = neededNodesDown(observation.nodes, width);
   if (needed.length > 0)
-    return `The new shards cannot be spread safely without ${nodeList(needed)}. Start every node, or remove a lost one with predastore node remove --force.`;
+    return `The new shards cannot be spread safely without ${nodeList(needed)}. ${START_OR_REMOVE}`;
   const reserve = reserveOf(observation);
   const full = up.filter((node) => isActive(node) && (node.status?.free_fraction ?? 1) < reserve);
   if (full.length === 0 && hasDiskForEachShard(observation, code)) return observation.missingSupport;

@@ -70,7 +70,7 @@ export function fileDifferences(
     if (name === ERASURE && record !== undefined && record.erasureFromFiles !== true) return [];
     const remedy =
       settingKey(key)?.scope === 'cluster'
-        ? `See the values with "predastore config get ${key}", and choose one with "predastore config set".`
+        ? `See the values with "predastore config get ${key}", and choose one with "predastore config set ${key} VALUE".`
         : 'Make the files agree, and restart the nodes whose file changes.';
     const ids = others.map(({ id }) => id).join(', ');
     return `The file differs in ${name} from the file with which node ${ids} last started. ${remedy}`;

@@ -446,7 +446,7 @@ export class Disk {
   }
 
   #replaceRemedy(): string {
-    return `If the disk is lost, run \`predastore disk replace ${this.id}\`.`;
+    return `If the disk is lost, run \`predastore disk replace ${this.id} --node ${this.#parts.owner.node}\`.`;
   }
 
   /** The only disk has no substitute, so one transient error must not stop the node for minutes. */

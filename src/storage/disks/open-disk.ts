@@ -86,7 +86,7 @@ async function openWritable(plan: OpenPlan): Promise<OpenedDisk> {
 
 async function whyMissing({ entry, owner, isNew, options }: OpenPlan): Promise<string | undefined> {
   const { files, directory } = options;
-  const remedy = `Mount the disk, or run \`predastore disk replace ${entry.id}\` if it is lost`;
+  const remedy = `Mount the disk, or run \`predastore disk replace ${entry.id} --node ${owner.node}\` if it is lost`;
   if (files.identity === undefined) return `${directory} does not exist. ${remedy}.`;
   const found = await storeIdAt(files, directory);
   if (found === undefined) return isNew ? undefined : `${directory} holds no store. ${remedy}.`;
