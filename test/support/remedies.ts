@@ -6,7 +6,9 @@
 //   });
 //
 // The third argument is a string literal with words of the message, as they stand in the source.
+// test/contract/remedies.test.ts reads it to find the messages that have no such test.
 
+import type { TestCluster } from './cluster.ts';
 import type { Machine, Outcome } from './machines.ts';
 import { untilValue } from './until.ts';
 
@@ -22,8 +24,8 @@ interface RunOptions {
   readonly append?: string;
   /** For a message that sends the operator to another machine. */
   readonly on?: Terminal;
-  /** The expected exit code; default 0. */
-  readonly code?: number;
+  /** The expected exit code; default 0. `any` is for a report whose code depends on the test machine. */
+  readonly code?: number | 'any';
 }
 
 export interface PrintedRemedy {
@@ -60,7 +62,8 @@ export async function followRemedy(
     const { values = {}, append = '', on = terminal, code = 0 } = options;
     const filled = command(start).replace(/[^ ]+/g, (word) => values[word] ?? word);
     const outcome = await shell(on, `${filled} ${append}`);
-    if (outcome.code !== code) throw new Error(`"${filled}" exited with ${outcome.code}: ${textOf(outcome)}`);
+    if (code !== 'any' && outcome.code !== code)
+      throw new Error(`"${filled}" exited with ${outcome.code}: ${textOf(outcome)}`);
     return textOf(outcome);
   };
   await follow({ message, command, run });
@@ -68,6 +71,29 @@ export async function followRemedy(
   // A report that reaches no node lacks the message too.
   const isGone = (text: string): boolean => !text.includes(words) && !text.includes('no node reports');
   await untilValue(look, isGone, LIMIT_MS);
+}
+
+/** A shell on a node of the cluster. */
+export function terminalOf(cluster: TestCluster, node = 1): Terminal {
+  return {
+    run: async (command) => {
+      const { code, text } = await cluster.shell(node, command.at(-1)!);
+      return { code, stdout: text, stderr: '' };
+    },
+  };
+}
+
+/** Stands in for the service manager, which test machines lack. */
+export function systemctlOf(machine: Machine): Terminal {
+  return {
+    run: async (command) => {
+      const [, action] = /^systemctl (start|restart) predastore *$/.exec(command.at(-1)!) ?? [];
+      if (action === undefined) return { code: 1, stdout: '', stderr: 'unknown action or unit' };
+      if (action === 'restart') await machine.stop();
+      await machine.start();
+      return { code: 0, stdout: '', stderr: '' };
+    },
+  };
 }
 
 function shell(terminal: Terminal, line: string): Promise<Outcome> {

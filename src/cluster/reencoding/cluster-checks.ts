@@ -88,8 +88,7 @@ export function refusalOf(observation: Observation, code: Code, growth: Growth):
     return `${cause}. Add machines or disks, or choose a code with at most ${counted(slots, 'shard')}.`;
   }
   const down = nodes.filter((node) => node.member !== undefined && !isUp(node)).map(({ id }) => id);
-  if (down.length > 0)
-    return `No ready answer came from ${nodeList(down)}. ${START_OR_REMOVE}`;
+  if (down.length > 0) return `No ready answer came from ${nodeList(down)}. ${START_OR_REMOVE}`;
   return observation.missingSupport ?? missingRoom(observation, code, growth);
 }
 

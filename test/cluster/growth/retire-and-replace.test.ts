@@ -15,6 +15,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { recordOf } from '../../../src/storage/data-directory/process-record.ts';
 import { PREDASTORE } from '../../support/cluster.ts';
 import { Machines } from '../../support/machines.ts';
+import { followRemedy } from '../../support/remedies.ts';
 import { until } from '../../support/until.ts';
 
 const Bucket = 'kept';
@@ -105,8 +106,18 @@ test('a dead machine blocks a restart, is replaced with --force, and is reset on
   const commit = () => first.s3(5).send(new PutBucketTaggingCommand({ Bucket, Tagging: { TagSet: TAGS } }));
   await until(() => commit().then(Boolean, () => false), 120_000);
   await until(async () => (await first.predastore('status')).stdout.includes('Degraded'), 120_000);
-  const { stdout } = await replace(machines.add(), '3', '--force');
-  expect(stdout).toContain('Node 3 is removed, and node 4 has replaced it.');
+  await followRemedy(
+    first,
+    'status',
+    'If it is permanently lost, replace its machine',
+    async ({ command }) => {
+      const { stdout } = await replace(
+        machines.add(),
+        ...command('predastore node replace').split(' ').slice(3),
+      );
+      expect(stdout).toContain('Node 3 is removed, and node 4 has replaced it.');
+    },
+  );
   expect((await first.json('node')).nodes).toMatchObject([
     { node: 1 },
     { node: 2 },

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { CreateBucketCommand, GetPublicAccessBlockCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { Machines, type Machine } from '../../support/machines.ts';
+import { followRemedy, systemctlOf } from '../../support/remedies.ts';
 import { until } from '../../support/until.ts';
 
 jest.setTimeout(300_000);
@@ -76,9 +77,12 @@ test('a node that was down serves with the change, and the others report the pen
 });
 
 test('a stored value ends a difference, and unset ends a pending restart', async () => {
-  expect((await config('set', 'scrub.period_days', '30')).stdout).toMatch(
-    /node 2: \[scrub\] period_days = 7 in .* has no effect/,
-  );
+  await followRemedy(first, 'status', 'See the values with', async ({ run }) => {
+    expect(await run('predastore config get')).toMatch(/= 7 .*node 2/);
+    expect(await run('predastore config set', { values: { VALUE: '30' } })).toMatch(
+      /node 2: \[scrub\] period_days = 7 in .* has no effect/,
+    );
+  });
   await config('unset', 's3.block_public_access');
   const { code, stdout } = await config('check', '--json');
   expect(code).toBe(1);
@@ -90,7 +94,11 @@ test('a stored value ends a difference, and unset ends a pending restart', async
 });
 
 test('a rolling restart applies what was pending', async () => {
-  expect(await first.predastore('restart', '--force')).toMatchObject({ code: 0 });
+  await config('set', 's3.domains', 's3.example.org');
+  await followRemedy(first, 'status', '"predastore restart"', ({ run }) => run('predastore restart'));
+  await followRemedy(first, 'status', '"systemctl restart predastore" on its machine', ({ run }) =>
+    run('systemctl', { on: systemctlOf(gateway) }),
+  );
   await until(async () => (await config('check')).code === 0, 60_000);
   expect(await valuesOf('s3.signature_v2')).toEqual([{ value: 'none', source: 'cluster', nodes: [1, 2, 3] }]);
 });

@@ -8,6 +8,7 @@ import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
 import { decodeBucket, decodeObject, encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { bucketSubject, METADATA_STREAM, objectSubject } from '../../../src/metadata/subjects.ts';
 import { NO_READ_CACHE, TestCluster } from '../../support/cluster.ts';
+import { followRemedy, terminalOf } from '../../support/remedies.ts';
 import { until } from '../../support/until.ts';
 
 const body = randomBytes(200_000);
@@ -57,7 +58,15 @@ test('status --wait ends at its timeout, with the state and the reason', async (
 
 test('the next node may restart once all have caught up', async () => {
   const waiting = cluster.predastore('status', '--wait');
-  await cluster.restart(3);
+  await followRemedy(
+    terminalOf(cluster),
+    'status',
+    'unreadable until a node or a disk returns',
+    async ({ run }) => {
+      expect(await run('predastore lost list')).toMatch(/^unavailable +kept .*meanwhile/m);
+      await cluster.restart(3);
+    },
+  );
   expect(await waiting).toMatchObject({ code: 0, text: expect.stringMatching(/^Healthy: /m) });
   await cluster.stop(3);
   expect((await wire.send({ method: 'GET', path: '/kept/meanwhile' })).body.equals(body)).toBe(true);

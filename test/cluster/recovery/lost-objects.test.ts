@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { NO_READ_CACHE, TestCluster } from '../../support/cluster.ts';
+import { followRemedy, terminalOf } from '../../support/remedies.ts';
 import { until } from '../../support/until.ts';
 
 jest.setTimeout(300_000);
@@ -48,13 +49,16 @@ test('a lost object is counted, named and discarded, also from a locked snapshot
   expect((await cluster.predastore('status')).text).toContain('Data lost: 1 object is unreadable.');
   await until(async () => (await cluster.probe(1, '/-/metrics')).includes('cluster_lost_objects 1'));
   expect(await cluster.log(1)).toMatch(/an object is lost.*payroll|payroll.*an object is lost/);
-  expect((await cluster.predastore('lost', 'list')).text).toMatch(
-    /^lost +bucket "payroll\\u001b\[2J\\u009b" .*in snapshot nightly$/m,
-  );
-  expect(await cluster.predastore('lost', 'discard', '--all')).toMatchObject({ code: 2 });
-  expect(await cluster.predastore('lost', 'discard', '--all', '--dry-run')).toMatchObject({ code: 0 });
-  const { code, text } = await cluster.predastore('lost', 'discard', '--all', '--yes', '--json');
-  expect([code, JSON.parse(text)]).toMatchObject([0, { objects: [{ key }], discarded: 1, kept: 0 }]);
+  await followRemedy(terminalOf(cluster), 'status', 'gives up what cannot be restored', async ({ run }) => {
+    expect(await run('predastore lost list')).toMatch(
+      /^lost +bucket "payroll\\u001b\[2J\\u009b" .*in snapshot nightly$/m,
+    );
+    // Without a terminal, the command cannot ask for confirmation.
+    expect(await run('predastore lost discard', { code: 2 })).toContain('--yes');
+    await run('predastore lost discard', { append: '--dry-run' });
+    const text = await run('predastore lost discard', { append: '--yes --json' });
+    expect(JSON.parse(text)).toMatchObject({ objects: [{ key }], discarded: 1, kept: 0 });
+  });
   await caughtUp();
   expect(await read('sound')).toBe(BODY);
 

@@ -1,8 +1,10 @@
 // `status`, `du` and the metrics show the capacity and the fault tolerance of each storage class.
 
+import { mkdir } from 'node:fs/promises';
 import { CreateBucketCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { ClassCluster } from '../../support/class-cluster.ts';
+import { followRemedy, terminalOf } from '../../support/remedies.ts';
 import { until } from '../../support/until.ts';
 
 const LIMIT_MS = 120_000;
@@ -75,6 +77,18 @@ test(
 
     const series = /^predastore_class_state\{class="GLACIER_IR",kind="hdd",state="lacks-disks".*\} 1$/m;
     await until(async () => series.test(await cluster.probe(1, '/-/metrics')), LIMIT_MS);
+  },
+  3 * LIMIT_MS,
+);
+
+test(
+  'a class that lacks disks gets one with the printed command',
+  async () => {
+    const PATH = site.diskPath(1, 4);
+    await mkdir(PATH);
+    await followRemedy(terminalOf(site.cluster), 'status', 'predastore disk add PATH', ({ run }) =>
+      run('predastore disk add', { values: { PATH } }),
+    );
   },
   3 * LIMIT_MS,
 );

@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { chmod, chown, copyFile, mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
@@ -17,6 +18,7 @@ import { openS3Authority } from '../../../../src/net/pki/s3-authority.ts';
 import { DAY_MS, systemClock } from '../../../../src/base/platform/clock.ts';
 import { systemFiles } from '../../../../src/base/platform/files.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
+import { followRemedy } from '../../../support/remedies.ts';
 
 const HOST = '127.36.1.1';
 const runtime = { clock: systemClock, random: systemRandom, files: systemFiles };
@@ -152,6 +154,53 @@ describe('files', () => {
       });
     },
   );
+});
+
+describe('the printed remedy works for', () => {
+  const shell = {
+    run: async ([program, ...args]) => {
+      const { status, stdout, stderr } = spawnSync(program, args, { encoding: 'utf8' });
+      return { code: status, stdout, stderr };
+    },
+  };
+  const remedyOf = (check) => async () => (await check()).remedy ?? '';
+  // chown takes a number for a user who has no account.
+  const service = { ...other, name: String(other.uid) };
+  const testAsRoot = self.uid === 0 ? test : test.skip;
+
+  test('a key that others can read', async () => {
+    const path = await put("a key's file", 'secret', 0o644);
+    const check = () => checkFile({ path, exposingBits: 0o077, isKey: true }, self);
+    await followRemedy(shell, remedyOf(check), '&& chmod 600', ({ run }) => run('chown'));
+    expect(await check()).toMatchObject({ result: 'ok' });
+  });
+
+  testAsRoot('a file of another user in a closed directory', async () => {
+    const path = await put('closed dir/cluster.toml', '', 0o000);
+    await chmod(dirname(path), 0o700);
+    const check = () => checkFile({ path, exposingBits: 0, isKey: false }, service);
+    await followRemedy(shell, remedyOf(check), 'chmod o+x', ({ run }) => run('chmod'));
+    await followRemedy(shell, remedyOf(check), '&& chmod u+r ', ({ run }) => run('chown'));
+    expect(await check()).toMatchObject({ result: 'ok' });
+  });
+
+  testAsRoot('a data directory of another user that everybody can write to', async () => {
+    const path = dirname(await put('node 1/state', '', 0o000));
+    await chmod(path, 0o777);
+    const check = () => checkDirectory(path, service);
+    await followRemedy(shell, remedyOf(check), '&& chmod -R u+rwX', ({ run }) => run('chown'));
+    await followRemedy(shell, remedyOf(check), 'chmod 700', ({ run }) => run('chmod'));
+    expect(await check()).toMatchObject({ result: 'ok' });
+  });
+
+  test('a full disk', async () => {
+    let files = syncingWith(() => Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' })));
+    const check = () => checkFsync(folder, { ...runtime, files });
+    await followRemedy(shell, remedyOf(check), 'Free space or add a disk', async ({ run }) => {
+      expect(await run('df')).toMatch(/\d+%/);
+      files = systemFiles;
+    });
+  });
 });
 
 describe('fsync', () => {

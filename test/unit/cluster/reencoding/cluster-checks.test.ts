@@ -42,7 +42,7 @@ test.each([
   ['five machines', cluster(node(5), 5), /needs 6 machines or disks, but the cluster has 5 active/],
   ['a draining node', cluster(node(6, {}, { state: 'draining' })), /has 5 active/],
   ['a failed disk', cluster(node(5, disks('active', 'failed'), { disks: 2 }), 5), /has 5 active/],
-  ['a silent node', cluster(node(7, null), 7), /node 7.*remove --force/],
+  ['a silent node', cluster(node(7, null), 7), /node 7.*remove ID --force/],
   ['a node that is not ready', cluster(node(6, { ready: false })), /node 6/],
   ['an earlier release', { ...cluster(node(6)), missingSupport: 'Upgrade node 6.' }, /Upgrade node 6/],
   ['unknown space', cluster(node(6, { capacity_bytes: undefined })), /Node 6 does not report/],
