@@ -75,7 +75,10 @@ test(
   async () => {
     await site.first.kill();
     site.reinstall(site.first);
-    await follow('disks.md', 'The disk with the data directory or the metadata', 4);
+    await follow('disks.md', 'The disk with the data directory or the metadata', 1);
+    const [plan, apply, ...checks] = documentedCommands('recovery.md', 'Recover a node or a cluster', 4);
+    const steps = [plan, apply].map((step) => `${step.trim()} --disk /mnt/disk2/predastore\n`);
+    await site.run(site.first, [...steps, 'systemctl start predastore\n', ...checks].join(''));
     await site.expectIntact();
     expect(await site.first.json('config', 'get', 's3.signature_v2')).toMatchObject({
       settings: [{ stored: 'none', values: [{ value: 'none', source: 'cluster' }] }],
