@@ -1,9 +1,9 @@
 // Names and compares erasure codes.
 
 import type { Config } from '../../contracts/config/config.ts';
-import type { Code } from '../../metadata/blobs/blob-exchange.ts';
+import type { Code } from '../../objects/commit/blob-exchange.ts';
 
-export { isOnTarget, type Code } from '../../metadata/blobs/blob-exchange.ts';
+export { isOnTarget, type Code } from '../../objects/commit/blob-exchange.ts';
 
 export function codeOf({ dataShards, parityShards }: Config['erasure']): Code {
   return { k: dataShards, m: parityShards };

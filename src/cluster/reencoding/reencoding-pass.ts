@@ -23,6 +23,7 @@ import { ScanThrottle } from '../../objects/maintenance/scan-throttle.ts';
 import type { Replacement } from '../../metadata/blobs/blob-replacement.ts';
 import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
 import type { MetadataPlane, WriteWatch } from '../../metadata/metadata-store.ts';
+import { mayExchange } from '../../objects/commit/blob-exchange.ts';
 import { countsRemovedNode } from '../../objects/commit/removed-nodes.ts';
 import type { BlobContext, ObjectContext } from '../../objects/object-context.ts';
 import { dropBlobs } from '../../objects/write/after-write.ts';
@@ -208,8 +209,7 @@ export class ReencodingPass {
         try {
           if (metadata.blobs.stateOf(replaces) !== 'named') continue;
           if ((await this.#plan.mayCopy?.(storageClass, source)) === false) continue;
-          const requiredBy = this.#requirementsOf(source);
-          const layout = requiredBy(storageClass)?.layout;
+          const layout = this.#layoutOf(storageClass, source);
           if (layout === undefined) continue;
           const writeId = nextWriteId();
           const watch = metadata.objects.watchWrite(writeId);
@@ -221,7 +221,7 @@ export class ReencodingPass {
             storageClass,
           );
           const isIntact = (): boolean => !watch.isMarkedOrphan() && !countsRemovedNode(objects, [blob]);
-          batch.push({ replaces, blob, isIntact, requiredBy });
+          batch.push({ replaces, blob, isIntact, isAllowed: (...holder) => this.#mayTake(blob, ...holder) });
         } catch (error) {
           await this.#noteFailure(replaces, error);
         }
@@ -231,12 +231,16 @@ export class ReencodingPass {
     return batch;
   }
 
-  #requirementsOf(source: BlobRecord): Replacement['requiredBy'] {
-    const { code, layoutOf = (): Code => code } = this.#plan;
-    return (storageClass) => {
-      const layout = layoutOf(storageClass, source);
-      return layout && { layout, members: this.#parts.objects.ring().members };
-    };
+  #layoutOf(storageClass: string | undefined, source: BlobRecord): Code | undefined {
+    const { code, layoutOf } = this.#plan;
+    return layoutOf === undefined ? code : layoutOf(storageClass, source);
+  }
+
+  /** A record whose class asks for another layout keeps the old blob, even if the new one is stronger. */
+  #mayTake(blob: BlobRecord, storageClass: string | undefined, old: BlobRecord): boolean {
+    const layout = this.#layoutOf(storageClass, old);
+    if (layout === undefined || !isOnTarget(blob, layout)) return false;
+    return mayExchange([old], blob, { layout, members: this.#parts.objects.ring().members });
   }
 
   /** If the shards have moved since the scan, the copy may fail. The next pass then has their new places. */

@@ -8,8 +8,7 @@
 //      condition that this record is unchanged, so the blob cannot have been reclaimed. The stream enforces
 //      both through a guard (log/guards.ts).
 //   3. Parts change in one atomic batch, so that a CompleteMultipartUpload loses at most one race.
-//   4. A record takes a new blob only if its own storage class asks for that layout, and blob-exchange.ts
-//      allows it. Records of other classes keep the old blob.
+//   4. `isAllowed` is asked for each record at each try. A record that it refuses keeps the old blob.
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import { errorOf } from '../../base/core/errors.ts';
@@ -21,7 +20,6 @@ import { decodeSummary, withBlobs } from '../records/record-codec.ts';
 import { markIn } from '../snapshots/retained-rows.ts';
 import { uploadIdOfPart } from '../subjects.ts';
 import type { TableParts } from '../tables/table-parts.ts';
-import { isOnTarget, mayExchange, type Requirement } from './blob-exchange.ts';
 import { recordAt } from './record-scan.ts';
 
 /** The limit on attempts to change a record that other writers keep changing. */
@@ -33,8 +31,8 @@ export interface Replacement {
   readonly blob: BlobRecord;
   /** False once the orphan collector may have deleted the shards of `blob`. */
   readonly isIntact: ViewCondition;
-  /** What a record of this class asks of the bytes now. Undefined: they stay as they are. */
-  readonly requiredBy: (storageClass: string | undefined) => Requirement | undefined;
+  /** Whether a record of this storage class may exchange `old`, as that record describes it, for `blob`. */
+  readonly isAllowed: (storageClass: string | undefined, old: BlobRecord) => boolean;
 }
 
 export interface ReplacementOutcome {
@@ -114,9 +112,7 @@ export class BlobReplacement {
     const replace = (blob: BlobRecord, storageClass: string | undefined): BlobRecord => {
       const replacement = this.#byOldWrite.get(blob.write);
       if (replacement === undefined || !usable.has(replacement)) return blob;
-      const required = replacement.requiredBy(storageClass);
-      if (required === undefined || !isOnTarget(replacement.blob, required.layout)) return blob;
-      if (!mayExchange([blob], replacement.blob, required)) return blob;
+      if (!replacement.isAllowed(storageClass, blob)) return blob;
       used.add(replacement);
       return replacement.blob;
     };

@@ -1,10 +1,10 @@
-// Applies the rule of metadata/blobs/blob-exchange.ts to a request that stores the bytes of an object again.
+// Applies the rule of blob-exchange.ts to a request that stores the bytes of an object again.
 
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { classLayoutOf } from '../../contracts/storage-classes.ts';
-import { mayExchange } from '../../metadata/blobs/blob-exchange.ts';
 import type { BlobContext } from '../object-context.ts';
+import { mayExchange } from './blob-exchange.ts';
 import { withoutRemovedNodes } from './removed-nodes.ts';
 
 type Context = Pick<BlobContext, 'coding' | 'classes' | 'ring'>;

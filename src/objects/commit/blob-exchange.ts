@@ -21,7 +21,7 @@ export interface Code {
   readonly diskKind?: DiskKind;
 }
 
-export interface Requirement {
+interface Requirement {
   /** The layout that the storage class of the record asks for. */
   readonly layout: Code;
   /** They tell the failure domains. */
