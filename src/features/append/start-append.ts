@@ -47,6 +47,8 @@ async function append(
   put: OperationHandler,
   call: OperationCall,
 ): Promise<OperationReply> {
+  if ((call.context.writeToken ?? call.context.cancels) !== undefined)
+    throw invalidRequest('An append cannot be cancelled. Send it without S3-Write-Token and S3-Cancel.');
   // The bus has validated the parameters.
   const request = call.parameters as Request & { readonly WriteOffsetBytes: number };
   const { Key: key, WriteOffsetBytes: offsetBytes } = request;

@@ -225,7 +225,13 @@ export class Client {
     const watched: WatchedCall | undefined =
       confirmMs === undefined
         ? undefined
-        : this.#silence.watch(subject, suffix, confirmMs, (error) => exchange.onFailure(error));
+        : this.#silence.watch({
+            subject,
+            suffix,
+            confirmMs,
+            onSilent: (error) => exchange.onFailure(error),
+            progress: () => exchange.progress(),
+          });
     try {
       const answer = await sendRequest(this.#parts, exchange, parameters, body);
       watched?.end();
@@ -240,7 +246,7 @@ export class Client {
   #watchOfBody(subject: string, suffix: string | undefined): Reader['watch'] {
     return suffix === undefined
       ? undefined
-      : (onSilent) => this.#silence.watch(subject, suffix, CONFIRM_MS.repeatable, onSilent);
+      : (body) => this.#silence.watch({ subject, suffix, confirmMs: CONFIRM_MS.repeatable, ...body });
   }
 
   #headersOf(operation: OperationName, context: CallContext, { writeToken, cancels }: Route): BusHeaders {

@@ -12,6 +12,7 @@ import { operations, type OperationName } from '../../contracts/operations.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import type { BusConnection } from '../bus/connection.ts';
+import { NOT_STORED_HEADER } from '../bus/rpc/envelope.ts';
 import type { CallOptions, CallReply } from './call.ts';
 import type { LocatedNode, NodeLocator } from './node-locator.ts';
 import { CONFIRM_MS, NodeSilentError } from './silence-watch.ts';
@@ -72,7 +73,9 @@ export class Failover {
       const locating = this.#locator.isCautious ? this.#locator.locateShared(subject) : undefined;
       const node = locating && (await unlessAborted(locating, options.signal));
       try {
-        return await send(options, node === undefined ? WATCHED : { suffix: node.suffix, ...WATCHED });
+        // A node that cannot be probed looks silent while it works, so a read is given up for that only once.
+        const general = locating === undefined ? WATCHED : {};
+        return await send(options, node === undefined ? general : { suffix: node.suffix, ...WATCHED });
       } catch (error) {
         if (!(error instanceof NodeSilentError) || attempt === ATTEMPTS) throw error;
       }
@@ -92,6 +95,7 @@ export class Failover {
       return await send(options, { suffix: node?.suffix, confirmMs, writeToken, onGeneral });
     } catch (error) {
       if (isS3Error(error) && error.code === 'WriteCancelled') throw notStored(error);
+      if (isS3Error(error) && error.headers[NOT_STORED_HEADER] !== undefined) throw asUnapplied(error);
       if (writeToken === undefined || !needsCancelling(error, options)) throw error;
       return this.#cancel(call, writeToken, error);
     }

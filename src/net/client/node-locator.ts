@@ -3,13 +3,17 @@
 // A probe is an empty request on the general subject of an operation. The node that receives it names the
 // suffix with which that subject reaches it alone (docs/decisions/0055-silent-nodes.md).
 //
-// Invariant: a probe never runs an operation. Earlier releases refuse the version in its `S3-Accept`.
+// Invariants:
+//   1. A probe never runs an operation. Earlier releases refuse the version in its `S3-Accept`.
+//   2. A suffix is returned only after a probe has reached its subject, which NATS permissions or imports may
+//      not allow.
 
 import { errorCodeOf } from '../../base/core/errors.ts';
 import { lagFree, type Clock } from '../../base/platform/clock.ts';
+import { isS3Error } from '../../contracts/s3-errors.ts';
 import type { BusConnection } from '../bus/connection.ts';
 import { hedged } from '../bus/hedged.ts';
-import { HEADER, singleHeader } from '../bus/rpc/envelope.ts';
+import { HEADER, singleHeader, withSuffix } from '../bus/rpc/envelope.ts';
 import type { BusMessage, ReplyInbox } from '../bus/rpc/reply-inbox.ts';
 import { PendingExchange } from './pending-exchange.ts';
 
@@ -27,7 +31,8 @@ const CAUTION_MS = 30_000;
 /** Meanwhile each search sends this many probes at once, and reads share its result for a moment. */
 const PROBES_AT_ONCE = 3;
 const SHARED_MS = 250;
-/** After an answer of an earlier release, the client does not probe for this long. */
+const CONFIRMED_MAX = 1_000;
+/** After an answer of an earlier release, or an unreachable suffix, the client does not probe for this long. */
 const UNSUPPORTED_MS = 5_000;
 
 /** The suffix that a heartbeat, an offer of a stream or the answer to a probe names. */
@@ -40,6 +45,7 @@ export class NodeLocator {
   readonly #inbox: ReplyInbox;
   readonly #clock: Clock;
   readonly #shared = new Map<string, { untilMs: number; node: Promise<LocatedNode | undefined> }>();
+  readonly #confirmed = new Set<string>();
   readonly close: () => void;
   #cautiousUntilMs = -Infinity;
   #unsupportedUntilMs = -Infinity;
@@ -58,6 +64,11 @@ export class NodeLocator {
     return this.#clock.monotonicMs() < this.#cautiousUntilMs;
   }
 
+  /** Whether NATS permissions allow only the general subjects. */
+  get isForbidden(): boolean {
+    return this.#unsupportedUntilMs === Infinity;
+  }
+
   noteSilence(): void {
     this.#cautiousUntilMs = this.#clock.monotonicMs() + CAUTION_MS;
   }
@@ -69,8 +80,11 @@ export class NodeLocator {
     const send = (): Promise<LocatedNode | undefined> => {
       sent += 1;
       // The first probe has the timeout of a request, which ends the search.
-      if (sent === 1) return this.#probe(subject, undefined);
-      return new Promise((resolve) => this.ask(subject, resolve));
+      const probing =
+        sent === 1
+          ? this.#probe(subject, undefined)
+          : new Promise<LocatedNode | undefined>((resolve) => this.ask(subject, resolve));
+      return probing.then((node) => node && this.#confirm(subject, node));
     };
     const length = this.isCautious ? PROBES_AT_ONCE : 1;
     return hedged(this.#clock, () => Promise.race(Array.from({ length }, send)));
@@ -94,15 +108,31 @@ export class NodeLocator {
     });
   }
 
+  async #confirm(subject: string, node: LocatedNode): Promise<LocatedNode | undefined> {
+    const own = withSuffix(subject, node.suffix);
+    if (this.#confirmed.has(own)) return node;
+    try {
+      await this.#probe(own, undefined);
+    } catch (error) {
+      if (errorCodeOf(error) !== 'peer-rejected' && !isS3Error(error)) throw error;
+      this.#noteUnsupported();
+      return undefined;
+    }
+    if (this.#confirmed.size >= CONFIRMED_MAX) this.#confirmed.clear();
+    this.#confirmed.add(own);
+    return node;
+  }
+
+  #noteUnsupported(): void {
+    this.#unsupportedUntilMs = Math.max(this.#unsupportedUntilMs, this.#clock.monotonicMs() + UNSUPPORTED_MS);
+  }
+
   async #probe(subject: string, silenceTimeoutMs: number | undefined): Promise<LocatedNode | undefined> {
     const headers = singleHeader(HEADER.probe, '1');
     headers.append(HEADER.accept, UNKNOWN_VERSION);
     const answer = await new PendingExchange(this.#inbox, subject, headers, { silenceTimeoutMs }).send('');
     if (answer.headers?.has(HEADER.probe) !== true) {
-      this.#unsupportedUntilMs = Math.max(
-        this.#unsupportedUntilMs,
-        this.#clock.monotonicMs() + UNSUPPORTED_MS,
-      );
+      this.#noteUnsupported();
       return undefined;
     }
     const [suffix, token] = [suffixIn(answer), answer.headers.get(HEADER.writeToken)];

@@ -26,6 +26,8 @@ export interface ExchangeOptions {
 
 export class PendingExchange implements ReplyListener {
   readonly headers: BusHeaders;
+  /** A number that grows while the node takes the body of the request. */
+  progress: () => number = () => 0;
   readonly silenceTimeoutMs: number | undefined;
   readonly #inbox: ReplyInbox;
   readonly #onHeartbeat: ExchangeOptions['onHeartbeat'];
@@ -97,7 +99,8 @@ export class PendingExchange implements ReplyListener {
   }
 
   onRefusedPublish(subject: string): void {
-    if (subject === this.#subject) this.#fallBack();
+    if (subject === this.#subject && this.headers.has(HEADER.probe))
+      this.onFailure(new PredastoreError('peer-rejected', `NATS permissions refuse ${subject}`));
   }
 
   #fallBack(): boolean {

@@ -12,7 +12,7 @@ import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { CallReply, ClientParts } from './call.ts';
-import type { WatchedCall } from './silence-watch.ts';
+import type { Watched, WatchedCall } from './silence-watch.ts';
 
 /** A body that is not read within this time gives its window back, because it may never be read. */
 const UNREAD_WINDOW_MS = 1_000;
@@ -21,7 +21,7 @@ const PROTOCOL_HEADERS: ReadonlySet<string> = new Set(Object.values(NAME));
 export interface Reader {
   readonly accountId: string | undefined;
   /** Watches the node that sends a body stream. */
-  readonly watch: ((onSilent: (error: PredastoreError) => void) => WatchedCall) | undefined;
+  readonly watch: ((body: Pick<Watched, 'onSilent' | 'progress'>) => WatchedCall) | undefined;
 }
 
 /** Decodes a reply, or throws the error that it carries. */
@@ -141,7 +141,10 @@ async function receive(
         watched?.end();
       },
     });
-    const watched = stream.watch?.((error) => receiver.abort(error));
+    const watched = stream.watch?.({
+      onSilent: (error) => receiver.abort(error),
+      progress: () => receiver.receivedBytes,
+    });
     const admitted = await parts.quic?.pipeFor(stream.quic, receiver.subject);
     if (admitted !== undefined) {
       if (!receiver.takePipe(admitted.reader))

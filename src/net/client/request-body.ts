@@ -114,6 +114,7 @@ async function sendStream(
       await sender.discard();
       return first; // answered without reading the body
     }
+    exchange.progress = () => sender.acknowledgedChunks;
     exchange.onAbandon((error) => sender.abort(error));
     await startSender(parts, sender, grant);
   } catch (error) {

@@ -2,8 +2,8 @@
 // the caller as the owner of the key, and is required where `[nats] trust = "signed"`.
 //
 // Invariants:
-//   1. The signature covers everything that affects the meaning of the message: the payload, and those of
-//      COVERED_HEADERS that are present.
+//   1. The signature covers the payload, and those of COVERED_HEADERS that are present. A write token is
+//      not among them, because it can only keep the write that it belongs to from being stored.
 //   2. The secret key is never sent; it is used only as an HMAC key.
 
 import { signHeaders } from '../../auth/signer.ts';

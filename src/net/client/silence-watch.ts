@@ -29,10 +29,20 @@ export interface WatchedCall {
   end(): void;
 }
 
-interface Entry {
+export interface Watched {
+  /** The general subject. */
   readonly subject: string;
+  readonly suffix: string | undefined;
   readonly confirmMs: number;
+  /** It is called at most once, and not after `end`. */
   readonly onSilent: (error: NodeSilentError) => void;
+  /** A number that grows while a body moves. */
+  readonly progress: () => number;
+}
+
+interface Entry {
+  readonly call: Watched;
+  progress: number;
   /** Undefined until the node that has the request has named itself. */
   suffix: string | undefined;
   signMs: number;
@@ -52,15 +62,9 @@ export class SilenceWatch {
     this.#sweep = new Sweep(this.#clock, TICK_MS, (nowMs) => this.#check(nowMs));
   }
 
-  /** `subject` is the general one. `onSilent` is called at most once, and not after `end`. */
-  watch(
-    subject: string,
-    suffix: string | undefined,
-    confirmMs: number,
-    onSilent: Entry['onSilent'],
-  ): WatchedCall {
+  watch(call: Watched): WatchedCall {
     const signMs = this.#clock.monotonicMs();
-    const entry = { subject, suffix, confirmMs, onSilent, signMs, otherAnsweredMs: undefined };
+    const entry = { call, progress: 0, suffix: call.suffix, signMs, otherAnsweredMs: undefined };
     this.#entries.add(entry);
     this.#sweep.start();
     return { noteSign: (named) => this.#noteSign(entry, named), end: () => this.#entries.delete(entry) };
@@ -75,27 +79,34 @@ export class SilenceWatch {
   #check(nowMs: number): boolean {
     const probes = new Map<string, string>();
     for (const entry of this.#entries) {
-      const { subject, suffix, signMs, otherAnsweredMs } = entry;
-      if (otherAnsweredMs !== undefined && nowMs - otherAnsweredMs >= entry.confirmMs) {
+      const { subject, confirmMs, onSilent } = entry.call;
+      const progress = entry.call.progress();
+      if (progress !== entry.progress || this.#locator.isForbidden) this.#noteSign(entry, undefined);
+      entry.progress = progress;
+      const { suffix, signMs, otherAnsweredMs } = entry;
+      if (otherAnsweredMs !== undefined && nowMs - otherAnsweredMs >= confirmMs) {
         this.#entries.delete(entry);
         this.#locator.noteSilence();
-        entry.onSilent(new NodeSilentError());
+        onSilent(new NodeSilentError());
         continue;
       }
       const quietMs = nowMs - signMs;
       if (quietMs >= PROBE_AFTER_MS && suffix !== undefined) probes.set(withSuffix(subject, suffix), subject);
       if (quietMs >= PROBE_AFTER_MS + TICK_MS && otherAnsweredMs === undefined) probes.set(subject, subject);
     }
-    for (const [probed, subject] of probes)
-      this.#locator.ask(probed, (node) => {
-        if (node !== undefined) this.#noteAnswer(subject, node.suffix, nowMs);
-      });
+    for (const [probed, subject] of probes) this.#probe(probed, subject, nowMs);
     return this.#entries.size > 0;
+  }
+
+  #probe(probed: string, subject: string, nowMs: number): void {
+    this.#locator.ask(probed, (node) => {
+      if (node !== undefined) this.#noteAnswer(subject, node.suffix, nowMs);
+    });
   }
 
   #noteAnswer(subject: string, suffix: string, askedMs: number): void {
     for (const entry of this.#entries) {
-      if (entry.subject !== subject) continue;
+      if (entry.call.subject !== subject) continue;
       if (entry.suffix === suffix) this.#noteSign(entry, suffix);
       else if (askedMs - entry.signMs >= PROBE_AFTER_MS) entry.otherAnsweredMs ??= this.#clock.monotonicMs();
     }

@@ -78,7 +78,7 @@ export interface ServiceParts {
     readonly holds: Pick<ChangeHolds, 'isHolding' | 'wait' | 'noted'>;
   };
   readonly changeFeed: Pick<ChangeFeed, 'poll' | 'positionOf'>;
-  readonly writeTokens: Pick<WriteTokens, 'issue' | 'watch' | 'cancel'>;
+  readonly writeTokens: Pick<WriteTokens, 'issue' | 'run' | 'cancel'>;
   readonly identities: IdentitySource;
   readonly sessions: Sessions;
   readonly accounts: AccountDirectory;

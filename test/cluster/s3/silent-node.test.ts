@@ -12,7 +12,7 @@ const LIMIT_MS = 120_000;
 const Bucket = 'volumes';
 const { accountId } = TEST_CREDENTIALS;
 const SUFFIX = 'f'.repeat(24);
-const RESTRICTED = `{ user: restricted, password: secret, permissions: { publish: ["s3.putobject", "s3.getobject"] } }`;
+const RESTRICTED = `{ user: restricted, password: secret, permissions: { publish: ["s3.putobject", "s3.watch"] } }`;
 let shared, cluster, nats, store;
 const cleanUps: (() => unknown)[] = [];
 
@@ -92,6 +92,7 @@ async function writeThroughSilentNode(prefix, onWrite) {
   const own = nats.subscribe(`s3.putobject-${SUFFIX}`, {
     callback: (_, msg) => {
       if (taken !== undefined) return;
+      if (msg.headers.has('S3-Probe')) return void msg.respond('{}', { headers: msg.headers });
       taken = () => nats.request(real, msg.data, { headers: msg.headers, timeout: LIMIT_MS });
       void onWrite(taken);
       for (const cleanUp of leave) cleanUp();
@@ -145,6 +146,13 @@ describe('cancelling a write', () => {
     },
     LIMIT_MS,
   );
+
+  test('is refused for an append, which would not obey it', async () => {
+    const { subject, token } = await probe();
+    const parameters = JSON.stringify({ Bucket, Key: 'log', WriteOffsetBytes: 0 });
+    const values = { 'X-Account-ID': accountId, 'S3-Params': parameters, 'S3-Write-Token': token };
+    expect((await ask(subject, 'block', values)).json().Message).toMatch(/append cannot be cancelled/);
+  });
 
   test('needs the right to write, and a token of the cluster', async () => {
     const write = await prepare('foreign');
@@ -219,5 +227,18 @@ describe('the TypeScript client', () => {
     const client = await newStore({ auth, attempts: 1 });
     for (const Body of ['one', 'two']) await client.putObject({ Bucket, Key: 'restricted', Body });
     expect(await versionsOf('restricted')).toHaveLength(2);
+  });
+
+  test('waits for a long poll on a node that it may not probe', async () => {
+    const client = await newStore({ auth: { kind: 'password', user: 'restricted', password: 'secret' } });
+    const other = { headers: headersOf({ 'S3-Probe': '1', 'S3-Node': SUFFIX }) };
+    const polling = client.watch({ Bucket, Prefix: 'nothing', WaitMs: 4_000 });
+    await client.putObject({ Bucket, Key: 'sent-later', Body: '' });
+    const lost: string[] = [];
+    await joinQueueGroup('s3.watch', (msg) =>
+      msg.headers.has('S3-Probe') ? msg.respond('{}', other) : lost.push(msg.subject),
+    );
+    expect(await polling).toMatchObject({ Changes: [] });
+    expect(lost).toEqual([]);
   });
 });

@@ -92,6 +92,10 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     return this.#claims;
   }
 
+  get receivedBytes(): number {
+    return this.#receivedBytes;
+  }
+
   [Symbol.asyncIterator](): AsyncIterator<Uint8Array> {
     return this;
   }

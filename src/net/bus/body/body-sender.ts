@@ -102,6 +102,10 @@ export class BodySender implements LinkedStream {
     this.ack = link.add(this, login);
   }
 
+  get acknowledgedChunks(): number {
+    return this.#acked;
+  }
+
   /** Starts sending to a receiver that has granted the stream. */
   start(to: string, shape: { chunk: unknown; window: unknown }): void {
     if (!this.#link.isPeerSubject(this.ack, to))

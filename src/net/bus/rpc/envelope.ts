@@ -54,6 +54,9 @@ export const HEADER = {
   stream: 'S3-Stream',
 } as const;
 
+/** Among the headers of an error: a PutObject with a token has failed before its commit. */
+export const NOT_STORED_HEADER = 'X-Predastore-Not-Stored';
+
 /** Headers of a message by lower-case name, the first value of each. */
 export type HeaderMap = ReadonlyMap<string, string>;
 

@@ -58,6 +58,8 @@ const EMPTY = new Uint8Array(0);
 const HEADER_ROOM_BYTES = 64 * 1024;
 /** For a caller that asks which node has its request. The sweep of the server adds up to half a second. */
 const FIRST_HEARTBEAT_MS = 250;
+/** NATS gives a request from another account such a reply subject. */
+const IMPORTED_REPLIES = '_R_.';
 
 export class OperationExchange {
   readonly #parts: ServerParts;
@@ -121,7 +123,9 @@ export class OperationExchange {
   sayAlive(nowMs: number): void {
     const { alive, node } = this.#accept;
     if (alive === undefined || this.#replied || this.#receiver !== undefined) return;
-    const dueMs = node === true && !this.#hasSentHeartbeat ? FIRST_HEARTBEAT_MS : alive;
+    // By default, a service import lets one message through, which an early heartbeat would use up.
+    const isEarly = node === true && !this.#hasSentHeartbeat && !this.#replyTo.startsWith(IMPORTED_REPLIES);
+    const dueMs = isEarly ? FIRST_HEARTBEAT_MS : alive;
     if (nowMs - this.#keepAliveSentMs < dueMs) return;
     this.#keepAliveSentMs = nowMs;
     this.#hasSentHeartbeat = true;

@@ -16,8 +16,8 @@
 //       requests, replies and bodies have paced connections that carry nothing else.
 //   O8. With `held`, a request above its limits gets SlowDown before anything of it is parsed.
 //   O9. A caller that has reached this node through a queue group can reach it again, alone, on the same
-//       subject with a random suffix. Each operation has its own suffix, so it grants nothing that NATS
-//       permissions deny on the general subject. These subjects are served until the last request has ended.
+//       subject with a random suffix. Each operation has its own suffix, so a caller that NATS permissions
+//       keep from the general subject cannot learn it. These subjects are served until the last request has ended.
 
 import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
 

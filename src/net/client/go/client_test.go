@@ -158,6 +158,7 @@ func TestAWriteWhoseReplyIsLostIsNeverAppliedTwice(t *testing.T) {
 	b.put("k", []byte("2"))
 	expectEqual(t, fmt.Sprint(b.count()), "2 0")
 
+	expectCode(t, b.Call(t.Context(), "DeleteObject", nil, nil), "ValidationError") // confirms the suffix
 	network.cutAfter("s3.deleteobject-")
 	_, err = b.DeleteObject(t.Context(), &DeleteObjectInput{Bucket: b.name, Key: "k"})
 	expectEqual(t, expectCode(t, err, "ServiceUnavailable").OutcomeUnknown, true)

@@ -27,6 +27,7 @@ type Error struct {
 	cause       error
 	unreachable bool
 	undelivered bool // NATS has given the request to no node
+	silent      bool // the node was given up because another one answers
 	cancelled   bool // a node has confirmed that the write stores nothing
 	retryAfter  time.Duration
 }
@@ -107,6 +108,7 @@ func errorIn(msg *nats.Msg) *Error {
 	}
 	var detail struct{ Headers map[string]string }
 	if json.Unmarshal([]byte(msg.Header.Get("S3-Error-Detail")), &detail) == nil {
+		failure.cancelled = failure.cancelled || detail.Headers["X-Predastore-Not-Stored"] != ""
 		if seconds, err := strconv.Atoi(detail.Headers["Retry-After"]); err == nil {
 			failure.retryAfter = min(time.Duration(seconds)*time.Second, maxBackoff)
 		}
@@ -127,12 +129,18 @@ type retry struct {
 	attempts     int
 	failures     int
 	firstFailure time.Time
+	sawSilence   bool
 }
 
 func (c *Client) newRetry() retry { return retry{attempts: c.options.Attempts} }
 
 // wait returns nil when it is time for another attempt, or else the error to report.
 func (r *retry) wait(ctx context.Context, err *Error) *Error {
+	// A node that cannot be probed looks silent while it works. The next attempt finds that out.
+	if err.silent && !r.sawSilence {
+		r.sawSilence = true
+		return nil
+	}
 	if r.firstFailure.IsZero() {
 		r.firstFailure = time.Now()
 	}

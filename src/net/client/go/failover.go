@@ -3,13 +3,15 @@
 // Invariants:
 //  1. A write is sent only to a node that has just answered a probe.
 //  2. A node counts as silent only if it sends nothing for a second after another node has answered.
-//  3. A PutObject whose outcome is unknown is cancelled, which tells whether it was stored.
+//  3. A suffix is used only after a probe has reached it, which permissions or imports may not allow.
+//  4. A PutObject whose outcome is unknown is cancelled, which tells whether it was stored.
 
 package predastore
 
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"regexp"
 	"strings"
 	"sync"
@@ -25,7 +27,8 @@ const (
 	// For cautionTime after a lost probe or request, reads too go only to a node that has answered.
 	cautionTime  = 30 * time.Second
 	probesAtOnce = 3
-	// After an answer of an earlier release, the client does not probe for this long.
+	maxConfirmed = 1000
+	// After an answer of an earlier release or an unreachable suffix, the client does not probe for this long.
 	unsupportedTime = 5 * time.Second
 	// The answers to the probes of waiting exchanges arrive below this id.
 	probeID = "_"
@@ -35,10 +38,11 @@ var validSuffix = regexp.MustCompile(`^[0-9a-f]{1,64}$`)
 
 // route says how one attempt is sent. The zero value uses the general subject.
 type route struct {
-	suffix     string
-	writeToken string
-	requestID  string
-	cancels    bool // the request cancels the write that had the token
+	suffix      string
+	writeToken  string
+	requestID   string
+	cancels     bool // the request cancels the write that had the token
+	cannotProbe bool
 }
 
 // nodes is what the probes of a client have shown.
@@ -48,6 +52,9 @@ type nodes struct {
 	isForbidden                     bool                 // NATS permissions allow only general subjects
 	probed                          map[string]time.Time // by subject
 	answered                        map[answer]time.Time
+	confirmed                       map[string]bool // by subject
+	// One suffix is confirmed at a time, because nats.go remembers only the last refusal.
+	confirming chan struct{}
 }
 
 type answer struct{ operation, suffix string }
@@ -119,8 +126,10 @@ func (c *Client) send(ctx context.Context, x *exchange, req request) (*nats.Msg,
 	}
 	reply, err := c.sendTo(ctx, x, req, to)
 	if err != nil && err.undelivered && to.suffix != "" {
-		c.inbox.nodes.update(func() { c.inbox.nodes.isForbidden = c.inbox.nodes.isForbidden || !err.unreachable })
 		return c.sendTo(ctx, x, req, route{})
+	}
+	if err != nil && to.suffix != "" && errors.Is(err, nats.ErrPermissionViolation) {
+		c.inbox.nodes.update(func() { c.inbox.nodes.isForbidden = true })
 	}
 	if err != nil && err.OutcomeUnknown && err.isTransient() && to.writeToken != "" {
 		return c.cancel(ctx, req, to, err)
@@ -167,10 +176,10 @@ func (c *Client) locate(ctx context.Context, operation string, isWrite bool) (ro
 		isCautious, isUnsupported = now.Before(known.cautiousUntil), known.isForbidden || now.Before(known.unsupportedUntil)
 	})
 	if isUnsupported || !isWrite && !isCautious {
-		return route{}, nil
+		return route{cannotProbe: isUnsupported}, nil
 	}
-	x := c.inbox.newExchange()
-	reply, sent, err := x.search(ctx, c.subjectOf(strings.ToLower(operation)), isCautious)
+	x, subject := c.inbox.newExchange(), c.subjectOf(strings.ToLower(operation))
+	reply, sent, err := x.search(ctx, subject, isCautious)
 	if err != nil || sent == 1 {
 		x.close()
 	} else {
@@ -179,17 +188,57 @@ func (c *Client) locate(ctx context.Context, operation string, isWrite bool) (ro
 	if err != nil {
 		return route{}, err
 	}
-	if reply.Header.Get("S3-Probe") == "" {
-		known.update(func() { known.unsupportedUntil = time.Now().Add(unsupportedTime) })
+	if suffixIn(reply) != "" {
+		err = c.confirm(ctx, subject+"-"+suffixIn(reply))
 	}
-	if suffixIn(reply) == "" {
-		return route{}, nil
+	isRefused := err != nil && errors.Is(err, nats.ErrPermissionViolation)
+	if err != nil && !err.undelivered && !isRefused {
+		return route{}, err
+	}
+	if err != nil || suffixIn(reply) == "" {
+		known.update(func() {
+			known.isForbidden = known.isForbidden || isRefused
+			known.unsupportedUntil = time.Now().Add(unsupportedTime)
+		})
+		return route{cannotProbe: true}, nil
 	}
 	to := route{suffix: suffixIn(reply), writeToken: reply.Header.Get("S3-Write-Token")}
 	if to.writeToken != "" {
 		to.requestID = rand.Text()
 	}
 	return to, nil
+}
+
+// confirm probes the subject of one node, unless that has succeeded before.
+func (c *Client) confirm(ctx context.Context, subject string) *Error {
+	known := &c.inbox.nodes
+	var isConfirmed, isForbidden bool
+	look := func() { isConfirmed, isForbidden = known.confirmed[subject], known.isForbidden }
+	if known.update(look); isConfirmed {
+		return nil
+	}
+	select {
+	case known.confirming <- struct{}{}:
+		defer func() { <-known.confirming }()
+	case <-ctx.Done():
+		return canceled(ctx)
+	}
+	if known.update(look); isConfirmed {
+		return nil
+	} else if isForbidden {
+		return local("AccessDenied", "the NATS server refuses the subject", nats.ErrPermissionViolation)
+	}
+	x := c.inbox.newExchange()
+	defer x.close()
+	_, _, err := x.search(ctx, subject, false)
+	known.update(func() {
+		if len(known.confirmed) >= maxConfirmed {
+			clear(known.confirmed)
+		}
+		known.confirmed[subject] = err == nil
+		known.isForbidden = known.isForbidden || err != nil && errors.Is(err, nats.ErrPermissionViolation)
+	})
+	return err
 }
 
 // search probes at once, and again after 100, 100, 200, 200, 400 ms and so on, until a node answers.

@@ -42,6 +42,8 @@ type inbox struct {
 
 func openInbox(ctx context.Context, conn *nats.Conn) (*inbox, error) {
 	in := &inbox{conn: conn, prefix: conn.NewInbox() + ".", closed: make(chan struct{})}
+	in.nodes.confirming = make(chan struct{}, 1)
+	in.nodes.confirmed = map[string]bool{}
 	in.nodes.probed, in.nodes.answered = map[string]time.Time{}, map[answer]time.Time{}
 	subscription, err := conn.Subscribe(in.prefix+">", in.deliver)
 	if err != nil {
@@ -99,7 +101,6 @@ type exchange struct {
 	queue      chan *nats.Msg
 	reconnects uint64
 	consumed   atomic.Int64 // chunks of a download that the reader has finished
-	request    string       // the subject of the request
 	// What was last published, and the connection's last error before that.
 	published    string
 	earlierError error
@@ -132,9 +133,7 @@ func (x *exchange) check() *Error {
 		return unreachable("the connection to NATS was lost", nats.ErrDisconnected)
 	}
 	if err := conn.LastError(); isRefusalOf(err, x.published) && err != x.earlierError {
-		failure := local("AccessDenied", "the NATS server refuses the subject", err)
-		failure.undelivered = x.published == x.request
-		return failure
+		return local("AccessDenied", "the NATS server refuses the subject", err)
 	}
 	return nil
 }
@@ -191,7 +190,9 @@ func (x *exchange) next(ctx context.Context, timeout time.Duration, probe *nats.
 		}
 		if x.watch != nil && x.watch.isSilent(x.inbox) {
 			x.inbox.nodes.noteSilence()
-			return nil, interrupted("the node has stopped answering, while others answer")
+			err = interrupted("the node has stopped answering, while others answer")
+			err.silent = true
+			return nil, err
 		}
 	}
 	return nil, interrupted("the node was silent for " + timeout.String())

@@ -66,8 +66,7 @@ func (c *Client) sendTo(ctx context.Context, x *exchange, req request, to route)
 		}
 	}
 	if err == nil {
-		// The refusal of an earlier subject of this exchange must not end the request.
-		x.published, x.request, x.watch = "", msg.Subject, c.watchOf(req, to)
+		x.watch = c.watchOf(req, to)
 		err = x.publish(msg)
 	}
 	if err != nil {
@@ -90,7 +89,7 @@ func (c *Client) sendTo(ctx context.Context, x *exchange, req request, to route)
 		isComplete = stream.sentBytes == streamed.length
 	}
 	if err != nil {
-		err.OutcomeUnknown = isComplete && !err.undelivered
+		err.OutcomeUnknown = isComplete
 		return nil, err
 	}
 	if reply.Header.Get("Nats-Service-Error-Code") == "" {
@@ -101,9 +100,11 @@ func (c *Client) sendTo(ctx context.Context, x *exchange, req request, to route)
 	return nil, err
 }
 
-// watchOf returns nil for a write that cannot be repeated, because a busy node may still answer it.
+// watchOf returns nil for a write that cannot be repeated, because a busy node may still answer it,
+// and for a node that cannot be probed.
 func (c *Client) watchOf(req request, to route) *watch {
-	if !isRead(req.operation) && !req.repeatable && req.idempotencyKey == "" && to.writeToken == "" {
+	isRepeatable := isRead(req.operation) || req.repeatable || req.idempotencyKey != "" || to.writeToken != ""
+	if !isRepeatable || to.cannotProbe {
 		return nil
 	}
 	name := strings.ToLower(req.operation)

@@ -22,14 +22,16 @@ const (
 
 // Failover is an option for nats.Connect with several URLs. The connection then leaves a server
 // within four seconds if that sends nothing, and does not greet a new connection either. Connect
-// sets it. It must follow nats.SetCustomDialer.
+// sets it. A server has two seconds to accept a connection, unless an earlier option sets a dialer.
 func Failover() nats.Option {
 	return func(options *nats.Options) error {
 		if len(options.Servers) < 2 {
 			return nil
 		}
 		dialer := options.CustomDialer
-		if dialer == nil {
+		if dialer == nil && options.Dialer != nil {
+			dialer = options.Dialer
+		} else if dialer == nil {
 			dialer = &net.Dialer{Timeout: dialTimeout}
 		}
 		if options.PingInterval == nats.DefaultPingInterval {
@@ -54,6 +56,12 @@ func (d *watchingDialer) Dial(network, address string) (net.Conn, error) {
 	watched := &watchedConn{Conn: conn}
 	go watched.run(func() bool { return d.isGreeted(network, address) })
 	return watched, nil
+}
+
+// SkipTLSHandshake is the optional method with which a dialer says that it has done the handshake.
+func (d *watchingDialer) SkipTLSHandshake() bool {
+	inner, ok := d.inner.(interface{ SkipTLSHandshake() bool })
+	return ok && inner.SkipTLSHandshake()
 }
 
 func (d *watchingDialer) isGreeted(network, address string) bool {

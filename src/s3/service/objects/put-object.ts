@@ -55,18 +55,18 @@ interface Asked {
 export function putObject(parts: ServiceParts): TypedHandler<'PutObject'> {
   let running = 0;
   return async (request, call) => {
-    const { writeToken } = call.context;
+    const { writeToken, cancels } = call.context;
     const barrier = defersBarrier(call) ? parts.view.barrier() : undefined;
-    const cancellation = writeToken === undefined ? undefined : parts.writeTokens.watch(writeToken);
     running += 1;
     try {
       const needsQuery = barrier !== undefined && running === 1 && !barrier.isSoleWriter();
-      return await put(parts, request, call, {
-        barrier: needsQuery ? started(barrier) : barrier,
-        cancellation,
-      });
+      const own = needsQuery ? started(barrier) : barrier;
+      if (writeToken === undefined || cancels !== undefined)
+        return await put(parts, request, call, { barrier: own });
+      return await parts.writeTokens.run(writeToken, (cancellation) =>
+        put(parts, request, call, { barrier: own, cancellation }),
+      );
     } finally {
-      cancellation?.end();
       running -= 1;
     }
   };
@@ -76,7 +76,7 @@ type Barrier = ReturnType<LocalView['barrier']>;
 
 interface CommitChecks {
   readonly barrier: Barrier | undefined;
-  readonly cancellation: WriteWatch | undefined;
+  readonly cancellation?: WriteWatch;
 }
 
 /** A lone PUT cannot use another commit as its barrier, so it starts one during the shard writes. */

@@ -15,8 +15,10 @@ import { PredastoreError } from '../../../base/core/errors.ts';
 import { parseWriteId, type WriteId } from '../../../base/core/ids.ts';
 import type { Random } from '../../../base/platform/random.ts';
 import type { ObjectRecord } from '../../../contracts/records.ts';
+import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { MetadataPlane, ObjectAddress, WriteWatch } from '../../../metadata/metadata-store.ts';
+import { NOT_STORED_HEADER } from '../../../net/bus/rpc/envelope.ts';
 import type { PositionScope, PositionTokens } from '../../watch/position-tokens.ts';
 
 const NONCE_BYTES = 16;
@@ -42,15 +44,42 @@ export class WriteTokens {
     const { metadata, positions, random } = this.#parts;
     if (metadata.history.problem() !== undefined) return undefined;
     const nonce = random.bytes(NONCE_BYTES).toString('hex');
+    // A view that was just replaced may have missed any mark, so `run` would refuse the token.
+    if (this.#mayBeCancelled(idOf(nonce), metadata.messages.end.sequence)) return undefined;
     return nonce + positions.encoder(this.#scopeOf(nonce))(metadata.messages.end);
   }
 
-  /** Watches for the cancellation of a token. Throws if that may have happened already. */
-  watch(token: string): WriteWatch {
-    const { messages, objects } = this.#parts.metadata;
+  /**
+   * Runs a write whose commit is conditional on the watch. An error before the first try of that commit tells
+   * the caller that it has nothing to cancel.
+   */
+  async run<T>(token: string, write: (cancellation: WriteWatch) => Promise<T>): Promise<T> {
     const { id, since } = this.#open(token);
-    if (Math.max(this.#startedAt, messages.lastOrphanMark(id)) > since) throw new S3Error('WriteCancelled');
-    return objects.watchWrite(id);
+    if (this.#mayBeCancelled(id, since)) throw new S3Error('WriteCancelled');
+    const watch = this.#parts.metadata.objects.watchWrite(id);
+    let checks = 0;
+    const isMarkedOrphan = (): boolean => {
+      checks += 1;
+      return watch.isMarkedOrphan();
+    };
+    try {
+      return await write({ isMarkedOrphan, end: () => watch.end() });
+    } catch (error) {
+      const { code, message, fields, headers } = s3ErrorOf(error);
+      if (checks > 0 || code !== 'ServiceUnavailable') throw error;
+      throw new S3Error(
+        code,
+        message,
+        { fields, headers: { ...headers, [NOT_STORED_HEADER]: 'true' } },
+        error,
+      );
+    } finally {
+      watch.end();
+    }
+  }
+
+  #mayBeCancelled(id: WriteId, since: number): boolean {
+    return Math.max(this.#startedAt, this.#parts.metadata.messages.lastOrphanMark(id)) > since;
   }
 
   /** Resolves with the record if the write was committed before it could be cancelled. */
@@ -70,7 +99,7 @@ export class WriteTokens {
 
   #open(token: string): { readonly id: WriteId; readonly since: number } {
     const nonce = token.slice(0, 2 * NONCE_BYTES);
-    const id = parseWriteId(createHash('sha256').update(nonce).digest('hex').slice(0, 32));
+    const id = idOf(nonce);
     try {
       return {
         id,
@@ -87,4 +116,8 @@ export class WriteTokens {
   #scopeOf(nonce: string): PositionScope {
     return { stream: this.#parts.metadata.messages.stream, bucket: { name: 'write token', id: nonce } };
   }
+}
+
+function idOf(nonce: string): WriteId {
+  return parseWriteId(createHash('sha256').update(nonce).digest('hex').slice(0, 32));
 }
