@@ -49,6 +49,11 @@ export interface FaultClusterOptions {
   readonly processFlags?: readonly string[];
   /** The built `s3d.js` that the nodes run at first. Default: that of this checkout. */
   readonly entry?: string;
+  /**
+   * Adds two machines with links of their own. One has a gateway without storage, and stands for the place of
+   * NATS clients. The other stands for the shared NATS server, which really listens on this port of 127.0.0.1.
+   */
+  readonly outside?: { readonly sharedNatsPort: number };
 }
 
 export interface CommandResult {
@@ -66,6 +71,7 @@ export class FaultCluster {
   readonly #upgraded = new Map<number, string>();
   #isClosed = false;
   readonly #mounts: string[];
+  readonly #proxyOf: (from: number, to: number) => string;
   readonly #wires: S3Wire[] = [];
 
   private constructor(parts: {
@@ -73,12 +79,14 @@ export class FaultCluster {
     links: Links;
     nodes: readonly number[];
     mounts: string[];
+    proxyOf: (from: number, to: number) => string;
   }) {
     this.cluster = parts.cluster;
     this.links = parts.links;
     this.nodes = parts.nodes;
     this.clocks = new NodeClocks(parts.cluster.directory);
     this.#mounts = parts.mounts;
+    this.#proxyOf = parts.proxyOf;
   }
 
   static async start(options: FaultClusterOptions): Promise<FaultCluster> {
@@ -88,7 +96,9 @@ export class FaultCluster {
     const hostOf = (node: number): string => `${network}.${node}`;
     const proxyOf = (from: number, to: number): string => `${network}.${100 + from * 10 + to}`;
     const fileOf = (node: number): string => join(directory, `cluster-${node}.toml`);
-    for (const self of nodes) {
+    const { outside } = options;
+    const machines = outside === undefined ? nodes : [...nodes, nodes.length + 1];
+    for (const self of machines) {
       const seen = (other: number): string => (other === self ? hostOf(other) : proxyOf(self, other));
       await writeFile(fileOf(self), faultTomlOf(options, seen));
     }
@@ -99,20 +109,36 @@ export class FaultCluster {
       processFlags: options.processFlags ?? NODE_PROCESS_FLAGS,
     });
     const ports = { tcp: [PORTS.nats, PORTS.routes, PORTS.shards], udp: [PORTS.shards] };
-    const links = new Links({ nodes, hostOf, proxyOf, ports, chance: options.chance.fork('links') });
+    const forwarded = (node: number, port: number) =>
+      node === nodes.length + 2 && port === PORTS.nats
+        ? { far: '127.0.0.1', farPort: outside!.sharedNatsPort }
+        : undefined;
+    const chance = options.chance.fork('links');
+    const linked = outside === undefined ? nodes : [...machines, nodes.length + 2];
+    const links = new Links({ nodes: linked, hostOf, proxyOf, ports, forwarded, chance });
     const mounts: string[] = [];
     try {
       await links.open();
       if (options.diskBytes !== undefined)
         for (const node of nodes) mounts.push(await mountDisk(directory, node, options.diskBytes));
-      const started = new FaultCluster({ cluster, links, nodes, mounts });
-      await started.bringUp(nodes);
+      const started = new FaultCluster({ cluster, links, nodes, mounts, proxyOf });
+      await started.bringUp(machines);
       return started;
     } catch (error) {
       await endAll(cluster, links, mounts);
       await rm(directory, { recursive: true, force: true });
       throw error;
     }
+  }
+
+  /** The id of the gateway of the option `outside`. */
+  get gateway(): number {
+    return this.nodes.length + 1;
+  }
+
+  /** The address at which that gateway and NATS clients reach a node. */
+  outsideAddressOf(node: number): string {
+    return this.#proxyOf(this.gateway, node);
   }
 
   wire(node: number, silenceMs: number): S3Wire {
@@ -336,5 +362,7 @@ async function endAll(cluster: NodeProcesses, links: Links, mounts: readonly str
 
 function faultTomlOf(options: FaultClusterOptions, hostOf: (node: number) => string): string {
   const s3 = options.hasReadCache === true ? '' : NO_READ_CACHE;
-  return `transport = "${options.transport}"\n${tomlOf({ ...options, s3 }, hostOf)}`;
+  const id = options.nodes + 1;
+  const outside = `[[gateway]]\nid = ${id}\nhost = "${hostOf(id)}"\n[shared_nats]\nurls = ["nats://${hostOf(id + 1)}:${PORTS.nats}"]\n`;
+  return `transport = "${options.transport}"\n${tomlOf({ ...options, s3 }, hostOf)}${options.outside ? outside : ''}`;
 }

@@ -100,6 +100,8 @@ export interface LinksOptions {
   /** The address at which `from` finds `to`. */
   readonly proxyOf: (from: number, to: number) => string;
   readonly ports: LinkPorts;
+  /** Where a port of a node really is, if that is not on its address. */
+  readonly forwarded?: (node: number, port: number) => Pick<Route, 'far' | 'farPort'> | undefined;
   readonly chance: SeededChance;
 }
 
@@ -153,9 +155,9 @@ export class Links {
       if (there === lane || back === lane) socket.destroy();
   }
 
-  /** Cuts a node off from all others, in both directions. */
-  isolate(node: number, how: Cut = 'silent'): void {
-    for (const other of this.#options.nodes) {
+  /** Cuts a node off from `others`, by default all, in both directions. */
+  isolate(node: number, how: Cut = 'silent', others = this.#options.nodes): void {
+    for (const other of others) {
       if (other === node) continue;
       this.cut(node, other, how);
       this.cut(other, node, how);
@@ -196,10 +198,10 @@ export class Links {
   }
 
   #wayOf(from: number, to: number, port: number): [Cable, Route] {
-    const { proxyOf, hostOf } = this.#options;
+    const { proxyOf, hostOf, forwarded } = this.#options;
     const isBlocked = (): boolean => this.#blocked.has(`${from}>${to}:${port}`);
     const cable = { there: this.#lane(from, to), back: this.#lane(to, from) };
-    return [cable, { near: proxyOf(from, to), far: hostOf(to), port, isBlocked }];
+    return [cable, { near: proxyOf(from, to), far: hostOf(to), port, isBlocked, ...forwarded?.(to, port) }];
   }
 
   async #carryTcp(from: number, to: number, port: number): Promise<void> {

@@ -26,6 +26,7 @@ export type FaultName =
   | 'lose-index'
   | 'isolate-silent'
   | 'isolate-refused'
+  | 'isolate-except-shared'
   | 'cut-one-way'
   | 'cut-one-link'
   | 'cut-leader-link-by-link'
@@ -75,10 +76,15 @@ export function drawSchedule(plan: SchedulePlan, chance: SeededChance): readonly
 }
 
 export async function runEpisode(cluster: FaultCluster, episode: Episode): Promise<void> {
-  const end = await BEGIN[episode.fault](cluster, episode);
+  const end = await beginFault(cluster, episode);
   await pause(episode.lastsMs);
   await end();
   await pause(episode.calmMs);
+}
+
+/** Resolves with the function that ends the fault. */
+export function beginFault(cluster: FaultCluster, episode: Episode): Promise<() => Promise<void>> {
+  return BEGIN[episode.fault](cluster, episode);
 }
 
 type Begin = (cluster: FaultCluster, episode: Episode) => Promise<() => Promise<void>>;
@@ -148,6 +154,11 @@ const BEGIN: Readonly<Record<FaultName, Begin>> = {
   },
   'isolate-silent': async ({ links }, { node }) => {
     links.isolate(node, 'silent');
+    return async () => links.heal();
+  },
+  // It needs a cluster with the option `outside`.
+  'isolate-except-shared': async ({ links, nodes, gateway }, { node }) => {
+    links.isolate(node, 'silent', [...nodes, gateway]);
     return async () => links.heal();
   },
   'isolate-refused': async ({ links }, { node }) => {
