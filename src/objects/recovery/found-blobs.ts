@@ -61,8 +61,8 @@ export class FoundBlobs {
   }
 
   /**
-   * Of equally good copies, the given one is kept. A copy of the object in a weaker storage class has the same
-   * origin, so a blob that lacks shards is not exchanged for one that tolerates fewer further losses.
+   * Of equally good copies, the given one is kept. A copy of the object in a weaker storage class has the
+   * same origin, so a blob that lacks shards is not exchanged for one that tolerates fewer further losses.
    */
   #bestCopy(blob: BlobRecord): BlobRecord {
     const spare = (one: BlobRecord): number => one.m - countedShards(one).length + this.#present(one).length;
