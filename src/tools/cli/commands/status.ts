@@ -13,11 +13,10 @@ import { webhookStatusLines } from './webhook-text.ts';
 
 export async function status(input: Input<'status'>): Promise<number> {
   const { flags } = input;
-  const { wait = false, timeout, 'allow-unprotected': allowsUnprotected = false } = flags;
+  const { wait = false, 'allow-unprotected': allowsUnprotected = false } = flags;
   const mustCatchUp = wait || flags['caught-up'] === true;
   if (allowsUnprotected && !mustCatchUp) throw misuse('--allow-unprotected needs --wait or --caught-up.');
-  if (timeout !== undefined && !wait) throw misuse('--timeout needs --wait.');
-  const timeoutMs = timeout === undefined ? Infinity : timeoutMsOf(timeout);
+  const timeoutMs = waitLimitMsOf(flags);
   const access = clusterAccess(input);
   const watcher = new ClusterWatcher(access);
   const show = (cluster: ClusterState): Promise<void> =>
@@ -31,6 +30,12 @@ export async function status(input: Input<'status'>): Promise<number> {
   } finally {
     await watcher.close();
   }
+}
+
+function waitLimitMsOf({ wait, timeout }: Input<'status'>['flags']): number {
+  if (timeout === undefined) return Infinity;
+  if (wait !== true) throw misuse('--timeout needs --wait.');
+  return timeoutMsOf(timeout);
 }
 
 /** Shows the state that ended the wait, or the last one before the timeout. */
