@@ -5,7 +5,14 @@
 
 import type { NodeId } from '../../base/core/ids.ts';
 import { within, type Clock } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import { Task } from '../../base/platform/task.ts';
+import { storageNodes, type Config } from '../../contracts/config/config.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { Bus } from '../../net/bus/connection.ts';
+import { MemberPeers } from '../members/member-peers.ts';
 
+const INTERVAL_MS = 500;
 const ANSWER_MS = 1_000;
 const CONFIRMATION_MS = 1_500;
 
@@ -19,6 +26,7 @@ interface IsolationParts {
   readonly readMetadata: () => Promise<unknown>;
 }
 
+/** @internal */
 export class IsolationCheck {
   readonly #parts: IsolationParts;
   /** It is asked first, so that a check normally costs one request. */
@@ -43,4 +51,44 @@ export class IsolationCheck {
       () => true,
     );
   }
+}
+
+interface IsolationPlan {
+  readonly config: Config;
+  readonly self: NodeId;
+  readonly bus: Bus;
+  readonly metadata: Pick<MetadataPlane, 'buckets'>;
+}
+
+/** While `isNeeded` is false, a node that is not known to be isolated sends nothing. */
+export function watchIsolation(
+  { config, self, bus, metadata }: IsolationPlan,
+  { clock, logger }: Runtime,
+  isNeeded: () => boolean,
+): { readonly isIsolated: () => boolean; readonly stop: () => void } {
+  const peers = new MemberPeers(bus.control, clock);
+  const check = new IsolationCheck({
+    clock,
+    isConnected: () => bus.control.connected,
+    // With external servers, the connection to them decides.
+    peers: () =>
+      (config.nats.urls.length === 0 ? storageNodes(config) : [])
+        .map(({ id }) => id)
+        .filter((id) => id !== self),
+    answers: async (node, timeoutMs) => (await peers.ask(node, { kind: 'state' }, timeoutMs)) !== undefined,
+    readMetadata: () => metadata.buckets.list(),
+  });
+  const stopping = new AbortController();
+  let isIsolated = false;
+  new Task({
+    name: 'checking the link to the cluster',
+    clock,
+    signal: stopping.signal,
+    intervalMs: INTERVAL_MS,
+    sharedTickMs: INTERVAL_MS,
+    step: async () => {
+      if (isIsolated || isNeeded()) isIsolated = await check.isIsolated();
+    },
+  }).start(logger);
+  return { isIsolated: () => isIsolated, stop: () => stopping.abort() };
 }

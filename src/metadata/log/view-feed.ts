@@ -141,7 +141,7 @@ export class ViewFeed {
     return this.#recent.get(subject) ?? this.#remember(subject, this.#find(subject));
   }
 
-  /** No part of the upload with this id, or no orphan mark with this subject, was delivered after the result. */
+  /** Nothing was delivered after this revision for an upload id, or for the subject of an orphan mark. */
   lastChange(name: string): number {
     return Math.max(this.#untrackedTo, this.#lastChanges.get(name) ?? 0);
   }

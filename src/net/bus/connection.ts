@@ -77,6 +77,8 @@ export interface BusOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'>
   readonly servers: readonly string[];
   /** Tries the servers in the given order instead of at random. */
   readonly inOrder?: boolean;
+  /** Like `inOrder`, but only for the first connection. */
+  readonly keepsOrder?: boolean;
   /** Shown by `nats server report connections`. */
   readonly name: string;
   readonly auth?: BusAuth;
@@ -117,6 +119,7 @@ const RECONNECT_JITTER_MS = 250;
 const RETRY_MAX_MS = 5_000;
 /** A client that has several servers in no particular order tries the next one after this long. */
 const GREETING_TIMEOUT_MS = 2_000;
+const LEAVE_INTERVAL_MS = 2_000;
 const LAG_ALLOWANCE_MS = 30_000;
 const timedOut = (): Error => new PredastoreError('peer-stalled', 'timeout');
 const CLOSE_TIMEOUT_MS = 5_000;
@@ -137,6 +140,7 @@ export class BusConnection {
   lastError: string | undefined;
   /** The first subject to which a server has refused a subscription. The library does not repeat it. */
   refusedSubscription: string | undefined;
+  watchdog: Pick<ServerWatchdog, 'moveOn'> | undefined;
   readonly #logger: Logger;
   readonly #clock: Clock;
   readonly #replyPrefixes: readonly string[] | undefined;
@@ -364,6 +368,7 @@ export class Bus {
   readonly #bulk = new Set<BusConnection>();
   readonly #paced: Bus[] = [];
   #closed = false;
+  #leftMs = -Infinity;
 
   constructor(control: BusConnection, options: BusOptions) {
     this.control = control;
@@ -375,7 +380,14 @@ export class Bus {
 
   /** Opens a connection for body streams, whose chunks use `wire`. It is closed together with the bus. */
   async openBulk(wire: ChunkWire): Promise<BusConnection> {
-    const connection = await openConnection({ ...this.#options, name: `${this.#options.name} bulk` }, wire);
+    const { name, servers, inOrder } = this.#options;
+    // The server of the control connection is known to work.
+    const rank = (url: string): number => Number(!url.endsWith(this.control.nats.getServer()));
+    const order = inOrder !== true && {
+      servers: servers.toSorted((a, b) => rank(a) - rank(b)),
+      keepsOrder: true,
+    };
+    const connection = await openConnection({ ...this.#options, ...order, name: `${name} bulk` }, wire);
     if (this.#closed) {
       await connection.close();
       throw new PredastoreError('store-closed', 'the bus is closed');
@@ -413,6 +425,20 @@ export class Bus {
   refreshServers(): void {
     for (const { nats } of this.#connections())
       if (!nats.isClosed()) nats.setServers([...this.#options.servers]);
+  }
+
+  /**
+   * Moves the connections from the embedded server of the control connection to another one. Call it if no
+   * node can be reached through that server, because it may be cut off from the others.
+   */
+  leaveServer(): void {
+    const { nats, connected } = this.control;
+    const nowMs = this.clock.monotonicMs();
+    if (!connected || !isEmbeddedServer(nats.info) || nats.getServers().length < 2) return;
+    if (nowMs - this.#leftMs < LEAVE_INTERVAL_MS) return;
+    this.#leftMs = nowMs;
+    const left = nats.info?.server_name;
+    for (const { watchdog } of this.connectionsOutside((name) => name !== left)) watchdog?.moveOn();
   }
 
   /** The connections to a server whose name `isWanted` rejects. */
@@ -482,7 +508,7 @@ async function connectOnce(options: BusOptions, wire?: ChunkWire): Promise<BusCo
   if (options.inOrder === true) nats.setServers([...options.servers]);
   const connection = new BusConnection(nats, options, pacing);
   const report = (): void => options.logger.warn('the NATS server is silent', { server: nats.getServer() });
-  new ServerWatchdog(nats, current, () => connection.connected, report);
+  connection.watchdog = new ServerWatchdog(nats, current, () => connection.connected, report);
   return connection;
 }
 
@@ -508,7 +534,7 @@ function connectionOptions(options: BusOptions): WiredOptions {
   const login = accessKeyOf(options);
   return {
     servers: [...options.servers],
-    noRandomize: options.inOrder === true,
+    noRandomize: options.inOrder === true || options.keepsOrder === true,
     name: options.name,
     timeout: DIAL_TIMEOUT_MS,
     maxReconnectAttempts: -1,

@@ -81,6 +81,11 @@ export class ServerWatchdog {
   #leave(): void {
     this.#silentTicks = 0;
     this.#onSilent();
+    this.moveOn();
+  }
+
+  /** Reconnects, to another server if there is one. */
+  moveOn(): void {
     // The library would try the same server first, and wait for the timeout of that attempt.
     if (this.#nats.getServers().length > 1) this.#current.skipOnce = this.#current.address;
     settled(this.#nats.reconnect(), 'a connection that is closing needs no other server');

@@ -16,8 +16,8 @@ export interface CallOptions {
   /** Asks this node instead of the one that the client was made for. */
   readonly node?: NodeId;
   /**
-   * When to cancel a PutObject and ask whether it was stored: if its node does not answer, or also if the node
-   * answers that it does not know. No other request may have the same `requestId`.
+   * When to cancel a PutObject and ask whether it was stored: if its node does not answer, or also if the
+   * node answers that it does not know. No other request may have the same `requestId`.
    */
   readonly cancelIf?: 'unanswered' | 'unknown';
   /** The caller can send the body again, or resume that of the reply, so a silent node is given up sooner. */

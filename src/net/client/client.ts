@@ -46,7 +46,7 @@ import { Limiter } from '../../base/platform/limiter.ts';
 import type { CallOptions, CallReply, ClientParts } from './call.ts';
 import { Failover, type Route, type RoutedCall } from './failover.ts';
 import { NodeLocator, suffixIn } from './node-locator.ts';
-import { PendingExchange } from './pending-exchange.ts';
+import { hasReachedNoNode, PendingExchange } from './pending-exchange.ts';
 import type { QuicBodyClient } from './quic-body-client.ts';
 import { readReply, type Reader } from './reply.ts';
 import { sendRequest } from './request-body.ts';
@@ -192,7 +192,11 @@ export class Client {
       this.#send({ operation, subject, parameters }, attempt, route);
     const hasChoice = (node ?? this.#node) === undefined && operations[operation].queueGroup !== undefined;
     if (!hasChoice) return send(options, {});
-    return this.#failover.call({ operation, subject, parameters, options, send });
+    return this.#failover.call({ operation, subject, parameters, options, send }).catch((error: unknown) => {
+      // Every release serves the operations on objects, so no node at all is behind this server.
+      if (hasReachedNoNode(error) && operations[operation].direct) this.#parts.bus.leaveServer();
+      throw error;
+    });
   }
 
   async #send(

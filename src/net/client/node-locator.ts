@@ -32,7 +32,7 @@ const CAUTION_MS = 30_000;
 const PROBES_AT_ONCE = 3;
 const SHARED_MS = 250;
 const CONFIRMED_MAX = 1_000;
-/** After an answer of an earlier release, or an unreachable suffix, the client does not probe for this long. */
+/** After an answer of an earlier release or an unreachable suffix, no probe is sent for this long. */
 const UNSUPPORTED_MS = 5_000;
 
 /** The suffix that a heartbeat, an offer of a stream or the answer to a probe names. */

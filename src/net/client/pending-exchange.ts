@@ -9,7 +9,7 @@ import { errorOf, PredastoreError } from '../../base/core/errors.ts';
 import { isNoResponders } from '../bus/body/body-stream.ts';
 import { HEADER } from '../bus/rpc/envelope.ts';
 import type { BusHeaders, BusMessage, ReplyInbox, ReplyListener } from '../bus/rpc/reply-inbox.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 
 /** Adds the headers of a signature over payload and headers. */
 export type Sign = (payload: Uint8Array | string, headers: BusHeaders) => Promise<void>;
@@ -22,6 +22,12 @@ export interface ExchangeOptions {
   readonly onHeartbeat?: ((msg: BusMessage) => void) | undefined;
   /** Returns another subject for a request that has reached no node. It may change the headers. */
   readonly fallback?: (() => string) | undefined;
+}
+
+const NO_SUBSCRIBER = 'no node is subscribed';
+
+export function hasReachedNoNode(error: unknown): boolean {
+  return isS3Error(error) && error.cause instanceof PredastoreError && error.cause.message === NO_SUBSCRIBER;
 }
 
 export class PendingExchange implements ReplyListener {
@@ -84,7 +90,7 @@ export class PendingExchange implements ReplyListener {
     if (isNoResponders(msg)) {
       if (this.#fallBack()) return;
       const detail = { headers: { 'Retry-After': '1' } };
-      const cause = new PredastoreError('peer-unreachable', 'no node is subscribed');
+      const cause = new PredastoreError('peer-unreachable', NO_SUBSCRIBER);
       this.onFailure(new S3Error('ServiceUnavailable', 'No node answers this operation now.', detail, cause));
       return;
     }

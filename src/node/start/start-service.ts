@@ -14,7 +14,7 @@ import {
 } from '../../net/bus/rpc/operation-server.ts';
 import type { TicketRegistry } from '../../net/bus/body/ticket-registry.ts';
 import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
-import type { Config } from '../../contracts/config/config.ts';
+import { natsNodes, type Config } from '../../contracts/config/config.ts';
 import type { LoginCallers } from '../../net/bus/rpc/operation-parts.ts';
 import type { OperationHandler } from '../../net/bus/rpc/operation.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
@@ -50,6 +50,7 @@ import { startIam } from '../../features/iam/start-iam.ts';
 import type { Identities } from '../../cluster/start-identities.ts';
 import { natsLoginsOf } from '../../features/nats-logins/start-nats-logins.ts';
 import type { Stores } from './start-objects.ts';
+import { watchIsolation } from '../../cluster/nats-server/isolation-check.ts';
 import { startSharedNats } from '../../cluster/nats-server/start-shared-nats.ts';
 import { startAccountRemoval } from '../../features/spinifex/account-removal/start-account-removal.ts';
 import { startSts } from '../../features/sts/start-sts.ts';
@@ -68,6 +69,7 @@ interface ServerPlan {
   readonly tickets?: TicketRegistry;
   readonly logins?: LoginCallers | undefined;
   readonly changeFeed?: ChangeFeed;
+  readonly isIsolated?: () => boolean;
   readonly writeTokens?: ServiceParts['writeTokens'];
 }
 
@@ -228,24 +230,31 @@ async function serveEverywhere(
   handlers: OperationTable,
   runtime: Runtime,
 ): Promise<Pick<OperationServer, 'direct' | 'stop'>> {
-  if (plan.sharedNats === undefined) return serve(plan, handlers, runtime);
-  const sharedNats = sharedNatsInForce(plan.sharedNats, plan.config.nats);
-  const callers = new BusCallers({ trust: sharedNats.trust, verifier: verifierOf(plan, runtime) });
-  const service = { ...serviceOf(plan, handlers, runtime), callers };
-  const shared = startSharedNats(sharedNats, { ...plan, service }, runtime);
+  const { config } = plan;
+  let own: OperationServer | undefined;
+  // Callers of the embedded servers can move to another one only if there are three.
+  const hasAlternative = (): boolean => natsNodes(config).length >= 3;
+  const isNeeded = (): boolean =>
+    plan.sharedNats !== undefined || (hasAlternative() && (own?.inFlight ?? 0) > 0);
+  const { isIsolated, stop: stopWatching } = watchIsolation(plan, runtime, isNeeded);
+  const sharedNats = plan.sharedNats && sharedNatsInForce(plan.sharedNats, config.nats);
+  const callers =
+    sharedNats && new BusCallers({ trust: sharedNats.trust, verifier: verifierOf(plan, runtime) });
+  const service = { ...serviceOf({ ...plan, isIsolated }, handlers, runtime), ...(callers && { callers }) };
+  const shared = sharedNats && startSharedNats(sharedNats, { ...plan, service }, runtime);
   const AdminStatus: OperationHandler = async (call) => ({
-    result: { ...(await handlers.AdminStatus(call)).result, ...shared.status() },
+    result: { ...(await handlers.AdminStatus(call)).result, ...shared?.status() },
   });
+  const stop = async (graceMs: number): Promise<void> => {
+    stopWatching();
+    await Promise.all([shared?.stop(graceMs), own?.stop(graceMs)]);
+  };
   try {
-    const own = await serve(plan, { ...handlers, AdminStatus }, runtime);
-    return {
-      direct: own.direct.bind(own),
-      stop: async (graceMs) => {
-        await Promise.all([shared.stop(graceMs), own.stop(graceMs)]);
-      },
-    };
+    const embedded = { ...plan, isIsolated: () => hasAlternative() && isIsolated() };
+    own = await serve(embedded, { ...handlers, AdminStatus }, runtime);
+    return { direct: own.direct.bind(own), stop };
   } catch (error) {
-    await shared.stop(0);
+    await stop(0);
     throw error;
   }
 }
@@ -281,8 +290,10 @@ function serviceOf(
     })),
     version: predastoreVersion(),
     issueWriteToken: () => plan.writeTokens?.issue(),
-    cannotServe: () =>
-      plan.layout.isRemoved ? 'it was removed from the cluster' : plan.metadata.viewProblem,
+    cannotServe: () => {
+      if (plan.layout.isRemoved) return 'it was removed from the cluster';
+      return plan.isIsolated?.() === true ? 'it cannot reach the metadata' : plan.metadata.viewProblem;
+    },
   };
 }
 

@@ -119,17 +119,23 @@ export class OperationExchange {
     return this.#replyError(error);
   }
 
-  /** Sends a heartbeat if the caller requested them. */
-  sayAlive(nowMs: number): void {
+  /** Sends a heartbeat if the caller requested them, unless it had better move to another node. */
+  sayAlive(nowMs: number, canServe: boolean): void {
     const { alive, node } = this.#accept;
+    if (!canServe && node === true && !isAdminOperation(this.#operation)) return;
     if (alive === undefined || this.#replied || this.#receiver !== undefined) return;
-    // By default, a service import lets one message through, which an early heartbeat would use up.
-    const isEarly = node === true && !this.#hasSentHeartbeat && !this.#replyTo.startsWith(IMPORTED_REPLIES);
-    const dueMs = isEarly ? FIRST_HEARTBEAT_MS : alive;
+    const dueMs = this.#isEarlyHeartbeatDue() ? FIRST_HEARTBEAT_MS : alive;
     if (nowMs - this.#keepAliveSentMs < dueMs) return;
     this.#keepAliveSentMs = nowMs;
     this.#hasSentHeartbeat = true;
     this.#parts.publish(this.#replyTo, EMPTY, this.#withNode(singleHeader(HEADER.alive, '1')));
+  }
+
+  /** By default, a service import lets one message through, which an early heartbeat would use up. */
+  #isEarlyHeartbeatDue(): boolean {
+    return (
+      this.#accept.node === true && !this.#hasSentHeartbeat && !this.#replyTo.startsWith(IMPORTED_REPLIES)
+    );
   }
 
   #withNode(headers: MsgHdrs): MsgHdrs {

@@ -62,7 +62,7 @@ export interface ServerParts extends Pick<Runtime, 'clock' | 'logger'> {
   maxPayloadBytes(): number;
   allowsReplyTo(subject: string): boolean;
   newRequestId(): string;
-  /** The suffix with which the subject of an operation reaches this node alone; undefined if there is none. */
+  /** The suffix with which the subject of an operation reaches this node alone, if there is one. */
   suffixOf(operation: ServedOperation): string | undefined;
   /** Publishes on the connection of the request; a reply that cannot be sent is logged, not thrown. */
   publish(subject: string, payload: Uint8Array | string, headers: MsgHdrs): void;

@@ -11,13 +11,13 @@
 //   O5. A request whose reply subject is missing or not allowed (`isReplySubject`) is dropped.
 //   O6. While `cannotServe` returns a reason, the node leaves the queue groups of user operations, so NATS
 //       routes those requests to other nodes. It still serves admin operations and its node-specific
-//       subjects.
+//       subjects, but sends no sign of life to callers that can move to another node.
 //   O7. The subjects of logins are served only with `logins`, and only for user operations. Their
 //       requests, replies and bodies have paced connections that carry nothing else.
 //   O8. With `held`, a request above its limits gets SlowDown before anything of it is parsed.
 //   O9. A caller that has reached this node through a queue group can reach it again, alone, on the same
 //       subject with a random suffix. Each operation has its own suffix, so a caller that NATS permissions
-//       keep from the general subject cannot learn it. These subjects are served until the last request has ended.
+//       keep from the general subject cannot learn it. These subjects are served until the last request ends.
 
 import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
 
@@ -345,6 +345,7 @@ export class OperationServer implements DirectCalls {
   }
 
   #answerProbe({ parts }: Channel, listening: Listening, replyTo: string): void {
+    if (this.#shared === undefined && isShared(listening.operation)) return;
     const headers = singleHeader(HEADER.probe, '1');
     const suffix = this.#suffixOf(listening);
     const isPut = listening.operation.description.name === 'PutObject';
@@ -414,7 +415,7 @@ export class OperationServer implements DirectCalls {
   }
 
   #sayAlive(nowMs: number): boolean {
-    for (const exchange of this.#exchanges) exchange.sayAlive(nowMs);
+    for (const exchange of this.#exchanges) exchange.sayAlive(nowMs, this.#shared !== undefined);
     return this.#exchanges.size > 0;
   }
 

@@ -13,6 +13,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -25,14 +26,17 @@ const (
 	confirmAfter = time.Second
 	lostAfter    = 3 * time.Second
 	// For cautionTime after a lost probe or request, reads too go only to a node that has answered.
-	cautionTime  = 30 * time.Second
-	probesAtOnce = 3
-	maxConfirmed = 1000
+	cautionTime   = 30 * time.Second
+	probesAtOnce  = 3
+	maxConfirmed  = 1000
+	leaveInterval = 2 * time.Second
 	// After an answer of an earlier release or an unreachable suffix, the client does not probe for this long.
 	unsupportedTime = 5 * time.Second
 	// The answers to the probes of waiting exchanges arrive below this id.
 	probeID = "_"
 )
+
+var servedByAll = []string{"GetObject", "HeadObject", "PutObject", "ListObjectsV2", "Watch"}
 
 var validSuffix = regexp.MustCompile(`^[0-9a-f]{1,64}$`)
 
@@ -49,6 +53,7 @@ type route struct {
 type nodes struct {
 	sync.Mutex
 	cautiousUntil, unsupportedUntil time.Time
+	left                            time.Time            // when the client last left a server
 	isForbidden                     bool                 // NATS permissions allow only general subjects
 	probed                          map[string]time.Time // by subject
 	answered                        map[answer]time.Time
@@ -117,6 +122,30 @@ func probeOf(subject, reply string) *nats.Msg {
 
 // send returns the successful reply of one attempt.
 func (c *Client) send(ctx context.Context, x *exchange, req request) (*nats.Msg, *Error) {
+	reply, err := c.sendToAny(ctx, x, req)
+	if err != nil && err.undelivered && slices.Contains(servedByAll, req.operation) {
+		c.leaveServer()
+	}
+	return reply, err
+}
+
+// leaveServer moves to another embedded server, because one without nodes may be cut off.
+func (c *Client) leaveServer() {
+	conn, isDue := c.inbox.conn, false
+	if !c.ownsConn && c.subjects == "s3." || len(conn.Servers()) < 2 {
+		return
+	}
+	c.inbox.nodes.update(func() {
+		if isDue = time.Since(c.inbox.nodes.left) > leaveInterval; isDue {
+			c.inbox.nodes.left = time.Now()
+		}
+	})
+	if isDue {
+		_ = conn.ForceReconnect() // fails only if the connection is closed
+	}
+}
+
+func (c *Client) sendToAny(ctx context.Context, x *exchange, req request) (*nats.Msg, *Error) {
 	to, err := c.locate(ctx, req.operation, !isRead(req.operation))
 	if err != nil {
 		return nil, err
