@@ -6,6 +6,8 @@ import { faultyDiskObstacle } from '../../support/faulty-disk.ts';
 import { Deployment } from '../../support/recovery/deployment.ts';
 import { ON_FOLLOWER, ON_LEADER } from '../../support/recovery/disk-events.ts';
 import * as events from '../../support/recovery/events.ts';
+import { canCutLinks } from '../../support/recovery/machine-links.ts';
+import { CUT_LINKS, FREEZES } from '../../support/recovery/silence-events.ts';
 
 const SHAPES = {
   'one machine with one disk': { domains: [''], code: '1+0', tolerates: 0 },
@@ -26,6 +28,8 @@ const EVENTS = {
   'an upgrade is rolled back under writes': events.upgradeIsRolledBack,
   ...ON_LEADER,
   ...ON_FOLLOWER,
+  ...FREEZES,
+  ...CUT_LINKS,
 };
 
 const DISK_EVENTS = Object.values({ ...ON_LEADER, ...ON_FOLLOWER });
@@ -42,6 +46,7 @@ function isCell(shape: string, event): boolean {
   if (process.env['RECOVERY_CELLS'] !== 'all')
     return SAMPLE.some((cell) => cell[0] === shape && cell[1] === event);
   if (Object.values(ON_FOLLOWER).includes(event)) return SHAPES[shape].domains.length >= 3;
+  if (Object.values({ ...FREEZES, ...CUT_LINKS }).includes(event)) return SHAPES[shape].tolerates > 0;
   // A single machine has no peer whose port could be blocked.
   return event !== events.portIsBlocked || SHAPES[shape].domains.length > 1;
 }
@@ -53,10 +58,15 @@ describe.each(Object.entries(SHAPES))('%s:', (name, shape) => {
       test.skip(`${title} (${DISK_OBSTACLE})`, () => undefined);
       continue;
     }
+    const hasLinks = title in CUT_LINKS;
+    if (hasLinks && !canCutLinks) {
+      test.skip(`${title} (cutting a link needs root)`, () => undefined);
+      continue;
+    }
     test.concurrent(
       title,
       async () => {
-        const site = await Deployment.create({ hasFaultyDisks });
+        const site = await Deployment.create({ hasFaultyDisks, hasLinks });
         try {
           await site.setUp(
             shape,

@@ -10,6 +10,7 @@ import { MountNamespace, type FaultyDisk } from '../faulty-disk.ts';
 import { Machines, type Machine } from '../machines.ts';
 import { until } from '../until.ts';
 import { Ledger, SECOND_CLASS } from './ledger.ts';
+import { MachineLinks } from './machine-links.ts';
 
 export const WAIT_MS = 180_000;
 /** Every check starts a process, which competes with the nodes for the CPU. */
@@ -39,21 +40,27 @@ export class Deployment {
   readonly mountPoints = mkdtempSync(join(OTHER_FILE_SYSTEM, 'predastore-disks-'));
   ledger = new Ledger();
   hasSecondClass = false;
+  readonly links: MachineLinks | undefined;
   #classCopies: number | undefined;
   readonly #machines: Machines;
   readonly #mounts: MountNamespace | undefined;
   readonly #dataDisks = new Map<Machine, FaultyDisk>();
 
-  constructor(machines: Machines, mounts?: MountNamespace) {
+  constructor(machines: Machines, mounts?: MountNamespace, links?: MachineLinks) {
+    this.links = links;
     this.#machines = machines;
     this.#mounts = mounts;
   }
 
-  /** With `hasFaultyDisks`, each data directory is a file system of its own. That needs root. */
-  static async create({ hasFaultyDisks = false } = {}): Promise<Deployment> {
+  /**
+   * With `hasFaultyDisks`, each data directory is a file system of its own. With `hasLinks`, a machine can be
+   * cut off. Both need root.
+   */
+  static async create({ hasFaultyDisks = false, hasLinks = false } = {}): Promise<Deployment> {
     return new Deployment(
       await Machines.create(),
       hasFaultyDisks ? await MountNamespace.create() : undefined,
+      hasLinks ? new MachineLinks() : undefined,
     );
   }
 
@@ -100,6 +107,13 @@ export class Deployment {
     this.members.push(machine);
     await this.#setDiskKinds([machine]);
     return machine;
+  }
+
+  /** A gateway without storage, which is none of `members`. */
+  async addGateway(): Promise<Machine> {
+    const gateway = this.#newMachine(undefined);
+    await gateway.join(this.first, '--no-storage');
+    return gateway;
   }
 
   /** Waits until `status` shows what `holds` asks for, by default that nothing is missing or changing. */
@@ -234,12 +248,14 @@ export class Deployment {
   async close(): Promise<void> {
     await this.#machines.close();
     await this.#mounts?.close();
+    this.links?.close();
     rmSync(this.mountPoints, { recursive: true, force: true });
   }
 
   #newMachine(release: string | undefined): Machine {
     const mounts = this.#mounts;
-    const machine = Object.assign(this.#machines.add({ prefix: mounts?.prefix ?? [] }), { release });
+    const prefix = [...(mounts?.prefix ?? []), ...(this.links?.addMachine() ?? [])];
+    const machine = Object.assign(this.#machines.add({ prefix }), { release });
     if (mounts === undefined) return machine;
     this.#dataDisks.set(machine, mounts.addDisk(machine.dataDir));
     // The test is outside the namespace, where the link lies in the directory that the mount covers.
