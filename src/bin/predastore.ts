@@ -3,6 +3,7 @@
 // codes.
 
 import { CommandError, EXIT, say } from '../tools/cli/command.ts';
+import { printMessage } from '../tools/cli/terminal.ts';
 import { isUniformJson } from '../tools/cli/json-output.ts';
 import { runCommand } from '../tools/cli/run-command.ts';
 import { processOutput } from '../tools/cli/store/output.ts';
@@ -36,7 +37,7 @@ main().then(
   (code) => process.exit(code),
   (error: unknown) => {
     if (isNotRead(error)) process.exit(NOT_READ);
-    process.stderr.write(`predastore: ${messageOf(error)}\n`);
+    printMessage(`predastore: ${messageOf(error)}`);
     const code = exitCodeOf(error);
     if (isUniformJson() && process.argv.includes('--json'))
       say(JSON.stringify({ error: { message: messageOf(error), exit_code: code } }));

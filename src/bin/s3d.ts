@@ -6,6 +6,7 @@
 // key files.
 
 import { EXIT, say } from '../tools/cli/command.ts';
+import { textFor } from '../tools/cli/terminal.ts';
 import { flagsOfFirstProcess } from '../tools/cli/container/first-process.ts';
 import type { CommandLine } from '../tools/cli/container/minio-command.ts';
 import { commandHelp } from '../tools/cli/help.ts';
@@ -32,7 +33,8 @@ async function main(line: readonly string[]): Promise<number> {
   const [name, command] = Object.entries(S3D_COMMANDS).find(([word]) => word === args[0]) ?? [];
   const flags = parseS3dFlags(args.slice(command === undefined ? 0 : 1), command?.options);
   const details = 'It also takes the options of s3d, which select the node; see s3d --help.';
-  if (flags['help'] === true) say(command ? commandHelp(`s3d ${name}`, { ...command, details }) : s3dHelp());
+  if (flags['help'] === true)
+    say(...(command ? commandHelp(`s3d ${name}`, { ...command, details }) : s3dHelp()).split('\n'));
   else if (flags['version'] === true) say(`s3d ${releaseText(RUNNING_RELEASE)}`);
   else {
     const { selectVolume } = await import('../tools/cli/container/volume-location.ts');
@@ -55,7 +57,8 @@ async function main(line: readonly string[]): Promise<number> {
 main(process.argv.slice(2)).then(
   (code) => process.exit(code),
   (error: unknown) => {
-    const line = `s3d: ${messageOf(error)}\n`;
+    // The message may end with the last lines of nats-server's log.
+    const line = textFor(process.stderr, `s3d: ${messageOf(error)}`.split('\n'));
     process.stderr.write(isJournal(process.stderr.fd) ? withPriority(line) : line);
     process.exit(isPredastoreError(error) && MISUSES.includes(error.code) ? EXIT.misused : EXIT.failed);
   },

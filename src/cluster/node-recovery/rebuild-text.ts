@@ -7,6 +7,10 @@ import type { CompletionReport } from './complete-view.ts';
 import type { ShardMetadataReport } from './shard-metadata.ts';
 
 export function describeShardMetadata(report: ShardMetadataReport): string {
+  return shardMetadataLines(report).join('\n');
+}
+
+export function shardMetadataLines(report: ShardMetadataReport): readonly string[] {
   return [
     ...describeShards(report),
     ...(report.copied === undefined ? [] : describeCopied(report.copied)),
@@ -15,7 +19,7 @@ export function describeShardMetadata(report: ShardMetadataReport): string {
     ...UNLESS_IN_COPY,
     ...(report.pausesMoves === true ? [MOVES_PAUSED] : []),
     ...(report.replayed === undefined ? [] : describeReplayed(report.replayed)),
-  ].join('\n');
+  ];
 }
 
 export function describeCompletion(report: CompletionReport): string {

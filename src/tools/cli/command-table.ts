@@ -472,7 +472,7 @@ function completion(input: {
 }): number {
   const [shell] = input.args;
   const script = completionScript(shell, COMMANDS);
-  report(input.flags, { shell, script }, [script]);
+  report(input.flags, { shell, script }, script.split('\n'));
   return EXIT.ok;
 }
 

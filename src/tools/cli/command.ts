@@ -6,6 +6,7 @@ import { parseArgs } from 'node:util';
 import { PredastoreError, messageOf, systemCodeOf } from '../../base/core/errors.ts';
 import { nearestWord } from '../../base/core/nearest-word.ts';
 import { jsonText } from './json-output.ts';
+import { printLines } from './terminal.ts';
 
 /** Exit codes. Scripts rely on them. */
 export const EXIT = { ok: 0, failed: 1, misused: 2, missing: 3, denied: 4, unavailable: 5 } as const;
@@ -80,7 +81,9 @@ export function parseOptions(
     const [, flag] = /'(-[^' ]+)/.exec(messageOf(error)) ?? [];
     const known = namesOf(declared).map((name) => `--${name}`);
     const isUnknown = systemCodeOf(error) === 'ERR_PARSE_ARGS_UNKNOWN_OPTION' && flag !== undefined;
-    const problem = isUnknown ? `Unknown option ${flag}.${suggest(flag, known)}` : messageOf(error);
+    const problem = isUnknown
+      ? `Unknown option ${flag}.${suggest(flag, known)}`
+      : messageOf(error).replaceAll('\n', ' ');
     throw misuse(`${problem.replace(/\w$|'$/, '$&.')} See ${program} --help.`, error);
   }
 }
@@ -112,8 +115,9 @@ export function notFound(message: string, cause?: unknown): CommandError {
   return new CommandError(EXIT.missing, message, cause);
 }
 
+/** Each argument is one line. A terminal shows a line break inside it as an escape. */
 export function say(...lines: readonly string[]): void {
-  for (const line of lines) process.stdout.write(`${line}\n`);
+  printLines(process.stdout, lines);
 }
 
 /** Prints a result: the document with --json, and otherwise the lines. */
@@ -122,7 +126,7 @@ export function report(
   document: unknown,
   lines: readonly string[],
 ): void {
-  say(flags.json === true ? jsonText(document, 2) : lines.join('\n'));
+  printLines(process.stdout, flags.json === true ? jsonText(document, 2).split('\n') : lines);
 }
 
 /** Prints one of a series of results: the document as one line with --json, and otherwise the lines. */
@@ -131,5 +135,5 @@ export function reportEvent(
   document: unknown,
   lines: readonly string[],
 ): void {
-  say(flags.json === true ? jsonText(document) : lines.join('\n'));
+  printLines(process.stdout, flags.json === true ? [jsonText(document)] : lines);
 }

@@ -31,7 +31,8 @@ export async function runCommand(line: readonly string[], context: Context): Pro
   const [name, ...args] = line;
   if (name === undefined || name === 'help' || HELP_FLAGS.includes(name)) {
     const topic = args.find((arg) => !arg.startsWith('-') && arg !== 'help');
-    say(topic === undefined ? overview() : commandHelp(`predastore ${topic}`, commandNamed(topic)));
+    const help = topic === undefined ? overview() : commandHelp(`predastore ${topic}`, commandNamed(topic));
+    say(...help.split('\n'));
     return name === undefined ? EXIT.misused : EXIT.ok;
   }
   if (name === '--version') return runCommand(['version'], context);

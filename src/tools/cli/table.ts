@@ -1,6 +1,10 @@
 // Lays out rows of text as a table with left-aligned columns.
 
-export function tableLines(rows: readonly (readonly string[])[]): readonly string[] {
+import { escapedFor } from './terminal.ts';
+
+export function tableLines(cells: readonly (readonly string[])[]): readonly string[] {
+  // An escape is wider than its character.
+  const rows = cells.map((row) => row.map((cell) => escapedFor(process.stdout, cell)));
   const widths: number[] = [];
   for (const row of rows) row.forEach((cell, at) => (widths[at] = Math.max(widths[at] ?? 0, cell.length)));
   return rows.map((row) =>

@@ -51,7 +51,7 @@ test('a lost object is counted, named and discarded, also from a locked snapshot
   expect(await cluster.log(1)).toMatch(/an object is lost.*payroll|payroll.*an object is lost/);
   await followRemedy(terminalOf(cluster), 'status', 'gives up what cannot be restored', async ({ run }) => {
     expect(await run('predastore lost list')).toMatch(
-      /^lost +bucket "payroll\\u001b\[2J\\u009b" .*in snapshot nightly$/m,
+      /^lost +bucket "payroll\\u001b\[2J\u009b" .*in snapshot nightly$/m,
     );
     // Without a terminal, the command cannot ask for confirmation.
     expect(await run('predastore lost discard', { code: 2 })).toContain('--yes');

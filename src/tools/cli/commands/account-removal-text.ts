@@ -31,9 +31,7 @@ function bucketLine(locks: AccountRemovals['buckets'][number]): string {
     ...(held === 0 ? [] : [`${counted(held, 'version')} under legal hold`]),
     ...(retained === 0 ? [] : [`${counted(retained, 'version')} under retention until ${until}`]),
   ];
-  // The tenant chose the key, so its control characters must not reach the terminal.
-  const shown = JSON.stringify(key).replaceAll(/\p{Cc}/gu, '?');
-  return `Bucket ${bucket} keeps ${kept.join(' and ')}${scope}. The first key is ${shown}.`;
+  return `Bucket ${bucket} keeps ${kept.join(' and ')}${scope}. The first key is ${JSON.stringify(key)}.`;
 }
 
 function snapshotLine({ number, name, locked_until: until }: AccountRemovals['snapshots'][number]): string {

@@ -2,6 +2,7 @@
 
 import { createInterface } from 'node:readline/promises';
 import { CommandError, EXIT, misuse } from '../command.ts';
+import { escapedFor } from '../terminal.ts';
 
 /** Resolves if the answer is yes. Without a terminal it refuses, because a script must pass `--yes`. */
 export async function confirm(question: string): Promise<void> {
@@ -10,8 +11,9 @@ export async function confirm(question: string): Promise<void> {
     throw misuse(`${question} There is no terminal to ask: add --yes, or --dry-run to preview.`);
   const lines = createInterface({ input: stdin, output: stderr });
   const closed = new Promise<string>((resolve) => lines.once('close', () => resolve('')));
-  const answer = await Promise.race([closed, lines.question(`${question} [y/N] `)]).finally(() =>
-    lines.close(),
-  );
+  const answer = await Promise.race([
+    closed,
+    lines.question(escapedFor(stderr, `${question} [y/N] `)),
+  ]).finally(() => lines.close());
   if (!/^y(es)?$/i.test(answer.trim())) throw new CommandError(EXIT.failed, 'cancelled; nothing was changed');
 }

@@ -90,7 +90,7 @@ export async function natsUsers(input: Input<'nats-users'>): Promise<number> {
     report(
       input.flags,
       { commands },
-      commands.map((command) => `${command}\n`),
+      commands.flatMap((command) => [...command.split('\n'), '']),
     );
     return 0;
   }
@@ -106,7 +106,7 @@ export async function natsUsers(input: Input<'nats-users'>): Promise<number> {
     'users: [',
     ...users.flatMap(({ role, nkey, inbox_prefix: prefix }) => [
       `  # ${role}: inbox prefix ${prefix}; its seed: predastore client-key --role ${role} FILE`,
-      `  { nkey: ${nkey}, permissions: ${permissionsConf(role, '  ')} }`,
+      ...`  { nkey: ${nkey}, permissions: ${permissionsConf(role, '  ')} }`.split('\n'),
     ]),
     ']',
   ];
@@ -120,7 +120,7 @@ export async function ca(input: Input<'ca'>): Promise<number> {
   const pem = await (input.flags['with-nats'] === true
     ? caBundle(access)
     : access.withClusterKey(s3AuthorityPem));
-  report(input.flags, { pem }, [pem.trimEnd()]);
+  report(input.flags, { pem }, pem.trimEnd().split('\n'));
   return 0;
 }
 

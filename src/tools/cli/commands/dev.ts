@@ -6,6 +6,7 @@ import { systemClock } from '../../../base/platform/clock.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
 import type { Input } from '../command-table.ts';
 import { reportEvent } from '../command.ts';
+import { drawLine, printLines } from '../terminal.ts';
 import { ClusterAccess } from './cluster-access.ts';
 import { ClusterWatcher, describeCluster, requestsOf } from './cluster-state.ts';
 import { endpointsOf, clusterNamed } from './clusters.ts';
@@ -16,7 +17,6 @@ import { awsLines, awsVariables } from './shell-lines.ts';
 /** On a terminal the line is redrawn. Otherwise it is printed periodically, for a log. */
 const TERMINAL_INTERVAL_MS = 1_000;
 const PLAIN_INTERVAL_MS = 30_000;
-const ERASE_LINE = '\r\u001b[2K';
 
 type Flags = Input<'dev'>['flags'];
 
@@ -91,10 +91,10 @@ async function watch(cluster: LocalCluster, interrupted: AbortSignal, flags: Fla
     before = now;
     const line = describeCluster(nodes, perSecond);
     const ready = nodes.filter((node) => node.ready).map(({ id }) => id);
-    if (isTerminal) process.stdout.write(`${ERASE_LINE}${line}`);
+    if (isTerminal) drawLine(process.stdout, line);
     else reportEvent(flags, { event: 'status', ready_nodes: ready, requests_per_second: perSecond }, [line]);
     await systemClock.sleep(intervalMs, interrupted);
   }
   await watcher.close();
-  if (isTerminal) process.stdout.write('\n');
+  if (isTerminal) printLines(process.stdout, ['']);
 }

@@ -11,6 +11,7 @@ import type { NodeId } from '../../../base/core/ids.ts';
 import { timeLeftText } from '../durations.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
+import { printMessage } from '../terminal.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
 
@@ -34,7 +35,7 @@ export async function disk(input: Input<'disk'>): Promise<number> {
     const { result } = answer;
     const done = `Disk ${result.disk ?? ''} of node ${node} ${DONE[subcommand]}.`;
     report(flags, result, [done, ...describeNode(result)]);
-    for (const warning of result.warnings) process.stderr.write(`Warning: ${warning}\n`);
+    for (const warning of result.warnings) printMessage(`Warning: ${warning}`);
     return EXIT.ok;
   });
 }

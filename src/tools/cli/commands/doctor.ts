@@ -154,6 +154,5 @@ function linesOf(rows: readonly Row[], showsAll: boolean): readonly string[] {
       ...(remedy === undefined ? [] : [`${' '.repeat(8)} ${remedy}`]),
     ]);
   const summary = `${rows.length} checks: ${RESULTS.map((result) => `${counts[result]} ${result}`).join(', ')}.`;
-  // File names may contain control characters, which a terminal would interpret.
-  return [...lines, summary].map((line) => line.replace(/\p{Cc}/gu, '?'));
+  return [...lines, summary];
 }

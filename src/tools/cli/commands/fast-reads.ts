@@ -8,6 +8,7 @@ import { counted } from '../../../cluster/health/phrases.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import type { Input } from '../command-table.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
+import { printMessage } from '../terminal.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
 
 type Flags = Input<'fast-reads'>['flags'];
@@ -76,7 +77,7 @@ async function convert(calls: NodeCalls, bucket: string): Promise<Conversion> {
     if (answer.result.state === 'done') return answer.result;
     if (systemClock.monotonicMs() - printedMs < PRINT_INTERVAL_MS) continue;
     printedMs = systemClock.monotonicMs();
-    process.stderr.write(`${progressOf(answer.result)}\n`);
+    printMessage(progressOf(answer.result));
   }
 }
 

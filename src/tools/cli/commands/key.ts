@@ -8,6 +8,7 @@ import { systemClock } from '../../../base/platform/clock.ts';
 import { readPrivateText } from '../../../base/platform/text-file.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, notFound, report } from '../command.ts';
+import { printMessage } from '../terminal.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
 import { readPolicyFile } from './policy-file.ts';
@@ -17,9 +18,10 @@ type Flags = Input<'key'>['flags'];
 type Key = ReplyOf<'AdminListKeys'>['keys'][number];
 type Limits = Partial<KeyScope> & { readonly policy?: string; readonly expires?: string };
 
-const ADMIN_WARNING = `predastore: warning: this is an administrator's key. It can manage the cluster and create keys for every account.
-For an application, revoke it and run: predastore user add NAME --bucket BUCKET
-`;
+const ADMIN_WARNING = [
+  "predastore: warning: this is an administrator's key. It can manage the cluster and create keys for every account.",
+  'For an application, revoke it and run: predastore user add NAME --bucket BUCKET',
+];
 
 export function key(input: Input<'key'>): Promise<number> {
   const { flags, subcommand, args } = input;
@@ -59,8 +61,8 @@ async function create(calls: NodeCalls, { flags, account, label }: Asked): Promi
     exportLine('AWS_SECRET_ACCESS_KEY', made.secret_access_key),
   ]);
   // Print this to standard error, because a shell evaluates standard output.
-  if (flags.json !== true) process.stderr.write(`${describe(made, label)}. The secret is shown only once.\n`);
-  if (made.is_admin === true) process.stderr.write(ADMIN_WARNING);
+  if (flags.json !== true) printMessage(`${describe(made, label)}. The secret is shown only once.`);
+  if (made.is_admin === true) printMessage(...ADMIN_WARNING);
 }
 
 async function list(calls: NodeCalls, { flags, label }: Asked): Promise<void> {
@@ -81,7 +83,9 @@ async function find(calls: NodeCalls, id: string): Promise<Key> {
 
 async function show(calls: NodeCalls, { flags, id, label }: Asked): Promise<void> {
   const found = await find(calls, id);
-  const policy = found.limited ? [JSON.stringify(JSON.parse(found.policy ?? ''), undefined, 2)] : [];
+  const policy = found.limited
+    ? JSON.stringify(JSON.parse(found.policy ?? ''), undefined, 2).split('\n')
+    : [];
   report(flags, found, [
     `${found.access_key_id}  ${describe(found, label)}, created ${found.created}`,
     ...policy,
@@ -178,7 +182,7 @@ function eitherOf(flags: Flags, on: keyof Flags, off: keyof Flags): boolean | un
 function policyIn(file: string): string {
   if (file === 'none') return '';
   const { text, warnings } = readPolicyFile(file);
-  for (const warning of warnings) process.stderr.write(`predastore: warning: ${warning}\n`);
+  for (const warning of warnings) printMessage(`predastore: warning: ${warning}`);
   return text;
 }
 

@@ -32,7 +32,7 @@ export function kms(input: Input<'kms'>): Promise<number> {
     const defaultAccount = subcommand === 'list' ? undefined : access.config?.credentials[0]?.accountId;
     const asked = requestOf(input, flags.account ?? defaultAccount);
     const use = COUNTING.has(subcommand) ? await useOf(calls, args[0], asked.account) : undefined;
-    if (use !== undefined && flags.json !== true) say(useText(use));
+    if (use !== undefined && flags.json !== true) say(...useLines(use));
     const pages = await allPages((cursor) => calls.askAny('AdminKms', { ...asked, ...cursor }));
     const keys = await withErasure(
       calls,
@@ -44,7 +44,7 @@ export function kms(input: Input<'kms'>): Promise<number> {
       keys.map((one) => ({ ...one, use })),
       linesOf(keys, await accountLabels(calls)),
     );
-    if (subcommand === 'delete' && flags.json !== true) say(DELETION);
+    if (subcommand === 'delete' && flags.json !== true) say(...DELETION.split('\n'));
     return 0;
   });
 }
@@ -76,7 +76,7 @@ async function useOf(calls: NodeCalls, key = '', account: string | undefined): P
 
 const NUMBERS = ['objects', 'bytes', 'versions', 'version_bytes', 'uploads'] as const;
 
-function useText(use: Use): string {
+function useLines(use: Use): readonly string[] {
   const { objects, bytes, versions, version_bytes: versionBytes, uploads, buckets } = use;
   const under = [
     ...(objects === 0 ? [] : [`${counted(objects, 'object')} of ${bytesText(bytes)}`]),
@@ -86,12 +86,12 @@ function useText(use: Use): string {
     ...(uploads === 0 ? [] : [counted(uploads, 'open upload')]),
   ].join(', ');
   const text = under === '' ? 'nothing is under this key' : `under this key: ${under}`;
-  return buckets.length === 0 ? text : `${text}\nbuckets that encrypt under it: ${buckets.join(', ')}`;
+  return buckets.length === 0 ? [text] : [text, `buckets that encrypt under it: ${buckets.join(', ')}`];
 }
 
 function linesOf(keys: readonly ListedKey[], label: AccountLabel): readonly string[] {
   if (keys.length === 0) return ['no keys yet: the first object that asks for aws:kms makes one'];
-  return keys.map((key) => [lineOf(key, label), ...erasureLines(key)].join('\n  '));
+  return keys.flatMap((key) => [lineOf(key, label), ...erasureLines(key).map((line) => `  ${line}`)]);
 }
 
 function lineOf(key: ListedKey, label: AccountLabel): string {

@@ -11,6 +11,7 @@ import type { LogFields, Logger } from '../../../base/platform/log.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, report, say } from '../command.ts';
+import { printLines, printMessage } from '../terminal.ts';
 import {
   chosenDirectory,
   clusterDirectories,
@@ -106,7 +107,7 @@ private key  ${keyFile}
 To add the CA certificate to the system trust store:
   Debian, Ubuntu  sudo cp ${caFile} /usr/local/share/ca-certificates/predastore.crt && sudo update-ca-certificates
   RHEL, Fedora    sudo cp ${caFile} /etc/pki/ca-trust/source/anchors/predastore.pem && sudo update-ca-trust`;
-  report(input.flags, { ca_file: caFile, certificate_file: certFile, key_file: keyFile }, [text]);
+  report(input.flags, { ca_file: caFile, certificate_file: certFile, key_file: keyFile }, text.split('\n'));
   return 0;
 }
 
@@ -123,7 +124,7 @@ export function env(input: Input<'env'>): number {
   const environment = awsVariables(local, caFile, node?.id);
   report(input.flags, { environment }, awsLines(local, caFile, node?.id));
   if (local.config.s3.tls && environment['AWS_CA_BUNDLE'] === undefined)
-    process.stderr.write(`${untrusted(caFile ?? local.certificates.caFile)}\n`);
+    printMessage(untrusted(caFile ?? local.certificates.caFile));
   return 0;
 }
 
@@ -146,7 +147,7 @@ export async function prepare(cluster: LocalCluster, flags: { readonly json?: bo
 function terminalLogger(stream: NodeJS.WriteStream): Logger {
   const print = (message: string, fields: LogFields = {}): void => {
     const words = Object.entries(fields).map(([name, value]) => `${name} ${String(value)}`);
-    stream.write(`${[message, ...words].join(', ')}\n`);
+    printLines(stream, [[message, ...words].join(', ')]);
   };
   const logger: Logger = { debug: () => {}, info: print, warn: print, error: print, child: () => logger };
   return logger;

@@ -7,6 +7,7 @@ import { bytesText } from '../../../base/core/amounts.ts';
 import { counted, nodeList } from '../../../cluster/health/phrases.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse } from '../command.ts';
+import { escapedFor, textFor } from '../terminal.ts';
 import { confirm } from './confirm.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
 
@@ -119,7 +120,9 @@ async function print(
   for await (const entry of entries) {
     count(entry);
     await write(
-      flags.json === true ? `${isFirst ? opening : ','}\n    ${quoted(entry)}` : `${lineOf(entry)}\n`,
+      flags.json === true
+        ? `${isFirst ? opening : ','}\n    ${escapedFor(process.stdout, JSON.stringify(entry))}`
+        : textFor(process.stdout, [lineOf(entry)]),
     );
     isFirst = false;
   }
@@ -132,7 +135,7 @@ function finish(
   lines: readonly string[],
 ): Promise<void> {
   const fields = Object.entries(totals).map(([name, count]) => `,\n  "${name}": ${count}`);
-  return write(flags.json === true ? `${fields.join('')}\n}\n` : `${lines.join('\n')}\n`);
+  return write(flags.json === true ? `${fields.join('')}\n}\n` : textFor(process.stdout, lines));
 }
 
 async function write(text: string): Promise<void> {
@@ -150,7 +153,7 @@ function lineOf(entry: Entry): string {
     ...(nodes === undefined ? [] : [`waits for ${nodeList(nodes)}`]),
     ...(reason === undefined ? [] : [reason]),
   ];
-  return `${(entry.outcome ?? entry.state).padEnd(13)} ${entry.bucket} ${quoted(entry.key)}  ${notes.join('; ')}`;
+  return `${(entry.outcome ?? entry.state).padEnd(13)} ${entry.bucket} ${JSON.stringify(entry.key)}  ${notes.join('; ')}`;
 }
 
 function holderOf({
@@ -162,11 +165,4 @@ function holderOf({
   if (holder === 'upload') return `part ${String(part)} of open upload ${String(upload)}`;
   const name = { current: 'current', version: 'noncurrent', snapshot: 'earlier' }[holder];
   return version === undefined ? `${name} object` : `${name} version ${version}`;
-}
-
-/** Tenants choose the keys. JSON leaves some characters unescaped that a terminal would interpret. */
-function quoted(value: unknown): string {
-  return JSON.stringify(value).replace(/[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu, (character) => {
-    return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
-  });
 }

@@ -57,7 +57,7 @@ const ACTIONS: Readonly<Record<Input<'oidc'>['subcommand'], Action>> = {
   test: async (calls, { account, issuer }) => {
     const json = await calls.askAny('AdminTestOidcProvider', { account, issuer });
     const lines = json.checks.map(
-      ({ name, ok, detail }) => `${ok ? 'ok    ' : 'FAILED'}  ${name.padEnd(9)}  ${printable(detail)}`,
+      ({ name, ok, detail }) => `${ok ? 'ok    ' : 'FAILED'}  ${name.padEnd(9)}  ${detail}`,
     );
     return { json, lines, failed: !json.ok };
   },
@@ -66,11 +66,6 @@ const ACTIONS: Readonly<Record<Input<'oidc'>['subcommand'], Action>> = {
     return { json: { removed: issuer, account }, lines: [`Removed ${issuer}. Its sessions have ended.`] };
   },
 };
-
-/** A provider chooses parts of the text, and must not control the terminal. */
-function printable(text: string): string {
-  return text.replace(/\p{C}/gu, '?');
-}
 
 function changed(json: Description): Outcome {
   const hint = `The provider was not contacted. Check it with: predastore oidc test ${json.issuer} --account ${json.account}`;

@@ -16,7 +16,7 @@ import {
   markForRestoring,
   type StoppedNode,
 } from '../../../cluster/node-recovery/shard-metadata.ts';
-import { describeCopies, describeShardMetadata } from '../../../cluster/node-recovery/rebuild-text.ts';
+import { describeCopies, shardMetadataLines } from '../../../cluster/node-recovery/rebuild-text.ts';
 import { presentDisks } from '../maintenance/present-disks.ts';
 import { rebuildModeOf } from '../maintenance/rebuild-metadata.ts';
 import { describeView, reportView, type ViewReport } from '../maintenance/view-report.ts';
@@ -92,7 +92,7 @@ async function fromShards(
   const rebuilt = await withStoreKeys(keyFiles, (keys) =>
     metadataFromShards({ nodes, target, keys, ...rebuildModeOf(flags) }),
   );
-  if (flags.json !== true) say(describeShardMetadata(rebuilt));
+  if (flags.json !== true) say(...shardMetadataLines(rebuilt));
   return conclude(flags, target.id, { rebuilt });
 }
 

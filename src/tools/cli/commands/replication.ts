@@ -209,7 +209,6 @@ function listLines({ versions, next }: ReplyOf<'AdminReplicationList'>): readonl
   return versions.length === 0 ? ['no versions found'] : versions.map(versionLine);
 }
 
-/** The key is quoted as in JSON, because tenants choose it and it may contain control characters. */
 function versionLine(version: ReplyOf<'AdminReplicationList'>['versions'][number]): string {
   const { state, bucket, key, version_id: id, site, reason } = version;
   return [state.padEnd(8), JSON.stringify(`${bucket}/${key}`), id, `to ${site}`, reason].join('  ').trimEnd();

@@ -11,6 +11,7 @@ import {
 import { definedFields } from '../../../s3/service/handler.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
+import { printMessage } from '../terminal.ts';
 import { accountLabels } from './account-names.ts';
 import { allPages, printReply, withCalls, type NodeCalls } from './node-calls.ts';
 import { readPolicyFile, readTrustPolicyFile } from './policy-file.ts';
@@ -71,7 +72,7 @@ const ACTIONS: Readonly<Record<Exclude<Input<'role'>['subcommand'], 'list'>, Act
   show: async (calls, target) => {
     const [found] = (await calls.askAny('AdminListRoles', target)).roles;
     if (found === undefined) throw notFound(`There is no role ${target.name} in account ${target.account}.`);
-    const policies = ['trust policy:', indented(found.trust_policy), 'policy:', indented(found.policy)];
+    const policies = ['trust policy:', ...indented(found.trust_policy), 'policy:', ...indented(found.policy)];
     return [found, [`${describe(found)}, created ${found.created}`, ...policies]];
   },
   'revoke-sessions': async (calls, target) => {
@@ -192,10 +193,10 @@ function describe({ arn, description, scope, ...limits }: Role): string {
   ].join(', ')}`;
 }
 
-function indented(json = '{}'): string {
-  return JSON.stringify(JSON.parse(json), undefined, 2);
+function indented(json = '{}'): readonly string[] {
+  return JSON.stringify(JSON.parse(json), undefined, 2).split('\n');
 }
 
 function warn(warning: string): void {
-  process.stderr.write(`predastore: warning: ${warning}\n`);
+  printMessage(`predastore: warning: ${warning}`);
 }

@@ -16,7 +16,7 @@ type Action = (calls: NodeCalls, name: string, settings: Settings) => Promise<Ou
 
 interface Outcome {
   readonly json: unknown;
-  readonly text: string;
+  readonly lines: readonly string[];
 }
 
 const NONE = 'none';
@@ -25,8 +25,8 @@ export async function site(input: Input<'site'>): Promise<number> {
   const { flags, subcommand, args } = input;
   const settings = { ...connectionIn(flags), ...optionsIn(flags), ...(await secretIn(flags)) };
   return withCalls(input, async (calls) => {
-    const { json, text } = await ACTIONS[subcommand](calls, args[0] ?? '', settings);
-    report(flags, json, [text]);
+    const { json, lines } = await ACTIONS[subcommand](calls, args[0] ?? '', settings);
+    report(flags, json, lines);
     return 0;
   });
 }
@@ -35,7 +35,10 @@ const ACTIONS: Readonly<Record<Input<'site'>['subcommand'], Action>> = {
   list: async (calls) => {
     const json = await calls.askAny('AdminListSites', {});
     const label = await accountLabels(calls);
-    return { json, text: json.sites.map((one) => describe(one, label)).join('\n') || 'no sites' };
+    return {
+      json,
+      lines: json.sites.length === 0 ? ['no sites'] : json.sites.flatMap((one) => describe(one, label)),
+    };
   },
   add: async (
     calls,
@@ -46,16 +49,16 @@ const ACTIONS: Readonly<Record<Input<'site'>['subcommand'], Action>> = {
       throw misuse('site add needs --endpoint, --access-key-id, --secret-file and --account');
     const request = { name, endpoint, access_key_id, secret_access_key, accounts, ...rest };
     const json = await calls.askAny('AdminAddSite', request);
-    return { json, text: describe(json) };
+    return { json, lines: describe(json) };
   },
   set: async (calls, name, settings) => {
     if (Object.keys(settings).length === 0) throw misuse('name a setting to change; see --help');
     const json = await calls.askAny('AdminSetSite', { name, ...settings });
-    return { json, text: describe(json) };
+    return { json, lines: describe(json) };
   },
   remove: async (calls, name) => {
     await calls.askAny('AdminRemoveSite', { name });
-    return { json: { removed: name }, text: `Removed site ${name}. The replicas there are kept.` };
+    return { json: { removed: name }, lines: [`Removed site ${name}. The replicas there are kept.`] };
   },
 };
 
@@ -113,7 +116,7 @@ const ACCOUNT_NOTES: Readonly<Record<Entry['accounts_from'], string>> = {
   unassigned: ' (name them with site set --account; a sole tenant gets the site on first use)',
 };
 
-function describe(entry: Entry, label: AccountLabel = String): string {
+function describe(entry: Entry, label: AccountLabel = String): readonly string[] {
   const { name, endpoint, source, accounts, buckets, rate_mib: rate, full_speed: hours, warning } = entry;
   const listed = (names: readonly string[]): string => (names.length === 0 ? NONE : names.join(', '));
   return [
@@ -125,5 +128,5 @@ function describe(entry: Entry, label: AccountLabel = String): string {
       ? []
       : [`  rate      ${rate} MiB/s${hours === undefined ? '' : `, unlimited ${hours}`}`]),
     ...(warning === undefined ? [] : [`  warning   ${warning}`]),
-  ].join('\n');
+  ];
 }

@@ -10,6 +10,7 @@ import { systemClock } from '../../../base/platform/clock.ts';
 import { periodSeconds } from '../durations.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
+import { printMessage } from '../terminal.ts';
 import { clusterAccess } from './cluster-access.ts';
 import { draftFor, issueToken } from './issue-token.ts';
 import { withCalls } from './node-calls.ts';
@@ -43,7 +44,7 @@ async function create(input: Input<'token'>): Promise<number> {
         ? 'The cluster has loopback addresses, so only a node on this machine can use this line.'
         : `Run this line as root on ${uses === 1 ? 'the' : 'each'} new machine.`;
       const times = uses === 1 ? 'once' : `${uses} times`;
-      process.stderr.write(`${where} Token ${id} works ${times}, until ${expires}. Keep it secret.\n`);
+      printMessage(`${where} Token ${id} works ${times}, until ${expires}. Keep it secret.`);
       return EXIT.ok;
     });
   return retryWhileUnavailable(register);
@@ -57,7 +58,7 @@ async function retryWhileUnavailable(attempt: () => Promise<number>): Promise<nu
       return await attempt();
     } catch (error) {
       if (!isPredastoreError(error) || !error.retryable || systemClock.monotonicMs() >= endMs) throw error;
-      if (tries === 0) process.stderr.write('predastore: waiting for the cluster to answer\n');
+      if (tries === 0) printMessage('predastore: waiting for the cluster to answer');
       await systemClock.sleep(RETRY_PAUSE_MS);
     }
   }

@@ -7,13 +7,13 @@ import { nodeList } from '../../../cluster/health/phrases.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, reportEvent, say } from '../command.ts';
+import { drawScreen } from '../terminal.ts';
 import { clusterAccess } from './cluster-access.ts';
 import { ClusterWatcher, describeCluster, type NodeState } from './cluster-state.ts';
 import { hourLine, ratesBetween, type Rates, type Traffic } from './traffic.ts';
 
 const DEFAULT_SECONDS = 2;
 const LONGEST_SECONDS = 3_600;
-const CLEAR_SCREEN = '\u001b[H\u001b[J';
 const COLUMNS = [
   'NODE',
   'REQUESTS/S',
@@ -71,8 +71,8 @@ function lookAt(nodes: readonly NodeState[]): Look {
 
 /** A terminal shows only the newest table. A file or a pipe receives every one. */
 function draw(lines: readonly string[]): void {
-  const isTerminal = process.stdout.isTTY;
-  say(`${isTerminal ? CLEAR_SCREEN : ''}${lines.join('\n')}${isTerminal ? '' : '\n'}`);
+  if (process.stdout.isTTY) drawScreen(process.stdout, lines);
+  else say(...lines, '');
 }
 
 function ratesOf(before: Look, now: Look): ReadonlyMap<NodeId, Rates> {

@@ -6,6 +6,7 @@ import { IAM_NAME } from '../../../contracts/iam.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { Input } from '../command-table.ts';
 import { CommandError, EXIT, misuse, notFound, report } from '../command.ts';
+import { printMessage } from '../terminal.ts';
 import { tableLines } from '../table.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { clientSettingsOf, connectionNotes, formatOf, FORMATS } from './client-settings.ts';
@@ -65,7 +66,7 @@ function add(input: Input<'user'>, named: Filter & { readonly name: string }): P
       ...additionNotes(added, label),
       ...connectionNotes(settings),
     ];
-    process.stderr.write(`${notes.join('\n')}\n`);
+    printMessage(...notes);
     return EXIT.ok;
   });
 }
@@ -76,7 +77,7 @@ function reportWithoutSecret(flags: Flags, added: ReplyOf<'AdminAddUser'>): numb
   const hidden = `The secret of its key ${added.access_key_id} is not shown, because the key is older than ${SECRET_REPEAT_MINUTES} minutes. For another key, add --new-key.`;
   if (flags.update !== true) throw new CommandError(EXIT.failed, `the existing ${state}. ${hidden}`);
   if (flags.json === true) report(flags, added, []);
-  else process.stderr.write(`The ${state}. ${hidden}\n`);
+  else printMessage(`The ${state}. ${hidden}`);
   return EXIT.ok;
 }
 

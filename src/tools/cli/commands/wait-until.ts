@@ -3,6 +3,7 @@
 import { isPredastoreError } from '../../../base/core/errors.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { CommandError, EXIT, misuse } from '../command.ts';
+import { printMessage } from '../terminal.ts';
 import { periodSeconds } from '../durations.ts';
 
 const POLL_MS = 500;
@@ -27,7 +28,7 @@ export function timeoutMsOf(text: string): number {
 }
 
 export function showProgress(line: string): void {
-  process.stderr.write(`${line}\n`);
+  printMessage(line);
 }
 
 /** `look` resolves with a line that says what is missing (it may be empty), or finally with undefined. */
@@ -67,7 +68,7 @@ function changePrinter(): (line: string, nowMs: number) => void {
   return (line, nowMs) => {
     if (line === last.line) return;
     if (wordsOf(line) === wordsOf(last.line) && nowMs - last.atMs < COUNT_INTERVAL_MS) return;
-    if (line !== '') showProgress(line);
+    if (line !== '') printMessage(...line.split('\n'));
     last = { line, atMs: nowMs };
   };
 }

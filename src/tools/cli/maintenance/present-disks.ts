@@ -3,6 +3,7 @@
 import type { DataDirectory } from '../../../storage/data-directory/data-directory.ts';
 import { skippedText, storedDisks, type StoredDisk } from '../../../storage/disks/stored-disks.ts';
 import { misuse } from '../command.ts';
+import { printMessage } from '../terminal.ts';
 
 export interface PresentDisks {
   readonly present: readonly StoredDisk[];
@@ -16,6 +17,6 @@ export async function presentDisks(directory: DataDirectory, only?: string): Pro
   if (only !== undefined && disks.length === 0)
     throw misuse(`the node has no disk ${only}. Its disks are: ${all.map(({ id }) => id).join(', ')}.`);
   const skipped = disks.filter(({ problem }) => problem !== undefined);
-  for (const disk of skipped) process.stderr.write(`${skippedText(disk)}\n`);
+  for (const disk of skipped) printMessage(skippedText(disk));
   return { present: disks.filter(({ problem }) => problem === undefined), skipped };
 }

@@ -8,6 +8,7 @@ import { systemClock } from '../../../base/platform/clock.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import type { S3dFlags } from '../s3d-flags.ts';
 import { EXIT, misuse } from '../command.ts';
+import { printLines, printMessage } from '../terminal.ts';
 import {
   copiesOf,
   lacksDisk,
@@ -16,7 +17,7 @@ import {
   shardsOf,
   type StoppedNode,
 } from '../../../cluster/node-recovery/shard-metadata.ts';
-import { describeCopies, describeShardMetadata } from '../../../cluster/node-recovery/rebuild-text.ts';
+import { describeCopies, shardMetadataLines } from '../../../cluster/node-recovery/rebuild-text.ts';
 import { presentDisks } from './present-disks.ts';
 import { describeView, reportView } from './view-report.ts';
 import { writeRecordFile } from '../../../cluster/node-recovery/record-file.ts';
@@ -38,14 +39,14 @@ export async function rebuildMetadata(
     return fromShards({ id: node.id, directory }, settings, flags);
   const copies = await copiesOf([{ id: node.id, directory }]);
   const known = describeCopies(copies, systemClock.nowMs());
-  if (flags.json !== true) process.stdout.write(`${known}\n`);
+  if (flags.json !== true) printLines(process.stdout, [known]);
   const report = await reportView(directory, node.id);
   if (report.unusable !== undefined)
     throw misuse(`${describeView(report)}. Try another node, or use --from-copies.`);
   const isApplied = flags.apply === true;
   if (isApplied) await markForRestoring(directory);
-  const text = `${describeView(report)}\n${isApplied ? APPLIED : DRY_RUN}\n`;
-  process.stdout.write(flags.json === true ? `${JSON.stringify(report)}\n` : text);
+  const lines = [describeView(report), isApplied ? APPLIED : DRY_RUN];
+  printLines(process.stdout, flags.json === true ? [JSON.stringify(report)] : lines);
   return 0;
 }
 
@@ -58,8 +59,8 @@ async function fromShards(
   const report = await withStoreKeys(keyFiles, (keys) =>
     metadataFromShards({ nodes: [target], target, keys, ...rebuildModeOf(flags) }),
   );
-  const text = `${describeShardMetadata(report)}\n${flags.apply === true ? APPLIED : SHARDS_DRY_RUN}\n`;
-  process.stdout.write(flags.json === true ? `${JSON.stringify(report)}\n` : text);
+  const lines = [...shardMetadataLines(report), flags.apply === true ? APPLIED : SHARDS_DRY_RUN];
+  printLines(process.stdout, flags.json === true ? [JSON.stringify(report)] : lines);
   return 0;
 }
 
@@ -76,9 +77,9 @@ export function exportRecords(settings: NodeSettings, flags: S3dFlags<'export-re
       return writeRecordFile(node.id, shards, process.stdout, isPartial);
     });
     const text = `${count} shards; ${damagedBytes} bytes of sidecars are damaged`;
-    process.stderr.write(`${flags.json === true ? JSON.stringify({ shards: count, damagedBytes }) : text}\n`);
+    printMessage(flags.json === true ? JSON.stringify({ shards: count, damagedBytes }) : text);
     if (!isPartial) return EXIT.ok;
-    process.stderr.write('A disk was not read. Mount it and export again, or use this file if it is lost.\n');
+    printMessage('A disk was not read. Mount it and export again, or use this file if it is lost.');
     return EXIT.failed;
   });
 }

@@ -18,6 +18,7 @@ import { systemRandom } from '../../../base/platform/random.ts';
 import { isWrappedWith, rotateMasterKeyOffline } from '../../../storage/segments/master-key-rotation.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import { EXIT, reportEvent } from '../command.ts';
+import { printMessage } from '../terminal.ts';
 import type { S3dFlags } from '../s3d-flags.ts';
 import { presentDisks } from './present-disks.ts';
 
@@ -34,7 +35,7 @@ export async function rotate(settings: NodeSettings, flags: S3dFlags<'rotate-key
     const [node, outcome] = [settings.node.id, await rotateNode(directory, paths, keys)];
     reportEvent(flags, { node, outcome }, [`node ${node}: ${outcome}`]);
     if (skipped.length === 0) return EXIT.ok;
-    process.stderr.write('Keep the previous key, and run this command again when all disks are back.\n');
+    printMessage('Keep the previous key, and run this command again when all disks are back.');
     return EXIT.failed;
   } finally {
     zeroizeKeys(keys);

@@ -16,6 +16,7 @@ import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import { scanStore, type StoreScan } from '../../../storage/segments/segment-scan.ts';
 import type { S3dFlags } from '../s3d-flags.ts';
 import { EXIT } from '../command.ts';
+import { printLines } from '../terminal.ts';
 import { presentDisks } from './present-disks.ts';
 
 export function rebuild(settings: NodeSettings, flags: S3dFlags<'rebuild-index'>): Promise<number> {
@@ -36,7 +37,7 @@ async function onDisks<Result extends object>(
   directory: DataDirectory,
   flags: { readonly json?: boolean; readonly disk?: string },
   run: (path: string) => Promise<Result>,
-  describe: (result: Result) => string,
+  describe: (result: Result) => readonly string[],
 ): Promise<number> {
   const { present, skipped } = await presentDisks(directory, flags.disk);
   if (present.length + skipped.length === 0)
@@ -45,13 +46,13 @@ async function onDisks<Result extends object>(
   for (const { id, path } of present) {
     const result = await run(path);
     const document = areSeveral ? { disk: id, path, ...result } : result;
-    const text = `${areSeveral ? `disk ${id} (${path})\n` : ''}${describe(result)}`;
-    process.stdout.write(flags.json === true ? `${JSON.stringify(document)}\n` : text);
+    const lines = [...(areSeveral ? [`disk ${id} (${path})`] : []), ...describe(result)];
+    printLines(process.stdout, flags.json === true ? [JSON.stringify(document)] : lines);
   }
   return skipped.length === 0 ? EXIT.ok : EXIT.failed;
 }
 
-function describeRebuild({ comparison, ...report }: RebuildReport): string {
+function describeRebuild({ comparison, ...report }: RebuildReport): readonly string[] {
   const lines = [
     `${report.shards} shards with ${report.liveBytes} bytes in ${report.segments} segments.`,
     `${report.supersededRows} rows were superseded by later ones; ${report.damagedBytes} bytes of sidecars cannot be read.`,
@@ -66,7 +67,7 @@ function describeRebuild({ comparison, ...report }: RebuildReport): string {
   lines.push(
     'Deleted shards may be back in the index. No object references them, so orphan collection will remove them.',
   );
-  return `${lines.join('\n')}\n`;
+  return lines;
 }
 
 export function segscan(settings: NodeSettings, flags: S3dFlags<'segscan'>): Promise<number> {
@@ -77,7 +78,7 @@ export function segscan(settings: NodeSettings, flags: S3dFlags<'segscan'>): Pro
   return onDisks(directory, flags, run, describeScan);
 }
 
-function describeScan({ segments, totals }: StoreScan): string {
+function describeScan({ segments, totals }: StoreScan): readonly string[] {
   const head = ['segment', 'live', 'bytes', 'dead', 'bytes', 'orphan bytes'];
   const rows = [...segments, { ...totals, segment: 'all' }].map((scan) => [
     scan.segment,
@@ -88,5 +89,5 @@ function describeScan({ segments, totals }: StoreScan): string {
     cells
       .map((cell, at) => (at === 0 ? cell.padEnd(widths[at] ?? 0) : cell.padStart(widths[at] ?? 0)))
       .join('');
-  return `${[head, ...rows].map(line).join('\n')}\n`;
+  return [head, ...rows].map(line);
 }

@@ -11,7 +11,7 @@ import { errorCodeOf, messageOf } from '../../../base/core/errors.ts';
 import { NODE_ID_MAX, nodeId } from '../../../base/core/ids.ts';
 import { dataDirectoryOf } from '../../../storage/data-directory/data-directory.ts';
 import { loadNodeKeys, zeroizeKeys } from '../../../storage/data-directory/node-keys.ts';
-import { describeShardMetadata } from '../../../cluster/node-recovery/rebuild-text.ts';
+import { shardMetadataLines } from '../../../cluster/node-recovery/rebuild-text.ts';
 import {
   applyRecovery,
   planRecovery,
@@ -75,7 +75,7 @@ async function recoverNodes(nodes: readonly NodeSettings[], flags: Flags): Promi
     if (applied) for (const plan of plans) await applyRecovery(plan);
     report(flags, { applied, nodes: plans.map(documentOf), ...(rebuilt && { rebuilt }) }, [
       ...plans.flatMap((plan) => linesOf(plan, applied)),
-      ...(rebuilt ? ['A rebuild gives:', describeShardMetadata(rebuilt), ''] : []),
+      ...(rebuilt ? ['A rebuild gives:', ...shardMetadataLines(rebuilt), ''] : []),
       conclusionOf(plans, applied),
     ]);
   } finally {

@@ -100,13 +100,17 @@ export async function reset({ flags, environment }: Input<'reset'>): Promise<num
   const node = { ...found, id: nodeId(found.id), data: dataDirectoryOf(found.basePath, nodeId(found.id)) };
   await requireRemoved(node);
   const planned = await deletionsOf(node);
-  const listing = [`Node ${node.id} was removed from its cluster. A reset deletes:`, ...planned.paths];
+  const listing = [
+    `Node ${node.id} was removed from its cluster. A reset deletes:`,
+    ...planned.paths.map((path) => `  ${path}`),
+    ...planned.notes,
+  ];
   if (flags['dry-run'] === true) {
-    report(flags, { node: node.id, reset: false, ...planned }, [listing.join('\n  '), ...planned.notes]);
+    report(flags, { node: node.id, reset: false, ...planned }, listing);
     return EXIT.ok;
   }
   if (flags.yes !== true) {
-    showProgress([listing.join('\n  '), ...planned.notes].join('\n'));
+    for (const line of listing) showProgress(line);
     await confirm(`Stop node ${node.id} and delete its data and keys permanently?`);
   }
   await stop(node);
@@ -132,11 +136,15 @@ async function resume(directory: string, flags: Input<'reset'>['flags']): Promis
   const paths = await remainsIn(directory);
   const isDryRun = flags['dry-run'] === true;
   if (!isDryRun) await deleteRemains(directory);
-  report(flags, { reset: !isDryRun, paths, notes: [] }, [
+  report(
+    flags,
+    { reset: !isDryRun, paths, notes: [] },
     isDryRun
-      ? ['A reset was interrupted. Repeating it deletes:', ...paths].join('\n  ')
-      : 'The interrupted reset is finished. This machine can now run "predastore join" or "predastore init".',
-  ]);
+      ? ['A reset was interrupted. Repeating it deletes:', ...paths.map((path) => `  ${path}`)]
+      : [
+          'The interrupted reset is finished. This machine can now run "predastore join" or "predastore init".',
+        ],
+  );
   return EXIT.ok;
 }
 

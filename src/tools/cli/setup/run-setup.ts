@@ -20,6 +20,7 @@ import {
 } from '../../../cluster/enrollment/setup/system-service.ts';
 import type { Context, Input } from '../command-table.ts';
 import { misuse, report, type Flags } from '../command.ts';
+import { printMessage } from '../terminal.ts';
 import { shellWord } from '../commands/shell-lines.ts';
 import { endpointOf } from '../local/endpoint-probe.ts';
 import { resolveSettings } from '../s3d-settings.ts';
@@ -132,7 +133,7 @@ function endpointText({ endpoint }: StartPlan): string {
 }
 
 export function warn(line: string): void {
-  process.stderr.write(`predastore: ${line}\n`);
+  printMessage(`predastore: ${line}`);
 }
 
 /** Refuses the options that have no effect beside the switch `name`. */

@@ -43,8 +43,3 @@ export function targetOf(file: string, location: Location): Location {
   const isFolder = location.key === '' || location.key.endsWith('/');
   return isFolder ? { ...location, key: `${location.key}${basename(file)}` } : location;
 }
-
-/** A key with control characters is quoted, so that it cannot pass for several lines. */
-export function printable(key: string): string {
-  return /\p{Cc}/u.test(key) ? JSON.stringify(key) : key;
-}

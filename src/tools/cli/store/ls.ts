@@ -97,6 +97,6 @@ export function stat(input: Input<'stat'>): Promise<number> {
       ([field, value]) =>
         `  ${field.padEnd(20)} ${typeof value === 'string' ? value : JSON.stringify(value)}`,
     );
-    await result(output, document, [show(location), ...lines].join('\n'));
+    await result(output, document, show(location), ...lines);
   });
 }

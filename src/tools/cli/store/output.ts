@@ -2,20 +2,20 @@
 // only results.
 
 import { jsonText } from '../json-output.ts';
+import { drawLine, printMessage, textFor } from '../terminal.ts';
 
 export interface Output {
   /** Results are JSON lines. */
   readonly json: boolean;
   /** Messages go to a terminal, so a progress bar may be drawn. */
   readonly isTerminal: boolean;
+  /** Writes the bytes unchanged. Text goes through `result` or `writeLines`. */
   write(bytes: string | Uint8Array): Promise<void>;
   /** One line for a person. */
   log(line: string): void;
   /** Replaces the previously drawn line. An empty line erases it. */
   draw(line: string): void;
 }
-
-const ERASE_LINE = '\r\u001b[2K';
 
 export function processOutput(json: boolean, quiet: boolean): Output {
   const { stdout, stderr } = process;
@@ -27,15 +27,17 @@ export function processOutput(json: boolean, quiet: boolean): Output {
         stdout.write(bytes, (error) => (error == null ? resolve() : reject(error)));
       }),
     log: (line) => {
-      if (!quiet) stderr.write(`${line}\n`);
+      if (!quiet) printMessage(line);
     },
-    draw: (line) => {
-      stderr.write(ERASE_LINE + line);
-    },
+    draw: (line) => drawLine(stderr, line),
   };
 }
 
-/** One result: its JSON, or its line. */
-export function result(output: Output, document: object, line: string): Promise<void> {
-  return output.write(output.json ? `${jsonText(document)}\n` : `${line}\n`);
+/** One result: its JSON, or its lines. */
+export function result(output: Output, document: object, ...lines: readonly string[]): Promise<void> {
+  return writeLines(output, output.json ? [jsonText(document)] : lines);
+}
+
+export function writeLines(output: Output, lines: readonly string[]): Promise<void> {
+  return output.write(textFor(process.stdout, lines));
 }

@@ -48,7 +48,10 @@ export async function withStore(
 function printError(output: Output, error: S3Error): void {
   const hint = HINTS[error.code];
   if (output.json) output.log(JSON.stringify({ Code: error.code, Message: error.message, ...error.fields }));
-  else output.log(`predastore: ${error.message} (${error.code})${hint === undefined ? '' : `\n${hint}`}`);
+  else {
+    output.log(`predastore: ${error.message} (${error.code})`);
+    if (hint !== undefined) output.log(hint);
+  }
 }
 
 const HINTS: Readonly<Record<string, string | undefined>> = {

@@ -4,7 +4,7 @@ import { open, type FileHandle } from 'node:fs/promises';
 import { bytesText } from '../../../../base/core/amounts.ts';
 import { messageOf } from '../../../../base/core/errors.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
-import type { Output } from '../output.ts';
+import { writeLines, type Output } from '../output.ts';
 import type { Outcome } from './copier.ts';
 import { isTransientFailure } from './failures.ts';
 import type { Totals } from './local-listing.ts';
@@ -143,8 +143,7 @@ export class ImportReport {
   async end(): Promise<void> {
     await this.#failures.close();
     if (this.#output.isTerminal) this.#output.draw('');
-    const text = this.#output.json ? JSON.stringify(this.#document()) : this.#lines().join('\n');
-    await this.#output.write(`${text}\n`);
+    await writeLines(this.#output, this.#output.json ? [JSON.stringify(this.#document())] : this.#lines());
   }
 
   #document(): object {
