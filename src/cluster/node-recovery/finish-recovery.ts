@@ -226,10 +226,7 @@ class Recovery {
       reason: `${cause}. ${remedy}`,
     });
     if (step.kind === 'rebuild') {
-      const lacking = this.#reports.filter(
-        ({ id, hasRecords }) => id !== this.#plan.self && hasRecords !== true,
-      );
-      const ids = lacking.map(({ id }) => id);
+      const ids = this.#unscanned;
       return ids.length === 0
         ? step
         : instead('a rebuild needs the shard records of every node', recoverThere(ids));
@@ -281,12 +278,20 @@ class Recovery {
         recordFiles: () => this.#obtainRecords(),
         foreignUntilMs: Math.max(...this.#reports.map(({ foreignUntilMs = 0 }) => foreignUntilMs)),
         isViewComplete: this.#request.isViewComplete === true,
+        unscanned: this.#unscanned,
         publish: (made) =>
           this.#publish('the view was completed from the shards', made, describeCompletion(made)),
       },
       this.#runtime,
     );
     if (report) this.#scan = { stream: report.later.stream, mayHaveOrphans: report.later.hasOrphans };
+  }
+
+  /** The other nodes that answer, but have not exported the records of their shards. */
+  get #unscanned(): readonly NodeId[] {
+    return this.#reports.flatMap(({ id, hasRecords }) =>
+      id === this.#plan.self || hasRecords === true ? [] : id,
+    );
   }
 
   get #completesUploads(): boolean {

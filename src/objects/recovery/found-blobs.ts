@@ -34,12 +34,16 @@ export class FoundBlobs {
     return blobs.every((blob) => this.#hasEnough(this.#bestCopy(blob)));
   }
 
-  /** Whether every blob is readable from the nodes that the record names. */
-  isInPlace({ blobs }: WithBlobs): boolean {
+  /**
+   * Whether every blob is readable from the nodes that the record names, or lacks only shards for which
+   * nobody has looked because their nodes are `unscanned`.
+   */
+  isInPlace({ blobs }: WithBlobs, unscanned: readonly NodeId[]): boolean {
     return blobs.every((blob) => {
       const holders = this.#seals.holders(blob.write);
       const absent = countedShards(blob).filter(({ node, index }) => !holders.get(index)?.includes(node));
-      return blob.nodes.length - absent.length >= blob.k;
+      if (blob.nodes.length - absent.length >= blob.k) return true;
+      return absent.every(({ node, index }) => unscanned.includes(node) || blob.missing?.includes(index));
     });
   }
 

@@ -17,7 +17,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { BucketRecord, ObjectRecord, PartRecord } from '../../contracts/records.ts';
-import { NULL_VERSION, writerOf, writeTimeMs, type WriteId } from '../../base/core/ids.ts';
+import { NULL_VERSION, writerOf, writeTimeMs, type NodeId, type WriteId } from '../../base/core/ids.ts';
 import {
   decoded,
   decodeNode,
@@ -59,6 +59,8 @@ export interface LaterWritesPlan {
   readonly foreignUntilMs: number;
   /** The stream was intact and ended with the view, so no other write was committed. */
   readonly isViewComplete: boolean;
+  /** The nodes that are running, but whose shards are not in `seals`. */
+  readonly unscanned: readonly NodeId[];
 }
 
 export interface LaterWritesReport extends RebuildReport {
@@ -89,7 +91,7 @@ export async function addLaterWrites(plan: LaterWritesPlan): Promise<LaterWrites
   const blobs = new FoundBlobs(seals, EVERY_NODE);
   const base = new LaterWrites(plan);
   const { applied } = view.position;
-  const relocated = await relocateRecords(view, blobs);
+  const relocated = await relocateRecords(plan, blobs);
   const report = await rebuildMetadata({ seals, view, nodes: EVERY_NODE, completesUploads, base });
   // Snapshots that were taken after the position are lost, and their numbers must not be used again.
   if (view.position.applied > applied) await new SnapshotLoader(view, new ViewFiller(view)).finish([]);
@@ -99,11 +101,11 @@ export async function addLaterWrites(plan: LaterWritesPlan): Promise<LaterWrites
 }
 
 /** Points the records whose shards have left their places to those shards. Returns their number. */
-async function relocateRecords(view: View, blobs: FoundBlobs): Promise<number> {
+async function relocateRecords({ view, unscanned }: LaterWritesPlan, blobs: FoundBlobs): Promise<number> {
   const filler = new ViewFiller(view);
   const snapshot = view.snapshot();
   const moved = <T extends ObjectRecord | PartRecord>(record: T): T | undefined => {
-    if (blobs.isInPlace(record) || !blobs.isReadable(record)) return undefined;
+    if (blobs.isInPlace(record, unscanned) || !blobs.isReadable(record)) return undefined;
     const relocated = blobs.relocated(record);
     return isDeepStrictEqual(relocated, record) ? undefined : relocated;
   };

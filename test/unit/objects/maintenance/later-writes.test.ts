@@ -58,7 +58,14 @@ async function committed(key, timeMs, more = {}) {
 }
 
 async function add(more = {}) {
-  const plan = { seals, view, completesUploads: false, foreignUntilMs: 0, isViewComplete: false };
+  const plan = {
+    seals,
+    view,
+    completesUploads: false,
+    foreignUntilMs: 0,
+    isViewComplete: false,
+    unscanned: [],
+  };
   return (await addLaterWrites({ ...plan, ...more })).later;
 }
 
@@ -177,6 +184,20 @@ test('a record whose bytes were re-encoded after the position finds the new shar
   put('moved', { ...old, blobs: [blob] });
   expect(await add()).toMatchObject({ relocated: 1, added: { count: 0 } });
   expect(recordOf(at('moved')).blobs).toEqual([blob]);
+});
+
+test('a record keeps its blob while nodes that were not scanned may have it, although a weaker copy is found', async () => {
+  const original = objectOf(blobAt(AT - HOUR));
+  await commit(at('backup'), encodeObject(original));
+  put('backup', original, [0]);
+  const scratch = { ...blobAt(AT - 9_000), k: 1, m: 0, nodes: [NODES[0]], origin: original.blobs[0].write };
+  await commit(at('scratch'), encodeObject({ ...original, blobs: [scratch] }));
+  put('backup', { ...original, blobs: [scratch] }, [0]);
+  await add({ unscanned: NODES.slice(1) });
+  expect(recordOf(at('backup')).blobs).toEqual(original.blobs);
+  // If those nodes are lost, the copy is all that is left.
+  await add();
+  expect(recordOf(at('backup')).blobs).toEqual([scratch]);
 });
 
 test('the writes of a held disk are added however old they are, but replace nothing newer or locked', async () => {
