@@ -151,7 +151,7 @@ export class ServerKeeper {
     if (!this.#server.isRunning || servers !== this.#configured) {
       const hasRun = await this.withClusterKey(async (key) => {
         if (isOutdated()) return false;
-        await this.#server.run(own, key);
+        await this.#server.run(own, key, () => this.#isEvicted());
         return true;
       });
       if (!hasRun) return false;
@@ -159,6 +159,11 @@ export class ServerKeeper {
     this.#configured = servers;
     if (layout.record !== undefined || this.#server.isSingle) await exchange.serve(own);
     return true;
+  }
+
+  #isEvicted(): boolean {
+    const { record, config, self } = this.#parts.layout;
+    return record?.metadata?.change?.evicting === self || !natsNodes(config).some(({ id }) => id === self);
   }
 
   async #stopServer(): Promise<void> {

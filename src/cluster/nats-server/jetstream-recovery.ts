@@ -8,6 +8,8 @@
 //   2. It is restarted only after a probe has been written and synced in its store, with room to spare. Until
 //      then it keeps routing messages, and a single server keeps answering what it can.
 //   3. If the fault returns although the probe succeeds, the pause between restarts doubles, to a limit.
+//   4. A server that is being removed from the cluster is not restarted. It disables JetStream too, and
+//      must not run on its store again (local-server.ts).
 
 import { messageOf } from '../../base/core/errors.ts';
 import { systemFiles, type Files } from '../../base/platform/files.ts';
@@ -40,12 +42,14 @@ interface RecoveryParts extends Pick<Runtime, 'clock' | 'logger'> {
   /** Rejects if the server does not answer. */
   readonly complaints: () => Promise<readonly string[]>;
   readonly restart: () => Promise<void>;
+  /** Whether the server is being removed from JetStream, or has been. */
+  readonly isEvicted: () => boolean;
   readonly files: Files;
   /** The directory of the server's streams. */
   readonly store: string;
 }
 
-interface RecoveryPlan {
+interface RecoveryPlan extends Pick<RecoveryParts, 'isEvicted'> {
   readonly config: Config;
   readonly node: NatsNode;
   readonly masterKey: Uint8Array;
@@ -54,7 +58,7 @@ interface RecoveryPlan {
 }
 
 export async function startJetStreamRecovery(
-  { config, node, masterKey, directory, supervisor }: RecoveryPlan,
+  { config, node, masterKey, directory, supervisor, isEvicted }: RecoveryPlan,
   { clock, random, ...runtime }: Runtime,
 ): Promise<{ stop(): Promise<void> }> {
   const logger = runtime.logger.child({ part: 'nats-server' });
@@ -70,6 +74,7 @@ export async function startJetStreamRecovery(
       return new ServerAdmin(bus.control).complaints(natsServerName(node));
     },
     restart: () => supervisor.restart(),
+    isEvicted,
     files: systemFiles,
     store: natsStoreOf(directory),
     clock,
@@ -105,7 +110,7 @@ export class JetStreamRecovery {
     const stopped = complaints.find((complaint) => STOPPED.test(complaint));
     const fault = stopped ?? complaints.find((complaint) => NOT_LOADED.test(complaint));
     if (complaints.length === 0) this.#hasDiskFailed = false;
-    if (fault === undefined) return;
+    if (fault === undefined || this.#parts.isEvicted()) return;
     const obstacle = await this.#obstacle().catch(messageOf);
     if (obstacle === undefined) {
       if (stopped !== undefined || this.#hasDiskFailed) await this.#restartIfDue(fault);

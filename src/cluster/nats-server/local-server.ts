@@ -51,8 +51,11 @@ export class LocalServer {
     return this.#running?.isSingle === true;
   }
 
-  /** Starts the server of `node`, or gives the running one the current routes. */
-  async run(node: NatsNode, masterKey: Uint8Array): Promise<void> {
+  /**
+   * Starts the server of `node`, or gives the running one the current routes. While `isEvicted`, a JetStream
+   * that has stopped is not restarted.
+   */
+  async run(node: NatsNode, masterKey: Uint8Array, isEvicted: () => boolean): Promise<void> {
     // The start takes a while, and must not see the configuration change.
     const settings = { ...this.#settings, config: { ...this.#settings.config } };
     const plan = { node, directory: this.#directory, masterKey, readLastMessages: this.#readLastMessages };
@@ -72,7 +75,7 @@ export class LocalServer {
       this.#runtime,
     );
     const recovery = await startJetStreamRecovery(
-      { ...plan, config: settings.config, supervisor },
+      { ...plan, config: settings.config, supervisor, isEvicted },
       this.#runtime,
     );
     this.#running = { supervisor, logins, recovery, name, isSingle };

@@ -16,7 +16,7 @@ afterAll(() => rmSync(store, { recursive: true }));
 
 function start(complaint: string, fault?: string) {
   const clock = new TestClock();
-  const state = { fault, restarts: 0 };
+  const state = { fault, restarts: 0, isEvicted: false };
   const files = {
     unlink: (path) => systemFiles.unlink(path),
     statfs: () => Promise.resolve({ totalBytes: 1e9, availableBytes: state.fault === 'ENOSPC' ? 4096 : 1e8 }),
@@ -28,6 +28,7 @@ function start(complaint: string, fault?: string) {
   const recovery = new JetStreamRecovery({
     complaints: () => Promise.resolve([complaint]),
     restart: () => Promise.resolve(void (state.restarts += 1)),
+    isEvicted: () => state.isEvicted,
     ...{ files, store, clock, logger: silentLogger },
   });
   const restartsAfter = async (looks: number) => {
@@ -42,6 +43,12 @@ test.each(['ENOSPC', 'EIO', 'EROFS'])('the restart waits until %s has gone', asy
   expect(await restartsAfter(100)).toBe(0);
   state.fault = undefined;
   expect(await restartsAfter(1)).toBe(1);
+});
+
+test('a server that has disabled JetStream because it is being removed from the cluster is not restarted', async () => {
+  const { state, restartsAfter } = start(DISABLED);
+  state.isEvicted = true;
+  expect(await restartsAfter(3)).toBe(0);
 });
 
 test('a fault that the probe does not show is retried ever less often', async () => {
