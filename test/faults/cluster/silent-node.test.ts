@@ -25,6 +25,7 @@ const FAULTS = {
   freezes: 'pause-machine',
   'has a frozen s3d': 'pause-s3d',
   'loses its link': 'isolate-silent',
+  'is cut off from the other nodes': 'isolate-from-nodes',
   'reaches only the shared system': 'isolate-except-shared',
 };
 const CASES = isLong

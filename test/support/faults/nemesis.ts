@@ -26,6 +26,7 @@ export type FaultName =
   | 'lose-index'
   | 'isolate-silent'
   | 'isolate-refused'
+  | 'isolate-from-nodes'
   | 'isolate-except-shared'
   | 'cut-one-way'
   | 'cut-one-link'
@@ -156,7 +157,11 @@ const BEGIN: Readonly<Record<FaultName, Begin>> = {
     links.isolate(node, 'silent');
     return async () => links.heal();
   },
-  // It needs a cluster with the option `outside`.
+  // These two need a cluster with the option `outside`.
+  'isolate-from-nodes': async ({ links, nodes }, { node }) => {
+    links.isolate(node, 'silent', nodes);
+    return async () => links.heal();
+  },
   'isolate-except-shared': async ({ links, nodes, gateway }, { node }) => {
     links.isolate(node, 'silent', [...nodes, gateway]);
     return async () => links.heal();

@@ -21,6 +21,7 @@ const WAIT_MS = 180_000;
 const PAUSE_MS = 200;
 /** As many as the AWS SDK makes. Its own retries would repeat the bytes, which S3 allows to be stored twice. */
 const HTTPS_ATTEMPTS = 3;
+const HTTPS_BACKOFF_MS = 100;
 const BASE = { Key: 'base', Body: randomBytes(200_000) };
 const FEED = 'feed/';
 /** The name under which the cluster must know `Entrances.receiver`. */
@@ -206,8 +207,9 @@ export class Callers {
   #overHttps(name: string, s3: sdk.S3Client, keyOf: (round: number) => string): void {
     const Bucket = this.bucket;
     const send = async (command: () => object, attempt = 1) =>
-      s3.send(command()).catch((error) => {
+      s3.send(command()).catch(async (error) => {
         if (attempt === HTTPS_ATTEMPTS || error.$metadata?.httpStatusCode !== 503) throw error;
+        await sleep(HTTPS_BACKOFF_MS * attempt);
         return send(command, attempt + 1);
       });
     this.#repeat(`${name}, read`, async () => {
