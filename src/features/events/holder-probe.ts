@@ -1,4 +1,4 @@
-// Finds out whether the holder of a lease still runs, so that a successor need not wait for the lease to
+// Finds out whether the holder of a lease still works, so that a successor need not wait for the lease to
 // expire. Renewals cannot show that soon enough, because each is a durable write.
 //
 // Invariant: a holder counts as silent only if it has answered before. Earlier releases never answer.
@@ -8,6 +8,7 @@ import type { BusConnection } from '../../net/bus/connection.ts';
 import { PeerEndpoint, plainText } from '../../net/bus/peer-endpoint.ts';
 
 const SILENCE_MS = 3_000;
+const FAILED = 'failed';
 const HOLDER = new PeerEndpoint({
   subject: 's3.lease-holder',
   request: plainText,
@@ -20,6 +21,8 @@ const HOLDER_NAME = /^\w+\.\w+$/;
 export type ProbeConnection = Pick<BusConnection, 'ask' | 'subscribe'>;
 
 export class HolderProbe {
+  /** While it is set, this process tells the other nodes to take over. */
+  hasFailed = false;
   readonly #connection: ProbeConnection;
   readonly #clock: Clock;
   #isAnswering = false;
@@ -34,7 +37,7 @@ export class HolderProbe {
   answerAs(holder: string, signal: AbortSignal): void {
     if (this.#isAnswering || signal.aborted) return;
     this.#isAnswering = true;
-    const subscription = HOLDER.at(holder).serve(this.#connection, () => '');
+    const subscription = HOLDER.at(holder).serve(this.#connection, () => (this.hasFailed ? FAILED : ''));
     const stop = (): void => {
       this.#isAnswering = false;
       subscription.unsubscribe();
@@ -42,10 +45,11 @@ export class HolderProbe {
     signal.addEventListener('abort', stop, { once: true });
   }
 
-  /** Asks the holder once. */
-  async isSilent(holder: string): Promise<boolean> {
+  /** Asks the holder once. Resolves with true if it is silent or has failed. */
+  async isGone(holder: string): Promise<boolean> {
     if (!HOLDER_NAME.test(holder)) return false;
     const answer = await HOLDER.at(holder).askIfReachable(this.#connection, '');
+    if (answer === FAILED) return true;
     const nowMs = lagFree(this.#clock).monotonicMs();
     if (answer !== undefined) this.#lastAnswer = { holder, atMs: nowMs };
     // While a holder reconnects, NATS reports at once that there is no responder.

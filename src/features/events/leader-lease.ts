@@ -8,7 +8,7 @@
 //   2. A leader whose write conflicts has lost the lease and stops. Two overlapping publishers send the same
 //      message ids in the same order, so JetStream drops the duplicates.
 //   3. While a checkpoint leaves nothing to do, no node reads or renews the lease, and it may expire.
-//   4. With a `connection`, a candidate also takes the lease of a holder that has stopped answering
+//   4. With a `connection`, a candidate also takes the lease of a holder that has failed or is silent
 //      (holder-probe.ts). By invariant 2 that loses nothing if the holder was only busy.
 
 import { leaseStore, type KvSettings, type KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
@@ -98,11 +98,12 @@ export class LeaderLease {
     const own = this.#parts.holder;
     const probed = recordIn(this.#lease.record).holder;
     // The poll may have to wait for an election, which the same silence has caused.
-    const [hasExpired, isSilent] = await Promise.all([this.#lease.poll(), this.#probe?.isSilent(probed)]);
+    const [hasExpired, isGone] = await Promise.all([this.#lease.poll(), this.#probe?.isGone(probed)]);
     const { holder, ...position } = recordIn(this.#lease.record);
-    // A process that was not idle has failed. It lets its lease expire so that another node can take over.
+    // A process that was not idle has failed. It leaves its lease to another node until it expires.
     const isOwn = holder === own ? wasIdle : nodeOf(holder) === nodeOf(own);
-    const isFree = hasExpired || (isSilent === true && holder === probed);
+    const isFree = hasExpired || (isGone === true && holder === probed && holder !== own);
+    if (this.#probe !== undefined) this.#probe.hasFailed = holder === own && !isOwn && !isFree;
     return (isFree || isOwn) && (await this.hold(position)) ? position : undefined;
   }
 

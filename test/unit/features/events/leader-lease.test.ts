@@ -65,6 +65,42 @@ test.each([
   expect(position).toEqual(isReplaced ? { active: true, sequence: 7 } : undefined);
 });
 
+test('a holder whose work has failed is replaced without waiting for the expiry', async () => {
+  const clock = new TestClock();
+  let kept;
+  const values = {
+    read: async () => kept,
+    write: async ({ value, expectedSequence }) => {
+      kept = { payload: value, sequence: expectedSequence + 1 };
+      return { kind: 'written', sequence: kept.sequence };
+    },
+  };
+  const handlers = new Map();
+  const connection = {
+    subscribe: (subject, { onMessage }) => handlers.set(subject, onMessage),
+    ask: (subject) =>
+      new Promise((resolve) =>
+        handlers.get(subject)({ data: Buffer.alloc(0), respond: (reply) => resolve(Buffer.from(reply)) }),
+      ),
+  };
+  const { signal } = new AbortController();
+  const [first, other] = ['1.a', '2.b'].map(
+    (holder) => new LeaderLease({ values, clock, connection, holder }),
+  );
+  const taken = [];
+  const pass = async () => {
+    for (let tick = 0; tick < 12; tick += 1) await clock.advance(250);
+  };
+  await first.take(signal);
+  void other.take(signal).then(() => taken.push('other'));
+  await pass();
+  expect(taken).toEqual([]);
+  // A holder asks for the lease again after a failure.
+  void first.take(signal).then(() => taken.push('first'));
+  await pass();
+  expect(taken).toEqual(['other']);
+});
+
 test('a lease with nothing to do is neither read nor written until there is work', async () => {
   const clock = new TestClock();
   let kept;
