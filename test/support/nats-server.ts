@@ -26,6 +26,15 @@ const START_ATTEMPTS = 3;
 /** Name and password of who may ask the servers about themselves. */
 export const SYSTEM_USER = 'system';
 
+/** The nodes and clients without a login are in one account. The user `app` imports `s3.>` into another. */
+export function twoAccounts(users = ''): string {
+  return `accounts {
+  STORE { users: [{ user: all, password: secret } ${users}], exports: [{ service: "s3.>", response_type: stream }] }
+  APP { users: [{ user: app, password: secret }], imports: [{ service: { account: STORE, subject: "s3.>" } }] }
+}
+no_auth_user: all`;
+}
+
 export interface TestNatsOptions {
   readonly servers?: 1 | 3;
   /** Appended to every server's configuration: accounts, `max_payload: 64KB`, … */

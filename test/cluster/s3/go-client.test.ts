@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { afterAll, expect, test } from '@jest/globals';
 import { TEST_CREDENTIALS, TEST_KEYS, TestCluster } from '../../support/cluster.ts';
-import { startNats } from '../../support/nats-server.ts';
+import { startNats, twoAccounts } from '../../support/nats-server.ts';
 
 const cwd = fileURLToPath(new URL('../../../src/net/client/go', import.meta.url));
 const OFFLINE = { ...process.env, GOPROXY: 'off', GOTOOLCHAIN: 'local' };
@@ -29,7 +29,7 @@ async function goTest(variables) {
 (hasGo ? test : test.skip)(
   'the Go client passes its tests',
   async () => {
-    shared = await startNats();
+    shared = await startNats({ config: twoAccounts() });
     process.env['PREDASTORE_SHARED_NATS'] = shared.server.url;
     cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0 });
     const printed = await cluster.predastore('client-key', join(cluster.directory, 'client.nk'));

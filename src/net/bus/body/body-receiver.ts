@@ -18,10 +18,16 @@ import { BODY_IDLE_TIMEOUT_MS, STREAM_PROGRESS_TIMEOUT_MS } from '../../../base/
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { Timer } from '../../../base/platform/clock.ts';
-import type { BulkLink } from './bulk-link.ts';
+import type { ReceiverLink } from './bulk-link.ts';
 import { END_RECORD_BYTES_MAX, PIPE_ERROR_GRACE_MS, type PipeReader } from './byte-pipe.ts';
 import type { ChunkPiece } from './chunk-filter.ts';
-import { PROBE_AFTER_MS, isNoResponders, type LinkedStream, type WindowShape } from './body-stream.ts';
+import {
+  PROBE_AFTER_MS,
+  isNoResponders,
+  pieceOf,
+  type LinkedStream,
+  type WindowShape,
+} from './body-stream.ts';
 import { HEADER, errorPayload, parseObject, readClaims, readError, textOf } from '../rpc/envelope.ts';
 
 /** Acknowledging every chunk immediately would cost both ends and the server a fifth of their work. */
@@ -30,7 +36,7 @@ const EMPTY = new Uint8Array(0);
 const DONE: IteratorResult<Uint8Array> = { done: true, value: undefined };
 
 export interface ReceiverOptions {
-  readonly link: BulkLink;
+  readonly link: ReceiverLink;
   /** Ack base of the sender. */
   readonly ack: string;
   /** The sender, if it is a login. */
@@ -52,7 +58,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
   /** The data subject, to which the sender publishes. */
   readonly subject: string;
   readonly #options: ReceiverOptions;
-  readonly #link: BulkLink;
+  readonly #link: ReceiverLink;
   /** A quarter of the window, so that the sender never stalls and acknowledgements are few. */
   readonly #ackEvery: number;
   readonly #queue: ChunkPiece[] = [];
@@ -216,11 +222,9 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
 
   onMessage(msg: Msg, tail: string | undefined): void {
     if (tail !== undefined) return; // no peer has a reason to write below a data subject
-    if (msg.headers === undefined) {
-      const { subject, reply = '', data: bytes } = msg;
-      this.onPiece({ subject, reply, sizeBytes: bytes.length, bytes, isFirst: true, isLast: true });
-      return;
-    }
+    if (msg.headers === undefined) return this.onPiece(pieceOf(msg, msg.reply ?? ''));
+    if (msg.headers.has(HEADER.chunk))
+      return this.onPiece(pieceOf(msg, `${this.#options.ack}.${msg.headers.get(HEADER.chunk)}`));
     if (isNoResponders(msg)) {
       this.#fail(new PredastoreError('peer-unreachable', 'the sender of a body is gone'), 'quiet');
       return;

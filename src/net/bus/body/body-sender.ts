@@ -25,6 +25,7 @@ import {
   GONE_GRACE_MS,
   PROBE_AFTER_MS,
   agreeShape,
+  isImportedReply,
   isNoResponders,
   type LinkedStream,
   type WindowShape,
@@ -176,7 +177,8 @@ export class BodySender implements LinkedStream {
       return;
     }
     this.#lastSignMs = this.#link.clock.monotonicMs();
-    switch (tail) {
+    // A node in another NATS account sends an early error as the answer to a chunk or a ping.
+    switch (msg.headers?.has(HEADER.errorCode) === true ? 'f' : tail) {
       case 'x':
         this.#receiverKnows = true;
         this.#fail(readError(textOf(msg.data)));
@@ -315,7 +317,9 @@ export class BodySender implements LinkedStream {
     if (this.#to === undefined) return;
     this.#sent += 1;
     this.#bytesSent += chunk.length;
-    this.#link.sendChunk(this.#to, `${this.ack}.${this.#sent}`, chunk);
+    if (isImportedReply(this.#to))
+      this.#link.publish(this.#to, chunk, { headers: singleHeader(HEADER.chunk, String(this.#sent)) });
+    else this.#link.sendChunk(this.#to, `${this.ack}.${this.#sent}`, chunk);
   }
 
   async #end(): Promise<Msg> {

@@ -16,6 +16,9 @@
 //                           `.q`          liveness probe: reply = data subject; a live sender is silent,
 //                                         and NATS returns 503 (no responders) if the sender is gone
 //
+// Between NATS accounts, reply subjects are replaced. A chunk to the caller then has its number in the header
+// `S3-Chunk`, and imported-upload.ts handles the other direction.
+//
 // Core NATS delivers at most once and in order per connection, so a gap in the chunk numbers means loss and
 // fails the stream; nothing is retransmitted. Each end holds at most window × chunk bytes. The receiver
 // acknowledges only what has been consumed, so backpressure reaches from the last reader to the first writer.
@@ -75,6 +78,16 @@ function clampRequested(value: unknown, least: number, most: number): number {
   return typeof value === 'number' && Number.isInteger(value) && value >= least
     ? Math.min(value, most)
     : most;
+}
+
+/** A whole chunk that the library has parsed. */
+export function pieceOf({ subject, data: bytes }: Msg, reply: string): ChunkPiece {
+  return { subject, reply, sizeBytes: bytes.length, bytes, isFirst: true, isLast: true };
+}
+
+/** Whether NATS has replaced a reply subject, because the message came from another account. */
+export function isImportedReply(subject: string): boolean {
+  return subject.startsWith('_R_.');
 }
 
 export function isNoResponders(msg: Msg): boolean {

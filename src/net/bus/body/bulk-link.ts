@@ -36,6 +36,8 @@ const TICK_MS = 500;
 const RECONNECT_TIMEOUT_MS = 2_000;
 const UNKNOWN_STREAM = new S3Error('InvalidRequest', 'There is no such stream here, or it has ended.');
 
+export type ReceiverLink = Pick<BulkLink, 'clock' | 'add' | 'remove' | 'publish'>;
+
 /** An opened bulk connection. */
 export class BulkLink {
   readonly clock: TimeoutClock;

@@ -52,6 +52,8 @@ export const HEADER = {
   error: 'Nats-Service-Error',
   /** Stream control message: `ping`, `end` or `abort`. */
   stream: 'S3-Stream',
+  /** Chunk for a caller in another NATS account: its number. */
+  chunk: 'S3-Chunk',
 } as const;
 
 /** Among the headers of an error: a PutObject with a token has failed before its commit. */

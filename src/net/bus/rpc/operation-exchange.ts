@@ -19,6 +19,8 @@ import { withoutAbsent } from '../../../contracts/validators.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import { BodyReceiver } from '../body/body-receiver.ts';
 import { BodySender } from '../body/body-sender.ts';
+import { isImportedReply } from '../body/body-stream.ts';
+import { ImportedUpload } from '../body/imported-upload.ts';
 import {
   HEADER,
   NAME,
@@ -58,8 +60,6 @@ const EMPTY = new Uint8Array(0);
 const HEADER_ROOM_BYTES = 64 * 1024;
 /** For a caller that asks which node has its request. The sweep of the server adds up to half a second. */
 const FIRST_HEARTBEAT_MS = 250;
-/** NATS gives a request from another account such a reply subject. */
-const IMPORTED_REPLIES = '_R_.';
 
 export class OperationExchange {
   readonly #parts: ServerParts;
@@ -133,9 +133,7 @@ export class OperationExchange {
 
   /** By default, a service import lets one message through, which an early heartbeat would use up. */
   #isEarlyHeartbeatDue(): boolean {
-    return (
-      this.#accept.node === true && !this.#hasSentHeartbeat && !this.#replyTo.startsWith(IMPORTED_REPLIES)
-    );
+    return this.#accept.node === true && !this.#hasSentHeartbeat && !isImportedReply(this.#replyTo);
   }
 
   #withNode(headers: MsgHdrs): MsgHdrs {
@@ -228,7 +226,7 @@ export class OperationExchange {
     });
     try {
       receiver = new BodyReceiver({
-        link,
+        link: isImportedReply(this.#replyTo) ? new ImportedUpload(link, body.ack) : link,
         ack: body.ack,
         login: this.#login,
         lengthBytes: body.lengthBytes,

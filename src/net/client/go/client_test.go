@@ -327,3 +327,9 @@ func TestADocumentLargerThanOneMessage(t *testing.T) {
 	must(t, b.Call(t.Context(), "DeleteObjects", input, &output))
 	expectEqual(t, len(output.Deleted), len(objects))
 }
+
+func TestLargeBodiesFromAnotherNatsAccount(t *testing.T) {
+	b, data := sharedBucket(t, nats.UserInfo("app", "secret")), randomBytes(9*mib)
+	b.put("k", data)
+	b.expectBody(b.open("k", ""), data)
+}

@@ -7,9 +7,11 @@
 package predastore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/nats-io/nats.go"
 )
@@ -48,7 +50,9 @@ func (r *receiver) next(ctx context.Context) ([]byte, *Error) {
 	}
 	r.received++
 	r.receivedBytes += int64(len(chunk.Data))
-	if chunk.Reply != r.offer.Ack+"."+strconv.FormatInt(r.received, 10) || r.receivedBytes > r.offer.Length {
+	// Between NATS accounts, reply subjects are replaced, and a header has the number.
+	number := cmp.Or(chunk.Header.Get("S3-Chunk"), strings.TrimPrefix(chunk.Reply, r.offer.Ack+"."))
+	if number != strconv.FormatInt(r.received, 10) || r.receivedBytes > r.offer.Length {
 		return nil, interrupted("a chunk of the body was lost")
 	}
 	if r.receivedBytes < r.offer.Length {

@@ -255,6 +255,9 @@ func (s *sender) receive(ctx context.Context) *Error {
 		return unreachable("the node that received the body is gone", nats.ErrNoResponders)
 	}
 	acknowledged := strings.TrimPrefix(msg.Subject, s.subject+".")
+	if msg.Header.Get("Nats-Service-Error-Code") != "" {
+		acknowledged = "f" // between NATS accounts, an early error answers a chunk or a ping
+	}
 	switch acknowledged {
 	case "f":
 		s.reply = msg
