@@ -46,7 +46,7 @@ import { Limiter } from '../../base/platform/limiter.ts';
 import type { CallOptions, CallReply, ClientParts } from './call.ts';
 import { Failover, type Route, type RoutedCall } from './failover.ts';
 import { NodeLocator, suffixIn } from './node-locator.ts';
-import { hasReachedNoNode, PendingExchange } from './pending-exchange.ts';
+import { PendingExchange } from './pending-exchange.ts';
 import type { QuicBodyClient } from './quic-body-client.ts';
 import { readReply, type Reader } from './reply.ts';
 import { sendRequest } from './request-body.ts';
@@ -115,7 +115,7 @@ export class Client {
     };
     this.#locator = new NodeLocator(this.#parts.inbox, bus.control, bus.clock);
     this.#silence = new SilenceWatch(this.#locator, bus.clock);
-    this.#failover = new Failover(this.#locator, bus.control);
+    this.#failover = new Failover(this.#locator, bus);
     const accept: AcceptHeader = {
       v: PROTOCOL_VERSION,
       stream: true,
@@ -192,11 +192,7 @@ export class Client {
       this.#send({ operation, subject, parameters }, attempt, route);
     const hasChoice = (node ?? this.#node) === undefined && operations[operation].queueGroup !== undefined;
     if (!hasChoice) return send(options, {});
-    return this.#failover.call({ operation, subject, parameters, options, send }).catch((error: unknown) => {
-      // Every release serves the operations on objects, so no node at all is behind this server.
-      if (hasReachedNoNode(error) && operations[operation].direct) this.#parts.bus.leaveServer();
-      throw error;
-    });
+    return this.#failover.call({ operation, subject, parameters, options, send });
   }
 
   async #send(

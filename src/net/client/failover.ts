@@ -2,19 +2,21 @@
 //
 // Invariants:
 //   F1. A write is sent only to a node that has just answered a probe, and only once.
-//   F2. A read whose node goes silent is sent again. A PutObject is cancelled instead, which tells whether it
-//       was stored. Any other write waits for its timeout, because a node that is only busy may still answer.
+//   F2. A read whose node or NATS server goes silent is sent again. A PutObject is cancelled instead, which
+//       tells whether it was stored. Any other write waits for its timeout, because its node may be busy.
 
 import type { IncomingBody } from '../../base/core/body.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
+import { nextTurn } from '../../base/platform/clock.ts';
 import { settled } from '../../base/platform/task.ts';
 import { operations, type OperationName } from '../../contracts/operations.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
-import type { BusConnection } from '../bus/connection.ts';
+import type { Bus, BusConnection } from '../bus/connection.ts';
 import { NOT_STORED_HEADER } from '../bus/rpc/envelope.ts';
 import type { CallOptions, CallReply } from './call.ts';
 import type { LocatedNode, NodeLocator } from './node-locator.ts';
+import { hasReachedNoNode } from './pending-exchange.ts';
 import { CONFIRM_MS, NodeSilentError } from './silence-watch.ts';
 
 /** How one attempt of a call is sent. */
@@ -40,6 +42,7 @@ export interface RoutedCall {
 }
 
 const ATTEMPTS = 3;
+const MOVE_TIMEOUT_MS = 3_000;
 const RECONNECT_TIMEOUT_MS = 5_000;
 const WATCHED: Route = { confirmMs: CONFIRM_MS.repeatable };
 const unapplied = new WeakSet<S3Error>();
@@ -57,27 +60,30 @@ function asUnapplied(error: unknown): S3Error {
 
 export class Failover {
   readonly #locator: NodeLocator;
+  readonly #bus: Bus;
   readonly #connection: BusConnection;
 
-  constructor(locator: NodeLocator, connection: BusConnection) {
+  constructor(locator: NodeLocator, bus: Bus) {
     this.#locator = locator;
-    this.#connection = connection;
+    this.#bus = bus;
+    this.#connection = bus.control;
   }
 
   call(call: RoutedCall): Promise<CallReply> {
     return operations[call.operation].readOnly ? this.#read(call) : this.#write(call);
   }
 
-  async #read({ subject, options, send }: RoutedCall): Promise<CallReply> {
+  async #read({ operation, subject, options, send }: RoutedCall): Promise<CallReply> {
     for (let attempt = 1; ; attempt += 1) {
       const locating = this.#locator.isCautious ? this.#locator.locateShared(subject) : undefined;
-      const node = locating && (await unlessAborted(locating, options.signal));
       try {
+        const node = locating && (await unlessAborted(locating, options.signal));
         // A node that cannot be probed looks silent while it works, so a read is given up for that only once.
         const general = locating === undefined ? WATCHED : {};
         return await send(options, node === undefined ? general : { suffix: node.suffix, ...WATCHED });
       } catch (error) {
-        if (!(error instanceof NodeSilentError) || attempt === ATTEMPTS) throw error;
+        if (attempt === ATTEMPTS) throw error;
+        if (!(error instanceof NodeSilentError) && !(await this.#hasMoved(operation, error))) throw error;
       }
     }
   }
@@ -101,13 +107,38 @@ export class Failover {
     }
   }
 
-  async #locateFor({ subject, options: { body, signal } }: RoutedCall): Promise<LocatedNode | undefined> {
+  async #locateFor({
+    operation,
+    subject,
+    options: { body, signal },
+  }: RoutedCall): Promise<LocatedNode | undefined> {
+    const locate = (): Promise<LocatedNode | undefined> =>
+      unlessAborted(this.#locator.locate(subject), signal);
     try {
-      return await unlessAborted(this.#locator.locate(subject), signal);
+      return await locate().catch(async (error: unknown) => {
+        if (await this.#hasMoved(operation, error)) return locate();
+        throw error;
+      });
     } catch (error) {
       settled(Promise.resolve(body?.bytes[Symbol.asyncIterator]().return?.()), 'the call has failed already');
       throw asUnapplied(error);
     }
+  }
+
+  /** Whether the failure was that of a NATS server, and the connection is now with another one. */
+  async #hasMoved(operation: OperationName, error: unknown): Promise<boolean> {
+    const { nats } = this.#connection;
+    if (s3ErrorOf(error).cause === undefined || nats.isClosed() || nats.getServers().length < 2) return false;
+    // Every release serves the operations on objects, so no node at all is behind this server.
+    if (hasReachedNoNode(error) && operations[operation].direct) {
+      this.#bus.leaveServer();
+      await nextTurn();
+    }
+    if (this.#connection.connected) return false;
+    return this.#connection.whenConnected(MOVE_TIMEOUT_MS).then(
+      () => true,
+      () => false,
+    );
   }
 
   /** Resolves with the reply of the write if it was stored. Rejects with `cause` if that stays unknown. */

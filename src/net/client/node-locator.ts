@@ -97,6 +97,8 @@ export class NodeLocator {
     if (known !== undefined && nowMs < known.untilMs) return known.node;
     const node = this.locate(subject);
     this.#shared.set(subject, { untilMs: nowMs + SHARED_MS, node });
+    // The callers report the failure, and search again.
+    node.catch(() => this.#shared.delete(subject));
     return node;
   }
 

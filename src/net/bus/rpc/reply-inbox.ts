@@ -70,7 +70,11 @@ export class ReplyInbox {
 
   /** Resolves when the server has taken the subscription; rejects when it has refused it. */
   async subscribed(): Promise<void> {
-    await this.#connection.nats.flush();
+    // The flush fails if the server goes silent just now. The next server gets the subscription too.
+    await this.#connection.nats.flush().catch(async () => {
+      await this.#connection.whenConnected(this.#silenceTimeoutMs);
+      await this.#connection.nats.flush();
+    });
     if (this.#refusal !== undefined) throw this.#refusal;
   }
 
