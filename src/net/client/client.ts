@@ -113,7 +113,7 @@ export class Client {
       bulk: new LazyBulkLink(bus, bus.control.inboxPrefix),
       quic: options.quic,
     };
-    this.#locator = new NodeLocator(this.#parts.inbox, bus.control, bus.clock);
+    this.#locator = new NodeLocator(this.#parts.inbox, bus);
     this.#silence = new SilenceWatch(this.#locator, bus.clock);
     this.#failover = new Failover(this.#locator, bus);
     const accept: AcceptHeader = {

@@ -10,10 +10,12 @@
 
 import { errorCodeOf } from '../../base/core/errors.ts';
 import { lagFree, type Clock } from '../../base/platform/clock.ts';
+import { settled } from '../../base/platform/task.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';
-import type { BusConnection } from '../bus/connection.ts';
+import type { Bus } from '../bus/connection.ts';
 import { hedged } from '../bus/hedged.ts';
-import { HEADER, singleHeader, withSuffix } from '../bus/rpc/envelope.ts';
+import { isEmbeddedServer } from '../bus/logins/access-key-login.ts';
+import { CUT_OFF, HEADER, singleHeader, withSuffix } from '../bus/rpc/envelope.ts';
 import type { BusMessage, ReplyInbox } from '../bus/rpc/reply-inbox.ts';
 import { PendingExchange } from './pending-exchange.ts';
 
@@ -31,6 +33,7 @@ const CAUTION_MS = 30_000;
 /** Meanwhile each search sends this many probes at once, and reads share its result for a moment. */
 const PROBES_AT_ONCE = 3;
 const SHARED_MS = 250;
+const SERVER_CHECK_MS = 400;
 const CONFIRMED_MAX = 1_000;
 /** After an answer of an earlier release or an unreachable suffix, no probe is sent for this long. */
 const UNSUPPORTED_MS = 5_000;
@@ -43,18 +46,21 @@ export function suffixIn({ headers }: BusMessage): string | undefined {
 
 export class NodeLocator {
   readonly #inbox: ReplyInbox;
+  readonly #bus: Bus;
   readonly #clock: Clock;
   readonly #shared = new Map<string, { untilMs: number; node: Promise<LocatedNode | undefined> }>();
   readonly #confirmed = new Set<string>();
   readonly close: () => void;
   #cautiousUntilMs = -Infinity;
+  #checkedServerMs = -Infinity;
   #unsupportedUntilMs = -Infinity;
 
-  constructor(inbox: ReplyInbox, connection: BusConnection, clock: Clock) {
+  constructor(inbox: ReplyInbox, bus: Bus) {
     this.#inbox = inbox;
-    this.#clock = clock;
+    this.#bus = bus;
+    this.#clock = bus.clock;
     // The permissions of this NATS user list single operations.
-    this.close = connection.onRefusedPublish((subject) => {
+    this.close = bus.control.onRefusedPublish((subject) => {
       if (ENDS_IN_SUFFIX.test(subject)) this.#unsupportedUntilMs = Infinity;
     });
   }
@@ -104,10 +110,33 @@ export class NodeLocator {
 
   /** Sends one probe, and calls `onAnswer` if a node answers it. */
   ask(subject: string, onAnswer: (node: LocatedNode | undefined) => void): void {
+    this.#checkServer(subject);
     this.#probe(subject, LOST_AFTER_MS).then(onAnswer, (error: unknown) => {
       // Any other failure is one of the connection or the subject, which the caller's request meets too.
       if (errorCodeOf(error) === 'peer-stalled') this.noteSilence();
     });
+  }
+
+  /** Leaves an embedded server whose node says that it is cut off from the others. */
+  #checkServer(subject: string): void {
+    const { nats } = this.#bus.control;
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - this.#checkedServerMs < SERVER_CHECK_MS || !isEmbeddedServer(nats.info)) return;
+    this.#checkedServerMs = nowMs;
+    // A login has a prefix of its own.
+    const prefix =
+      this.#bus.control.login === undefined ? 's3.' : subject.slice(0, subject.lastIndexOf('.') + 1);
+    const options = { silenceTimeoutMs: SERVER_CHECK_MS };
+    const asking = new PendingExchange(
+      this.#inbox,
+      prefix + CUT_OFF,
+      singleHeader(HEADER.probe, '1'),
+      options,
+    );
+    const leaving = asking.send('').then((answer) => {
+      if (answer.string() === nats.info?.server_name) this.#bus.leaveServer();
+    });
+    settled(leaving, 'only a node that is cut off answers');
   }
 
   async #confirm(subject: string, node: LocatedNode): Promise<LocatedNode | undefined> {

@@ -268,6 +268,7 @@ function serve(plan: ServerPlan, handlers: OperationTable, runtime: Runtime): Pr
     tickets: plan.tickets,
     callers: new BusCallers({ trust: config.nats.trust, originSigner, verifier: verifierOf(plan, runtime) }),
     logins: plan.logins,
+    isIsolated: plan.isIsolated,
     queueGroup: config.nats.queueGroup,
     metrics: runtime.metrics,
     admission: plan.admission,

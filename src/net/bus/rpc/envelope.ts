@@ -180,6 +180,9 @@ export function asciiJson(json: string): string {
   );
 }
 
+/** The last token of the subject on which a node that is cut off names its NATS server. */
+export const CUT_OFF = 'cutoff';
+
 /** The subject on which only the node that has named `suffix` serves an operation. */
 export function withSuffix(subject: string, suffix: string): string {
   return `${subject}-${suffix}`;

@@ -57,7 +57,7 @@ import { onFloodReport, reportFlood } from '../logins/flood-reports.ts';
 import { FloodGuard } from '../logins/floods.ts';
 import { LOGIN_STREAMS, ownerOf, requestSubjectOf } from '../logins/login-subjects.ts';
 import { callDirectly, type DirectCalls, type DirectOptions, type DirectReply } from './direct-call.ts';
-import { HEADER, singleHeader, withSuffix } from './envelope.ts';
+import { CUT_OFF, HEADER, singleHeader, withSuffix } from './envelope.ts';
 import { HeldRequests, LOGIN_LIMITS } from './held-requests.ts';
 import { MicroService, type EndpointStats } from './micro-service.ts';
 import { OperationExchange } from './operation-exchange.ts';
@@ -84,6 +84,8 @@ export interface OperationServerOptions {
   readonly admission: Pick<Admission, 'admit'>;
   /** Why this node cannot serve users right now; undefined if it can. It is polled. */
   readonly cannotServe?: () => string | undefined;
+  /** Whether the node and its embedded server are cut off from the others. Callers can ask for that. */
+  readonly isIsolated?: (() => boolean) | undefined;
   /** Called by `stop` when no more requests arrive, so that it need not wait for long polls. */
   readonly endLongPolls?: () => void;
   /** The subjects that address this node are not served. */
@@ -211,6 +213,8 @@ export class OperationServer implements DirectCalls {
     this.#updateQueueGroups();
     if (this.#options.cannotServe !== undefined) this.#servingCheck.start();
     this.#service.start();
+    this.#answerCutOff(this.#main, `s3.${CUT_OFF}`);
+    if (this.#logins !== undefined) this.#answerCutOff(this.#logins, requestSubjectOf('*', `s3.${CUT_OFF}`));
     await Promise.all(this.#channels().map(({ connection }) => connection.nats.flush()));
   }
 
@@ -342,6 +346,17 @@ export class OperationServer implements DirectCalls {
     const subscriptions = this.#subscribeChannels(subject, undefined, listening);
     this.#suffixed.set(listening, { suffix, subscriptions });
     return suffix;
+  }
+
+  /** The server of such a node still routes requests to the others for a while, so callers get no error. */
+  #answerCutOff({ connection }: Channel, subject: string): void {
+    const { isIsolated } = this.#options;
+    if (isIsolated === undefined) return;
+    const onMessage = (msg: Msg): void => {
+      if (isIsolated() && isReplySubject(msg.reply, ownerOf(msg.subject)))
+        msg.respond(connection.nats.info?.server_name);
+    };
+    this.#subscriptions.push(connection.subscribe(subject, { onMessage }));
   }
 
   #answerProbe({ parts }: Channel, listening: Listening, replyTo: string): void {

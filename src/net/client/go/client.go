@@ -81,6 +81,7 @@ func New(ctx context.Context, conn *nats.Conn, options Options) (*Client, error)
 	if login, ok := strings.CutPrefix(conn.Opts.InboxPrefix, loginInboxes); ok {
 		client.subjects = "s3.as." + login + "."
 		client.inlineSlots = make(chan struct{}, loginSlots)
+		inbox.isEmbedded = true
 	}
 	return client, nil
 }

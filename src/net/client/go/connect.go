@@ -61,6 +61,6 @@ func Connect(ctx context.Context, config Config, more ...nats.Option) (*Client, 
 		conn.Close()
 		return nil, err
 	}
-	client.ownsConn = true
+	client.ownsConn, client.inbox.isEmbedded = true, true
 	return client, nil
 }

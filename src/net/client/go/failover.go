@@ -34,6 +34,8 @@ const (
 	unsupportedTime = 5 * time.Second
 	// The answers to the probes of waiting exchanges arrive below this id.
 	probeID = "_"
+	// A node that is cut off names its NATS server on this subject, which is beside the operations.
+	cutOff = "cutoff"
 )
 
 var servedByAll = []string{"GetObject", "HeadObject", "PutObject", "ListObjectsV2", "Watch"}
@@ -124,20 +126,20 @@ func probeOf(subject, reply string) *nats.Msg {
 func (c *Client) send(ctx context.Context, x *exchange, req request) (*nats.Msg, *Error) {
 	reply, err := c.sendToAny(ctx, x, req)
 	if err != nil && err.undelivered && slices.Contains(servedByAll, req.operation) {
-		c.leaveServer()
+		c.inbox.leaveServer()
 	}
 	return reply, err
 }
 
 // leaveServer moves to another embedded server, because one without nodes may be cut off.
-func (c *Client) leaveServer() {
-	conn, isDue := c.inbox.conn, false
-	if !c.ownsConn && c.subjects == "s3." || len(conn.Servers()) < 2 {
+func (in *inbox) leaveServer() {
+	conn, isDue := in.conn, false
+	if !in.isEmbedded || len(conn.Servers()) < 2 {
 		return
 	}
-	c.inbox.nodes.update(func() {
-		if isDue = time.Since(c.inbox.nodes.left) > leaveInterval; isDue {
-			c.inbox.nodes.left = time.Now()
+	in.nodes.update(func() {
+		if isDue = time.Since(in.nodes.left) > leaveInterval; isDue {
+			in.nodes.left = time.Now()
 		}
 	})
 	if isDue {
@@ -287,7 +289,7 @@ func (x *exchange) search(ctx context.Context, subject string, isCautious bool) 
 			}
 			sent++
 		}
-		delay := min(100*time.Millisecond<<(round/2), time.Second)
+		delay := min(100*time.Millisecond<<min(round/2, 4), time.Second)
 		select {
 		case reply := <-x.queue:
 			if isNoResponders(reply) {
@@ -298,6 +300,7 @@ func (x *exchange) search(ctx context.Context, subject string, isCautious bool) 
 		case <-x.inbox.closed:
 		case <-time.After(delay):
 			waited += delay
+			x.inbox.checkServer(subject)
 		}
 	}
 	return nil, sent, interrupted("no node answered for " + replyTimeout.String())
@@ -352,8 +355,15 @@ func (w *watch) isSilent(in *inbox) bool {
 	}
 	if w.confirming == 0 && w.quiet > probeAfter {
 		in.probe(w.subject, w.operation)
+		in.checkServer(w.subject)
 	}
 	return w.confirming >= confirmAfter
+}
+
+func (in *inbox) checkServer(beside string) {
+	if in.isEmbedded {
+		in.probe(beside[:strings.LastIndex(beside, ".")+1]+cutOff, cutOff)
+	}
 }
 
 func (in *inbox) probe(subject, operation string) {

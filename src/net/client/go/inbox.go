@@ -31,13 +31,14 @@ const (
 )
 
 type inbox struct {
-	conn      *nats.Conn
-	prefix    string
-	closed    chan struct{}
-	close     func()
-	lastID    atomic.Uint64
-	exchanges sync.Map // by id
-	nodes     nodes
+	conn       *nats.Conn
+	prefix     string
+	closed     chan struct{}
+	close      func()
+	lastID     atomic.Uint64
+	exchanges  sync.Map // by id
+	nodes      nodes
+	isEmbedded bool // the servers are those of the nodes
 }
 
 func openInbox(ctx context.Context, conn *nats.Conn) (*inbox, error) {
@@ -73,6 +74,9 @@ func isRefusalOf(err error, subject string) bool {
 
 func (in *inbox) deliver(msg *nats.Msg) {
 	id, tail, _ := strings.Cut(strings.TrimPrefix(msg.Subject, in.prefix), ".")
+	if id == probeID && tail == cutOff && string(msg.Data) == in.conn.ConnectedServerName() {
+		go in.leaveServer()
+	}
 	if id == probeID {
 		in.nodes.noteAnswer(tail, msg)
 		return
