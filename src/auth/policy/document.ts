@@ -299,7 +299,7 @@ function checkCondition({ operator, key, wanted }: ConditionText, actions: reado
  * Anything that is not understood is marked `unsupported`, because this store cannot refuse an identity's
  * policy.
  */
-function identityStatement(statement: Json, variables: boolean): Statement {
+export function identityStatement(statement: Json, variables: boolean): Statement {
   const effect = statement['Effect'] === 'Allow' ? 'Allow' : 'Deny';
   let unsupported = Object.keys(statement).some(
     (name) => !STATEMENT_FIELDS.has(name) || name.endsWith('Principal'),

@@ -11,8 +11,14 @@ import {
   parseIdentityPolicy,
   PolicyProblem,
   VERSION_WITH_VARIABLES,
+  type Json,
 } from '../../auth/policy/document.ts';
-import { openEnforceable } from '../../auth/policy/enforceable.ts';
+import {
+  concernsStore,
+  evaluatedForm,
+  NO_STATEMENT,
+  openEnforceable,
+} from '../../auth/policy/enforceable.ts';
 import { refuseDerivedNames } from '../../auth/policy/snapshot-names.ts';
 import type { TextMatcher } from '../../auth/policy/statement.ts';
 import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
@@ -41,8 +47,7 @@ interface PolicyHolder {
 const POLICIES_MAX = 50;
 /** The name under which the policy of an operator's role appears. */
 const OPERATORS_POLICY = 'operator';
-/** A policy needs a statement, and this one matches no action. */
-const NO_STATEMENT = { Effect: 'Allow', Action: 'none:null', Resource: '*' };
+const OF_TENANT = { neverOperator: true };
 
 /** The fields of a new role or user, which may do nothing. */
 export function newIdentity(
@@ -133,7 +138,9 @@ export function malformed(message: string, cause?: unknown): S3Error {
 
 function requireGrantable(document: string): void {
   try {
-    if (openEnforceable(document).version !== VERSION_WITH_VARIABLES && document.includes('${'))
+    const { version, statements } = openEnforceable(document, OF_TENANT);
+    const relevant = statements.filter((statement) => concernsStore(statement, OF_TENANT));
+    if (version !== VERSION_WITH_VARIABLES && JSON.stringify(relevant).includes('${'))
       throw new PolicyProblem(`A policy with \${ needs the Version ${VERSION_WITH_VARIABLES}.`);
     refuseDerivedNames(document);
   } catch (error) {
@@ -175,12 +182,15 @@ function isNamed(policy: Policies[number], name: string): boolean {
   return policy.name.toLowerCase() === name.toLowerCase();
 }
 
-function statementsOf(policies: Policies): readonly object[] {
+function statementsOf(policies: Policies): readonly Json[] {
   return policies.flatMap(({ document }) => openDocument(document).statements);
 }
 
 function sumOf(policies: Policies): string {
-  const Statement = policies.length === 0 ? [NO_STATEMENT] : statementsOf(policies);
+  const statements = statementsOf(policies).map((one) =>
+    evaluatedForm(one, VERSION_WITH_VARIABLES, OF_TENANT),
+  );
+  const Statement = statements.length === 0 ? [NO_STATEMENT] : statements;
   return JSON.stringify({ Version: VERSION_WITH_VARIABLES, Statement });
 }
 

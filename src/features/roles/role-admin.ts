@@ -4,7 +4,7 @@
 // Deleting and revoking only take rights away, so they also work while a node of an earlier release is a
 // member.
 
-import { PolicyProblem } from '../../auth/policy/document.ts';
+import { openDocument, PolicyProblem } from '../../auth/policy/document.ts';
 import { openEnforceable } from '../../auth/policy/enforceable.ts';
 import { scopeOf } from '../../auth/policy/key-scope.ts';
 import { sharedTrustProblem } from '../../auth/policy/open-trust.ts';
@@ -255,13 +255,18 @@ function rolePolicyAfter(request: Settings, before: string): string {
     );
   }
   const policy = policyAfter(request, before);
-  if (request.policy !== undefined) requireEnforceable(policy);
-  return policy;
+  return request.policy === undefined ? policy : enforcedPolicy(policy);
 }
 
-function requireEnforceable(policy: string): void {
+/** The text as it was written, unless it has unsupported parts that can never match. */
+function enforcedPolicy(policy: string): string {
   try {
-    openEnforceable(policy);
+    const { version, statements, isReduced } = openEnforceable(policy);
+    if (!isReduced) return policy;
+    const reduced = JSON.stringify({ Version: version, Statement: statements });
+    // It may have grown beyond the limit.
+    openDocument(reduced);
+    return reduced;
   } catch (error) {
     if (error instanceof PolicyProblem) throw invalidRequest(`Invalid policy: ${error.message}`);
     throw error;
