@@ -16,6 +16,8 @@ export interface RequestOrigin {
   readonly signatureVersion?: 'AWS';
   /** It is a browser form, signed or not. */
   readonly isForm?: true;
+  /** It is ListTagsForResource of S3 Control, which reaches the store as GetBucketTagging. */
+  readonly listsResourceTags?: true;
   readonly signatureAgeMs?: number;
   readonly contentSha256?: string;
   /** It came to the website listener. */

@@ -187,10 +187,10 @@ export class GatewayRequest {
     return this.#parts.clock.nowMs();
   }
 
-  /** This request, marked as a browser form for the store. */
-  asForm(): GatewayRequest {
+  /** This request, with a flag in the origin that the store receives. */
+  markedAs(flag: 'isForm' | 'listsResourceTags'): GatewayRequest {
     const { context: before } = this.#parts;
-    const context = { ...before, origin: { ...before.origin, isForm: true as const } };
+    const context = { ...before, origin: { ...before.origin, [flag]: true } };
     return new GatewayRequest({ ...this.#parts, context }, this.#forwarded);
   }
 

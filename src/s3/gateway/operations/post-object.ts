@@ -37,7 +37,7 @@ export async function postObject(request: GatewayRequest): Promise<GatewayReply>
   const source = request.bytes[Symbol.asyncIterator]();
   const form = await readFormHead(source, boundary);
   const fields = textFields(form, request.bucket);
-  const { signed, policy } = await authorized(request.asForm(), fields);
+  const { signed, policy } = await authorized(request.markedAs('isForm'), fields);
   const headers = formHeaders(form.fields);
   const members = { ...readFields(signed, 'PutObject', headers), Key: fields.get('key') ?? '' };
   const file = await fileOf(form, source, boundary, lengthBytes);

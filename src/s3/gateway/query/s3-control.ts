@@ -68,7 +68,8 @@ function bucketOf({ bucket, headers, query }: GatewayRequest): {
 }
 
 async function listTags(request: GatewayRequest): Promise<GatewayReply> {
-  const tags = await request.call('GetBucketTagging', bucketOf(request)).then(
+  const marked = request.markedAs('listsResourceTags');
+  const tags = await marked.call('GetBucketTagging', bucketOf(request)).then(
     ({ result }) => result.TagSet,
     (error: unknown) => {
       if (isS3Error(error) && error.code === 'NoSuchTagSet') return [];

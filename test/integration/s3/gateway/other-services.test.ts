@@ -10,15 +10,22 @@ import {
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { SignatureV4 } from '@smithy/signature-v4';
 import { ACCOUNT, OTHER_ACCOUNT, REGION } from '../../../support/service-bench.ts';
-import { FOREIGNER, OWNER, policyOf, startStsBench } from '../../../support/sts-bench.ts';
+import { allow, FOREIGNER, OWNER, policyOf, startStsBench } from '../../../support/sts-bench.ts';
 import { RawConnection } from '../../../support/test-gateway.ts';
 
 const FORM = { 'content-type': 'application/x-www-form-urlencoded' };
 const CONTROL = { host: `${ACCOUNT}.s3.test.example`, 'x-amz-account-id': ACCOUNT };
 
+const DENIED_ACTIONS = ['ListTagsForResource', 'TagResource', 'UntagResource'];
+const keyDenied = (action) => ({
+  accessKeyId: `PDSK${action}`,
+  secretAccessKey: 'secret of a limited key',
+  policy: policyOf(allow('s3:*BucketTagging'), { ...allow(`s3:${action}`), Effect: 'Deny' }),
+});
+
 let bench, s3;
 beforeAll(async () => {
-  bench = await startStsBench();
+  bench = await startStsBench(DENIED_ACTIONS.map(keyDenied));
   s3 = bench.sdk(S3Client, OWNER);
 });
 afterAll(() => bench.close());
@@ -119,6 +126,18 @@ describe('S3 Control', () => {
     const Policy = policyOf({ Effect: 'Deny', Principal: '*', Action, Resource: `arn:aws:s3:::${Bucket}` });
     await s3.send(new PutBucketPolicyCommand({ Bucket, Policy }));
     await expectDenied({});
+  });
+
+  test.each(DENIED_ACTIONS)('a Deny on s3:%s refuses that call, and no other', async (action) => {
+    const credentials = keyDenied(action);
+    const more = { credentials };
+    const replies = [await control('GET', more), await tag([['a', 'b']], more), await untag(['c'], more)];
+    expect(replies.map(({ summary }) => summary.slice(0, 2))).toEqual(
+      DENIED_ACTIONS.map((one) => (one === action ? '40' : '20')),
+    );
+    expect(replies[DENIED_ACTIONS.indexOf(action)].body).toMatch(new RegExp(`s3:${action} .*explicit deny`));
+    await tag([['a', 'b']]);
+    await bench.sdk(S3Client, credentials).send(new GetBucketTaggingCommand({ Bucket }));
   });
 
   test('another call is refused by name, and does not touch a bucket with the name of the account', async () => {
