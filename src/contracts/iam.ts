@@ -6,6 +6,8 @@ import { count, fields, list, mapOf, oneOf, text, type TypeOf } from './stored-f
 
 /** The pattern of AWS for the names of users and policies, without a length. */
 export const IAM_NAME = '[A-Za-z0-9_+=,.@-]+';
+/** As at AWS, its only control characters are tabs and line breaks. */
+export const ROLE_DESCRIPTION = '^[^\\u0000-\\u0008\\u000b\\u000c\\u000e-\\u001f\\u007f]*$';
 export const IAM_TAGS_MAX = 50;
 export const CLIENT_IDS_MAX = 100;
 

@@ -1,5 +1,6 @@
 // Declares the IAM operations with which a tenant manages the roles of its account.
 
+import { ROLE_DESCRIPTION } from '../iam.ts';
 import { ROLE_SESSION_SECONDS } from '../roles.ts';
 import { integer, object, text } from '../shape.ts';
 import {
@@ -22,7 +23,7 @@ import {
 } from './iam-shared.ts';
 
 const RoleName = iamName(64, 'The name of the role.');
-const description = text(1000, 'Free-form description.', '^[^\\u0000-\\u001f\\u007f]*$');
+const description = text(1000, 'Free-form description.', ROLE_DESCRIPTION);
 const settings = {
   Description: description.optional(),
   MaxSessionDuration: integer(

@@ -2,6 +2,7 @@
 
 import { BUCKET_POLICY_BYTES_MAX } from '../../base/core/limits.ts';
 import { operation } from '../declaration.ts';
+import { ROLE_DESCRIPTION } from '../iam.ts';
 import {
   ROLE_KEY_SECONDS,
   ROLE_NAME,
@@ -17,7 +18,7 @@ const TRUSTED_MAX = 100;
 
 const account = text([12, 12], 'The account of the role: twelve digits.', '^[0-9]{12}$');
 const name = text([1, 64], 'Letters, digits and `_+=,.@-`.', `^${ROLE_NAME}$`);
-const description = text(1000, 'Free-form description.', '^[^\\u0000-\\u001f\\u007f]*$');
+const description = text(1000, 'Free-form description.', ROLE_DESCRIPTION);
 const policy = text([1, BUCKET_POLICY_BYTES_MAX], 'What its sessions may do: an IAM policy, as JSON.');
 const trustPolicy = text([1, BUCKET_POLICY_BYTES_MAX], 'Who may assume the role: a trust policy, as JSON.');
 const buckets = list(1000, text([1, 255]), 'Its sessions may use only these buckets; `*` means all.');

@@ -81,7 +81,7 @@ async function createRole(
 ): Promise<Result<'CreateRole'>> {
   const { parts, iam, account } = caller;
   const { RoleName: name } = request;
-  const slot = slotOf(caller, name);
+  const slot = exactSlot(caller, name);
   requireRootPath(request.Path);
   const blank = { ...iam.roleRules.newRole({ account, name }), ...newIdentity(caller, request.Tags) };
   const role = withSettings(caller, blank, request);
@@ -90,11 +90,7 @@ async function createRole(
     account,
     `arn:aws:sts::${account}:assumed-role/${name}/any`,
   );
-  if (
-    ofSpinifex !== undefined ||
-    rolesOf(caller).some((other) => other.name.toLowerCase() === name.toLowerCase())
-  )
-    throw alreadyExists(slot.title);
+  if (ofSpinifex !== undefined || rolesLike(caller, name).length > 0) throw alreadyExists(slot.title);
   await createEntity(caller, slot, role, {
     noun: 'roles',
     accountMax: ROLES_PER_ACCOUNT_MAX,
@@ -129,7 +125,13 @@ function withSettings({ iam, account }: Administrator, before: RoleRecord, setti
   }
 }
 
-function slotOf({ iam: { roles }, account }: Administrator, name: string): Slot<RoleRecord> {
+/** As at AWS, the case of the name is ignored, unless an operator's roles differ only in it. */
+function slotOf(caller: Administrator, wanted: string): Slot<RoleRecord> {
+  const [first, second] = rolesLike(caller, wanted);
+  return exactSlot(caller, first !== undefined && second === undefined ? first.name : wanted);
+}
+
+function exactSlot({ iam: { roles }, account }: Administrator, name: string): Slot<RoleRecord> {
   return {
     title: `role with name ${name}`,
     get: () => roles.get(account, name),
@@ -139,6 +141,10 @@ function slotOf({ iam: { roles }, account }: Administrator, name: string): Slot<
 
 function rolesOf({ iam, account }: Administrator): readonly RoleRecord[] {
   return iam.roles.list().filter((role) => role.account === account);
+}
+
+function rolesLike(caller: Administrator, name: string): readonly RoleRecord[] {
+  return rolesOf(caller).filter((role) => role.name.toLowerCase() === name.toLowerCase());
 }
 
 function described(role: RoleRecord): ReplyOf<'GetRole'>['Role'] {
