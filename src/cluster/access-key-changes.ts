@@ -33,6 +33,8 @@ export interface AccessKeyChangesParts extends Pick<Runtime, 'clock' | 'logger' 
   readonly hasEnded: (record: AccessKeyRecord) => boolean;
   readonly roleKeyExpiry: (record: AccessKeyRecord) => string | undefined;
   readonly endRoleSessions: (id: string, revoked: readonly AccessKeyRecord[]) => Promise<void>;
+  /** Ends all that an IAM user holds, and returns the keys that it has revoked. */
+  readonly endUser: (user: AccessKeyRecord) => Promise<readonly AccessKeyRecord[]>;
   /** The names of the roles that an account manages through IAM. */
   readonly rolesOfTenant: (account: string) => readonly string[];
 }
@@ -117,10 +119,11 @@ export class AccessKeyChanges implements AdminKeys {
   readonly revoke = async (request: RequestOf<'AdminRevokeKey'>): Promise<ReplyOf<'AdminRevokeKey'>> => {
     const { keys, isConfigured, logger } = this.#parts;
     const { access_key_id: id, keep_created: keepsCreated = false } = request;
+    const ofUser = keepsCreated ? [] : await this.#endIfUser(id);
     const removed = await (keepsCreated ? deleteKey(keys, id) : keys.change(id, () => undefined));
     if (removed !== undefined) logger.warn('an access key was revoked', { id, account: removed.account });
     // A thief may have deleted the key after creating others with it.
-    const created = keepsCreated ? [] : await this.#revokeDescendants(id, removed);
+    const created = keepsCreated ? [] : [...ofUser, ...(await this.#revokeDescendants(id, removed))];
     const also_revoked = created.slice(0, ACCESS_KEYS_PER_PAGE_MAX).map((record) => record.id);
     if (removed !== undefined) await removeUnusedUser(keys, removed);
     if (!keepsCreated) await this.#endRoleSessions(id, removed, created);
@@ -136,6 +139,12 @@ export class AccessKeyChanges implements AdminKeys {
     const unknown = { name: '', created: '', expires: '', limited: false };
     return { access_key_id: id, account, ...unknown, status: 'deleted', also_revoked };
   };
+
+  async #endIfUser(id: string): Promise<readonly AccessKeyRecord[]> {
+    const { keys, endUser } = this.#parts;
+    const record = keys.get(id) ?? (await keys.current(id));
+    return record?.iam === undefined ? [] : endUser(record);
+  }
 
   /** A key without a policy may have made any of these roles trust its thief. */
   #toReview({ account, policy, iam, derived }: AccessKeyRecord): { roles_to_review?: string[] } {

@@ -17,3 +17,5 @@ export const ACCOUNT_NAME_RULE =
 export function isAccountName(text: string): boolean {
   return text !== 'none' && new RegExp(ACCOUNT_NAME).test(text);
 }
+/** The most buckets that a reply or a log line names for granting access to a user. */
+export const NAMED_BUCKETS_MAX = 100;

@@ -144,6 +144,8 @@ export interface RevokedSessionTable {
    * revocations, so it begins a new epoch. The value is a short text, and empty before the first restore.
    */
   epoch(): string;
+  /** How many revocations the view has. */
+  count(): number;
   /** Returns `full` at REVOKED_SESSIONS_MAX. The revocation is in the view when this resolves. */
   add(id: string): Promise<'added' | 'present' | 'full'>;
   /** Like `add`, but also writes a revocation that is present. Needs a finalized cluster. */

@@ -83,6 +83,10 @@ export class Principals {
     return this.#wanted.every(({ kind }) => kind === 'everyone' || kind === 'account');
   }
 
+  namesArn(arn: string): boolean {
+    return this.#wanted.some((wanted) => wanted.kind === 'arn' && wanted.arn === arn);
+  }
+
   namesService(name: string): boolean {
     return this.#wanted.some((wanted) => wanted.kind === 'service' && wanted.name === name);
   }

@@ -2,6 +2,7 @@
 // revocation under that name ends all sessions that the holder has at that moment.
 
 import { hash } from 'node:crypto';
+import type { AccessKeyRecord } from '../../contracts/records.ts';
 import type { AssumedRole } from '../../contracts/sessions.ts';
 import { keyIdOfArn } from '../access-keys.ts';
 import type { Identity } from '../identity.ts';
@@ -27,6 +28,18 @@ export function holderOfRole({ webIdentity, assumedBy = '' }: AssumedRole): stri
 export function holderOfCaller({ session, assumedRole, userRecordId, userId = '' }: Identity): string {
   if (assumedRole === undefined) return userHolder(userRecordId ?? userId);
   return session?.holder?.id ?? holderOfRole(assumedRole);
+}
+
+/** The `user` of the keys that a person creates in a role. */
+function personIn({ id, generation }: AssumedRole, person: readonly string[]): string {
+  return hash('sha256', JSON.stringify([id, generation, ...person]), 'base64url');
+}
+
+/** Whether a role session of the user `id` created the key, even if the key that assumed the role is gone. */
+export function isFromSessionOf(id: string, { derived, holder }: AccessKeyRecord): boolean {
+  if (holder !== undefined) return holder === userHolder(id);
+  const role = derived?.role;
+  return role !== undefined && derived?.user === personIn(role, ['key', id, role.sessionName]);
 }
 
 function digestOf(names: readonly string[]): string {

@@ -4,6 +4,7 @@ import {
   ACCOUNT_ID,
   ACCOUNT_NAME,
   ACCOUNTS_PER_PAGE_MAX,
+  NAMED_BUCKETS_MAX,
   SECRET_REPEAT_MINUTES,
   USER_BUCKETS_MAX,
   USERS_PER_PAGE_MAX,
@@ -39,6 +40,12 @@ const userEntry = {
   ).optional(),
   other_policies: counter('Its inline policies that were written through IAM.'),
 };
+
+const grantedBy = list(
+  NAMED_BUCKETS_MAX,
+  text([1, 255]),
+  'The buckets whose policy grants access to any user of this name. Absent if there are none.',
+).optional();
 
 export const adminAccounts = operation('AdminAccounts', {
   kind: 'read',
@@ -130,6 +137,7 @@ export const adminAddUser = operation('AdminAddUser', {
     ).optional(),
     region: text(64, 'The region of the cluster.'),
     created_buckets: list(USER_BUCKETS_MAX, text([1, 255]), 'The buckets that this request created.'),
+    granting_buckets: grantedBy,
     is_new_user: flag('This request created the user.'),
     is_new_key: flag('This request created the key.'),
   },
@@ -137,9 +145,10 @@ export const adminAddUser = operation('AdminAddUser', {
 
 export const adminRemoveUser = operation('AdminRemoveUser', {
   kind: 'change',
-  about: 'Removes an IAM user and revokes its access keys. Its buckets and objects stay.',
+  about:
+    'Removes an IAM user and revokes its access keys, its role sessions and their keys. Its buckets and objects stay.',
   subject: 's3.admin.removeuser',
   errors: ['InsufficientStorage', 'InvalidRequest', 'NoSuchEntity', 'ServiceUnavailable'],
   request: { account, name: userName },
-  reply: userEntry,
+  reply: { ...userEntry, granting_buckets: grantedBy },
 });

@@ -63,7 +63,8 @@ export const listUsers = iamRead('ListUsers', {
 export const deleteUser = iamChange(
   'DeleteUser',
   {
-    about: 'Deletes a user that has no access keys and no inline policies.',
+    about:
+      'Deletes a user that has no access keys and no inline policies. Ends its role sessions and their keys, and the grants of bucket policies that name it.',
     request: { UserName },
     reply: {},
   },

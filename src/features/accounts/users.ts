@@ -5,7 +5,7 @@
 //   1. Every step of an addition can be repeated, so a second request completes an interrupted one.
 //   2. An addition changes only a user that an addition has created, and only its own inline policy.
 
-import { USERS_PER_PAGE_MAX } from '../../contracts/accounts.ts';
+import { NAMED_BUCKETS_MAX, USERS_PER_PAGE_MAX } from '../../contracts/accounts.ts';
 import { userRecordId } from '../../contracts/iam.ts';
 import { isFirstKeyOf } from '../../contracts/key-derivation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
@@ -22,6 +22,7 @@ import type { Administrator } from '../iam/administrator.ts';
 import { existing } from '../iam/entities.ts';
 import type { IamParts } from '../iam/iam-parts.ts';
 import { putPolicy } from '../iam/inline-policies.ts';
+import { grantingBuckets } from '../iam/user-grants.ts';
 import { userSlot } from '../iam/user-slot.ts';
 import { createUser } from '../iam/users.ts';
 import { scopeOfUser, USER_POLICY_NAME, userPolicyOf } from './user-policy.ts';
@@ -109,6 +110,7 @@ export class Users {
       ...(key.secret !== undefined && { secret_access_key: key.secret }),
       region: service.region,
       created_buckets: createdBuckets,
+      ...this.#grantsTo(user),
       ...outcome,
     };
   }
@@ -123,11 +125,15 @@ export class Users {
         `There is no user ${name} in account ${account}. See "predastore user list".`,
       );
     const user = describe(record, metadata.accessKeys.ofAccount(account));
-    // The user goes last, so that a repeated request finds it. A revocation also removes a key's descendants.
-    for (const id of [...user.access_key_ids, record.id])
-      if (metadata.accessKeys.get(id) !== undefined) await keys.adminKeys.revoke({ access_key_id: id });
+    await keys.adminKeys.revoke({ access_key_id: record.id });
     logger.warn('a user was removed', { name, account });
-    return user;
+    return { ...user, ...this.#grantsTo(record) };
+  }
+
+  #grantsTo(user: AccessKeyRecord): Pick<User, 'granting_buckets'> {
+    const { service: parts, iam } = this.#parts;
+    const names = grantingBuckets({ parts, iam }, user).map(({ name }) => name);
+    return names.length === 0 ? {} : { granting_buckets: names.sort().slice(0, NAMED_BUCKETS_MAX) };
   }
 
   /** Throws if a bucket belongs to another account, where the user's policy would have no effect. */

@@ -1,10 +1,12 @@
 // The dependencies of the IAM operations.
 
 import type { CredentialSource } from '../../auth/credentials.ts';
-import type { ProviderTable, RoleTable } from '../../contracts/roles.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
+import type { ProviderTable, RevokedSessionTable, RoleTable } from '../../contracts/roles.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { KeyUses } from './key-uses.ts';
 import type { AccessKeyTable } from '../../metadata/metadata-store.ts';
+import type { Revocations } from '../roles/revocations.ts';
 import type { RoleAdmin } from '../roles/role-admin.ts';
 
 export interface IamParts extends Pick<Runtime, 'logger' | 'random'> {
@@ -18,6 +20,10 @@ export interface IamParts extends Pick<Runtime, 'logger' | 'random'> {
   /** The keys of the configuration and those created at run time, but not Spinifex's. */
   readonly ownKeys: CredentialSource;
   readonly keyUses: Pick<KeyUses, 'lastUseOf'>;
+  readonly endUser: Revocations['endUser'];
+  readonly revokedSessions: Pick<RevokedSessionTable, 'count'>;
+  /** Those of all accounts, from the view. */
+  readonly buckets: () => readonly BucketRecord[];
   readonly isFinalized: () => boolean;
   /** Throws if the metadata store is full. */
   readonly requireCapacity: () => void;

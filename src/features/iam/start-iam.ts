@@ -6,6 +6,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { checkIssuer } from '../oidc/provider-settings.ts';
 import type { IamParts, IamSource } from './iam-parts.ts';
 import { KeyUses } from './key-uses.ts';
+import { Revocations } from '../roles/revocations.ts';
 import { createRoleAdmin } from '../roles/start-roles.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
 import type { FeatureContext } from '../feature.ts';
@@ -40,6 +41,9 @@ export function startIam(plan: FeatureContext, runtime: Runtime) {
     keys,
     ownKeys: identities.ownKeys,
     keyUses,
+    endUser: new Revocations(metadata, logger).endUser,
+    revokedSessions: metadata.revokedSessions,
+    buckets: () => metadata.usage.buckets(),
     isFinalized,
     requireCapacity: () => room.require('change'),
     random: runtime.random,

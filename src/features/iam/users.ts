@@ -3,10 +3,12 @@
 
 import { principalArnOf } from '../../auth/credentials.ts';
 import type { OperationCall } from '../../net/bus/rpc/operation.ts';
+import { NAMED_BUCKETS_MAX } from '../../contracts/accounts.ts';
 import { userIdOf, userRecordId } from '../../contracts/iam.ts';
 import { isFirstKeyOf } from '../../contracts/key-derivation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
+import { REVOKED_SESSIONS_MAX } from '../../contracts/roles.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { ACCESS_KEYS_MAX } from '../../base/core/limits.ts';
 import { identityOf } from '../../s3/service/access/access.ts';
@@ -35,10 +37,13 @@ import {
   putPolicy,
   requireNoPolicies,
 } from './inline-policies.ts';
+import { grantingBuckets, withdrawGrants } from './user-grants.ts';
 import { isNameOfOtherUser, userSlot } from './user-slot.ts';
 
 const USERS_PER_ACCOUNT_MAX = 500;
 const CLUSTER_RECORDS_MAX = ACCESS_KEYS_MAX * 0.9;
+/** Deleting a user stores a revocation. Tenants leave the rest of those to the operators. */
+const CLUSTER_REVOCATIONS_MAX = REVOKED_SESSIONS_MAX * 0.9;
 /** AWS's quota. */
 const POLICY_BYTES_MAX = 2_048;
 
@@ -53,15 +58,7 @@ export const iamUserOperations = (parts: Parts) => ({
     CreateUser: createUser,
     ListUsers: (request, caller) =>
       pageOf('Users', usersOf(caller).map(described), (user) => user.UserName, request),
-    DeleteUser: async ({ UserName }, caller) => {
-      await changeEntity(userSlot(caller, UserName), (user) => {
-        requireNoPolicies(user.iam);
-        if (caller.iam.keys.ofAccount(user.account).some((key) => isFirstKeyOf(key, user)))
-          throw new S3Error('DeleteConflict', 'Cannot delete entity, must delete access keys first.');
-        return undefined;
-      });
-      return {};
-    },
+    DeleteUser: ({ UserName }, caller) => deleteUser(caller, UserName),
     PutUserPolicy: (request, caller) =>
       putPolicy(userSlot(caller, request.UserName), request, POLICY_BYTES_MAX),
     GetUserPolicy: ({ UserName, PolicyName }, caller) => ({
@@ -105,7 +102,40 @@ export async function createUser(
     inAccount: () => usersOf(caller).length,
     inCluster: () => iam.keys.count(),
   });
+  const buckets = grantingBuckets(caller, user).map((bucket) => bucket.name);
+  if (buckets.length > 0)
+    iam.logger.warn('bucket policies already grant access to the name of a new user', {
+      account,
+      name,
+      buckets: buckets.slice(0, NAMED_BUCKETS_MAX),
+    });
   return describedWithTags(user);
+}
+
+async function deleteUser(caller: Administrator, name: string): Promise<Result<'DeleteUser'>> {
+  const { parts, iam } = caller;
+  const slot = userSlot(caller, name);
+  const requireUnused = (user: AccessKeyRecord): void => {
+    if (user.iam !== undefined) requireNoPolicies(user.iam);
+    if (iam.keys.ofAccount(user.account).some((key) => isFirstKeyOf(key, user)))
+      throw new S3Error('DeleteConflict', 'Cannot delete entity, must delete access keys first.');
+  };
+  await parts.view.barrier().pass();
+  const user = existing(slot);
+  requireUnused(user);
+  if (iam.revokedSessions.count() >= CLUSTER_REVOCATIONS_MAX)
+    throw new S3Error(
+      'LimitExceeded',
+      'The cluster has too many recent revocations. Try again later, or ask its operator to run predastore user remove.',
+    );
+  await iam.endUser(user);
+  await withdrawGrants(caller, user);
+  await changeEntity(slot, (current) => {
+    if (current.created !== user.created) throw noSuchEntity(slot.title);
+    requireUnused(current);
+    return undefined;
+  });
+  return {};
 }
 
 async function getUser(

@@ -61,6 +61,7 @@ export function startKeys(
     missingSupport: () => missingSupport(metadata.members, storageNodes(config)),
     isFinalized: () => metadata.members.isFinalized,
   });
+  const { endRoleSessions, endUser } = new Revocations(metadata, common.logger);
   const adminKeys = new AccessKeyChanges({
     ...common,
     isConfigured: (id) => configured.find(id) !== undefined,
@@ -70,7 +71,8 @@ export function startKeys(
       metadata.roles
         .list()
         .flatMap((role) => (role.account === account && role.iam !== undefined ? role.name : [])),
-    endRoleSessions: new Revocations(metadata, common.logger).endRoleSessions,
+    endRoleSessions,
+    endUser,
   });
   const runtime = { clock, random, metrics, logger: logger.child({ part: 'key service' }) };
   const vault = config.vault && new VaultTransit(config.vault, runtime);

@@ -4,10 +4,11 @@
 // Invariant: sessions are revoked before their keys and schedules, and a creation checks its session again
 // after it has stored its record. So nothing that is being created survives.
 
-import { subjectHolder, userHolder } from '../../auth/sessions/holders.ts';
+import { isFromSessionOf, subjectHolder, userHolder } from '../../auth/sessions/holders.ts';
 import { keyIdOfArn } from '../../auth/access-keys.ts';
 import { descendantsOf } from '../../cluster/key-lineage.ts';
 import { revokeDescendants } from '../../cluster/key-removal.ts';
+import { isFirstKeyOf } from '../../contracts/key-derivation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
 import {
@@ -65,6 +66,30 @@ export class Revocations {
     });
     await this.#endUsers([id, ...users]);
   };
+
+  /**
+   * Ends the keys of an IAM user, and all that it has obtained through roles. Every removal of a user calls
+   * this before it deletes the user's record, so an interrupted removal can be repeated. Returns the keys.
+   */
+  readonly endUser = async (user: AccessKeyRecord): Promise<readonly AccessKeyRecord[]> => {
+    const own = await this.#revokeKeys({ user: user.id }, (all) =>
+      all.filter((key) => isFirstKeyOf(key, user)),
+    );
+    return [...own, ...(await this.#endHolders(user.id, [user.id]))];
+  };
+
+  /** A key from a session may have assumed further roles, so this repeats until it finds no key. */
+  async #endHolders(user: string, ids: readonly string[]): Promise<readonly AccessKeyRecord[]> {
+    if (this.#tables.roles.list().length > 0) await this.#endUsers(ids);
+    const keys = await this.#revokeKeys({ user }, (all) =>
+      all.filter((key) => ids.some((id) => isFromSessionOf(id, key))),
+    );
+    if (keys.length === 0) return keys;
+    const next = keys.flatMap(({ id, derived }) =>
+      derived?.role === undefined ? id : (keyIdOfArn(derived.role.assumedBy) ?? []),
+    );
+    return [...keys, ...(await this.#endHolders(user, [...new Set(next)]))];
+  }
 
   /** Returns the schedules that it has stopped. */
   async #endUsers(ids: readonly string[]): Promise<readonly string[]> {

@@ -57,6 +57,10 @@ export class RevokedSessions implements RevokedSessionTable {
     return this.#parts.view.decoded.sessions.epoch;
   }
 
+  count(): number {
+    return this.#parts.view.decoded.sessions.revokedCount;
+  }
+
   async add(accessKeyId: string): Promise<'added' | 'present' | 'full'> {
     const hour = await this.#hour();
     return this.has(accessKeyId) ? 'present' : this.#write(accessKeyId, { v: 1, hour });
@@ -73,8 +77,7 @@ export class RevokedSessions implements RevokedSessionTable {
   }
 
   async #write(id: string, record: RevocationRecord): Promise<'added' | 'full'> {
-    if (!this.has(id) && this.#parts.view.decoded.sessions.revokedCount >= REVOKED_SESSIONS_MAX)
-      return 'full';
+    if (!this.has(id) && this.count() >= REVOKED_SESSIONS_MAX) return 'full';
     const subject = REVOCATIONS.subject(id);
     await commitAndAwaitView(this.#parts, { subject, record: encodeRecord(record), expected: 'any' });
     return 'added';

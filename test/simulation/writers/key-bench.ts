@@ -49,6 +49,7 @@ export async function nodeOf(
     ...common,
     rolesOfTenant: () => [],
     endRoleSessions: revocations.endRoleSessions,
+    endUser: revocations.endUser,
     isConfigured,
     hasEnded: userKeys.hasEnded,
     roleKeyExpiry: userKeys.roleKeyExpiry,
