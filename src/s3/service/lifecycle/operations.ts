@@ -165,9 +165,6 @@ type Kept = Pick<LifecycleRule, 'Transitions' | 'NoncurrentVersionTransitions'>;
 const CLASSES: ReadonlySet<string> = new Set([
   ...['STANDARD_IA', 'ONEZONE_IA', 'INTELLIGENT_TIERING', 'GLACIER_IR', 'GLACIER', 'DEEP_ARCHIVE'],
 ]);
-/** Storage classes for which AWS requires a minimum object age. */
-const INFREQUENT: ReadonlySet<string> = new Set(['STANDARD_IA', 'ONEZONE_IA']);
-const INFREQUENT_DAYS_MIN = 30;
 
 /** Validates the transitions and returns the form to store. Throws AWS's errors. */
 function checkedTransitions(given: GivenRule, expiration: LifecycleRule['Expiration']): Kept {
@@ -186,7 +183,7 @@ function checkedCurrent(given: NonNullable<GivenRule['Transitions']>[number]): C
   const { Days: days, Date: date } = given;
   if ((days === undefined) === (date === undefined)) throw new S3Error('MalformedXML');
   const storageClass = checkedClass(given.StorageClass);
-  if (days !== undefined) requireAge(days, storageClass, { days: 'Days', action: 'Transition' });
+  if (days !== undefined) requireAge(days, { days: 'Days', action: 'Transition' });
   if (date !== undefined) requireMidnight(date);
   return { ...given, StorageClass: storageClass };
 }
@@ -201,7 +198,7 @@ function checkedNoncurrent(
   if (days === undefined) throw new S3Error('MalformedXML');
   requireNewerVersions(kept, 'NoncurrentVersionTransition');
   const storageClass = checkedClass(given.StorageClass);
-  requireAge(days, storageClass, { days: 'NoncurrentDays', action: 'NoncurrentVersionTransition' });
+  requireAge(days, { days: 'NoncurrentDays', action: 'NoncurrentVersionTransition' });
   return { ...given, StorageClass: storageClass };
 }
 
@@ -210,12 +207,8 @@ function checkedClass(name: string | undefined): string {
   return name;
 }
 
-function requireAge(days: number, storageClass: string, message: { days: string; action: string }): void {
+function requireAge(days: number, message: { days: string; action: string }): void {
   if (days < 0) throw invalidArgument(`'${message.days}' for ${message.action} action must be nonnegative`);
-  if (INFREQUENT.has(storageClass) && days < INFREQUENT_DAYS_MIN)
-    throw invalidArgument(
-      `'${message.days}' in ${message.action} action must be greater than or equal to ${INFREQUENT_DAYS_MIN} for storageClass '${storageClass}'`,
-    );
 }
 
 function requireDifferentClasses(

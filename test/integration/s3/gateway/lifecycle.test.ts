@@ -74,11 +74,11 @@ describe('lifecycle rules', () => {
         Filter: {},
         Expiration: { Days: 90 },
         Transitions: [
-          { Days: 30, StorageClass: 'STANDARD_IA' },
+          { Days: 0, StorageClass: 'STANDARD_IA' },
           { Days: 60, StorageClass: 'GLACIER' },
         ],
         NoncurrentVersionTransitions: [
-          { NoncurrentDays: 1, NewerNoncurrentVersions: 2, StorageClass: 'GLACIER_IR' },
+          { NoncurrentDays: 1, NewerNoncurrentVersions: 2, StorageClass: 'ONEZONE_IA' },
         ],
       },
     ];
@@ -151,8 +151,8 @@ describe('lifecycle rules', () => {
       '400 MalformedXML',
     ],
     [
-      'an early transition',
-      [ruled({ Transitions: [{ Days: 1, StorageClass: 'STANDARD_IA' }] })],
+      'a transition after a negative number of days',
+      [ruled({ Transitions: [{ Days: -1, StorageClass: 'STANDARD_IA' }] })],
       '400 InvalidArgument',
     ],
     [
