@@ -9,7 +9,7 @@ import { S3Error } from '../../../contracts/s3-errors.ts';
 import { versionName, type ObjectLocator } from '../../../objects/object-store.ts';
 import type { RestoreKeyRequest } from '../../../objects/restore/restorer.ts';
 import { accessOf, isAllowedOnKey, requireKmsKey } from '../../../s3/service/access/access.ts';
-import { putFieldsOf, type Fields } from '../../../s3/service/access/put-fields.ts';
+import { refusalOfUpload } from '../../../s3/service/access/put-fields.ts';
 import { requireCustomerKeysAllowed } from '../../../s3/service/encryption/rules.ts';
 import { liveVersion } from '../../../s3/service/snapshot-reads/snapshot-check.ts';
 import type { SnapshotService } from '../snapshot-parts.ts';
@@ -24,25 +24,22 @@ export function restorePermissions(
   change: ChangedKey,
 ): Pick<RestoreKeyRequest, 'permittedAcl' | 'permitWrite' | 'permitRemoval'> {
   const { key } = change;
-  const requireAllowed = async (
-    operation: 'PutObject' | 'DeleteObject',
-    fields: Fields = {},
-  ): Promise<void> => {
-    const request = { ...fields, action: `s3:${operation}`, Key: key };
-    if (call === undefined || (await isAllowedOnKey(parts, { ...call, operation }, bucket, request))) return;
-    throw new S3Error('AccessDenied', `The caller's policies do not allow this ${operation} request.`);
-  };
   return {
     permittedAcl: (acl) => permittedAcl(parts, bucket, acl),
-    permitRemoval: () => requireAllowed('DeleteObject'),
+    permitRemoval: async () => {
+      const [operation, request] = ['DeleteObject', { action: 's3:DeleteObject', Key: key }];
+      if (call === undefined || (await isAllowedOnKey(parts, { ...call, operation }, bucket, request)))
+        return;
+      throw denied(operation);
+    },
     permitWrite: async (record, isNew) => {
-      if (call !== undefined)
+      if (call !== undefined) {
         await requireReadable(parts, call, { source: { ...bucket, snapshot }, key }, record);
-      await requireAllowed('PutObject', {
-        ...putFieldsOf(record, bucket),
-        IfNoneMatch: isNew ? '*' : undefined,
-      });
-      if (call !== undefined) await requireRetagging(parts, call, bucket, change);
+        const upload = { Key: key, IfNoneMatch: isNew ? '*' : undefined };
+        if ((await refusalOfUpload(parts, call, { bucket, record }, upload)) !== undefined)
+          throw denied('PutObject');
+        await requireRetagging(parts, call, bucket, change);
+      }
       const { kms: use, customerKey } = record;
       if (use === undefined && customerKey !== undefined) requireCustomerKeysAllowed(bucket);
       if (use === undefined || call === undefined) return;
@@ -56,6 +53,10 @@ export function restorePermissions(
   };
 }
 
+function denied(operation: string): S3Error {
+  return new S3Error('AccessDenied', `The caller's policies do not allow this ${operation} request.`);
+}
+
 /** Throws unless the caller may write the object to the fork. It gets no ACL there. */
 export async function requireForkWrite(
   parts: SnapshotService,
@@ -63,8 +64,8 @@ export async function requireForkWrite(
   { bucket, key }: ObjectLocator,
   { acl: _acl, ...record }: ObjectRecord,
 ): Promise<void> {
-  const request = { ...putFieldsOf(record, bucket), IfNoneMatch: '*', action: 's3:PutObject', Key: key };
-  if (await isAllowedOnKey(parts, { ...call, operation: 'PutObject' }, bucket, request)) return;
+  const upload = { Key: key, IfNoneMatch: '*' };
+  if ((await refusalOfUpload(parts, call, { bucket, record }, upload)) === undefined) return;
   throw new S3Error(
     'AccessDenied',
     `A fork needs s3:PutObject in the new bucket, and s3:PutObjectTagging for objects with tags. That is denied for ${JSON.stringify(key)}. Repeat the fork with that permission, or delete the unfinished bucket.`,

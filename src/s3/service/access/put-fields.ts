@@ -5,8 +5,13 @@ import { isDeepStrictEqual } from 'node:util';
 import { cannedAcl, OBJECT_CANNED_ACLS, URI_OF_GROUP } from '../../../auth/acl.ts';
 import type { AclPermission } from '../../../contracts/acl-record.ts';
 import type { AclRecord, BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
+import { STORAGE_CLASS_DEFAULT } from '../../../contracts/storage-classes.ts';
+import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
+import type { ServiceParts } from '../handler.ts';
+import { storageClassOf } from '../objects/object-headers.ts';
+import { refusalOnKey } from './access.ts';
 
-export type Fields = Readonly<Record<string, string | undefined>>;
+type Fields = Readonly<Record<string, string | undefined>>;
 
 const GRANT_FIELDS: Readonly<Record<AclPermission, string>> = {
   READ: 'GrantRead',
@@ -16,9 +21,27 @@ const GRANT_FIELDS: Readonly<Record<AclPermission, string>> = {
   FULL_CONTROL: 'GrantFullControl',
 };
 
-/** The fields of the PutObject request that would write the record, as far as policies can test them. */
-export function putFieldsOf(record: ObjectRecord, bucket: BucketRecord): Fields {
-  const { tags, acl, kms, customerKey, storageClass, websiteRedirect } = record;
+/**
+ * Returns the denied check, unless the caller may upload the record. `more` has the key and the preconditions.
+ * An upload in the default class of the bucket may name that class or not, and a policy may require either.
+ */
+export async function refusalOfUpload(
+  parts: ServiceParts,
+  call: OperationCall,
+  { bucket, record }: { readonly bucket: BucketRecord; readonly record: ObjectRecord },
+  more: Fields,
+): ReturnType<typeof refusalOnKey> {
+  const put = { ...call, operation: 'PutObject' };
+  const unnamed = { ...putFieldsOf(record, bucket), ...more, action: 's3:PutObject' };
+  const named = { ...unnamed, StorageClass: storageClassOf(record) };
+  const refusal = await refusalOnKey(parts, put, bucket, named);
+  const isDefault = named.StorageClass === (bucket.settings?.storageClass ?? STORAGE_CLASS_DEFAULT);
+  return refusal !== undefined && isDefault ? refusalOnKey(parts, put, bucket, unnamed) : refusal;
+}
+
+/** The fields that policies can test, except the storage class. */
+function putFieldsOf(record: ObjectRecord, bucket: BucketRecord): Fields {
+  const { tags, acl, kms, customerKey, websiteRedirect } = record;
   const pairs = Object.entries(tags ?? {}).map((pair) => pair.map(encodeURIComponent).join('='));
   const usesCustomerKey = kms === undefined && customerKey !== undefined;
   return {
@@ -27,7 +50,6 @@ export function putFieldsOf(record: ObjectRecord, bucket: BucketRecord): Fields 
       ? { SSECustomerAlgorithm: customerKey.algorithm }
       : { ServerSideEncryption: kms?.algorithm ?? 'AES256', SSEKMSKeyId: kms?.key }),
     Tagging: pairs.length === 0 ? undefined : pairs.join('&'),
-    StorageClass: storageClass,
     WebsiteRedirectLocation: websiteRedirect,
   };
 }

@@ -9,7 +9,7 @@ import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ServiceParts } from '../handler.ts';
 import { accessDenied } from './access-denied.ts';
 import { accessOf, refusalOnKey, type KeyRequest } from './access.ts';
-import { putFieldsOf } from './put-fields.ts';
+import { refusalOfUpload } from './put-fields.ts';
 
 /** One of the equivalent requests. */
 export type Step = KeyRequest & { readonly action: `s3:${string}` };
@@ -32,17 +32,17 @@ export async function requireRewriteAllowed(
 ): Promise<void> {
   const { aclsEnabled, block } = accessOf(parts, bucket);
   const acl = aclsEnabled ? storedAcl : undefined;
-  const fields = putFieldsOf({ ...record, ...(acl && { acl }) }, bucket);
-  const all: readonly Step[] = [
-    { action: 's3:GetObject', Key: sourceKey },
-    { ...fields, ...upload, action: 's3:PutObject' },
-    ...steps,
-  ];
-  for (const step of all) {
-    const operation = step.action.slice('s3:'.length);
-    const refusal = await refusalOnKey(parts, { ...call, operation }, bucket, step);
-    if (refusal !== undefined) throw accessDenied(refusal);
-  }
+  const refusalOf = (step: Step): ReturnType<typeof refusalOnKey> =>
+    refusalOnKey(parts, { ...call, operation: step.action.slice('s3:'.length) }, bucket, step);
+  let refusal = await refusalOf({ action: 's3:GetObject', Key: sourceKey });
+  refusal ??= await refusalOfUpload(
+    parts,
+    call,
+    { bucket, record: { ...record, ...(acl && { acl }) } },
+    upload,
+  );
+  for (const step of steps) refusal ??= await refusalOf(step);
+  if (refusal !== undefined) throw accessDenied(refusal);
   if (acl !== undefined && block.BlockPublicAcls && isPublicAcl(acl))
     throw new S3Error('AccessDenied', 'The bucket blocks public ACLs. Make the object private first.');
 }
