@@ -1,17 +1,19 @@
 // Parses the source of a rename: `[/][bucket/]key`, percent-encoded. As in a copy, a plus is a space.
 //
 // Clients send it with and without the bucket. The form is decided from the text alone, never from which
-// keys exist, so a request always names the same object.
+// keys exist, so a request always names the same object. Some texts can also be read as another key. The
+// rename never moves that one, but is refused while it exists.
 
-import { decodedForm } from '../base/core/text.ts';
+import { OBJECT_KEY_BYTES_MAX } from '../base/core/limits.ts';
+import { decodedForm, decodedPath } from '../base/core/text.ts';
+import { isMountpoint } from './mountpoint.ts';
 import { invalidArgument, isS3Error, type S3Error } from './s3-errors.ts';
 
 /** Returns the key. Throws S3's error for a source that names none. */
 export function parseRenameSource(bucketName: string, text: string): string {
   if (text.includes('?versionId='))
     throw invalidSource('A version cannot be renamed. Name only the key.', text);
-  const path = decoded(text).replace(/^\//, '');
-  const key = path.startsWith(`${bucketName}/`) ? path.slice(bucketName.length + 1) : path;
+  const key = keyOf(bucketName, decoded(text));
   if (key === '') throw invalidSource('The rename source must name a key: bucket/key', text);
   return key;
 }
@@ -28,6 +30,35 @@ export function renamedKeyOf(parameters: object): string | undefined {
   }
 }
 
+/** HTTP removes the blanks around a header, and Mountpoint does not encode them. */
+const LOST_BLANKS: readonly string[] = ['', ' ', '  ', '\t'];
+
+/**
+ * The other keys that the sender of a rename may have meant: with a plus that is no space, with a slash at
+ * the beginning, or with blanks around it. The new name is none of them.
+ */
+export function otherReadingsOf(parameters: object, userAgent: string | undefined): readonly string[] {
+  const key = renamedKeyOf(parameters);
+  if (key === undefined) return [];
+  // The source has a key, so these members are texts and the encoding is valid.
+  const { Bucket, Key, RenameSource } = parameters as Readonly<
+    Record<'Bucket' | 'Key' | 'RenameSource', string>
+  >;
+  const readings = isMountpoint(userAgent)
+    ? LOST_BLANKS.flatMap((before) => LOST_BLANKS.map((after) => `${before}${key}${after}`))
+    : [decodedForm(RenameSource), decodedPath(RenameSource)].flatMap((path) =>
+        path.startsWith('/') ? [keyOf(Bucket, path), path] : [keyOf(Bucket, path)],
+      );
+  return [...new Set(readings)].filter(
+    (other) => other !== key && other !== Key && Buffer.byteLength(other) <= OBJECT_KEY_BYTES_MAX,
+  );
+}
+
+function keyOf(bucketName: string, path: string): string {
+  const relative = path.replace(/^\//, '');
+  return relative.startsWith(`${bucketName}/`) ? relative.slice(bucketName.length + 1) : relative;
+}
+
 function decoded(text: string): string {
   try {
     return decodedForm(text);
@@ -36,6 +67,6 @@ function decoded(text: string): string {
   }
 }
 
-function invalidSource(message: string, value: string, cause?: unknown): S3Error {
+export function invalidSource(message: string, value: string, cause?: unknown): S3Error {
   return invalidArgument(message, 'x-amz-rename-source', value, cause);
 }

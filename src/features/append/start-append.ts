@@ -2,6 +2,7 @@
 
 import { PUT_BYTES_MAX } from '../../base/core/limits.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
+import { EMPTY_APPEND, refusedFor, VERSIONED_BUCKET } from '../../contracts/refusal-reasons.ts';
 import { invalidRequest, isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import type { OperationCall, OperationHandler, OperationReply } from '../../net/bus/rpc/operation.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
@@ -83,7 +84,7 @@ async function append(
 
 function requireValid(request: Request, { context }: OperationCall, lengthBytes: number): void {
   if (lengthBytes === 0)
-    throw invalidRequest("Request body cannot be empty when 'write offset' is specified.");
+    throw refusedFor(EMPTY_APPEND, "Request body cannot be empty when 'write offset' is specified.");
   if (context.origin?.isForm === true) throw invalidRequest('A form upload cannot append. Use PutObject.');
   if (Object.keys(request).some((name) => /^(Replica|ImportedAs)/.test(name)))
     throw invalidRequest('A replica or an imported object cannot be an append. Send the whole object.');
@@ -113,7 +114,8 @@ function errorOf(kind: Exclude<AppendOutcome['kind'], 'stored'>, request: Reques
       'Appending needs a finalized upgrade. Ask the operator to run "predastore upgrade finalize".',
     );
   if (kind !== 'versioned') return commitErrorOf(kind, request);
-  return invalidRequest(
+  return refusedFor(
+    VERSIONED_BUCKET,
     'Appending is not possible in a bucket that is or was versioned, which includes buckets with Object Lock or replication. Write a new object instead.',
   );
 }

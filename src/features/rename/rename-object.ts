@@ -26,6 +26,9 @@ import { journalMissing } from '../../objects/write/after-write.ts';
 export interface RenameRequest extends ObjectLocator {
   readonly conditions: Conditions;
   readonly source: { readonly key: string; readonly conditions: Conditions };
+  /** Other keys that the caller may have meant as the source. */
+  readonly otherReadings: readonly string[];
+  readonly mayKnowOf: (key: string) => Promise<boolean>;
   /** Called after both records were read. It throws unless the caller may rename this object. */
   readonly permit: (source: ObjectRecord) => Promise<void>;
   readonly caller: EventCaller | undefined;
@@ -37,6 +40,8 @@ export interface RenameRequest extends ObjectLocator {
 export type RenameOutcome =
   | { readonly kind: 'renamed'; readonly sizeBytes: number }
   | { readonly kind: 'precondition-failed'; readonly of: 'source' | 'destination' }
+  | { readonly kind: 'name-taken' }
+  | { readonly kind: 'ambiguous'; readonly otherKey: string }
   | { readonly kind: 'no-such-key' | 'no-such-bucket' | 'versioned' | 'not-finalized' | 'conflict' };
 
 type Attempt = RenameOutcome | { readonly kind: 'raced' };
@@ -66,10 +71,10 @@ async function tryToRename(context: ObjectContext, request: RenameRequest): Prom
     return { kind: 'renamed', sizeBytes: target.record.size };
   if (source === undefined) return { kind: 'no-such-key' };
   await request.permit(source.record);
-  if (evaluateReadConditions(request.source.conditions, source.record) !== 'proceed')
-    return { kind: 'precondition-failed', of: 'source' };
-  if (!holdAtDestination(conditions, target?.record))
-    return { kind: 'precondition-failed', of: 'destination' };
+  const otherKey = await existingOtherReading(context, request);
+  if (otherKey !== undefined) return { kind: 'ambiguous', otherKey };
+  const failed = failedPrecondition(request, source.record, target?.record);
+  if (failed !== undefined) return failed;
   const found = target === undefined ? 'absent' : { revision: target.revision };
   const decision = {
     source,
@@ -81,6 +86,22 @@ async function tryToRename(context: ObjectContext, request: RenameRequest): Prom
   );
 }
 
+/**
+ * The commit does not depend on the result: a key that appears later was not meant by this request. A key that
+ * is hidden from the caller does not count, because the refusal would reveal it.
+ */
+async function existingOtherReading(
+  { metadata }: ObjectContext,
+  { bucket, otherReadings, mayKnowOf }: RenameRequest,
+): Promise<string | undefined> {
+  const counts = await Promise.all(
+    otherReadings.map(
+      async (key) => (await metadata.objects.get(addressOf({ bucket, key }))) !== undefined && mayKnowOf(key),
+    ),
+  );
+  return otherReadings[counts.indexOf(true)];
+}
+
 /** What the new record has as its `request`: the retry id with the time, or else the request id. */
 function writerOf({ clock }: ObjectContext, { retryId, requestId }: RenameRequest): string {
   return retryId === undefined ? requestId : `${retryId}.${clock.nowMs().toString(36)}`;
@@ -90,6 +111,19 @@ function writerOf({ clock }: ObjectContext, { retryId, requestId }: RenameReques
 function isOfEarlierTry({ clock }: ObjectContext, { retryId }: RenameRequest, target: ObjectRecord): boolean {
   const [id, time = ''] = target.request.split('.');
   return id === retryId && clock.nowMs() - parseInt(time, 36) < IDEMPOTENCY_WINDOW_MS;
+}
+
+function failedPrecondition(
+  request: RenameRequest,
+  source: ObjectRecord,
+  target: ObjectRecord | undefined,
+): RenameOutcome | undefined {
+  if (evaluateReadConditions(request.source.conditions, source) !== 'proceed')
+    return { kind: 'precondition-failed', of: 'source' };
+  if (target !== undefined && request.conditions.ifNoneMatch !== undefined) return { kind: 'name-taken' };
+  return holdAtDestination(request.conditions, target)
+    ? undefined
+    : { kind: 'precondition-failed', of: 'destination' };
 }
 
 function holdAtDestination(conditions: Conditions, record: ObjectRecord | undefined): boolean {

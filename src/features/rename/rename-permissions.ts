@@ -5,7 +5,7 @@
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { OperationCall } from '../../net/bus/rpc/operation.ts';
-import { accessOf, requireKmsKey } from '../../s3/service/access/access.ts';
+import { accessOf, isAllowedOnKey, requireKmsKey } from '../../s3/service/access/access.ts';
 import { requireRewriteAllowed, type Step } from '../../s3/service/access/rewrite-permissions.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
 
@@ -32,6 +32,21 @@ export async function requireRenameAllowed(
   const at = (key: string) => ({ use, object: { bucketName: bucket.name, key } });
   await requireKmsKey(parts, call, { action: 'kms:Decrypt', ...at(sourceKey) });
   await requireKmsKey(parts, call, { action: 'kms:GenerateDataKey', ...at(Key) });
+}
+
+/** Whether a read or a listing would show the caller that this key exists. */
+export async function mayKnowOf(
+  parts: ServiceParts,
+  call: OperationCall,
+  bucket: BucketRecord,
+  key: string,
+): Promise<boolean> {
+  return (
+    (await isAllowedOnKey(parts, { ...call, operation: 'GetObject' }, bucket, {
+      action: 's3:GetObject',
+      Key: key,
+    })) || isAllowedOnKey(parts, call, bucket, { action: 's3:ListBucket', Prefix: key })
+  );
 }
 
 function furtherSteps(

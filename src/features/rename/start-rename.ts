@@ -2,7 +2,8 @@
 
 import { hash } from 'node:crypto';
 import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
-import { parseRenameSource } from '../../contracts/rename-source.ts';
+import { refusedFor, VERSIONED_BUCKET } from '../../contracts/refusal-reasons.ts';
+import { invalidSource, otherReadingsOf, parseRenameSource } from '../../contracts/rename-source.ts';
 import { invalidArgument, invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import type { OperationCall } from '../../net/bus/rpc/operation.ts';
 import { authorizeBucket, noSuchBucket } from '../../s3/service/access/access.ts';
@@ -12,7 +13,7 @@ import { noSuchKey, requireKey } from '../../s3/service/objects/object-headers.t
 import { conditionsOf, preconditionFailed } from '../../s3/service/reading/object-reading.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
 import { renameObject, type RenameOutcome, type RenameRequest } from './rename-object.ts';
-import { requireRenameAllowed, type Rename } from './rename-permissions.ts';
+import { mayKnowOf, requireRenameAllowed, type Rename } from './rename-permissions.ts';
 
 type Request = Rename['request'];
 
@@ -41,6 +42,8 @@ export function renameOperations(
       key: request.Key,
       conditions: conditionsOf(conditionFieldsOf(request, 'Destination')),
       source: { key: sourceKey, conditions: conditionsOf(conditionFieldsOf(request, 'Source')) },
+      otherReadings: otherReadingsOf(request, call.context.origin?.userAgent),
+      mayKnowOf: (key) => mayKnowOf(parts, call, bucket, key),
       permit: (source) => requireRenameAllowed(parts, call, rename, source),
       caller: await eventCallerOf(parts, call),
       requestId: call.context.requestId,
@@ -84,6 +87,13 @@ function retryIdOf({ context }: OperationCall, { request, sourceKey }: Rename): 
   return hash('sha256', JSON.stringify(scope)).slice(0, 32);
 }
 
+function missingSource({ RenameSource }: Request, sourceKey: string): S3Error {
+  const error = noSuchKey(sourceKey);
+  if (!RenameSource.includes('+')) return error;
+  const message = `${error.message} A plus in the rename source is a space. Send %2B for a plus.`;
+  return new S3Error(error.code, message, { fields: error.fields });
+}
+
 function errorOf(
   outcome: Exclude<RenameOutcome, { kind: 'renamed' }>,
   { request, sourceKey }: Rename,
@@ -92,13 +102,20 @@ function errorOf(
     case 'precondition-failed':
       return outcome.of === 'source'
         ? preconditionFailed(conditionFieldsOf(request, 'Source'), 'x-amz-rename-source-')
-        : preconditionFailed(conditionFieldsOf(request, 'Destination'));
+        : preconditionFailed({ ...conditionFieldsOf(request, 'Destination'), IfNoneMatch: undefined });
+    case 'name-taken':
+      return preconditionFailed({ IfNoneMatch: '*' });
+    case 'ambiguous':
+      return invalidSource(
+        `The rename source can mean ${JSON.stringify(sourceKey)} or ${JSON.stringify(outcome.otherKey)}, and both exist. Send it as bucket/key, with %20 for a space and %2B for a plus. In Mountpoint, copy the file and delete it.`,
+        request.RenameSource,
+      );
     case 'no-such-key':
-      return noSuchKey(sourceKey);
+      return missingSource(request, sourceKey);
     case 'no-such-bucket':
       return noSuchBucket(request.Bucket);
     case 'versioned':
-      return invalidRequest(VERSIONED);
+      return refusedFor(VERSIONED_BUCKET, VERSIONED);
     case 'not-finalized':
       return invalidRequest(
         'Renaming needs a finalized upgrade. Ask the operator to run "predastore upgrade finalize".',

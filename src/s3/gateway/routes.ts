@@ -15,6 +15,7 @@ import { lister, listObjects, listObjectsV2, listObjectVersions } from './operat
 import { postObject } from './operations/post-object.ts';
 import { putObject, uploadPart } from './operations/put-object.ts';
 import { getObject, headObject } from './operations/read-object.ts';
+import { renameObject } from './operations/rename-object.ts';
 import { watch } from './operations/watch.ts';
 import type { RequestTarget } from './request-target.ts';
 
@@ -40,6 +41,7 @@ const SPECIAL: Partial<Record<OperationName, Handler>> = {
   PutBucketPolicy: putBucketPolicy,
   PutObject: putObject,
   PutObjectAcl: aclWriter('PutObjectAcl'),
+  RenameObject: renameObject,
   RestoreSnapshot: lister('RestoreSnapshot'),
   UploadPart: uploadPart,
   UploadPartCopy: uploadPartCopy,

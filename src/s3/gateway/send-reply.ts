@@ -5,6 +5,7 @@ import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.t
 import { abandon } from '../../base/core/body.ts';
 import type { S3Error } from '../../contracts/s3-errors.ts';
 import { sendableText } from './header-text.ts';
+import { sentCodeOf } from './mountpoint-errors.ts';
 import { sandboxHeaders } from './object-sandbox.ts';
 import type { GatewayReply } from './operation.ts';
 import type { HttpExchange } from './http-exchange.ts';
@@ -61,20 +62,20 @@ export async function sendError(exchange: HttpExchange, error: S3Error, resource
   // The connection cannot be reused after the sender has stalled or aborted.
   if (error.code === 'RequestTimeout') headers['Connection'] = 'close';
   setReasonPhrase(exchange, error.code);
-  const bodiless = error.status === 304;
+  const { status, code } = sentCodeOf(exchange.request, error);
   await sendWhole(
     exchange,
-    error.status,
+    status,
     headers,
-    bodiless ? undefined : errorDocument(exchange, error, resource),
+    status === 304 ? undefined : errorDocument(exchange, code, error, resource),
   );
 }
 
-function errorDocument(exchange: HttpExchange, error: S3Error, resource: string): string {
+function errorDocument(exchange: HttpExchange, code: string, error: S3Error, resource: string): string {
   const fields = Object.entries(error.fields).map(([name, value]) => leaf(name, value));
   const message = error.message === '' ? error.code : error.message;
   return (
-    `<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>${error.code}</Code><Message>${escapeXml(message)}</Message>` +
+    `<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>${code}</Code><Message>${escapeXml(message)}</Message>` +
     `${fields.join('')}${leaf('Resource', resource)}${leaf('RequestId', exchange.requestId)}` +
     `${leaf('HostId', exchange.hostId)}</Error>`
   );

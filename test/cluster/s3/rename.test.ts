@@ -1,8 +1,9 @@
 // RenameObject on a real node, with the AWS SDK, the AWS CLI and the client library.
 
+import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { RenameObjectCommand } from '@aws-sdk/client-s3';
-import { afterAll, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
+import { afterAll, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { loadMasterKey } from '../../../src/base/platform/master-key.ts';
 import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
 import { deriveNkey } from '../../../src/net/bus/nkey.ts';
@@ -103,6 +104,56 @@ test.each([
   const sent = httpText(cluster, TEST_CREDENTIALS, { method: 'PUT', path: `/${Bucket}/old`, query, headers });
   expect(await outcomeOf(sent)).toBe(code);
   expect((await store.headObject({ Bucket, Key: 'old' })).ContentLength).toBe(3);
+});
+
+describe('the requests of Mountpoint', () => {
+  function send(key, query, more, body = '') {
+    const headers = { 'user-agent': 'mountpoint-s3/1.22.0 mountpoint-s3-client/0.23.0 os/linux', ...more };
+    return httpText(cluster, TEST_CREDENTIALS, {
+      method: 'PUT',
+      path: `/${Bucket}/${key}`,
+      query,
+      headers,
+      body,
+    });
+  }
+  const rename = (source, key = 'new', more = {}) =>
+    send(key, 'renameObject', { 'x-amz-rename-source': source, 'x-amz-client-token': randomUUID(), ...more });
+  const append = (offset, body) => send('old', '', { 'x-amz-write-offset-bytes': String(offset) }, body);
+
+  test.each([
+    ['BUCKET/old', []],
+    ['tea+milk', ['tea milk']],
+    ['a%20b', ['a b']],
+    ['100%', []],
+    ['old?versionId=1', []],
+  ])('move the key %s and leave %j', async (source, others) => {
+    const key = source.replace('BUCKET', Bucket);
+    await Promise.all([key, ...others].map(put));
+    await rename(key);
+    expect((await sdk('GetObject', { Bucket, Key: 'new' })).Body.toString()).toBe(key);
+    expect(await outcomeOf(rename(key))).toBe('NoSuchKey');
+    expect(await listed()).toEqual(['new', 'old', ...others].sort());
+  });
+
+  test('get the codes that it knows', async () => {
+    const long = 'k'.repeat(1025);
+    expect(await outcomeOf(rename('old', long))).toBe('KeyTooLong');
+    expect(await outcomeOf(rename(long))).toBe('KeyTooLong');
+    await put('new');
+    await expect(rename('old', 'new', { 'if-none-match': '*' })).rejects.toThrow('<Condition>If-None-Match<');
+    expect(await outcomeOf(append(1, 'a'))).toBe('InvalidWriteOffset');
+    await expect(append(3, '')).rejects.toThrow(
+      'InvalidArgument</Code><Message>Request body cannot be empty',
+    );
+  });
+
+  test('learn that a versioned bucket has neither operation, while other clients keep their code', async () => {
+    await store.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
+    await expect(rename('old')).rejects.toThrow(/NotImplemented.*Copy the object/);
+    expect(await outcomeOf(append(3, 'a'))).toBe('NotImplemented');
+    expect(await outcomeOf(sdk('RenameObject', request()))).toBe('InvalidRequest');
+  });
 });
 
 (hasAwsClients ? test : test.skip)('the AWS CLI renames', async () => {

@@ -458,6 +458,12 @@ describe('a reply', () => {
     expect(yieldSlot).toHaveBeenCalledTimes(isExpected ? 1 : 0);
   });
 
+  test('to a rename waits for a key that its source could also mean', async () => {
+    deliver([object('chunks/a+b')]);
+    const request = { Bucket: 'disks', Key: 'new', RenameSource: 'chunks/a+b' };
+    expect(await waits(send('RenameObject', request, 'InvalidArgument'))).toBe(true);
+  });
+
   test.each(['PutObjectTagging', 'DeleteObject'])(
     'to %s waits although the view gets its commit late',
     async (name) => {

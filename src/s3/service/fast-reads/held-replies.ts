@@ -8,7 +8,7 @@ import type { OperationCall, OperationHandler } from '../../../net/bus/rpc/opera
 import { whenResolved, whenSettled } from '../../../base/core/maybe-promise.ts';
 import { parseCopySource } from '../../../contracts/copy-source.ts';
 import { isOperationName, operations, type RequestOf } from '../../../contracts/operations.ts';
-import { renamedKeyOf } from '../../../contracts/rename-source.ts';
+import { otherReadingsOf, renamedKeyOf } from '../../../contracts/rename-source.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
 import type { Revealed } from '../../../objects/object-store.ts';
 import { accessKeyIdOf, isRefusal } from '../access/current-view.ts';
@@ -94,10 +94,11 @@ function revealedOfSource(source: string): Revealed {
   }
 }
 
-function keysOf({ operation, parameters }: OperationCall): readonly string[] {
+function keysOf({ operation, parameters, context }: OperationCall): readonly string[] {
   if (operation === 'DeleteObjects')
     return (parameters['Delete'] as RequestOf<'DeleteObjects'>['Delete']).Objects.map(({ Key }) => Key);
-  return [textOf(parameters['Key']), renamedKeyOf(parameters)].filter((key) => key !== undefined);
+  const others = otherReadingsOf(parameters, context.origin?.userAgent);
+  return [textOf(parameters['Key']), renamedKeyOf(parameters), ...others].filter((key) => key !== undefined);
 }
 
 function textOf(value: unknown): string | undefined {

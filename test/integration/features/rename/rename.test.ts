@@ -24,6 +24,7 @@ jest.setTimeout(60_000);
 
 const KEY_ARN = `arn:aws:kms:ap-southeast-2:${ACCOUNT}:key/one`;
 const [PAST, FUTURE] = ['2001-01-01T00:00:00Z', '2101-01-01T00:00:00Z'];
+const MOUNTPOINT = { origin: { secure: true, userAgent: 'mountpoint-s3-client/0.23.0' } };
 let bench, service, Bucket, bucketId, userPolicy;
 /** Awaited once, between the authorization of a rename and its commit. */
 let beforeCommit;
@@ -164,6 +165,39 @@ test.each([
 ])('refusal %# changes nothing', async (fields, code) => {
   await Promise.all([put('old'), put('new')]);
   expect([await rename(fields), ...(await contents())]).toEqual([code, 'old', 'new']);
+});
+
+test.each([
+  ['a+b', 'a b', 'a+b', {}],
+  ['BUCKET/a+b', 'a b', 'a+b', {}],
+  ['/a', 'a', '/a', {}],
+  ['%2Fa', 'a', '/a', {}],
+  ['BUCKET/a', 'a', 'a ', MOUNTPOINT],
+  ['BUCKET/a', 'a', '\ta', MOUNTPOINT],
+])('the source %s moves nothing while both %j and %j exist', async (source, key, other, asked) => {
+  const RenameSource = source.replace('BUCKET', Bucket);
+  await Promise.all([put(key), put(other)]);
+  expect(await rename({ RenameSource }, asked)).toBe('InvalidArgument');
+  expect(await listed()).toEqual([key, other].sort());
+  // The remedy of the error.
+  expect(await rename({ RenameSource: `${Bucket}/${encodeURIComponent(other)}` })).toBe('ok');
+  expect(await bench.read(Bucket, 'new')).toBe(other);
+  expect(await rename({ RenameSource }, asked)).toBe('ok');
+  expect(await bench.read(Bucket, 'new')).toBe(key);
+});
+
+test('a source that has one reading ignores similar keys', async () => {
+  await Promise.all(['a b', 'a b ', 'a+b', 'a%20b', `${Bucket}/a b`].map((key) => put(key)));
+  expect(await rename({ RenameSource: `${Bucket}/a%20b` })).toBe('ok');
+  expect(await bench.read(Bucket, 'new')).toBe('a b');
+});
+
+test('a failed precondition names If-None-Match if the new name is taken', async () => {
+  await Promise.all([put('old'), put('new')]);
+  const request = { Bucket, RenameSource: 'old', DestinationIfMatch: '*', DestinationIfNoneMatch: '*' };
+  const failed = (Key) =>
+    service.ask('RenameObject', { ...request, Key }).catch(({ fields }) => fields.Condition);
+  expect([await failed('new'), await failed('absent')]).toEqual(['If-None-Match', 'If-Match']);
 });
 
 test('preconditions that hold let it pass', async () => {
@@ -425,6 +459,46 @@ describe('permissions', () => {
     await Promise.all([put('old'), put('new')]);
     expect(await rename(fields, user)).toBe('AccessDenied');
   });
+
+  test('a second reading of the source does not reveal a key that the caller may not read or list', async () => {
+    const Resource = [`arn:aws:s3:::${Bucket}/a b`, `arn:aws:s3:::${Bucket}/new`];
+    const Statement = [{ Effect: 'Allow', Action: '*', Resource }];
+    userPolicy = parseIdentityPolicy(JSON.stringify({ Version: '2012-10-17', Statement }));
+    await Promise.all([put('a b'), put('a+b')]);
+    expect([await rename({ RenameSource: 'a+b' }, user), await listed()]).toEqual(['ok', ['a+b', 'new']]);
+  });
+
+  test.each([
+    [{ StringNotEquals: { 's3:x-amz-storage-class': 'STANDARD' } }, 'STANDARD', undefined],
+    [{ Null: { 's3:x-amz-storage-class': 'false' } }, undefined, undefined],
+    [{ Null: { 's3:x-amz-storage-class': 'false' } }, undefined, 'STANDARD_IA'],
+  ])(
+    'a Deny if %j that admits the class %s with the default %s admits a rename and an append',
+    async (condition, StorageClass, storageClass) => {
+      const { buckets } = bench.stores.plane;
+      const { record, revision } = await buckets.get(Bucket);
+      if (storageClass)
+        await buckets.put({ ...record, settings: { ...record.settings, storageClass } }, { revision });
+      deny('s3:PutObject', '*', condition);
+      const writer = bench.serviceWith({ identities: service.parts.identities });
+      const table = startAppend({ objectContext: bench.stores.nodes[0].context }).wrap(
+        writer.parts,
+        writer.table,
+      );
+      writer.table = table;
+      const write = (more) =>
+        outcomeOf(
+          writer.ask('PutObject', { Bucket, Key: 'old', StorageClass, ...more }, { ...user, body: 'a' }),
+        );
+      expect([await write(), await write({ WriteOffsetBytes: 1 }), await rename({}, user)]).toEqual([
+        'ok',
+        'ok',
+        'ok',
+      ]);
+      await put('old', 'old', { StorageClass: 'ONEZONE_IA' });
+      expect(await rename({}, user)).toBe('AccessDenied');
+    },
+  );
 
   test('a tag that is set before the commit is judged too', async () => {
     deny('s3:GetObject', 'old', is('s3:ExistingObjectTag/class', 'secret'));
