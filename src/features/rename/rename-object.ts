@@ -87,8 +87,8 @@ async function tryToRename(context: ObjectContext, request: RenameRequest): Prom
 }
 
 /**
- * The commit does not depend on the result: a key that appears later was not meant by this request. A key that
- * is hidden from the caller does not count, because the refusal would reveal it.
+ * The commit does not depend on the result: a key that appears later was not meant by this request. A key
+ * that is hidden from the caller does not count, because the refusal would reveal it.
  */
 async function existingOtherReading(
   { metadata }: ObjectContext,

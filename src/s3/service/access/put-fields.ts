@@ -22,7 +22,7 @@ const GRANT_FIELDS: Readonly<Record<AclPermission, string>> = {
 };
 
 /**
- * Returns the denied check, unless the caller may upload the record. `more` has the key and the preconditions.
+ * Returns the denied check, unless the caller may upload the record. `more` has the key and its conditions.
  * An upload in the default class of the bucket may name that class or not, and a policy may require either.
  */
 export async function refusalOfUpload(
