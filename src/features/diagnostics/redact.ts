@@ -1,7 +1,8 @@
 // Removes secrets from what goes into a support bundle.
 //
 // Settings are filtered with an allowlist, so a text setting that is added later is hidden until it is listed
-// here. Logs and reports should have no secrets in the first place, and are searched as a safeguard.
+// here. Reports have their allowlist in safe-fields.ts. Logs and messages should have no secrets in the first
+// place, and are searched as a safeguard.
 
 const REDACTED = '[redacted]';
 /** The names of the settings whose texts are shown. Numbers and switches are always shown. */
@@ -23,6 +24,8 @@ const SECRET_FORMS = [
   /pdjoin\d+_[\w-]+|PDS\d+\.[\w.+/=-]+|eyJ[\w-]+\.[\w-]+\.[\w-]+|\bS[OAU][A-Z2-7]{56}\b|\b(A[KS]IA|PDS[KS])[A-Z0-9]{16,}\b/g,
   // The login in a URL, and the credentials of a signed request.
   /(?<=:\/\/)[^\s/@"]{1,1024}(?=@)|(?<=(Signature|Security-Token|Credential)=)[^\s&"\\]+/gi,
+  // The path and the query of a URL.
+  /(?<=[/?])(?<=:\/\/[^\s/?"]{1,1024}.)[^\s"\\]+/g,
 ];
 
 /** A configuration as JSON, with only the texts of the allowlist. */

@@ -36,7 +36,7 @@ import { NodeCalls } from './node-calls.ts';
 const CONNECT_TIMEOUT_MS = 3_000;
 
 /** Without `node`, the check concerns the cluster or the machine of this command. */
-type Row = { readonly node?: NodeId } & Check;
+export type Row = { readonly node?: NodeId } & Check;
 
 interface Survey {
   readonly connection: Check;
@@ -62,7 +62,7 @@ export async function doctor(input: Input<'doctor'>): Promise<number> {
   report(
     input.flags,
     { result, counts: countsOf(rows), checks: rows },
-    linesOf(rows, input.flags.all === true),
+    doctorLines(rows, input.flags.all === true),
   );
   return result === 'failed' ? EXIT.failed : EXIT.ok;
 }
@@ -145,7 +145,7 @@ function countsOf(rows: readonly Row[]): Readonly<Record<Result, number>> {
   return Object.fromEntries(entries) as Record<Result, number>;
 }
 
-function linesOf(rows: readonly Row[], showsAll: boolean): readonly string[] {
+export function doctorLines(rows: readonly Row[], showsAll: boolean): readonly string[] {
   const counts = countsOf(rows);
   const lines = rows
     .filter(({ result }) => showsAll || result !== 'ok')

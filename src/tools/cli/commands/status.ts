@@ -5,11 +5,17 @@ import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, report } from '../command.ts';
 import { accountRemovalLines } from './account-removal-text.ts';
-import { clusterAccess } from './cluster-access.ts';
+import { clusterAccess, type ClusterAccess } from './cluster-access.ts';
 import { ClusterWatcher, type ClusterState } from './cluster-state.ts';
 import { placeOf, statusLines, summaryOf, UNPROTECTED, type StatusFindings } from './status-text.ts';
 import { timeoutMsOf, waitUntil } from './wait-until.ts';
 import { webhookStatusLines } from './webhook-text.ts';
+
+/** A string in place of a reply says why it is unknown. */
+export interface StatusFacts extends Omit<StatusFindings, 'featureLines'> {
+  readonly webhooks: ReplyOf<'AdminListWebhooks'>['webhooks'] | string | undefined;
+  readonly removals: ReplyOf<'AdminAccountRemovals'> | string | undefined;
+}
 
 export async function status(input: Input<'status'>): Promise<number> {
   const { flags } = input;
@@ -19,8 +25,10 @@ export async function status(input: Input<'status'>): Promise<number> {
   const timeoutMs = waitLimitMsOf(flags);
   const access = clusterAccess(input);
   const watcher = new ClusterWatcher(access);
-  const show = (cluster: ClusterState): Promise<void> =>
-    print(flags, watcher, { ...cluster, hasConfig: access.config !== undefined });
+  const show = async (cluster: ClusterState): Promise<void> => {
+    const { document, lines } = statusReport(await factsOf(access, watcher, cluster));
+    report(flags, document, lines);
+  };
   try {
     if (wait) return await untilCaughtUp(watcher, { timeoutMs, allowsUnprotected }, show);
     const cluster = await watcher.assess();
@@ -68,27 +76,50 @@ function obstacleOf({ nodes, health }: ClusterState, allowsUnprotected: boolean)
   return health.unprotected_objects === true && !allowsUnprotected ? UNPROTECTED : undefined;
 }
 
-async function print(
-  flags: Input<'status'>['flags'],
+/** One look at the cluster, for a support bundle. */
+export async function statusFacts(access: ClusterAccess): Promise<StatusFacts> {
+  const watcher = new ClusterWatcher(access);
+  try {
+    return await factsOf(access, watcher, await watcher.assess());
+  } finally {
+    await watcher.close();
+  }
+}
+
+async function factsOf(
+  access: ClusterAccess,
   watcher: ClusterWatcher,
-  cluster: ClusterState & Pick<StatusFindings, 'hasConfig'>,
-): Promise<void> {
+  cluster: ClusterState,
+): Promise<StatusFacts> {
   const [listed, removals] = await Promise.all([
     watcher.askNodeWith<ReplyOf<'AdminListWebhooks'>>(cluster, 'webhooks', 'AdminListWebhooks'),
     watcher.askNodeWith<ReplyOf<'AdminAccountRemovals'>>(cluster, 'removes_accounts', 'AdminAccountRemovals'),
   ]);
   const webhooks = typeof listed === 'object' ? listed.webhooks : listed;
-  const findings = {
+  return {
     ...cluster,
-    featureLines: [...webhookStatusLines(webhooks), ...accountRemovalLines(removals)],
+    hasConfig: access.config !== undefined,
     natsProblem: watcher.natsProblem,
+    webhooks,
+    removals,
+  };
+}
+
+export function statusReport(facts: StatusFacts): {
+  readonly document: object;
+  readonly lines: readonly string[];
+} {
+  const { webhooks, removals } = facts;
+  const findings = {
+    ...facts,
+    featureLines: [...webhookStatusLines(webhooks), ...accountRemovalLines(removals)],
   };
   const document = {
     ...documentOf(findings),
     [typeof webhooks === 'string' ? 'webhooks_problem' : 'webhooks']: webhooks,
     [typeof removals === 'string' ? 'account_removals_problem' : 'account_removals']: removals,
   };
-  report(flags, document, statusLines(findings));
+  return { document, lines: statusLines(findings) };
 }
 
 /**

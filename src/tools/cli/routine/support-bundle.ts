@@ -2,7 +2,8 @@
 //
 // Invariants:
 //   1. It works when the cluster does not. What cannot be collected is listed, and the rest is written.
-//   2. No key file or configuration file is copied, and every text is searched for secrets.
+//   2. No key file or configuration file is copied. Reports and settings have only what is declared safe.
+//   3. Every text is also searched for secrets, because logs and messages have no declared form.
 
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -21,23 +22,24 @@ import { findSystemService, thisSystem } from '../../../cluster/enrollment/setup
 import { tailOf } from '../../../cluster/nats-server/log-tail.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { redactedSettings, secretsIn, withoutSecrets } from '../../../features/diagnostics/redact.ts';
+import { DOCTOR, METADATA, STATUS, TASKS, VERSIONS } from '../../../features/diagnostics/safe-fields.ts';
 import type { Input } from '../command-table.ts';
 import { CommandError, EXIT, misuse, namesOf, report } from '../command.ts';
 import { clusterAccess, variable } from '../commands/cluster-access.ts';
 import { defaultNode } from '../commands/default-node.ts';
+import { doctorLines, type Row } from '../commands/doctor.ts';
 import { withCalls } from '../commands/node-calls.ts';
+import { statusFacts, statusReport, type StatusFacts } from '../commands/status.ts';
 import { showProgress } from '../commands/wait-until.ts';
 import { ACCESS } from '../shared-options.ts';
+import { textFor } from '../terminal.ts';
 import { tarArchive } from './tar-archive.ts';
 
-/** The commands whose output the bundle has, by the name of their file. */
+/** The commands whose JSON the bundle has, and its safe fields, by the name of their file. */
 const REPORTS = {
-  'status.txt': ['status'],
-  'status.json': ['status', '--json'],
-  'doctor.txt': ['doctor', '--all'],
-  'tasks.json': ['tasks', '--json'],
-  'versions.json': ['upgrade', 'status', '--json'],
-  'metadata.json': ['metadata', 'list', '--json'],
+  'tasks.json': { words: ['tasks'], filter: TASKS },
+  'versions.json': { words: ['upgrade', 'status'], filter: VERSIONS },
+  'metadata.json': { words: ['metadata', 'list'], filter: METADATA },
 };
 const NODE_PARTS = { log: 'log.jsonl', metrics: 'metrics.txt', settings: 'settings.json' } as const;
 const REPORT_LIMITS = { timeout: 120_000, maxBuffer: 64 * 1024 * 1024 };
@@ -51,6 +53,15 @@ class Bundle {
   readonly files = new Map<string, string>();
   readonly missing: string[] = [];
   readonly secrets = [...secretsIn(process.env)];
+
+  addJson(path: string, document: unknown): void {
+    this.files.set(path, `${JSON.stringify(document, undefined, 2)}\n`);
+  }
+
+  /** People print these files, so they are escaped as for a terminal. */
+  addLines(path: string, lines: readonly string[]): void {
+    this.files.set(path, textFor({ isTTY: true }, lines));
+  }
 
   async attempt(what: string, collect: () => Promise<unknown>): Promise<void> {
     try {
@@ -72,12 +83,14 @@ export async function supportBundle(input: BundleInput): Promise<number> {
   await bundle.attempt('the node of this machine', () => addInstalledNode(bundle, input));
   await bundle.attempt('the configuration', () => addConfiguration(bundle, input));
   await bundle.attempt('the logs, metrics and settings of the nodes', () => addNodes(bundle, input));
-  for (const [path, words] of Object.entries(REPORTS))
-    await bundle.attempt(path, async () => bundle.files.set(path, await outputOf(words, input)));
+  await bundle.attempt('status.txt and status.json', () => addStatus(bundle, input));
+  await bundle.attempt('doctor.txt', () => addDoctor(bundle, input));
+  for (const [path, { words, filter }] of Object.entries(REPORTS))
+    await bundle.attempt(path, async () => bundle.addJson(path, filter(await documentOf(words, input))));
   const missing = bundle.missing.map((line) => withoutSecrets(line, bundle.secrets));
   const system = `${type()} ${release()} ${arch()}`;
   const summary = { created, ...RUNNING_RELEASE, node_js: process.versions.node, system, missing };
-  bundle.files.set('summary.json', `${JSON.stringify(summary, undefined, 2)}\n`);
+  bundle.addJson('summary.json', summary);
   const texts = [...bundle.files].map(
     ([path, text]) => [`${name}/${path}`, withoutSecrets(text, bundle.secrets)] as const,
   );
@@ -151,6 +164,21 @@ function addNodes(bundle: Bundle, input: BundleInput): Promise<number> {
   });
 }
 
+async function addStatus(bundle: Bundle, input: BundleInput): Promise<void> {
+  const { document, lines } = statusReport(STATUS(await statusFacts(clusterAccess(input))) as StatusFacts);
+  bundle.addLines('status.txt', lines);
+  bundle.addJson('status.json', document);
+}
+
+async function addDoctor(bundle: Bundle, input: BundleInput): Promise<void> {
+  const { checks } = DOCTOR(await documentOf(['doctor'], input)) as { readonly checks: readonly Row[] };
+  bundle.addLines('doctor.txt', doctorLines(checks, true));
+}
+
+async function documentOf(words: readonly string[], input: BundleInput): Promise<unknown> {
+  return JSON.parse(await outputOf([...words, '--json'], input));
+}
+
 /** Runs another command of this program. Its exit code is no failure, because an unhealthy cluster has 1. */
 function outputOf(words: readonly string[], { flags, cluster }: BundleInput): Promise<string> {
   const access = Object.entries(flags).filter(([name]) => namesOf(ACCESS.options).includes(name));
@@ -159,8 +187,10 @@ function outputOf(words: readonly string[], { flags, cluster }: BundleInput): Pr
     ...access.map(([name, value]) => `--${name}=${String(value)}`),
     ...(cluster === undefined ? [] : ['--', cluster]),
   ];
+  // The safe fields are declared by their default names.
+  const env = { ...process.env, PREDASTORE_JSON: undefined };
   return new Promise((resolve, reject) => {
-    execFile(process.execPath, args, REPORT_LIMITS, (error, stdout, stderr) => {
+    execFile(process.execPath, args, { ...REPORT_LIMITS, env }, (error, stdout, stderr) => {
       if (stdout !== '') resolve(stdout);
       else reject(new CommandError(EXIT.failed, stderr.trim() || 'the command did not finish', error));
     });
