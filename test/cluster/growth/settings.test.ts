@@ -1,6 +1,6 @@
 // `predastore config` with real processes: a first node, a second one and a gateway without storage.
 
-import { appendFile, readFile, writeFile } from 'node:fs/promises';
+import { appendFile, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CreateBucketCommand, GetPublicAccessBlockCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
@@ -112,7 +112,13 @@ test("the unit's checks need no running node, and fail with an invalid file", as
     (name) => new RegExp(`^${name}=(.*)$`, 'm').exec(unit)[1],
   );
   expect(reload).toBe(start);
-  const check = () => first.run(['env', `PREDASTORE_CONFIG=${fileOf(first)}`, ...start.split(' ')]);
+  // As systemd expands the line, with the machine's directory in place of /etc and /run.
+  const script = /^\/bin\/sh -c '(.*)'$/
+    .exec(start)[1]
+    .replace(/%[Et]/g, first.configDir)
+    .replaceAll('%n', 'unit')
+    .replaceAll('$$', '$');
+  const check = (file = fileOf(first)) => first.run(['env', `PREDASTORE_CONFIG=${file}`, 'sh', '-c', script]);
   const valid = await readFile(fileOf(first), 'utf8');
   expect(await check()).toMatchObject({ code: 0, stdout: expect.stringContaining('is valid') });
   expect(await config('check')).toMatchObject({ code: 5, stdout: expect.stringContaining('is valid') });
@@ -121,6 +127,17 @@ test("the unit's checks need no running node, and fail with an invalid file", as
     code: 2,
     stderr: expect.stringContaining('Did you mean period_days?'),
   });
+  // An override with `s3d --config FILE` starts, whether the default file is absent or invalid.
+  expect(await check(join(first.configDir, 'absent.toml'))).toMatchObject({ code: 0 });
+  const dropIns = join(first.configDir, 'systemd/system/unit.d');
+  await mkdir(dropIns, { recursive: true });
+  await writeFile(join(dropIns, 'limits.conf'), '[Service]\nExecStartPost=/bin/true\n');
+  expect(await check()).toMatchObject({ code: 2 });
+  await writeFile(
+    join(dropIns, 'override.conf'),
+    '[Service]\nExecStart=\nExecStart=s3d --config /srv/a.toml\n',
+  );
+  expect(await check()).toMatchObject({ code: 0 });
   await writeFile(fileOf(first), valid);
 });
 
