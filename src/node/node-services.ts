@@ -314,7 +314,10 @@ export class NodeServices {
         finalizeUpgrade({ config, metadata, ask: askOverBus(bus), traffic: this.#traffic, logger }),
       AdminErasure: reencoding.answer,
       AdminConvertBucket: reencoding.convert,
-      AdminDoctor: doctorHandler({ ...examined, iam: identities.iam }, this.#runtime),
+      AdminDoctor: doctorHandler(
+        { ...examined, iam: identities.iam, webhooks: metadata.webhooks },
+        this.#runtime,
+      ),
     });
     const catchUp = startFirstCatchUp(self, { config, bus, metadata, ring }, this.#runtime);
     const readiness = async (): Promise<Readiness> => {

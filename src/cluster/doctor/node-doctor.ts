@@ -21,7 +21,8 @@ const CHECKS_MAX = 200;
 
 export interface DoctorSources {
   readonly settings: NodeSettings;
-  readonly members: Pick<MemberTable, 'list' | 'ring'>;
+  readonly members: Pick<MemberTable, 'list' | 'ring' | 'isFinalized'>;
+  readonly webhooks: { list(): readonly unknown[] };
   readonly iam: IamInspector | undefined;
   readonly adminStatus: () => Promise<Pick<ReplyOf<'AdminStatus'>, 'disks'>>;
   readonly bus: { readonly control: { readonly nats: { readonly info?: { readonly version: string } } } };
@@ -51,7 +52,17 @@ async function checkNode(sources: DoctorSources, machine: MachineChecks, nowMs: 
     checkIamRecords(sources.iam),
   ]);
   const versions = await attempt('versions', () => checkVersions(bus.control.nats.info?.version, nowMs));
-  return worstFirst([...checks, ...records, ...versions]).slice(0, CHECKS_MAX);
+  return worstFirst([...checks, ...records, ...checkEventTargets(sources), ...versions]).slice(0, CHECKS_MAX);
+}
+
+/** `predastore init` sets the value. Other clusters keep accepting what 4a6b62f accepted until they set one. */
+function checkEventTargets({ settings, members, webhooks }: DoctorSources): readonly Check[] {
+  const isChosen = settings.config.s3.validateNotifications !== undefined;
+  if (isChosen || !members.isFinalized || webhooks.list().length === 0) return [];
+  const detail = 'Buckets accept SQS and SNS targets that name no webhook, and these receive no events.';
+  const remedy =
+    'To refuse new ones, run `predastore config set s3.validate_notifications with-webhooks` and `predastore restart`. Set "never" instead if programs depend on them.';
+  return [warning('configuration', detail, remedy)];
 }
 
 /** Without a cluster record, a node that was added to the ring may be missing from this node's file. */

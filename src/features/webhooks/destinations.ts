@@ -21,8 +21,8 @@ export interface WebhookSource {
   /** Answers from the local view, which has passed the barrier of the request. */
   readonly webhooks: { arnsFor(account: string): readonly string[] };
   readonly isFinalized: () => boolean;
-  /** `[s3] validate_notifications`. */
-  readonly validateNotifications: 'always' | 'with-webhooks' | 'never';
+  /** `[s3] validate_notifications`. Without it nothing is refused, as in 4a6b62f. */
+  readonly validateNotifications: 'always' | 'with-webhooks' | 'never' | undefined;
 }
 
 /** Returns the configuration to store. */
@@ -65,7 +65,7 @@ export function requireReachable(
   notification: NotificationSettings,
   skipsValidation: boolean,
 ): void {
-  const { webhooks, validateNotifications: validation } = source;
+  const { webhooks, validateNotifications: validation = 'never' } = source;
   const usable = webhooks.arnsFor(bucket.account);
   requireOwnArns(notification, usable);
   if (skipsValidation || validation === 'never') return;

@@ -60,6 +60,8 @@ export async function setUpFirstNode(
     version: 1,
     region,
     nats: { tls: true },
+    // Stricter than the default, which programs of earlier releases depend on.
+    s3: { validate_notifications: 'with-webhooks' },
     auth: [FIRST_KEY],
   };
   const key = given ?? runtime.random.bytes(MASTER_KEY_BYTES);

@@ -106,9 +106,9 @@ const SETTINGS = {
     check: each(ACCOUNT_ID, 'an account id', 'Write twelve digits in quotes.'),
   }),
   validate_notifications: choice(
-    'When unreachable event targets are refused: "always", "with-webhooks" or "never" (docs/events.md).',
+    'When unreachable event targets are refused: "always", "with-webhooks" or, if not set, "never".',
     ['always', 'with-webhooks', 'never'],
-    { default: 'with-webhooks' },
+    {},
   ),
   max_snapshot_lock_days: integer('The longest snapshot lock of a tenant.', {
     min: 0,

@@ -68,6 +68,7 @@ test.each([
   ['with-webhooks', [], 'ok'],
   ['always', [], 'InvalidArgument'],
   ['never', ['other'], 'ok'],
+  [undefined, ['other'], 'ok'],
 ])('validate_notifications = %s with the webhooks %j: %s', async (validateNotifications, names, outcome) => {
   const { state, put } = await start({ validateNotifications });
   state.names = names;
