@@ -41,6 +41,8 @@ const KEYS_PER_ACCOUNT_MAX = 1000;
 const CLUSTER_KEYS_MAX = ACCESS_KEYS_MAX * 0.9;
 /** Each creation removes at most this many records of keys that have ended. */
 const PURGED_KEYS_MAX = 64;
+/** The age of a new key counts from its creation, also during an upgrade. */
+const NEW_KEY = { finalizedMs: 0 } as const;
 const NAMED_KEYS = new RegExp(`(?<=:user/|")${ACCESS_KEY_PREFIX}[A-Z2-7]{16}(?=")`, 'g');
 
 export interface UserKeysParts extends Pick<Runtime, 'logger' | 'random'> {
@@ -53,6 +55,8 @@ export interface UserKeysParts extends Pick<Runtime, 'logger' | 'random'> {
   readonly isFinalized: () => boolean;
   readonly clock: Pick<Clock, 'nowMs'>;
 }
+
+type RoleKey = Pick<AccessKeyRecord, 'account' | 'created' | 'expires' | 'derived'>;
 
 interface User {
   readonly account: string;
@@ -116,7 +120,7 @@ export class UserKeys implements UserKeyStore {
 
   expiryFor(caller: KeyCaller): string {
     const created = new Date(this.#parts.clock.nowMs()).toISOString();
-    const expires = this.roleKeyExpiry({ ...this.#userOf(caller), created });
+    const expires = this.#expiryOf({ ...this.#userOf(caller), created }, NEW_KEY);
     if (expires === undefined) throw new S3Error('AccessDenied', 'The session has ended.');
     return expires;
   }
@@ -150,16 +154,21 @@ export class UserKeys implements UserKeyStore {
     if (derived.userSecret !== undefined) return !hasConfiguredUser(record, this.#parts);
     if (derived.role === undefined) return !isFirstKeyOf(record, keys.get(derived.user));
     const role = assumedRecord(roleTables, account, derived.role);
-    return typeof role === 'string' || roleKeyExpiryMs(record, role) <= clock.nowMs();
+    return (
+      typeof role === 'string' ||
+      roleKeyExpiryMs(record, role, roleTables.members.finalizedMs) <= clock.nowMs()
+    );
   };
 
-  /** When the key of a role expires. Undefined for other keys, and for one that has lost its role. */
-  readonly roleKeyExpiry = (
-    key: Pick<AccessKeyRecord, 'account' | 'created' | 'expires' | 'derived'>,
-  ): string | undefined => {
+  /** When the key of a role expires. Undefined for other keys, and if it has no role or no date yet. */
+  readonly roleKeyExpiry = (key: RoleKey): string | undefined =>
+    this.#expiryOf(key, this.#parts.roleTables.members);
+
+  #expiryOf(key: RoleKey, members: RoleTables['members']): string | undefined {
     const role = key.derived?.role && assumedRecord(this.#parts.roleTables, key.account, key.derived.role);
-    return typeof role === 'object' ? new Date(roleKeyExpiryMs(key, role)).toISOString() : undefined;
-  };
+    const expiresMs = typeof role === 'object' ? roleKeyExpiryMs(key, role, members.finalizedMs) : Infinity;
+    return expiresMs < Infinity ? new Date(expiresMs).toISOString() : undefined;
+  }
 
   #userOf(caller: KeyCaller): User {
     const { account } = caller;
@@ -246,7 +255,7 @@ export class UserKeys implements UserKeyStore {
     const [id, secret] = [newKeyId(random, derived.root), newSecret(random)];
     const created = new Date(clock.nowMs()).toISOString();
     const encrypted = cipher.encrypt(id, secret, random);
-    const expires = this.roleKeyExpiry({ ...user, created });
+    const expires = this.#expiryOf({ ...user, created }, NEW_KEY);
     const expiry = expires !== undefined && { expires };
     if (!(await keys.add({ v: 2, id, account, name: '', secret: encrypted, created, ...expiry, derived })))
       throw notStored();

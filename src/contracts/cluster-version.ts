@@ -29,6 +29,8 @@ export const POSITIONS_CAPABILITY = 'positions';
 export interface VersionRecord {
   readonly v: 1;
   readonly version: number;
+  /** When an operator finalized the upgrade. A new cluster has none, and ef35711 stored none. */
+  readonly finalizedMs?: number;
 }
 
 interface Members {

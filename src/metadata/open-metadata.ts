@@ -80,7 +80,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
   const view = await View.open(options);
   const maintenance = new ViewMaintenance({ ...options, view });
   try {
-    requireKnownVersion(view.decoded.version?.record, `the metadata in ${options.directory}`);
+    requireKnownVersion(view.decoded.version?.record.version, `the metadata in ${options.directory}`);
     await maintenance.checkAtStart();
     await openStreams(options, admin, view);
   } catch (error) {

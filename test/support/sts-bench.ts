@@ -111,7 +111,12 @@ export async function startStsBench(limitedKeys = []) {
     { ...FOREIGNER, accountId: OTHER_ACCOUNT },
   ];
   const revokedSessions = { has: () => false, timeOf: () => undefined, epoch: () => '' };
-  const sessionTables = { roles, providers: { get: () => PROVIDER }, revokedSessions };
+  const sessionTables = {
+    roles,
+    providers: { get: () => PROVIDER },
+    revokedSessions,
+    members: { finalizedMs: 0 },
+  };
   const tables = { sessionTables, accessKeys: memoryKeys(limitedKeys) };
   const identities = await startIdentities(
     { config: { credentials: keys }, bus, clusterKey: CLUSTER_KEY, name: 'test', ...tables },

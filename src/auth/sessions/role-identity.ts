@@ -23,6 +23,7 @@ const rolePolicies = new WeakMap<RoleRecord, Policy>();
 export interface RoleTables {
   readonly roles: Pick<RoleTable, 'get'>;
   readonly providers: Pick<ProviderTable, 'get'>;
+  readonly members: { readonly finalizedMs: number };
 }
 
 /** The record of a role that a caller has assumed, or the reason for which the caller has lost the role. */
@@ -40,13 +41,18 @@ export function assumedRecord(
   return record;
 }
 
-/** The role's present limit also applies, which covers keys that were stored without an expiry. */
+/**
+ * The role's present limit also applies. 4a6b62f stored keys without an expiry. Their age counts from the
+ * finalization of the upgrade, so the result is Infinity until then.
+ */
 export function roleKeyExpiryMs(
   { created, expires }: Pick<AccessKeyRecord, 'created' | 'expires'>,
   { maxKeySeconds = ROLE_KEY_SECONDS.default }: RoleRecord,
+  finalizedMs: number,
 ): number {
-  const ownMs = expires === undefined ? Infinity : Date.parse(expires);
-  return Math.min(ownMs, Date.parse(created) + maxKeySeconds * 1000);
+  const [createdMs, limitMs] = [Date.parse(created), maxKeySeconds * 1000];
+  if (expires === undefined) return Math.max(createdMs, finalizedMs) + limitMs;
+  return Math.min(Date.parse(expires), createdMs + limitMs);
 }
 
 /** It does not check that `assumedRole` has the id and the generation of `record`. */

@@ -39,6 +39,7 @@ export interface SessionTables {
   readonly roles: Pick<RoleTable, 'get' | 'catchUp'>;
   readonly providers: Pick<ProviderTable, 'get'>;
   readonly revokedSessions: Pick<RevokedSessionTable, 'has' | 'revisionOf' | 'timeOf' | 'epoch'>;
+  readonly members: { readonly finalizedMs: number };
 }
 
 export interface SessionsOptions extends Pick<Runtime, 'logger' | 'random'> {
@@ -132,16 +133,19 @@ export class Sessions {
     const { account } = key;
     const record = assumedRecord(tables, account, role);
     if (typeof record === 'string') return undefined;
-    const identity = this.#cached(key, record) ?? this.#deriveRoleKey(key, role, record);
-    if ((identity.keyExpiresMs ?? 0) <= clock.nowMs()) return undefined;
+    const expiresMs = roleKeyExpiryMs(key, record, tables.members.finalizedMs);
+    if (expiresMs <= clock.nowMs()) return undefined;
+    const cached = this.#cached(key, record);
+    const isCurrent = cached !== undefined && (cached.keyExpiresMs ?? Infinity) === expiresMs;
+    const identity = isCurrent ? cached : this.#deriveRoleKey(key, role, record, expiresMs);
     const ofSpinifex = spinifex?.identityOf(account, identity.caller.arns[0]);
     return whenResolved(ofSpinifex, (theirs) => (theirs === undefined ? identity : undefined));
   }
 
-  #deriveRoleKey(key: AccessKeyRecord, role: AssumedRole, record: RoleRecord): Identity {
+  #deriveRoleKey(key: AccessKeyRecord, role: AssumedRole, record: RoleRecord, expiresMs: number): Identity {
     const identity = {
       ...roleIdentity(record, asIssued(role, key.derived?.issuedMs !== undefined), this.#options.logger),
-      keyExpiresMs: roleKeyExpiryMs(key, record),
+      ...(expiresMs < Infinity && { keyExpiresMs: expiresMs }),
       keyIssuedMs: key.derived?.issuedMs ?? Date.parse(key.created),
     };
     this.#derived.set(key, { source: record, identity });

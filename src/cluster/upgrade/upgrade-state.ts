@@ -4,6 +4,7 @@
 
 import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
+import { ROLE_KEY_SECONDS } from '../../contracts/roles.ts';
 import { nodeId, type NodeId } from '../../base/core/ids.ts';
 import { nodeList } from '../health/phrases.ts';
 import { predastoreVersion } from '../../base/platform/version.ts';
@@ -24,6 +25,7 @@ export interface UpgradeState {
 }
 
 const WAY_BACK = 'Until then any node can go back to 4a6b62f.';
+const ROLE_KEYS = `Keys that sessions of roles created with 4a6b62f expire ${ROLE_KEY_SECONDS.default / 86_400} days after you finalize.`;
 
 /** The highest cluster version that a node supports. Earlier releases do not report it. */
 export function supportedVersionOf(status: ReplyOf<'AdminStatus'>): number {
@@ -76,7 +78,7 @@ export function upgradeStateOf(nodes: readonly NodeRelease[]): UpgradeState {
     return { state: 'in-progress', clusterVersion, summary, nextStep: install };
   }
   const summary = `Every node runs ${release}, and the upgrade is not finalized.`;
-  const nextStep = `Run "predastore upgrade finalize" when you want to keep this release. ${WAY_BACK}`;
+  const nextStep = `Run "predastore upgrade finalize" when you want to keep this release. ${WAY_BACK} ${ROLE_KEYS}`;
   return { state: 'ready-to-finalize', clusterVersion, summary, nextStep };
 }
 

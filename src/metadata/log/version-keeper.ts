@@ -12,7 +12,7 @@
 //       stream do, get it again.
 
 import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
-import { CLUSTER_VERSION, requireKnownVersion } from '../../contracts/cluster-version.ts';
+import { CLUSTER_VERSION, requireKnownVersion, type VersionRecord } from '../../contracts/cluster-version.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { Task } from '../../base/platform/task.ts';
@@ -39,15 +39,15 @@ export class VersionKeeper {
   /** Finalizes a new cluster, and refuses one of a later release. The view must have caught up. */
   async open(): Promise<void> {
     const { decoded } = this.#parts.view;
-    requireKnownVersion(decoded.version?.record, 'the metadata');
+    requireKnownVersion(decoded.version?.record.version, 'the metadata');
     if (!decoded.isFinalized && (await this.#isNew())) await this.#store();
     await this.#keepSettings();
   }
 
   /** The caller has checked that every node runs this release. It can be repeated. */
   async finalize(): Promise<void> {
-    const { view, admin } = this.#parts;
-    if (!view.decoded.isFinalized) await this.#store();
+    const { view, admin, clock } = this.#parts;
+    if (!view.decoded.isFinalized) await this.#store({ finalizedMs: Math.round(clock.nowMs()) });
     await admin.recordClusterVersion(METADATA_STREAM, CLUSTER_VERSION);
   }
 
@@ -72,12 +72,12 @@ export class VersionKeeper {
     return true;
   }
 
-  async #store(): Promise<void> {
+  async #store(upgrade: Pick<VersionRecord, 'finalizedMs'> = {}): Promise<void> {
     const { view, catchUp } = this.#parts;
     const stored = view.decoded.version;
     await commitAndAwaitView(this.#parts, {
       subject: VERSION_SUBJECT,
-      record: encodeRecord({ v: 1, version: CLUSTER_VERSION }),
+      record: encodeRecord({ v: 1, version: CLUSTER_VERSION, ...upgrade }),
       expected: stored === undefined ? 'absent' : { revision: stored.revision },
     });
     // After a conflict, another node has stored it.

@@ -285,7 +285,7 @@ export const decodeSuccession = (bytes: Uint8Array) =>
 export const decodeTruncation = (bytes: Uint8Array) =>
   (decode('truncation', fields({ upTo: count }, {}), bytes) as TruncationRecord).upTo;
 export const decodeVersion = (bytes: Uint8Array) =>
-  (decode('cluster version', fields({ version: count }, {}), bytes) as VersionRecord).version;
+  decode('cluster version', fields({ version: count }, { finalizedMs: count }), bytes) as VersionRecord;
 export const decodeFloor = (bytes: Uint8Array) =>
   (decode('floor', fields({ floor: count }, {}), bytes) as FloorRecord).floor;
 

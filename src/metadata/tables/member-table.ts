@@ -81,6 +81,11 @@ export function memberTable(parts: TableParts, disclosures: Pick<Disclosures, 'j
       return view.decoded.isFinalized;
     },
 
+    /** When the upgrade was finalized: Infinity until then, and 0 if the cluster has not stored a time. */
+    get finalizedMs(): number {
+      return view.decoded.isFinalized ? (view.decoded.version?.record.finalizedMs ?? 0) : Infinity;
+    },
+
     /** Which nodes take new shards, as of the local view; undefined until it was ever changed. */
     get ring(): Versioned<RingRecord> | undefined {
       return view.decoded.ring;

@@ -5,7 +5,7 @@
 import { LRUCache } from 'lru-cache';
 import type { TailBatch } from '../../net/bus/jetstream/stream-tail.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
-import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
+import { CLUSTER_VERSION, type VersionRecord } from '../../contracts/cluster-version.ts';
 import type {
   AccessKeyRecord,
   BucketRecord,
@@ -49,7 +49,7 @@ export class DecodedTables {
   readonly #nodes: DecodedRows<NodeRecord>;
   readonly #rings: DecodedRows<RingRecord>;
   readonly #cluster: DecodedRows<ClusterRecord>;
-  readonly #version: DecodedRows<number>;
+  readonly #version: DecodedRows<VersionRecord>;
   readonly #truncation: DecodedRows<number>;
   readonly #kinds = new Map<RecordKind<unknown>, DecodedRows<unknown>>();
   /** The rows of the notes that belong to no kind in use, by subject. */
@@ -113,13 +113,13 @@ export class DecodedTables {
   }
 
   /** The cluster version. Undefined in the cluster of an earlier release until the upgrade is finalized. */
-  get version(): Versioned<number> | undefined {
+  get version(): Versioned<VersionRecord> | undefined {
     return this.#version.get(VERSION_SUBJECT);
   }
 
   /** Whether the formats of this release may be written. */
   get isFinalized(): boolean {
-    return (this.version?.record ?? 0) >= CLUSTER_VERSION;
+    return (this.version?.record.version ?? 0) >= CLUSTER_VERSION;
   }
 
   /** The sequence up to which records may have left the stream. */

@@ -6,6 +6,7 @@ import { jetstreamManager } from '@nats-io/jetstream';
 import { Kvm } from '@nats-io/kv';
 import { withClusterVersion } from '../../../src/net/bus/jetstream/history-limits.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
+import { decodeVersion } from '../../../src/metadata/records/record-codec.ts';
 import { METADATA_STREAM, VERSION_SUBJECT } from '../../../src/metadata/subjects.ts';
 import { downgradeView } from '../../support/legacy-view.ts';
 import { MetadataPlanes, removeClusterVersion } from '../../support/metadata-planes.ts';
@@ -56,6 +57,11 @@ test('a new cluster is finalized when it opens, and its backups hold the version
   expect(record?.payload).toEqual(readFileSync('test/golden/upgrade/version-v1.json'));
 });
 
+test('the version of an upgraded cluster has the time of its finalization', () => {
+  const record = decodeVersion(readFileSync('test/golden/upgrade/version-v1-finalized.json'));
+  expect(record).toEqual({ v: 1, version: 4, finalizedMs: 1_798_588_800_000 });
+});
+
 test('a first start that ended before it stored the version is completed by the next one', async () => {
   const first = await planes.open(nats.urls, 1);
   await removeClusterVersion(first);
@@ -88,12 +94,16 @@ test('a view of an earlier release that has to be rebuilt is not taken for a new
 
 test('finalizing tells the listeners, can be repeated, and survives a restore', async () => {
   const opened = await clusterOfEarlierRelease();
-  const seen: boolean[] = [];
+  const [seen, startMs] = [[] as boolean[], Date.now()];
+  expect(opened.plane.members.finalizedMs).toBe(Infinity);
   opened.plane.members.onChange(() => seen.push(opened.plane.members.isFinalized));
   await Promise.all([opened.plane.version.finalize(), opened.plane.version.finalize()]);
   await opened.plane.version.finalize();
   expect([seen, await isRefusedByEarlierRelease(opened)]).toEqual([[true], true]);
+  const { finalizedMs } = opened.plane.members;
+  expect(Math.abs(finalizedMs - startMs)).toBeLessThan(3_600_000);
   const again = await restored(opened);
+  expect(again.plane.members.finalizedMs).toBe(finalizedMs);
   expect([again.plane.members.isFinalized, await isRefusedByEarlierRelease(again)]).toEqual([true, true]);
   expect(again.plane.history.completeFrom()).toBeDefined();
 });

@@ -116,18 +116,48 @@ describe('a session of a role', () => {
     expect(stored()).toEqual([next]);
   });
 
-  story('has keys of an earlier release, which expire 30 days after their creation', async () => {
-    const key = await create(await person('alice'));
-    const endMs = node.parts.nowMs() + 5_000;
-    await node.metadata.accessKeys.change(key, ({ expires: _expires, ...record }) => ({
-      ...record,
-      created: new Date(endMs - 30 * 86_400_000).toISOString(),
-    }));
-    const { keys } = await node.admin.list({ access_key_id: key });
-    expect([await reads(key), keys[0].expires]).toEqual(['OK', new Date(endMs).toISOString()]);
-    await cluster.time.sleep(5_000);
-    expect(await reads(key)).toBe('AccessDenied');
-  });
+  story(
+    'has keys of an earlier release, which count from their creation if no finalization is dated',
+    async () => {
+      const key = await create(await person('alice'));
+      const endMs = node.parts.nowMs() + 5_000;
+      await node.metadata.accessKeys.change(key, ({ expires: _expires, ...record }) => ({
+        ...record,
+        created: new Date(endMs - 30 * 86_400_000).toISOString(),
+      }));
+      const { keys } = await node.admin.list({ access_key_id: key });
+      expect([await reads(key), keys[0].expires]).toEqual(['OK', new Date(endMs).toISOString()]);
+      await cluster.time.sleep(5_000);
+      expect(await reads(key)).toBe('AccessDenied');
+    },
+  );
+
+  story(
+    'has keys of an earlier release, which last until 30 days after the upgrade is finalized',
+    async () => {
+      const key = await create(await person('alice'));
+      const [nowMs, { members }] = [node.parts.nowMs(), node.metadata];
+      const created = new Date(nowMs - 400 * 86_400_000).toISOString();
+      await node.metadata.accessKeys.change(key, ({ expires: _expires, ...record }) => ({
+        ...record,
+        created,
+      }));
+      const original = Object.getOwnPropertyDescriptor(members, 'finalizedMs');
+      const stateWith = async (value) => {
+        Object.defineProperty(members, 'finalizedMs', { value });
+        return [await reads(key), (await node.admin.list({ access_key_id: key })).keys[0].expires];
+      };
+      try {
+        expect(await stateWith(Infinity)).toEqual(['OK', '']);
+        const { AccessKey } = await ask(await person('alice'), 'CreateAccessKey');
+        expect(Date.parse(AccessKey.Expiration) - Date.parse(AccessKey.CreateDate)).toBe(30 * 86_400_000);
+        expect(await stateWith(nowMs)).toEqual(['OK', new Date(nowMs + 30 * 86_400_000).toISOString()]);
+        expect((await stateWith(nowMs - 30 * 86_400_000))[0]).toBe('AccessDenied');
+      } finally {
+        Object.defineProperty(members, 'finalizedMs', original);
+      }
+    },
+  );
 
   story('gives its issue time to its keys; before finalize they have that of their creation', async () => {
     const unfinalized = await nodeOf(1, { finalized: false });

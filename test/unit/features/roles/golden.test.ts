@@ -14,7 +14,9 @@ const bytesOf = (record) => Buffer.from(JSON.stringify(record));
 test("the key of a role has its session's issue time and the role's limit", () => {
   const key = decodeAccessKey(bytesOf(golden.key));
   expect(key.derived.issuedMs).toBe(golden.claims.issuedMs);
-  expect(roleKeyExpiryMs(key, ROLES.decode(bytesOf(golden.role))) - Date.parse(key.created)).toBe(86_400_000);
+  expect(roleKeyExpiryMs(key, ROLES.decode(bytesOf(golden.role)), 0) - Date.parse(key.created)).toBe(
+    86_400_000,
+  );
 });
 
 test('the records that end with a subject keep their fields', () => {
