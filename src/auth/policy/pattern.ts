@@ -15,6 +15,12 @@ export type RequestValues = (key: string) => RequestValue;
 /** The request has a value, but the store does not know it. Compare by identity; operators find it absent. */
 export const UNKNOWN_VALUE: readonly string[] = [];
 
+/**
+ * If the address is unknown: the addresses of which the request must have come from one. The name has capital
+ * letters, so no policy can refer to it.
+ */
+export const POSSIBLE_ADDRESSES = 'PossibleAddresses';
+
 export interface PatternRules {
   /** `*` and `?` are wildcards. */
   readonly wildcards: boolean;

@@ -5,7 +5,7 @@
 
 import { isChosenKey, isSessionKey } from './condition-keys.ts';
 import type { Condition } from './condition.ts';
-import { UNKNOWN_VALUE, type RequestValues } from './pattern.ts';
+import { POSSIBLE_ADDRESSES, UNKNOWN_VALUE, type RequestValues } from './pattern.ts';
 import { ANONYMOUS, type Caller, type Principals, type Reach } from './principal.ts';
 import { RESOURCE_TAG_PREFIX, resourceTagValue } from './tag-keys.ts';
 
@@ -59,7 +59,7 @@ export function reachOfStatement(statement: Statement, question: PolicyRequest):
   if (reach === 'none') return 'none';
   const speaks =
     includes(statement, 'actions', question) &&
-    appliesWith(withAddress(unknownKeysOf(statement, question), question), statement, question);
+    appliesAtAddress(unknownKeysOf(statement, question), statement, question);
   return speaks ? reach : 'none';
 }
 
@@ -78,10 +78,21 @@ function unknownKeysOf({ principals }: Statement, { caller, values }: PolicyRequ
   return isForEveryone && caller.accountId !== values('aws:resourceaccount') ? isChosenKey : undefined;
 }
 
-/** Adds the key of the caller's address, if the address is unknown. */
-function withAddress(isUnknown: KeyTest | undefined, { values }: PolicyRequest): KeyTest | undefined {
-  if (values('aws:sourceip') !== UNKNOWN_VALUE) return isUnknown;
-  return (key) => key === 'aws:sourceip' || isUnknown?.(key) === true;
+/** If the address is unknown, an Allow on it grants nothing, and a Deny applies if it does at a possible one. */
+function appliesAtAddress(
+  isUnknown: KeyTest | undefined,
+  statement: Statement,
+  question: PolicyRequest,
+): boolean {
+  const { values } = question;
+  if (values('aws:sourceip') !== UNKNOWN_VALUE) return appliesWith(isUnknown, statement, question);
+  const possible = statement.effect === 'Deny' ? [values(POSSIBLE_ADDRESSES) ?? []].flat() : [];
+  if (possible.length === 0)
+    return appliesWith((key) => key === 'aws:sourceip' || isUnknown?.(key) === true, statement, question);
+  return possible.some((address) => {
+    const valuesThere: RequestValues = (key) => (key === 'aws:sourceip' ? address : values(key));
+    return appliesWith(isUnknown, statement, { ...question, values: valuesThere });
+  });
 }
 
 function appliesWith(isUnknown: KeyTest | undefined, statement: Statement, question: PolicyRequest): boolean {

@@ -7,6 +7,7 @@
 //   2. A login that no node has confirmed for UNCONFIRMED_MAX_MS is disconnected.
 //   3. A login is forgotten only when the server no longer lists its connection.
 //   4. A backlog on a route is attributed only to an account whose traffic explains half of its growth.
+//   5. The address of a login is listed from before its admission until CLOSED_ADDRESS_MS after it has closed.
 
 import type { AuthCallout, ConnectionId, ConnectionState } from '../../../net/bus/logins/auth-callout.ts';
 import { SenderTotals, type Flood, type Sender } from '../../../net/bus/logins/floods.ts';
@@ -36,6 +37,8 @@ const UNREAD_BYTES_PER_ACCOUNT_MAX = 256 * 1024 * 1024;
 const FIRST_LOCKOUT_MS = 5_000;
 const LOCKOUT_MAX_MS = 320_000;
 const LOCKOUT_HISTORY_MS = 600_000;
+/** A request can still wait in a node's queue after its connection has closed. */
+const CLOSED_ADDRESS_MS = 60_000;
 
 export interface ConnectedLoginsParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly server: Pick<AuthCallout, 'listConnections' | 'disconnect'> & RoutedServer;
@@ -53,11 +56,17 @@ interface Login extends Sender {
   isDisconnected?: true;
 }
 
+interface ClosedLogin extends Pick<LoginCheck, 'user' | 'address'> {
+  readonly closedMs: number;
+}
+
 type Traffic = Readonly<Record<'sent' | 'received', SenderTotals>>;
 
 export class ConnectedLogins {
   readonly #parts: ConnectedLoginsParts;
   readonly #logins = new Map<string, Login>();
+  /** Oldest first. The limit on the rate of logins bounds their number. */
+  #closed: readonly ClosedLogin[] = [];
   readonly #lockouts: Lockouts;
   readonly #routes: RouteBacklogs;
   /** The periodic checks that are scheduled or running. */
@@ -84,6 +93,18 @@ export class ConnectedLogins {
     this.#repeat('checking the connected NATS logins', CHECK_INTERVAL_MS, (task) => this.#checkAll(task));
     this.#repeat('checking the NATS routes', ROUTE_CHECK_INTERVAL_MS, (task) => this.#checkRoutes(task));
     return undefined;
+  }
+
+  /** The addresses from which requests of the key can have come; undefined if one of them is not known. */
+  addressesOf(user: string): readonly string[] | undefined {
+    const logins = [...[...this.#logins.values()].map(({ check }) => check), ...this.#recentlyClosed()];
+    const addresses = [...new Set(logins.filter((one) => one.user === user).map(({ address }) => address))];
+    return addresses.every((address) => address !== undefined) ? addresses : undefined;
+  }
+
+  #recentlyClosed(): readonly ClosedLogin[] {
+    const oldestMs = this.#parts.clock.monotonicMs() - CLOSED_ADDRESS_MS;
+    return this.#closed.filter(({ closedMs }) => closedMs > oldestMs);
   }
 
   lockOut({ user, account, reason }: Flood): void {
@@ -160,10 +181,17 @@ export class ConnectedLogins {
     const known = [...this.#logins.values()];
     const stateOf = await this.#parts.server.listConnections();
     const [sent, received, unread] = [new SenderTotals(), new SenderTotals(), new SenderTotals()];
+    const closed = [...this.#recentlyClosed()];
+    this.#closed = closed;
     for (const login of known) {
       const state = stateOf(login.connection);
       if (state === undefined) {
         this.#logins.delete(keyOf(login.connection));
+        closed.push({
+          user: login.user,
+          address: login.check.address,
+          closedMs: this.#parts.clock.monotonicMs(),
+        });
         continue;
       }
       sent.add(login, state.sent - (login.state?.sent ?? 0));

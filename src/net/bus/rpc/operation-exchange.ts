@@ -173,6 +173,10 @@ export class OperationExchange {
     if (problem !== undefined) throw new S3Error('ValidationError', problem);
     const body = takesBody && request.parameters !== undefined ? sent : undefined;
     if (body !== undefined) checkLength(parameters['ContentLength'], body.lengthBytes, request.body.kind);
+    if (this.#login !== undefined) {
+      const logins = present(this.#parts.logins, 'the check of logins');
+      this.#context = await logins.withAddresses(this.#login, this.#context, parameters);
+    }
     const signal = (): AbortSignal => this.#signal();
     return {
       operation: name,

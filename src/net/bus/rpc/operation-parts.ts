@@ -81,6 +81,12 @@ export interface UncheckedCall {
 /** Returns the caller of a request on the subjects of a login; throws an S3Error if it is invalid. */
 export interface LoginCallers {
   callerOf(login: string, call: UncheckedCall, address: string | undefined): Promise<CallContext>;
+  /** Adds the addresses that the caller can have, if a policy of this request depends on them. */
+  withAddresses(
+    login: string,
+    caller: CallContext,
+    parameters: Readonly<Record<string, unknown>>,
+  ): Promise<CallContext>;
   /** Until this node has checked the login, the login stands in for its account. */
   senderOf(login: string): Sender;
 }

@@ -29,9 +29,13 @@ export interface CallContext {
   readonly origin?: RequestOrigin;
   /**
    * Set for a NATS client that is not trusted. `address` is the one that its NATS server has verified.
-   * Without it the address is unknown, so a Deny on an address applies.
+   * Without it the address is unknown, so a Deny on an address applies, unless it covers none of the
+   * `possibleAddresses`: those of all connections that can have sent the request.
    */
-  readonly natsClient?: { readonly address?: string | undefined };
+  readonly natsClient?: {
+    readonly address?: string | undefined;
+    readonly possibleAddresses?: readonly string[];
+  };
 }
 
 /** The address of the caller, if it is known. */

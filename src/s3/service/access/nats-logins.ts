@@ -21,11 +21,13 @@ import type { LoginCallers, UncheckedCall } from '../../../net/bus/rpc/operation
 import type { CallContext, OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
+import type { Fields } from '../../../contracts/stored-fields.ts';
 import type { ServiceParts } from '../handler.ts';
 import { identityOf, isAllowedOnKey } from './access.ts';
 import { isRefusal } from './current-view.ts';
 
 const UNKNOWN = 'the access key is unknown, expired or revoked, or its secret is wrong';
+const SOURCE_IP = /aws:sourceip/i;
 const SENDERS_MAX = 16_384;
 const NEVER = new AbortController().signal;
 
@@ -34,6 +36,10 @@ export interface NatsLoginsOptions {
   readonly credentials: CredentialSource;
   /** Every bucket. Afterwards the view has every change that was acknowledged before the call. */
   readonly currentBuckets: () => Promise<readonly { readonly record: BucketRecord }[]>;
+  /** The policy that applies to a bucket or a snapshot, from the local view. */
+  readonly policyOf: (bucketName: string) => string | undefined;
+  /** The addresses from which an access key is logged in; undefined if they are not all known. */
+  readonly addressesOf: (accessKeyId: string) => Promise<readonly string[] | undefined>;
   /** Why the cluster cannot accept logins yet. */
   readonly missingSupport: () => string | undefined;
 }
@@ -88,6 +94,28 @@ export class NatsLogins implements LoginCallers {
       { isVerified: true, natsClient: { address } } as const,
       context,
       callerFieldsOf(credential),
+    );
+  }
+
+  /** Asking the servers takes a round trip. If it is skipped or fails, every Deny on an address applies. */
+  async withAddresses(login: string, caller: CallContext, parameters: Fields): Promise<CallContext> {
+    if (caller.natsClient?.address !== undefined || !(await this.#needsAddress(caller, parameters)))
+      return caller;
+    const possibleAddresses = await this.#options.addressesOf(accessKeyIdOfLogin(login));
+    return possibleAddresses === undefined ? caller : { ...caller, natsClient: { possibleAddresses } };
+  }
+
+  async #needsAddress(caller: CallContext, { Bucket, CopySource }: Fields): Promise<boolean> {
+    const { parts, policyOf } = this.#options;
+    const source =
+      typeof CopySource === 'string' ? CopySource.replace(/^\//, '').split(/\/|%2f/i, 1)[0] : undefined;
+    if ([Bucket, source].some((name) => typeof name === 'string' && SOURCE_IP.test(policyOf(name) ?? '')))
+      return true;
+    const { policies = [] } = (await identityOf(parts, caller)) ?? {};
+    return policies.some(({ statements }) =>
+      statements.some(
+        ({ effect, conditions }) => effect === 'Deny' && conditions.some(({ key }) => SOURCE_IP.test(key)),
+      ),
     );
   }
 

@@ -16,7 +16,12 @@ import {
   SOURCE_IDENTITY_KEY,
   TOKEN_ISSUE_TIME_KEY,
 } from '../../../auth/policy/condition-keys.ts';
-import { UNKNOWN_VALUE, type RequestValue, type RequestValues } from '../../../auth/policy/pattern.ts';
+import {
+  POSSIBLE_ADDRESSES,
+  UNKNOWN_VALUE,
+  type RequestValue,
+  type RequestValues,
+} from '../../../auth/policy/pattern.ts';
 import {
   BUCKET_TAG_PREFIX,
   EXISTING_TAG_PREFIX,
@@ -86,6 +91,7 @@ const CREATIONS: ReadonlyMap<string, boolean> = new Map([
 
 const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['aws:sourceip', sourceIpOf],
+  [POSSIBLE_ADDRESSES, ({ context }) => context.natsClient?.possibleAddresses],
   ['aws:vpcsourceip', ({ context: { origin } }) => origin?.endpoint && origin.sourceIp],
   ['aws:sourcevpce', ({ context }) => context.origin?.endpoint?.id],
   ['aws:sourcevpc', ({ context }) => context.origin?.endpoint?.vpcId],
