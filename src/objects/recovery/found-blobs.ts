@@ -35,8 +35,8 @@ export class FoundBlobs {
   }
 
   /**
-   * Whether every blob is readable from the nodes that the record names, or lacks only shards for which
-   * nobody has looked because their nodes are `unscanned`.
+   * Whether every blob is readable from the nodes that the record names, or lacks only shards that belong
+   * on `unscanned` nodes.
    */
   isInPlace({ blobs }: WithBlobs, unscanned: readonly NodeId[]): boolean {
     return blobs.every((blob) => {
