@@ -4,6 +4,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import { parseIdentityPolicy } from '../../../../src/auth/policy/document.ts';
 import { runCommand } from '../../../../src/tools/cli/run-command.ts';
 import { createBucketStore } from '../../../../src/objects/buckets/stored-buckets.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
@@ -25,6 +26,8 @@ let fixture: BusFixture;
 let folder: string;
 let source: GoLikeStore;
 let store: Store;
+/** The policy statements of the caller. Undefined: it has no policy. */
+let statements: readonly object[] | undefined;
 
 beforeAll(async () => {
   nats = await startNats();
@@ -34,7 +37,13 @@ beforeEach(async () => {
   fixture = new BusFixture(nats.urls);
   const { objects, multipart, metadata } = new ObjectBench();
   const buckets = createBucketStore({ metadata, clock: systemClock, random: systemRandom });
-  const bench = new ServiceBench({ objects, multipart, buckets });
+  statements = undefined;
+  const identityOf = () =>
+    statements && {
+      caller: { accountId: ACCOUNT, arns: [`arn:aws:iam::${ACCOUNT}:user/app`], actsAsAccount: false },
+      policies: [parseIdentityPolicy(JSON.stringify({ Version: '2012-10-17', Statement: statements }))],
+    };
+  const bench = new ServiceBench({ objects, multipart, buckets, identities: { identityOf } });
   await fixture.node(1, { operations: operationNames.map((name) => serve(name, bench.table[name])) });
   folder = await mkdtemp(join(tmpdir(), 'import-'));
   source = await GoLikeStore.start();
@@ -144,6 +153,26 @@ describe('import', () => {
     await run('--bucket', 'films');
     const { LastModified } = await store.headObject({ Bucket: 'films', Key: 'k' });
     expect(LastModified).toBe('2023-11-14T22:13:20.000Z');
+  });
+
+  test.each([
+    ['s3:*', ['s3:*'], '*', false],
+    ['only reads and writes', ['s3:Get*', 's3:PutObject'], '*', false],
+    ['s3:* below a prefix', ['s3:*'], 'a/*', false],
+    ['the right to replicate below a prefix', ['s3:*', 's3:ReplicateObject'], 'a/*', true],
+  ])('copies with a key that has %s, and keeps times only if it may', async (_name, Action, keys, keeps) => {
+    source.isPlain = true;
+    source.put('films', 'a/k', 'v', { modified: 1_600_000_000_000 });
+    statements = [
+      { Effect: 'Allow', Action: 's3:*', Resource: 'arn:aws:s3:::films' },
+      { Effect: 'Allow', Action, Resource: `arn:aws:s3:::films/${keys}` },
+    ];
+    expect(await run('--bucket', 'films')).toMatchObject({ code: 0, Copied: 1 });
+    expect(await run('--bucket', 'films')).toMatchObject({ code: 0, Copied: 0, Unchanged: 1 });
+    const { Contents = [] } = await store.listObjectsV2({ Bucket: 'films' });
+    expect(Contents.map(({ Key, LastModified }) => [Key, LastModified.startsWith('2020')])).toEqual([
+      ['a/k', keeps],
+    ]);
   });
 
   test('does not keep an ETag that looks like an MD5 and is none, because readers would verify it', async () => {

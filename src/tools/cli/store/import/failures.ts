@@ -88,7 +88,7 @@ function adviceForCluster(error: S3Error): Advice | undefined {
     return [EXIT.failed, `this cluster is full (${said}). Add a disk or a node, or delete objects.`];
   if (error.code === 'ServiceUnavailable')
     return [EXIT.unavailable, `this cluster is unavailable (${said}). Check \`predastore status\`.`];
-  if (error.status === 403 && error.message.includes('s3:Replicate'))
+  if (lacksReplicaPermission(error))
     return [
       EXIT.denied,
       `this key may not set the time and ETag of an object. ${said} Do that, ${otherwise}`,
@@ -96,6 +96,10 @@ function adviceForCluster(error: S3Error): Advice | undefined {
   if (error.status === 400 && error.message.includes('ImportedAs'))
     return [EXIT.failed, `a node of this cluster runs an earlier release. Upgrade every node, ${otherwise}`];
   return undefined;
+}
+
+export function lacksReplicaPermission(error: S3Error | undefined): boolean {
+  return error?.status === 403 && error.message.includes('s3:Replicate');
 }
 
 function isFull({ code }: S3Error): boolean {

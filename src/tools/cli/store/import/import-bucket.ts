@@ -22,10 +22,14 @@ import { OBJECT_ACL, ObjectAcls } from './object-acls.ts';
 import { abortUpload } from './send-object.ts';
 import { CHECKSUM } from './source-checksum.ts';
 import { targetOf, type Target } from './target.ts';
+import { maySetTimes } from './time-permission.ts';
 import { updateLock, updateTags } from './update-attributes.ts';
 import { withIds, type SourceVersion } from './version-ids.ts';
 
 const SMALL_BYTES_MAX = 64 * 1024;
+const OBJECTS_ONLY =
+  'old versions, times and settings are NOT copied, as with --objects-only, because this key may not set the ' +
+  'time of an object. To copy them, import into an empty bucket with a key from `predastore key create --replication`.';
 
 export interface ImportParts extends CopierParts, SettingsParts {
   /** How many objects are copied concurrently. At most `min` of them exceed SMALL_BYTES_MAX. */
@@ -44,29 +48,34 @@ interface Pair {
   readonly local: LocalKey;
 }
 
-export async function importBucket(name: string, store: Store, parts: ImportParts): Promise<void> {
-  const settings = parts.objectsOnly ? undefined : new BucketSettings(parts, store, name);
+export async function importBucket(name: string, store: Store, asked: ImportParts): Promise<void> {
   const fail = async (error: unknown): Promise<false> => {
     stopIfFatal(error);
-    await parts.report.fail({ Bucket: name }, error);
+    await asked.report.fail({ Bucket: name }, error);
     return false;
   };
-  const target = await prepare(name, store, parts, settings).catch(fail);
+  const parts = await openBucket(name, store, asked).catch(fail);
+  if (parts === false) return;
+  const settings = parts.objectsOnly ? undefined : new BucketSettings(parts, store, name);
+  const target = await prepare(name, store, settings).catch(fail);
   if (target === false) return;
   const objects = await importObjects(target, parts).catch(fail);
   await settings?.copyAfterObjects(objects === false ? undefined : objects);
 }
 
-async function prepare(
-  name: string,
-  store: Store,
-  { source, report }: ImportParts,
-  settings: BucketSettings | undefined,
-): Promise<Target> {
+/** Creates the bucket if necessary. A caller that may not set times imports as with --objects-only. */
+async function openBucket(name: string, store: Store, parts: ImportParts): Promise<ImportParts> {
+  const { source, report } = parts;
   report.begin(name, 'copying');
   await source.requireBucket(name);
   if ((await store.headBucket({ Bucket: name }).catch(absent)) === undefined)
     await store.createBucket({ Bucket: name }, { idempotencyKey: 'auto' });
+  if (parts.objectsOnly || (await maySetTimes(store, source, name))) return parts;
+  report.note(`${name}: ${OBJECTS_ONLY}`);
+  return { ...parts, objectsOnly: true };
+}
+
+async function prepare(name: string, store: Store, settings: BucketSettings | undefined): Promise<Target> {
   await settings?.copyBeforeObjects();
   return targetOf(store, name, {
     keepsTimes: settings !== undefined,
