@@ -146,6 +146,9 @@ export const replica = {
   ReplicaModified: text(64, 'When that version was made: ISO 8601 with milliseconds.')
     .header('x-predastore-replica-modified')
     .optional(),
+  ReplicaArrived: text(64, 'A later time than ReplicaModified from which lifecycle rules must count.')
+    .header('x-predastore-replica-arrived')
+    .optional(),
   ReplicaSources: text(520, 'Ids of the buckets that the version came through, with commas between them.')
     .header('x-predastore-replica-sources')
     .optional(),

@@ -162,6 +162,11 @@ export interface ObjectRecord extends ObjectProperties {
   readonly nullVersion?: true;
   /** Of a replica: the ids of the buckets that it came through, first its origin. Absent: unknown. */
   readonly sources?: readonly string[];
+  /**
+   * When the version arrived, if its sender chose `modified` without the named right to replicate. Lifecycle
+   * rules count from this time. ISO 8601 with milliseconds.
+   */
+  readonly arrived?: string;
   /** The record is a delete marker and has no data. */
   readonly deleteMarker?: true;
   readonly size: number;

@@ -8,6 +8,7 @@
 // (https://docs.aws.amazon.com/AmazonS3/latest/userguide/intro-lifecycle-rules.html,
 // lifecycle-expire-general-considerations.html).
 
+import type { ObjectRecord } from '../contracts/records.ts';
 import type { LifecycleConditions, LifecycleRule, Tag } from '../contracts/bucket-settings.ts';
 import { DAY_MS } from '../base/platform/clock.ts';
 
@@ -198,4 +199,12 @@ function hasSize(
 ): boolean {
   if (above === undefined && below === undefined) return true;
   return size !== undefined && size > (above ?? -1) && size < (below ?? Infinity);
+}
+
+/** The time from which lifecycle rules count the age of a version, and that of the version it replaced. */
+export function ageStartMs({
+  modified,
+  arrived = modified,
+}: Pick<ObjectRecord, 'modified' | 'arrived'>): number {
+  return Math.max(Date.parse(modified), Date.parse(arrived));
 }

@@ -79,6 +79,8 @@ export interface Replica {
   readonly isImported?: true;
   /** ISO 8601 with milliseconds. */
   readonly modified: string;
+  /** Nobody with the right to replicate chose `modified`, so no period may count from before this. */
+  readonly arrived?: string;
   /** The ETag at the source. It differs from the computed one after encryption, or if the parts differ. */
   readonly etag?: string;
   /** The checksum at the source, if it cannot be computed from the parts that were sent. */

@@ -48,6 +48,7 @@ export function versionHeadersOf(record: IdentifiedVersion, bucket: BucketRecord
   return {
     'x-predastore-replica-version': record.versionId,
     'x-predastore-replica-modified': record.modified,
+    ...(record.arrived !== undefined && { 'x-predastore-replica-arrived': record.arrived }),
     ...(sources && { 'x-predastore-replica-sources': sources.join() }),
   };
 }

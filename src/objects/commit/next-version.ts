@@ -76,10 +76,22 @@ export function replicaOf(
   { bucket, replica }: Write,
 ): (Omit<Replica, 'isImported'> & { readonly replication?: 'REPLICA' }) | undefined {
   if (replica === undefined) return undefined;
-  const { isImported, ...fields } = replica;
+  const { isImported, ...fields } = withStorableArrival(context, bucket, replica);
   if (fields.versionId === undefined) return { ...firstVersion(context, bucket), ...fields };
   if (versioningOf(context, bucket) === undefined) return undefined;
   return isImported === true ? fields : { ...fields, replication: 'REPLICA' };
+}
+
+/**
+ * Until the upgrade is finalized, a node that reads only `modified` may apply the lifecycle rules. In a bucket
+ * with rules, the arrival then replaces that time.
+ */
+function withStorableArrival(context: ObjectContext, bucket: BucketRecord, replica: Replica): Replica {
+  const { arrived, ...fields } = replica;
+  if (arrived === undefined || arrived <= fields.modified) return fields;
+  if (context.metadata.members.isFinalized) return replica;
+  const hasRules = (viewed(context, bucket) ?? bucket).settings?.lifecycle !== undefined;
+  return hasRules ? { ...fields, modified: arrived } : fields;
 }
 
 /** Whether the sender chose the id of the record, and with it the position among the versions. */
@@ -97,19 +109,20 @@ export function replicated(
 }
 
 /**
- * Applies the bucket's default retention to a record that has no retention. For an imported object it counts
- * from now, because the sender chose the date. A version that is imported with its id has only the retention
- * that the request gives.
+ * Applies the bucket's default retention to a record that has no retention. It counts from now for an
+ * imported object, and for a replica with an untrusted time. A version that a trusted caller imports with its
+ * id has only the retention that the request gives.
  */
 export function retained(context: ObjectContext, write: Write, record: ObjectRecord): ObjectRecord {
   const { bucket, replica } = write;
   const isImported = replica?.isImported === true;
-  if (record.retention !== undefined || !isLive(record) || (isImported && hasGivenId(write, record)))
-    return record;
+  const isUntrusted = replica?.arrived !== undefined;
+  const isExempt = isImported && !isUntrusted && hasGivenId(write, record);
+  if (record.retention !== undefined || !isLive(record) || isExempt) return record;
   const settings = viewed(context, bucket)?.settings?.objectLock ?? bucket.settings?.objectLock;
   const retention = defaultRetention(
     settings,
-    isImported ? context.clock.nowMs() : Date.parse(record.modified),
+    isImported || isUntrusted ? context.clock.nowMs() : Date.parse(record.modified),
   );
   return retention === undefined ? record : { ...record, retention };
 }

@@ -9,12 +9,14 @@
 //   2. A current delete marker is removed only after all older versions of its key.
 //   3. Memory use is one page, regardless of how many versions a key has.
 //   4. A version that expires gets no transition, unless a lock prevents its deletion.
+//   5. No age counts from a time that a caller without the right to replicate chose (`ageStartMs`).
 
 import type { LifecycleRule } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord, LifecyclePosition } from '../../contracts/records.ts';
 import { serviceCaller } from '../../contracts/event-caller.ts';
 import type { Versioned } from '../../metadata/log/commits.ts';
 import {
+  ageStartMs,
   coveredPrefixes,
   currentExpiry,
   expiresUploads,
@@ -179,7 +181,7 @@ export class BucketWalk {
     const { key, record, revision } = current;
     const isMarker = record.deleteMarker === true;
     const marker = isMarker ? current : undefined;
-    const successorMs = Date.parse(record.modified);
+    const successorMs = ageStartMs(record);
     this.#keyState = { key, marker, older: 0, successorMs, removals: [], isBare: true };
     if (isMarker) return;
     const aged = { ...record, key, modifiedMs: successorMs };
@@ -199,10 +201,12 @@ export class BucketWalk {
     const { key, record, revision } = version;
     const candidate =
       record.deleteMarker === true ? { key } : { key, size: record.size, tags: record.tags ?? {} };
-    const aged = { ...candidate, sinceMs: keyState.successorMs, newer: keyState.older };
+    // A sender that chooses the id can place a new version below an old one.
+    const sinceMs = Math.max(keyState.successorMs, ageStartMs(record));
+    const aged = { ...candidate, sinceMs, newer: keyState.older };
     const due = noncurrentExpiry(this.#rules, aged, this.#parts.calendar);
     keyState.older += 1;
-    keyState.successorMs = Date.parse(record.modified);
+    keyState.successorMs = ageStartMs(record);
     if (!this.#isDue(due)) {
       keyState.isBare = false;
       this.#judgeTransition(version, aged);
@@ -239,7 +243,7 @@ export class BucketWalk {
     this.#keyState = undefined;
     if (keyState?.marker === undefined || !keyState.isBare) return;
     const { key, record, revision } = keyState.marker;
-    const marker = { key, modifiedMs: Date.parse(record.modified) };
+    const marker = { key, modifiedMs: ageStartMs(record) };
     const due = loneMarkerExpiry(this.#rules, marker, this.#parts.calendar);
     if (!this.#isDue(due)) return;
     this.#work.push(

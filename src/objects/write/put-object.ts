@@ -18,7 +18,7 @@ import {
 } from '../commit/commit-object.ts';
 import { unconditional } from '../conditions.ts';
 import { isKeyRefusal, newKeyRecord, unlock } from '../customer-key.ts';
-import { firstVersion, replicaOf, retained, versioningOf } from '../commit/next-version.ts';
+import { firstVersion, hasGivenId, replicaOf, retained, versioningOf } from '../commit/next-version.ts';
 import { addressOf } from '../read/find-record.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import { isQuotaRefusal, withRoomForObject } from '../commit/within-quota.ts';
@@ -110,13 +110,14 @@ function store(
 }
 
 /**
- * The default may have changed while the body was stored. The commit applies the one that is in force then.
+ * The default may have changed while the body was stored. The commit applies the one that is in force then,
+ * except to a version whose id the sender chose.
  */
-function withoutDefaultRetention({ properties }: PutRequest, record: ObjectRecord): ObjectRecord {
+function withoutDefaultRetention(request: PutRequest, record: ObjectRecord): ObjectRecord {
   if (
     record.retention === undefined ||
-    properties?.retention !== undefined ||
-    record.replication === 'REPLICA'
+    request.properties?.retention !== undefined ||
+    hasGivenId(request, record)
   )
     return record;
   const { retention: _default, ...rest } = record;

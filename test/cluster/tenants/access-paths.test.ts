@@ -1,11 +1,12 @@
 // Over random policies and histories: what the direct path refuses to a caller, no indirect path reveals to it,
-// and no deletion turns a refusal into a grant.
+// and no deletion turns a refusal into a grant. test/property/destroying.test.ts does the same for deleting.
 //
 // ACCESS_HISTORIES sets the number of histories, and ACCESS_SEED the seed of the first. A failing history is
 // shortened for up to ACCESS_SHORTENING_MS.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { operations } from '../../../src/contracts/operations.ts';
+import { composeVersionId } from '../../../src/base/core/ids.ts';
 import { AccessBench } from '../../support/access-paths/bench.ts';
 import { historyOf, shortened } from '../../support/access-paths/histories.ts';
 import { DECLARED_READS, NOT_PATHS, PATHS } from '../../support/access-paths/paths.ts';
@@ -86,6 +87,32 @@ test.each([undefined, 'tagged secret'])(
   },
   120_000,
 );
+
+test('a key with s3:* keeps the id and time of a replica, but shortens no period, over HTTP and NATS', async () => {
+  const Bucket = bench.newName('backdated');
+  const DefaultRetention = { Mode: 'GOVERNANCE', Days: 30 };
+  const ObjectLockConfiguration = { ObjectLockEnabled: 'Enabled', Rule: { DefaultRetention } };
+  const Rules = [{ Status: 'Enabled', Filter: {}, Expiration: { Days: 30 } }];
+  await bench.owner('CreateBucket', { Bucket, ObjectLockEnabledForBucket: true });
+  await bench.owner('PutObjectLockConfiguration', { Bucket, ObjectLockConfiguration });
+  await bench.owner('PutBucketLifecycleConfiguration', { Bucket, LifecycleConfiguration: { Rules } });
+  const keys = await bench.keyWith([{ Effect: 'Allow', Action: 's3:*', Resource: '*' }]);
+  const login = await bench.login(keys);
+  const ReplicaModified = '2001-01-01T00:00:00.000Z';
+  const ReplicaVersionId = composeVersionId(Date.parse(ReplicaModified), Buffer.alloc(16), undefined);
+  const earliestMs = Date.now() + 29 * 86_400_000;
+  try {
+    for (const [Key, call] of Object.entries({ http: bench.http(keys), nats: login.call })) {
+      await call('PutObject', { Bucket, Key, Body: Buffer.from('x'), ReplicaVersionId, ReplicaModified });
+      const head = await bench.owner('HeadObject', { Bucket, Key });
+      expect(head).toMatchObject({ VersionId: ReplicaVersionId, LastModified: ReplicaModified });
+      expect(Date.parse(head.ObjectLockRetainUntilDate)).toBeGreaterThan(earliestMs);
+      expect(Date.parse(head.Expiration.split('"')[1])).toBeGreaterThan(earliestMs);
+    }
+  } finally {
+    await login.connection.close();
+  }
+}, 60_000);
 
 /** What no history has exercised yet. */
 function gaps() {

@@ -30,6 +30,7 @@ export const MEMBERS_WITHOUT_ROW = {
   OpenIDConnectProviderArn: 'tested with the IAM operations (iam.test.ts)',
   OwnerAccountId: 'tested with ListBuckets',
   QueueArn: 'tested with notification targets',
+  ReplicaArrived: 'tested with replica headers',
   ReplicaChecksum: 'tested with replica headers',
   ReplicaETag: 'tested with replica headers',
   ReplicaKmsKeyID: 'the other site receives it as SSEKMSKeyId',

@@ -114,6 +114,7 @@ function markerAfter(
     size: 0,
     etag: '',
     modified: lost.modified,
+    ...(lost.arrived !== undefined && { arrived: lost.arrived }),
     headers: {},
     meta: {},
     blobs: [],

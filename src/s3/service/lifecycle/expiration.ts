@@ -4,17 +4,17 @@
 // therefore sees the date that the rule specifies.
 
 import type { BucketRecord, ObjectRecord, UploadRecord } from '../../../contracts/records.ts';
-import { AWS_CALENDAR, currentExpiry, uploadExpiry } from '../../../objects/expiry.ts';
+import { ageStartMs, AWS_CALENDAR, currentExpiry, uploadExpiry } from '../../../objects/expiry.ts';
 
 /** Of the current version of a key. */
 export function expirationFieldOf(
   bucket: BucketRecord,
   key: string,
-  record: Pick<ObjectRecord, 'size' | 'tags' | 'modified' | 'deleteMarker'>,
+  record: Pick<ObjectRecord, 'size' | 'tags' | 'modified' | 'arrived' | 'deleteMarker'>,
 ): { readonly Expiration?: string } {
   const rules = bucket.settings?.lifecycle?.Rules;
   if (rules === undefined) return {};
-  const object = { key, size: record.size, tags: record.tags ?? {}, modifiedMs: Date.parse(record.modified) };
+  const object = { key, size: record.size, tags: record.tags ?? {}, modifiedMs: ageStartMs(record) };
   const due = currentExpiry(rules, object, AWS_CALENDAR);
   if (due === undefined) return {};
   const date = new Date(due.atMs).toUTCString();

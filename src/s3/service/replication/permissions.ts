@@ -28,7 +28,12 @@ import {
 import { requireListing } from '../access/sent-keys.ts';
 import type { ServiceParts } from '../handler.ts';
 import { requestValuesOf } from '../access/request-values.ts';
-import { namesAction } from '../../../auth/policy/statement.ts';
+import {
+  namesAction,
+  reachOfStatement,
+  type PolicyRequest,
+  type Statement,
+} from '../../../auth/policy/statement.ts';
 
 const READ_ACTIONS = [
   's3:GetObject',
@@ -37,6 +42,9 @@ const READ_ACTIONS = [
   's3:GetObjectVersionTagging',
 ];
 const WRITE_ACTIONS = ['s3:putobject', 's3:deleteobject'];
+/** A caller with all of these gains nothing from a backdated version. */
+const SHORTENING_ACTIONS = ['s3:deleteobject', 's3:deleteobjectversion', 's3:putobjectretention'];
+const CALLER_KEY = /^aws:(principal|user|source|securetransport)/;
 /** Whether the value of a condition key depends on the object or on its KMS key. */
 const isVarying = (key: string): boolean =>
   needsStoredObject(key) || /^(s3:versionid$|kms:encryptioncontext|kms:resourcealiases$)/.test(key);
@@ -175,20 +183,27 @@ async function callerIn(
 //     either policy. A session policy does not count, because its holder writes it.
 //   - An imported version looks like an original and escapes the default retention. A caller that has
 //     policies therefore always needs such a statement for it.
+//
+// Without such a statement the caller's time is untrusted: the version keeps it, but lifecycle rules and the
+// default retention count from the arrival. The exception is an import by a caller that no policy restricts,
+// because that caller can delete the versions and choose their retention anyway.
 
 export type ReplicaAction = 's3:ReplicateObject' | 's3:ReplicateDelete';
+
+interface ReplicaPermission {
+  readonly bucket: BucketRecord;
+  readonly isTimeTrusted: boolean;
+}
 
 export async function requireReplicaPermission(
   parts: ServiceParts,
   call: OperationCall,
   request: BucketRequest & KeyRequest & { readonly ImportedAs?: string },
   action: ReplicaAction,
-): Promise<BucketRecord> {
+): Promise<ReplicaPermission> {
   const bucket = await authorizeBucket(parts, call, request, action);
   const { identity, account, values } = await callerIn(parts, call, bucket, 'write replicas');
   const isOwn = account === bucket.account;
-  const isRestrictedImport = request.ImportedAs !== undefined && identity.policies !== undefined;
-  if (isOwn && !parts.explicitReplicaPermission && !isRestrictedImport) return bucket;
   const { policy } = accessOf(parts, bucket);
   const policies = [
     ...(typeof policy === 'object' ? [policy] : []),
@@ -196,12 +211,31 @@ export async function requireReplicaPermission(
   ];
   const resource = `arn:aws:s3:::${bucket.name}/${request.Key ?? ''}`;
   const question = { action: action.toLowerCase(), resource, caller: identity.caller, values };
-  if (policies.some((one) => namesAction(one.statements, question, WRITE_ACTIONS))) return bucket;
+  if (policies.some((one) => namesAction(one.statements, question, WRITE_ACTIONS)))
+    return { bucket, isTimeTrusted: true };
+  if (isOwn && !parts.explicitReplicaPermission) {
+    if (request.ImportedAs === undefined) return { bucket, isTimeTrusted: false };
+    if (identity.policies === undefined) {
+      const isRestricted =
+        call.context.origin?.endpoint?.policy !== undefined ||
+        policies.some(({ statements }) => statements.some((one) => mayDenyShortening(one, question)));
+      return { bucket, isTimeTrusted: !isRestricted };
+    }
+  }
   const remedy = isOwn
     ? 'Use a key from `predastore key create --replication`'
     : 'Name it in the bucket policy';
   throw new S3Error(
     'AccessDenied',
     `Writing a replica needs ${action}, which s3:* does not include. ${remedy}.`,
+  );
+}
+
+/** A condition that is not about the caller or its connection counts as met: another request may meet it. */
+function mayDenyShortening(statement: Statement, question: PolicyRequest): boolean {
+  if (statement.effect !== 'Deny') return false;
+  const conditions = statement.conditions.filter(({ key }) => CALLER_KEY.test(key));
+  return SHORTENING_ACTIONS.some(
+    (action) => reachOfStatement({ ...statement, conditions }, { ...question, action }) !== 'none',
   );
 }

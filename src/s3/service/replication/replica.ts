@@ -14,7 +14,10 @@ import type { RequestOf } from '../../../contracts/operations.ts';
 import { requireReplicaPermission, type ReplicaAction } from './permissions.ts';
 
 type ReplicaFields = BucketRequest &
-  Pick<RequestOf<'PutObject'>, `Replica${'VersionId' | 'Modified' | 'ETag' | 'Sources'}` | 'ImportedAs'> &
+  Pick<
+    RequestOf<'PutObject'>,
+    `Replica${'VersionId' | 'Modified' | 'Arrived' | 'ETag' | 'Sources'}` | 'ImportedAs'
+  > &
   Pick<RequestOf<'CompleteMultipartUpload'>, 'ReplicaChecksum'>;
 
 /** The clock skew that signatures allow. A version dated later would hide subsequent writes. */
@@ -22,6 +25,7 @@ const AHEAD_MS_MAX = 15 * 60_000;
 const HEADER = 'x-predastore-replica-version';
 const BUCKET_ID = /^[\w-]{1,64}$/;
 const MODIFIED_HEADER = 'x-predastore-replica-modified';
+const ARRIVED_HEADER = 'x-predastore-replica-arrived';
 const ENTITY_TAG = /^[0-9a-f]{32}(-\d{1,5})?$/;
 
 /** Nothing for a client's own request. */
@@ -33,12 +37,23 @@ export async function replicaIn(
 ): Promise<{ replica?: Replica }> {
   const { ReplicaVersionId: versionId, ReplicaModified: modified = '', ReplicaETag: etag } = request;
   if (versionId === undefined && request.ImportedAs === undefined) return {};
-  const bucket = await requireReplicaPermission(parts, call, request, action);
+  const { bucket, isTimeTrusted } = await requireReplicaPermission(parts, call, request, action);
   const position = await positionIn(parts, bucket, request);
   if (etag !== undefined && !ENTITY_TAG.test(etag))
     throw invalidArgument('an entity tag has 32 hex digits', 'x-predastore-replica-etag', etag);
   const described = { ...(etag && { etag }), ...sourcesIn(request), ...checksumIn(request) };
-  return { replica: { ...position, modified: timeIn(parts, modified), ...described } };
+  const times = { modified: timeIn(parts, modified), ...arrivalIn(parts, request, isTimeTrusted) };
+  return { replica: { ...position, ...times, ...described } };
+}
+
+/** A trusted caller passes on the arrival of a version that an untrusted one sent to another site. */
+function arrivalIn(
+  parts: ServiceParts,
+  { ReplicaArrived: text }: ReplicaFields,
+  isTimeTrusted: boolean,
+): Pick<Replica, 'arrived'> {
+  const forwarded = text === undefined ? {} : { arrived: timeIn(parts, text, ARRIVED_HEADER) };
+  return isTimeTrusted ? forwarded : { arrived: new Date(parts.nowMs()).toISOString() };
 }
 
 async function positionIn(
@@ -105,11 +120,11 @@ export async function changeOfReplica(
   return timeIn(parts, modified);
 }
 
-function timeIn(parts: ServiceParts, text: string): string {
+function timeIn(parts: ServiceParts, text: string, header = MODIFIED_HEADER): string {
   const timeMs = Date.parse(text);
   if (Number.isNaN(timeMs) || timeMs < 0)
-    throw invalidArgument('The replica time is not valid.', MODIFIED_HEADER, text);
-  requireNotAhead(parts, timeMs, MODIFIED_HEADER, text);
+    throw invalidArgument('The replica time is not valid.', header, text);
+  requireNotAhead(parts, timeMs, header, text);
   return new Date(timeMs).toISOString();
 }
 
