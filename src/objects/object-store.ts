@@ -101,6 +101,8 @@ export interface PutRequest extends ObjectLocator, Requested {
   readonly customerKey?: CustomerKey;
   /** The body is that of these blobs, which the write releases. It fails rather than protect it less. */
   readonly rewrites?: ObjectRecord['blobs'];
+  /** Changes the record before its commit. The record in the shards keeps the digests of their bytes. */
+  readonly amend?: (record: ObjectRecord) => ObjectRecord;
   /** A version from another store, which keeps its version id and time. */
   readonly replica?: Replica;
   /** A checksum to compute and keep even when the sender does not announce it. */

@@ -46,7 +46,8 @@ export async function copyObject(
     if ('kind' in source) return source;
     // A copy by reference would keep the KMS key of the source.
     if (source.record.kms !== undefined) return copyThrough(context, request, signal);
-    if (needsMoreParity(context, request, source.record)) return copyThrough(context, request, signal);
+    if (needsMoreParity(context, request, source.record))
+      return copyThrough(context, request, signal, { keepsEtag: true });
     const { checksum } = request;
     if (lacks(source.record, checksum) && !belongsTo(computed, source.record)) {
       const result = await computeChecksum(context, request.source, checksum, signal);
@@ -197,6 +198,7 @@ export async function copyThrough(
   context: ObjectContext,
   request: CopyRequest,
   signal: AbortSignal,
+  { keepsEtag = false } = {},
 ): Promise<CopyOutcome> {
   const opened = await openSource<never>(context, request.source, () => undefined);
   if (opened.kind !== 'open') return opened;
@@ -204,11 +206,19 @@ export async function copyThrough(
   // Only with versioning enabled does the source remain, as a noncurrent version.
   const isRewrite = isOntoItself(request) && versioningOf(context, request.bucket) !== 'Enabled';
   const rewrite = isRewrite && { rewrites: opened.record.blobs };
-  const put = putObject(context, { ...putOf(request, opened.record), ...rewrite }, body, signal);
+  const like = keepsEtag && { amend: (record: ObjectRecord) => likeSource(request, opened.record, record) };
+  const put = putObject(context, { ...putOf(request, opened.record), ...rewrite, ...like }, body, signal);
   const outcome = await put.finally(() => letGo(opened));
   if (outcome.kind !== 'stored') return outcome;
   const { record, missingShards } = outcome;
   return { kind: 'copied', record, source: opened.record, missingShards };
+}
+
+/** Gives a copy that has its own bytes the ETag, checksums and parts that a copy by reference has. */
+function likeSource(request: CopyRequest, source: ObjectRecord, stored: ObjectRecord): ObjectRecord {
+  const checksums = lacks(source, request.checksum) ? stored.checksums : inheritedChecksums(source);
+  const parts = partsOfCopy(source, checksums);
+  return { ...stored, etag: source.etag, ...(checksums && { checksums }), ...(parts && { parts }) };
 }
 
 function putOf(request: CopyRequest, source: ObjectRecord): PutRequest {

@@ -55,7 +55,7 @@ export async function putObject(
       const outcome = await commit(
         context,
         request,
-        { record: withoutDefaultRetention(request, record), pending, reservation },
+        { record: withoutDefaultRetention(request, request.amend?.(record) ?? record), pending, reservation },
         before,
       );
       if (outcome.kind !== 'committed') return outcome;

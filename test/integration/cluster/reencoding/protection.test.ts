@@ -115,6 +115,19 @@ test('a copy in a stronger class has its parity when it is acknowledged', async 
   expect(await stored()).toEqual(['REDUCED_REDUNDANCY 1+0 ssd', 'STANDARD_IA 2+1 hdd']);
 });
 
+test('a copy in a stronger class keeps the ETag and the parts of its source', async () => {
+  const upload = await bench.upload('scratch', [verifiableBytes(5 * 1024 * 1024), body], inClass(SCRATCH));
+  await bench.multipart.complete(bench.request('scratch', upload));
+  await bench.copy('scratch', 'backup', inClass(WARM));
+  const { etag, parts } = await bench.record('scratch');
+  expect(etag).toMatch(/-2$/);
+  expect(await bench.record('backup')).toMatchObject({ etag, parts, blobs: [{ m: 1 }] });
+  // The re-encoder compares the bytes with the ETag in their shards.
+  await transition('backup', SINGLE);
+  await settle();
+  expect((await bench.read('backup')).equals(await bench.read('scratch'))).toBe(true);
+});
+
 test('a transition to a weaker class lowers the protection of no copy and of no snapshot', async () => {
   await bench.put('key', body);
   await snapshot(bench.plain);
