@@ -1,0 +1,30 @@
+// The removal of a user also ends the keys that its sessions created through the admin API.
+
+import { expect, test } from '@jest/globals';
+import { userHolder } from '../../../../src/auth/sessions/holders.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { Revocations } from '../../../../src/features/roles/revocations.ts';
+
+test('the keys of its sessions end, then the sessions of those keys and their keys', async () => {
+  const heldBy = (holder, id) => [id, { id, account: '000000000000', holder: userHolder(holder) }];
+  const keys = new Map([heldBy('first', 'second'), heldBy('user', 'first'), heldBy('other', 'kept')]);
+  const ended = [];
+  const accessKeys = {
+    catchUp: async () => undefined,
+    list: () => [...keys.values()],
+    get: (id) => keys.get(id),
+    change: async (id) => {
+      ended.push(id);
+      keys.delete(id);
+    },
+  };
+  const revokedSessions = { addHolder: async (holder) => ended.push(holder) };
+  const tables = {
+    accessKeys,
+    revokedSessions,
+    roles: { list: () => [{}] },
+    schedules: { viewedAll: () => [] },
+  };
+  await new Revocations(tables, silentLogger).endUser({ id: 'user' });
+  expect(ended).toEqual([userHolder('user'), 'first', userHolder('first'), 'second', userHolder('second')]);
+});
