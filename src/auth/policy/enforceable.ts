@@ -1,5 +1,5 @@
-// Checks that the policy of a user, role or session can be enforced as it is written. Otherwise an Allow would
-// be ignored, and a Deny would apply to more than it names.
+// Checks that the policy of a user, role or session can be enforced as it is written. Otherwise an Allow
+// would be ignored, and a Deny would apply to more than it names.
 //
 // A statement may have unsupported parts that can never match a request to this store. Those are removed from
 // the form that nodes evaluate, so that nodes of earlier releases come to the same decisions.
@@ -48,14 +48,23 @@ export function openEnforceable(text: string, scope: PolicyScope = {}): Enforcea
   if (isNestedTooDeeply(text)) throw new PolicyProblem('The policy is nested too deeply.');
   const { version, statements: written } = openDocument(text);
   const statements = written.map((statement, index) => {
-    checkGrammar(statement, index);
-    const reduced = evaluatedForm(statement, version, scope);
-    if (isSupported(reduced, version)) return reduced;
-    throw new PolicyProblem(
-      `Statement ${index + 1} can apply to requests to this store, but ${unsupportedPart(reduced, version)}. Remove that part, or limit the statement to the actions of other services.`,
-    );
+    try {
+      return enforceableForm(statement, version, scope);
+    } catch (error) {
+      if (!(error instanceof PolicyProblem)) throw error;
+      throw new PolicyProblem(`Statement ${index + 1}: ${error.message}`, { cause: error });
+    }
   });
   return { version, statements, isReduced: statements.some((one, index) => one !== written[index]) };
+}
+
+function enforceableForm(statement: Json, version: string, scope: PolicyScope): Json {
+  checkGrammar(statement);
+  const reduced = evaluatedForm(statement, version, scope);
+  if (isSupported(reduced, version)) return reduced;
+  throw new PolicyProblem(
+    `It can apply to requests to this store, but ${unsupportedPart(reduced, version)}. Remove that part, or limit the statement to the actions of other services.`,
+  );
 }
 
 /** Removes from an unsupported statement all that can never match. Returns any other statement unchanged. */
@@ -109,21 +118,19 @@ function constantOf(text: ConditionText): boolean | undefined {
   return condition.unsupported ? undefined : condition.holds(() => undefined);
 }
 
-function checkGrammar(statement: Json, index: number): void {
-  const problem = (text: string): PolicyProblem => new PolicyProblem(`Statement ${index + 1} ${text}.`);
+function checkGrammar(statement: Json): void {
   strictEffect(statement);
   checkFields(statement);
   if ('Principal' in statement || 'NotPrincipal' in statement)
-    throw problem('has a Principal, which belongs only in bucket policies and trust policies. Remove it');
+    throw new PolicyProblem('A Principal belongs only in bucket policies and trust policies. Remove it.');
   for (const name of ['Action', 'Resource']) {
     if (textsOf(oneOf(statement, name, `Not${name}`).value) === undefined)
-      throw problem(`needs a string or a list of strings as its ${name}`);
+      throw new PolicyProblem(`${name} must be a string or a list of strings.`);
   }
-  const unknown = conditionTexts(statement['Condition']).find(
-    (one) => parseOperator(one.operator) === undefined,
-  );
-  if (unknown !== undefined)
-    throw problem(`has the unknown condition operator ${unknown.operator.slice(0, 100)}`);
+  for (const { operator } of conditionTexts(statement['Condition'])) {
+    if (parseOperator(operator) === undefined)
+      throw new PolicyProblem(`Unknown condition operator ${operator.slice(0, 100)}`);
+  }
 }
 
 function unsupportedPart(statement: Json, version: string): string {

@@ -1,5 +1,5 @@
-// Decides whether a part of an identity's policy can match any request to this store. Policies that are written
-// for AWS also name other services, and actions that the store does not have.
+// Decides whether a part of an identity's policy can match any request to this store. Policies that are
+// written for AWS also name other services, and actions that the store does not have.
 //
 // Invariant: in doubt, a part can match.
 

@@ -70,7 +70,7 @@ test.each([
   deny('*', '*', { ArnLike: { 'ec2:SourceInstanceARN': '*' } }),
   allow('*', '*', { StringEqualsIfExists: { 'ec2:Region': 'a' }, ...NO_MFA }),
 ])('an unsupported part that could match is refused: %j', (other) => {
-  expect(() => verdictOf(READ, other)).toThrow(/^Statement 2 can apply to requests to this store/);
+  expect(() => verdictOf(READ, other)).toThrow(/^Statement 2: It can apply to requests to this store/);
 });
 
 test('a Deny on every action that an operation of S3 declares is known to match', () => {
@@ -80,10 +80,10 @@ test('a Deny on every action that an operation of S3 declares is known to match'
 
 test.each([
   [allow('ec2:*'), 'Missing required field Resource'],
-  [allow('ec2:*', []), 'as its Resource'],
-  [{ ...allow('ec2:*', '*'), Principal: '*' }, 'has a Principal'],
+  [allow('ec2:*', []), 'Resource must be a string'],
+  [{ ...allow('ec2:*', '*'), Principal: '*' }, 'Statement 1: A Principal'],
   [{ ...allow('ec2:*', '*'), Conditions: {} }, 'Unknown field Conditions'],
-  [allow('ec2:*', '*', { Equal: { 'ec2:Vpc': 'a' } }), 'unknown condition operator Equal'],
+  [allow('ec2:*', '*', { Equal: { 'ec2:Vpc': 'a' } }), 'Unknown condition operator Equal'],
   [{ ...allow('s3:*', '*'), NotResource: PHOTOS }, 'both Resource and NotResource'],
 ])('a statement that AWS refuses is refused: %j', (invalid, message) => {
   expect(() => verdictOf(invalid)).toThrow(message);
