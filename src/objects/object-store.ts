@@ -79,7 +79,7 @@ export interface Replica {
   readonly isImported?: true;
   /** ISO 8601 with milliseconds. */
   readonly modified: string;
-  /** Nobody with the right to replicate chose `modified`, so no period may count from before this. */
+  /** Set if the sender chose `modified` without the right to replicate. No period starts before it. */
   readonly arrived?: string;
   /** The ETag at the source. It differs from the computed one after encryption, or if the parts differ. */
   readonly etag?: string;

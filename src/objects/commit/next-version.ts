@@ -83,8 +83,8 @@ export function replicaOf(
 }
 
 /**
- * Until the upgrade is finalized, a node that reads only `modified` may apply the lifecycle rules. In a bucket
- * with rules, the arrival then replaces that time.
+ * Until the upgrade is finalized, a node that reads only `modified` may apply the lifecycle rules. In a
+ * bucket with rules, the arrival then replaces that time.
  */
 function withStorableArrival(context: ObjectContext, bucket: BucketRecord, replica: Replica): Replica {
   const { arrived, ...fields } = replica;
