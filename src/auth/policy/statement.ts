@@ -78,7 +78,7 @@ function unknownKeysOf({ principals }: Statement, { caller, values }: PolicyRequ
   return isForEveryone && caller.accountId !== values('aws:resourceaccount') ? isChosenKey : undefined;
 }
 
-/** If the address is unknown, an Allow on it grants nothing, and a Deny applies if it does at a possible one. */
+/** An Allow on an unknown address grants nothing. A Deny applies if it covers one of the possible ones. */
 function appliesAtAddress(
   isUnknown: KeyTest | undefined,
   statement: Statement,

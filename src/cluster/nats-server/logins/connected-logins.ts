@@ -7,7 +7,7 @@
 //   2. A login that no node has confirmed for UNCONFIRMED_MAX_MS is disconnected.
 //   3. A login is forgotten only when the server no longer lists its connection.
 //   4. A backlog on a route is attributed only to an account whose traffic explains half of its growth.
-//   5. The address of a login is listed from before its admission until CLOSED_ADDRESS_MS after it has closed.
+//   5. A login's address is listed from before its admission until CLOSED_ADDRESS_MS after it has closed.
 
 import type { AuthCallout, ConnectionId, ConnectionState } from '../../../net/bus/logins/auth-callout.ts';
 import { SenderTotals, type Flood, type Sender } from '../../../net/bus/logins/floods.ts';

@@ -43,6 +43,18 @@ test('an account has at most 512 connections, and closed ones make room', async 
   expect(add(602)).toBeUndefined();
 });
 
+test('the address of a key is listed for a minute after its connection has closed', async () => {
+  const { clock, add, logins } = setUp();
+  logins.add({ server: 'N', cid: 1 }, 'a', { ...CHECK, address: '192.0.2.1' });
+  await clock.advance(2_000);
+  await clock.advance(58_000);
+  expect([logins.addressesOf('key'), logins.addressesOf('other')]).toEqual([['192.0.2.1'], []]);
+  await clock.advance(2_000);
+  expect(logins.addressesOf('key')).toEqual([]);
+  add(2);
+  expect(logins.addressesOf('key')).toBeUndefined();
+});
+
 test('a connection logs in once', () => {
   const { add } = setUp();
   expect([add(1), add(1)]).toEqual([undefined, 'the connection has logged in already']);
