@@ -12,6 +12,7 @@ import { connectBus, type Bus, type BusOptions } from '../../../net/bus/connecti
 import { AuthCallout, type LoginAttempt } from '../../../net/bus/logins/auth-callout.ts';
 import { deriveCalloutKeys, type CalloutKeys } from '../../../net/bus/logins/callout-keys.ts';
 import { onFloodReport, reportFlood } from '../../../net/bus/logins/flood-reports.ts';
+import { serveLoginAddresses } from '../../../net/bus/logins/login-addresses.ts';
 import { askNodes, type LoginCheck, type LoginVerdict } from '../../../net/bus/logins/login-checks.ts';
 import { LOGIN_ID, loginOf, permissionsOf } from '../../../net/bus/logins/login-subjects.ts';
 import { isLoopback } from '../../../contracts/config/address.ts';
@@ -68,7 +69,6 @@ export class LoginResponder {
   readonly #stopping = new AbortController();
   readonly #pace = new Limiter(1, ATTEMPTS_WAITING_MAX);
   readonly #system: Promise<Bus | undefined>;
-  /** Opened by the first login. */
   #nodeBus: Promise<Bus | undefined> | undefined;
   #logins: ConnectedLogins | undefined;
 
@@ -115,6 +115,10 @@ export class LoginResponder {
       logger,
     });
     this.#logins = logins;
+    const serving = this.#openNodeBus().then(
+      (bus) => bus && serveLoginAddresses(bus.control, server, logins),
+    );
+    supervise(serving, logger, 'listing the addresses of NATS logins');
     await server.listen((open) => {
       this.#answer(open, logins).catch((error: unknown) => {
         logger.debug('a NATS login got no answer', { reason: messageOf(error) });
