@@ -47,6 +47,7 @@ function add(input: Input<'user'>, named: Filter & { readonly name: string }): P
   return withCalls(input, async (calls, access) => {
     const request = { ...named, buckets, read_only: readOnly, update, new_key: newKey };
     const added = await calls.askAny('AdminAddUser', request);
+    warnOfGrants(added, 'this user also has that access, even if it was meant for an earlier one');
     const { secret_access_key: secret } = added;
     if (secret === undefined) return reportWithoutSecret(flags, added);
     const settings = clientSettingsOf(access, { ...added, secret_access_key: secret });
@@ -79,6 +80,13 @@ function reportWithoutSecret(flags: Flags, added: ReplyOf<'AdminAddUser'>): numb
   if (flags.json === true) report(flags, added, []);
   else printMessage(`The ${state}. ${hidden}`);
   return EXIT.ok;
+}
+
+function warnOfGrants({ granting_buckets: buckets }: Pick<User, 'granting_buckets'>, effect: string): void {
+  if (buckets === undefined) return;
+  printMessage(
+    `Warning: the bucket policy of ${buckets.join(', ')} grants access to the user's name, so ${effect}. If that is not wanted, remove the statement with aws s3api put-bucket-policy.`,
+  );
 }
 
 function additionNotes(added: ReplyOf<'AdminAddUser'>, label: AccountLabel): readonly string[] {
@@ -128,6 +136,7 @@ async function remove(
   report(flags, removed, [
     `Removed the user ${removed.name} of account ${label(removed.account)} and revoked ${counted(removed.access_key_ids.length, 'key')}. Its buckets and objects stay.`,
   ]);
+  warnOfGrants(removed, 'a later user of this name gets that access');
   return EXIT.ok;
 }
 
