@@ -6,13 +6,13 @@
 //      stored. So neither a revocation nor a limit loses a race.
 //   3. The key of a role expires: after the role's limit, and no later than a key that assumed the role.
 
-import { hash } from 'node:crypto';
 import { keyIdOfArn } from '../auth/access-keys.ts';
 import { encryptUserSecret, hasConfiguredUser } from '../auth/configured-user.ts';
 import { principalArnOf, type ConfiguredCredentials } from '../auth/credentials.ts';
 import { mayBeOperatorKey } from '../auth/operator-keys.ts';
 import { PolicyProblem } from '../auth/policy/document.ts';
 import type { SecretCipher } from '../auth/secret-cipher.ts';
+import { personIn } from '../auth/sessions/holders.ts';
 import { assumedRecord, roleKeyExpiryMs, type RoleTables } from '../auth/sessions/role-identity.ts';
 import { SECRET_REPEAT_MINUTES } from '../contracts/accounts.ts';
 import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts';
@@ -340,10 +340,6 @@ export class UserKeys implements UserKeyStore {
 
 function isOwnedBy(account: string | undefined, owner: string | undefined): boolean {
   return account === undefined || account === owner;
-}
-
-function personIn({ id, generation }: AssumedRole, person: readonly string[]): string {
-  return hash('sha256', JSON.stringify([id, generation, ...person]), 'base64url');
 }
 
 /** A user from CreateUser. Its keys descend from their creator, so `key revoke` of that key ends them. */

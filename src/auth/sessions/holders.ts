@@ -31,7 +31,7 @@ export function holderOfCaller({ session, assumedRole, userRecordId, userId = ''
 }
 
 /** The `user` of the keys that a person creates in a role. */
-function personIn({ id, generation }: AssumedRole, person: readonly string[]): string {
+export function personIn({ id, generation }: AssumedRole, person: readonly string[]): string {
   return hash('sha256', JSON.stringify([id, generation, ...person]), 'base64url');
 }
 
