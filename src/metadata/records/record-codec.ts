@@ -141,6 +141,7 @@ const summary = fields(
     versionId: is(isVersionId),
     nullVersion: yes,
     sources: list(text),
+    arrived: time,
     deleteMarker: yes,
     appended: fields({ id: text, from: count, parts: count }, { after: is(isWriteId) }),
     loweredTo: text,
