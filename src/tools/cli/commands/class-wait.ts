@@ -63,7 +63,7 @@ export async function untilMoved(calls: NodeCalls, name: string): Promise<Reply>
   const stall = new Stall();
   // Only the node that moves an object knows that it fails, and any node may answer.
   const failures = new Map<number, string>();
-  const look = async (): Promise<string | undefined> => {
+  const look = async (): Promise<string | readonly string[] | undefined> => {
     reply = await calls.askAny('AdminStorageClasses', {});
     const { remaining_objects: counted, classes = [], problem } = reply.reencoding ?? {};
     const target = reply.classes.some((one) => one.name === name) ? name : 'STANDARD';
@@ -76,7 +76,7 @@ export async function untilMoved(calls: NodeCalls, name: string): Promise<Reply>
       stall.check(state, 0, 'Moves are paused. Continue them with predastore rs resume.');
     else if (state === 'waiting') stall.check(state, BLOCKED_MAX_MS, own.problem);
     else stall.check(left, STALLED_MAX_MS, failures.get(left));
-    return progressLines(reply).join('\n');
+    return progressLines(reply);
   };
   await waitUntil(look, { isCostly: true });
   return reply;

@@ -13,6 +13,9 @@ const COSTLY_PAUSE_FACTOR = 3;
 /** A line in which only numbers have changed is printed this often at most, because a wait may take hours. */
 const COUNT_INTERVAL_MS = 5_000;
 
+/** One line or several. */
+type Missing = string | readonly string[];
+
 interface WaitOptions {
   /** Without it, the wait ends only if no node answers for two minutes. */
   readonly limit?: { readonly timeoutMs: number; readonly remedy: string };
@@ -31,15 +34,15 @@ export function showProgress(line: string): void {
   printMessage(line);
 }
 
-/** `look` resolves with a line that says what is missing (it may be empty), or finally with undefined. */
+/** `look` resolves with the lines that say what is missing (may be empty), or finally with undefined. */
 export async function waitUntil(
-  look: () => Promise<string | undefined>,
+  look: () => Promise<Missing | undefined>,
   { limit, isCostly = false }: WaitOptions = {},
 ): Promise<void> {
   const sinceMs = systemClock.monotonicMs();
   let answeredMs = sinceMs;
   const showChange = changePrinter();
-  const lookOnce = async (): Promise<string | undefined> => {
+  const lookOnce = async (): Promise<Missing | undefined> => {
     try {
       const missing = await look();
       answeredMs = systemClock.monotonicMs();
@@ -54,21 +57,23 @@ export async function waitUntil(
     const begunMs = systemClock.monotonicMs();
     const missing = await lookOnce();
     if (missing === undefined) return;
+    const lines = [missing].flat();
     const nowMs = systemClock.monotonicMs();
     if (limit !== undefined && nowMs - sinceMs > limit.timeoutMs)
-      throw new CommandError(EXIT.failed, `timed out. ${missing} ${limit.remedy}`);
-    showChange(missing, nowMs);
+      throw new CommandError(EXIT.failed, `timed out. ${lines.join(' ')} ${limit.remedy}`);
+    showChange(lines, nowMs);
     await systemClock.sleep(Math.max(POLL_MS, isCostly ? COSTLY_PAUSE_FACTOR * (nowMs - begunMs) : 0));
   }
 }
 
-function changePrinter(): (line: string, nowMs: number) => void {
+function changePrinter(): (lines: readonly string[], nowMs: number) => void {
   const wordsOf = (line: string): string => line.replace(/\d+/g, '');
   let last = { line: '', atMs: -Infinity };
-  return (line, nowMs) => {
+  return (lines, nowMs) => {
+    const line = lines.join(' ');
     if (line === last.line) return;
     if (wordsOf(line) === wordsOf(last.line) && nowMs - last.atMs < COUNT_INTERVAL_MS) return;
-    if (line !== '') printMessage(...line.split('\n'));
+    if (line !== '') printMessage(...lines);
     last = { line, atMs: nowMs };
   };
 }
