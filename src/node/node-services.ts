@@ -258,7 +258,7 @@ export class NodeServices {
     { enrollment, identities }: Authorities,
     data: { readonly objects: Stores['objectContext']; readonly stores: Stores; readonly ring: ClusterRing },
   ): Promise<Administration> {
-    const { config, node } = this.#settings;
+    const { config, node, firstCode } = this.#settings;
     const { layout, certificate, statusPort } = this.#resources;
     const { clock } = this.#runtime;
     const { ring } = data;
@@ -272,12 +272,7 @@ export class NodeServices {
       ({ count }) => Promise.resolve().then(() => count.stop()),
     );
     const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
-    const reencoding = await this.#startReencoding({
-      bus,
-      maintenance,
-      firstCode: this.#settings.firstCode,
-      ...stored,
-    });
+    const reencoding = await this.#startReencoding({ bus, maintenance, firstCode, ...stored });
     const { mayHaveBlobsOn } = reencoding;
     disks.connect({ config, self, metadata, ring, maintenance, coverage: sweeps.coverage, mayHaveBlobsOn });
     const layoutLag = (position: ViewPosition) => layoutLagOf(position, { metadata, disks, clock });

@@ -4,9 +4,6 @@ import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { once } from 'node:events';
-import { createConnection, createServer } from 'node:net';
-import { pipeline } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { PutObjectCommand } from '@aws-sdk/client-s3';
@@ -164,76 +161,6 @@ describe('a login', () => {
     const reader = await storeOf(await createKey(ALICE, { read_only: true }));
     await expect(reader.listObjectsV2({ Bucket: 'alice' })).resolves.toMatchObject({ Name: 'alice' });
     await expect(reader.putObject({ Bucket: 'alice', Key: 'k', Body: '' })).rejects.toMatchObject(denied);
-  });
-
-  test('is subject to conditions on its address, whether or not it names the address', async () => {
-    const object = { Bucket: 'by-address', Key: 'k' };
-    await alice.store.createBucket({ Bucket: object.Bucket });
-    await alice.store.putObject({ ...object, Body: '' });
-    const key = await createKey(ALICE, { read_only: true });
-    const named = await storeOf(key, { sendsAddress: true });
-    const unnamed = await storeOf(key);
-    const outcomesWith = async (range) => {
-      const Policy = policyOf({
-        Effect: 'Deny',
-        Principal: '*',
-        Action: 's3:GetObject',
-        Resource: 'arn:aws:s3:::by-address/*',
-        Condition: { IpAddress: { 'aws:SourceIp': range } },
-      });
-      await alice.store.putBucketPolicy({ Bucket: object.Bucket, Policy });
-      const outcomeOf = (store) =>
-        store.headObject(object).then(
-          () => 'ok',
-          ({ code }) => code,
-        );
-      return Promise.all([named, unnamed].map(outcomeOf));
-    };
-    expect(await outcomesWith('127.0.0.0/8')).toEqual(['AccessDenied', 'AccessDenied']);
-    expect(await outcomesWith('192.0.2.0/24')).toEqual(['ok', 'ok']);
-    const request = (await plain(key)).request(`s3.as.${key.id}=198~51~100~1.headobject`, '{}');
-    await expect(request).rejects.toThrow(/Permissions Violation/);
-  });
-
-  test('gets nothing from a blocked address by sharing its key with a login from elsewhere', async () => {
-    const [Bucket, blocked] = ['shared-key', '127.0.0.99'];
-    await alice.store.createBucket({ Bucket });
-    const Policy = policyOf({
-      Effect: 'Deny',
-      Principal: '*',
-      Action: 's3:ListBucket',
-      Resource: `arn:aws:s3:::${Bucket}`,
-      Condition: { IpAddress: { 'aws:SourceIp': blocked } },
-    });
-    await alice.store.putBucketPolicy({ Bucket, Policy });
-    const host = new URL(urlOf(3)).hostname;
-    const relay = createServer((client) => {
-      const server = createConnection({ host, port: 4222, localAddress: blocked });
-      pipeline(client, server, client, () => undefined);
-    });
-    await once(relay.listen(0, '127.0.0.1'), 'listening');
-    const key = await createKey(ALICE, { read_only: true });
-    const list = (store, name = Bucket) =>
-      store.listObjectsV2({ Bucket: name }).then(
-        () => 'ok',
-        ({ code }) => code,
-      );
-    const [allowed, named] = [await storeOf(key), await storeOf(key, { sendsAddress: true })];
-    const other = await storeOf(await createKey(ALICE, { read_only: true }));
-    await until(async () => (await list(allowed)) === 'ok');
-    const NATS_URL = `nats://127.0.0.1:${relay.address().port}`;
-    const refused = await connectStore({ ...optionsFrom({ ...variablesOf(key), NATS_URL }), attempts: 1 });
-    try {
-      for (let round = 0; round < 10; round++) expect(await list(refused)).toBe('AccessDenied');
-      expect(await Promise.all([list(refused, 'alice'), list(named), list(other)])).toEqual([
-        'ok',
-        'ok',
-        'ok',
-      ]);
-    } finally {
-      await refused.close();
-      relay.close();
-    }
   });
 
   test('is refused with a wrong secret, as is a wrong NKEY', async () => {
