@@ -119,7 +119,7 @@ export class AccessKeyChanges implements AdminKeys {
   readonly revoke = async (request: RequestOf<'AdminRevokeKey'>): Promise<ReplyOf<'AdminRevokeKey'>> => {
     const { keys, isConfigured, logger } = this.#parts;
     const { access_key_id: id, keep_created: keepsCreated = false } = request;
-    const ofUser = keepsCreated ? [] : await this.#endIfUser(id);
+    const ofUser = await this.#endIfUser(request);
     const removed = await (keepsCreated ? deleteKey(keys, id) : keys.change(id, () => undefined));
     if (removed !== undefined) logger.warn('an access key was revoked', { id, account: removed.account });
     // A thief may have deleted the key after creating others with it.
@@ -140,8 +140,10 @@ export class AccessKeyChanges implements AdminKeys {
     return { access_key_id: id, account, ...unknown, status: 'deleted', also_revoked };
   };
 
-  async #endIfUser(id: string): Promise<readonly AccessKeyRecord[]> {
+  async #endIfUser(request: RequestOf<'AdminRevokeKey'>): Promise<readonly AccessKeyRecord[]> {
     const { keys, endUser } = this.#parts;
+    const { access_key_id: id, keep_created: keepsCreated } = request;
+    if (keepsCreated === true) return [];
     const record = keys.get(id) ?? (await keys.current(id));
     return record?.iam === undefined ? [] : endUser(record);
   }

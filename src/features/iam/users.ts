@@ -112,7 +112,7 @@ export async function createUser(
   return describedWithTags(user);
 }
 
-async function deleteUser(caller: Administrator, name: string): Promise<Result<'DeleteUser'>> {
+async function deleteUser(caller: Administrator, name: string): Promise<Record<string, never>> {
   const { parts, iam } = caller;
   const slot = userSlot(caller, name);
   const requireUnused = (user: AccessKeyRecord): void => {
