@@ -4,17 +4,16 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { userRecordId } from '../../../src/contracts/iam.ts';
 import { operations } from '../../../src/contracts/operations.ts';
 import { TEST_CREDENTIALS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
 import { TestOidcProvider } from '../../support/oidc-provider.ts';
-import { awsClientsOf } from '../../support/tenants/aws-sdk-clients.ts';
+import { allow, iamCallers, outcome, policyOf, trusting } from '../../support/tenants/iam-callers.ts';
 
 jest.setTimeout(120_000);
 const [listed, unlisted] = [new TestOidcProvider(), new TestOidcProvider()];
 let cluster;
 let directory;
-let accounts = 0;
+const { assume, clientsOf, holderOf, operatorsKey, userWithKey } = iamCallers(() => cluster);
 
 beforeAll(async () => {
   await Promise.all([listed.start(), unlisted.start()]);
@@ -28,9 +27,6 @@ afterAll(() =>
   Promise.all([cluster.close(), listed.stop(), unlisted.stop(), rm(directory, { recursive: true })]),
 );
 
-const policyOf = (...Statement) => JSON.stringify({ Version: '2012-10-17', Statement });
-const allow = (Action, Resource = '*') => ({ Effect: 'Allow', Action, Resource });
-const trusting = (AWS) => policyOf({ Effect: 'Allow', Action: 'sts:AssumeRole', Principal: { AWS } });
 const trustingAlice = (Federated) =>
   policyOf({
     Effect: 'Allow',
@@ -38,37 +34,6 @@ const trustingAlice = (Federated) =>
     Principal: { Federated },
     Condition: { StringEquals: { [`${Federated.replace(/.*?\//, '')}:sub`]: 'alice' } },
   });
-const outcome = (answer) =>
-  answer.then(
-    () => 'OK',
-    (error) => error.Code ?? error.Error?.Code ?? error.name,
-  );
-
-const clientsOf = (credentials) => awsClientsOf(cluster, credentials);
-const holderOf = (key) =>
-  clientsOf({
-    accessKeyId: key.AccessKeyId,
-    secretAccessKey: key.SecretAccessKey,
-    sessionToken: key.SessionToken,
-  });
-
-/** A key from an operator, by default the first of a new account. */
-async function operatorsKey(account = String(500_000_000_000 + (accounts += 1)), limits = {}) {
-  const key = await cluster.ask(1, 'AdminCreateKey', { account, ...limits });
-  return {
-    account,
-    ...clientsOf({ accessKeyId: key.access_key_id, secretAccessKey: key.secret_access_key }),
-  };
-}
-
-async function userWithKey({ iam }, UserName) {
-  const { User } = await iam.createUser({ UserName });
-  return { User, ...holderOf((await iam.createAccessKey({ UserName })).AccessKey) };
-}
-
-const assume = async ({ sts }, RoleArn) =>
-  holderOf((await sts.assumeRole({ RoleArn, RoleSessionName: 'test' })).Credentials);
-
 test("the calls of Terraform's apply, plan and destroy", async () => {
   const owner = await operatorsKey();
   const { iam, s3, account } = owner;
@@ -474,79 +439,6 @@ test('GetUser and GetAccessKeyLastUsed serve a key rotation', async () => {
     `arn:aws:iam::${accountId}:user/${accessKeyId}`,
   );
   expect((await lastUse(configured, accessKeyId)).ServiceName).toBe('iam');
-});
-
-describe('removing a user', () => {
-  const removals = {
-    DeleteUser: ({ iam }, UserName) => iam.deleteUser({ UserName }),
-    'user remove': ({ account }, name) => cluster.ask(1, 'AdminRemoveUser', { account, name }),
-    'key revoke': ({ account }, name) =>
-      cluster.ask(1, 'AdminRevokeKey', { access_key_id: userRecordId(account, name) }),
-  };
-  const lists = ({ s3 }) => outcome(s3.listBuckets({}));
-
-  /** A role of another account, whose sessions create keys and assume it again. */
-  async function roleFor({ account }) {
-    const { iam, account: own } = await operatorsKey();
-    const [RoleName, PolicyDocument] = ['staff', policyOf(allow(['s3:*', 'iam:*', 'sts:*']))];
-    const { Role } = await iam.createRole({ RoleName, AssumeRolePolicyDocument: trusting([account, own]) });
-    await iam.putRolePolicy({ RoleName, PolicyName: 'p', PolicyDocument });
-    return Role.Arn;
-  }
-
-  /** Returns what the user has obtained. Its own key and policy are deleted afterwards. */
-  async function obtainedBy(owner, UserName, role) {
-    const { iam } = owner;
-    const user = await userWithKey(owner, UserName);
-    await iam.putUserPolicy({ UserName, PolicyName: 'p', PolicyDocument: policyOf(allow('sts:*')) });
-    const session = await assume(user, role);
-    const key = holderOf((await session.iam.createAccessKey({})).AccessKey);
-    const obtained = [session, key, await assume(session, role), await assume(key, role)];
-    await iam.deleteAccessKey({ UserName, AccessKeyId: user.id });
-    expect(await outcome(iam.deleteUser({ UserName }))).toBe('DeleteConflict');
-    await iam.deleteUserPolicy({ UserName, PolicyName: 'p' });
-    expect(await Promise.all(obtained.map(lists))).toEqual(['OK', 'OK', 'OK', 'OK']);
-    return obtained;
-  }
-
-  test.each(Object.keys(removals))('%s ends its role sessions and their keys', async (route) => {
-    const owner = await operatorsKey();
-    const role = await roleFor(owner);
-    const [leaver, other] = [await obtainedBy(owner, 'leaver', role), await obtainedBy(owner, 'other', role)];
-    await removals[route](owner, 'leaver');
-    const ended = ['AccessDenied', 'InvalidAccessKeyId', 'AccessDenied', 'AccessDenied'];
-    expect(await Promise.all(leaver.map(lists))).toEqual(ended);
-    expect(await Promise.all(other.map(lists))).toEqual(['OK', 'OK', 'OK', 'OK']);
-    await obtainedBy(owner, 'leaver', role);
-    expect(await Promise.all(leaver.map(lists))).toEqual(ended);
-  });
-
-  test('a later user gets no grant after DeleteUser, and operators are told of those that stay', async () => {
-    const owner = await operatorsKey();
-    const [{ iam, s3, account }, UserName, Bucket] = [owner, 'carol', 'granted'];
-    const first = await userWithKey(owner, UserName);
-    const common = { Principal: { AWS: [first.User.Arn] }, Resource: `arn:aws:s3:::${Bucket}` };
-    const denial = { ...common, Effect: 'Deny', Action: 's3:DeleteBucket' };
-    const Policy = policyOf({ ...common, Effect: 'Allow', Action: 's3:ListBucket' }, denial);
-    await s3.createBucket({ Bucket });
-    await s3.putBucketPolicy({ Bucket, Policy: Policy.replaceAll('/', '\\/') });
-    await first.s3.listObjectsV2({ Bucket });
-    await iam.deleteAccessKey({ UserName, AccessKeyId: first.id });
-    await iam.deleteUser({ UserName });
-    const second = await userWithKey(owner, UserName);
-    expect(await outcome(second.s3.listObjectsV2({ Bucket }))).toBe('AccessDenied');
-    expect(JSON.parse((await s3.getBucketPolicy({ Bucket })).Policy).Statement).toMatchObject([
-      { Principal: { AWS: [`arn:aws:iam::${account}:user/${first.User.UserId}`] } },
-      denial,
-    ]);
-
-    await s3.putBucketPolicy({ Bucket, Policy });
-    await second.s3.listObjectsV2({ Bucket });
-    const named = { account, name: UserName };
-    expect((await cluster.ask(1, 'AdminRemoveUser', named)).granting_buckets).toEqual([Bucket]);
-    const added = await cluster.ask(1, 'AdminAddUser', { ...named, buckets: ['carols'] });
-    expect(added.granting_buckets).toEqual([Bucket]);
-  });
 });
 
 test('policies for other services too are accepted for users, roles and sessions', async () => {
