@@ -31,8 +31,7 @@ class Observer {
     const isEarly = (sinceMs, days) => !(nowMs >= sinceMs + days * DAY_MS);
     const versions = (await bench.versions()).filter(({ record }) => record.deleteMarker !== true);
     const present = new Set(versions.map(({ record }) => record.versionId));
-    for (const [id, { replacedMs }] of this.#seen) {
-      if (present.has(id)) continue;
+    for (const [id, { replacedMs }] of [...this.#seen].filter(([known]) => !present.has(known))) {
       if (isEarly(replacedMs, PERIOD_DAYS.noncurrent)) this.violations.push(`${step} deleted ${id} early`);
       this.expired += Number(this.#seen.delete(id));
     }

@@ -114,17 +114,20 @@ export function replicated(
  * id has only the retention that the request gives.
  */
 export function retained(context: ObjectContext, write: Write, record: ObjectRecord): ObjectRecord {
-  const { bucket, replica } = write;
-  const isImported = replica?.isImported === true;
-  const isUntrusted = replica?.arrived !== undefined;
-  const isExempt = isImported && !isUntrusted && hasGivenId(write, record);
-  if (record.retention !== undefined || !isLive(record) || isExempt) return record;
+  if (record.retention !== undefined || !isLive(record)) return record;
+  const startMs = retentionStartMs(context, write, record);
+  if (startMs === undefined) return record;
+  const { bucket } = write;
   const settings = viewed(context, bucket)?.settings?.objectLock ?? bucket.settings?.objectLock;
-  const retention = defaultRetention(
-    settings,
-    isImported || isUntrusted ? context.clock.nowMs() : Date.parse(record.modified),
-  );
+  const retention = defaultRetention(settings, startMs);
   return retention === undefined ? record : { ...record, retention };
+}
+
+/** Undefined if the default retention does not apply. */
+function retentionStartMs({ clock }: ObjectContext, write: Write, record: ObjectRecord): number | undefined {
+  if (write.replica?.arrived !== undefined) return clock.nowMs();
+  if (write.replica?.isImported !== true) return Date.parse(record.modified);
+  return hasGivenId(write, record) ? undefined : clock.nowMs();
 }
 
 /**

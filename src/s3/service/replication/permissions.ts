@@ -215,12 +215,8 @@ export async function requireReplicaPermission(
     return { bucket, isTimeTrusted: true };
   if (isOwn && !parts.explicitReplicaPermission) {
     if (request.ImportedAs === undefined) return { bucket, isTimeTrusted: false };
-    if (identity.policies === undefined) {
-      const isRestricted =
-        call.context.origin?.endpoint?.policy !== undefined ||
-        policies.some(({ statements }) => statements.some((one) => mayDenyShortening(one, question)));
-      return { bucket, isTimeTrusted: !isRestricted };
-    }
+    if (identity.policies === undefined)
+      return { bucket, isTimeTrusted: isUnrestricted(call, policies, question) };
   }
   const remedy = isOwn
     ? 'Use a key from `predastore key create --replication`'
@@ -229,6 +225,15 @@ export async function requireReplicaPermission(
     'AccessDenied',
     `Writing a replica needs ${action}, which s3:* does not include. ${remedy}.`,
   );
+}
+
+function isUnrestricted(
+  { context }: OperationCall,
+  policies: readonly { readonly statements: readonly Statement[] }[],
+  question: PolicyRequest,
+): boolean {
+  if (context.origin?.endpoint?.policy !== undefined) return false;
+  return !policies.some(({ statements }) => statements.some((one) => mayDenyShortening(one, question)));
 }
 
 /** A condition that is not about the caller or its connection counts as met: another request may meet it. */
