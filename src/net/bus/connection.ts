@@ -77,8 +77,8 @@ export interface BusOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'>
   readonly servers: readonly string[];
   /** Tries the servers in the given order instead of at random. */
   readonly inOrder?: boolean;
-  /** Like `inOrder`, but only for the first connection. */
-  readonly keepsOrder?: boolean;
+  /** `host:port` of the server that the first attempt goes to, if it is among `servers`. */
+  readonly firstServer?: string;
   /** Shown by `nats server report connections`. */
   readonly name: string;
   readonly auth?: BusAuth;
@@ -380,14 +380,9 @@ export class Bus {
 
   /** Opens a connection for body streams, whose chunks use `wire`. It is closed together with the bus. */
   async openBulk(wire: ChunkWire): Promise<BusConnection> {
-    const { name, servers, inOrder } = this.#options;
     // The server of the control connection is known to work.
-    const rank = (url: string): number => Number(!url.endsWith(this.control.nats.getServer()));
-    const order = inOrder !== true && {
-      servers: servers.toSorted((a, b) => rank(a) - rank(b)),
-      keepsOrder: true,
-    };
-    const connection = await openConnection({ ...this.#options, ...order, name: `${name} bulk` }, wire);
+    const own = { name: `${this.#options.name} bulk`, firstServer: this.control.nats.getServer() };
+    const connection = await openConnection({ ...this.#options, ...own }, wire);
     if (this.#closed) {
       await connection.close();
       throw new PredastoreError('store-closed', 'the bus is closed');
@@ -531,10 +526,12 @@ function isTlsUrl(url: string): boolean {
 function connectionOptions(options: BusOptions): WiredOptions {
   // The library ignores the scheme, and insists on TLS only if it has TLS options.
   const { auth, inboxPrefix, tls = options.servers.some(isTlsUrl) ? {} : undefined } = options;
+  const { firstServer } = options;
   const login = accessKeyOf(options);
+  const rank = (url: string): number => Number(firstServer === undefined || !url.endsWith(firstServer));
   return {
-    servers: [...options.servers],
-    noRandomize: options.inOrder === true || options.keepsOrder === true,
+    servers: options.servers.toSorted((a, b) => rank(a) - rank(b)),
+    noRandomize: options.inOrder === true || firstServer !== undefined,
     name: options.name,
     timeout: DIAL_TIMEOUT_MS,
     maxReconnectAttempts: -1,
