@@ -47,7 +47,7 @@ test.each(['operator', 'https', 'nats'])('%s creates, compares, locks and delete
   expect(created).toEqual({ code: 0, text: expect.stringMatching(`s3://${Bucket}-snap-\\d+-s3alias`) });
   await s3('DeleteObject', { Bucket, Key: 'gone' });
   await s3('PutObject', { Bucket, Key: 'new 100%+\u0001', Body: 'x' });
-  expect(await snapshot('diff', Bucket, Bucket)).toEqual({ code: 0, text: '- gone\n+ new 100%+\u0001\n' });
+  expect(await snapshot('diff', Bucket, Bucket)).toEqual({ code: 0, text: '- gone\n+ "new 100%+\\u0001"\n' });
   const [, alias] = /s3:\/\/(\S+)/.exec(created.text);
   expect(String((await s3('GetObject', { Bucket: alias, Key: 'gone' })).Body)).toBe('x');
   expect((await snapshot('lock', Bucket, '1h')).code).toBe(0);
@@ -93,7 +93,7 @@ test.each(['https', 'nats'])('%s restores a prefix and forks', async (transport)
   await s3('DeleteObject', { Bucket, Key: 'a/old' });
   for (const Key of ['a/new 100%+\u0001', 'b']) await s3('PutObject', { Bucket, Key, Body: 'x' });
   const preview = await snapshot('restore', Bucket, `${Bucket}/a/`, '--dry-run');
-  expect(preview.text).toContain('restore a/old\nremove a/new 100%+\u0001\n');
+  expect(preview.text).toMatch(/^restore a\/old\nremove "a\/new 100%\+\\u0001"\n/);
   const text = expect.stringMatching(/1 object restored, 1 removed, 0 failed\nIt equals .*To undo/s);
   expect(await snapshot('restore', Bucket, `${Bucket}/a/`, '--yes')).toEqual({ code: 0, text });
   const keysOf = async (Bucket) => (await s3('ListObjectsV2', { Bucket })).Contents.map(({ Key }) => Key);

@@ -12,7 +12,7 @@ import { counted } from '../../../cluster/health/phrases.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, report, reportEvent } from '../command.ts';
-import { parseLocation, show } from '../store/location.ts';
+import { onOneLine, parseLocation, show } from '../store/location.ts';
 import type { Output } from '../store/output.ts';
 import { confirm } from './confirm.ts';
 import { withSnapshotCalls } from './snapshot-calls.ts';
@@ -55,8 +55,10 @@ export function restore(input: Input<'snapshot'>): Promise<number> {
 async function dryRun(session: Session, request: Request): Promise<number> {
   const { flags, output, target } = session;
   const totals = await run(session, { ...request, DryRun: true }, (page) => {
-    for (const { Key } of page.Restored) reportEvent(flags, { Key, Action: 'restore' }, [`restore ${Key}`]);
-    for (const { Key } of page.Removed) reportEvent(flags, { Key, Action: 'remove' }, [`remove ${Key}`]);
+    for (const { Key } of page.Restored)
+      reportEvent(flags, { Key, Action: 'restore' }, [`restore ${onOneLine(Key)}`]);
+    for (const { Key } of page.Removed)
+      reportEvent(flags, { Key, Action: 'remove' }, [`remove ${onOneLine(Key)}`]);
     logErrors(output, page);
   });
   output.log(`${target}: a restore would ${planOf(totals)}. Nothing was changed.`);
@@ -150,7 +152,9 @@ async function takeUndoSnapshot({ ask, output, target }: Session, bucket: string
 
 function logErrors(output: Output, { Errors }: Page): void {
   for (const error of Errors)
-    output.log(output.json ? JSON.stringify(error) : `${error.Key}: ${error.Message} (${error.Code})`);
+    output.log(
+      output.json ? JSON.stringify(error) : `${onOneLine(error.Key)}: ${error.Message} (${error.Code})`,
+    );
 }
 
 function countOf({ Restored, Removed, Failed }: Totals): number {

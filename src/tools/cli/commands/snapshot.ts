@@ -5,7 +5,7 @@ import type { ReplyOf } from '../../../contracts/operations.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, report, reportEvent } from '../command.ts';
-import { parseLocation } from '../store/location.ts';
+import { onOneLine, parseLocation } from '../store/location.ts';
 import { nameIn, scopeIn, secondsIn } from './snapshot-arguments.ts';
 import { withSnapshotCalls } from './snapshot-calls.ts';
 import { restore } from './snapshot-restore.ts';
@@ -97,7 +97,7 @@ function diff(input: SnapshotInput): Promise<number> {
     for await (const page of pagesOf((cursor) => ask('DiffSnapshots', { ...request, ...cursor }))) {
       for (const change of page.Changes) {
         const name = page.EncodingType === 'url' ? decodeURIComponent(change.Key) : change.Key;
-        reportEvent(flags, { ...change, Key: name }, [`${MARKS[change.Type]} ${name}`]);
+        reportEvent(flags, { ...change, Key: name }, [`${MARKS[change.Type]} ${onOneLine(name)}`]);
       }
     }
     return EXIT.ok;

@@ -43,3 +43,8 @@ export function targetOf(file: string, location: Location): Location {
   const isFolder = location.key === '' || location.key.endsWith('/');
   return isFolder ? { ...location, key: `${location.key}${basename(file)}` } : location;
 }
+
+/** Scripts read one key from each line of a diff or restore, so a key with control characters is quoted. */
+export function onOneLine(key: string): string {
+  return /\p{Cc}/u.test(key) ? JSON.stringify(key) : key;
+}
