@@ -167,7 +167,8 @@ describe('import', () => {
       { Effect: 'Allow', Action: 's3:*', Resource: 'arn:aws:s3:::films' },
       { Effect: 'Allow', Action, Resource: `arn:aws:s3:::films/${keys}` },
     ];
-    expect(await run('--bucket', 'films')).toMatchObject({ code: 0, Copied: 1 });
+    const ObjectsOnly = keeps ? [] : ['films'];
+    expect(await run('--bucket', 'films')).toMatchObject({ code: 0, Copied: 1, ObjectsOnly });
     expect(await run('--bucket', 'films')).toMatchObject({ code: 0, Copied: 0, Unchanged: 1 });
     const { Contents = [] } = await store.listObjectsV2({ Bucket: 'films' });
     expect(Contents.map(({ Key, LastModified }) => [Key, LastModified.startsWith('2020')])).toEqual([

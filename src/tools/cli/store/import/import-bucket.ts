@@ -72,6 +72,7 @@ async function openBucket(name: string, store: Store, parts: ImportParts): Promi
     await store.createBucket({ Bucket: name }, { idempotencyKey: 'auto' });
   if (parts.objectsOnly || (await maySetTimes(store, source, name))) return parts;
   report.note(`${name}: ${OBJECTS_ONLY}`);
+  report.addObjectsOnlyBucket(name);
   return { ...parts, objectsOnly: true };
 }
 

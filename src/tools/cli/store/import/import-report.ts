@@ -49,6 +49,7 @@ export class ImportReport {
   readonly #failed = { all: 0, settings: 0, withKey: 0 };
   readonly #comparisons: Comparison[] = [];
   readonly #publicBuckets: string[] = [];
+  readonly #objectsOnlyBuckets: string[] = [];
   #activity = { bucket: '', step: 'copying' };
   #sentBytes = 0;
   #printedMs = systemClock.monotonicMs();
@@ -118,6 +119,11 @@ export class ImportReport {
     this.note(publicNotice(bucket));
   }
 
+  /** The caller did not pass --objects-only, but may not set times in this bucket. */
+  addObjectsOnlyBucket(bucket: string): void {
+    this.#objectsOnlyBuckets.push(bucket);
+  }
+
   addComparison(comparison: Comparison): void {
     this.#comparisons.push(comparison);
   }
@@ -162,6 +168,7 @@ export class ImportReport {
       SettingsCopied: copied.settings,
       SettingsNotCopied: this.#failed.settings,
       MadePublic: this.#publicBuckets,
+      ObjectsOnly: this.#objectsOnlyBuckets,
       Comparison: this.#comparisons,
     };
   }
@@ -186,6 +193,7 @@ export class ImportReport {
       `${counts.unchanged} were here already`,
       ...others.filter(([count]) => count > 0).map(([count, text]) => `${count} ${text}`),
       ...this.#publicBuckets.map((bucket) => `${bucket} is now PUBLIC`),
+      ...this.#objectsOnlyBuckets.map((bucket) => `${bucket}: old versions, times and settings NOT copied`),
     ];
   }
 
