@@ -135,6 +135,8 @@ export class Failover {
       await nextTurn();
     }
     if (this.#connection.connected) return false;
+    // The node on the machine of that server is probably silent too.
+    this.#locator.noteSilence();
     return this.#connection.whenConnected(MOVE_TIMEOUT_MS).then(
       () => true,
       () => false,

@@ -125,6 +125,9 @@ func probeOf(subject, reply string) *nats.Msg {
 // send returns the successful reply of one attempt.
 func (c *Client) send(ctx context.Context, x *exchange, req request) (*nats.Msg, *Error) {
 	reply, err := c.sendToAny(ctx, x, req)
+	if err != nil && errors.Is(err, nats.ErrDisconnected) {
+		c.inbox.nodes.noteSilence() // the node on the machine of that server may be silent too
+	}
 	if err != nil && err.undelivered && slices.Contains(servedByAll, req.operation) {
 		c.inbox.leaveServer()
 	}
