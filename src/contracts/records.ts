@@ -163,8 +163,8 @@ export interface ObjectRecord extends ObjectProperties {
   /** Of a replica: the ids of the buckets that it came through, first its origin. Absent: unknown. */
   readonly sources?: readonly string[];
   /**
-   * When the version arrived, if its sender chose `modified` without the named right to replicate. Lifecycle
-   * rules count from this time. ISO 8601 with milliseconds.
+   * When the version arrived, if its upload was slow, or its sender chose `modified` without the named right
+   * to replicate. Lifecycle rules count from this time. ISO 8601 with milliseconds.
    */
   readonly arrived?: string;
   /** The record is a delete marker and has no data. */

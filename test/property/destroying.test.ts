@@ -151,3 +151,32 @@ describe('a backdated version', () => {
     expect([record.modified, record.arrived]).toEqual([dated.ReplicaModified, undefined]);
   });
 });
+
+describe.each([
+  ['an upload', () => ({})],
+  ['a replica', (bench) => bench.dated(0, 0)],
+])('%s that its sender keeps open for a whole period', (_name, headersOf) => {
+  async function afterSlowWrite(options) {
+    const bench = await new DestroyingBench().start(options);
+    await bench.setRules();
+    await bench.as('owner')('PutObject', { Key: 'k', body: 'old' });
+    bench.clock.skip(DAY_MS);
+    await bench.as('wildcard', 100 * DAY_MS)('PutObject', { Key: 'k', body: 'new', ...headersOf(bench) });
+    return bench;
+  }
+
+  test('leaves the version that it replaces for the full period', async () => {
+    const bench = await afterSlowWrite();
+    await bench.scan();
+    expect(await bench.versions()).toHaveLength(2);
+    bench.clock.skip((PERIOD_DAYS.noncurrent + 1) * DAY_MS);
+    await bench.scan();
+    expect(await bench.versions()).toHaveLength(1);
+  });
+
+  test('gets the full default retention', async () => {
+    const bench = await afterSlowWrite({ hasLock: true });
+    const [{ record }] = await bench.versions();
+    expect(Date.parse(record.retention.until) - bench.clock.nowMs()).toBe(PERIOD_DAYS.retention * DAY_MS);
+  });
+});

@@ -8,6 +8,7 @@
 // A new version without a retention gets the bucket's default here, whichever operation creates it.
 
 import { composeVersionId, isLaterVersion, NULL_VERSION } from '../../base/core/ids.ts';
+import { ageStartMs } from '../expiry.ts';
 import { defaultRetention, lockVerdict } from '../object-lock.ts';
 import { withReplication } from '../replication-rules.ts';
 import { versionName } from '../../metadata/subjects.ts';
@@ -126,7 +127,7 @@ export function retained(context: ObjectContext, write: Write, record: ObjectRec
 /** Undefined if the default retention does not apply. */
 function retentionStartMs({ clock }: ObjectContext, write: Write, record: ObjectRecord): number | undefined {
   if (write.replica?.arrived !== undefined) return clock.nowMs();
-  if (write.replica?.isImported !== true) return Date.parse(record.modified);
+  if (write.replica?.isImported !== true) return ageStartMs(record);
   return hasGivenId(write, record) ? undefined : clock.nowMs();
 }
 

@@ -31,6 +31,9 @@ import type { Reservation } from '../../metadata/quota/quota-gate.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { PutOutcome, PutRequest } from '../object-store.ts';
 
+/** Little beside the periods, which are whole days. Faster uploads need no second time in their record. */
+const SLOW_UPLOAD_MS = 15 * 60_000;
+
 export async function putObject(
   context: ObjectContext,
   request: PutRequest,
@@ -101,12 +104,28 @@ function store(
         meta: request.meta,
         ...request.properties,
         ...version,
+        ...lateArrival(context, request, modified),
         ...(keyRecord && { customerKey: keyRecord }),
         ...checksumsOf(digests),
         blobs,
         request: request.requestId,
       }),
   });
+}
+
+/**
+ * A version is dated at the start of its upload, but its sender decides how long that takes. After a slow
+ * one, periods count from its end, so that the version that it replaces is not due at once.
+ */
+function lateArrival(
+  { clock, metadata }: ObjectContext,
+  { replica }: PutRequest,
+  started: string,
+): Pick<ObjectRecord, 'arrived'> {
+  const nowMs = clock.nowMs();
+  if (nowMs - Date.parse(started) < SLOW_UPLOAD_MS || !metadata.members.isFinalized) return {};
+  const isTimeTrusted = replica !== undefined && replica.arrived === undefined;
+  return isTimeTrusted ? {} : { arrived: new Date(nowMs).toISOString() };
 }
 
 /**

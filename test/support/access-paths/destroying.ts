@@ -3,6 +3,7 @@
 
 import { createHash } from 'node:crypto';
 import { parseIdentityPolicy } from '../../../src/auth/policy/document.ts';
+import { bodyOf } from '../../../src/base/core/body.ts';
 import { composeVersionId } from '../../../src/base/core/ids.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
@@ -49,6 +50,15 @@ function identityOf(accountId, arn) {
   return { caller, ...(policies && { policies }) };
 }
 
+function slowBody(text, clock, sendingMs) {
+  const body = bodyOf(Buffer.from(text));
+  async function* bytes() {
+    clock.skip(sendingMs);
+    yield* body.bytes;
+  }
+  return { ...body, bytes: bytes() };
+}
+
 export class DestroyingBench {
   clock = new TestClock({ startMs: Date.parse('2030-01-01T12:00:00Z'), hasRealTimers: true });
   #stores = new ObjectBench(this.clock);
@@ -70,10 +80,11 @@ export class DestroyingBench {
     return this;
   }
 
-  as(name) {
+  /** `sendingMs` is how long the body of each request takes to arrive. */
+  as(name, sendingMs = 0) {
     return async (operation, { body, ...request }) => {
       const digest = body && { ContentMD5: createHash('md5').update(body).digest('base64') };
-      const asked = { principalArn: arnOf(name), body };
+      const asked = { principalArn: arnOf(name), body: body && slowBody(body, this.clock, sendingMs) };
       return (await this.#service.ask(operation, { Bucket, ...digest, ...request }, asked)).result;
     };
   }
