@@ -78,7 +78,10 @@ function unknownKeysOf({ principals }: Statement, { caller, values }: PolicyRequ
   return isForEveryone && caller.accountId !== values('aws:resourceaccount') ? isChosenKey : undefined;
 }
 
-/** An Allow on an unknown address grants nothing. A Deny applies if it covers one of the possible ones. */
+/**
+ * If the address is unknown, a Deny applies if it covers one of the possible ones. An Allow applies only if
+ * it merely excludes addresses, and none of the possible ones.
+ */
 function appliesAtAddress(
   isUnknown: KeyTest | undefined,
   statement: Statement,
@@ -86,13 +89,14 @@ function appliesAtAddress(
 ): boolean {
   const { values } = question;
   if (values('aws:sourceip') !== UNKNOWN_VALUE) return appliesWith(isUnknown, statement, question);
-  const possible = statement.effect === 'Deny' ? [values(POSSIBLE_ADDRESSES) ?? []].flat() : [];
+  const possible = [values(POSSIBLE_ADDRESSES) ?? []].flat();
   if (possible.length === 0)
     return appliesWith((key) => key === 'aws:sourceip' || isUnknown?.(key) === true, statement, question);
-  return possible.some((address) => {
+  const appliesAt = (address: string | undefined): boolean => {
     const valuesThere: RequestValues = (key) => (key === 'aws:sourceip' ? address : values(key));
     return appliesWith(isUnknown, statement, { ...question, values: valuesThere });
-  });
+  };
+  return statement.effect === 'Deny' ? possible.some(appliesAt) : [undefined, ...possible].every(appliesAt);
 }
 
 function appliesWith(isUnknown: KeyTest | undefined, statement: Statement, question: PolicyRequest): boolean {

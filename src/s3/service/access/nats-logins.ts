@@ -113,9 +113,7 @@ export class NatsLogins implements LoginCallers {
       return true;
     const { policies = [] } = (await identityOf(parts, caller)) ?? {};
     return policies.some(({ statements }) =>
-      statements.some(
-        ({ effect, conditions }) => effect === 'Deny' && conditions.some(({ key }) => SOURCE_IP.test(key)),
-      ),
+      statements.some(({ conditions }) => conditions.some(({ key }) => SOURCE_IP.test(key))),
     );
   }
 
