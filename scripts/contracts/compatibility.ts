@@ -83,12 +83,28 @@ function boundsAndValues(before: JsonObject, after: JsonObject): string[] {
   for (const name of UPPER_BOUNDS) {
     if (bound(after, name, Infinity) < bound(before, name, Infinity)) problems.push(`${name} was lowered`);
   }
-  if (after['pattern'] !== undefined && after['pattern'] !== before['pattern'])
+  if (after['pattern'] !== undefined && !isAsWide(after['pattern'], before['pattern']))
     problems.push('pattern changed');
   if (after['additionalProperties'] === false && before['additionalProperties'] !== false) {
     problems.push('additional properties are no longer allowed');
   }
   return [...problems, ...lostChoices(before, after, 'type'), ...lostChoices(before, after, 'enum')];
+}
+
+/** Two patterns can be compared if each allows any number of characters of one negated class. */
+function isAsWide(after: unknown, before: unknown): boolean {
+  if (after === before) return true;
+  const [now, then] = [after, before].map((pattern) =>
+    typeof pattern === 'string' && /^\^\[\^[^\]]+\]\*\$$/.test(pattern)
+      ? new RegExp(pattern, 'u')
+      : undefined,
+  );
+  if (now === undefined || then === undefined) return false;
+  for (let code = 0; code <= 0x10_ffff; code += 1) {
+    const character = String.fromCodePoint(code);
+    if (!now.test(character) && then.test(character)) return false;
+  }
+  return true;
 }
 
 /** Types and enum values that were allowed and are no longer. Without the keyword everything is allowed. */

@@ -97,3 +97,11 @@ describe('a published schema', () => {
     }
   });
 });
+
+test('a pattern may exclude fewer characters, but not others', () => {
+  const problems = (before, after) =>
+    incompatibilities({ type: 'string', pattern: before }, { type: 'string', pattern: after }, 'request');
+  expect(problems('^[^a-c]*$', '^[^ac]*$')).toEqual([]);
+  expect(problems('^[^a-c]*$', '^[^ad]*$')).toHaveLength(1);
+  expect(problems('^[^a-c]*$', '^[^ac]+$')).toHaveLength(1);
+});
