@@ -19,6 +19,7 @@ import { decodeObject, encodeObject } from '../records/record-codec.ts';
 import { objectSubject, parseSubject, versionName, versionSubject } from '../subjects.ts';
 import { scanObjects, withPosition, type ListPage, type ListQuery } from '../view/listing.ts';
 import { escapedKey, ROW_KEY_BYTES_MAX, VERSION_TAIL_BYTES } from '../view/view-rows.ts';
+import { recordFinder } from './key-history.ts';
 import type { TableParts } from './table-parts.ts';
 
 export interface ObjectAddress {
@@ -58,21 +59,11 @@ interface Move {
   readonly condition: ViewCondition;
 }
 
-/** `findSince` asks the leader for each record. */
-const HISTORY_RECORDS_MAX = 1_000;
-
 export type ObjectTable = ReturnType<typeof objectTable>;
 
 export function objectTable(parts: TableParts, renames: RecentRenames) {
   const { log, view, readCurrent, peek, catchUp } = parts;
-  // The feed returns the same buffer while it caches a record, so an object that is read range by range is
-  // decoded once.
-  const known = new WeakMap<Versioned<Buffer>, Versioned<ObjectRecord>>();
-  const objectOf = (kept: Versioned<Buffer> | undefined): Versioned<ObjectRecord> | undefined => {
-    if (kept === undefined) return undefined;
-    if (!known.has(kept)) known.set(kept, { record: decodeObject(kept.record), revision: kept.revision });
-    return known.get(kept);
-  };
+  const objectOf = cachingDecoder();
   return {
     /** The current version; it may be a delete marker. */
     get: (address: ObjectAddress): Promise<Versioned<ObjectRecord> | undefined> =>
@@ -111,12 +102,7 @@ export function objectTable(parts: TableParts, renames: RecentRenames) {
       });
     },
 
-    /**
-     * The first record that `isWanted` accepts among those that were committed under a key after a revision.
-     * Throws `metadata-unavailable` unless it is certain.
-     */
-    findSince: (address: ObjectAddress, revision: number, isWanted: (record: ObjectRecord) => boolean) =>
-      findSince(parts, subjectOf(address), revision, isWanted),
+    findSince: recordFinder(parts),
 
     /** Must be called before any shard of the write is stored. */
     watchWrite: (write: WriteId): WriteWatch => log.watchWrite(write),
@@ -173,34 +159,21 @@ export function objectTable(parts: TableParts, renames: RecentRenames) {
   };
 }
 
-function subjectOf({ bucketId, key }: ObjectAddress, version?: string): string {
-  return version === undefined ? objectSubject(bucketId, key) : versionSubject(bucketId, version, key);
+/**
+ * The feed returns the same buffer while it caches a record, so an object that is read range by range is
+ * decoded once.
+ */
+function cachingDecoder(): (kept: Versioned<Buffer> | undefined) => Versioned<ObjectRecord> | undefined {
+  const known = new WeakMap<Versioned<Buffer>, Versioned<ObjectRecord>>();
+  return (kept) => {
+    if (kept === undefined) return undefined;
+    if (!known.has(kept)) known.set(kept, { record: decodeObject(kept.record), revision: kept.revision });
+    return known.get(kept);
+  };
 }
 
-async function findSince(
-  { log, view, read }: TableParts,
-  subject: string,
-  since: number,
-  isWanted: (record: ObjectRecord) => boolean,
-): Promise<ObjectRecord | undefined> {
-  const current = await read(subject);
-  if (current !== undefined && current.revision <= since) return undefined;
-  const head = current && decodeObject(current.record);
-  if (head !== undefined && isWanted(head)) return head;
-  let readTo = since;
-  for (let count = 0; count < HISTORY_RECORDS_MAX; count += 1) {
-    const message = await log.next(subject, readTo);
-    if (message === undefined) {
-      // Truncation commits its note before it removes a message.
-      await read(subject);
-      if (readTo >= (current?.revision ?? 0) && (view.truncatedTo ?? 0) <= since) return undefined;
-      break;
-    }
-    const record = message.payload.length === 0 ? undefined : decodeObject(Buffer.from(message.payload));
-    if (record !== undefined && isWanted(record)) return record;
-    readTo = message.sequence;
-  }
-  throw new PredastoreError('metadata-unavailable', 'the history of the key is incomplete or too long');
+function subjectOf({ bucketId, key }: ObjectAddress, version?: string): string {
+  return version === undefined ? objectSubject(bucketId, key) : versionSubject(bucketId, version, key);
 }
 
 function conditionalOf(expected: Expectation | Conditional): Conditional {

@@ -89,19 +89,18 @@ export class Failover {
   }
 
   async #write(call: RoutedCall): Promise<CallReply> {
-    const { options, parameters, send } = call;
+    const { options, send } = call;
     const node = await this.#locateFor(call);
-    // An append is committed by other code, which knows no token.
-    const isAppend = (parameters as { WriteOffsetBytes?: unknown }).WriteOffsetBytes !== undefined;
-    let writeToken = options.cancelIf === undefined || isAppend ? undefined : node?.writeToken;
+    let writeToken = isCancellable(call) ? node?.writeToken : undefined;
     const waitMs = options.canRepeat === true ? CONFIRM_MS.repeatable : CONFIRM_MS.failing;
     const confirmMs = writeToken === undefined ? undefined : waitMs;
     try {
       const onGeneral = (): void => (writeToken = undefined);
       return await send(options, { suffix: node?.suffix, confirmMs, writeToken, onGeneral });
     } catch (error) {
-      if (isS3Error(error) && error.code === 'WriteCancelled') throw notStored(error);
-      if (isS3Error(error) && error.headers[NOT_STORED_HEADER] !== undefined) throw asUnapplied(error);
+      const { code, headers } = s3ErrorOf(error);
+      if (code === 'WriteCancelled') throw notStored(error);
+      if (headers[NOT_STORED_HEADER] !== undefined) throw asUnapplied(error);
       if (writeToken === undefined || !needsCancelling(error, options)) throw error;
       return this.#cancel(call, writeToken, error);
     }
@@ -162,6 +161,12 @@ export class Failover {
     }
     throw cause;
   }
+}
+
+/** An append is committed by other code, which knows no token. */
+function isCancellable({ options, parameters }: RoutedCall): boolean {
+  const isAppend = (parameters as { WriteOffsetBytes?: unknown }).WriteOffsetBytes !== undefined;
+  return options.cancelIf !== undefined && !isAppend;
 }
 
 /** An error that a node has sent has no cause. */

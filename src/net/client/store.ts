@@ -117,7 +117,13 @@ function assemble(caller: StoreCaller, close: () => Promise<void>): Store {
   });
 }
 
-const CANCELLING = { cancelIf: 'unknown' } as const;
+/** A request id that the caller has chosen may be that of another write too. */
+function cancellingOf(
+  source: BodySource | undefined,
+  { requestId }: MethodOptions,
+): Pick<CallOptions, 'cancelIf'> {
+  return source?.repeatable === true && requestId === undefined ? { cancelIf: 'unknown' } : {};
+}
 
 class StoreCaller {
   readonly closing = new AbortController();
@@ -135,8 +141,7 @@ class StoreCaller {
     const source = operations[name].takesBody ? incomingBody(given ?? '', parameters) : undefined;
     const isSafe =
       operations[name].readOnly || (parameters['ClientToken'] ?? context.idempotencyKey) !== undefined;
-    // A request id that the caller has chosen may be that of another write too.
-    const cancelling = source?.repeatable === true && options.requestId === undefined ? CANCELLING : {};
+    const cancelling = cancellingOf(source, options);
     const retry = new Retry(this.#options, options.signal, this.closing.signal);
     for (;;) {
       const body = source?.open();

@@ -222,9 +222,14 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
 
   onMessage(msg: Msg, tail: string | undefined): void {
     if (tail !== undefined) return; // no peer has a reason to write below a data subject
-    if (msg.headers === undefined) return this.onPiece(pieceOf(msg, msg.reply ?? ''));
-    if (msg.headers.has(HEADER.chunk))
-      return this.onPiece(pieceOf(msg, `${this.#options.ack}.${msg.headers.get(HEADER.chunk)}`));
+    if (msg.headers === undefined) {
+      this.onPiece(pieceOf(msg, msg.reply ?? ''));
+      return;
+    }
+    if (msg.headers.has(HEADER.chunk)) {
+      this.onPiece(pieceOf(msg, `${this.#options.ack}.${msg.headers.get(HEADER.chunk)}`));
+      return;
+    }
     if (isNoResponders(msg)) {
       this.#fail(new PredastoreError('peer-unreachable', 'the sender of a body is gone'), 'quiet');
       return;

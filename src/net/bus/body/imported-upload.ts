@@ -74,7 +74,10 @@ export class ImportedUpload implements ReceiverLink, LinkedStream {
   onMessage(msg: Msg, tail: string | undefined): void {
     if (tail !== undefined) return;
     const kind = msg.headers?.get(HEADER.stream) ?? '';
-    if (kind === '') return this.onPiece(pieceOf(msg, msg.reply ?? ''));
+    if (kind === '') {
+      this.onPiece(pieceOf(msg, msg.reply ?? ''));
+      return;
+    }
     if (kind === 'ping') this.#ping = msg.reply;
     if (kind === 'end') this.#end = msg.reply;
     this.#receiver?.onMessage(msg, undefined);
