@@ -86,7 +86,7 @@ test('a retained record is repaired and re-encoded, also after the stream was tr
   }
   const next = someBlob({ origin: blob.write, k: 1, m: 2 });
   await two.blobs.replace(
-    [{ replaces: blob.write, blob: next, isIntact: () => true }],
+    [{ replaces: blob.write, blob: next, isIntact: () => true, isAllowed: () => true }],
     new AbortController().signal,
   );
   expect((await read(one, number, 'key')).record.blobs).toEqual([next]);
