@@ -31,7 +31,8 @@ const configure = (NotificationConfiguration) =>
 const queue = (QueueArn) => ({ QueueConfigurations: [{ QueueArn, Events }] });
 
 beforeAll(async () => {
-  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1 });
+  const s3 = 'validate_notifications = "with-webhooks"';
+  cluster = await TestCluster.start({ nodes: 3, dataShards: 2, parityShards: 1, s3 });
   bus = await cluster.nodeBus();
   const files = await ensureCertificates({
     directory: join(cluster.directory, 'receiver'),
