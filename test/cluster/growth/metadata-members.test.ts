@@ -119,7 +119,8 @@ test('two machines keep one member, and the third makes three without a failed r
 
   await joinAndServe(third);
   await untilMembers(third, [1, 2, 3]);
-  expect(await pendingEvents()).toBe(before);
+  // The consumer's leader counts the events in its own replica, which may still be receiving them.
+  await until(async () => (await pendingEvents()) === before);
   await s3.send(new PutObjectCommand({ Bucket, Key: 'after', Body: 'three members' }));
   await until(async () => (await pendingEvents()) === before + 1);
   receiver.answer = () => 200;

@@ -4,7 +4,8 @@
 //
 // Invariants:
 //   1. Only the node of that server asks, so no two nodes move a leader in turn.
-//   2. A leader is moved only while all replicas follow it, so the handover needs no election.
+//   2. A leader is moved only while all replicas follow it, so the handover needs no election, and only to a
+//      replica that lacks nothing, as one still may just after a restore.
 
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../../base/core/limits.ts';
@@ -49,7 +50,7 @@ export async function moveLeaders(options: Omit<LeaderPlacementOptions, 'clock'>
   if (led?.leader !== server || !isComplete(led)) return;
   for (const stream of options.streams().filter((name) => name !== main)) {
     const state = await admin.state(stream);
-    if (state?.servers.includes(server) !== true || state.leader === server || !isComplete(state)) continue;
+    if (state?.current.includes(server) !== true || !isComplete(state)) continue;
     await handOver(connection, `$JS.API.STREAM.LEADER.STEPDOWN.${stream}`, server);
     logger.info('moved the leader of a stream to the metadata leader', { stream, from: state.leader });
   }

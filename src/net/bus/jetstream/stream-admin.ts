@@ -95,6 +95,8 @@ export interface StreamState {
   readonly servers: readonly string[];
   /** The names of the servers whose copy lags behind. */
   readonly behind: readonly string[];
+  /** The names of the followers that have everything just now. */
+  readonly current: readonly string[];
   /** Whether a placement restricts the servers that may have a copy. */
   readonly isPlaced: boolean;
   readonly messages: number;
@@ -433,6 +435,7 @@ function stateOf(info: StreamInfo, heardBefore: readonly string[]): StreamState 
     ...(group !== undefined && { group }),
     servers: [leader, ...replicas.map(({ name }) => name)],
     behind: replicas.filter((peer) => !follows(peer)).map(({ name }) => name),
+    current: replicas.filter((peer) => peer.current).map(({ name }) => name),
     isPlaced: (info.config.placement?.tags ?? []).length > 0,
     replicas: {
       configured: info.config.num_replicas,
