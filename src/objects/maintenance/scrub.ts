@@ -114,9 +114,6 @@ export class Scrub {
       if (this.#note.after === '') {
         this.#note = { ...this.#note, startedMs: clock.nowMs(), shards: 0, damaged: 0 };
         await metadata.scrubView({ isRoutine: !this.#isExpedited });
-        const damaged = (await this.#context.scrubMirrors?.(this.#stopping)) ?? 0;
-        this.#damaged.add(damaged);
-        this.#note = { ...this.#note, damaged };
       }
       let keys = await this.#nextKeys();
       while (keys.length > 0 && !this.#stopping.aborted) {
@@ -124,6 +121,7 @@ export class Scrub {
         if (clock.monotonicMs() - this.#savedMs > SAVE_MS) await this.#save();
         keys = await this.#nextKeys();
       }
+      await this.#scrubMirrors();
       if (this.#stopping.aborted) return;
       this.#isExpedited = false;
       this.#note = { ...this.#note, after: '', completedMs: clock.nowMs() };
@@ -134,6 +132,13 @@ export class Scrub {
       this.#running = false;
       await this.#save();
     }
+  }
+
+  /** They come last, so that they are also read if an operator has expedited a pass that was running. */
+  async #scrubMirrors(): Promise<void> {
+    const damaged = (await this.#context.scrubMirrors?.(this.#stopping)) ?? 0;
+    this.#damaged.add(damaged);
+    this.#note = { ...this.#note, damaged: this.#note.damaged + damaged };
   }
 
   async #nextKeys(): Promise<readonly ShardKey[]> {
