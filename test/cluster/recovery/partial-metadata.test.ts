@@ -14,7 +14,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { Machines, type Machine } from '../../support/machines.ts';
-import { until } from '../../support/until.ts';
+import { until, untilValue } from '../../support/until.ts';
 
 jest.setTimeout(400_000);
 
@@ -59,11 +59,20 @@ async function flipBit(position) {
 }
 
 test('scrubbing reports a damaged mirror, and has it written again', async () => {
-  await caughtUp();
-  const { ino } = await stat(mirrorFile());
-  await flipBit(5_000);
-  await machine.json('scrub', 'start');
-  await until(async () => (await machine.predastore('scrub')).stdout.includes(' 1 damaged'), 60_000);
+  const lastPass = async () =>
+    /last pass ended (\S+).* (\d+) damaged/.exec((await machine.predastore('scrub')).stdout);
+  let ino;
+  let position = 5_000;
+  // A routine pass, or a replacement of the mirror, can remove the damage before the requested pass.
+  await until(async () => {
+    await caughtUp();
+    const [, before] = await untilValue(lastPass, (pass) => pass !== null);
+    ({ ino } = await stat(mirrorFile()));
+    await flipBit((position += 1));
+    await machine.json('scrub', 'start');
+    const [, , damaged] = await untilValue(lastPass, (pass) => pass !== null && pass[1] !== before);
+    return damaged === '1';
+  }, 120_000);
   await until(async () => (await stat(mirrorFile())).ino !== ino, 60_000);
 });
 
