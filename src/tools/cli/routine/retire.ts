@@ -9,7 +9,7 @@
 import { isPredastoreError } from '../../../base/core/errors.ts';
 import { nodeId, type NodeId } from '../../../base/core/ids.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
-import type { Membership } from '../../../cluster/health/verdict.ts';
+import type { Health, Membership } from '../../../cluster/health/verdict.ts';
 import { MEMBERS_MIN } from '../../../cluster/members/member-plan.ts';
 import type { Input } from '../command-table.ts';
 import { CommandError, EXIT, misuse, notFound, reportEvent } from '../command.ts';
@@ -24,6 +24,7 @@ const TOKEN_TTL_MS = 3_600_000;
 /** An upload or a change of the metadata members can make the cluster refuse a removal for a moment. */
 const REMOVAL_TRIES_MAX = 4;
 const REMOVAL_PAUSE_MS = 2_000;
+const ELECTION_WAIT_MS = 15_000;
 
 type Member = Membership['nodes'][number];
 
@@ -97,7 +98,7 @@ async function requireMembersRemain(
 
 async function requireNothingLost({ calls, id, isLost }: Departure): Promise<void> {
   if (isLost) {
-    const { state, summary } = await calls.askAny('AdminHealth', {});
+    const { state, summary } = await healthAfterElection(calls);
     if (state === 'unavailable')
       throw new CommandError(
         EXIT.failed,
@@ -111,6 +112,17 @@ async function requireNothingLost({ calls, id, isLost }: Departure): Promise<voi
       EXIT.failed,
       `node ${id} keeps shards that the metadata does not name, and a drain would leave them behind. "predastore status" says how to recover or discard them.`,
     );
+}
+
+/** The lost node may have led the metadata until a moment ago. */
+async function healthAfterElection(calls: NodeCalls): Promise<Health> {
+  const deadlineMs = systemClock.monotonicMs() + ELECTION_WAIT_MS;
+  for (;;) {
+    const health = await calls.askAny('AdminHealth', {});
+    const lacksLeader = health.state === 'unavailable' && health.summary.includes('has no leader');
+    if (!lacksLeader || systemClock.monotonicMs() >= deadlineMs) return health;
+    await systemClock.sleep(REMOVAL_PAUSE_MS);
+  }
 }
 
 /** Prints the command for the new machine, and resolves with its node once that serves. */
