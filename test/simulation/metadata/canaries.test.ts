@@ -19,7 +19,7 @@ const { encodeRecord } = await import('../../../src/metadata/records/record-code
 const { TRUNCATION_SUBJECT } = await import('../../../src/metadata/subjects.ts');
 const { ViewWriter } = await import('../../../src/metadata/view/view-writer.ts');
 const { LeasedBucket } = await import('./leased-bucket.ts');
-const { SimProcess } = await import('./sim-process.ts');
+const { SimProcess } = await import('../sim-process.ts');
 
 const HISTORIES_MAX = 100;
 jest.setTimeout(600_000);

@@ -3,7 +3,7 @@
 import { nodeId } from '../../../src/base/core/ids.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { GIVEN_UP_MS } from './real-io.ts';
-import type { SimTime } from '../protocol/sim-time.ts';
+import type { SimTime } from '../sim-time.ts';
 import type { SimBus } from './sim-bus.ts';
 import type { SimNode } from './sim-node.ts';
 import type { SimPeers } from './sim-peers.ts';

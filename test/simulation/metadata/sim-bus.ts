@@ -7,10 +7,10 @@ import { silentLogger } from '../../../src/base/platform/log.ts';
 import type { Random } from '../../../src/base/platform/random.ts';
 import type { MsgHdrs, NatsConnection } from '@nats-io/transport-node';
 import type { SeededChance } from '../../support/seeded-chance.ts';
-import { never, type SimTime } from '../protocol/sim-time.ts';
+import { never, type SimTime } from '../sim-time.ts';
 import { SimConsumers } from './sim-consumers.ts';
 import { SimJetStream } from './sim-jetstream.ts';
-import type { SimProcess } from './sim-process.ts';
+import type { SimProcess } from '../sim-process.ts';
 import type { SimServer, SimServers } from './sim-servers.ts';
 import { matches, type Published } from './stream-copy.ts';
 

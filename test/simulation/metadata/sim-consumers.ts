@@ -2,7 +2,7 @@
 
 import { headers, type MsgHdrs } from '@nats-io/transport-node';
 import type { SeededChance } from '../../support/seeded-chance.ts';
-import type { SimTime } from '../protocol/sim-time.ts';
+import type { SimTime } from '../sim-time.ts';
 import type { SimServer, SimServers } from './sim-servers.ts';
 import type { Published } from './stream-copy.ts';
 

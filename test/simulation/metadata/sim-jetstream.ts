@@ -2,13 +2,11 @@
 
 import type { MsgHdrs } from '@nats-io/transport-node';
 import type { SeededChance } from '../../support/seeded-chance.ts';
-import type { SimTime } from '../protocol/sim-time.ts';
+import { EPOCH_MS, type SimTime } from '../sim-time.ts';
 import { SimConsumers } from './sim-consumers.ts';
 import type { SimServer, SimServers } from './sim-servers.ts';
 import { matches, type Operation, type Published, type Refusal, type Stored } from './stream-copy.ts';
 
-/** When simulated time begins. */
-export const EPOCH_MS = Date.UTC(2026, 0, 1);
 const GROUP = 'S-R3F-sim';
 const ACCOUNT = 'SIM';
 const UNLIMITED = { max_memory: -1, max_storage: -1, max_streams: -1, max_consumers: -1 };

@@ -11,9 +11,9 @@ import type { Logger } from '../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
 import type { Random } from '../../../src/base/platform/random.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
-import type { SimTime } from '../protocol/sim-time.ts';
+import type { SimTime } from '../sim-time.ts';
 import type { SimBus } from './sim-bus.ts';
-import { SimProcess, type ClockFaults } from './sim-process.ts';
+import { SimProcess, type ClockFaults } from '../sim-process.ts';
 import type { SimServer } from './sim-servers.ts';
 
 const RESTART_MS = 1_000;

@@ -2,9 +2,9 @@
 
 import type { PeerQuery } from '../../../src/metadata/log/peer-proof.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
-import type { SimTime } from '../protocol/sim-time.ts';
+import type { SimTime } from '../sim-time.ts';
 import type { SimNode } from './sim-node.ts';
-import type { SimProcess } from './sim-process.ts';
+import type { SimProcess } from '../sim-process.ts';
 
 const IDLE_TIMEOUT_MS = 10_000;
 

@@ -6,7 +6,7 @@
 // without a leader every server answers how it sees the stream.
 
 import type { SeededChance } from '../../support/seeded-chance.ts';
-import type { SimTime } from '../protocol/sim-time.ts';
+import type { SimTime } from '../sim-time.ts';
 import { StreamCopy, type Operation, type Published } from './stream-copy.ts';
 
 /** A leader that hears from no follower gives up after this. */

@@ -24,15 +24,14 @@ import {
   type RegisterEvent,
 } from '../../support/consistency/register-history.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
-import { SimTime } from '../protocol/sim-time.ts';
+import { EPOCH_MS, SimTime } from '../sim-time.ts';
 import { LeasedBucket } from './leased-bucket.ts';
 import { LEASE_FAULTS, Nemesis, PEER_FAULTS, type FaultName } from './nemesis.ts';
 import { closeAll, onWork, settled } from './real-io.ts';
 import { SimBus } from './sim-bus.ts';
-import { EPOCH_MS } from './sim-jetstream.ts';
 import { SimPeers } from './sim-peers.ts';
 import { SimNode } from './sim-node.ts';
-import type { SimProcess } from './sim-process.ts';
+import type { SimProcess } from '../sim-process.ts';
 import { SimServers } from './sim-servers.ts';
 import { WatchedBucket } from './watched-bucket.ts';
 import { SnapshotClient } from './snapshot-client.ts';

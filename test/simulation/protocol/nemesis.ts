@@ -10,7 +10,7 @@ import { LATE_MS, type SimMetadata } from './sim-metadata.ts';
 import { nextRing } from './sim-ring.ts';
 import type { NodeDisk } from './sim-store.ts';
 import type { SimNetwork } from './sim-network.ts';
-import type { SimTime } from './sim-time.ts';
+import type { SimTime } from '../sim-time.ts';
 import type { Inventory } from './inventory.ts';
 
 export const FAULTS = [

@@ -15,7 +15,7 @@ import { lossByChance } from '../loss.ts';
 import { DIRECTORY, emptyDisk, MASTER_KEY, SEGMENT_BYTES_MAX } from '../segments/engine.ts';
 import { simulatedTables } from '../tables.ts';
 import { BLANK_NOTES, ShardMap, type HeldShard, type NodeDisk } from './sim-store.ts';
-import { never, type Incarnation, type SimTime } from './sim-time.ts';
+import { never, type Incarnation, type SimTime } from '../sim-time.ts';
 
 const COMPACTION = { intervalMs: 3_000, bytesPerS: 1e9 };
 /** A commit is many operations of the disk: each takes a part of what one of the simple store takes. */

@@ -4,7 +4,7 @@
 
 import { nodesToRepair, type RepairEntry } from '../../../src/metadata/blobs/repair-journal.ts';
 import type { QueuedRepair } from '../../../src/metadata/metadata-store.ts';
-import type { Incarnation, SimTime } from './sim-time.ts';
+import type { Incarnation, SimTime } from '../sim-time.ts';
 
 interface Held {
   readonly entry: RepairEntry;

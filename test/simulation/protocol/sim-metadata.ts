@@ -23,7 +23,7 @@ import type { Conditional } from '../../../src/metadata/log/commits.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { SimJournal } from './sim-journal.ts';
 import { SimSnapshots } from './sim-snapshots.ts';
-import { never, type Incarnation, type SimTime } from './sim-time.ts';
+import { never, type Incarnation, type SimTime } from '../sim-time.ts';
 
 interface Commit {
   readonly revision: number;

@@ -16,7 +16,7 @@ import type {
   TransportStream,
 } from '../../../src/net/transport/transport.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
-import { never, type Incarnation, type SimTime } from './sim-time.ts';
+import { never, type Incarnation, type SimTime } from '../sim-time.ts';
 
 const NODES_MAX = 8;
 /** Identities carry no chance of the history: they are the same in every run of a process. */

@@ -25,7 +25,7 @@ import {
   type StoreStatus,
 } from '../../../src/storage/segments/shard-store.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
-import { never, type Incarnation, type SimTime } from './sim-time.ts';
+import { never, type Incarnation, type SimTime } from '../sim-time.ts';
 
 export interface HeldShard {
   readonly stat: ShardStat;

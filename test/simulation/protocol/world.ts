@@ -50,7 +50,7 @@ import { SimMetadata } from './sim-metadata.ts';
 import { SimNetwork } from './sim-network.ts';
 import { firstRing, SimRing } from './sim-ring.ts';
 import { digestOf, maintenanceStateOn, SimDisk, type HeldShard, type NodeDisk } from './sim-store.ts';
-import { Incarnation, SimTime } from './sim-time.ts';
+import { Incarnation, SimTime } from '../sim-time.ts';
 
 /** Long enough for two sweeps, a pass of scrubbing, and two looks at orphans a grace apart, whose clocks were wrong before. */
 const SETTLE_MS = 220_000;

@@ -24,7 +24,7 @@ import { closeAll, settled } from '../metadata/real-io.ts';
 import { SimBus } from '../metadata/sim-bus.ts';
 import { SimNode } from '../metadata/sim-node.ts';
 import { SimServers } from '../metadata/sim-servers.ts';
-import { SimTime } from '../protocol/sim-time.ts';
+import { SimTime } from '../sim-time.ts';
 import { addShardPoints } from './pause-points.ts';
 
 const GRACE_MS = 10_000;

@@ -5,7 +5,7 @@
 //   2. Real time and the real event loop decide nothing.
 
 import { createHash, type Hash } from 'node:crypto';
-import type { Clock, Timer } from '../../../src/base/platform/clock.ts';
+import type { Clock, Timer } from '../../src/base/platform/clock.ts';
 
 interface ScheduledEvent {
   readonly atMs: number;
@@ -14,7 +14,7 @@ interface ScheduledEvent {
 }
 
 /** The wall clock of the simulated world starts here; only its differences matter. */
-const EPOCH_MS = Date.UTC(2026, 0, 1);
+export const EPOCH_MS = Date.UTC(2026, 0, 1);
 
 export class SimTime {
   nowMs = 0;

@@ -1,8 +1,7 @@
 // One process of a node: it can be frozen, and killed between any two steps. What it scheduled waits or dies with it.
 
-import type { Clock } from '../../../src/base/platform/clock.ts';
-import type { SimTime } from '../protocol/sim-time.ts';
-import { EPOCH_MS } from './sim-jetstream.ts';
+import type { Clock } from '../../src/base/platform/clock.ts';
+import { EPOCH_MS, type SimTime } from './sim-time.ts';
 
 export interface ClockFaults {
   /** How much faster than true time both clocks run. */
