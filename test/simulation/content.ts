@@ -2,7 +2,7 @@
 
 import { crc32 } from 'node:zlib';
 
-const PAGE_BYTES = 4096;
+export const PAGE_BYTES = 4096;
 const EMPTY_PAGE = Buffer.alloc(PAGE_BYTES);
 const checksums = new WeakMap<Buffer, number>();
 
@@ -29,16 +29,22 @@ export class Content {
     return copy;
   }
 
-  write(bytes: Uint8Array, position: number): void {
+  /** The same object for as long as nobody writes to the page. */
+  page(index: number): Buffer | undefined {
+    return this.#pages[index];
+  }
+
+  /** Keeps parts of `bytes`, which must not change afterwards. */
+  write(bytes: Buffer, position: number): void {
     let done = 0;
     while (done < bytes.length) {
       const at = position + done;
       const page = Math.floor(at / PAGE_BYTES);
       const within = at % PAGE_BYTES;
       const count = Math.min(PAGE_BYTES - within, bytes.length - done);
-      const target =
-        count === PAGE_BYTES ? Buffer.allocUnsafe(PAGE_BYTES) : Buffer.from(this.#pages[page] ?? EMPTY_PAGE);
-      target.set(bytes.subarray(done, done + count), within);
+      const part = bytes.subarray(done, done + count);
+      const target = count === PAGE_BYTES ? part : Buffer.from(this.#pages[page] ?? EMPTY_PAGE);
+      if (target !== part) target.set(part, within);
       while (this.#pages.length < page) this.#pages.push(EMPTY_PAGE);
       this.#pages[page] = target;
       done += count;

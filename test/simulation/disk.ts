@@ -27,7 +27,10 @@ export interface Loss {
 }
 
 export interface UnsyncedWrite {
-  readonly bytes: Buffer;
+  /** Undefined if the file was cut off or extended to `position`. */
+  readonly bytes: Buffer | undefined;
+  /** The version of the disk after this write. */
+  readonly version: number;
   readonly position: number;
   /** A sync failed since: no later one brings it to the disk. */
   doomed: boolean;
@@ -48,6 +51,10 @@ export class FileNode {
     const content = this.synced.copy();
     for (const { bytes, position, doomed } of this.unsynced) {
       if (doomed) continue;
+      if (bytes === undefined) {
+        if (loss.keepTransaction()) content.resize(position);
+        continue;
+      }
       const [from, to] = loss.keepWrite(bytes.length);
       if (to > from) content.write(bytes.subarray(from, to), position + from);
     }
@@ -90,7 +97,7 @@ interface Cut {
   readonly copies: Map<Node, Node>;
 }
 
-class DirectoryNode {
+export class DirectoryNode {
   readonly kind = 'directory';
   readonly number: number;
   readonly names = new Map<string, NameState>();
@@ -103,6 +110,10 @@ class DirectoryNode {
     const state = this.names.get(name);
     if (state === undefined) return undefined;
     return state.changes.length > 0 ? state.changes.at(-1)?.node : state.durable;
+  }
+
+  list(): string[] {
+    return [...this.names.keys()].filter((name) => this.find(name) !== undefined);
   }
 
   set(name: string, node: Node | undefined, sequence: number): void {
@@ -154,6 +165,7 @@ export class SimulatedDisk {
   crash(loss: Loss): SimulatedDisk {
     const after = new SimulatedDisk();
     after.capacityBytes = this.capacityBytes;
+    after.#numbers = this.#numbers;
     const changes = loss.journal ? this.#pendingSequences() : [];
     const lastKept = loss.journal ? changes[loss.keepChanges(changes.length) - 1] : undefined;
     after.#fill(after.#root, this.#root, { loss, lastKept, copies: new Map() });
@@ -162,7 +174,7 @@ export class SimulatedDisk {
 
   /** Whether a power cut now could lose anything. */
   get isClean(): boolean {
-    for (const node of this.#nodes()) {
+    for (const node of this.nodes()) {
       if (node.kind === 'file' && node.unsynced.length > 0) return false;
       if (node.kind === 'tables' && node.pending !== undefined) return false;
       if (node.kind === 'directory' && [...node.names.values()].some(({ changes }) => changes.length > 0))
@@ -178,20 +190,27 @@ export class SimulatedDisk {
 
   usedBytes(): number {
     let bytes = 0;
-    for (const node of this.#nodes()) if (node.kind === 'file') bytes += node.live.sizeBytes;
+    for (const node of this.nodes()) if (node.kind === 'file') bytes += node.live.sizeBytes;
     return bytes;
   }
 
   /** Paths of all files under `directory`. */
   list(directory: string): string[] {
     const node = this.find(directory);
-    if (node?.kind !== 'directory') return [];
-    return [...node.names.keys()].filter((name) => node.find(name) !== undefined);
+    return node?.kind === 'directory' ? node.list() : [];
   }
 
   find(path: string): Node | undefined {
     let node: Node | undefined = this.#root;
     for (const name of partsOf(path)) node = node?.kind === 'directory' ? node.find(name) : undefined;
+    return node;
+  }
+
+  /** What `path` names whatever a power cut takes, unless a later change of the name survives. */
+  findDurable(path: string): Node | undefined {
+    let node: Node | undefined = this.#root;
+    for (const name of partsOf(path))
+      node = node?.kind === 'directory' ? node.names.get(name)?.durable : undefined;
     return node;
   }
 
@@ -244,15 +263,21 @@ export class SimulatedDisk {
     source.directory.set(source.name, undefined, this.#sequence);
   }
 
+  /** Gives a file another name. */
+  link(file: FileNode, path: string): void {
+    const { directory, name } = this.#place(path);
+    this.#change(directory, name, file);
+  }
+
   unlink(path: string): void {
     const { directory, name } = this.#place(path);
     if (directory.find(name) === undefined) throw systemError('ENOENT', path);
     this.#change(directory, name, undefined);
   }
 
-  syncDirectory(path: string): void {
-    const node = path === '/' ? this.#root : this.find(path);
-    if (node?.kind !== 'directory') throw systemError('ENOENT', path);
+  syncDirectory(directory: string | DirectoryNode): void {
+    const node = typeof directory === 'string' ? this.find(directory) : directory;
+    if (node?.kind !== 'directory') throw systemError('ENOENT', String(directory));
     node.sync();
     this.#settled();
   }
@@ -264,15 +289,29 @@ export class SimulatedDisk {
     }
     const copy = Buffer.from(bytes);
     file.live.write(copy, position);
-    file.unsynced.push({ bytes: copy, position, doomed: false });
-    this.version += 1;
+    file.unsynced.push({ bytes: copy, position, doomed: false, version: (this.version += 1) });
   }
 
-  syncFile(file: FileNode): void {
-    if (file.unsynced.some(({ doomed }) => doomed)) {
-      for (const { bytes, position, doomed } of file.unsynced)
-        if (!doomed) file.synced.write(bytes, position);
-      file.unsynced = file.unsynced.filter(({ doomed }) => doomed);
+  /** Cuts a file off, or extends it with zeros. */
+  resize(file: FileNode, sizeBytes: number): void {
+    file.live.resize(sizeBytes);
+    file.unsynced.push({
+      bytes: undefined,
+      position: sizeBytes,
+      doomed: false,
+      version: (this.version += 1),
+    });
+  }
+
+  /** A sync covers the writes up to `begunAt`, the version of the disk when it was asked for. */
+  syncFile(file: FileNode, begunAt = Infinity): void {
+    const isLeft = ({ doomed, version }: UnsyncedWrite): boolean => doomed || version > begunAt;
+    if (file.unsynced.some(isLeft)) {
+      for (const { bytes, position } of file.unsynced.filter((write) => !isLeft(write))) {
+        if (bytes === undefined) file.synced.resize(position);
+        else file.synced.write(bytes, position);
+      }
+      file.unsynced = file.unsynced.filter(isLeft);
     } else {
       file.synced = file.live.copy();
       file.unsynced = [];
@@ -327,7 +366,7 @@ export class SimulatedDisk {
 
   #pendingSequences(): number[] {
     const sequences = new Set<number>();
-    for (const node of this.#nodes()) {
+    for (const node of this.nodes()) {
       if (node.kind !== 'directory') continue;
       for (const { changes } of node.names.values())
         for (const { sequence } of changes) sequences.add(sequence);
@@ -335,11 +374,12 @@ export class SimulatedDisk {
     return [...sequences].sort((a, b) => a - b);
   }
 
-  *#nodes(from: DirectoryNode = this.#root): Generator<Node> {
+  /** Every node that has a name, once for each name. */
+  *nodes(from: DirectoryNode = this.#root): Generator<Node> {
     yield from;
     for (const name of from.names.keys()) {
       const node = from.find(name);
-      if (node?.kind === 'directory') yield* this.#nodes(node);
+      if (node?.kind === 'directory') yield* this.nodes(node);
       else if (node !== undefined) yield node;
     }
   }
@@ -359,7 +399,7 @@ export class SimulatedDisk {
   }
 
   #copy(node: Node, loss: Loss): Node {
-    const number = this.#numbers++;
+    const { number } = node;
     if (node.kind === 'directory') return new DirectoryNode(number);
     if (node.kind === 'tables') {
       const copy = new TablesNode(number);
