@@ -5,6 +5,7 @@
 //   2. Real time and the real event loop decide nothing.
 
 import { createHash, type Hash } from 'node:crypto';
+import { setImmediate } from 'node:timers';
 import type { Clock, Timer } from '../../src/base/platform/clock.ts';
 
 interface ScheduledEvent {

@@ -63,6 +63,19 @@ export class OsProcess extends SimProcess {
     });
   }
 
+  /** Runs `work` in this process. The caller, which is outside any process, continues in a later event. */
+  call<T>(work: () => Promise<T> | T): Promise<T> {
+    const { time } = this.machine;
+    return new Promise((resolve, reject) =>
+      this.after(0, () => {
+        new Promise<T>((done) => done(work())).then(
+          (value) => time.after(0, () => resolve(value)),
+          (error: unknown) => time.after(0, () => reject(error)),
+        );
+      }),
+    );
+  }
+
   /**
    * Registers what the kernel releases when the process ends, or a parent that waits for it. `cleanup` runs
    * outside any process. Returns the function that cancels the registration.

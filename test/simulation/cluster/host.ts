@@ -1,0 +1,142 @@
+// A machine with Predastore installed: it runs commands, and keeps `s3d` running as the systemd unit does.
+
+import type { Machine } from './os/machine.ts';
+import type { OsProcess } from './os/os-process.ts';
+import { INSTALLED_AT } from './os/node/bundle.ts';
+import { provideKernelFiles } from './os/proc.ts';
+
+export const CONFIG_DIRECTORY = '/etc/predastore';
+export const DATA_DIRECTORY = '/var/lib/predastore';
+const ENVIRONMENT = {
+  PREDASTORE_NATIVE: 'off',
+  PREDASTORE_CONFIG_DIR: CONFIG_DIRECTORY,
+  NATS_SERVER_BIN: '/usr/bin/nats-server',
+  HOME: '/home/predastore',
+};
+/** `RestartSec` and `RestartPreventExitStatus` of config/predastore.service. */
+const RESTART_MS = 5_000;
+const MISUSE = 2;
+const RECENT_LINES = 40;
+
+export interface Outcome {
+  readonly code: number | null;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+export interface Command {
+  readonly process: OsProcess;
+  /** Grows while the command runs. */
+  readonly output: { stdout: string; stderr: string };
+  readonly outcome: Promise<Outcome>;
+}
+
+export class Host {
+  readonly machine: Machine;
+  /** The mount points beside the data directory. */
+  readonly disks: string[] = [];
+  /** The last lines of the node's log, since the operator last started it. */
+  recentLog: string[] = [];
+  /** The running `s3d` has logged that it is ready. */
+  isReady = false;
+  node: OsProcess | undefined;
+  #isEnabled = false;
+  #nodeId: number | undefined;
+  readonly #log: (line: string) => void;
+
+  constructor(machine: Machine, log: (line: string) => void) {
+    this.machine = machine;
+    this.#log = log;
+    provideKernelFiles(machine);
+    machine.files.writeFile(`${INSTALLED_AT}/package.json`, '{ "version": "0.0.0" }');
+    machine.files.mount(DATA_DIRECTORY);
+  }
+
+  get name(): string {
+    return this.machine.name;
+  }
+
+  /** Known once `init` or `join` has run. */
+  get id(): number {
+    const read = () => this.machine.files.readFile(`${CONFIG_DIRECTORY}/environment`).toString();
+    return (this.#nodeId ??= Number(/NODE=["']?(\d+)/.exec(read())![1]));
+  }
+
+  get nodeDirectory(): string {
+    return `${DATA_DIRECTORY}/node-${this.id}`;
+  }
+
+  get natsServer(): OsProcess | undefined {
+    return [...this.machine.processes.values()].find(({ argv }) => argv[0] === ENVIRONMENT.NATS_SERVER_BIN);
+  }
+
+  /** Mounts a new, empty disk, and returns its path. */
+  attachDisk(): string {
+    const path = `/mnt/disk${this.disks.length + 2}`;
+    this.machine.files.mount(path);
+    this.disks.push(path);
+    return path;
+  }
+
+  /** Starts `predastore` with these arguments. The machine must be on. */
+  launch(args: readonly string[]): Command {
+    const output = { stdout: '', stderr: '' };
+    const { time } = this.machine;
+    const process = this.machine.spawn({
+      argv: ['predastore', ...args],
+      env: ENVIRONMENT,
+      output: (text, stream) => (output[stream] += text),
+    })!;
+    this.#log(`$ predastore ${args.join(' ')}`);
+    const outcome = new Promise<Outcome>((resolve) =>
+      process.onExit(({ code }) => {
+        this.#log(`predastore ${args[0]} exits with ${code}: ${output.stdout}${output.stderr}`.trim());
+        time.after(0, () => resolve({ code, ...output }));
+      }),
+    );
+    return { process, output, outcome };
+  }
+
+  /** `systemctl enable --now predastore` */
+  start(): void {
+    this.#isEnabled = true;
+    this.recentLog = [];
+    this.#startNode();
+  }
+
+  /** `systemctl disable --now predastore` */
+  async stop(): Promise<void> {
+    this.#isEnabled = false;
+    const { node, machine } = this;
+    if (node === undefined) return;
+    node.signal('SIGTERM');
+    await new Promise((resolve) => node.onExit(() => machine.time.after(0, () => resolve(undefined))));
+  }
+
+  boot(): void {
+    this.machine.boot();
+    this.#startNode();
+  }
+
+  #startNode(): void {
+    if (!this.#isEnabled || this.node !== undefined) return;
+    this.node = this.machine.spawn({
+      argv: ['s3d'],
+      env: ENVIRONMENT,
+      output: (text) => this.#noteLog(text),
+    });
+    this.node?.onExit(({ code, signal }) => {
+      this.#log(`s3d ends with ${signal ?? code}`);
+      [this.node, this.isReady] = [undefined, false];
+      // KillMode=mixed
+      this.natsServer?.signal('SIGKILL');
+      if (code !== MISUSE) this.machine.time.after(RESTART_MS, () => this.#startNode());
+    });
+  }
+
+  #noteLog(text: string): void {
+    this.isReady ||= text.includes('"msg":"ready"');
+    if (this.recentLog.push(text) > RECENT_LINES) this.recentLog.shift();
+    this.#log(text.trimEnd());
+  }
+}

@@ -1,0 +1,184 @@
+// The operator, who reads the verdict and the logs after a fault, and runs the remedies that they print. Beyond
+// that, the operator knows only which hardware is permanently lost.
+
+import type { Health } from '../../../src/cluster/health/verdict.ts';
+import type { Host } from './host.ts';
+import { PATIENCE_MS, type Site } from './site.ts';
+import { Violation } from './violation.ts';
+
+const POLL_MS = 2_000;
+/** A remedy gets this long to show its effect before it is repeated. */
+const REPEAT_MS = 60_000;
+/** The cluster gets this long to heal by itself before a remedy runs. */
+const HESITATION_MS = 10_000;
+const FAILED_DISK = /^Disk (\d+) of node (\d+) (?:has failed|is read-only)/;
+/** Printed commands that are safe to run as they stand. */
+const HARMLESS = /"predastore (repair start|rs resume|orphans start --accept)"/;
+
+export interface OperatorEvents {
+  /** Called with every verdict, and the time at which it was asked for. */
+  verdict(health: Health, askedAtMs: number): void;
+  /** Called before the operator gives up the objects that the cluster reports as lost. */
+  lost(objects: readonly object[]): void;
+  /** Sets up the further disks of a machine that has joined. */
+  joined(host: Host): Promise<void>;
+}
+
+export class Operator {
+  readonly lostHosts = new Set<Host>();
+  /** The erased disks, each as the name of its machine and its mount point. */
+  readonly lostDisks = new Set<string>();
+  /** How often each remedy has run. */
+  readonly remedies = new Map<string, number>();
+  readonly #site: Site;
+  readonly #events: OperatorEvents;
+  readonly #dueMs = new Map<string, number>();
+
+  constructor(site: Site, events: OperatorEvents) {
+    this.#site = site;
+    this.#events = events;
+  }
+
+  async verdict(): Promise<Health | undefined> {
+    const askedAtMs = this.#site.time.nowMs;
+    const health = await this.#site.health();
+    if (health !== undefined) this.#events.verdict(health, askedAtMs);
+    return health;
+  }
+
+  /** Applies remedies until the cluster is healthy and nothing moves. Throws if that takes too long. */
+  async settle(): Promise<Health> {
+    const { time } = this.#site;
+    const deadlineMs = time.nowMs + PATIENCE_MS;
+    this.#dueMs.clear();
+    for (let last = ''; ; await time.sleep(POLL_MS)) {
+      const health = await this.verdict();
+      const text = health ? [health.summary, ...health.reasons].join(' ') : 'No node answers.';
+      if (text !== last) this.#site.note(`verdict: ${(last = text)}`);
+      if (health !== undefined && this.#isSettled(health)) return health;
+      if (time.nowMs > deadlineMs) throw new Violation(`the cluster does not become healthy: ${text}`);
+      await this.#applyRemedies(health);
+    }
+  }
+
+  /** Steps 1 to 4 of docs/recovery.md. */
+  async recover(hosts: readonly Host[], ...flags: readonly string[]): Promise<void> {
+    const site = this.#site;
+    await Promise.all(hosts.map((host) => site.within(`${host.name} stops`, host.stop())));
+    for (const host of hosts) {
+      const options = host.machine.files.exists(`${host.nodeDirectory}/cluster.json`)
+        ? []
+        : this.#hintsFor(host);
+      await site.require(host, 'recover', ...options, ...flags);
+      await site.require(host, 'recover', '--apply', ...options, ...flags);
+    }
+    for (const host of hosts) host.start();
+  }
+
+  /** The steps of "Replace a machine" in docs/maintenance.md. */
+  async replace(host: Host): Promise<void> {
+    const site = this.#site;
+    const force = this.lostHosts.has(host) ? ['--force'] : [];
+    const stays = site.hosts.find((other) => other !== host && other.isReady);
+    if (stays === undefined) return;
+    const { output, outcome, process } = stays.launch(['node', 'replace', String(host.id), ...force]);
+    const token = () => /pdjoin\d+_[\w-]+/.exec(output.stdout + output.stderr)?.[0];
+    await site.until('node replace prints a token', () => token() !== undefined || !process.isAlive);
+    if (token() === undefined) return;
+    await this.#events.joined(await site.join([], token()));
+    if ((await site.within('node replace ends', outcome)).code !== 0)
+      await site.require(stays, 'node', 'retire', String(host.id), ...force);
+    this.remove(host);
+  }
+
+  /** Switches off a machine that has left the cluster. */
+  remove(host: Host): void {
+    this.#site.hosts.splice(this.#site.hosts.indexOf(host), 1);
+    this.lostHosts.delete(host);
+    host.machine.cutPower();
+  }
+
+  #isSettled({ state, caught_up: isCaughtUp, shards_to_move: moves, metadata_nodes: members }: Health) {
+    const { hosts } = this.#site;
+    const hasMembers = (members?.length ?? 0) >= (hosts.length >= 3 ? 3 : 1);
+    const isWhole = hosts.every(({ isReady }) => isReady) && this.lostDisks.size === 0;
+    return state === 'healthy' && isCaughtUp && !moves && hasMembers && isWhole;
+  }
+
+  async #applyRemedies(health: Health | undefined): Promise<void> {
+    const site = this.#site;
+    const serves = health !== undefined && health.state !== 'unavailable';
+    const asking = site.hosts.filter((host) => !host.isReady && asksForRecovery(host));
+    if (asking.length > 0)
+      return this.#remedy('recover', () => this.recover(serves ? asking : this.#survivors));
+    for (const host of [...this.lostHosts])
+      if (serves) await this.#remedy(`node replace ${host.id}`, () => this.replace(host));
+    for (const reason of health?.reasons ?? []) await this.#follow(reason);
+  }
+
+  async #follow(reason: string): Promise<void> {
+    const site = this.#site;
+    const [, disk, node] = FAILED_DISK.exec(reason) ?? [];
+    const [, command] = HARMLESS.exec(reason) ?? [];
+    if (disk !== undefined) await this.#remedy(`disk ${disk} ${node}`, () => this.#mendDisk(disk, node!));
+    else if (reason.includes('"predastore lost discard --all"'))
+      await this.#remedy('lost', () => this.#discard());
+    else if (command !== undefined)
+      await this.#remedy(command, () => site.run(site.console!, ...command.split(' ')));
+  }
+
+  async #remedy(name: string, apply: () => Promise<unknown>): Promise<void> {
+    const { time } = this.#site;
+    const dueMs = this.#dueMs.get(name) ?? time.nowMs + HESITATION_MS;
+    this.#dueMs.set(name, dueMs);
+    if (time.nowMs < dueMs) return;
+    const kind = name.replaceAll(/ \d+/g, '');
+    this.remedies.set(kind, (this.remedies.get(kind) ?? 0) + 1);
+    await apply();
+    this.#dueMs.set(name, time.nowMs + REPEAT_MS);
+  }
+
+  /** Replaces a disk that is lost. One that works again is taken back, if need be by a restart. */
+  async #mendDisk(disk: string, node: string): Promise<void> {
+    const site = this.#site;
+    const host = site.hosts.find(({ id }) => String(id) === node)!;
+    const { stdout, code } = await site.run(host, 'disk', 'list', '--json');
+    if (code !== 0) return;
+    const { path } = JSON.parse(stdout)
+      .nodes.find((one) => String(one.node) === node)
+      .disks.find((one) => String(one.disk) === disk);
+    const name = `${host.name} ${path}`;
+    if (this.lostDisks.has(name)) {
+      if ((await site.run(host, 'disk', 'replace', disk)).code === 0) this.lostDisks.delete(name);
+    } else if ((await site.run(host, 'disk', 'add', path)).code !== 0) {
+      await site.within(`${host.name} stops`, host.stop());
+      host.start();
+    }
+  }
+
+  async #discard(): Promise<void> {
+    const site = this.#site;
+    const { stdout } = await site.run(site.console!, 'lost', 'list', '--json');
+    if (stdout === '') return;
+    this.#events.lost(JSON.parse(stdout).objects);
+    await site.run(site.console!, 'lost', 'discard', '--all', '--partly-readable', '--yes');
+  }
+
+  get #survivors(): Host[] {
+    return this.#site.hosts.filter((host) => !this.lostHosts.has(host));
+  }
+
+  /** The options for a node whose data directory is lost. */
+  #hintsFor(host: Host): string[] {
+    const disks = host.disks.filter((path) => host.machine.files.list(path).length > 0);
+    const peers = this.#survivors.filter((other) => other !== host);
+    return [
+      ...disks.flatMap((path) => ['--disk', path]),
+      ...peers.flatMap(({ machine }) => ['--peer', machine.address]),
+    ];
+  }
+}
+
+function asksForRecovery({ recentLog }: Host): boolean {
+  return recentLog.some((line) => /predastore recover|docs\/recovery\.md/.test(line));
+}

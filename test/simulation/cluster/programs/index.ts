@@ -1,0 +1,6 @@
+// The entry point of the bundle: everything that runs inside a simulated process. A process evaluates only the
+// modules of the program that it starts.
+
+export const s3d = () => import('../../../../src/bin/s3d.ts');
+export const predastore = () => import('../../../../src/bin/predastore.ts');
+export const monitor = () => import('./monitor.ts');

@@ -1,0 +1,94 @@
+// The clusters that the simulation draws, and the steps of the manual that set them up.
+
+import type { SeededChance } from '../../support/seeded-chance.ts';
+import type { Host } from './host.ts';
+import type { Operator } from './operator.ts';
+import type { Settings, Site } from './site.ts';
+
+export const SECOND_CLASS = 'STANDARD_IA';
+
+export interface Shape {
+  readonly machines: number;
+  /** The disks of each machine beside its data directory. */
+  readonly furtherDisks: number;
+  /** The erasure codes that fit. The cluster begins with any of them. */
+  readonly codes: readonly string[];
+  /** The failure domain of each machine. Absent: every machine is its own. */
+  readonly domains?: readonly string[];
+  /** The layouts that a second storage class may have. It uses the further disks, if there are any. */
+  readonly classLayouts?: readonly string[];
+}
+
+export const SHAPES: Readonly<Record<string, Shape>> = {
+  'one-disk': { machines: 1, furtherDisks: 0, codes: ['1+0'] },
+  'two-disks': { machines: 1, furtherDisks: 1, codes: ['1+1'] },
+  'four-disks': { machines: 1, furtherDisks: 3, codes: ['1+1', '2+1', '2+2'] },
+  'two-machines': { machines: 2, furtherDisks: 0, codes: ['1+1'] },
+  'three-machines': { machines: 3, furtherDisks: 0, codes: ['2+1', '1+1', '1+2'] },
+  'three-with-classes': {
+    ...{ machines: 3, furtherDisks: 1, codes: ['2+1', '1+2'] },
+    classLayouts: ['--copies 2', '--copies 3', '--code 2+1', '--code 2+1 --overflow STANDARD'],
+  },
+  'four-machines': {
+    machines: 4,
+    furtherDisks: 0,
+    codes: ['2+1', '3+1', '2+2'],
+    classLayouts: ['--copies 2'],
+  },
+  'five-in-racks': {
+    machines: 5,
+    furtherDisks: 0,
+    codes: ['3+2', '2+2'],
+    domains: ['a', 'b', 'c', 'a', 'b'],
+  },
+};
+
+/** Intervals are short, so that every background task runs several times in a few minutes. */
+export function drawSettings(chance: SeededChance): Settings {
+  return {
+    nats: { stream_messages: chance.pick([1000, 200_000]) },
+    reclaim: { grace_seconds: chance.pick([10, 30]) },
+    orphans: { grace_seconds: chance.pick([10, 60]), interval_seconds: chance.pick([10, 30]) },
+    repair: { interval_seconds: chance.pick([20, 60]) },
+    compaction: { interval_seconds: chance.pick([15, 300]) },
+    metadata_copies: { interval_seconds: chance.pick([60, 21_600]) },
+  };
+}
+
+export async function setUp(
+  site: Site,
+  operator: Operator,
+  shape: Shape,
+  chance: SeededChance,
+): Promise<void> {
+  const { machines, domains, codes, classLayouts } = shape;
+  await site.init();
+  if (domains) await site.insist('node', 'set', '1', '--domain', domains[0]!);
+  for (let at = 1; at < machines; at += 1) await site.join(domains ? ['--domain', domains[at]!] : []);
+  await operator.settle();
+  for (const host of site.hosts) await addDisks(site, host, shape);
+  const code = chance.pick(codes);
+  if (code !== '1+0') await site.insist('rs', 'set', code, '--wait');
+  if (classLayouts === undefined) return;
+  await site.insist('class', 'set', 'STANDARD', '--kind', shape.furtherDisks > 0 ? 'ssd' : 'hdd');
+  await site.insist('class', 'apply', 'STANDARD');
+  await site.insist(
+    'class',
+    'set',
+    SECOND_CLASS,
+    '--kind',
+    'hdd',
+    ...chance.pick(classLayouts).split(' '),
+    '--force',
+  );
+  await site.insist('class', 'apply', SECOND_CLASS);
+}
+
+/** Gives a new machine the disks that the others have. */
+export async function addDisks(site: Site, host: Host, { furtherDisks, classLayouts }: Shape): Promise<void> {
+  const node = ['--node', String(host.id)];
+  if (classLayouts)
+    await site.insist('disk', 'set', '1', '--kind', furtherDisks > 0 ? 'ssd' : 'hdd', ...node);
+  for (let count = 0; count < furtherDisks; count += 1)
+    await site.insist('disk', 'add', host.attachDisk(), ...(classLayouts ? ['--kind', 'hdd'] : []), ...node);
+}
