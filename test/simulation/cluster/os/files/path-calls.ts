@@ -152,10 +152,11 @@ export class PathCalls {
 
   rename(path: string, dest: string): void {
     const call = { syscall: 'rename', path, dest };
-    const [from, to] = [this.#existing(call), this.#place(dest, call)];
+    const [from, to] = [this.#place(path, call), this.#place(dest, call)];
     if ([from, to].some((place) => place.path === place.disk.path)) throw fileError('EBUSY', call);
     const parents = [this.#parentToChange(from, call), this.#parentToChange(to, call)] as const;
     if (from.disk !== to.disk) throw fileError('EXDEV', call);
+    if (from.node === undefined) throw fileError('ENOENT', call);
     if (from.node === to.node) return;
     const refusal = to.path.startsWith(`${from.path}/`) ? 'EINVAL' : refusalToReplace(from.node, to.node);
     if (refusal !== undefined) throw fileError(refusal, call);
