@@ -1,0 +1,98 @@
+// Remembers what a test has done to the disks, and what the operator has forced. These are the only excuses
+// for a shard that disappears.
+
+/** A write or a move may commit this long after it has stored a shard that was then lost. */
+const COMMIT_WITHIN_MS = 10 * 60_000;
+/** A running node finds a failed or hanging disk within this time. */
+const NOTICED_WITHIN_MS = 90_000;
+
+export interface Damage {
+  readonly node: number;
+  /**
+   * `lost`: a disk or a directory of the node is gone, fails, or was put back to an earlier state.
+   * `corrupt`: bytes have changed, which the node need not know before a scrub.
+   * `power-cut`: only what was not synced may be gone.
+   */
+  readonly kind: 'lost' | 'corrupt' | 'power-cut';
+  /** The node does not run, so it must know of the loss when it next reports. */
+  readonly isNodeDown?: boolean;
+  /** Shards may go on disappearing until `endDamage`, as on a failing disk or after a flip in an index. */
+  readonly isLasting?: boolean;
+}
+
+export interface DeclaredDamage extends Damage {
+  readonly atMs: number;
+  untilMs: number;
+  isScrubbed: boolean;
+}
+
+export class DeclaredFaults {
+  readonly #damage: DeclaredDamage[] = [];
+  readonly #forcedNodes = new Set<number>();
+  readonly #commandMs = new Map<string, number>();
+
+  noteDamage(damage: Damage, nowMs: number): void {
+    this.#damage.push({
+      ...damage,
+      atMs: nowMs,
+      untilMs: damage.isLasting ? Infinity : nowMs,
+      isScrubbed: false,
+    });
+  }
+
+  endDamage(node: number, nowMs: number): void {
+    for (const damage of this.#of(node)) damage.untilMs = Math.min(damage.untilMs, nowMs);
+  }
+
+  noteScrubbed(node: number, startedMs: number): void {
+    for (const damage of this.#of(node)) damage.isScrubbed ||= damage.untilMs <= startedMs;
+  }
+
+  /** `words` are the arguments of `predastore`. */
+  noteCommand(words: readonly string[], nowMs: number): void {
+    const [group = '', action = '', target] = words.filter((word) => !word.startsWith('-'));
+    const isForced = words.includes('--force') && ['remove', 'replace'].includes(action);
+    if (group === 'node' && isForced) this.#forcedNodes.add(Number(target));
+    this.#commandMs.set(group, nowMs).set(`${group} ${action}`, nowMs);
+    if (group === 'disk' && isForced) this.#commandMs.set('forced disk', nowMs);
+  }
+
+  isForcedOut(node: number): boolean {
+    return this.#forcedNodes.has(node);
+  }
+
+  /** Whether the command, such as `recover`, `disk set` or `forced disk`, may have acted since that time. */
+  hasRun(command: string, sinceMs: number): boolean {
+    return (this.#commandMs.get(command) ?? -Infinity) >= sinceMs - COMMIT_WITHIN_MS;
+  }
+
+  /** The damage that explains why a shard has left the node since that time. */
+  since(node: number, sinceMs: number): DeclaredDamage | undefined {
+    const all = this.#of(node).filter(({ kind, untilMs }) => kind !== 'power-cut' && untilMs >= sinceMs);
+    return all.findLast(({ kind, isScrubbed }) => kind === 'corrupt' && !isScrubbed) ?? all.at(-1);
+  }
+
+  /** The damage that explains why a record, committed since that time, names a shard that the node lacks. */
+  beforeCommit(node: number, sinceMs: number): DeclaredDamage | undefined {
+    return this.since(node, sinceMs - COMMIT_WITHIN_MS);
+  }
+
+  hadPowerCut(node: number, sinceMs: number): boolean {
+    return this.#of(node).some(({ kind, untilMs }) => kind === 'power-cut' && untilMs >= sinceMs);
+  }
+
+  /** Whether the node has any damage that it need not know of at that time. */
+  hasUnnoticedDamage(node: number, atMs: number): boolean {
+    return this.#of(node).some((one) => one.kind !== 'power-cut' && !mustBeKnown(one, one.atMs, atMs));
+  }
+
+  #of(node: number): readonly DeclaredDamage[] {
+    return this.#damage.filter((damage) => damage.node === node);
+  }
+}
+
+/** Whether the node must know at `atMs` of a loss that the damage has caused at `lostMs`. */
+export function mustBeKnown(damage: DeclaredDamage, lostMs: number, atMs: number): boolean {
+  if (damage.kind === 'corrupt') return damage.isScrubbed;
+  return damage.isNodeDown === true ? atMs >= damage.atMs : atMs >= lostMs + NOTICED_WITHIN_MS;
+}

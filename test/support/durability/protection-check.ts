@@ -1,0 +1,186 @@
+// Compares two inspections: no object's bytes may survive fewer failures than before.
+//
+// The bytes of an object are followed by their position in it, so through re-encoding, re-encryption and the
+// merges of appends. A record that is new is compared with the records that held the same bytes, so after a
+// rename, a copy or a completed upload. Bytes that no record held before must have the write floor.
+//
+// Protection may fall only as far as declared faults explain, or to a complete blob with the layout that the
+// object's own storage class asks for.
+
+import type { BlobRecord, ObjectRecord } from '../../../src/contracts/records.ts';
+import type { ClassHistory } from './class-history.ts';
+import type { DeclaredFaults } from './declared-faults.ts';
+import { areSame, hasLeft, type HeldBytes, type Inspection } from './inspection.ts';
+import type { ShardHistory } from './shard-history.ts';
+import type { Holder } from './stored-records.ts';
+import { blobText, holderText, UNITS, type Blob, type Shard } from './survival.ts';
+
+export interface Comparison {
+  readonly before: Inspection;
+  readonly beforeMs: number;
+  readonly after: Inspection;
+  readonly faults: DeclaredFaults;
+  readonly classes: ClassHistory;
+  /** The records do not continue the earlier ones, as after a restore. Only unchanged blobs are compared. */
+  readonly isRestored: boolean;
+  /** As of `before`. */
+  readonly history: ShardHistory;
+}
+
+export function protectionProblems(comparison: Comparison): readonly string[] {
+  const { before, after } = comparison;
+  if (before.objects === after.objects) return [];
+  const check = new ProtectionCheck(comparison);
+  const earlier = new Map(before.objects.map((object) => [object.holder.id, object]));
+  return after.objects.flatMap((object) => {
+    const old = earlier.get(object.holder.id);
+    return old !== undefined && areSame(old.blobs, object.blobs) ? [] : check.problemsOf(object, old);
+  });
+}
+
+class ProtectionCheck {
+  readonly #at: Comparison;
+  #byOrigin: ReadonlyMap<string, readonly Blob[]> | undefined;
+
+  constructor(comparison: Comparison) {
+    this.#at = comparison;
+  }
+
+  problemsOf({ holder, blobs }: HeldBytes, old: HeldBytes | undefined): readonly string[] {
+    const continued = old !== undefined && continues(old.holder.record, holder.record) ? old : undefined;
+    let end = 0;
+    return blobs.flatMap((blob) => {
+      const start = end;
+      end += blob.record.size;
+      const replaced = blobsBetween(continued?.blobs ?? [], start, end);
+      const problems =
+        replaced.length === 0
+          ? [this.#problemOfNew(holder, blob)]
+          : replaced.map((one) => this.#problemBetween(holder, one, blob));
+      const [problem] = problems.filter((text) => text !== undefined);
+      return problem === undefined ? [] : `${holderText(holder)}, bytes ${start} to ${end}: ${problem}`;
+    });
+  }
+
+  #problemOfNew(holder: Holder, blob: Blob): string | undefined {
+    this.#byOrigin ??= blobsByOrigin(this.#at.before);
+    const sources = this.#byOrigin.get(originOf(blob.record));
+    if (sources === undefined) return this.#floorProblem(holder, blob);
+    // Any of them may have been the source.
+    const problems = sources.map((source) => this.#problemBetween(holder, source, blob));
+    return problems.includes(undefined) ? undefined : problems[0];
+  }
+
+  #floorProblem({ storageClass }: Holder, blob: Blob): string | undefined {
+    const { classes, faults, beforeMs, isRestored } = this.#at;
+    // A recovery adds records for the shards that it finds.
+    if (isRestored || faults.hasRun('recover', beforeMs)) return undefined;
+    const promised = classes.spareShardsPromised(storageClass, blob.record);
+    const explained = blob.shards.filter((shard) => this.#wasLostBeforeCommit(blob, shard)).length;
+    if (blob.survives.shards + explained >= promised) return undefined;
+    return `a write was committed with ${blob.survives.shards} spare shards, but its floor promises ${promised}: ${blobText(blob)}`;
+  }
+
+  #problemBetween(holder: Holder, old: Blob, blob: Blob): string | undefined {
+    const { before, after, isRestored } = this.#at;
+    const isSameWrite = old.record.write === blob.record.write;
+    if (isRestored && !(isSameWrite && areSame(old.record.nodes, blob.record.nodes))) return undefined;
+    const lost = blob.shards.filter((shard) => this.#isLossExplained(old, blob, shard)).length;
+    if (this.#isAskedFor(holder, old, blob) && blob.survives.shards + lost >= blob.record.m) return undefined;
+    const moved = old.shards.filter((shard) => this.#hadToMove(shard, old, blob)).length;
+    // A repair may have stored a shard that the record still lists as missing.
+    const unrecorded = old.shards.filter(({ index, copy }) => copy && old.record.missing?.includes(index));
+    const excused = lost + (isSameWrite ? 0 : unrecorded.length);
+    const lowered = UNITS.filter((unit) => unit !== 'domains' || before.domains === after.domains).filter(
+      (unit) => blob.survives[unit] + excused + (unit === 'shards' ? 0 : moved) < old.survives[unit],
+    );
+    if (lowered.length === 0) return undefined;
+    const figures = lowered.map((unit) => `${blob.survives[unit]} instead of ${old.survives[unit]} ${unit}`);
+    return `they survive the failure of ${figures.join(', ')}, and no declared fault explains that. Before: ${blobText(old)}. Now: ${blobText(blob)}`;
+  }
+
+  #isAskedFor(holder: Holder, { record: old }: Blob, { record }: Blob): boolean {
+    const { classes, history, beforeMs } = this.#at;
+    const isSameLayout = old.k === record.k && old.m === record.m && old.diskKind === record.diskKind;
+    return !isSameLayout && history.classesOf(holder).some((name) => classes.asksFor(name, record, beforeMs));
+  }
+
+  #isLossExplained(old: Blob, blob: Blob, shard: Shard): boolean {
+    if (shard.copy !== undefined) return false;
+    const earlier = old.shards.find(({ index, node }) => index === shard.index && node === shard.node);
+    if (old.record.write !== blob.record.write || earlier === undefined)
+      return this.#wasLostBeforeCommit(blob, shard);
+    if (earlier.copy === undefined) return false;
+    const { faults, beforeMs } = this.#at;
+    return (
+      faults.since(shard.node, beforeMs) !== undefined ||
+      this.#wasGivenUp(shard.node, earlier.copy.disk.path) ||
+      this.#wasUnsynced(old, earlier)
+    );
+  }
+
+  #wasLostBeforeCommit({ record }: Blob, { index, node, copy }: Shard): boolean {
+    const { faults, beforeMs } = this.#at;
+    if (copy !== undefined || record.missing?.includes(index) === true) return false;
+    return faults.beforeCommit(node, beforeMs) !== undefined || this.#wasGivenUp(node, undefined);
+  }
+
+  #wasGivenUp(node: number, diskPath: string | undefined): boolean {
+    const { faults, beforeMs, after } = this.#at;
+    if (hasLeft(node, after.records)) return faults.isForcedOut(node);
+    const stored = after.nodes.find(({ source }) => source.id === node);
+    return faults.hasRun('forced disk', beforeMs) && stored?.hasDisk(diskPath) !== true;
+  }
+
+  /** Nobody was told yet that this shard is stored. */
+  #wasUnsynced({ record }: Blob, shard: Shard): boolean {
+    const { faults, beforeMs, history } = this.#at;
+    if (record.missing?.includes(shard.index) === true) return true;
+    const mayBeUndone = shard.copy?.isLate === true || faults.hadPowerCut(shard.node, beforeMs);
+    return mayBeUndone && history.isJustRepaired(record.write, shard);
+  }
+
+  /** A shard that must leave its disk may find only a place beside another shard. */
+  #hadToMove({ index, node, copy }: Shard, old: Blob, blob: Blob): boolean {
+    const { before, after } = this.#at;
+    const now = old.record.write === blob.record.write && blob.shards.find((shard) => shard.index === index);
+    if (copy === undefined || (now && now.copy?.disk.device === copy.disk.device)) return false;
+    const isLeaving = before.draining.has(node) || after.draining.has(node) || hasLeft(node, after.records);
+    return isLeaving || this.#mayHaveLostDisk(node);
+  }
+
+  #mayHaveLostDisk(node: number): boolean {
+    const { faults, beforeMs: sinceMs } = this.#at;
+    const commands = ['forced disk', 'disk drain', 'disk set'];
+    return (
+      faults.beforeCommit(node, sinceMs)?.kind === 'lost' ||
+      commands.some((one) => faults.hasRun(one, sinceMs))
+    );
+  }
+}
+
+function blobsByOrigin({ objects }: Inspection): ReadonlyMap<string, readonly Blob[]> {
+  const byOrigin = new Map<string, Blob[]>();
+  for (const blob of objects.flatMap(({ blobs }) => blobs))
+    byOrigin.set(originOf(blob.record), [...(byOrigin.get(originOf(blob.record)) ?? []), blob]);
+  return byOrigin;
+}
+
+function originOf({ origin, write }: BlobRecord): string {
+  return origin ?? write;
+}
+
+/** Whether a record of the same name begins with the bytes of the earlier one, and is no new write. */
+function continues(old: Holder['record'], now: Holder['record']): boolean {
+  if (old.modified === now.modified && old.etag === now.etag) return true;
+  const [earlier, later] = [old, now].map((record) => (record as ObjectRecord).appended);
+  if (later === undefined || earlier !== undefined) return later !== undefined && later.id === earlier?.id;
+  // The first append keeps the first blob, or merges it into a longer one.
+  const [first, was] = [now.blobs[0]!, old.blobs[0]!];
+  return later.from === old.size && (originOf(first) === originOf(was) || first.size > was.size);
+}
+
+function blobsBetween(blobs: readonly Blob[], start: number, end: number): readonly Blob[] {
+  let offset = 0;
+  return blobs.filter(({ record }) => (offset += record.size) > start && offset - record.size < end);
+}

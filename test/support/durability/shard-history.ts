@@ -1,0 +1,133 @@
+// Remembers across inspections since when each record has been unchanged, since when and why each shard has
+// been absent, and which bytes each shard first had.
+
+import type { ClassHistory } from './class-history.ts';
+import type { DeclaredDamage, DeclaredFaults } from './declared-faults.ts';
+import type { Inspection } from './inspection.ts';
+import type { Holder } from './stored-records.ts';
+import { blobText, holderText, type Blob, type Shard } from './survival.ts';
+
+/** A shard that a repair has written is synced within this time, even on a slow disk. */
+const SYNCED_WITHIN_MS = 30_000;
+
+export interface Absence {
+  readonly sinceMs: number;
+  /** Undefined if the shard was never stored, or if nothing explains its loss. */
+  readonly cause: DeclaredDamage | undefined;
+}
+
+interface HolderHistory {
+  readonly revision: number;
+  readonly sinceMs: number;
+  readonly classes: readonly (string | undefined)[];
+}
+
+export class ShardHistory {
+  /** When an inspection last found an object with too few shards. */
+  unreadableMs = -Infinity;
+  readonly #faults: DeclaredFaults;
+  readonly #classes: ClassHistory;
+  #holders = new Map<string, HolderHistory>();
+  #absences = new Map<string, Absence>();
+  readonly #repairedMs = new Map<string, number>();
+  readonly #contents = new Map<string, number>();
+  readonly #compared = new WeakSet<Blob>();
+  #last: Inspection | undefined;
+  #lastMs = -Infinity;
+  #hasUnreadable = false;
+
+  constructor(faults: DeclaredFaults, classes: ClassHistory) {
+    this.#faults = faults;
+    this.#classes = classes;
+  }
+
+  /** Returns a problem for each shard that was rebuilt or moved wrongly, because shards never change. */
+  note(inspection: Inspection, nowMs: number): readonly string[] {
+    const { records, objects } = inspection;
+    const isChanged = objects !== this.#last?.objects;
+    if (records !== this.#last?.records) this.#noteHolders(records.holders, nowMs);
+    if (isChanged) this.#noteAbsences(inspection, nowMs);
+    if (this.#hasUnreadable) this.unreadableMs = nowMs;
+    this.#hasUnreadable = objects.some(({ blobs }) => blobs.some(({ survives }) => survives.shards < 0));
+    if (this.#hasUnreadable) this.unreadableMs = nowMs;
+    [this.#last, this.#lastMs] = [inspection, nowMs];
+    if (!isChanged) return [];
+    return objects.flatMap(({ holder, blobs }) => blobs.flatMap((blob) => this.#changedShards(holder, blob)));
+  }
+
+  unchangedSinceMs({ id }: Holder): number {
+    return this.#holders.get(id)!.sinceMs;
+  }
+
+  absenceOf({ record }: Blob, shard: Shard): Absence | undefined {
+    return this.#absences.get(placeOf(record.write, shard));
+  }
+
+  isJustRepaired(write: string, shard: Shard): boolean {
+    return (this.#repairedMs.get(placeOf(write, shard)) ?? -Infinity) >= this.#lastMs - SYNCED_WITHIN_MS;
+  }
+
+  /**
+   * The classes whose layouts the holder may have. A move that began under its last class may commit late.
+   * A snapshot follows the class of its object only to one with at least as much parity.
+   */
+  classesOf({ id, heldBy, storageClass }: Holder): HolderHistory['classes'] {
+    const known = this.#holders.get(id)?.classes ?? [storageClass];
+    if (known.at(-1) === storageClass) return known;
+    const parityOf = (name: string | undefined): number => this.#classes.current(name)?.m ?? 0;
+    const isWeaker = parityOf(storageClass) < parityOf(known.at(-1));
+    return heldBy === 'snapshot' && isWeaker ? known : [known.at(-1), storageClass];
+  }
+
+  #noteHolders(holders: readonly Holder[], nowMs: number): void {
+    const histories = new Map<string, HolderHistory>();
+    for (const holder of holders) {
+      const { id, revision } = holder;
+      const known = this.#holders.get(id);
+      histories.set(
+        id,
+        known?.revision === revision ? known : { revision, sinceMs: nowMs, classes: this.classesOf(holder) },
+      );
+    }
+    this.#holders = histories;
+  }
+
+  #noteAbsences({ objects }: Inspection, nowMs: number): void {
+    const absences = new Map<string, Absence>();
+    for (const blob of objects.flatMap(({ blobs }) =>
+      blobs.filter((one) => one.survives.shards < one.record.m),
+    )) {
+      for (const shard of blob.shards.filter(({ copy }) => copy === undefined)) {
+        const place = placeOf(blob.record.write, shard);
+        absences.set(
+          place,
+          this.#absences.get(place) ?? { sinceMs: nowMs, cause: this.#causeOf(blob, shard) },
+        );
+      }
+    }
+    for (const place of this.#absences.keys()) if (!absences.has(place)) this.#repairedMs.set(place, nowMs);
+    this.#absences = absences;
+  }
+
+  #causeOf({ record }: Blob, { index, node }: Shard): DeclaredDamage | undefined {
+    if (record.missing?.includes(index) === true) return undefined;
+    return this.#faults.since(node, this.#lastMs) ?? this.#faults.beforeCommit(node, this.#lastMs);
+  }
+
+  #changedShards(holder: Holder, blob: Blob): readonly string[] {
+    if (this.#compared.has(blob)) return [];
+    this.#compared.add(blob);
+    return blob.shards.flatMap(({ index, copy }) => {
+      if (copy?.content === undefined) return [];
+      const key = `${copy.write} ${index}`;
+      const first = this.#contents.get(key) ?? copy.content.crc;
+      this.#contents.set(key, first);
+      if (first === copy.content.crc) return [];
+      return `${holderText(holder)}: shard ${index} has other bytes than it first had: ${blobText(blob)}`;
+    });
+  }
+}
+
+function placeOf(write: string, { index, node }: Shard): string {
+  return `${write} ${index} ${node}`;
+}
