@@ -1,0 +1,178 @@
+// Runs the durability checker (test/support/durability/) on the disks of simulated machines. It needs no
+// process and draws nothing from chance, so it does not change a history.
+
+import { basename } from 'node:path';
+import {
+  NODE_FILES,
+  parseEnvironment,
+  SYSTEM_DIRECTORIES,
+} from '../../../src/cluster/enrollment/installed-node.ts';
+import { DurabilityChecker, type ListedObject } from '../../support/durability/checker.ts';
+import type { Damage } from '../../support/durability/declared-faults.ts';
+import { FileValue, type MachineReader, type NodeSource } from '../../support/durability/machine-reader.ts';
+import type { UnreadableObject } from '../../support/durability/quiet-check.ts';
+import type { Health } from '../../support/durability/verdict-check.ts';
+import type { SimTime } from '../sim-time.ts';
+import { storedStreamOf } from './nats/store-layout.ts';
+import { readTables } from './os/files/lmdb-file.ts';
+import type { MachineFiles } from './os/files/machine-files.ts';
+import type { Machine } from './os/machine.ts';
+
+/** The shortest time between two inspections. Shards are freed only seconds after their records. */
+const INSPECTION_INTERVAL_MS = 100;
+const ENVIRONMENT_FILE = `${SYSTEM_DIRECTORIES.config}/${NODE_FILES.environment}`;
+
+interface Watched {
+  readonly files: MachineReader;
+  readonly installed: FileValue<NodeSource>;
+  /** The last node that the machine had. It outlasts the loss of the configuration. */
+  node?: NodeSource | undefined;
+  /** Undefined while `s3d` runs. */
+  downSinceMs?: number | undefined;
+}
+
+/** Every check throws an error that names the objects, blobs, shards and disks. */
+export class DiskChecks {
+  readonly #time: SimTime;
+  readonly #machines: () => Iterable<Machine>;
+  readonly #watched = new Map<Machine, Watched>();
+  readonly #checker: DurabilityChecker;
+  #dueMs = 0;
+  #changes = 0;
+
+  /** `machines` may include those without a node, and those that have left the cluster. */
+  constructor(time: SimTime, machines: () => Iterable<Machine>) {
+    this.#time = time;
+    this.#machines = machines;
+    const nodes = () => [...machines()].flatMap((machine) => this.#nodeOf(machine) ?? []);
+    this.#checker = new DurabilityChecker({ nodes, nowMs: () => time.nowMs, isAtomic: true });
+  }
+
+  /** Call it after every event. No object may survive fewer failures than before. */
+  afterStep(): void {
+    if (this.#time.nowMs < this.#dueMs) return;
+    this.#dueMs = this.#time.nowMs + INSPECTION_INTERVAL_MS;
+    this.#noteProcesses();
+    const changes = [...this.#machines()].reduce((sum, { files }) => sum + files.version, 0);
+    if (changes === this.#changes) return;
+    this.#changes = changes;
+    this.#checker.checkProtection();
+  }
+
+  /**
+   * Call it in the event that does the damage. `isLasting` is for a disk that fails or is read-only until
+   * `endDamage`, and for a flipped bit outside the `.seg` and `.idx` files.
+   */
+  noteDamage(machine: Machine, kind: Damage['kind'], { isLasting = false } = {}): void {
+    const node = this.#nodeOf(machine)?.id;
+    if (node !== undefined)
+      this.#checker.noteDamage({ node, kind, isLasting, isNodeDown: !runsNode(machine) });
+  }
+
+  endDamage(machine: Machine): void {
+    this.#checker.endDamage(this.#nodeOf(machine)!.id);
+  }
+
+  /** A scrub that began at that time has ended, so the node must know of all earlier corruption. */
+  noteScrubbed(machine: Machine, startedMs: number): void {
+    this.#checker.noteScrubbed(this.#nodeOf(machine)!.id, startedMs);
+  }
+
+  /** Call it before the command runs, with the arguments of `predastore`. */
+  noteOperatorCommand(args: readonly string[]): void {
+    this.#checker.noteOperatorCommand(args);
+  }
+
+  checkVerdict(health: Health, askedAtMs: number): void {
+    this.#noteProcesses();
+    const down = [...this.#watched.values()].filter(({ downSinceMs = Infinity }) => downSinceMs <= askedAtMs);
+    this.#checker.checkVerdict(
+      health,
+      askedAtMs,
+      down.flatMap(({ node }) => node?.id ?? []),
+    );
+  }
+
+  unreadableObjects(): readonly UnreadableObject[] {
+    return this.#checker.unreadableObjects();
+  }
+
+  /** The `objects` of `predastore lost list --json`, with all nodes up and no client at work. */
+  checkLostList(objects: readonly ListedObject[]): void {
+    this.#checker.checkLostList(objects);
+  }
+
+  /** Wait until this is empty, or for as long as the cluster may take, and then call `checkQuiet`. */
+  unfinishedWork(): readonly string[] {
+    return this.#checker.unfinishedWork();
+  }
+
+  checkQuiet(): void {
+    this.#checker.checkQuiet();
+  }
+
+  #noteProcesses(): void {
+    for (const [machine, watched] of this.#watched)
+      watched.downSinceMs = runsNode(machine) ? undefined : (watched.downSinceMs ?? this.#time.nowMs);
+  }
+
+  #nodeOf(machine: Machine): NodeSource | undefined {
+    const watched = this.#watched.get(machine) ?? {
+      files: readerOf(machine.files),
+      installed: new FileValue(),
+    };
+    this.#watched.set(machine, watched);
+    const { files, installed } = watched;
+    watched.node =
+      installed.get(files, ENVIRONMENT_FILE, () => installedNode(machine, files)) ?? watched.node;
+    return watched.node;
+  }
+}
+
+function runsNode({ processes }: Machine): boolean {
+  return [...processes.values()].some(({ argv }) => basename(argv[0]!) === 's3d');
+}
+
+function installedNode({ name }: Machine, files: MachineReader): NodeSource | undefined {
+  const variables = parseEnvironment(String(files.read(ENVIRONMENT_FILE)));
+  const { PREDASTORE_NODE: id, PREDASTORE_BASE_PATH: base = SYSTEM_DIRECTORIES.data } = variables;
+  const keyFile = `${SYSTEM_DIRECTORIES.config}/${NODE_FILES.encryptionKey}`;
+  if (id === undefined) return undefined;
+  return { id: Number(id), machine: name, files, directory: `${base}/node-${id}`, keyFile };
+}
+
+function readerOf(files: MachineFiles): MachineReader {
+  /** A power cut or a new disk replaces the medium, and with it every file. */
+  const media = new WeakMap<object, number>();
+  const reader: MachineReader = {
+    list: (directory) => (files.exists(directory) ? files.list(directory) : undefined),
+    stat(path) {
+      const disk = files.diskAt(path);
+      const file = disk.medium.find(disk.innerPath(path));
+      if (file?.kind !== 'file') return undefined;
+      if (!media.has(disk.medium)) media.set(disk.medium, files.version);
+      const [inode, { sizeBytes }] = [disk.inodeOf(file), file.live];
+      // A sync also counts as a change, and would make the checker verify a whole segment again.
+      const version = /\.(seg|idx)$/.test(path) ? `${inode.mtimeMs} ${sizeBytes}` : inode.version;
+      return {
+        identity: `${media.get(disk.medium)} ${file.number}`,
+        version,
+        sizeBytes,
+        device: disk.device,
+      };
+    },
+    read(path, offset = 0, length = Infinity) {
+      const content = files.contentOf(path);
+      if (content === undefined) return undefined;
+      const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(length, content.sizeBytes - offset)));
+      content.read(bytes, offset);
+      return bytes;
+    },
+    tables(path) {
+      const tables = readTables(files, path);
+      return tables && ((name) => tables.get(name) ?? []);
+    },
+    lastSequence: (store, stream) => storedStreamOf(reader, store, stream)?.lastSequence,
+  };
+  return reader;
+}
