@@ -3,7 +3,7 @@
 // Owns: the search. Refuses: knowing what a key is; that is the model's (a register, a stack of versions).
 // Invariants:
 //   1. A definite operation happened once, between its beginning and its end.
-//   2. An optional one happened at most once, at any time after its beginning.
+//   2. An optional one, or one without an end, happened at most once, at any time after its beginning.
 
 /** What a key holds, as a text that is equal for equal states; undefined: nothing. */
 export type KeyState = string | undefined;
@@ -24,10 +24,15 @@ export interface Model<Action> {
   readonly observes: (action: Action) => boolean;
   /** It changes nothing now, nor at any later time: it may as well happen now. */
   readonly isSpent?: (state: KeyState, action: Action) => boolean;
+  /** The ways in which an event may have taken effect, if its answer leaves several. Default: its action. */
+  readonly variants?: (event: HistoryEvent<Action>) => readonly Action[];
 }
 
 export interface History<Action> {
-  /** Events that happened, by their beginning. */
+  /**
+   * Events by their beginning. One without an end is tried at every later place, and need not be placed at
+   * all. Each such event multiplies the states, so a history should have few.
+   */
   readonly definite: readonly HistoryEvent<Action>[];
   /**
    * What may have happened once, at any time after it began, or never; `endedAt` means nothing. Only what is worth doing right before
@@ -43,6 +48,7 @@ export type HistoryVerdict =
 
 /** Histories that need more states than this are reported as not decided, which counts as a failure of the test. */
 const STATES_MAX = 400_000;
+export const NOT_DECIDED = 'not decided: too many states';
 const SHOWN_EVENTS = 14;
 
 /** Whether one key that starts with `initial` explains every definite answer. */
@@ -77,7 +83,7 @@ class Search<Action extends { readonly kind: string }> {
   readonly #model: Model<Action>;
   readonly #initial: KeyState;
   readonly #seen = new Set<string>();
-  #deepest: Position | undefined;
+  #furthest: { readonly firstEnd: number; readonly position: Position } | undefined;
 
   constructor(history: History<Action>, model: Model<Action>, initial: KeyState) {
     const { definite, optional, earlier = new Map<number, readonly number[]>() } = history;
@@ -97,10 +103,10 @@ class Search<Action extends { readonly kind: string }> {
     };
     const open: Position[] = [this.#placeObservers(start)];
     for (let position = open.pop(); position !== undefined; position = open.pop()) {
-      if (position.base >= this.#events.length) return { kind: 'linearizable' };
-      if (this.#deepest === undefined || position.base > this.#deepest.base) this.#deepest = position;
-      if (this.#seen.size > STATES_MAX)
-        return { kind: 'violation', explanation: 'not decided: too many states' };
+      const { firstEnd } = this.#candidates(position);
+      if (firstEnd === Infinity) return { kind: 'linearizable' };
+      if (firstEnd > (this.#furthest?.firstEnd ?? -Infinity)) this.#furthest = { firstEnd, position };
+      if (this.#seen.size > STATES_MAX) return { kind: 'violation', explanation: NOT_DECIDED };
       for (const next of this.#successors(position)) {
         const name = nameOf(next);
         if (this.#seen.has(name)) continue;
@@ -114,10 +120,12 @@ class Search<Action extends { readonly kind: string }> {
   *#successors(position: Position): Generator<Position> {
     const { firstEnd, candidates } = this.#candidates(position);
     for (const at of candidates) {
-      const { action } = this.#event(at);
-      const outcome = this.#model.after(position.state, action);
-      if (outcome !== 'impossible') yield this.#placeObservers(this.#place(position, at, outcome.state));
-      else yield* this.#afterOptional(position, at, firstEnd);
+      const event = this.#event(at);
+      for (const action of this.#model.variants?.(event) ?? [event.action]) {
+        const outcome = this.#model.after(position.state, action);
+        if (outcome !== 'impossible') yield this.#placeObservers(this.#place(position, at, outcome.state));
+        else yield* this.#afterOptional(position, at, firstEnd);
+      }
     }
   }
 
@@ -176,7 +184,11 @@ class Search<Action extends { readonly kind: string }> {
   }
 
   #explain(): string {
-    const { base, state } = this.#deepest ?? { base: 0, state: this.#initial };
+    const { firstEnd, position } = this.#furthest!;
+    const { state, placed } = position;
+    const base = this.#events.findIndex(
+      ({ endedAt }, at) => endedAt === firstEnd && at >= position.base && !placed.has(at),
+    );
     const from = Math.max(0, base - SHOWN_EVENTS / 2);
     const lines = this.#events.slice(from, base + SHOWN_EVENTS).map((event, n) => {
       const { action, beganAt, endedAt, by } = event;
@@ -205,7 +217,7 @@ function nameOf({ base, placed, state, used }: Position): string {
   return `${base}|${places}|${state}|${taken.join()}`;
 }
 
-function describe(action: { readonly kind: string }): string {
+export function describe(action: { readonly kind: string }): string {
   const { kind, ...rest } = action;
   const details = Object.entries(rest).map(
     ([name, value]) => `${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`,

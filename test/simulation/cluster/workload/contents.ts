@@ -1,0 +1,79 @@
+// The bytes that the clients write. No two contents have the same size, so the size identifies the content in
+// every reply that has one: a read, a range, a listing, a change of a watch or the report of a restore.
+
+import type { SeededChance } from '../../../support/seeded-chance.ts';
+import { SEED_BYTES, verifiableBytes } from '../../../support/verifiable-bytes.ts';
+
+const KIB = 1024;
+
+export class Contents {
+  readonly #chance: SeededChance;
+  readonly #bytes = new Map<number, Buffer>([[0, Buffer.alloc(0)]]);
+  readonly #etags = new Map<number, string>();
+  readonly #sizesByEtag = new Map<string, number>();
+  /** Sizes whose objects may differ in their ETag, because a copy can get a new one. */
+  readonly #copied = new Set([0]);
+
+  constructor(chance: SeededChance) {
+    this.#chance = chance;
+  }
+
+  /** Most lengths are small. The others cross the limits of inline bodies, cells and stripes. */
+  drawLength(): number {
+    const share = this.#chance.fraction();
+    if (share < 0.85) return this.#chance.integer(1, 5 * KIB);
+    return share < 0.9 ? 64 * KIB + this.#chance.integer(-2, 2) : this.#chance.integer(5 * KIB, 200 * KIB);
+  }
+
+  /** The first size from `least` on that no content has. */
+  unusedSize(least: number): number {
+    let size = least;
+    while (this.#bytes.has(size)) size += 1;
+    return size;
+  }
+
+  /** A new content: that of size `base`, followed by at least `addedBytes` new bytes. */
+  create(addedBytes: number, base = 0): Buffer {
+    const size = this.unusedSize(base + addedBytes);
+    const added = verifiableBytes(size - base, Buffer.from(this.#chance.bytes(SEED_BYTES)));
+    const bytes = Buffer.concat([this.bytesOf(base), added]);
+    this.#bytes.set(size, bytes);
+    return bytes;
+  }
+
+  /** Registers bytes that were put together from others. Returns false if other bytes have their size. */
+  adopt(bytes: Buffer): boolean {
+    if (!this.#bytes.has(bytes.length)) this.#bytes.set(bytes.length, bytes);
+    return this.bytesOf(bytes.length).equals(bytes);
+  }
+
+  has(size: number): boolean {
+    return this.#bytes.has(size);
+  }
+
+  bytesOf(size: number): Buffer {
+    const bytes = this.#bytes.get(size);
+    if (bytes === undefined) throw new Error(`no content has ${size} bytes`);
+    return bytes;
+  }
+
+  /** Returns false if another content has this ETag. */
+  noteEtag(size: number, etag: string): boolean {
+    this.#etags.set(size, etag);
+    if (!this.#sizesByEtag.has(etag)) this.#sizesByEtag.set(etag, size);
+    return this.#sizesByEtag.get(etag) === size;
+  }
+
+  etagOf(size: number): string | undefined {
+    return this.#etags.get(size);
+  }
+
+  noteCopy(size: number): void {
+    this.#copied.add(size);
+  }
+
+  /** Whether a failed If-Match proves that the object has another content. */
+  hasOneEtag(size: number): boolean {
+    return !this.#copied.has(size);
+  }
+}

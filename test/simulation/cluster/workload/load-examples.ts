@@ -1,0 +1,14 @@
+// Reads the example requests in schemas/examples. Call it outside the simulation, whose machines lack the files.
+
+import { readFileSync } from 'node:fs';
+import { operations } from '../../../../src/contracts/operations.ts';
+import type { Examples } from './examples.ts';
+
+export function loadExamples(): Examples {
+  return Object.fromEntries(
+    Object.values(operations).map(({ name, requestSchema }) => {
+      const file = new URL(`../../../../schemas/examples/${requestSchema}.valid.json`, import.meta.url);
+      return [name, JSON.parse(readFileSync(file, 'utf8'))];
+    }),
+  );
+}

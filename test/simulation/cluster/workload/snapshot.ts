@@ -1,0 +1,80 @@
+// What the clients know of one snapshot, and the events that it adds to the histories of its keys.
+//
+// Invariants:
+//   1. Every read of a key in the snapshot, or in a fork of it, shows the same content.
+//   2. There is one moment during the creation at which all keys had those contents.
+
+import { Setting, type Bucket } from './bucket.ts';
+import type { KeyGroup, Span } from './key-group.ts';
+import { ABSENT, type KeyEvent } from './key-model.ts';
+
+/** A bucket that shows the objects that `bucket` has in a snapshot: its read-only alias, or a fork. */
+export interface View {
+  readonly name: string;
+  readonly bucket: Bucket;
+  readonly snapshot: Snapshot;
+  readonly isFork: boolean;
+  /** When a reply first showed that it is complete. */
+  readonly readyAt: number;
+}
+
+export class Snapshot {
+  /** Its name, or its number if a schedule took it. */
+  readonly reference: string;
+  readonly buckets: readonly Bucket[];
+  readonly beganAt: number;
+  /** When a reply first showed it. Until then it may not exist. */
+  seenAt = Infinity;
+  readonly isDeleted = new Setting(false);
+  readonly isLocked = new Setting(false);
+  /** A schedule or a recovery may have deleted it. */
+  mayVanish = false;
+  readonly #sizes = new Map<KeyGroup, Map<string, number>>();
+
+  constructor(reference: string, buckets: readonly Bucket[], beganAt: number) {
+    this.reference = reference;
+    this.buckets = buckets;
+    this.beganAt = beganAt;
+  }
+
+  get account(): string {
+    return this.buckets[0].account;
+  }
+
+  mayBeGone(span: Omit<Span, 'by'>): boolean {
+    return this.mayVanish || this.isDeleted.during(span).includes(true);
+  }
+
+  sizeOf(group: KeyGroup, key: string): number | undefined {
+    return this.#sizes.get(group)?.get(key);
+  }
+
+  see(group: KeyGroup, key: string, size: number, by: string): void {
+    // A recovery may have changed the keys whose history has ended.
+    if (group.isForgotten) return;
+    const sizes = this.#sizes.get(group) ?? new Map<string, number>();
+    this.#sizes.set(group, sizes);
+    const first = sizes.get(key) ?? size;
+    sizes.set(key, first);
+    if (first !== size)
+      group.problems.push(
+        `${key} in snapshot ${this.reference} changed from size ${first} to ${size} (${by})`,
+      );
+  }
+
+  /** For each group, a read that lies after the start of every write that the snapshot contains. */
+  events(): Map<KeyGroup, KeyEvent> {
+    const starts = [...this.#sizes].flatMap(([group, sizes]) =>
+      [...sizes.values()].flatMap((size) => (size === ABSENT ? [] : [group.spanOfWrites(size).beganAt])),
+    );
+    // A write that began after the reply fails the check of its own group.
+    const beganAt = Math.max(this.beganAt, ...starts.filter((start) => start <= this.seenAt));
+    const span = { beganAt, endedAt: this.seenAt, by: `snapshot ${this.reference}` };
+    return new Map(
+      [...this.#sizes].map(([group, sizes]) => {
+        const sights = [...sizes].map(([key, size]) => ({ key, size }));
+        return [group, { action: { kind: 'see', sights }, ...span }];
+      }),
+    );
+  }
+}

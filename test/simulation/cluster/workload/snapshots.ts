@@ -1,0 +1,257 @@
+// The models of the operations on snapshots: creation, deletion, locks, schedules, restores and forks.
+
+import type { ReplyOf } from '../../../../src/contracts/operations.ts';
+import { INTERVAL_SECONDS_MIN } from '../../../../src/contracts/snapshot-schedules.ts';
+import type { Bucket } from './bucket.ts';
+import { isDefinite, type Answer } from './caller.ts';
+import type { Attempt } from './key-group.ts';
+import { ABSENT } from './key-model.ts';
+import { listPage, see } from './reads.ts';
+import { Snapshot, type View } from './snapshot.ts';
+import type { Place, World } from './world.ts';
+
+const HELD_MAX = 5;
+const FORKS_MAX = 2;
+/** A lock outlasts the run. */
+const LOCK_MS = 30 * 24 * 3_600_000;
+
+function heldSnapshots(world: World): Snapshot[] {
+  const now = world.fromNow();
+  return world.snapshots.filter(
+    (snapshot) => snapshot.seenAt < Infinity && !snapshot.mayBeGone(now) && !snapshot.buckets[0].isForgotten,
+  );
+}
+
+function pickAlias(world: World, fits: (view: View) => boolean = () => true): View | undefined {
+  const held = heldSnapshots(world);
+  return world.pickAny(
+    world.views.filter((view) => !view.isFork && held.includes(view.snapshot) && fits(view)),
+  );
+}
+
+function noteSeen(
+  world: World,
+  snapshot: Snapshot,
+  { Buckets }: ReplyOf<'CreateSnapshot'>,
+  answer: Answer,
+): void {
+  if (snapshot.seenAt < Infinity) return;
+  snapshot.seenAt = answer.endedAt;
+  for (const bucket of snapshot.buckets) {
+    const name = Buckets.find(({ Name }) => Name === bucket.name)?.Alias;
+    if (name === undefined) world.report(answer, `snapshot ${snapshot.reference} lacks ${bucket.name}`);
+    else world.views.push({ name, bucket, snapshot, isFork: false, readyAt: answer.endedAt });
+  }
+}
+
+function judgeAbsence(world: World, snapshot: Snapshot, answer: Answer): void {
+  if (answer.refusal === 'NoSuchSnapshot' && !snapshot.mayBeGone(answer))
+    world.report(answer, `snapshot ${snapshot.reference} has disappeared`);
+}
+
+/** Takes a snapshot of several buckets as their owner or as the operator, and lists it. */
+export function createSnapshot(by: 'owner' | 'operator') {
+  return async (world: World, bucket: Bucket): Promise<void> => {
+    if (heldSnapshots(world).length >= HELD_MAX) return deleteSnapshot(world);
+    const { account } = bucket;
+    const isPeer = (other: Bucket): boolean =>
+      other.isInUse && other.account === account && other.kind !== 'temporary';
+    const buckets = bucket.kind === 'temporary' ? [bucket] : world.buckets.filter(isPeer);
+    const snapshot = new Snapshot(world.newName('snapshot'), buckets, world.caller.now());
+    world.snapshots.push(snapshot);
+    const request = { Name: snapshot.reference, Buckets: buckets.map(({ name }) => name) };
+    const expects = ['NoSuchBucket'];
+    const answer =
+      by === 'owner'
+        ? await world.ask('CreateSnapshot', request, { account, expects })
+        : await world.ask('AdminSnapshots', { Account: account, CreateSnapshot: request }, { expects });
+    world.judgeRefusal(bucket, answer);
+    const { reply } = answer;
+    const created = reply === undefined || 'Number' in reply ? reply : reply.CreateSnapshot;
+    if (created !== undefined) noteSeen(world, snapshot, created, answer);
+    for (const view of world.views.filter((one) => one.snapshot === snapshot && !one.isFork))
+      await listPage(world, { bucket: view.bucket, view }, {});
+  };
+}
+
+/** Finds the snapshots whose creation had no reply, and those of schedules. Returns whether it was answered. */
+export async function checkSnapshotList(world: World, account: string): Promise<boolean> {
+  const answer = await world.ask('ListSnapshots', {}, { account });
+  if (answer.reply === undefined) return isDefinite(answer);
+  const listed = new Map(
+    answer.reply.Snapshots.map((one) => [one.Schedule === undefined ? one.Name : String(one.Number), one]),
+  );
+  for (const [reference, { Schedule = '' }] of listed) adoptScheduled(world, reference, Schedule);
+  for (const snapshot of world.snapshots.filter((one) => one.account === account)) {
+    const entry = listed.get(snapshot.reference);
+    if (entry === undefined) {
+      if (snapshot.seenAt < answer.beganAt && answer.reply.ContinuationToken === undefined)
+        judgeAbsence(world, snapshot, { ...answer, refusal: 'NoSuchSnapshot' });
+    } else if (!snapshot.buckets[0].isForgotten) {
+      if (snapshot.isDeleted.during(answer).includes(false)) noteSeen(world, snapshot, entry, answer);
+      else world.report(answer, `the deleted snapshot ${snapshot.reference} is listed`);
+    }
+  }
+  return true;
+}
+
+function adoptScheduled(world: World, reference: string | undefined, name: string): void {
+  const schedule = world.schedules.get(name);
+  if (schedule === undefined || reference === undefined) return;
+  if (world.snapshots.some((known) => known.reference === reference)) return;
+  const snapshot = new Snapshot(reference, [schedule.bucket], schedule.beganAt);
+  snapshot.mayVanish = true;
+  world.snapshots.push(snapshot);
+}
+
+export async function listSnapshots(world: World, { account }: Bucket): Promise<void> {
+  await checkSnapshotList(world, account);
+}
+
+export async function deleteSnapshot(world: World): Promise<void> {
+  // The oldest one stays, so that its objects live through the faults and the repairs.
+  const snapshot = world.pickAny(heldSnapshots(world).slice(1));
+  await snapshot?.isDeleted.change(true, world.caller.now(), async () => {
+    const { account, reference, isLocked } = snapshot;
+    const answer = await world.ask(
+      'DeleteSnapshot',
+      { Snapshot: reference },
+      { account, expects: ['SnapshotLocked'] },
+    );
+    const wasLocked = answer.refusal === 'SnapshotLocked';
+    if ((wasLocked || answer.reply !== undefined) && !isLocked.during(answer).includes(wasLocked))
+      world.report(
+        answer,
+        `snapshot ${reference} is ${wasLocked ? 'locked without a request' : 'deleted despite its lock'}`,
+      );
+    return answer;
+  });
+}
+
+export async function lockSnapshot(world: World): Promise<void> {
+  const held = heldSnapshots(world);
+  const isLocked = (one: Snapshot): boolean => one.isLocked.during(world.fromNow()).includes(true);
+  const snapshot = held.some(isLocked) ? undefined : world.pickAny(held);
+  await snapshot?.isLocked.change(true, world.caller.now(), async () => {
+    const request = {
+      Snapshot: snapshot.reference,
+      LockedUntil: new Date(Date.now() + LOCK_MS).toISOString(),
+    };
+    const answer = await world.ask('LockSnapshot', request, {
+      account: snapshot.account,
+      expects: ['NoSuchSnapshot'],
+    });
+    judgeAbsence(world, snapshot, answer);
+    return answer;
+  });
+}
+
+export async function putSnapshotSchedule(world: World, bucket: Bucket): Promise<void> {
+  const Name = `of-${bucket.name}`;
+  if (!world.schedules.has(Name)) world.schedules.set(Name, { bucket, beganAt: world.caller.now() });
+  const request = {
+    Name,
+    Buckets: [bucket.name],
+    IntervalSeconds: INTERVAL_SECONDS_MIN,
+    KeepCount: world.chance.integer(1, 2),
+  };
+  await world.ask('PutSnapshotSchedule', request, { account: bucket.account });
+}
+
+export async function deleteSnapshotSchedule(world: World, { name, account }: Bucket): Promise<void> {
+  await world.ask(
+    'DeleteSnapshotSchedule',
+    { Name: `of-${name}` },
+    { account, expects: ['NoSuchSnapshotSchedule'] },
+  );
+}
+
+/** Restores one group. Each key is a write of its own. */
+export async function restoreSnapshot(world: World): Promise<void> {
+  const view = pickAlias(world, ({ bucket }) => bucket.isInUse);
+  if (view === undefined) return;
+  const { bucket, snapshot } = view;
+  const group = bucket.activeGroup(world.chance.chance(0.8) ? 'hot' : 'log');
+  const Prefix = group.prefix;
+  await listPage(world, { bucket, view }, { Prefix });
+  const sizes = group.keys.flatMap((key) => snapshot.sizeOf(group, key) ?? []);
+  if (sizes.length < group.keys.length) return;
+  const span = world.fromNow(`RestoreSnapshot #${world.caller.calls + 1} without a reply`);
+  const attempts = group.keys.map((key, index) =>
+    group.attempt({ kind: 'write', how: 'restore', key, size: sizes[index] }, span),
+  );
+  const answer = await world.askIn(
+    bucket,
+    'RestoreSnapshot',
+    { Snapshot: snapshot.reference, Prefix },
+    { expects: ['NoSuchSnapshot'] },
+  );
+  judgeAbsence(world, snapshot, answer);
+  for (const [index, key] of group.keys.entries()) {
+    // A restore that is refused may have written some keys before the snapshot was deleted.
+    if (answer.reply !== undefined)
+      settleRestore(world, { bucket, group, key, size: sizes[index] }, attempts[index], answer);
+    else if (!answer.mayHaveApplied && answer.refusal === undefined) attempts[index].withdraw();
+  }
+}
+
+function settleRestore(
+  world: World,
+  { group, key, size }: Place & { readonly size: number },
+  attempt: Attempt,
+  answer: Answer<ReplyOf<'RestoreSnapshot'>>,
+): void {
+  const { Restored, Removed, Errors, Unchanged, ContinuationToken } = answer.reply!;
+  const isOfKey = ({ Key }: { readonly Key: string }): boolean => Key === key;
+  if (Restored.some(isOfKey) || Removed.some(isOfKey)) return attempt.happened(answer);
+  if (Errors.some(isOfKey)) return attempt.withdraw();
+  // A key also counts as unchanged if an attempt of this restore has written it.
+  if (Unchanged === 0) attempt.withdraw();
+  if (ContinuationToken === undefined) see(world, { group }, [{ key, size }], answer);
+}
+
+export async function forkBucket(world: World): Promise<void> {
+  const view = world.views.filter(({ isFork }) => isFork).length < FORKS_MAX ? pickAlias(world) : undefined;
+  if (view === undefined) return;
+  const { bucket, snapshot } = view;
+  const name = world.newName('fork');
+  const request = {
+    Bucket: name,
+    SourceBucket: bucket.name,
+    Snapshot: snapshot.reference,
+    MaxKeys: world.chance.integer(5, 50),
+  };
+  // A repeated call resumes the fork.
+  for (let failures = 0; failures < 3 && !snapshot.mayBeGone(world.fromNow());) {
+    const answer = await world.ask('ForkBucket', request, {
+      account: bucket.account,
+      expects: ['NoSuchSnapshot'],
+    });
+    judgeAbsence(world, snapshot, answer);
+    if (answer.reply === undefined) failures += 1;
+    else if (answer.reply.ContinuationToken === undefined) {
+      const fork = { name, bucket, snapshot, isFork: true, readyAt: answer.endedAt };
+      world.views.push(fork);
+      await listPage(world, { bucket, view: fork }, {});
+      return;
+    }
+  }
+}
+
+export async function diffSnapshots(world: World): Promise<void> {
+  const view = pickAlias(world, ({ bucket }) => bucket.isInUse && bucket.kind !== 'temporary');
+  if (view === undefined) return;
+  const { bucket, snapshot } = view;
+  const request = { BucketName: bucket.name, From: snapshot.reference };
+  const answer = await world.ask('DiffSnapshots', request, {
+    account: bucket.account,
+    expects: ['NoSuchSnapshot'],
+  });
+  judgeAbsence(world, snapshot, answer);
+  for (const { Key: key, Before, After } of answer.reply?.Changes ?? []) {
+    const group = bucket.groupOf(key);
+    if (group === undefined) return world.report(answer, `it lists the key ${key}`);
+    see(world, { group, view }, [{ key, size: Before?.Size ?? ABSENT }], answer);
+    see(world, { group }, [{ key, size: After?.Size ?? ABSENT }], answer);
+  }
+}

@@ -1,0 +1,194 @@
+// The clients of the simulation. They draw operations from the declarations (models.ts), send them over NATS
+// with the product's own client, and check the history of the replies.
+//
+// The code uses only ordinary Node.js APIs, so it also runs against a real cluster. Each seed leaves out some
+// operations and varies the weights of the others, because a rare combination needs a run without the rest.
+
+import { SeededChance } from '../../../support/seeded-chance.ts';
+import { Audit } from './audit.ts';
+import type { BucketKind } from './bucket.ts';
+import { addBucket } from './buckets.ts';
+import { Caller } from './caller.ts';
+import { Cleanup } from './cleanup.ts';
+import { Connections, type ConnectionOptions } from './connections.ts';
+import { exampleModel, type Examples } from './examples.ts';
+import type { KeyGroup } from './key-group.ts';
+import { MODELS, type OperationModel } from './models.ts';
+import { World } from './world.ts';
+
+/** After so many calls, the clients wait longer between two rounds. */
+const BUSY_CALLS = 500;
+const SLOWDOWN = 6;
+const PATIENCE_MS = 120_000;
+
+export interface WorkloadOptions extends ConnectionOptions {
+  readonly seed: number | string;
+  /** The storage classes that writes may name besides STANDARD. They need not be defined. */
+  readonly classes: readonly string[];
+  /** From `loadExamples`. Without them, only the operations that have a model are drawn. */
+  readonly examples?: Examples;
+  /** The mean time between two rounds, in each of which every client draws an operation. Default: 2,000. */
+  readonly roundMs?: number;
+}
+
+/** Connects to the servers that run. The clients are paused, and create their buckets in the first round. */
+export async function startWorkload(options: WorkloadOptions): Promise<Workload> {
+  const connections = new Connections(options);
+  await connections.connect();
+  return new Workload(options, connections);
+}
+
+export class Workload {
+  readonly #world: World;
+  readonly #connections: Connections;
+  readonly #models: readonly OperationModel[];
+  readonly #kinds: readonly BucketKind[];
+  readonly #clients: number;
+  readonly #roundMs: number;
+  readonly #busy = new Set<Promise<void>>();
+  readonly #creating = new Set<BucketKind>();
+  #nextRound: NodeJS.Timeout | undefined;
+
+  constructor({ seed, classes, note, examples, roundMs = 2_000 }: WorkloadOptions, connections: Connections) {
+    const chance = new SeededChance(`workload ${seed}`);
+    this.#connections = connections;
+    this.#world = new World(
+      chance.fork('requests'),
+      new Caller(connections, chance.fork('calls'), note),
+      classes,
+    );
+    const all = [
+      ...Object.values(MODELS).flat(),
+      ...(examples === undefined ? [] : [exampleModel(examples)]),
+    ];
+    const share = chance.pick([0.5, 0.75, 1]);
+    this.#models = all
+      .filter(({ isEssential }) => isEssential === true || chance.chance(share))
+      .map((model) => ({ ...model, weight: model.weight * chance.pick([0.5, 1, 1, 3]) }));
+    this.#kinds = ['plain', ...(['versioned', 'locked'] as const).filter(() => chance.chance(0.65))];
+    this.#clients = chance.integer(3, 4);
+    this.#roundMs = roundMs;
+  }
+
+  /** The calls in all, and those of each operation by outcome. `undecided` histories were too hard to check. */
+  get counts(): { calls: number; undecided: number; byOperation: Caller['counts'] } {
+    const { caller, undecided } = this.#world;
+    return { calls: caller.calls, undecided, byOperation: caller.counts };
+  }
+
+  /** Lets the clients work, and begins a round at once. Call it again just before a fault that should meet one. */
+  run(): void {
+    const world = this.#world;
+    const { chance } = world;
+    clearTimeout(this.#nextRound);
+    const meanMs = this.#roundMs * (world.caller.calls < BUSY_CALLS ? 1 : SLOWDOWN);
+    this.#nextRound = setTimeout(() => this.run(), 2 * meanMs * chance.fraction());
+    world.focus = world.pickAny(world.buckets.filter(({ isInUse }) => isInUse));
+    // A client whose call hangs is not replaced, but it must not keep the others from meeting the fault.
+    const idle = Math.min(this.#clients, 2 * this.#clients - this.#busy.size);
+    for (let client = 0; client < idle; client += 1) {
+      const work = this.#work(chance.pick([0, 0, 2, 10, 40]) * chance.fraction())
+        .catch(
+          (error: unknown) =>
+            void world.violations.push(`the workload has failed: ${(error as Error).stack}`),
+        )
+        .finally(() => this.#busy.delete(work));
+      this.#busy.add(work);
+    }
+  }
+
+  /** Begins no further round, and resolves when the operations that have begun have ended. */
+  async pause(): Promise<void> {
+    clearTimeout(this.#nextRound);
+    await Promise.all(this.#busy);
+  }
+
+  /** Pauses, and reads everything once more. What stays unreadable for `patienceMs` is a violation. */
+  async readAll(patienceMs = PATIENCE_MS): Promise<void> {
+    await this.pause();
+    await new Audit(this.#world, patienceMs).run();
+  }
+
+  /** Pauses, ends the history, and deletes all that no lock protects. Returns the number of things left. */
+  async deleteAll(patienceMs = PATIENCE_MS): Promise<number> {
+    await this.pause();
+    this.forgetSince(-Infinity);
+    return new Cleanup(this.#world, patienceMs).run();
+  }
+
+  /** Corrupt shards and records are answered with InternalError, which is otherwise a violation. */
+  allowInternalErrors(): void {
+    this.#world.allowsInternalErrors = true;
+  }
+
+  /**
+   * These objects were reported as lost, so they may be unreadable or discarded, also in earlier reads. Wrong
+   * bytes remain a violation. The entries of AdminListLost fit.
+   */
+  excuse({ lostObjects }: { readonly lostObjects: readonly { bucket: string; key: string }[] }): void {
+    const { buckets, views } = this.#world;
+    for (const { bucket: name, key } of lostObjects) {
+      const bucket =
+        buckets.find((one) => one.name === name) ?? views.find((one) => one.name === name)?.bucket;
+      const group = bucket?.groupOf(key);
+      if (group !== undefined) group.isExcused = true;
+    }
+  }
+
+  /**
+   * The metadata has gone back to its state at `sinceMs` (as of Date.now), or was rebuilt from a backup of that
+   * time. Call it while the clients are paused, before they read the recovered cluster. The history so far is
+   * still checked. Objects that were written once before that time must remain, and so must snapshots and
+   * forks. Other keys may show any content that was ever sent to them. The clients go on in new buckets.
+   */
+  forgetSince(sinceMs: number): void {
+    const world = this.#world;
+    const since = performance.now() - (Date.now() - sinceMs);
+    for (const bucket of world.buckets) {
+      bucket.isForgotten = bucket.isWatchOver = true;
+      for (const group of bucket.groups.values()) group.isForgotten ||= !wasWrittenOnceBefore(group, since);
+    }
+    const isKept = ({ readyAt, isFork, snapshot }: World['views'][number]): boolean =>
+      readyAt < since && (isFork || !snapshot.mayBeGone(world.fromNow()));
+    world.views.splice(0, Infinity, ...world.views.filter(isKept));
+    for (const snapshot of world.snapshots) snapshot.mayVanish ||= snapshot.seenAt >= since;
+    world.schedules.clear();
+    world.kmsKeys.clear();
+  }
+
+  /** The violations so far, each with the history of its keys. */
+  check(): string[] {
+    return this.#world.check();
+  }
+
+  async close(): Promise<void> {
+    await this.pause();
+    await this.#connections.close();
+  }
+
+  async #work(delayMs: number): Promise<void> {
+    const world = this.#world;
+    if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs));
+    const isMissing = (kind: BucketKind): boolean =>
+      !this.#creating.has(kind) && !world.buckets.some((bucket) => bucket.kind === kind && bucket.isInUse);
+    const missing = this.#kinds.find(isMissing);
+    if (missing !== undefined) {
+      this.#creating.add(missing);
+      await addBucket(world, missing);
+      this.#creating.delete(missing);
+    }
+    const { run, fits } = this.#drawModel();
+    const bucket = world.pickBucket((one) => fits?.(one, world) ?? true);
+    if (bucket !== undefined) await run(world, bucket);
+  }
+
+  #drawModel(): OperationModel {
+    let rest = this.#world.chance.fraction() * this.#models.reduce((sum, { weight }) => sum + weight, 0);
+    return this.#models.find(({ weight }) => (rest -= weight) < 0) ?? this.#models[0];
+  }
+}
+
+/** A rebuild may bring back any object that was replaced or deleted, so only a single write is certain. */
+function wasWrittenOnceBefore({ changes }: KeyGroup, since: number): boolean {
+  return changes.length === 1 && changes[0].endedAt < since;
+}
