@@ -13,7 +13,7 @@ import { natsServerProgram } from './nats-server.ts';
 import { storedStreamOf, type StoredStream } from './store-layout.ts';
 
 export const STORE = '/nats/store';
-const CONF = '/nats.conf';
+const CONF = '/nats/nats.conf';
 const CLIENT_PORT = 4222;
 
 interface Answer {

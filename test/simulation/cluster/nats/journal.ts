@@ -8,14 +8,14 @@ export type FileSystem = typeof NodeFs;
 
 /** JSON escapes control characters, so no record contains these bytes. */
 const MARK = Buffer.from('\u0001\u0002\u0003\u0004', 'latin1');
-/** The mark, the length and the checksum. The last two are hexadecimal. */
-const HEAD_BYTES = 20;
+/** The mark and three hexadecimal numbers: the checksum, the length, and how much of the file was synced. */
+const HEAD_BYTES = 28;
 
 export interface JournalContent<Item> {
   readonly records: Item[];
   /** The length of the part that holds them. */
   readonly intactBytes: number;
-  /** Records follow the first unreadable one, so that is not just the end of an interrupted write. */
+  /** A later record shows that the first unreadable one had been synced, so no power cut explains it. */
   readonly isDamaged: boolean;
 }
 
@@ -35,25 +35,33 @@ export function fileErrorOf(error: unknown): NodeJS.ErrnoException {
   throw error;
 }
 
-export function parseJournal<Item>(bytes: Buffer): JournalContent<Item> {
-  const records: Item[] = [];
-  let at = 0;
-  while (at + HEAD_BYTES < bytes.length) {
-    const numberAt = (offset: number): number => Number(`0x${bytes.toString('latin1', offset, offset + 8)}`);
-    const body = bytes.subarray(at + HEAD_BYTES, at + HEAD_BYTES + numberAt(at + 4));
-    if (body.length === 0 || crc32(body) !== numberAt(at + 12)) break;
-    records.push(JSON.parse(body.toString('latin1')) as Item);
-    at += HEAD_BYTES + body.length;
-  }
-  return { records, intactBytes: at, isDamaged: bytes.includes(MARK, at + 1) };
+function frameAt(bytes: Buffer, at: number): { body: Buffer; syncedBytes: number } | undefined {
+  const numberAt = (offset: number): number => Number(`0x${bytes.toString('latin1', offset, offset + 8)}`);
+  const end = at + HEAD_BYTES + numberAt(at + 12);
+  if (!(end <= bytes.length) || crc32(bytes.subarray(at + 12, end)) !== numberAt(at + 4)) return undefined;
+  return { body: bytes.subarray(at + HEAD_BYTES, end), syncedBytes: numberAt(at + 20) };
 }
 
-function encode(records: readonly object[]): Buffer {
+export function parseJournal<Item>(bytes: Buffer): JournalContent<Item> {
+  const records: Item[] = [];
+  let intactBytes = 0;
+  for (let frame = frameAt(bytes, 0); frame !== undefined; frame = frameAt(bytes, intactBytes)) {
+    records.push(JSON.parse(frame.body.toString('latin1')) as Item);
+    intactBytes += HEAD_BYTES + frame.body.length;
+  }
+  let isDamaged = false;
+  for (let at = bytes.indexOf(MARK, intactBytes); at >= 0; at = bytes.indexOf(MARK, at + 1))
+    isDamaged ||= (frameAt(bytes, at)?.syncedBytes ?? 0) > intactBytes;
+  return { records, intactBytes, isDamaged };
+}
+
+function encode(records: readonly object[], syncedBytes: number): Buffer {
   const hex = (value: number): string => value.toString(16).padStart(8, '0');
   return Buffer.concat(
     records.flatMap((record) => {
-      const body = Buffer.from(JSON.stringify(record), 'latin1');
-      return [MARK, Buffer.from(hex(body.length) + hex(crc32(body))), body];
+      const body = JSON.stringify(record);
+      const checked = Buffer.from(hex(body.length) + hex(syncedBytes) + body, 'latin1');
+      return [MARK, Buffer.from(hex(crc32(checked))), checked];
     }),
   );
 }
@@ -71,6 +79,7 @@ export class Journal<Item extends object> {
   bytes = 0;
   readonly #options: JournalOptions;
   #descriptor: number | undefined;
+  #syncedBytes = 0;
   #hasUnsynced = false;
   /** Who waits for the fsync that is running, if one is, and who waits for the next one. */
   #syncing: (() => void)[] | undefined;
@@ -90,7 +99,7 @@ export class Journal<Item extends object> {
     const bytes = isNew ? Buffer.alloc(0) : fs.readFileSync(path);
     const content = parseJournal<Item>(bytes);
     this.#descriptor = fs.openSync(path, 'a');
-    this.bytes = content.intactBytes;
+    this.bytes = this.#syncedBytes = content.intactBytes;
     if (this.bytes < bytes.length) fs.ftruncateSync(this.#descriptor, this.bytes);
     // A killed process may have left its last records, or the file's name, in the page cache.
     fs.fsyncSync(this.#descriptor);
@@ -112,7 +121,8 @@ export class Journal<Item extends object> {
     this.#attempt((old) => {
       this.#descriptor = fs.openSync(`${path}.tmp`, 'w');
       this.#release(old);
-      this.bytes = this.#write(this.#descriptor, records);
+      this.#syncedBytes = 0;
+      this.bytes = this.#syncedBytes = this.#write(this.#descriptor, records);
       fs.fsyncSync(this.#descriptor);
       fs.renameSync(`${path}.tmp`, path);
       syncDirectory(fs, dirname(path));
@@ -133,11 +143,12 @@ export class Journal<Item extends object> {
   sync(): void {
     const descriptor = this.#descriptor;
     if (this.#syncing !== undefined || descriptor === undefined || !this.#hasUnsynced) return;
-    const actions = this.#waiting.splice(0);
+    const [actions, bytes] = [this.#waiting.splice(0), this.bytes];
     this.#syncing = actions;
     this.#hasUnsynced = false;
     this.#options.fs.fsync(descriptor, (error) => {
       if (error !== null) this.#fail(error);
+      if (descriptor === this.#descriptor) this.#syncedBytes = bytes;
       this.#syncing = undefined;
       for (const old of this.#released.splice(0)) this.#options.fs.closeSync(old);
       if (this.#waiting.length > 0) this.sync();
@@ -156,7 +167,7 @@ export class Journal<Item extends object> {
   }
 
   #write(descriptor: number, records: readonly Item[]): number {
-    const bytes = encode(records);
+    const bytes = encode(records, this.#syncedBytes);
     for (let at = 0; at < bytes.length;)
       at += this.#options.fs.writeSync(descriptor, bytes, at, bytes.length - at);
     return bytes.length;
