@@ -1,5 +1,6 @@
 // A machine with Predastore installed: it runs commands, and keeps `s3d` running as the systemd unit does.
 
+import type { Archive } from './os/files/machine-files.ts';
 import type { Machine } from './os/machine.ts';
 import type { OsProcess } from './os/os-process.ts';
 import { INSTALLED_AT } from './os/node/bundle.ts';
@@ -39,12 +40,18 @@ export class Host {
   recentLog: string[] = [];
   /** The running `s3d` has logged that it is ready. */
   isReady = false;
+  /** When the node last finished a scrub. */
+  scrubbedMs = 0;
   node: OsProcess | undefined;
+  /** A snapshot of the data directory from an earlier episode. */
+  backup: Archive | undefined;
   #isEnabled = false;
   #nodeId: number | undefined;
   readonly #log: (line: string) => void;
+  readonly #onCommand: (args: readonly string[]) => void;
 
-  constructor(machine: Machine, log: (line: string) => void) {
+  constructor(machine: Machine, log: (line: string) => void, onCommand: (args: readonly string[]) => void) {
+    this.#onCommand = onCommand;
     this.machine = machine;
     this.#log = log;
     provideKernelFiles(machine);
@@ -82,6 +89,7 @@ export class Host {
   launch(args: readonly string[]): Command {
     const output = { stdout: '', stderr: '' };
     const { time } = this.machine;
+    this.#onCommand(args);
     const process = this.machine.spawn({
       argv: ['predastore', ...args],
       env: ENVIRONMENT,
@@ -136,6 +144,7 @@ export class Host {
 
   #noteLog(text: string): void {
     this.isReady ||= text.includes('"msg":"ready"');
+    if (text.includes('scrub pass finished')) this.scrubbedMs = this.machine.time.nowMs;
     if (this.recentLog.push(text) > RECENT_LINES) this.recentLog.shift();
     this.#log(text.trimEnd());
   }

@@ -2,6 +2,7 @@
 // that, the operator knows only which hardware is permanently lost.
 
 import type { Health } from '../../../src/cluster/health/verdict.ts';
+import type { ListedObject } from '../../support/durability/checker.ts';
 import type { Host } from './host.ts';
 import { PATIENCE_MS, type Site } from './site.ts';
 import { Violation } from './violation.ts';
@@ -19,7 +20,10 @@ export interface OperatorEvents {
   /** Called with every verdict, and the time at which it was asked for. */
   verdict(health: Health, askedAtMs: number): void;
   /** Called before the operator gives up the objects that the cluster reports as lost. */
-  lost(objects: readonly object[]): void;
+  lost(objects: readonly ListedObject[]): Promise<void>;
+  remedy(name: string): void;
+  /** A scrub that began at that time has ended. */
+  scrubbed(host: Host, startedMs: number): void;
   /** Sets up the further disks of a machine that has joined. */
   joined(host: Host): Promise<void>;
 }
@@ -28,8 +32,8 @@ export class Operator {
   readonly lostHosts = new Set<Host>();
   /** The erased disks, each as the name of its machine and its mount point. */
   readonly lostDisks = new Set<string>();
-  /** How often each remedy has run. */
-  readonly remedies = new Map<string, number>();
+  /** The machines with corrupt files, which their nodes find only when they read them. */
+  readonly unscrubbed = new Set<Host>();
   readonly #site: Site;
   readonly #events: OperatorEvents;
   readonly #dueMs = new Map<string, number>();
@@ -55,9 +59,26 @@ export class Operator {
       const health = await this.verdict();
       const text = health ? [health.summary, ...health.reasons].join(' ') : 'No node answers.';
       if (text !== last) this.#site.note(`verdict: ${(last = text)}`);
-      if (health !== undefined && this.#isSettled(health)) return health;
+      if (health !== undefined && this.#isSettled(health)) {
+        if (this.unscrubbed.size === 0) return health;
+        await this.#scrub();
+      }
       if (time.nowMs > deadlineMs) throw new Violation(`the cluster does not become healthy: ${text}`);
       await this.#applyRemedies(health);
+    }
+  }
+
+  /** Stands for the periodic scrub, whose pass takes a month. */
+  async #scrub(): Promise<void> {
+    const site = this.#site;
+    const hosts = site.hosts.filter((host) => this.unscrubbed.has(host));
+    const startedMs = site.time.nowMs;
+    this.unscrubbed.clear();
+    if (hosts.length === 0) return;
+    await site.insist('scrub', 'start');
+    for (const host of hosts) {
+      await site.until(`${host.name} has finished its scrub`, () => host.scrubbedMs > startedMs);
+      this.#events.scrubbed(host, startedMs);
     }
   }
 
@@ -132,8 +153,7 @@ export class Operator {
     const dueMs = this.#dueMs.get(name) ?? time.nowMs + HESITATION_MS;
     this.#dueMs.set(name, dueMs);
     if (time.nowMs < dueMs) return;
-    const kind = name.replaceAll(/ \d+/g, '');
-    this.remedies.set(kind, (this.remedies.get(kind) ?? 0) + 1);
+    this.#events.remedy(name.replaceAll(/ \d+/g, ''));
     await apply();
     this.#dueMs.set(name, time.nowMs + REPEAT_MS);
   }
@@ -145,7 +165,7 @@ export class Operator {
     const { stdout, code } = await site.run(host, 'disk', 'list', '--json');
     if (code !== 0) return;
     const { path } = JSON.parse(stdout)
-      .nodes.find((one) => String(one.node) === node)
+      .nodes.find((one) => one.node_id === node)
       .disks.find((one) => String(one.disk) === disk);
     const name = `${host.name} ${path}`;
     if (this.lostDisks.has(name)) {
@@ -160,7 +180,7 @@ export class Operator {
     const site = this.#site;
     const { stdout } = await site.run(site.console!, 'lost', 'list', '--json');
     if (stdout === '') return;
-    this.#events.lost(JSON.parse(stdout).objects);
+    await this.#events.lost(JSON.parse(stdout).objects);
     await site.run(site.console!, 'lost', 'discard', '--all', '--partly-readable', '--yes');
   }
 

@@ -13,7 +13,6 @@ import { Violation } from './violation.ts';
 const FATAL = /AssertionFailure|TypeError|simulat(ion|ed \S+) does not implement/;
 
 export interface RunOptions extends Choices {
-  readonly seed: string;
   readonly load: Loader<typeof Programs>;
   /** Receives the log lines of all processes, and the steps of the scenario. */
   readonly print?: ((line: string) => void) | undefined;
@@ -55,7 +54,7 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
     await time.run(
       Infinity,
       () => ending !== undefined,
-      () => scenario.afterStep(),
+      () => scenario.checks.afterStep(),
     );
     fail(new Error('nothing is left to happen, but the scenario has not ended'));
   } catch (error) {
@@ -70,7 +69,7 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
     ...(ending !== undefined && 'error' in ending && { failure: describe(ending.error) }),
     simulatedSeconds: Math.round(time.nowMs / 1000),
     cpuSeconds: Math.round((user + system) / 1e5) / 10,
-    counts: scenario.counts(),
+    counts: scenario.counts,
   };
 }
 

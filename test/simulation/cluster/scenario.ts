@@ -1,44 +1,196 @@
-// One run: a cluster is set up, clients use it, and faults and operator commands come in episodes.
+// One run: a cluster is set up, clients use it, and faults and operator commands come in episodes. After each
+// episode the cluster has to become healthy again. At the end every object is read, and then deleted.
 
+import type { Health } from '../../../src/cluster/health/verdict.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
+import { Clients } from './clients.ts';
+import { COMMANDS, PROCEDURES } from './commands.ts';
+import type { Context } from './context.ts';
+import { LOSSY, RECOVERABLE } from './disasters.ts';
+import { DiskChecks } from './disk-checks.ts';
+import { cutPower, LOSSES, LOSSES_OF_SHARDS, mend, OUTAGES } from './faults.ts';
+import { DATA_DIRECTORY, type Host } from './host.ts';
 import { Operator } from './operator.ts';
 import { addDisks, drawSettings, setUp, SHAPES, type Shape } from './shapes.ts';
-import { Site, type SiteOptions } from './site.ts';
+import { PATIENCE_MS, Site, type SiteOptions } from './site.ts';
+import { Violation } from './violation.ts';
+
+const VERDICT_INTERVAL_MS = 3_000;
 
 /** What is absent is drawn from the seed. */
 export interface Choices {
+  readonly seed: string;
   readonly shape?: string | undefined;
   readonly episodes?: number | undefined;
 }
 
 export class Scenario {
   readonly shapeName: string;
+  readonly checks: DiskChecks;
+  readonly #seed: string;
+  readonly #episodes: number;
   readonly #shape: Shape;
   readonly #chance: SeededChance;
   readonly #site: Site;
   readonly #operator: Operator;
+  readonly #clients: Clients;
+  readonly #counts: Record<string, number> = {};
+  /** Set once there were more failures than the verdict has promised to survive. */
+  #mayLoseObjects = false;
 
-  constructor(options: Omit<SiteOptions, 'settings'>, choices: Choices) {
+  constructor(options: Omit<SiteOptions, 'settings' | 'onCommand'>, choices: Choices) {
     const chance = (this.#chance = options.chance.fork('scenario'));
-    const drawn = chance.pick(Object.keys(SHAPES));
-    this.shapeName = choices.shape ?? drawn;
+    const drawn = { shape: chance.pick(Object.keys(SHAPES)), episodes: chance.integer(3, 7) };
+    this.#seed = choices.seed;
+    this.#episodes = choices.episodes ?? drawn.episodes;
+    this.shapeName = choices.shape ?? drawn.shape;
     this.#shape = SHAPES[this.shapeName]!;
-    this.#site = new Site({ ...options, settings: drawSettings(chance) });
-    this.#operator = new Operator(this.#site, {
-      verdict: () => undefined,
-      lost: () => undefined,
-      joined: (host) => addDisks(this.#site, host, this.#shape),
+    const onCommand = (args: readonly string[]): void => checks.noteOperatorCommand(args);
+    const site = (this.#site = new Site({ ...options, settings: drawSettings(chance), onCommand }));
+    const checks = (this.checks = new DiskChecks(site.time, () => site.network.machines.values()));
+    this.#clients = new Clients(site);
+    this.#operator = new Operator(site, {
+      verdict: (health, askedAtMs) => checks.checkVerdict(health, askedAtMs),
+      remedy: (name) => this.#note(`remedy: ${name}`),
+      scrubbed: ({ machine }, startedMs) => checks.noteScrubbed(machine, startedMs),
+      joined: (host) => addDisks(site, host, this.#shape),
+      lost: (lostObjects) => {
+        if (!this.#mayLoseObjects)
+          throw new Violation(`objects are lost within the promise: ${JSON.stringify(lostObjects)}`);
+        checks.checkLostList(lostObjects);
+        return this.#clients.do((workload) => workload.excuse({ lostObjects }));
+      },
     });
   }
 
-  async run(): Promise<void> {
-    await setUp(this.#site, this.#operator, this.#shape, this.#chance);
-    await this.#operator.settle();
+  /** How often each operation, fault, command and remedy ran. */
+  get counts(): Record<string, number> {
+    const { calls = 0, undecided = 0 } = this.#clients.counts ?? {};
+    return { ...this.#counts, calls, undecided };
   }
 
-  afterStep(): void {}
+  async run(): Promise<void> {
+    const [site, chance, clients] = [this.#site, this.#chance, this.#clients];
+    await setUp(site, this.#operator, this.#shape, chance);
+    await clients.connect(this.#seed);
+    for (let episode = 0; episode < this.#episodes; episode += 1) {
+      const health = await this.#operator.settle();
+      for (const host of site.hosts)
+        if (chance.chance(0.3)) host.backup = host.machine.files.save(DATA_DIRECTORY);
+      await clients.do((workload) => workload.run());
+      await site.time.sleep(chance.integer(1_000, 8_000));
+      await this.#episode(health);
+      await clients.check();
+    }
+    await this.#operator.settle();
+    await this.#readAll();
+    if (chance.chance(0.35)) {
+      this.#mayLoseObjects = true;
+      await this.#draw(LOSSY);
+      await this.#operator.settle();
+      await this.#readAll();
+    }
+    await this.#deleteAll();
+  }
 
-  counts(): Record<string, number> {
-    return Object.fromEntries(this.#operator.remedies);
+  async #episode({ failures_tolerated: tolerated = 0 }: Health): Promise<void> {
+    const chance = this.#chance;
+    const kind = chance.fraction();
+    if (kind < 0.08) return void (await this.#draw(RECOVERABLE));
+    if (kind < 0.2) return void (await this.#draw(PROCEDURES));
+    const command = chance.chance(0.6) ? this.#draw(COMMANDS) : undefined;
+    await this.#site.time.sleep(chance.pick([0, 100, 300, 2_000]) * chance.fraction());
+    // A command may lower the tolerance, but not below one failure.
+    if (kind < 0.55) await this.#lose(command === undefined ? tolerated : Math.min(1, tolerated));
+    else await this.#interrupt();
+    await this.#watch(chance.pick([300, 3_000, 15_000, 45_000]));
+    mend({ site: this.#site, operator: this.#operator });
+    this.#site.note('the outages end');
+    await Promise.all([command, this.#operator.settle()]);
+  }
+
+  /** Outages of any machines, each during a round of the clients. */
+  async #interrupt(): Promise<void> {
+    const chance = this.#chance;
+    if (chance.chance(0.1)) {
+      await this.#beginRound();
+      this.#note('the power is cut everywhere');
+      for (const host of this.#site.hosts) cutPower(this.#context(host));
+      return;
+    }
+    for (let count = chance.pick([1, 1, 2, 3]); count > 0; count -= 1) {
+      await this.#beginRound();
+      this.#draw(OUTAGES);
+      await this.#watch(chance.pick([0, 500, 5_000]));
+    }
+  }
+
+  /** Losses on as many machines as may fail. */
+  async #lose(tolerated: number): Promise<void> {
+    const { hosts } = this.#site;
+    if (this.#shape.codes[0] === '1+0') return this.#interrupt();
+    await this.#beginRound();
+    if (tolerated === 0) return void this.#draw(LOSSES_OF_SHARDS);
+    for (const host of this.#chance.shuffled(hosts).slice(0, this.#chance.integer(1, tolerated)))
+      this.#draw(LOSSES, host);
+  }
+
+  /** Resolves while the requests of a round are under way. */
+  async #beginRound(): Promise<void> {
+    await this.#clients.do((workload) => workload.run());
+    await this.#site.time.sleep(20 * this.#chance.fraction() ** 2);
+  }
+
+  /** Lets time pass, and checks the verdicts meanwhile. */
+  async #watch(durationMs: number): Promise<void> {
+    const { time } = this.#site;
+    const endMs = time.nowMs + durationMs;
+    while (time.nowMs < endMs) {
+      await time.sleep(Math.min(VERDICT_INTERVAL_MS, endMs - time.nowMs));
+      if (time.nowMs < endMs) await this.#operator.verdict();
+    }
+  }
+
+  /** Runs one entry that applies, and returns its result. */
+  #draw<T>(
+    table: Readonly<Record<string, (context: Context) => T>>,
+    host = this.#chance.pick(this.#site.hosts),
+  ) {
+    for (const [name, action] of this.#chance.shuffled(Object.entries(table))) {
+      const result = action(this.#context(host));
+      if (table !== OUTAGES && (result === undefined || result === false)) continue;
+      this.#note(name, ` (${host.name})`);
+      return result;
+    }
+    return undefined;
+  }
+
+  async #readAll(): Promise<void> {
+    await this.#clients.do((workload) => workload.readAll());
+    await this.#clients.check();
+  }
+
+  async #deleteAll(): Promise<void> {
+    const { time } = this.#site;
+    await this.#clients.do((workload) => workload.deleteAll());
+    await this.#clients.check();
+    const deadlineMs = time.nowMs + PATIENCE_MS;
+    while (this.checks.unfinishedWork().length > 0 && time.nowMs < deadlineMs) {
+      await time.sleep(VERDICT_INTERVAL_MS);
+      await this.#operator.settle();
+    }
+    this.checks.checkQuiet();
+  }
+
+  #context(host: Host): Context {
+    const site = this.#site;
+    const type = async (...args: readonly string[]) => site.console && site.run(site.console, ...args);
+    const parts = { shape: this.#shape, operator: this.#operator, clients: this.#clients };
+    return { ...parts, site, host, type, checks: this.checks, chance: this.#chance };
+  }
+
+  #note(name: string, detail = ''): void {
+    this.#counts[name] = (this.#counts[name] ?? 0) + 1;
+    this.#site.note(name + detail);
   }
 }

@@ -30,6 +30,8 @@ export interface SiteOptions {
   readonly chance: SeededChance;
   readonly load: Loader<typeof Programs>;
   readonly settings: Settings;
+  /** Called with the arguments of `predastore`, before it runs. */
+  readonly onCommand: (args: readonly string[]) => void;
   readonly log: (source: string, line: string) => void;
 }
 
@@ -74,7 +76,7 @@ export class Site {
     const address = `10.0.0.${network.machines.size || 100}`;
     const chance = this.#options.chance.fork(name);
     const machine = new Machine({ name, address, time, network, chance, programs: this.#programs });
-    return new Host(machine, (line) => this.#options.log(name, line));
+    return new Host(machine, (line) => this.#options.log(name, line), this.#options.onCommand);
   }
 
   async init(): Promise<void> {

@@ -1,0 +1,70 @@
+// What the operator does on purpose, also during faults. Any command may be refused or fail. None asks for
+// less protection than the shape's codes have, unless it says `--force`.
+
+import type { SeededChance } from '../../support/seeded-chance.ts';
+import type { Context } from './context.ts';
+import { addDisks, SECOND_CLASS } from './shapes.ts';
+
+const MACHINES_MAX = 5;
+const DISKS_MAX = 3;
+
+type Command = (context: Context) => Promise<unknown> | undefined;
+
+const sometimesForced = (chance: SeededChance): string[] => (chance.chance(0.5) ? ['--force'] : []);
+
+/** Each returns undefined if it does not apply to the cluster. */
+export const COMMANDS: Readonly<Record<string, Command>> = {
+  'rs set': ({ type, shape, chance }) =>
+    shape.codes.length > 1
+      ? type('rs', 'set', chance.pick(shape.codes), ...sometimesForced(chance))
+      : undefined,
+  'class set': ({ type, shape: { classLayouts }, chance }) =>
+    classLayouts &&
+    type(
+      'class',
+      'set',
+      SECOND_CLASS,
+      '--kind',
+      'hdd',
+      ...chance.pick(classLayouts).split(' '),
+      ...sometimesForced(chance),
+    ).then(() => type('class', 'apply', SECOND_CLASS)),
+  'disk add': ({ type, host, shape }) =>
+    host.disks.length < DISKS_MAX && shape.classLayouts === undefined && shape.codes[0] !== '1+0'
+      ? type('disk', 'add', host.attachDisk(), '--node', String(host.id))
+      : undefined,
+  'disk drain': ({ type, host, chance, site }) => {
+    if (host.disks.length === 0) return undefined;
+    const disk = [chance.pick(host.disks), '--node', String(host.id)];
+    return type('disk', 'drain', ...disk)
+      .then(() => site.time.sleep(chance.integer(1_000, 30_000)))
+      .then(() => type('disk', 'add', ...disk));
+  },
+  'node set': ({ type, host, chance, site }) =>
+    site.hosts.length > 1
+      ? type('node', 'set', String(host.id), '--weight', chance.pick(['0.2', '1', '4']))
+      : undefined,
+  'node drain': ({ type, host, chance, site }) =>
+    site.hosts.length > 3
+      ? type('node', 'drain', String(host.id))
+          .then(() => site.time.sleep(chance.integer(1_000, 40_000)))
+          .then(() => type('node', 'add', String(host.id)))
+      : undefined,
+  'metadata move': ({ type, host, chance, site }) =>
+    site.hosts.length === 4
+      ? type('metadata', 'move', String(host.id), String(chance.pick(site.hosts).id))
+      : undefined,
+  restart: ({ type, host }) => type('restart', '--node', String(host.id)),
+  'start a task': ({ type, chance }) => type(chance.pick(['repair', 'scrub', 'orphans', 'backups']), 'start'),
+};
+
+/** These have to succeed, so they run beside clients but not beside faults. */
+export const PROCEDURES: Readonly<Record<string, Command>> = {
+  join: ({ site, shape }) =>
+    site.hosts.length < MACHINES_MAX ? site.join().then((host) => addDisks(site, host, shape)) : undefined,
+  'node replace': ({ site, operator, host }) => (site.hosts.length >= 3 ? operator.replace(host) : undefined),
+  'node retire': ({ site, operator, host, shape }) =>
+    site.hosts.length > Math.max(3, shape.machines)
+      ? site.insist('node', 'retire', String(host.id)).then(() => operator.remove(host))
+      : undefined,
+};

@@ -1,0 +1,83 @@
+// Losses beyond what the verdict promises to survive, for which the manual says what remains. Each begins in a
+// healthy cluster, and ends when the operator can begin with the remedies.
+
+import type { Context } from './context.ts';
+import { loseShardDisk, loseWhileOff, mend } from './faults.ts';
+import { DATA_DIRECTORY } from './host.ts';
+
+/** A view or a mirror may lack its last changes for 5 s (docs/recovery.md). */
+const VIEW_LAG_MS = 6_000;
+
+/** Each returns undefined if it does not apply to the cluster. */
+type Disasters = Readonly<Record<string, (context: Context) => Promise<void> | undefined>>;
+
+/** These lose nothing, because a view or a mirror survives. */
+export const RECOVERABLE: Disasters = {
+  'every stream is lost': async (context) => {
+    await stopWriting(context);
+    loseEverywhere(context, ['nats']);
+    mend(context);
+  },
+  'the system disk of the only member is lost': (context) => {
+    const { site, shape } = context;
+    const [host] = site.hosts;
+    if (site.hosts.length > 2 || shape.codes[0] === '1+0') return undefined;
+    return stopWriting(context).then(() => {
+      loseWhileOff({ ...context, host: host! }, DATA_DIRECTORY);
+      mend(context);
+    });
+  },
+};
+
+/** These lose some writes, so they end a run. */
+export const LOSSY: Disasters = {
+  'every stream is lost, and every view is old': async (context) => {
+    const { site, clients, chance } = context;
+    const sinceMs = await stopWriting(context);
+    const views = site.hosts.map(({ machine, nodeDirectory }) => machine.files.save(`${nodeDirectory}/view`));
+    await clients.do((workload) => workload.run());
+    await site.time.sleep(chance.integer(2_000, 9_000));
+    await stopWriting(context);
+    loseEverywhere(context, ['nats', 'view']);
+    site.hosts.forEach(({ machine, nodeDirectory }, at) =>
+      machine.files.restore(`${nodeDirectory}/view`, views[at]!),
+    );
+    await recoverAll(context, sinceMs);
+  },
+  'all metadata is lost': async (context) => {
+    const { site, clients, chance } = context;
+    const sinceMs = await stopWriting(context);
+    await site.insist('backups', 'start');
+    await site.time.sleep(VIEW_LAG_MS);
+    await clients.do((workload) => workload.run());
+    await site.time.sleep(chance.integer(2_000, 9_000));
+    await stopWriting(context);
+    loseEverywhere(context, ['nats', 'view']);
+    await recoverAll(context, sinceMs);
+  },
+  'every shard disk is lost': (context) => {
+    const { hosts } = context.site;
+    if (hosts.every(({ disks }) => disks.length === 0)) return undefined;
+    return stopWriting(context).then(() => {
+      for (const host of hosts) for (const path of host.disks) loseShardDisk({ ...context, host }, path);
+    });
+  },
+};
+
+/** Resolves with the time, once every view has every write. */
+async function stopWriting({ site, clients }: Context): Promise<number> {
+  await clients.do((workload) => workload.pause());
+  await site.time.sleep(VIEW_LAG_MS);
+  return clients.do(() => Date.now());
+}
+
+function loseEverywhere(context: Context, names: readonly string[]): void {
+  for (const host of context.site.hosts)
+    for (const name of names) loseWhileOff({ ...context, host }, `${host.nodeDirectory}/${name}`);
+}
+
+async function recoverAll({ site, operator, clients }: Context, sinceMs: number): Promise<void> {
+  for (const { machine } of site.hosts) machine.boot();
+  await operator.recover(site.hosts);
+  await clients.do((workload) => workload.forgetSince(sinceMs));
+}

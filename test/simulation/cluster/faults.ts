@@ -1,0 +1,108 @@
+// The faults that the simulation injects. Outages lose no stored data, so any number of them may coincide.
+// Losses destroy data, and come only within the number of failures that the verdict has promised to survive.
+
+import type { Context } from './context.ts';
+import { DATA_DIRECTORY, type Host } from './host.ts';
+
+const SHARD_PORT = 9991;
+const CLOCK_JUMP_MS = 60_000;
+
+const anyDisk = ({ host, chance }: Context) =>
+  host.machine.files.diskAt(chance.pick([DATA_DIRECTORY, ...host.disks]));
+
+function cutFrom({ site, host }: Context, others: readonly Host[], port?: number): void {
+  for (const other of others) site.network.cut(host.machine, other.machine, port);
+}
+
+export const OUTAGES: Readonly<Record<string, (context: Context) => unknown>> = {
+  's3d is killed': ({ host }) => host.node?.signal('SIGKILL'),
+  's3d is told to stop': ({ host }) => host.node?.signal('SIGTERM'),
+  's3d hangs': ({ host }) => host.node?.signal('SIGSTOP'),
+  'nats-server is killed': ({ host }) => host.natsServer?.signal('SIGKILL'),
+  'nats-server hangs': ({ host }) => host.natsServer?.signal('SIGSTOP'),
+  'the power is cut': (context) => cutPower(context),
+  'the machine is paused': ({ host }) => host.machine.isOn && host.machine.pause(),
+  'the machine is cut off': (context) => cutFrom(context, [...context.site.hosts, context.site.outside]),
+  'the machine is cut off from its peers': (context) => cutFrom(context, context.site.hosts),
+  'one link is cut': (context) => cutFrom(context, [context.chance.pick(context.site.hosts)]),
+  'the shard port is blocked': (context) => cutFrom(context, context.site.hosts, SHARD_PORT),
+  'the network is slow': ({ site, chance }) => (site.network.slowness = chance.pick([30, 300])),
+  'the clock jumps': ({ host, chance }) =>
+    (host.machine.skewMs = chance.integer(-CLOCK_JUMP_MS, CLOCK_JUMP_MS)),
+  'a disk is full': (context) => anyDisk(context).fill(context.chance.pick([0, 2 ** 30])),
+  'a disk is slow': (context) => (anyDisk(context).slowness = context.chance.pick([50, 1000])),
+  'a disk hangs': (context) => anyDisk(context).hang(),
+  'a disk refuses writes': (context) => (anyDisk(context).failWrites = true),
+};
+
+/** Ends every outage. */
+export function mend({ site, operator }: Pick<Context, 'site' | 'operator'>): void {
+  site.network.slowness = 1;
+  site.network.mend();
+  for (const host of site.hosts.filter((one) => !operator.lostHosts.has(one))) {
+    for (const disk of host.machine.files.disks) disk.mend();
+    host.machine.skewMs = 0;
+    host.machine.resume();
+    host.boot();
+  }
+}
+
+/** Each returns false, and does nothing, if it does not apply to the machine. */
+type Losses = Readonly<Record<string, (context: Context) => boolean>>;
+
+/** One machine survives these by itself, if its code has parity and its shards are on several disks. */
+export const LOSSES_OF_SHARDS: Losses = {
+  'a shard disk is lost': (context) => {
+    const { host, chance } = context;
+    if (host.disks.length > 0) loseShardDisk(context, chance.pick(host.disks));
+    return host.disks.length > 0;
+  },
+  'shards are corrupt': ({ host, chance, checks, operator }) => {
+    const { files } = host.machine;
+    const directory = chance.pick([DATA_DIRECTORY, ...host.disks]);
+    const segments = files.filesBelow(directory).filter((path) => /\.(seg|idx)$/.test(path));
+    for (const path of chance.shuffled(segments).slice(0, 3))
+      for (let flips = chance.integer(1, 4); flips > 0; flips -= 1) files.flipBit(path);
+    checks.noteDamage(host.machine, 'corrupt');
+    operator.unscrubbed.add(host);
+    return true;
+  },
+};
+
+export const LOSSES: Losses = {
+  ...LOSSES_OF_SHARDS,
+  'the system disk is lost': (context) => loseWhileOff(context, DATA_DIRECTORY),
+  'the view is lost': (context) => loseWhileOff(context, `${context.host.nodeDirectory}/view`),
+  'the stream is lost': (context) => loseWhileOff(context, `${context.host.nodeDirectory}/nats`),
+  'the node is restored from a backup': (context) => {
+    const { host } = context;
+    if (host.backup === undefined) return false;
+    loseWhileOff(context, DATA_DIRECTORY);
+    host.machine.files.restore(DATA_DIRECTORY, host.backup);
+    return true;
+  },
+  'the machine is lost': (context) => {
+    const { host, operator } = context;
+    operator.lostHosts.add(host);
+    return [DATA_DIRECTORY, ...host.disks].every((path) => loseWhileOff(context, path));
+  },
+};
+
+export function cutPower({ host, checks }: Context): void {
+  host.machine.cutPower();
+  checks.noteDamage(host.machine, 'power-cut');
+}
+
+export function loseShardDisk({ host, checks, operator }: Context, path: string): void {
+  host.machine.files.diskAt(path).erase();
+  checks.noteDamage(host.machine, 'lost');
+  operator.lostDisks.add(`${host.name} ${path}`);
+}
+
+export function loseWhileOff(context: Context, path: string): true {
+  const { machine } = context.host;
+  cutPower(context);
+  machine.files.remove(path);
+  context.checks.noteDamage(machine, 'lost');
+  return true;
+}
