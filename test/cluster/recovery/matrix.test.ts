@@ -72,6 +72,7 @@ describe.each(Object.entries(SHAPES))('%s:', (name, shape) => {
             shape,
             event === events.upgradeIsRolledBack ? process.env['PREVIOUS_RELEASE'] : undefined,
           );
+          site.checkDisks();
           const verdict = await site.health();
           expect(verdict).toMatchObject({ state: 'healthy', failures_tolerated: shape.tolerates });
           await event(site, verdict);

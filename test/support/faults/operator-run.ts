@@ -4,6 +4,7 @@
 // after every round, as are those of the round before. At the end the buckets of all rounds are checked again.
 
 import { messageOf } from '../../../src/base/core/errors.ts';
+import { checkerOfProcesses } from '../durability/real-clusters.ts';
 import type { SeededChance } from '../seeded-chance.ts';
 import { CallLog, pause } from './call-log.ts';
 import { ClientGroup, PATIENCE_MS, type CallCounts, type Load } from './client-group.ts';
@@ -53,7 +54,7 @@ class OperatorRun {
 
   constructor(cluster: FaultCluster, plan: OperatorPlan) {
     this.#plan = plan;
-    this.#operator = new Operator(cluster, plan);
+    this.#operator = new Operator(cluster, { ...plan, checker: checkerOfProcesses(cluster.cluster) });
     this.#wires = cluster.nodes.map((node) => cluster.wire(node, SILENCE_MS));
   }
 

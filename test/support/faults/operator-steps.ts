@@ -210,9 +210,12 @@ async function flipOneBit(context: StepContext): Promise<void> {
   const { area, path, offset, bit } = await flipBit(operator.cluster.dataOf(node).path, chance);
   operator.tell(`flipped bit ${bit} of byte ${offset} in ${path}`);
   operator.expectDamage(node, REMEDIES[area]);
+  operator.checker?.noteDamage({ node, kind: 'corrupt', isLasting: area !== 'segments' });
+  const startedMs = performance.now();
   await operator.cluster.launch(node);
   await operator.untilCaughtUp();
   await operator.scrub(node);
+  operator.checker?.noteScrubbed(node, startedMs);
 }
 
 async function networkFault({ operator, chance, node, other }: StepContext): Promise<void> {

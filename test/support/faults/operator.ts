@@ -12,6 +12,7 @@ import { ClusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts
 import { NodeCalls } from '../../../src/tools/cli/commands/node-calls.ts';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
+import type { DurabilityChecker } from '../durability/checker.ts';
 import { pause } from './call-log.ts';
 import { STREAM_MESSAGES, type FaultCluster } from './fault-cluster.ts';
 
@@ -36,23 +37,30 @@ export const WAIT_LIMIT_MS = 600_000;
 /** A damaged node that is not ready for so long is treated like one that refused to start. */
 const NOT_READY_LIMIT_MS = 180_000;
 
+/** What the exit code 0 of `status --caught-up` claims. */
+const CAUGHT_UP = { state: 'unknown', caught_up: true, summary: 'status --caught-up', reasons: [] } as const;
+
 export type Remedy = 'rebuild-index' | 'move-segments' | 'move-view' | 'replace-node';
 
 export interface OperatorOptions {
   /** The pause between two runs of a command that the operator waits on. */
   readonly pollMs: number;
   readonly tell: (line: string) => void;
+  /** Compares every success of `status --caught-up` with the disks. */
+  readonly checker?: DurabilityChecker;
 }
 
 export class Operator {
   readonly cluster: FaultCluster;
   readonly tell: (line: string) => void;
+  readonly checker: DurabilityChecker | undefined;
   readonly #pollMs: number;
   /** The remedies that are left for each damaged node. They outlast a step, because damage may show late. */
   readonly #remedies = new Map<number, Remedy[]>();
   readonly #notReadySince = new Map<number, number>();
 
-  constructor(cluster: FaultCluster, { pollMs, tell }: OperatorOptions) {
+  constructor(cluster: FaultCluster, { pollMs, tell, checker }: OperatorOptions) {
+    this.checker = checker;
     this.cluster = cluster;
     this.tell = tell;
     this.#pollMs = pollMs;
@@ -64,7 +72,15 @@ export class Operator {
   }
 
   untilCaughtUp(): Promise<void> {
-    return this.#untilOk('status', '--caught-up');
+    const look = async (): Promise<string | undefined> => {
+      this.checker?.checkProtection();
+      const askedAtMs = performance.now();
+      const { isOk, text } = await this.cluster.predastore('status', '--caught-up');
+      if (!isOk) return text;
+      this.checker?.checkVerdict(CAUGHT_UP, askedAtMs);
+      return undefined;
+    };
+    return this.#until('predastore status --caught-up', look);
   }
 
   /** Has a node read all its shards. Until then no command can know of a corrupt shard. */
@@ -111,7 +127,11 @@ export class Operator {
 
   /** Lets a stopped node come back with another `node.key`. */
   accept(node: number): Promise<void> {
-    return this.#untilOk('node', 'accept', String(node));
+    const look = async (): Promise<string | undefined> => {
+      const { isOk, text } = await this.cluster.predastore('node', 'accept', String(node));
+      return isOk ? undefined : text;
+    };
+    return this.#until(`predastore node accept ${node}`, look, []);
   }
 
   /** Gives a stopped node an empty data directory. */
@@ -125,19 +145,11 @@ export class Operator {
     const aside = join(this.cluster.cluster.directory, `moved-from-node-${node}`);
     await rm(aside, { recursive: true, force: true });
     if (existsSync(path)) await rename(path, aside);
+    this.checker?.noteDamage({ node, kind: 'lost', isNodeDown: true });
   }
 
   #archiveOf(node: number): string {
     return join(this.cluster.cluster.directory, 'backups', `node-${node}.tar`);
-  }
-
-  /** Repeats a command until it ends with 0. Only `status` needs every node to run. */
-  #untilOk(...args: readonly string[]): Promise<void> {
-    const look = async (): Promise<string | undefined> => {
-      const { isOk, text } = await this.cluster.predastore(...args);
-      return isOk ? undefined : text;
-    };
-    return this.#until(`predastore ${args.join(' ')}`, look, args[0] === 'status' ? this.cluster.nodes : []);
   }
 
   /** `look` resolves with what is still in the way, or with undefined. Meanwhile the nodes of `tended` are kept running. */

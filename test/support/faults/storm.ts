@@ -4,6 +4,7 @@ import { cp } from 'node:fs/promises';
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { ClusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts';
 import { NodeCalls } from '../../../src/tools/cli/commands/node-calls.ts';
+import { checkerOfProcesses } from '../durability/real-clusters.ts';
 import { SeededChance } from '../seeded-chance.ts';
 import { until } from '../until.ts';
 import { AppendWorkload, SECOND_CLASS } from './append-workload.ts';
@@ -119,7 +120,10 @@ ${plan.config ?? ''}`;
     for (const workload of [...workloads, appends]) await workload.createBucket();
     await plain.prefill(plan.coldObjects, plan.bodyBytesMax);
     const victim = chance.pick(cluster.nodes);
+    const disks = checkerOfProcesses(cluster.cluster);
+    disks.checkProtection();
     const rottenBits = await cluster.rot(victim, plan.rottenBits ?? 0, chance.fork('rot'));
+    disks.noteDamage({ node: victim, kind: 'corrupt' });
     const schedule = drawSchedule({ ...plan, nodes: cluster.nodes }, chance.fork('schedule'));
     for (const running of [...workloads, ...mirrors, snapshots, appends]) running.start();
     const faults: Record<string, number> = {};
@@ -127,11 +131,13 @@ ${plan.config ?? ''}`;
       plan.onEpisode?.(episode, performance.now() - beganAt);
       faults[episode.fault] = (faults[episode.fault] ?? 0) + 1;
       await runEpisode(cluster, episode);
+      disks.checkProtection();
     }
     await Promise.all([...workloads, snapshots].map((running) => running.stop()));
     await cluster.bringUp(cluster.nodes);
     await appends.finish();
     for (const audited of [...workloads, ...mirrors, snapshots, appends]) await audited.audit();
+    disks.checkProtection();
     return {
       seed: plan.seed,
       seconds: Math.round((performance.now() - beganAt) / 1000),

@@ -6,6 +6,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from '@jest/globals';
 import { documentedCommands } from '../documented-commands.ts';
+import type { DurabilityChecker } from '../durability/checker.ts';
+import type { Damage } from '../durability/declared-faults.ts';
+import { checkerOfMachines } from '../durability/real-clusters.ts';
 import { MountNamespace, type FaultyDisk } from '../faulty-disk.ts';
 import { Machines, type Machine } from '../machines.ts';
 import { until } from '../until.ts';
@@ -41,6 +44,8 @@ export class Deployment {
   ledger = new Ledger();
   hasSecondClass = false;
   readonly links: MachineLinks | undefined;
+  /** Undefined until `checkDisks`. */
+  #checker: DurabilityChecker | undefined;
   #classCopies: number | undefined;
   readonly #machines: Machines;
   readonly #mounts: MountNamespace | undefined;
@@ -62,6 +67,23 @@ export class Deployment {
       hasFaultyDisks ? await MountNamespace.create() : undefined,
       hasLinks ? new MachineLinks() : undefined,
     );
+  }
+
+  /** From now on `health` compares every verdict with the disks, and each inspection with the one before. */
+  checkDisks(): void {
+    this.#checker = checkerOfMachines(this.#machines);
+  }
+
+  /** Declares that the test has removed or replaced files of the machine, or that its disk fails. */
+  noteLoss(machine: Machine, details: Pick<Damage, 'isNodeDown' | 'isLasting'> = { isNodeDown: true }): void {
+    this.#checker?.noteDamage({ node: machine.id, kind: 'lost', ...details });
+  }
+
+  /** The list must name exactly the objects of which the disks hold too few shards. */
+  async lostObjects(): Promise<readonly { bucket: string; key: string }[]> {
+    const { objects } = await this.first.json<{ objects: [] }>('lost', 'list');
+    this.#checker?.checkLostList(objects);
+    return objects;
   }
 
   dataDiskOf(machine: Machine): FaultyDisk {
@@ -119,14 +141,32 @@ export class Deployment {
   /** Waits until `status` shows what `holds` asks for, by default that nothing is missing or changing. */
   async health(holds = (health) => this.#isSettled(health), via = this.first) {
     let health;
+    // `until` would take a failed check for a reason to wait.
+    let failure: unknown;
     await until(async () => {
-      const { stdout, stderr } = await via.predastore('status', '--json');
-      health = stdout === '' ? undefined : JSON.parse(stdout).health;
+      let report;
+      try {
+        report = await this.#checkedStatus(via);
+      } catch (error) {
+        failure = error;
+        return true;
+      }
+      health = report.health;
       if (health !== undefined && holds(health)) return true;
       await sleep(POLL_MS);
-      throw new Error(JSON.stringify(health ?? stderr));
+      throw new Error(JSON.stringify(health ?? report.stderr));
     }, WAIT_MS);
+    if (failure !== undefined) throw failure;
     return health;
+  }
+
+  async #checkedStatus(via: Machine): Promise<{ health; stderr: string }> {
+    this.#checker?.checkProtection();
+    const askedAtMs = performance.now();
+    const { stdout, stderr } = await via.predastore('status', '--json');
+    const health = stdout === '' ? undefined : JSON.parse(stdout).health;
+    if (health !== undefined) this.#checker?.checkVerdict(health, askedAtMs);
+    return { health, stderr };
   }
 
   /**
@@ -140,6 +180,8 @@ export class Deployment {
       .replaceAll('/etc/predastore', machine.configDir)
       .replaceAll('/backup/node.tar', join(machine.directory, 'node.tar'))
       .replaceAll(' -o predastore ', ` -o ${userInfo().uid} `);
+    for (const [, words] of script.matchAll(/predastore (.+)/g))
+      this.#checker?.noteOperatorCommand(words!.split(' '));
     let output = '';
     for (const [index, part] of script.split(SYSTEMCTL).entries()) {
       if (index % 2 === 0) output += await shell(machine, part);
@@ -157,11 +199,13 @@ export class Deployment {
   }
 
   async restore(machine: Machine): Promise<void> {
+    this.noteLoss(machine);
     await this.run(machine, documentedCommands('recovery.md', 'Back up the data directories', 2)[1]!);
   }
 
   /** Puts the copy of the configuration and keys that was kept off the machine into place. */
   reinstall(machine: Machine): void {
+    this.noteLoss(machine);
     for (const path of [machine.configDir, machine.dataDir]) rmSync(path, { recursive: true, force: true });
     cpSync(this.#saved(machine), machine.configDir, { recursive: true });
     mkdirSync(machine.dataDir);
@@ -216,6 +260,7 @@ export class Deployment {
     expect(health.failures_tolerated).toBe(before.failures_tolerated);
     await this.ledger.write(this.members.at(-1)!.s3(5));
     await this.expectIntact();
+    this.#checker?.checkProtection();
   }
 
   /** Waits until the orphan collector of every node has had time to delete whatever it is going to. */

@@ -76,6 +76,8 @@ async function diskFails(site: Deployment, verdict, fault: DiskFault, isLeader: 
   const { length } = await victim.log();
   const logged = async (text: string) => (await victim.log()).slice(length).split(text).length - 1;
 
+  // A node gives up a disk that fails, and a remount undoes what was not synced.
+  site.noteLoss(victim, { isLasting: true });
   fault.begin(disk);
   const stopWriting = fault.hasWriters ? keepWriting(entry, () => fault.renew?.(disk)) : undefined;
   try {

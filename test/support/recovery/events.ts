@@ -20,6 +20,7 @@ export async function eachDiskIsLost(site: Deployment, verdict): Promise<void> {
     await site.first.kill();
     rmSync(disk, { recursive: true });
     mkdirSync(disk);
+    site.noteLoss(site.first);
     await site.first.start();
     await site.expectIntact();
     await site.run(site.first, 'predastore disk replace 2 --force');
@@ -33,6 +34,7 @@ export async function machineIsLost(site: Deployment, verdict): Promise<void> {
   if (verdict.failures_tolerated > 0) return machinesAreGivenUp(site, verdict);
   await site.first.kill();
   for (const disk of site.disks.splice(0)) rmSync(disk, { recursive: true });
+  site.noteLoss(site.first);
   return systemDiskIsLost(site, verdict, site.first);
 }
 
@@ -125,7 +127,7 @@ export async function allAreRestored(site: Deployment): Promise<void> {
   // The metadata is that of the newest backup, or of the second disk, which was not restored.
   site.ledger = states.at(site.disks.length > 0 ? -1 : -2)!;
   const findings = await site.ledger.check(site.first.s3(3));
-  const { objects } = await site.first.json<{ objects: [] }>('lost', 'list');
+  const objects = await site.lostObjects();
   const named = new Set(objects.map(({ bucket, key }) => `${bucket}/${key}`));
   const isNamed = ({ Bucket, Key, outcome }) =>
     outcome === 'unreadable' && named.has(`${Bucket.replace(/-snap-.*/, '')}/${Key}`);
