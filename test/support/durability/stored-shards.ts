@@ -181,22 +181,26 @@ export class StoredShards {
     )
       return corrupt;
     if (segment === undefined) return undefined;
-    const offset = numberAt(value, ENTRY_AT);
-    const entry = this.#node.files.read(
-      this.#pathOf(number, 'idx'),
-      offset,
-      value.readUInt32BE(ENTRY_LENGTH_AT),
-    );
-    const row = entry && decodeRow(entry, keys, { segment: number, offset });
-    const isItsRow =
-      row?.identity.key.writeId === name.write &&
-      row.identity.key.index === name.index &&
-      row.extent.offset === numberAt(value, EXTENT_AT);
-    const copy = isItsRow
-      ? { ...corrupt, content: segment.entries.get(offset)?.copy.content ?? this.#contentOf(row, keys) }
-      : corrupt;
+    const copy = { ...corrupt, content: this.#contentNamedBy(value, name, keys) };
     segment.indexed.set(text, copy);
     return copy;
+  }
+
+  /** The index row and the row in the sidecar must agree. */
+  #contentNamedBy(
+    value: Buffer,
+    name: Pick<ShardCopy, 'write' | 'index'>,
+    keys: KeyRing,
+  ): ShardCopy['content'] {
+    const place = { segment: numberAt(value, SEGMENT_AT), offset: numberAt(value, ENTRY_AT) };
+    const sidecar = this.#pathOf(place.segment, 'idx');
+    const entry = this.#node.files.read(sidecar, place.offset, value.readUInt32BE(ENTRY_LENGTH_AT));
+    const row = entry && decodeRow(entry, keys, place);
+    if (row?.extent.offset !== numberAt(value, EXTENT_AT)) return undefined;
+    if (row.identity.key.writeId !== name.write || row.identity.key.index !== name.index) return undefined;
+    return (
+      this.#segments.get(place.segment)!.entries.get(place.offset)?.copy.content ?? this.#contentOf(row, keys)
+    );
   }
 
   *#lateCopies(number: number, mark: number, keys: KeyRing): Generator<ShardCopy> {
