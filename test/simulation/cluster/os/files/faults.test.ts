@@ -4,7 +4,6 @@ import { causeOfCommit } from '../../../../../src/base/platform/lmdb-commit.ts';
 import { BINARY, fileBench, LMDB_OPTIONS } from './bench.ts';
 import { readTables } from './lmdb-file.ts';
 import type { lmdbOf } from './lmdb.ts';
-import { inheritOutput } from './node-fs.ts';
 
 const SEEDS = Array.from({ length: 40 }, (_, seed) => seed);
 const KIB = 1024;
@@ -125,7 +124,7 @@ describe('files', () => {
     expect(after.ctimeMs).toBeGreaterThan(before.ctimeMs);
   });
 
-  test('processes read generated files, print, and pass a descriptor to a child', () => {
+  test('processes read generated files and print', () => {
     const { files, start } = fileBench(1);
     const { fs, process, printed } = start();
     files.provide('/dev/urandom', () => 'abc');
@@ -134,10 +133,6 @@ describe('files', () => {
     fs.readSync(fs.openSync('/dev/urandom', 'r'), bytes, 0, 7, null);
     fs.writeSync(1, `${bytes} ${fs.readdirSync('/proc')} ${fs.readFileSync('/proc/self')}`);
     expect(printed).toEqual([`abcabca self ${process.pid}`]);
-    const output = inheritOutput(process, fs.openSync('/child.log', 'a'));
-    process.exit(0);
-    output.write('line');
-    expect(files.readFile('/child.log').toString()).toBe('line');
   });
 });
 

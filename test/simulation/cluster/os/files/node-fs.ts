@@ -5,8 +5,7 @@
 
 import * as realFs from 'node:fs';
 import type { OsProcess } from '../os-process.ts';
-import { fileError, isFileError, notImplemented } from './errors.ts';
-import { DiskFile, writeAll } from './open-file.ts';
+import { fileError, notImplemented } from './errors.ts';
 import { Dirent, Stats } from './stats.ts';
 import { isPath, SyncFs, textOf, type Path } from './sync-fs.ts';
 
@@ -29,22 +28,13 @@ const HANDLE_CALLS = {
   appendFile: 'writeFile',
 } as const;
 
-const syncCalls = new WeakMap<OsProcess, SyncFs>();
-
-/** The descriptors of a process are shared by all its modules. */
-function syncFsOf(process: OsProcess): SyncFs {
-  const fs = syncCalls.get(process) ?? new SyncFs(process);
-  syncCalls.set(process, fs);
-  return fs;
-}
-
 class Caller {
   readonly process: OsProcess;
   readonly #fs: SyncFs;
 
   constructor(process: OsProcess) {
     this.process = process;
-    this.#fs = syncFsOf(process);
+    this.#fs = new SyncFs(process);
   }
 
   /** Code still runs after `process.exit` until its event ends. It must not change a disk any more. */
@@ -131,7 +121,7 @@ function refusals(module: object, prefix: string): Functions {
 const REFUSED = refusals(realFs, 'fs.');
 const REFUSED_PROMISES = refusals(realFs.promises, 'fs.promises.');
 
-/** The result has the shape of `node:fs`, and its `promises` that of `node:fs/promises`. */
+/** Call it once for each process. The result is its `node:fs`, and `promises` its `node:fs/promises`. */
 export function nodeFsOf(process: OsProcess): typeof realFs {
   const caller = new Caller(process);
   const [synchronous, callbacks, promises]: [Functions, Functions, Functions] = [{}, {}, {}];
@@ -164,27 +154,4 @@ export function nodeFsOf(process: OsProcess): typeof realFs {
     createReadStream: (path: Path, options?: object) => realFs.createReadStream(path, withCalls(options)),
     createWriteStream: (path: Path, options?: object) => realFs.createWriteStream(path, withCalls(options)),
   } as unknown as typeof realFs;
-}
-
-export interface InheritedOutput {
-  /** Text that the disk refuses is dropped, as by a program that ignores the errors of its log. */
-  write(text: string): void;
-  close(): void;
-}
-
-/** A descriptor of `parent` as the output of its child. It stays valid when the parent closes it. */
-export function inheritOutput(parent: OsProcess, descriptor: number): InheritedOutput {
-  const shared = SyncFs.fileOf(syncFsOf(parent), descriptor);
-  if (shared === undefined) throw fileError('EBADF', { syscall: 'spawn' });
-  const file = shared instanceof DiskFile ? shared.duplicate() : shared;
-  return {
-    write: (text) => {
-      try {
-        writeAll(file, Buffer.from(text));
-      } catch (error) {
-        if (!isFileError(error)) throw error;
-      }
-    },
-    close: () => file.close(),
-  };
 }

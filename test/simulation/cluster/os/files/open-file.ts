@@ -105,12 +105,6 @@ export class DiskFile implements OpenFile {
     this.disk.changed(this.node, this.#caller.nowMs());
   }
 
-  /** Another descriptor for the same file, with an offset of its own. */
-  duplicate(): DiskFile {
-    this.#check('read', 'dup');
-    return new DiskFile(this.disk, this.node, this.#flags, this.#caller);
-  }
-
   close(): void {
     if (this.isPresent) this.disk.countDescriptors(this.node, -1);
   }
