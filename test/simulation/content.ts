@@ -29,7 +29,7 @@ export class Content {
     return copy;
   }
 
-  /** The same object for as long as nobody writes to the page. */
+  /** The same object until the page is written. */
   page(index: number): Buffer | undefined {
     return this.#pages[index];
   }

@@ -21,7 +21,7 @@ const POINTER_BYTES = 8;
 export const LEVELS = { root: 0x746f6f72, table: 0x6c626174, leaf: 0x6661656c } as const;
 export type Level = keyof typeof LEVELS;
 
-/** Nobody may change the buffer. */
+/** Callers must not change the buffer. */
 export interface Row {
   /** The key as latin1 text, whose order is that of its bytes. */
   readonly text: string;
