@@ -14,7 +14,7 @@ const REPEAT_MS = 60_000;
 const HESITATION_MS = 10_000;
 const FAILED_DISK = /^Disk (\d+) of node (\d+) (?:has failed|is read-only)/;
 /** Printed commands that are safe to run as they stand. */
-const HARMLESS = /"predastore (repair start|rs resume|orphans start --accept)"/;
+const HARMLESS = /"predastore (repair start|rs resume)"/;
 
 export interface OperatorEvents {
   /** Called with every verdict, and the time at which it was asked for. */
@@ -94,6 +94,14 @@ export class Operator {
       await site.require(host, 'recover', '--apply', ...options, ...flags);
     }
     for (const host of hosts) host.start();
+  }
+
+  /** Step 5 of docs/recovery.md. */
+  async acceptOrphans(): Promise<void> {
+    const site = this.#site;
+    if (!(await site.insist('orphans')).stdout.includes('HELD')) return;
+    this.#events.remedy('orphans start --accept');
+    await site.insist('orphans', 'start', '--accept');
   }
 
   /** The steps of "Replace a machine" in docs/maintenance.md. */

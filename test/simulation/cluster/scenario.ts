@@ -175,9 +175,10 @@ export class Scenario {
     await this.#clients.do((workload) => workload.deleteAll());
     await this.#clients.check();
     const deadlineMs = time.nowMs + PATIENCE_MS;
-    while (this.checks.unfinishedWork().length > 0 && time.nowMs < deadlineMs) {
+    for (let looks = 1; this.checks.unfinishedWork().length > 0 && time.nowMs < deadlineMs; looks += 1) {
       await time.sleep(VERDICT_INTERVAL_MS);
-      await this.#operator.settle();
+      // Held orphans wait for the operator.
+      if (looks % 20 === 0) await this.#operator.acceptOrphans();
     }
     this.checks.checkQuiet();
   }

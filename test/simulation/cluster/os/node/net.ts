@@ -5,12 +5,15 @@ import { X509Certificate } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import * as realNet from 'node:net';
 import { Duplex } from 'node:stream';
+import { LRUCache } from 'lru-cache';
 import type { Timer } from '../../../../../src/base/platform/clock.ts';
 import type { Address, Endpoint, Listener } from '../network.ts';
 import type { OsProcess } from '../os-process.ts';
 import { runningProcess } from './running-process.ts';
 
 const HELLO = Buffer.from([0x16]);
+/** Parsing a certificate costs more than the rest of a connection. */
+const CERTIFICATES = new LRUCache({ max: 64, memoMethod: (pem: string) => new X509Certificate(pem) });
 
 export function systemError(code: string, syscall: string, detail = ''): Error {
   return Object.assign(new Error(`${syscall} ${code} ${detail}`.trim()), { code, syscall });
@@ -88,7 +91,7 @@ export class Socket extends Duplex {
 
   getPeerX509Certificate(): X509Certificate | undefined {
     const pem = this.#endpoint?.peer.certificate;
-    return pem === undefined ? undefined : new X509Certificate(pem);
+    return pem === undefined ? undefined : CERTIFICATES.memo(pem);
   }
 
   getProtocol(): string {

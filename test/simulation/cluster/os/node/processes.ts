@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import type { Launch, OsProcess } from '../os-process.ts';
 import { systemError } from './net.ts';
 
+const NODE = '/usr/bin/node';
 const UID = 1000;
 const MEMORY_BYTES = 16 * 2 ** 30;
 /** The release that the packages ship. It is fixed, so that a seed has one history on every Node.js. */
@@ -23,7 +24,7 @@ export function processObjectOf(own: OsProcess): object {
       },
     });
   return Object.assign(own.signals, {
-    ...{ pid: own.pid, env: own.env, argv: ['/usr/bin/node', ...own.argv], execPath: '/usr/bin/node' },
+    ...{ pid: own.pid, env: own.env, argv: [NODE, ...own.argv], execPath: NODE },
     ...{ execArgv: [], platform: 'linux', arch: 'x64', version: `v${NODE_VERSION}` },
     versions: { node: NODE_VERSION },
     stdin: Readable.from([]),
@@ -69,7 +70,10 @@ export function childProcessOf(parent: OsProcess): object {
   };
   const run = (program: string, args: string[], done) => {
     const output = { stdout: '', stderr: '' };
-    start({ argv: [program, ...args], output: (text, stream) => (output[stream] += text) })
+    start({
+      argv: program === NODE ? args : [program, ...args],
+      output: (text, stream) => (output[stream] += text),
+    })
       .once('error', (error) => done(error, output))
       .once('exit', (code) => done(code === 0 ? null : new Error(`Command failed: ${program}`), output));
   };
