@@ -2,7 +2,7 @@
 # What `npm run build` does: compiles the programs, and the console with the types of browsers, to dist/.
 set -eu
 cd "$(dirname "$0")/.."
-# typescript7 compiles, in a quarter of the time; `typescript` is the older one whose API eslint reads.
+# typescript7 compiles, in a quarter of the time; `typescript` is the older one whose API the checks and a test use.
 tsc=node_modules/typescript7/bin/tsc
 "$tsc" -p tsconfig.build.json
 ./scripts/record-commit.sh

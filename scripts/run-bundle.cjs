@@ -3,7 +3,6 @@
 //
 // V8 rejects a cache of another version of Node.js and compiles the source instead, which costs about 0.1 s.
 // `writeCodeCache` makes a cache for the Node.js that calls it.
-/* global __dirname, __filename */
 'use strict';
 
 const { existsSync, readFileSync, renameSync, writeFileSync } = require('node:fs');

@@ -166,7 +166,7 @@ export function flag(about?: string): Shape<boolean> {
 
 export function list<T>(length: Bounds, items: Shape<T>, about?: string): Shape<T[]> {
   const schema = { type: 'array', ...described(about), ...bounded('Items', length), items: items.schema };
-  return new Shape<T[], true>(schema, { items }, true);
+  return new Shape<T[]>(schema, { items }, true);
 }
 
 /** Names and values that the sender chooses. */
@@ -182,7 +182,7 @@ export function dictionary<T>(
 
 /** An object with these members and no others. */
 export function object<M extends Members>(members: M, about?: string): Shape<Fitting<M>> {
-  return new Shape<Fitting<M>, true>(objectSchema(members, about), { members }, true);
+  return new Shape<Fitting<M>>(objectSchema(members, about), { members }, true);
 }
 
 function objectSchema(members: Members, about: string | undefined): JsonSchema {
@@ -198,7 +198,7 @@ function objectSchema(members: Members, about: string | undefined): JsonSchema {
 }
 
 function shape<T>(schema: JsonSchema): Shape<T> {
-  return new Shape<T, true>(schema, {}, true);
+  return new Shape<T>(schema, {}, true);
 }
 
 function described(description: string | undefined): { readonly description?: string } {

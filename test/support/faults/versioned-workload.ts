@@ -172,7 +172,7 @@ export class VersionedWorkload {
   }
 
   async #work(by: string, chance: SeededChance): Promise<void> {
-    for (let n = 0; !this.#stopping; n += 1) {
+    while (!this.#stopping) {
       const gateway = chance.integer(0, this.#options.wires.length - 1);
       await this.#one({ by: `${by} via ${gateway + 1}`, gateway, chance });
       await pause(this.#options.pauseMs * 2 * chance.fraction());

@@ -1,0 +1,28 @@
+// The project's own lint rules. .oxlintrc.jsonc says to which files they apply.
+
+/** A rule that reports every node that matches a selector, with the message of that selector. */
+function forbid(messages) {
+  return {
+    create: (context) =>
+      Object.fromEntries(
+        Object.entries(messages).map(([selector, message]) => [
+          selector,
+          (node) => context.report({ node, message }),
+        ]),
+      ),
+  };
+}
+
+export default {
+  meta: { name: 'predastore' },
+  rules: {
+    'no-current-date': forbid({
+      "NewExpression[callee.name='Date'][arguments.length=0]": 'Use the Clock from platform/.',
+    }),
+    'no-unicode-spaces': forbid({
+      'CallExpression[callee.property.name=/^(trim|trimStart|trimEnd|normalize)$/]':
+        'Use trimmed() of core/text: a byte of "à" is a space to Unicode.',
+      'Literal[regex.pattern=/\\\\[sS]/]': 'Name the characters: a byte of "à" is a space to Unicode.',
+    }),
+  },
+};
