@@ -119,12 +119,15 @@ class Search<Action extends { readonly kind: string }> {
 
   *#successors(position: Position): Generator<Position> {
     const { firstEnd, candidates } = this.#candidates(position);
-    for (const at of candidates) {
+    const isEndless = (at: number): boolean => this.#event(at).endedAt === Infinity;
+    // The search continues with the last successor, and most events without an end have not happened yet.
+    for (const at of [...candidates.filter(isEndless), ...candidates.filter((one) => !isEndless(one))]) {
       const event = this.#event(at);
       for (const action of this.#model.variants?.(event) ?? [event.action]) {
         const outcome = this.#model.after(position.state, action);
-        if (outcome !== 'impossible') yield this.#placeObservers(this.#place(position, at, outcome.state));
-        else yield* this.#afterOptional(position, at, firstEnd);
+        if (outcome === 'impossible') yield* this.#afterOptional(position, at, firstEnd);
+        else if (!isEndless(at) || outcome.state !== position.state)
+          yield this.#placeObservers(this.#place(position, at, outcome.state));
       }
     }
   }
