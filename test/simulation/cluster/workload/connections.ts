@@ -26,21 +26,26 @@ export interface ConnectionOptions {
 
 interface Link {
   readonly name: string;
-  readonly servers: readonly string[];
+  /** Absent: it uses any server. */
+  readonly url?: string;
   open?: { readonly bus: Bus; readonly client: Client };
   nextTryAt: number;
 }
 
 export class Connections {
   readonly #options: ConnectionOptions;
-  readonly #links: Link[];
+  readonly #links: Link[] = [{ name: 'any', nextTryAt: 0 }];
   #isClosed = false;
 
   constructor(options: ConnectionOptions) {
-    const { natsUrls } = options;
     this.#options = options;
-    this.#links = natsUrls.map((url) => ({ name: new URL(url).hostname, servers: [url], nextTryAt: 0 }));
-    if (natsUrls.length > 1) this.#links.push({ name: 'any', servers: natsUrls, nextTryAt: 0 });
+    this.add(options.natsUrls);
+  }
+
+  add(natsUrls: readonly string[]): void {
+    const added = natsUrls.filter((url) => !this.#links.some((link) => link.url === url));
+    this.#links.push(...added.map((url) => ({ name: new URL(url).hostname, url, nextTryAt: 0 })));
+    if (added.length > 0) this.#links[0].open?.bus.refreshServers();
   }
 
   /** Opens the connections that were never open, unless that has failed recently. */
@@ -70,10 +75,13 @@ export class Connections {
 
   async #open(link: Link): Promise<void> {
     const { clusterKey, ca, note } = this.#options;
+    const links = link.url === undefined ? this.#links : [link];
     link.nextTryAt = Infinity;
     try {
       const bus = await connectBus({
-        servers: link.servers,
+        get servers() {
+          return links.flatMap(({ url }) => url ?? []);
+        },
         name: `workload ${link.name}`,
         auth: { kind: 'nkey', seed: deriveNkey(clusterKey, 'operator').seed },
         inboxPrefix: INBOX_PREFIX.operator,

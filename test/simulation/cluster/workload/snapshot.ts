@@ -50,8 +50,6 @@ export class Snapshot {
   }
 
   see(group: KeyGroup, key: string, size: number, by: string): void {
-    // A recovery may have changed the keys whose history has ended.
-    if (group.isForgotten) return;
     const sizes = this.#sizes.get(group) ?? new Map<string, number>();
     this.#sizes.set(group, sizes);
     const first = sizes.get(key) ?? size;

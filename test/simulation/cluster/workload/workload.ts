@@ -97,6 +97,11 @@ export class Workload {
     }
   }
 
+  /** Sends requests through these servers too, such as those of machines that have joined. */
+  addServers(natsUrls: readonly string[]): void {
+    this.#connections.add(natsUrls);
+  }
+
   /** Begins no further round, and resolves when the operations that have begun have ended. */
   async pause(): Promise<void> {
     clearTimeout(this.#nextRound);
