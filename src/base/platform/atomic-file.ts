@@ -1,9 +1,10 @@
-// Creates and replaces small files durably, with a given mode. `replaceFile` is atomic: it writes a temporary
-// file, syncs it and renames it.
+// Creates directories, and creates and replaces small files, durably and with a given mode. `replaceFile` is
+// atomic: it writes a temporary file, syncs it and renames it.
 
 import { randomUUID } from 'node:crypto';
-import { lchown, open, rename, rm } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { lchown, mkdir, open, rename, rm } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import { ifExists } from './if-exists.ts';
 
 /** Only the owner may read and write the file. */
 export const PRIVATE_MODE = 0o600;
@@ -32,6 +33,18 @@ export async function replaceFile(
 export async function createFile(path: string, data: string | Uint8Array, mode: number): Promise<void> {
   await writeNewFile(path, data, mode);
   await syncDirectory(dirname(path));
+}
+
+/**
+ * Creates a directory and its missing parents. Each new name is synced in the directory above it, because a
+ * power cut could otherwise remove it with all the synced files below it.
+ */
+export async function makeDirectory(path: string, mode?: number): Promise<void> {
+  const first = await mkdir(resolve(path), { recursive: true, ...(mode !== undefined && { mode }) });
+  if (first === undefined) return;
+  // A user may be allowed to create a directory where it may not list, and therefore not sync, the others.
+  for (let made = resolve(path); made.length >= first.length; made = dirname(made))
+    await ifExists(syncDirectory(dirname(made)), ['EACCES']);
 }
 
 async function writeNewFile(path: string, data: string | Uint8Array, mode: number): Promise<void> {

@@ -10,6 +10,7 @@ import { getSystemErrorName } from 'node:util';
 import type { DiskKind } from '../core/disk-kind.ts';
 import { errorOf, systemCodeOf } from '../core/errors.ts';
 import { nativeCore, type NativeCore } from '../native/addon.ts';
+import { makeDirectory } from './atomic-file.ts';
 import { kindOfDevice } from './disk-kind-detection.ts';
 import { Limiter } from './limiter.ts';
 
@@ -273,9 +274,7 @@ const pathOperations: Omit<Files, 'open'> = {
   rename: (from, to) => promises.rename(from, to),
   unlink: (path) => promises.unlink(path),
   readdir: (path) => promises.readdir(path),
-  mkdir: async (path) => {
-    await promises.mkdir(path, { recursive: true, mode: DIRECTORY_MODE });
-  },
+  mkdir: (path) => makeDirectory(path, DIRECTORY_MODE),
   syncDirectory: async (path) => {
     const handle = await promises.open(path, 'r');
     try {

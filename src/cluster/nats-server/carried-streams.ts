@@ -9,7 +9,7 @@
 //   2. The metadata does not move until every stream has. A failure is thrown, and the step is repeated.
 
 import { createReadStream, existsSync } from 'node:fs';
-import { mkdir, open, readFile, rm } from 'node:fs/promises';
+import { open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
@@ -18,7 +18,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { anyFields, checked, fields } from '../../contracts/stored-fields.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
-import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { makeDirectory, PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 
 const CARRIED_STREAMS = ['S3_EVENTS', 'S3_WEBHOOKS', 'KV_s3_answers', 'KV_s3_events', 'KV_s3_tokens'];
 const DIRECTORY_MODE = 0o700;
@@ -37,7 +37,7 @@ export async function saveCarriedStreams(
   { clock }: Pick<Runtime, 'clock'>,
 ): Promise<void> {
   await discardCarriedStreams(directory);
-  await mkdir(snapshotsIn(directory), { mode: DIRECTORY_MODE });
+  await makeDirectory(snapshotsIn(directory), DIRECTORY_MODE);
   const admin = await StreamAdmin.open(connection);
   for (const stream of CARRIED_STREAMS) {
     if ((await admin.state(stream)) === undefined) continue;

@@ -10,12 +10,12 @@
 //      supervisor gives up only on a server that makes no progress (progress-watchdog.ts).
 
 import { spawn, type ChildProcess } from 'node:child_process';
-import { mkdir, open, rm } from 'node:fs/promises';
+import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { makeDirectory, PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { backoffMs } from '../../base/platform/random.ts';
 import { AT_ONCE, supervise, Task } from '../../base/platform/task.ts';
 import { SILENCE_MAX_MS, ProgressWatchdog } from './progress-watchdog.ts';
@@ -104,7 +104,7 @@ export class NatsSupervisor {
   /** Resolves when the server answers, however long it takes to restore its streams. */
   static async start(options: NatsSupervisorOptions): Promise<NatsSupervisor> {
     const { directory } = options;
-    await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });
+    await makeDirectory(directory, DIRECTORY_MODE);
     const supervisor = new NatsSupervisor(options);
     await stopLeftoverServer(directory, options);
     await replaceFile(natsConfFile(directory), options.conf, PRIVATE_MODE);

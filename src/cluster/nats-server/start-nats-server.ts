@@ -1,9 +1,8 @@
 // Starts the embedded NATS server of this node, if the configuration gives it one.
 
-import { mkdir } from 'node:fs/promises';
 import { certificateFilesIn } from '../../net/pki/certificate-files.ts';
 import { natsEncrypted, type Config, type NatsNode } from '../../contracts/config/config.ts';
-import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { makeDirectory, PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { cacheDirectoryFor } from './cache-directory.ts';
 import { ensureNatsServer } from './nats-binary.ts';
@@ -70,7 +69,7 @@ async function writeCertificate(plan: NatsServerPlan, { random }: Runtime): Prom
   const { node, directory, masterKey } = plan;
   const { certPem, keyPem } = await issueNatsCertificate(masterKey, [node.natsServer.host], random);
   const files = certificateFilesIn(directory);
-  await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });
+  await makeDirectory(directory, DIRECTORY_MODE);
   await replaceFile(files.keyFile, keyPem, PRIVATE_MODE);
   await replaceFile(files.certFile, certPem, PUBLIC_MODE);
   await replaceFile(files.caFile, await natsAuthorityPem(masterKey), PUBLIC_MODE);

@@ -4,8 +4,9 @@
 // Invariant: the work is done on a copy. The view is moved aside only for a finished copy that has changed,
 // and that copy counts as rebuilt, so no node takes its revisions for those of the lost stream.
 
-import { copyFile, mkdir, rename, rm } from 'node:fs/promises';
+import { copyFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { makeDirectory } from '../../base/platform/atomic-file.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { encodeRecord } from '../../metadata/records/record-codec.ts';
@@ -50,7 +51,7 @@ export async function completeView(
   const made = join(working, 'view');
   await rm(working, { recursive: true, force: true });
   try {
-    await mkdir(made, { recursive: true, mode: 0o700 });
+    await makeDirectory(made, 0o700);
     await copyFile(join(directory.view, VIEW_FILE), join(made, VIEW_FILE));
     const view = await View.open({ directory: made, clock, logger });
     const { applied } = view.position;

@@ -5,8 +5,9 @@
 // has taken its place, and every step can be interrupted.
 
 import { existsSync } from 'node:fs';
-import { link, mkdir, readdir, rename, rm } from 'node:fs/promises';
+import { link, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { makeDirectory } from '../../base/platform/atomic-file.ts';
 import type { TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
 import { messageOf, wrapError } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -51,7 +52,7 @@ export async function removeView(path: string): Promise<void> {
 /** Opens the view of a directory, or creates an empty one if there is no usable view. */
 export async function openViewStore(place: ViewDirectoryOptions): Promise<ViewStore> {
   const { directory, logger } = place;
-  await mkdir(directory, { recursive: true });
+  await makeDirectory(directory);
   const names = await readdir(directory);
   for (const name of names) {
     if (TEMPORARY.test(name)) await rm(join(directory, name));

@@ -11,7 +11,7 @@
 
 import 'reflect-metadata';
 import { X509Certificate as NodeCertificate, createPrivateKey, webcrypto } from 'node:crypto';
-import { mkdir, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import * as x509 from '@peculiar/x509';
@@ -20,7 +20,7 @@ import type { Config, NodeConfig } from '../../contracts/config/config.ts';
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { makeDirectory, PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import type { Random } from '../../base/platform/random.ts';
 import { certificateFilesIn, type CertificateFiles } from './certificate-files.ts';
 import { S3_ALGORITHM, isClusterAuthority, pemOf, type S3Authority } from './s3-authority.ts';
@@ -71,7 +71,7 @@ export async function ensureCertificates(
 ): Promise<CertificateFiles & { readonly renewed: boolean }> {
   const { directory } = request;
   x509.cryptoProvider.set(webcrypto);
-  await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });
+  await makeDirectory(directory, DIRECTORY_MODE);
   const files = certificateFilesIn(directory);
   const names = [...new Set([...ALWAYS_NAMED, ...request.hosts])];
   const issuer = await issuerFor(request, files.caFile);

@@ -5,8 +5,9 @@
 //   2. The directory is created with mode 0700, and one that belongs to another user is rejected.
 
 import { existsSync } from 'node:fs';
-import { lstat, mkdir, readFile, rm } from 'node:fs/promises';
+import { lstat, readFile, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { makeDirectory } from '../../base/platform/atomic-file.ts';
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
@@ -102,7 +103,7 @@ export async function releaseDataDirectory(directory: DataDirectory): Promise<vo
 /** Creates a directory that only this user can enter. Refuses an existing one that another user owns. */
 export async function ensurePrivateDirectory(path: string): Promise<void> {
   try {
-    await mkdir(path, { recursive: true, mode: DIRECTORY_MODE });
+    await makeDirectory(path, DIRECTORY_MODE);
   } catch (error) {
     throw new PredastoreError('invalid-config', `${path} cannot be created: ${messageOf(error)}`, error);
   }

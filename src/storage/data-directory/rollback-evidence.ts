@@ -1,10 +1,10 @@
 // Keeps the evidence with which a node notices that its data directory came from a backup, and the marker of
 // `predastore node start-alone`. All of these files are empty.
 
-import { mkdir, open, readdir, rm, stat } from 'node:fs/promises';
+import { open, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { NODE_ID_MAX, nodeId, type NodeId } from '../../base/core/ids.ts';
-import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { makeDirectory, PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { DAY_MS, type Clock } from '../../base/platform/clock.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
@@ -71,7 +71,7 @@ export async function notePeers(directory: DataDirectory, peers: readonly NodeId
   const path = peersDirectory(directory);
   const noted = await notedPeers(directory);
   if (noted.length === 0 && peers.length > 0) {
-    await mkdir(path, { recursive: true, mode: DIRECTORY_MODE });
+    await makeDirectory(path, DIRECTORY_MODE);
     await systemFiles.syncDirectory(join(path, '..'));
   }
   for (const id of peers)

@@ -20,7 +20,13 @@ import type { NodeId } from '../../../base/core/ids.ts';
 import { dataDirectoryOf } from '../../../storage/data-directory/data-directory.ts';
 import { recordOf, runningProcess } from '../../../storage/data-directory/process-record.ts';
 import { requireStartupSpace } from '../../../storage/data-directory/startup-space.ts';
-import { createFile, PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
+import {
+  makeDirectory,
+  createFile,
+  PRIVATE_MODE,
+  PUBLIC_MODE,
+  replaceFile,
+} from '../../../base/platform/atomic-file.ts';
 import { systemFiles } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { writeActivationMarker, type Placement } from '../activation.ts';
@@ -132,6 +138,7 @@ export class NodeSetup {
         await rm(join(dataDirectory, name), { recursive: true });
     const directory = dataDirectoryOf(dataDirectory, id);
     await mkdir(directory.path, { mode: PRIVATE_DIRECTORY_MODE });
+    await systemFiles.syncDirectory(dataDirectory);
     await writeLayoutCopy(directory, cluster);
     if (joining !== undefined) {
       await replaceFile(directory.nodeKeyFile, joining.nodeKeyPem, PRIVATE_MODE);
@@ -257,8 +264,8 @@ async function entriesOf(directory: string, other: string, option: string): Prom
 
 async function createDirectory(path: string, mode: number, option: string): Promise<void> {
   try {
-    await mkdir(dirname(path), { recursive: true, mode: OPEN_DIRECTORY_MODE });
-    await mkdir(path, { recursive: true, mode });
+    await makeDirectory(dirname(path), OPEN_DIRECTORY_MODE);
+    await makeDirectory(path, mode);
     await access(path, constants.W_OK);
   } catch (error) {
     throw unusable(path, option, error);

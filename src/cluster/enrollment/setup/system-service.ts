@@ -2,10 +2,10 @@
 
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { PredastoreError } from '../../../base/core/errors.ts';
-import { PUBLIC_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
+import { makeDirectory, PUBLIC_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
 import { SYSTEM_DIRECTORIES } from '../installed-node.ts';
 import type { Owner } from './node-setup.ts';
 
@@ -87,7 +87,7 @@ export class SystemdUnit {
       await rm(file, { force: true });
     } else {
       const quoted = `"${path.replace(/["\\]/g, '\\$&').replaceAll('%', '%%')}"`;
-      await mkdir(dirname(file), { recursive: true });
+      await makeDirectory(dirname(file));
       await replaceFile(
         file,
         `[Unit]\nRequiresMountsFor=${quoted}\n\n[Service]\nReadWritePaths=${quoted}\n`,
