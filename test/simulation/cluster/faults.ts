@@ -21,6 +21,8 @@ export const OUTAGES: Readonly<Record<string, (context: Context) => unknown>> = 
   'nats-server is killed': ({ host }) => host.natsServer?.signal('SIGKILL'),
   'nats-server hangs': ({ host }) => host.natsServer?.signal('SIGSTOP'),
   'the power is cut': (context) => cutPower(context),
+  'the power is cut everywhere': (context) =>
+    context.site.hosts.forEach((host) => cutPower({ ...context, host })),
   'the machine is paused': ({ host }) => host.machine.isOn && host.machine.pause(),
   'the machine is cut off': (context) => cutFrom(context, [...context.site.hosts, context.site.outside]),
   'the machine is cut off from its peers': (context) => cutFrom(context, context.site.hosts),
@@ -88,7 +90,7 @@ export const LOSSES: Losses = {
   },
 };
 
-export function cutPower({ host, checks }: Context): void {
+function cutPower({ host, checks }: Context): void {
   host.machine.cutPower();
   checks.noteDamage(host.machine, 'power-cut');
 }

@@ -1,10 +1,13 @@
 // The command line of the simulation (docs/simulation.md). It exits with 1 if a seed has failed.
 
 import { randomBytes } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { bundle } from './os/node/bundle.ts';
+import { bundle, ROOT } from './os/node/bundle.ts';
+import { PLANTED_BUGS } from './planted/bugs.ts';
 import type * as Programs from './programs/index.ts';
-import { runSeed } from './run.ts';
+import { runSeed, type RunResult } from './run.ts';
 
 const { values: flags } = parseArgs({
   options: {
@@ -12,31 +15,46 @@ const { values: flags } = parseArgs({
     seconds: { type: 'string', default: '300' },
     shape: { type: 'string' },
     episodes: { type: 'string' },
+    only: { type: 'string', multiple: true },
+    plant: { type: 'string', multiple: true },
     log: { type: 'boolean' },
     json: { type: 'boolean' },
   },
 });
+
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 function* newSeeds(): Generator<string> {
   const endMs = Date.now() + 1000 * Number(flags.seconds);
   while (Date.now() < endMs) yield randomBytes(4).toString('hex');
 }
 
-const print = (line: string): void => void process.stdout.write(`${line}\n`);
-const load = await bundle<typeof Programs>('test/simulation/cluster/programs/index.ts', []);
-const episodes = flags.episodes === undefined ? undefined : Number(flags.episodes);
+function reportFailure({ seed, failure }: RunResult, lines: readonly string[]): void {
+  const file = `.cache/simulation/${seed}.log`;
+  const options = ['shape', 'episodes', 'only', 'plant'].flatMap((name) =>
+    [flags[name] ?? []].flat().map((value) => `--${name} '${value}'`),
+  );
+  writeFileSync(join(ROOT, file), `${[...lines, failure].join('\n')}\n`);
+  process.exitCode = 1;
+  process.stderr.write(`Seed ${seed} has failed: ${failure}\nIts log is in ${file}. Repeat it with:\n`);
+  process.stderr.write(`  make simulate SEED=${seed} ARGS="${[...options, '--log'].join(' ')}"\n`);
+}
+
+const edits = (flags.plant ?? []).flatMap((name) => {
+  if (name in PLANTED_BUGS) return PLANTED_BUGS[name]!.edits;
+  throw new Error(`--plant takes one of these: ${Object.keys(PLANTED_BUGS).join(', ')}`);
+});
+const load = await bundle<typeof Programs>('test/simulation/cluster/programs/index.ts', edits);
+const choices = { ...flags, episodes: flags.episodes === undefined ? undefined : Number(flags.episodes) };
 for (const seed of flags.seed ?? newSeeds()) {
-  const result = await runSeed({
-    seed,
-    load,
-    shape: flags.shape,
-    episodes,
-    print: flags.log ? print : undefined,
-  });
+  const lines: string[] = [];
+  const keep = (line: string): void => void (lines.push(line) && flags.log && print(line));
+  const result = await runSeed({ ...choices, seed, load, print: keep });
   const { shape, simulatedSeconds, cpuSeconds, events, digest, failure } = result;
   const figures = `${simulatedSeconds} s simulated in ${cpuSeconds} s of CPU, ${events} events, history ${digest}`;
   print(flags.json ? JSON.stringify(result) : `seed ${seed}, ${shape}: ${figures}`);
   if (failure === undefined) continue;
-  process.exitCode = 1;
-  if (!flags.json) print(`FAILED: ${failure}\nRepeat it with: make simulate SEED=${seed} ARGS=--log`);
+  reportFailure(result, lines);
+  // A planted bug has to be found only once.
+  if (edits.length > 0) break;
 }

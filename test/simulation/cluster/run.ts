@@ -15,7 +15,7 @@ const FATAL = /AssertionFailure|TypeError|simulat(ion|ed \S+) does not implement
 export interface RunOptions extends Choices {
   readonly load: Loader<typeof Programs>;
   /** Receives the log lines of all processes, and the steps of the scenario. */
-  readonly print?: ((line: string) => void) | undefined;
+  readonly print: (line: string) => void;
 }
 
 export interface RunResult {
@@ -41,7 +41,7 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
   const log = (source: string, line: string): void => {
     // Stack traces differ between releases of Node.js.
     time.note(`${source} ${line.replaceAll(/(\\n|\n) +at .*/g, '')}`);
-    print?.(`${(time.nowMs / 1000).toFixed(3)} ${source} ${line}`);
+    print(`${(time.nowMs / 1000).toFixed(3)} ${source} ${line}`);
     if (FATAL.test(line)) fail(new Violation(`${source} has logged: ${line}`));
   };
   // What a killed process still does in its last event has no effect.

@@ -8,7 +8,7 @@ import { COMMANDS, PROCEDURES } from './commands.ts';
 import type { Context } from './context.ts';
 import { LOSSY, RECOVERABLE } from './disasters.ts';
 import { DiskChecks } from './disk-checks.ts';
-import { cutPower, LOSSES, LOSSES_OF_SHARDS, mend, OUTAGES } from './faults.ts';
+import { LOSSES, LOSSES_OF_SHARDS, mend, OUTAGES } from './faults.ts';
 import { DATA_DIRECTORY, type Host } from './host.ts';
 import { Operator } from './operator.ts';
 import { addDisks, drawSettings, setUp, SHAPES, type Shape } from './shapes.ts';
@@ -22,12 +22,14 @@ export interface Choices {
   readonly seed: string;
   readonly shape?: string | undefined;
   readonly episodes?: number | undefined;
+  /** The names of the faults and commands to draw from. Absent: all. */
+  readonly only?: readonly string[] | undefined;
 }
 
 export class Scenario {
   readonly shapeName: string;
   readonly checks: DiskChecks;
-  readonly #seed: string;
+  readonly #choices: Choices;
   readonly #episodes: number;
   readonly #shape: Shape;
   readonly #chance: SeededChance;
@@ -41,7 +43,7 @@ export class Scenario {
   constructor(options: Omit<SiteOptions, 'settings' | 'onCommand'>, choices: Choices) {
     const chance = (this.#chance = options.chance.fork('scenario'));
     const drawn = { shape: chance.pick(Object.keys(SHAPES)), episodes: chance.integer(3, 7) };
-    this.#seed = choices.seed;
+    this.#choices = choices;
     this.#episodes = choices.episodes ?? drawn.episodes;
     this.shapeName = choices.shape ?? drawn.shape;
     this.#shape = SHAPES[this.shapeName]!;
@@ -72,7 +74,7 @@ export class Scenario {
   async run(): Promise<void> {
     const [site, chance, clients] = [this.#site, this.#chance, this.#clients];
     await setUp(site, this.#operator, this.#shape, chance);
-    await clients.connect(this.#seed);
+    await clients.connect(this.#choices.seed);
     for (let episode = 0; episode < this.#episodes; episode += 1) {
       const health = await this.#operator.settle();
       for (const host of site.hosts)
@@ -112,12 +114,6 @@ export class Scenario {
   /** Outages of any machines, each during a round of the clients. */
   async #interrupt(): Promise<void> {
     const chance = this.#chance;
-    if (chance.chance(0.1)) {
-      await this.#beginRound();
-      this.#note('the power is cut everywhere');
-      for (const host of this.#site.hosts) cutPower(this.#context(host));
-      return;
-    }
     for (let count = chance.pick([1, 1, 2, 3]); count > 0; count -= 1) {
       await this.#beginRound();
       this.#draw(OUTAGES);
@@ -157,6 +153,7 @@ export class Scenario {
     host = this.#chance.pick(this.#site.hosts),
   ) {
     for (const [name, action] of this.#chance.shuffled(Object.entries(table))) {
+      if (this.#choices.only?.includes(name) === false) continue;
       const result = action(this.#context(host));
       if (table !== OUTAGES && (result === undefined || result === false)) continue;
       this.#note(name, ` (${host.name})`);

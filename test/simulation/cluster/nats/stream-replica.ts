@@ -134,9 +134,10 @@ export class StreamReplica implements StateMachine<Operation, StreamState> {
         ...{ first_seq: copy.firstSequence, last_seq: copy.lastSequence },
         ...(subjects.length > 0 && { subjects: Object.fromEntries(subjects) }),
       },
-      ...(server.conf.cluster && {
-        cluster: { name: server.conf.cluster.name, leader: raft.leader, ...group },
-      }),
+      cluster: {
+        leader: raft.leader,
+        ...(server.conf.cluster && { name: server.conf.cluster.name, ...group }),
+      },
     };
   }
 
