@@ -3,17 +3,15 @@
 NODE_MODULES := node_modules/.package-lock.json
 CLUSTER ?= 3node
 SECONDS ?= 300
-# The long scenarios. `make test` leaves them to `make test-long`, and CI runs both.
-LONG_TESTS := 'test/cluster/(console|growth|manual|recovery|snapshots|storage-classes)/' 'test/cluster/sessions/(aws-clients|every-node)' \
-	'test/cluster/tenants/(access-paths|feature-matrix|isolation|nats-logins|users)' 'test/cluster/host/(rolling-restart|routine-tasks|vpc-endpoint)' \
-	'test/cluster/s3/(gateway-workers|import|kms|membership|metadata-loss|repair|replication|snapshot-reads|watch)' \
-	'test/faults/cluster/' 'test/integration/features/snapshots/(fork|restore)' 'test/simulation/([a-z]+/canaries|segments/faults)'
-# The test files whose behaviour depends on the native core, and the options of grep that match the long ones.
+# The folders that `make test` leaves to `make test-long`. CI runs both.
+LONG_TESTS := 'test/(cluster|faults|kubernetes|simulation)/' 'test/.*/long/'
+# Lists the test files whose behaviour depends on the native core.
 CORE_TESTS := node dist/scripts/native-core-tests.js
-IS_LONG := -E $(addprefix -e ,$(LONG_TESTS))
+# Scripts of package.json that can run side by side, the longest first.
+CHECKS := $(addprefix check-,format rust-and-shell lint layers asyncapi dead contracts compatibility prose)
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev test-tools test test-long test-with-core test-without-core test-long-without-core test-faults test-growth test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized check preflight audit certs bench bench-overload clean \
+.PHONY: help build dev test-tools test test-long test-without-core test-long-without-core test-faults test-growth test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit certs bench bench-overload clean \
 	package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
@@ -36,20 +34,15 @@ test-tools: build
 	@./scripts/fetch-test-clients.sh
 	@node dist/scripts/build-native.js
 
-# Two cores carry three clusters of processes at a time. The other tests often wait for a timeout, and get a fourth worker.
-test: test-tools ## every test but the long scenarios, against real servers
-	npm test -- test/cluster/ --testPathIgnorePatterns $(LONG_TESTS)
-	npm test -- --maxWorkers 4 --testPathIgnorePatterns test/cluster/ $(LONG_TESTS)
+# Two cores carry three clusters of processes at a time. These tests share one, and get a fourth worker.
+test: test-tools ## the quick tests, against real servers and clients
+	npm test -- --maxWorkers 4 --testPathIgnorePatterns $(LONG_TESTS)
 
-test-long: test-tools ## the long scenarios: recovery, faults of whole clusters, the console, planted bugs
-	npm test -- $(LONG_TESTS)
-
-# CI runs `make test` without the core, Go and conda's servers. FILES names the files that skipped tests there.
-test-with-core: test-tools
-	files=$$($(CORE_TESTS) | grep -v $(IS_LONG)) && npm test -- --runTestsByPath $$(printf '%s\n' $$files $(FILES) | sort -u)
+test-long: test-tools ## the other tests: clusters, faults, simulations and every folder named long; FILES=... adds files
+	npm test -- $(LONG_TESTS) $(FILES)
 
 test-long-without-core: test-tools
-	files=$$($(CORE_TESTS) | grep $(IS_LONG)) && PREDASTORE_NATIVE=off npm test -- --runTestsByPath $$files
+	files=$$($(CORE_TESTS) | grep -E $(addprefix -e ,$(LONG_TESTS))) && PREDASTORE_NATIVE=off npm test -- --runTestsByPath $$files
 
 test-without-core: build ## the tests that depend on the native core, with its TypeScript fallbacks
 	@node dist/scripts/fetch-nats-server.js
@@ -79,11 +72,19 @@ test-bit-flips: build ## flip one bit in a view or a store, in RUNS (10000) tria
 test-simulation: build ## power cuts in RUNS (2000) random histories of the engine; SEED=... begins elsewhere
 	SIMULATION_RUNS=$(or $(RUNS),2000) $(if $(SEED),SIMULATION_SEED=$(SEED)) npm test -- test/simulation/segments/canaries -t 'without a bug' -w 1
 
+simulate: $(NODE_MODULES) ## simulate whole clusters from new seeds for SECONDS (300); SEED=... repeats one
+	node --import ./test/support/typescript-hooks.js test/simulation/cluster/main.ts $(if $(SEED),--seed $(SEED),--seconds $(SECONDS))
+
 test-sanitized: build ## the tests of the native core under AddressSanitizer, RUNS (500) fuzzed connections; wants Rust nightly
 	FUZZ_RUNS=$(or $(RUNS),500) FUZZ_SEED=$(SEED) ./scripts/test-sanitized.sh
 
 check: $(NODE_MODULES) ## format, contracts, types, lint, layers, dead code, prose, commit subjects, Rust and shell
-	npm run check
+	npm run --silent build
+	@$(MAKE) --no-print-directory --keep-going --jobs 2 $(CHECKS)
+	npm run --silent check:commits
+
+$(CHECKS): check-%:
+	npm run --silent check:$*
 
 audit: $(NODE_MODULES) ## known vulnerabilities of the dependencies
 	./scripts/audit.sh

@@ -1,6 +1,7 @@
 // One suite for everything: `npm test` runs it all, `npm test -- test/unit` one kind.
 // ESM through SWC; relative imports carry the .ts extension, as Node's own type stripping wants them.
 
+import { randomUUID } from 'node:crypto';
 import { delimiter, join } from 'node:path';
 
 /** Nobody listens there. */
@@ -12,6 +13,8 @@ const TOOL_FOLDERS = ['test/support/aws-clients/bin', '.cache/bin'];
 // settings nor the keys of whoever runs the tests. test/support/loopback-only.ts does the same for the tests themselves.
 for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name];
 Object.assign(process.env, {
+  // For test/support/shared-cluster.ts.
+  TEST_RUN_ID: randomUUID(),
   ...Object.fromEntries(PROXIES.flatMap((name) => [name, name.toUpperCase()]).map((name) => [name, NOWHERE])),
   no_proxy: 'localhost,127.0.0.0/8',
   NO_PROXY: 'localhost,127.0.0.0/8',
@@ -51,7 +54,7 @@ export default {
   },
   ...(fileLog && { reporters: ['default', ['<rootDir>/test/support/file-log.js', { path: fileLog }]] }),
   testTimeout: 30_000,
-  testSequencer: '<rootDir>/test/support/clusters-first.js',
+  testSequencer: '<rootDir>/test/support/longest-first.js',
   // For two cores: tests of clusters leave a third of their time to others.
   maxWorkers: 3,
   // A worker keeps the modules of all files that it ran, and its collector goes through them again and again.

@@ -204,6 +204,11 @@ export class TestCluster {
     }
   }
 
+  /** The running cluster that another process has started in `directory`. */
+  static async attach(directory: string): Promise<TestCluster> {
+    return new TestCluster(await NodeProcesses.create(join(directory, 'later.toml')));
+  }
+
   /** Gives the stopped cluster a file in which its first `nodes` nodes have a NATS server. They must be among those it was started with. */
   async reconfigure(options: TestClusterOptions): Promise<void> {
     const network = this.#cluster.nodes[0]!.host.replace(/\.\d+$/, '');
@@ -390,13 +395,18 @@ export class TestCluster {
     return this.#cluster.log(node);
   }
 
-  /** Ends every process, also frozen ones, and removes every file. */
-  async close(): Promise<void> {
+  /** Closes the clients, and leaves the nodes running. */
+  async disconnect(): Promise<void> {
     for (const client of this.#clients) client.destroy();
     await this.#calls?.then(
       (calls) => calls.close(),
       () => undefined,
     );
+  }
+
+  /** Ends every process, also frozen ones, and removes every file. */
+  async close(): Promise<void> {
+    await this.disconnect();
     await this.#cluster.close();
   }
 }
