@@ -12,6 +12,9 @@ const TOOL_FOLDERS = ['test/support/aws-clients/bin', '.cache/bin'];
 // Tests run programs of other people, which inherit this. Whoever is not told where the test's own cluster is finds nobody, and neither the
 // settings nor the keys of whoever runs the tests. test/support/loopback-only.ts does the same for the tests themselves.
 for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name];
+// Every node and command would parse these CA certificates, and no server of a test needs them.
+delete process.env.NODE_EXTRA_CA_CERTS;
+delete process.env.SSL_CERT_FILE;
 Object.assign(process.env, {
   // For test/support/shared-cluster.ts.
   TEST_RUN_ID: randomUUID(),

@@ -19,7 +19,11 @@ import { NodeCalls } from '../../src/tools/cli/commands/node-calls.ts';
 import { loadConfig } from '../../src/contracts/config/load-config.ts';
 import type { OperationName } from '../../src/contracts/operations.ts';
 import { nodeId, type NodeId } from '../../src/base/core/ids.ts';
-import { LocalCluster, type LocalClusterOptions } from '../../src/tools/cli/local/local-cluster.ts';
+import {
+  LocalCluster,
+  NODE_PROCESS_FLAGS,
+  type LocalClusterOptions,
+} from '../../src/tools/cli/local/local-cluster.ts';
 import { ensureNatsServer } from '../../src/cluster/nats-server/nats-binary.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';
 import { startBus } from '../../src/cluster/nats-server/start-bus.ts';
@@ -35,6 +39,8 @@ const READY_LIMIT_MS = 60_000;
 export const PORTS = { nats: 4222, routes: 6222, shards: 9991, s3: 8443 };
 /** `tsc` needs a while, jest none: tests use what was built. */
 export const PREDASTORE = join(ROOT, 'dist/src/bin/predastore.cjs');
+/** The Node.js flag of the launcher bin/predastore, with which a command starts faster. */
+export const COMMAND_FLAGS = ['--use-openssl-ca'];
 const BUILD_HINT = `${ENTRY} is missing: run \`npm run build\` before tests of whole clusters`;
 
 export const TEST_CREDENTIALS = {
@@ -243,7 +249,7 @@ export class TestCluster {
   /** As an operator: `predastore …` about this cluster, with the nodes that are to come; `text` is all it printed. */
   predastore(...args: readonly string[]): Promise<{ code: number | null; text: string }> {
     return outputOf(
-      spawn(process.execPath, [PREDASTORE, ...args, join(this.directory, 'later.toml')], {
+      spawn(process.execPath, [...COMMAND_FLAGS, PREDASTORE, ...args, join(this.directory, 'later.toml')], {
         env: { ...process.env, PREDA_DIR: this.directory },
       }),
     );
@@ -327,7 +333,7 @@ export class TestCluster {
       'tls-key': certificates.keyFile,
     };
     const args = Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value]);
-    return spawn(process.execPath, [ENTRY, ...args], {
+    return spawn(process.execPath, [...NODE_PROCESS_FLAGS, ENTRY, ...args], {
       env: { ...process.env, NATS_SERVER_BIN: this.#cluster.options.environment['NATS_SERVER_BIN'] },
     });
   }

@@ -11,12 +11,13 @@ import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { S3Client } from '@aws-sdk/client-s3';
 import { endpointOf } from '../../src/tools/cli/local/endpoint-probe.ts';
+import { NODE_PROCESS_FLAGS } from '../../src/tools/cli/local/local-cluster.ts';
 import { loadConfig } from '../../src/contracts/config/load-config.ts';
 import { readPointer } from '../../src/storage/data-directory/metadata-location.ts';
 import { runningProcess, signalProcess } from '../../src/storage/data-directory/process-record.ts';
 import { readInstalledNode } from '../../src/cluster/enrollment/installed-node.ts';
 import { natsRecordFile } from '../../src/cluster/nats-server/nats-supervisor.ts';
-import { ENTRY, PREDASTORE, natsServerPath, randomNetwork, sdkClientOf } from './cluster.ts';
+import { COMMAND_FLAGS, ENTRY, PREDASTORE, natsServerPath, randomNetwork, sdkClientOf } from './cluster.ts';
 import { until } from './until.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
@@ -110,10 +111,7 @@ export class Machine {
   }
 
   tryJoin(token: string, ...flags: readonly string[]): Promise<Outcome> {
-    return this.run(
-      [process.execPath, this.#program(PREDASTORE), 'join', '-', ...this.setupFlags, ...flags],
-      token,
-    );
+    return this.run([...this.#command, 'join', '-', ...this.setupFlags, ...flags], token);
   }
 
   get setupFlags(): readonly string[] {
@@ -122,7 +120,7 @@ export class Machine {
 
   /** Runs a command on this machine, whatever its exit code. */
   predastore(...args: readonly string[]): Promise<Outcome> {
-    return this.run([process.execPath, this.#program(PREDASTORE), ...args]);
+    return this.run([...this.#command, ...args]);
   }
 
   /** Runs a command with `--json`. Throws unless it exits with 0. */
@@ -182,7 +180,9 @@ export class Machine {
   async launch(): Promise<() => boolean> {
     await mkdir(this.dataDir, { recursive: true });
     const log = await open(join(this.dataDir, 's3d.log'), 'a');
-    const [program = '', ...args] = [...this.#options.prefix, process.execPath, this.#program(ENTRY)];
+    // The code cache of s3d is valid only with these flags.
+    const s3d = [process.execPath, ...NODE_PROCESS_FLAGS, this.#program(ENTRY)];
+    const [program = '', ...args] = [...this.#options.prefix, ...s3d];
     const child = spawn(program, args, {
       env: this.#environment,
       stdio: ['ignore', log.fd, log.fd],
@@ -235,6 +235,10 @@ export class Machine {
   async close(): Promise<void> {
     for (const client of this.#clients) client.destroy();
     if (existsSync(join(this.configDir, 'environment'))) await this.kill();
+  }
+
+  get #command(): readonly string[] {
+    return [process.execPath, ...COMMAND_FLAGS, this.#program(PREDASTORE)];
   }
 
   #program(path: string): string {

@@ -6,12 +6,14 @@ import { systemClock } from '../../src/base/platform/clock.ts';
 const POLL_INTERVAL_MS = 10;
 /** An asynchronous condition usually asks a server or reads a file, so it is checked less often. */
 const ASYNC_POLL_INTERVAL_MS = 100;
+const POLL_INTERVAL_MAX_MS = 1_000;
 
 /** Resolves when `condition` holds; a check that throws or rejects is repeated. Rejects after `limitMs`. */
 export async function until(condition: () => boolean | Promise<boolean>, limitMs = 60_000): Promise<void> {
   const deadline = Date.now() + limitMs;
   let lastFailure = '';
   for (;;) {
+    const startMs = Date.now();
     let result;
     try {
       result = condition();
@@ -20,8 +22,15 @@ export async function until(condition: () => boolean | Promise<boolean>, limitMs
       lastFailure = ` The last failed check: ${String(error)}`;
     }
     if (Date.now() > deadline) throw new Error(`The condition did not hold in ${limitMs} ms.${lastFailure}`);
-    await systemClock.sleep(typeof result === 'boolean' ? POLL_INTERVAL_MS : ASYNC_POLL_INTERVAL_MS);
+    await systemClock.sleep(
+      typeof result === 'boolean' ? POLL_INTERVAL_MS : pauseAfter(Date.now() - startMs),
+    );
   }
+}
+
+/** A check that starts a command would otherwise take most of a core from the nodes for which it waits. */
+function pauseAfter(checkMs: number): number {
+  return Math.min(Math.max(2 * checkMs, ASYNC_POLL_INTERVAL_MS), POLL_INTERVAL_MAX_MS);
 }
 
 /** Resolves with the first result of `read` that `holds` accepts. The error shows the last result. */
