@@ -6,9 +6,8 @@ import Sequencer from '@jest/test-sequencer';
 const ORDER = [
   /\/test\/end-to-end\//,
   /\/test\/simulation\/cluster\/long\//,
-  /\/test\/(cluster\/recovery|faults\/cluster)\//,
-  /\/test\/cluster\//,
-  /\/test\/(faults|simulation)\//,
+  // One rank, so that files that mostly wait run beside files that mostly compute.
+  /\/test\/(cluster|faults|simulation)\//,
   /\/test\/integration\//,
 ];
 
