@@ -42,7 +42,7 @@ export function mend({ site, operator }: Pick<Context, 'site' | 'operator'>): vo
   site.network.slowness = 1;
   site.network.mend();
   for (const host of site.hosts.filter((one) => !operator.lostHosts.has(one))) {
-    for (const disk of host.machine.files.disks) disk.mend();
+    for (const disk of host.machine.files.disks) if (!operator.lostDisks.has(disk)) disk.mend();
     host.machine.skewMs = 0;
     host.machine.resume();
     host.boot();
@@ -96,9 +96,11 @@ function cutPower({ host, checks }: Context): void {
 }
 
 export function loseShardDisk({ host, checks, operator }: Context, path: string): void {
-  host.machine.files.diskAt(path).erase();
+  const disk = host.machine.files.diskAt(path);
+  disk.erase();
+  disk.failAll = true;
   checks.noteDamage(host.machine, 'lost');
-  operator.lostDisks.add(`${host.name} ${path}`);
+  operator.lostDisks.add(disk);
 }
 
 export function loseWhileOff(context: Context, path: string): true {

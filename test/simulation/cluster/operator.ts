@@ -4,10 +4,12 @@
 import type { Health } from '../../../src/cluster/health/verdict.ts';
 import type { ListedObject } from '../../support/durability/checker.ts';
 import type { Host } from './host.ts';
+import type { MachineDisk } from './os/files/machine-disk.ts';
 import { PATIENCE_MS, type Site } from './site.ts';
 import { Violation } from './violation.ts';
 
-const POLL_MS = 2_000;
+const POLL_MS = 1_000;
+const POLL_MS_MAX = 10_000;
 /** A remedy gets this long to show its effect before it is repeated. */
 const REPEAT_MS = 60_000;
 /** The cluster gets this long to heal by itself before a remedy runs. */
@@ -30,8 +32,8 @@ export interface OperatorEvents {
 
 export class Operator {
   readonly lostHosts = new Set<Host>();
-  /** The erased disks, each as the name of its machine and its mount point. */
-  readonly lostDisks = new Set<string>();
+  /** The disks that fail until the operator replaces them. */
+  readonly lostDisks = new Set<MachineDisk>();
   /** The machines with corrupt files, which their nodes find only when they read them. */
   readonly unscrubbed = new Set<Host>();
   readonly #site: Site;
@@ -55,7 +57,7 @@ export class Operator {
     const { time } = this.#site;
     const deadlineMs = time.nowMs + PATIENCE_MS;
     this.#dueMs.clear();
-    for (let last = ''; ; await time.sleep(POLL_MS)) {
+    for (let [last, pauseMs] = ['', POLL_MS]; ; pauseMs = Math.min(1.2 * pauseMs, POLL_MS_MAX)) {
       const health = await this.verdict();
       const text = health ? [health.summary, ...health.reasons].join(' ') : 'No node answers.';
       if (text !== last) this.#site.note(`verdict: ${(last = text)}`);
@@ -65,6 +67,7 @@ export class Operator {
       }
       if (time.nowMs > deadlineMs) throw new Violation(`the cluster does not become healthy: ${text}`);
       await this.#applyRemedies(health);
+      await time.sleep(pauseMs);
     }
   }
 
@@ -124,6 +127,7 @@ export class Operator {
   remove(host: Host): void {
     this.#site.hosts.splice(this.#site.hosts.indexOf(host), 1);
     this.lostHosts.delete(host);
+    for (const disk of host.machine.files.disks) this.lostDisks.delete(disk);
     host.machine.cutPower();
   }
 
@@ -175,9 +179,10 @@ export class Operator {
     const { path } = JSON.parse(stdout)
       .nodes.find((one) => one.node_id === node)
       .disks.find((one) => String(one.disk) === disk);
-    const name = `${host.name} ${path}`;
-    if (this.lostDisks.has(name)) {
-      if ((await site.run(host, 'disk', 'replace', disk)).code === 0) this.lostDisks.delete(name);
+    const drive = host.machine.files.diskAt(path);
+    if (this.lostDisks.has(drive)) {
+      drive.mend();
+      if ((await site.run(host, 'disk', 'replace', disk)).code === 0) this.lostDisks.delete(drive);
     } else if ((await site.run(host, 'disk', 'add', path)).code !== 0) {
       await site.within(`${host.name} stops`, host.stop());
       host.start();

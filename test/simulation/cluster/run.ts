@@ -10,7 +10,7 @@ import { Scenario, type Choices } from './scenario.ts';
 import { Violation } from './violation.ts';
 
 /** A failed assertion of the product, or a gap in the simulation, which the product may have caught. */
-const FATAL = /AssertionFailure|TypeError|simulat(ion|ed \S+) does not implement/;
+const FATAL = /AssertionFailure|TypeError|is not a function|simulat(ion|ed \S+) does not implement/;
 
 export interface RunOptions extends Choices {
   readonly load: Loader<typeof Programs>;

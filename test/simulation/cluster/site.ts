@@ -20,7 +20,7 @@ const SETUP_FLAGS = ['--data-dir', DATA_DIRECTORY, '--no-start'];
 const NATS_PORT = 4222;
 const POLL_MS = 1_000;
 /** The longest that anything may take while no fault lasts. */
-export const PATIENCE_MS = 15 * 60_000;
+export const PATIENCE_MS = 5 * 60_000;
 
 /** The tables of the configuration file, with the values that differ from the defaults. */
 export type Settings = Readonly<Record<string, Readonly<Record<string, number>>>>;

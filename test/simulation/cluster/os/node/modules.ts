@@ -22,7 +22,7 @@ const MIB = 2 ** 20;
 /** These do no I/O, and keep no state that a program could observe. All processes share one copy. */
 const PURE = [
   ...['assert', 'async_hooks', 'buffer', 'events', 'path', 'querystring', 'string_decoder', 'url', 'util'],
-  ...['diagnostics_channel', 'stream', 'stream/consumers', 'stream/promises'],
+  ...['diagnostics_channel', 'readline', 'stream', 'stream/consumers', 'stream/promises'],
 ];
 const PURE_PACKAGES = ['express', 'reflect-metadata', '@peculiar/x509', '@node-rs/crc32', 'hash-wasm'];
 
@@ -93,7 +93,7 @@ const SHARED: Record<string, unknown> = {
   ...PACKAGES,
   ...{ net, tls, http, https, crypto },
   // Importing these is harmless, and calling them fails.
-  ...{ module: {}, readline: {}, 'readline/promises': {}, worker_threads: {} },
+  ...{ module: {}, 'readline/promises': {}, worker_threads: {} },
   dgram: { createSocket: createUdpSocket },
   dns: { lookup: real('node:util').callbackify(lookup) },
   'dns/promises': { lookup },
