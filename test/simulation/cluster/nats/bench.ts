@@ -55,6 +55,7 @@ export class NatsBench {
     const cluster = `cluster { name: test, listen: ${machine.address}:6222, routes: [${routes}], ping_interval: "2s" }`;
     const lines = [
       `server_name: ${machine.name}`,
+      `server_tags: ["rack:${this.machines.indexOf(machine) % 2}"]`,
       `listen: ${machine.address}:${CLIENT_PORT}`,
       `jetstream { store_dir: "${STORE}", sync_interval: always, max_file_store: 4000000000 }`,
       `accounts { "$SYS": { users: [ { user: ${SYSTEM_USER}, password: ${SYSTEM_USER} } ] } }`,

@@ -182,3 +182,21 @@ test('a removed server is replaced, and a stream that all servers have lost is g
   await writer.heal();
   expect((await writer.ask(other, '$JS.API.STREAM.INFO.S'))?.error?.description).toBe('stream not found');
 });
+
+test('a stream moves to the servers with a tag, and leaves the other disks', async () => {
+  const writer = await new Writer(5, 5).create(2);
+  const { bench } = writer;
+  for (const [tag, holders] of [
+    ['rack:0', /^n[135],n[135]$/],
+    ['rack:1', /^n2,n4$/],
+  ] as const) {
+    await writer.writeOnce(bench.machines[0]!);
+    const config = { name: 'S', subjects: ['s'], num_replicas: 2, placement: { tags: [tag] } };
+    await writer.ask(bench.machines[0]!, '$JS.API.STREAM.UPDATE.S', config);
+    await bench.run(10_000);
+    expect(
+      bench.machines.flatMap((machine) => (bench.stored(machine, 'S') ? machine.name : [])).join(),
+    ).toMatch(holders);
+    expect(writer.fewestCopies()).toBe(2);
+  }
+});

@@ -162,7 +162,11 @@ export class StreamCopy {
 
   last(filter: string): Stored | undefined {
     if (!isPattern(filter)) return this.#bySubject.get(filter)?.at(-1);
-    return [...this.messages.values()].findLast(({ subject }) => matches(filter, subject));
+    for (let sequence = this.lastSequence, first = this.firstSequence; sequence >= first; sequence -= 1) {
+      const message = this.messages.get(sequence);
+      if (message !== undefined && matches(filter, message.subject)) return message;
+    }
+    return undefined;
   }
 
   next(filter: string, from: number): Stored | undefined {
