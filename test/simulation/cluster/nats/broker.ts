@@ -40,7 +40,7 @@ export class Broker {
     return this.#find(subject).length > 0;
   }
 
-  /** Returns false if nobody has subscribed. A consumer sends stored messages `to` an inbox. */
+  /** Returns false if there is no subscriber. A consumer sends stored messages `to` an inbox. */
   publish(message: Message, to = message.subject): boolean {
     const found = this.#find(to);
     const { process } = this.#server;

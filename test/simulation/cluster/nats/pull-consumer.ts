@@ -65,7 +65,7 @@ export class PullConsumer {
     return this.config.durable_name !== undefined;
   }
 
-  /** Whether the server deletes it because nobody pulls. */
+  /** Whether the server deletes it because no client pulls. */
   get isAbandoned(): boolean {
     const limitMs = (this.config.inactive_threshold ?? DEFAULTS.inactiveNs) / NANOS_PER_MS;
     return (

@@ -98,8 +98,9 @@ export class StreamReplica implements StateMachine<Operation, StreamState> {
   changeConsumer(name: string, config: ConsumerConfig | undefined, reply: string): void {
     const broker = this.server.brokers.$G;
     const existing = this.consumers.get(name);
-    const countMax = this.assignment!.config.max_consumers;
-    if (config !== undefined && existing === undefined && countMax > 0 && this.consumers.size >= countMax)
+    // The real limit counts the consumers of all replicas. It is -1 if there is none.
+    const isFull = this.consumers.size === this.assignment!.config.max_consumers;
+    if (config !== undefined && existing === undefined && isFull)
       return broker.answer(reply, { error: refusal(10_026, 'maximum consumers limit reached') });
     const cluster = this.server.conf.cluster && {
       name: this.server.conf.cluster.name,
