@@ -27,7 +27,7 @@ export interface WorkloadOptions extends ConnectionOptions {
   readonly classes: readonly string[];
   /** From `loadExamples`. Without them, only the operations that have a model are drawn. */
   readonly examples?: Examples;
-  /** The mean time between two rounds, in each of which every client draws an operation. Default: 2,000. */
+  /** The mean time between two rounds, in each of which every client draws an operation. Default: 800. */
   readonly roundMs?: number;
 }
 
@@ -49,7 +49,7 @@ export class Workload {
   readonly #creating = new Set<BucketKind>();
   #nextRound: NodeJS.Timeout | undefined;
 
-  constructor({ seed, classes, note, examples, roundMs = 2_000 }: WorkloadOptions, connections: Connections) {
+  constructor({ seed, classes, note, examples, roundMs = 800 }: WorkloadOptions, connections: Connections) {
     const chance = new SeededChance(`workload ${seed}`);
     this.#connections = connections;
     this.#world = new World(
