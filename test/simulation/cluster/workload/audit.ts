@@ -1,75 +1,40 @@
 // Reads every listing, version, snapshot and open upload once more, when the cluster should be readable.
 
-import { systemClock } from '../../../../src/base/platform/clock.ts';
 import type { Bucket } from './bucket.ts';
-import type { KeyGroup } from './key-group.ts';
 import { listPage, listVersionPage, readObject, type Page, type Target } from './reads.ts';
+import { Retries } from './retries.ts';
 import type { View } from './snapshot.ts';
 import { checkSnapshotList } from './snapshots.ts';
 import { checkParts, openUploads } from './uploads.ts';
 import { poll } from './watches.ts';
 import { ACCOUNTS, type World } from './world.ts';
 
-const RETRY_MS = 1_000;
-/** Every request gets these, also after the patience has run out, because it may go to another node. */
-const ATTEMPTS_MIN = 4;
-
-/** Repeats requests while the cluster is unavailable. All of them share one time limit. */
-export class Patience {
-  readonly #world: World;
-  #leftMs: number;
-
-  constructor(world: World, limitMs: number) {
-    this.#world = world;
-    this.#leftMs = limitMs;
-  }
-
-  /** Returns the first result that is neither undefined nor false, or reports that there was none. */
-  async until<Result>(
-    what: string,
-    attempt: () => Promise<Result | undefined | false>,
-    group?: KeyGroup,
-  ): Promise<Result | undefined> {
-    for (let attempts = 1; ; attempts += 1) {
-      const beganAt = performance.now();
-      const result = await attempt();
-      if (result !== undefined && result !== false) return result;
-      if (group?.isExcused === true) return undefined;
-      if (this.#leftMs <= 0 && attempts >= ATTEMPTS_MIN) break;
-      if (this.#leftMs > 0 && attempts > 1) await systemClock.sleep(RETRY_MS);
-      this.#leftMs -= performance.now() - beganAt;
-    }
-    this.#world.report({ by: what }, 'it keeps failing', group);
-    return undefined;
-  }
-}
-
 export class Audit {
   readonly #world: World;
-  readonly #patience: Patience;
+  readonly #retries: Retries;
   readonly #reads: Target[] = [];
 
-  constructor(world: World, patienceMs: number) {
+  constructor(world: World, timeoutMs: number) {
     this.#world = world;
-    this.#patience = new Patience(world, patienceMs);
+    this.#retries = new Retries(world, timeoutMs);
   }
 
   async run(): Promise<void> {
     const world = this.#world;
     for (const account of ACCOUNTS)
-      await this.#patience.until('ListSnapshots', () => checkSnapshotList(world, account));
+      await this.#retries.until('ListSnapshots', () => checkSnapshotList(world, account));
     for (const bucket of world.buckets) if (bucket.gone === undefined) await this.#listBucket(bucket);
     for (const view of world.views) await this.#listView(view);
     for (const target of this.#reads) {
       const { bucket, view, key, at = 'current', group } = target;
-      await this.#patience.until(
+      await this.#retries.until(
         `reading ${(view ?? bucket).name}/${key} (${at})`,
         () => readObject(world, target),
         group,
       );
     }
     for (const upload of openUploads(world))
-      await this.#patience.until('ListParts', () => checkParts(world, upload));
+      await this.#retries.until('ListParts', () => checkParts(world, upload));
   }
 
   async #pages<Entry>(
@@ -79,7 +44,7 @@ export class Audit {
     const entries: Entry[] = [];
     let after: string | undefined;
     do {
-      const page = await this.#patience.until(`listing ${what}`, () => list(after));
+      const page = await this.#retries.until(`listing ${what}`, () => list(after));
       entries.push(...(page?.entries ?? []));
       after = page?.next;
     } while (after !== undefined);
@@ -97,7 +62,7 @@ export class Audit {
     const kept = bucket.isForgotten && keys.length === 0 ? [...bucket.groups.values()] : [];
     for (const group of kept) if (!group.isForgotten) this.#reads.push(world.placeIn(bucket, group));
     await this.#pages(bucket.name, (after) => listPage(world, { bucket }, { after }));
-    await this.#patience.until(`watching ${bucket.name}`, () => poll(world, bucket, true));
+    await this.#retries.until(`watching ${bucket.name}`, () => poll(world, bucket, true));
   }
 
   async #listView(view: View): Promise<void> {

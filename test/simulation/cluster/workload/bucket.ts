@@ -8,6 +8,11 @@ export type BucketKind = 'plain' | 'versioned' | 'locked' | 'temporary';
 /** Clients race for `hot` keys and append to `log` keys. The others are written once. */
 export type GroupKind = 'hot' | 'log' | 'kept' | 'expiring';
 
+interface Quota {
+  readonly quota_objects?: number;
+  readonly quota_bytes?: number;
+}
+
 interface SettingChange<Value> {
   readonly value: Value;
   readonly beganAt: number;
@@ -60,7 +65,7 @@ export class Bucket {
   readonly groups = new Map<string, KeyGroup>();
   readonly versioning: Setting<Versioning>;
   readonly defaultRetention = new Setting<Retention>('');
-  readonly hasQuota = new Setting(false);
+  readonly quota = new Setting<Quota | undefined>(undefined);
   readonly exists = new Setting(true);
   hasTransitions = false;
   /** When the first DeleteBucket began. Even one that fails may abort the open uploads. */
@@ -102,6 +107,26 @@ export class Bucket {
   groupOf(key: string): KeyGroup | undefined {
     const group = this.groups.get(key.slice(0, key.indexOf('/') + 1));
     return group?.keys.includes(key) === true ? group : undefined;
+  }
+
+  mayHaveQuota(span: Omit<Span, 'by'>): boolean {
+    return this.quota.during(span).some((quota) => quota !== undefined);
+  }
+
+  /** Whether the quota had no room for a new object, if only the objects count that are kept for certain. */
+  hadNoRoom(size: number, span: Span): boolean {
+    const kept = [...this.groups.values()].filter(
+      ({ prefix, isExcused }) => prefix.startsWith('kept-') && !isExcused,
+    );
+    const sizes = kept
+      .flatMap(({ changes }) => changes)
+      .flatMap(({ action, endedAt }) =>
+        action.kind === 'write' && endedAt < span.beganAt ? [action.size] : [],
+      );
+    const bytes = size === 0 ? 0 : sizes.reduce((sum, other) => sum + other, size);
+    const isExceeded = ({ quota_objects = Infinity, quota_bytes = Infinity }: Quota = {}): boolean =>
+      sizes.length >= quota_objects || bytes > quota_bytes;
+    return this.quota.during(span).every((quota) => isExceeded(quota));
   }
 
   /** Checks one of its groups; see `KeyGroup.check`. */

@@ -103,11 +103,11 @@ export async function deleteBucketLifecycle(world: World, bucket: Bucket): Promi
 /** Sets a quota that the bucket may already exceed, or lifts the present one. */
 export function adminSetQuota(world: World, bucket: Bucket): Promise<void> {
   const { chance } = world;
-  const sets = !bucket.hasQuota.during(world.fromNow()).includes(true) && chance.chance(0.6);
+  const sets = !bucket.mayHaveQuota(world.fromNow()) && chance.chance(0.6);
   const quota = chance.chance(0.5)
-    ? { quota_objects: chance.integer(5, 60) }
+    ? { quota_objects: chance.integer(3, 40) }
     : { quota_bytes: chance.integer(50_000, 2_000_000) };
-  return bucket.hasQuota.change(sets, world.caller.now(), () =>
+  return bucket.quota.change(sets ? quota : undefined, world.caller.now(), () =>
     world.ask('AdminSetQuota', { bucket: bucket.name, ...(sets && quota) }, {}),
   );
 }

@@ -1,19 +1,19 @@
 // Deletes everything that the cluster lists for the accounts of the clients, except what a lock protects.
 
 import type { OperationName, ReplyOf } from '../../../../src/contracts/operations.ts';
-import { Patience } from './audit.ts';
 import { isDefinite, isInconclusive, type Answer } from './caller.ts';
 import { S3Error, type S3ErrorCode } from '../../../../src/contracts/s3-errors.ts';
 import { EXAMPLE_ACCOUNT } from './examples.ts';
+import { Retries } from './retries.ts';
 import { ACCOUNTS, type Request, type World } from './world.ts';
 
 export class Cleanup {
   readonly #world: World;
-  readonly #patience: Patience;
+  readonly #retries: Retries;
 
-  constructor(world: World, patienceMs: number) {
+  constructor(world: World, timeoutMs: number) {
     this.#world = world;
-    this.#patience = new Patience(world, patienceMs);
+    this.#retries = new Retries(world, timeoutMs);
   }
 
   /** Returns the number of snapshots and versions that are left. */
@@ -32,7 +32,7 @@ export class Cleanup {
     request: Request<Name>,
     account: string,
   ): Promise<Answer<ReplyOf<Name>> | undefined> {
-    return this.#patience.until(`${name} ${JSON.stringify(request)}`, async () => {
+    return this.#retries.until(`${name} ${JSON.stringify(request)}`, async () => {
       const answer = await this.#world.ask(name, request, { account, expects: 'any' });
       return isDefinite(answer) && answer;
     });
@@ -50,7 +50,7 @@ export class Cleanup {
   }
 
   async #deleteBucket(Bucket: string, account: string): Promise<number> {
-    const left = (await this.#patience.until(`emptying ${Bucket}`, () => this.#empty(Bucket, account))) ?? 0;
+    const left = (await this.#retries.until(`emptying ${Bucket}`, () => this.#empty(Bucket, account))) ?? 0;
     const uploads =
       left === 0 ? [] : (await this.#insist('ListMultipartUploads', { Bucket }, account))?.reply?.Uploads;
     for (const { Key, UploadId } of uploads ?? [])

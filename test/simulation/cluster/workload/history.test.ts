@@ -195,6 +195,19 @@ describe('the history of the simulated clients', () => {
     expect(wrong.world.check()).toEqual([expect.stringContaining('photos/hot-1/')]);
   });
 
+  test('a quota has no room only if it was certainly set and certainly used up', async () => {
+    const { bucket, done, lost, span } = history();
+    const [first, second] = [bucket.newGroup('kept'), bucket.newGroup('kept')];
+    const set = (quota, endedAt) =>
+      bucket.quota.change(quota, span().beganAt, async () => ({ endedAt: endedAt(), mayHaveApplied: true }));
+    done({ key: first.keys[0], size: 60 }, first);
+    lost({ key: second.keys[0], size: 30 }, second);
+    await set({ quota_bytes: 100 }, () => span().endedAt);
+    expect([40, 41].map((size) => bucket.hadNoRoom(size, span()))).toEqual([false, true]);
+    await set(undefined, () => Infinity);
+    expect(bucket.hadNoRoom(41, span())).toBe(false);
+  });
+
   test('the loss of an object excuses its absence, but no wrong byte', async () => {
     const reply = { result: { ContentLength: 100, ETag: '"1"' }, body: { bytes: [] } };
     const { world, bucket, group, a, done, see } = history('plain', { call: async () => reply });

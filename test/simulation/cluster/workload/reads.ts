@@ -83,7 +83,8 @@ export function see(
 ): void {
   for (const { key, size } of sights) {
     if (size === undefined) continue;
-    if (!group.wasOffered(size)) world.report(answer, `${key} has ${size} bytes, which nobody wrote there`);
+    if (!group.wasOffered(size))
+      world.report(answer, `${key} has ${size} bytes, which no client wrote there`);
     view?.snapshot.see(group, key, size, answer.by);
   }
   if (view === undefined) group.observe({ kind: 'see', sights }, answer);
@@ -189,7 +190,7 @@ export async function getObjectTagging(world: World, bucket: Bucket): Promise<vo
   if (tags !== undefined) see(world, target, [{ key, at, tags }], answer);
 }
 
-/** Each group with those of its keys that a page covers. Reports the listed keys that nobody wrote. */
+/** Each group with those of its keys that a page covers. Reports the listed keys that no client wrote. */
 function covered(
   world: World,
   bucket: Bucket,

@@ -17,14 +17,15 @@ export function canPoll({ watch, isWatchOver }: Bucket): boolean {
   return watch !== undefined && !watch.isPolling && !isWatchOver;
 }
 
+function drawLimits({ chance }: World) {
+  return { WaitMs: chance.pick([0, 500]), MaxChanges: chance.pick([2, 1_000, 1_000]) };
+}
+
 /** Returns whether the watch has nothing more to deliver. With `isQuiet`, no client is writing. */
 export async function poll(world: World, bucket: Bucket, isQuiet: boolean): Promise<boolean> {
-  const { watch } = bucket;
-  if (watch === undefined || !canPoll(bucket)) return true;
-  const { chance } = world;
-  const request = isQuiet
-    ? { WaitMs: 1_000 }
-    : { WaitMs: chance.pick([0, 500]), MaxChanges: chance.pick([2, 1_000, 1_000]) };
+  if (!canPoll(bucket)) return true;
+  const watch = bucket.watch!;
+  const request = isQuiet ? { WaitMs: 1_000 } : drawLimits(world);
   watch.isPolling = true;
   const answer = await world.askIn(
     bucket,
@@ -39,10 +40,9 @@ export async function poll(world: World, bucket: Bucket, isQuiet: boolean): Prom
   watch.position = Position;
   for (const change of Changes) deliver(world, { bucket, watch }, change, answer);
   const isCurrent = isQuiet && Changes.length === 0 && !IsTruncated;
-  for (const group of bucket.groups.values()) {
-    if (isCurrent || Changes.some(({ Key }) => group.keys.includes(Key)))
-      group.observe({ kind: 'watched', counts: group.feeds.map(({ length }) => length), isCurrent }, answer);
-  }
+  const changed = new Set(Changes.flatMap(({ Key }) => bucket.groupOf(Key) ?? []));
+  for (const group of isCurrent ? bucket.groups.values() : changed)
+    group.observe({ kind: 'watched', counts: group.feeds.map(({ length }) => length), isCurrent }, answer);
   return isCurrent;
 }
 

@@ -19,7 +19,7 @@ import { World } from './world.ts';
 /** After so many calls, the clients wait longer between two rounds. */
 const BUSY_CALLS = 500;
 const SLOWDOWN = 6;
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 export interface WorkloadOptions extends ConnectionOptions {
   readonly seed: number | string;
@@ -108,17 +108,17 @@ export class Workload {
     await Promise.all(this.#busy);
   }
 
-  /** Pauses, and reads everything once more. What stays unreadable for `patienceMs` is a violation. */
-  async readAll(patienceMs = PATIENCE_MS): Promise<void> {
+  /** Pauses, and reads everything once more. What stays unreadable for `timeoutMs` is a violation. */
+  async readAll(timeoutMs = TIMEOUT_MS): Promise<void> {
     await this.pause();
-    await new Audit(this.#world, patienceMs).run();
+    await new Audit(this.#world, timeoutMs).run();
   }
 
   /** Pauses, ends the history, and deletes all that no lock protects. Returns the number of things left. */
-  async deleteAll(patienceMs = PATIENCE_MS): Promise<number> {
+  async deleteAll(timeoutMs = TIMEOUT_MS): Promise<number> {
     await this.pause();
     this.forgetSince(-Infinity);
-    return new Cleanup(this.#world, patienceMs).run();
+    return new Cleanup(this.#world, timeoutMs).run();
   }
 
   /** Corrupt shards and records are answered with InternalError, which is otherwise a violation. */

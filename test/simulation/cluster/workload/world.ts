@@ -164,7 +164,7 @@ export class World {
   }
 
   judgeRefusal(bucket: Bucket, answer: Answer, group?: KeyGroup): void {
-    if (answer.refusal === 'QuotaExceeded' && !bucket.hasQuota.during(answer).includes(true))
+    if (answer.refusal === 'QuotaExceeded' && !bucket.mayHaveQuota(answer))
       this.report(answer, `${bucket.name} has no quota, but it is exceeded`);
     if (answer.refusal !== 'NoSuchBucket') return;
     if (bucket.isForgotten && group?.isForgotten !== false) return;

@@ -112,7 +112,10 @@ export async function putAt(world: World, place: Place): Promise<void> {
     idOf: writtenId,
   });
   seeAbsence(world, place, answer);
-  if (answer.reply !== undefined) noteEtag(world, body.length, answer.reply.ETag, answer);
+  if (answer.reply === undefined) return;
+  noteEtag(world, body.length, answer.reply.ETag, answer);
+  if (place.key.startsWith('kept-') && place.bucket.hadNoRoom(body.length, answer))
+    world.report(answer, `${place.key} was stored beyond the quota of ${place.bucket.name}`);
 }
 
 export function putObject(world: World, bucket: Bucket): Promise<void> {
