@@ -39,6 +39,7 @@ export class Operator {
   readonly #site: Site;
   readonly #events: OperatorEvents;
   readonly #dueMs = new Map<string, number>();
+  #hasRecovered = false;
 
   constructor(site: Site, events: OperatorEvents) {
     this.#site = site;
@@ -97,6 +98,7 @@ export class Operator {
       await site.require(host, 'recover', '--apply', ...options, ...flags);
     }
     for (const host of hosts) host.start();
+    this.#hasRecovered = true;
   }
 
   /** Step 5 of docs/recovery.md. */
@@ -156,6 +158,7 @@ export class Operator {
     if (disk !== undefined) await this.#remedy(`disk ${disk} ${node}`, () => this.#mendDisk(disk, node!));
     else if (reason.includes('"predastore lost discard --all"'))
       await this.#remedy('lost', () => this.#discard());
+    else if (reason.includes('"predastore recover --apply" on each')) await this.#remedy('held disk', () => this.#release());
     else if (command !== undefined)
       await this.#remedy(command, () => site.run(site.console!, ...command.split(' ')));
   }
@@ -187,6 +190,11 @@ export class Operator {
       await site.within(`${host.name} stops`, host.stop());
       host.start();
     }
+  }
+
+  /** The shards of a held disk are given up only after a recovery has taken what it can from them. */
+  #release(): Promise<void> {
+    return this.#hasRecovered ? this.acceptOrphans() : this.recover(this.#survivors);
   }
 
   async #discard(): Promise<void> {
