@@ -73,7 +73,7 @@ test-simulation: build ## power cuts in RUNS (2000) random histories of the engi
 	SIMULATION_RUNS=$(or $(RUNS),2000) $(if $(SEED),SIMULATION_SEED=$(SEED)) npm test -- test/simulation/segments/canaries -t 'without a bug' -w 1
 
 simulate: $(NODE_MODULES) ## simulate whole clusters from new seeds for SECONDS (300); SEED=... repeats one
-	node --import ./test/support/typescript-hooks.js test/simulation/cluster/main.ts $(if $(SEED),--seed $(SEED),--seconds $(SECONDS))
+	npm run --silent simulate -- $(if $(SEED),--seed $(SEED),--seconds $(SECONDS)) $(ARGS)
 
 test-sanitized: build ## the tests of the native core under AddressSanitizer, RUNS (500) fuzzed connections; wants Rust nightly
 	FUZZ_RUNS=$(or $(RUNS),500) FUZZ_SEED=$(SEED) ./scripts/test-sanitized.sh

@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { setFlagsFromString } from 'node:v8';
 import { bundle, ROOT } from './os/node/bundle.ts';
 import { PLANTED_BUGS } from './planted/bugs.ts';
 import type * as Programs from './programs/index.ts';
@@ -21,6 +22,11 @@ const { values: flags } = parseArgs({
     json: { type: 'boolean' },
   },
 });
+
+// The NATS client records a stack trace for every request.
+if (!flags.log) Error.stackTraceLimit = 4;
+// Most functions run in few of the short-lived processes, so optimizing them early costs more than it saves.
+if (process.versions.node.startsWith('20.')) setFlagsFromString('--interrupt-budget=1000000');
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 

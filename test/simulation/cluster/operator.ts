@@ -158,7 +158,8 @@ export class Operator {
     if (disk !== undefined) await this.#remedy(`disk ${disk} ${node}`, () => this.#mendDisk(disk, node!));
     else if (reason.includes('"predastore lost discard --all"'))
       await this.#remedy('lost', () => this.#discard());
-    else if (reason.includes('"predastore recover --apply" on each')) await this.#remedy('held disk', () => this.#release());
+    else if (reason.includes('"predastore recover --apply" on each'))
+      await this.#remedy('held disk', () => this.#release());
     else if (command !== undefined)
       await this.#remedy(command, () => site.run(site.console!, ...command.split(' ')));
   }
