@@ -16,6 +16,10 @@ import { PATIENCE_MS, Site, type SiteOptions } from './site.ts';
 import { Violation } from './violation.ts';
 
 const VERDICT_INTERVAL_MS = 3_000;
+/** A round of the clients changes the disks of a machine about this often, within the time below. */
+const CHANGES_MAX = 60;
+const BUSY_WAIT_MS = 60;
+const BUSY_POLL_MS = 0.1;
 
 /** What is absent is drawn from the seed. */
 export interface Choices {
@@ -42,7 +46,7 @@ export class Scenario {
 
   constructor(options: Omit<SiteOptions, 'settings' | 'onCommand'>, choices: Choices) {
     const chance = (this.#chance = options.chance.fork('scenario'));
-    const drawn = { shape: chance.pick(Object.keys(SHAPES)), episodes: chance.integer(3, 7) };
+    const drawn = { shape: chance.pick(Object.keys(SHAPES)), episodes: chance.integer(4, 8) };
     this.#choices = choices;
     this.#episodes = choices.episodes ?? drawn.episodes;
     this.shapeName = choices.shape ?? drawn.shape;
@@ -106,35 +110,47 @@ export class Scenario {
     if (kind < 0.55) await this.#lose(command === undefined ? tolerated : Math.min(1, tolerated));
     else await this.#interrupt();
     await this.#watch(chance.pick([300, 3_000, 15_000, 45_000]));
-    mend({ site: this.#site, operator: this.#operator });
-    this.#site.note('the outages end');
+    this.#mend();
     await Promise.all([command, this.#operator.settle()]);
   }
 
-  /** Outages of any machines, each during a round of the clients. */
+  /** Outages of any machines, which may overlap. */
   async #interrupt(): Promise<void> {
     const chance = this.#chance;
-    for (let count = chance.pick([1, 1, 2, 3]); count > 0; count -= 1) {
-      await this.#beginRound();
-      this.#draw(OUTAGES);
+    for (let count = chance.pick([1, 2, 3, 6]); count > 0; count -= 1) {
+      const host = chance.pick(this.#site.hosts);
+      await this.#untilBusy(host);
+      this.#draw(OUTAGES, host);
       await this.#watch(chance.pick([0, 500, 5_000]));
+      if (count > 1 && chance.chance(0.5)) {
+        this.#mend();
+        await this.#watch(chance.pick([200, 2_000]));
+      }
     }
   }
 
   /** Losses on as many machines as may fail. */
   async #lose(tolerated: number): Promise<void> {
-    const { hosts } = this.#site;
+    const chance = this.#chance;
     if (this.#shape.codes[0] === '1+0') return this.#interrupt();
-    await this.#beginRound();
-    if (tolerated === 0) return void this.#draw(LOSSES_OF_SHARDS);
-    for (const host of this.#chance.shuffled(hosts).slice(0, this.#chance.integer(1, tolerated)))
-      this.#draw(LOSSES, host);
+    const [first, ...others] = chance.shuffled(this.#site.hosts).slice(0, chance.integer(1, tolerated || 1));
+    await this.#untilBusy(first!);
+    this.#draw(tolerated === 0 ? LOSSES_OF_SHARDS : LOSSES, first);
+    for (const host of others) this.#draw(chance.chance(0.5) ? LOSSES : OUTAGES, host);
   }
 
-  /** Resolves while the requests of a round are under way. */
-  async #beginRound(): Promise<void> {
+  /** Begins a round of the clients, and resolves between two steps of the machine's work on its disks. */
+  async #untilBusy({ machine }: Host): Promise<void> {
+    const { time } = this.#site;
     await this.#clients.do((workload) => workload.run());
-    await this.#site.time.sleep(20 * this.#chance.fraction() ** 2);
+    const version = machine.files.version + Math.floor(CHANGES_MAX * this.#chance.fraction() ** 2);
+    const endMs = time.nowMs + BUSY_WAIT_MS;
+    while (machine.files.version < version && time.nowMs < endMs) await time.sleep(BUSY_POLL_MS);
+  }
+
+  #mend(): void {
+    mend({ site: this.#site, operator: this.#operator });
+    this.#site.note('the outages end');
   }
 
   /** Lets time pass, and checks the verdicts meanwhile. */
