@@ -53,6 +53,7 @@ export class DiskChecks {
     if (this.#time.nowMs < this.#dueMs) return;
     this.#dueMs = this.#time.nowMs + INSPECTION_INTERVAL_MS;
     this.#noteProcesses();
+    this.#noteFailingDisks();
     const changes = [...this.#machines()].reduce((sum, { files }) => sum + files.version, 0);
     if (changes === this.#changes) return;
     this.#changes = changes;
@@ -114,6 +115,15 @@ export class DiskChecks {
   #noteProcesses(): void {
     for (const [machine, watched] of this.#watched)
       watched.downSinceMs = runsNode(machine) ? undefined : (watched.downSinceMs ?? this.#time.nowMs);
+  }
+
+  #noteFailingDisks(): void {
+    for (const [{ files }, { node }] of this.#watched) {
+      const fails = files.disks.some(
+        (disk) => disk.failWrites || disk.failAll || disk.isReadOnly || disk.isHung,
+      );
+      if (fails && node !== undefined) this.#checker.noteFailingDisk(node.id);
+    }
   }
 
   #nodeOf(machine: Machine): NodeSource | undefined {

@@ -59,6 +59,11 @@ export class DurabilityChecker {
     if (damage.kind !== 'power-cut') this.#inspector.forget((node) => node === damage.node);
   }
 
+  /** A disk of the node refuses or delays calls now. That excuses no loss, but a move to a worse place. */
+  noteFailingDisk(node: number): void {
+    this.#faults.noteFailingDisk(node, this.#options.nowMs());
+  }
+
   /** Ends the lasting damage of a node. */
   endDamage(node: number): void {
     this.#faults.endDamage(node, this.#options.nowMs());

@@ -29,6 +29,7 @@ export interface DeclaredDamage extends Damage {
 export class DeclaredFaults {
   readonly #damage: DeclaredDamage[] = [];
   readonly #forcedNodes = new Set<number>();
+  readonly #failingMs = new Map<number, number>();
   readonly #commandMs = new Map<string, number>();
 
   noteDamage(damage: Damage, nowMs: number): void {
@@ -38,6 +39,10 @@ export class DeclaredFaults {
       untilMs: damage.isLasting ? Infinity : nowMs,
       isScrubbed: false,
     });
+  }
+
+  noteFailingDisk(node: number, nowMs: number): void {
+    this.#failingMs.set(node, nowMs);
   }
 
   endDamage(node: number, nowMs: number): void {
@@ -75,6 +80,12 @@ export class DeclaredFaults {
   /** The damage that explains why a record, committed since that time, names a shard that the node lacks. */
   beforeCommit(node: number, sinceMs: number): DeclaredDamage | undefined {
     return this.since(node, sinceMs - COMMIT_WITHIN_MS);
+  }
+
+  /** Whether the node may have had reason to move shards off a disk since that time. */
+  hadFailingDisk(node: number, sinceMs: number): boolean {
+    const losses = this.#of(node).flatMap(({ kind, untilMs }) => (kind === 'lost' ? untilMs : []));
+    return Math.max(this.#failingMs.get(node) ?? -Infinity, ...losses) >= sinceMs - COMMIT_WITHIN_MS;
   }
 
   hadPowerCut(node: number, sinceMs: number): boolean {

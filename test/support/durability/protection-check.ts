@@ -15,6 +15,9 @@ import type { ShardHistory } from './shard-history.ts';
 import type { Holder } from './stored-records.ts';
 import { blobText, holderText, UNITS, type Blob, type Shard } from './survival.ts';
 
+/** A shard that a repair has written is synced within this time, even on a slow disk. */
+const SYNCED_WITHIN_MS = 30_000;
+
 export interface Comparison {
   readonly before: Inspection;
   readonly beforeMs: number;
@@ -136,8 +139,11 @@ class ProtectionCheck {
   #wasUnsynced({ record }: Blob, shard: Shard): boolean {
     const { faults, beforeMs, history } = this.#at;
     if (record.missing?.includes(shard.index) === true) return true;
-    const mayBeUndone = shard.copy?.isLate === true || faults.hadPowerCut(shard.node, beforeMs);
-    return mayBeUndone && history.isJustRepaired(record.write, shard);
+    const repairedMs = history.repairedAtMs(record.write, shard);
+    if (repairedMs === undefined) return false;
+    // A repair is complete only when the index has its shard.
+    if (shard.copy?.isLate === true) return true;
+    return repairedMs >= beforeMs - SYNCED_WITHIN_MS && faults.hadPowerCut(shard.node, beforeMs);
   }
 
   /** A shard that must leave its disk may find only a place beside another shard. */
@@ -152,10 +158,7 @@ class ProtectionCheck {
   #mayHaveLostDisk(node: number): boolean {
     const { faults, beforeMs: sinceMs } = this.#at;
     const commands = ['forced disk', 'disk drain', 'disk set'];
-    return (
-      faults.beforeCommit(node, sinceMs)?.kind === 'lost' ||
-      commands.some((one) => faults.hasRun(one, sinceMs))
-    );
+    return faults.hadFailingDisk(node, sinceMs) || commands.some((one) => faults.hasRun(one, sinceMs));
   }
 }
 

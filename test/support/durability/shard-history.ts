@@ -7,9 +7,6 @@ import type { Inspection } from './inspection.ts';
 import type { Holder } from './stored-records.ts';
 import { blobText, holderText, type Blob, type Shard } from './survival.ts';
 
-/** A shard that a repair has written is synced within this time, even on a slow disk. */
-const SYNCED_WITHIN_MS = 30_000;
-
 export interface Absence {
   readonly sinceMs: number;
   /** Undefined if the shard was never stored, or if nothing explains its loss. */
@@ -63,8 +60,9 @@ export class ShardHistory {
     return this.#absences.get(placeOf(record.write, shard));
   }
 
-  isJustRepaired(write: string, shard: Shard): boolean {
-    return (this.#repairedMs.get(placeOf(write, shard)) ?? -Infinity) >= this.#lastMs - SYNCED_WITHIN_MS;
+  /** When the shard last appeared after it had been absent. */
+  repairedAtMs(write: string, shard: Shard): number | undefined {
+    return this.#repairedMs.get(placeOf(write, shard));
   }
 
   /**

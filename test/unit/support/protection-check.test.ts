@@ -1,0 +1,102 @@
+// The rules by which the durability checker follows the bytes of an object from one inspection to the next.
+
+import { expect, test } from '@jest/globals';
+import { ClassHistory } from '../../support/durability/class-history.ts';
+import { DeclaredFaults } from '../../support/durability/declared-faults.ts';
+import { protectionProblems } from '../../support/durability/protection-check.ts';
+import { ShardHistory } from '../../support/durability/shard-history.ts';
+import { blobOf } from '../../support/durability/survival.ts';
+
+const SIZE = 131_072;
+const SCRATCH = 'REDUCED_REDUNDANCY';
+const SETTINGS = {
+  erasure: { dataShards: 2, parityShards: 2, writeFloor: 3, degradedWrites: true },
+  storageClasses: [{ name: SCRATCH, diskKind: 'hdd', code: { k: 1, m: 0 } }],
+};
+const DOMAINS = new Map();
+const WEAK = { write: 'weak', origin: 'first', k: 1, m: 0, nodes: [1], diskKind: 'hdd' };
+
+/** A blob whose shards are on the disks, except those that are `missing` or `gone`. */
+function blob({ gone = [], crc = 1, ...fields } = {}) {
+  const record = { write: 'first', size: SIZE, k: 2, m: 2, cell: 65_536, nodes: [1, 2, 3, 4], ...fields };
+  const copies = record.nodes.flatMap((node, index) => {
+    if ([...gone, ...(record.missing ?? [])].includes(index)) return [];
+    const disk = { node, machine: `m${node}`, id: index, path: '/disk', device: `${node} ${index}` };
+    return { write: record.write, index, disk, content: { lengthBytes: record.size / record.k, crc } };
+  });
+  return blobOf(record, copies, DOMAINS);
+}
+
+function object(blobs, { key = 'key', heldBy = 'current', storageClass = undefined, ...fields } = {}) {
+  const size = blobs.reduce((sum, { record }) => sum + record.size, 0);
+  const record = { etag: 'etag', modified: '1', size, blobs: blobs.map((one) => one.record), ...fields };
+  const revision = JSON.stringify([record, storageClass]);
+  return { holder: { id: key, bucket: 'bucket', key, heldBy, storageClass, record, revision }, blobs };
+}
+
+function problemsBetween(earlier, later, declare = (_faults) => undefined) {
+  const [faults, classes] = [new DeclaredFaults(), new ClassHistory()];
+  const history = new ShardHistory(faults, classes);
+  const [before, after] = [earlier, later].map((objects) => {
+    const records = { holders: objects.map(({ holder }) => holder) };
+    return { objects, records, nodes: [], draining: new Set(), domains: DOMAINS };
+  });
+  classes.note(SETTINGS, 0);
+  history.note(before, 0);
+  declare(faults);
+  const comparison = { before, beforeMs: 0, after, faults, classes, history, isRestored: false };
+  return [...protectionProblems(comparison), ...history.note(after, 1)].join('\n');
+}
+
+const stored = [object([blob()])];
+
+test('a shard may disappear only from the node whose damage was declared', () => {
+  const later = [object([blob({ gone: [1] })])];
+  const damage = (node, kind) => (faults) => faults.noteDamage({ node, kind }, 1);
+  expect(problemsBetween(stored, later, damage(2, 'lost'))).toBe('');
+  expect(problemsBetween(stored, later, damage(3, 'lost'))).toMatch(/1 instead of 2 shards/);
+  expect(problemsBetween(stored, later, damage(2, 'power-cut'))).toMatch(/1 ABSENT from node 2/);
+});
+
+test('data may move to a weaker layout only if its own class asks for that', () => {
+  expect(problemsBetween(stored, [object([blob(WEAK)], { storageClass: SCRATCH })])).toBe('');
+  const copy = object([blob(WEAK)], { key: 'copy', storageClass: SCRATCH });
+  expect(problemsBetween(stored, [...stored, copy])).toBe('');
+  expect(problemsBetween(stored, [object([blob(WEAK)]), copy])).toMatch(
+    /^bucket\/key .* 0 instead of 2 shards/,
+  );
+});
+
+test('a snapshot does not follow its object into a weaker class', () => {
+  const weakened = object([blob(WEAK)], { heldBy: 'snapshot', storageClass: SCRATCH });
+  expect(problemsBetween([object([blob()], { heldBy: 'snapshot' })], [weakened])).toMatch(/0 instead of 2/);
+});
+
+test('an append may be degraded, but a merge may not weaken the earlier bytes', () => {
+  const append = { etag: 'longer', modified: '2', appended: { id: 'second', from: SIZE } };
+  const added = blob({ write: 'second', missing: [3] });
+  expect(problemsBetween(stored, [object([blob(), added], append)])).toBe('');
+  const merged = blob({ write: 'merged', size: 2 * SIZE, missing: [3] });
+  expect(problemsBetween(stored, [object([merged], append)])).toMatch(/1 instead of 2 shards/);
+});
+
+test('a new write needs its floor, whatever it replaces', () => {
+  const written = (missing) => [object([blob({ write: 'second', missing })], { modified: '2' })];
+  expect(problemsBetween(stored, written([3]))).toBe('');
+  expect(problemsBetween(stored, written([2, 3]))).toMatch(/0 spare shards, but its floor promises 1/);
+});
+
+test('a renamed object keeps its protection', () => {
+  const renamed = object([blob({ write: 'second', origin: 'first', missing: [3] })], { key: 'other' });
+  expect(problemsBetween(stored, [renamed])).toMatch(/^bucket\/other .* 1 instead of 2 shards/);
+});
+
+test('a shard may join another one on a machine only to leave a failing disk', () => {
+  const moved = [object([blob({ nodes: [1, 2, 3, 1] })])];
+  expect(problemsBetween(stored, moved)).toMatch(/1 instead of 2 machines/);
+  expect(problemsBetween(stored, moved, (faults) => faults.noteFailingDisk(4, 1))).toBe('');
+});
+
+test('a rebuilt shard must have the bytes that it first had', () => {
+  expect(problemsBetween(stored, [object([blob({ crc: 2 })])])).toMatch(/other bytes than it first had/);
+});
