@@ -135,7 +135,7 @@ class ProtectionCheck {
     return faults.hasRun('forced disk', beforeMs) && stored?.hasDisk(diskPath) !== true;
   }
 
-  /** Nobody was told yet that this shard is stored. */
+  /** The node has not acknowledged this shard yet. */
   #wasUnsynced({ record }: Blob, shard: Shard): boolean {
     const { faults, beforeMs, history } = this.#at;
     if (record.missing?.includes(shard.index) === true) return true;
