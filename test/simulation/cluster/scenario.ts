@@ -83,6 +83,7 @@ export class Scenario {
       const health = await this.#operator.settle();
       for (const host of site.hosts)
         if (chance.chance(0.3)) host.backup = host.machine.files.save(DATA_DIRECTORY);
+      await clients.do((workload) => workload.addServers(site.natsUrls));
       await clients.do((workload) => workload.run());
       await site.time.sleep(chance.integer(1_000, 8_000));
       await this.#episode(health);

@@ -50,6 +50,7 @@ export function drawSettings(chance: SeededChance): Settings {
     reclaim: { grace_seconds: chance.pick([10, 30]) },
     orphans: { grace_seconds: chance.pick([10, 60]), interval_seconds: chance.pick([10, 30]) },
     repair: { interval_seconds: chance.pick([20, 60]) },
+    lifecycle: { interval_seconds: 10 },
     compaction: { interval_seconds: chance.pick([15, 300]) },
     metadata_copies: { interval_seconds: chance.pick([60, 21_600]) },
   };
