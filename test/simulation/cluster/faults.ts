@@ -3,6 +3,7 @@
 
 import type { Context } from './context.ts';
 import { DATA_DIRECTORY, type Host } from './host.ts';
+import type { Endpoint } from './os/network.ts';
 
 const SHARD_PORT = 9991;
 const CLOCK_JUMP_MS = 60_000;
@@ -11,7 +12,11 @@ const anyDisk = ({ host, chance }: Context) =>
   host.machine.files.diskAt(chance.pick([DATA_DIRECTORY, ...host.disks]));
 
 function cutFrom({ site, host }: Context, others: readonly Host[], port?: number): void {
-  for (const other of others) site.network.cut(host.machine, other.machine, port);
+  for (const other of others) if (other !== host) site.network.cut(host.machine, other.machine, port);
+}
+
+function someConnections({ host, chance }: Context): Endpoint[] {
+  return [...(host.node?.endpoints ?? [])].filter(() => chance.chance(0.4));
 }
 
 export const OUTAGES: Readonly<Record<string, (context: Context) => unknown>> = {
@@ -28,6 +33,8 @@ export const OUTAGES: Readonly<Record<string, (context: Context) => unknown>> = 
   'the machine is cut off from its peers': (context) => cutFrom(context, context.site.hosts),
   'one link is cut': (context) => cutFrom(context, [context.chance.pick(context.site.hosts)]),
   'the shard port is blocked': (context) => cutFrom(context, context.site.hosts, SHARD_PORT),
+  'connections stall': (context) => someConnections(context).forEach((endpoint) => endpoint.stall()),
+  'connections are reset': (context) => someConnections(context).forEach((endpoint) => endpoint.reset()),
   'the network is slow': ({ site, chance }) => (site.network.slowness = chance.pick([30, 300])),
   'the clock jumps': ({ host, chance }) =>
     (host.machine.skewMs = chance.integer(-CLOCK_JUMP_MS, CLOCK_JUMP_MS)),

@@ -5,6 +5,7 @@ import type { Machine } from './os/machine.ts';
 import type { OsProcess } from './os/os-process.ts';
 import { INSTALLED_AT } from './os/node/bundle.ts';
 import { provideKernelFiles } from './os/proc.ts';
+import { SMALL_LIMITS } from './small-limits.ts';
 
 export const CONFIG_DIRECTORY = '/etc/predastore';
 export const DATA_DIRECTORY = '/var/lib/predastore';
@@ -32,6 +33,13 @@ export interface Command {
   readonly outcome: Promise<Outcome>;
 }
 
+export interface HostOptions {
+  readonly log: (line: string) => void;
+  /** Called with the arguments of `predastore`, before it runs. */
+  readonly onCommand: (args: readonly string[]) => void;
+  readonly hasSmallLimits: boolean;
+}
+
 export class Host {
   readonly machine: Machine;
   /** The mount points beside the data directory. */
@@ -47,10 +55,12 @@ export class Host {
   backup: Archive | undefined;
   #isEnabled = false;
   #nodeId: number | undefined;
-  readonly #log: (line: string) => void;
-  readonly #onCommand: (args: readonly string[]) => void;
+  readonly #log: HostOptions['log'];
+  readonly #onCommand: HostOptions['onCommand'];
+  readonly #environment: Record<string, string>;
 
-  constructor(machine: Machine, log: (line: string) => void, onCommand: (args: readonly string[]) => void) {
+  constructor(machine: Machine, { log, onCommand, hasSmallLimits }: HostOptions) {
+    this.#environment = { ...ENVIRONMENT, ...(hasSmallLimits && { [SMALL_LIMITS]: 'yes' }) };
     this.#onCommand = onCommand;
     this.machine = machine;
     this.#log = log;
@@ -92,7 +102,7 @@ export class Host {
     this.#onCommand(args);
     const process = this.machine.spawn({
       argv: ['predastore', ...args],
-      env: ENVIRONMENT,
+      env: this.#environment,
       output: (text, stream) => (output[stream] += text),
     })!;
     this.#log(`$ predastore ${args.join(' ')}`);
@@ -130,7 +140,7 @@ export class Host {
     if (!this.#isEnabled || this.node !== undefined) return;
     this.node = this.machine.spawn({
       argv: ['s3d'],
-      env: ENVIRONMENT,
+      env: this.#environment,
       output: (text) => this.#noteLog(text),
     });
     this.node?.onExit(({ code, signal }) => {

@@ -9,6 +9,7 @@ import { bundle, ROOT } from './os/node/bundle.ts';
 import { PLANTED_BUGS } from './planted/bugs.ts';
 import type * as Programs from './programs/index.ts';
 import { runSeed, type RunResult } from './run.ts';
+import { LIMIT_EDITS } from './small-limits.ts';
 
 const { values: flags } = parseArgs({
   options: {
@@ -47,10 +48,13 @@ function reportFailure({ seed, failure }: RunResult, lines: readonly string[]): 
 }
 
 const edits = (flags.plant ?? []).flatMap((name) => {
-  if (name in PLANTED_BUGS) return PLANTED_BUGS[name]!.edits;
+  if (name in PLANTED_BUGS) return PLANTED_BUGS[name]!;
   throw new Error(`--plant takes one of these: ${Object.keys(PLANTED_BUGS).join(', ')}`);
 });
-const load = await bundle<typeof Programs>('test/simulation/cluster/programs/index.ts', edits);
+const load = await bundle<typeof Programs>('test/simulation/cluster/programs/index.ts', [
+  ...LIMIT_EDITS,
+  ...edits,
+]);
 const choices = { ...flags, episodes: flags.episodes === undefined ? undefined : Number(flags.episodes) };
 for (const seed of flags.seed ?? newSeeds()) {
   const lines: string[] = [];

@@ -143,7 +143,7 @@ export class Operator {
   async #applyRemedies(health: Health | undefined): Promise<void> {
     const site = this.#site;
     const serves = health !== undefined && health.state !== 'unavailable';
-    const asking = site.hosts.filter((host) => !host.isReady && asksForRecovery(host));
+    const asking = site.hosts.filter((host) => (!serves || !host.isReady) && asksForRecovery(host));
     if (asking.length > 0)
       return this.#remedy('recover', () => this.recover(serves ? asking : this.#survivors));
     for (const host of [...this.lostHosts])

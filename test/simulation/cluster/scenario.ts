@@ -19,6 +19,7 @@ const VERDICT_INTERVAL_MS = 3_000;
 /** A round of the clients changes the disks of a machine about this often, within the time below. */
 const CHANGES_MAX = 60;
 const BUSY_WAIT_MS = 60;
+const NOTICED_WITHIN_MS = 70_000;
 const BUSY_POLL_MS = 0.1;
 
 /** What is absent is drawn from the seed. */
@@ -44,7 +45,7 @@ export class Scenario {
   /** Set once there were more failures than the verdict has promised to survive. */
   #mayLoseObjects = false;
 
-  constructor(options: Omit<SiteOptions, 'settings' | 'onCommand'>, choices: Choices) {
+  constructor(options: Omit<SiteOptions, 'settings' | 'onCommand' | 'hasSmallLimits'>, choices: Choices) {
     const chance = (this.#chance = options.chance.fork('scenario'));
     const drawn = { shape: chance.pick(Object.keys(SHAPES)), episodes: chance.integer(4, 8) };
     this.#choices = choices;
@@ -52,7 +53,9 @@ export class Scenario {
     this.shapeName = choices.shape ?? drawn.shape;
     this.#shape = SHAPES[this.shapeName]!;
     const onCommand = (args: readonly string[]): void => checks.noteOperatorCommand(args);
-    const site = (this.#site = new Site({ ...options, settings: drawSettings(chance), onCommand }));
+    const hasSmallLimits = chance.chance(0.6);
+    const settings = drawSettings(chance, hasSmallLimits);
+    const site = (this.#site = new Site({ ...options, settings, hasSmallLimits, onCommand }));
     const checks = (this.checks = new DiskChecks(site.time, () => site.network.machines.values()));
     this.#clients = new Clients(site);
     this.#operator = new Operator(site, {
@@ -110,7 +113,8 @@ export class Scenario {
     // A command may lower the tolerance, but not below one failure.
     if (kind < 0.55) await this.#lose(command === undefined ? tolerated : Math.min(1, tolerated));
     else await this.#interrupt();
-    await this.#watch(chance.pick([300, 3_000, 15_000, 45_000]));
+    await this.#watch(chance.pick([300, 300, 3_000, 3_000, 15_000, 15_000, 45_000]));
+    if (chance.chance(0.15)) await this.#prolong();
     this.#mend();
     await Promise.all([command, this.#operator.settle()]);
   }
@@ -147,6 +151,17 @@ export class Scenario {
     const version = machine.files.version + Math.floor(CHANGES_MAX * this.#chance.fraction() ** 2);
     const endMs = time.nowMs + BUSY_WAIT_MS;
     while (machine.files.version < version && time.nowMs < endMs) await time.sleep(BUSY_POLL_MS);
+  }
+
+  /** Once the faults have lasted for long, a verdict that calls the cluster healthy has to be right. */
+  async #prolong(): Promise<void> {
+    await this.#watch(NOTICED_WITHIN_MS);
+    for (let tries = 0; tries < 3; tries += 1) {
+      if ((await this.#operator.verdict())?.state !== 'healthy') return;
+      if (await this.#clients.do((workload) => workload.tryWrite())) return;
+      await this.#site.time.sleep(VERDICT_INTERVAL_MS);
+    }
+    throw new Violation('the verdict calls the cluster healthy, but it takes no writes');
   }
 
   #mend(): void {

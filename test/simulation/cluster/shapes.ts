@@ -44,14 +44,14 @@ export const SHAPES: Readonly<Record<string, Shape>> = {
 };
 
 /** Intervals are short, so that every background task runs several times in a few minutes. */
-export function drawSettings(chance: SeededChance): Settings {
+export function drawSettings(chance: SeededChance, hasSmallLimits: boolean): Settings {
   return {
-    nats: { stream_messages: chance.pick([1000, 200_000]) },
+    nats: { stream_messages: hasSmallLimits ? chance.pick([30, 100]) : 1000 },
     reclaim: { grace_seconds: chance.pick([10, 30]) },
     orphans: { grace_seconds: chance.pick([10, 60]), interval_seconds: chance.pick([10, 30]) },
     repair: { interval_seconds: chance.pick([20, 60]) },
     lifecycle: { interval_seconds: 10 },
-    compaction: { interval_seconds: chance.pick([15, 300]) },
+    compaction: { interval_seconds: hasSmallLimits ? 10 : 300 },
     metadata_copies: { interval_seconds: chance.pick([60, 21_600]) },
   };
 }

@@ -5,7 +5,7 @@ import type { Health } from '../../../src/cluster/health/verdict.ts';
 import type { NodeCalls } from '../../../src/tools/cli/commands/node-calls.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import type { SimTime } from '../sim-time.ts';
-import { CONFIG_DIRECTORY, DATA_DIRECTORY, Host, type Outcome } from './host.ts';
+import { CONFIG_DIRECTORY, DATA_DIRECTORY, Host, type HostOptions, type Outcome } from './host.ts';
 import { natsServerProgram } from './nats/nats-server.ts';
 import { Machine, type Program } from './os/machine.ts';
 import { Network } from './os/network.ts';
@@ -25,13 +25,11 @@ export const PATIENCE_MS = 5 * 60_000;
 /** The tables of the configuration file, with the values that differ from the defaults. */
 export type Settings = Readonly<Record<string, Readonly<Record<string, number>>>>;
 
-export interface SiteOptions {
+export interface SiteOptions extends Omit<HostOptions, 'log'> {
   readonly time: SimTime;
   readonly chance: SeededChance;
   readonly load: Loader<typeof Programs>;
   readonly settings: Settings;
-  /** Called with the arguments of `predastore`, before it runs. */
-  readonly onCommand: (args: readonly string[]) => void;
   readonly log: (source: string, line: string) => void;
 }
 
@@ -76,7 +74,7 @@ export class Site {
     const address = `10.0.0.${network.machines.size || 100}`;
     const chance = this.#options.chance.fork(name);
     const machine = new Machine({ name, address, time, network, chance, programs: this.#programs });
-    return new Host(machine, (line) => this.#options.log(name, line), this.#options.onCommand);
+    return new Host(machine, { ...this.#options, log: (line) => this.#options.log(name, line) });
   }
 
   async init(): Promise<void> {

@@ -50,7 +50,7 @@ export class Endpoint {
   certificate: string | undefined;
   isClosed = false;
   readonly #network: Network;
-  readonly #forget: () => void;
+  readonly #forget: () => void = () => undefined;
   /** What was sent and has not arrived, and what has arrived and was not read. */
   #outgoing: Segment[] = [];
   readonly #incoming: Segment[] = [];
@@ -63,10 +63,15 @@ export class Endpoint {
     this.#network = network;
     this.process = process;
     this.local = local;
-    this.#forget = process.onExit(() => {
+    const cancel = process.onExit(() => {
       if (process.machine.isOn) this.close();
       else this.#abandon();
     });
+    process.endpoints.add(this);
+    this.#forget = () => {
+      cancel();
+      process.endpoints.delete(this);
+    };
   }
 
   /** Delivers what has arrived so far, in a later event, and everything that follows. */
@@ -92,6 +97,12 @@ export class Endpoint {
     this.end();
     this.isClosed = true;
     this.#forget();
+  }
+
+  /** Holds back everything on this connection until the network is mended. */
+  stall(): void {
+    const port = Math.max(this.local.port, this.peer.local.port);
+    this.#network.cut(this.process.machine, this.peer.process.machine, port);
   }
 
   /** Resets the connection at both ends, as a firewall does that has lost its state. */
@@ -190,9 +201,10 @@ export class Network {
   /** Whether TCP makes progress between the machines, which needs packets in both directions. */
   carries(one: Machine, other: Machine, ports: readonly number[] = []): boolean {
     if (![one, other].every(({ isOn, isPaused }) => isOn && !isPaused)) return false;
-    if (one === other || this.#cuts.size === 0) return true;
+    if (this.#cuts.size === 0) return true;
     const links = [`${one.name} ${other.name}`, `${other.name} ${one.name}`];
-    return !links.some((link) => ['', ...ports].some((port) => this.#cuts.has(`${link} ${port}`)));
+    const cuts = links.flatMap((link) => ['', ...ports].map((port) => `${link} ${port}`));
+    return !cuts.some((cut) => this.#cuts.has(cut));
   }
 
   delayMs(from: Machine, to: Machine): number {

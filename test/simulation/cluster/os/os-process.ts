@@ -5,6 +5,7 @@ import type { Timer } from '../../../../src/base/platform/clock.ts';
 import type { SeededChance } from '../../../support/seeded-chance.ts';
 import { SimProcess } from '../../sim-process.ts';
 import type { Machine } from './machine.ts';
+import type { Endpoint } from './network.ts';
 
 export interface Launch {
   /** The program and its arguments. */
@@ -29,6 +30,8 @@ export class OsProcess extends SimProcess {
   /** The handlers of signals. A signal without one ends the process. */
   readonly signals = new EventEmitter();
   readonly write: NonNullable<Launch['output']>;
+  /** The connections that the process has open. */
+  readonly endpoints = new Set<Endpoint>();
   /** Undefined while the process runs. */
   exited: Exit | undefined;
   /** The number of events that have run in the process. /proc shows it as CPU time. */

@@ -7,7 +7,7 @@ import { PLANTED_BUGS } from './bugs.ts';
 
 test.each(Object.entries(PLANTED_BUGS))(
   'the edits of %s fit the source, which still parses',
-  (_name, { edits }) => {
+  (_name, edits) => {
     const sources = editedSources(edits);
     expect(sources.size).toBeGreaterThan(0);
     for (const source of sources.values())

@@ -1,19 +1,16 @@
 // Bugs that `--plant NAME` builds into the programs, to measure what the simulation finds.
 
 import type { SourceEdit } from '../os/node/bundle.ts';
+import { BLIND_BUGS } from './blind-bugs.ts';
 import { EARLIER_CANARIES } from './earlier-canaries.ts';
 import { REVERTED_FIXES } from './reverted-fixes.ts';
 
-export interface PlantedBug {
-  readonly edits: readonly SourceEdit[];
-}
-
-export const PLANTED_BUGS: Readonly<Record<string, PlantedBug>> = {
+export const PLANTED_BUGS: Readonly<Record<string, readonly SourceEdit[]>> = {
   // A new directory is not synced into its parent.
-  'unsynced-directories': {
-    edits: [['src/base/platform/atomic-file.ts', 'if (first === undefined) return;', 'return;']],
-  },
-  ...Object.fromEntries(
-    Object.entries({ ...REVERTED_FIXES, ...EARLIER_CANARIES }).map(([name, edits]) => [name, { edits }]),
-  ),
+  'unsynced-directories': [
+    ['src/base/platform/atomic-file.ts', 'if (first === undefined) return;', 'return;'],
+  ],
+  ...REVERTED_FIXES,
+  ...BLIND_BUGS,
+  ...EARLIER_CANARIES,
 };

@@ -8,6 +8,7 @@ const KIB = 1024;
 
 export class Contents {
   readonly #chance: SeededChance;
+  readonly #smallShare: number;
   readonly #bytes = new Map<number, Buffer>([[0, Buffer.alloc(0)]]);
   readonly #etags = new Map<number, string>();
   readonly #sizesByEtag = new Map<string, number>();
@@ -16,13 +17,14 @@ export class Contents {
 
   constructor(chance: SeededChance) {
     this.#chance = chance;
+    this.#smallShare = chance.pick([0.5, 0.85]);
   }
 
   /** Most lengths are small. The others cross the limits of inline bodies, cells and stripes. */
   drawLength(): number {
     const share = this.#chance.fraction();
-    if (share < 0.85) return this.#chance.integer(1, 5 * KIB);
-    return share < 0.9 ? 64 * KIB + this.#chance.integer(-2, 2) : this.#chance.integer(5 * KIB, 200 * KIB);
+    if (share < this.#smallShare) return this.#chance.integer(1, 5 * KIB);
+    return share > 0.95 ? 64 * KIB + this.#chance.integer(-2, 2) : this.#chance.integer(5 * KIB, 200 * KIB);
   }
 
   /** The first size from `least` on that no content has. */

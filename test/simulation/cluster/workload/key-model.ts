@@ -51,7 +51,8 @@ export interface Write extends Properties {
   readonly id?: string | undefined;
   /** The condition: the size that the current object must have. */
   readonly over?: number | undefined;
-  readonly how?: 'append' | 'restore';
+  /** An `upload` is a PutObject whose shards are enough to restore it. */
+  readonly how?: 'append' | 'restore' | 'upload';
 }
 
 export type Change = { readonly key: string; readonly isRefused?: true } & (

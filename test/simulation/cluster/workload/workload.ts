@@ -11,8 +11,9 @@ import { addBucket } from './buckets.ts';
 import { Caller } from './caller.ts';
 import { Cleanup } from './cleanup.ts';
 import { Connections, type ConnectionOptions } from './connections.ts';
-import { exampleModel, type Examples } from './examples.ts';
+import { EXAMPLE_ACCOUNT, exampleModel, type Examples } from './examples.ts';
 import type { KeyGroup } from './key-group.ts';
+import { checkLastUploads, lastUploadsOf, type LastUpload } from './last-uploads.ts';
 import { MODELS, type OperationModel } from './models.ts';
 import { World } from './world.ts';
 
@@ -47,6 +48,7 @@ export class Workload {
   readonly #roundMs: number;
   readonly #busy = new Set<Promise<void>>();
   readonly #creating = new Set<BucketKind>();
+  #lastUploads: LastUpload[] = [];
   #nextRound: NodeJS.Timeout | undefined;
 
   constructor({ seed, classes, note, examples, roundMs = 800 }: WorkloadOptions, connections: Connections) {
@@ -102,6 +104,13 @@ export class Workload {
     this.#connections.add(natsUrls);
   }
 
+  /** Whether the cluster commits a change that needs no shard. */
+  async tryWrite(): Promise<boolean> {
+    const world = this.#world;
+    const request = { Bucket: world.newName('probe') };
+    return (await world.ask('CreateBucket', request, { account: EXAMPLE_ACCOUNT })).reply !== undefined;
+  }
+
   /** Begins no further round, and resolves when the operations that have begun have ended. */
   async pause(): Promise<void> {
     clearTimeout(this.#nextRound);
@@ -112,6 +121,7 @@ export class Workload {
   async readAll(timeoutMs = TIMEOUT_MS): Promise<void> {
     await this.pause();
     await new Audit(this.#world, timeoutMs).run();
+    await checkLastUploads(this.#world, this.#lastUploads.splice(0), timeoutMs);
   }
 
   /** Pauses, ends the history, and deletes all that no lock protects. Returns the number of things left. */
@@ -143,12 +153,14 @@ export class Workload {
   /**
    * The metadata has gone back to its state at `sinceMs` (as of Date.now), or was rebuilt from a backup of that
    * time. Call it while the clients are paused, before they read the recovered cluster. The history so far is
-   * still checked. Objects that were written once before that time must remain, and so must snapshots and
-   * forks. Other keys may show any content that was ever sent to them. The clients go on in new buckets.
+   * still checked. Objects that were written once before that time must remain, and so must snapshots, forks
+   * and the last upload of a key. Other keys may show any content that was ever sent to them. The clients go
+   * on in new buckets.
    */
   forgetSince(sinceMs: number): void {
     const world = this.#world;
     const since = performance.now() - (Date.now() - sinceMs);
+    this.#lastUploads = lastUploadsOf(world, since);
     for (const bucket of world.buckets) {
       bucket.isForgotten = bucket.isWatchOver = true;
       for (const group of bucket.groups.values()) group.isForgotten ||= !wasWrittenOnceBefore(group, since);

@@ -1,8 +1,10 @@
 // `node:crypto` with seeded randomness. The algorithms are the real ones, but WebCrypto runs them at once
-// instead of in the thread pool, and ECDSA signs deterministically (RFC 6979).
+// instead of in the thread pool, and ECDSA signs deterministically (RFC 6979). It also
+// reports a nonce that is used twice.
 
 import realCrypto, { type KeyObject } from 'node:crypto';
 import { p256 } from '@noble/curves/nist.js';
+import type { Network } from '../network.ts';
 import { runningProcess } from './running-process.ts';
 
 const ED25519_PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');
@@ -82,11 +84,24 @@ const subtle = {
   },
 };
 
+/** The keys and nonces of each world. Two texts that are encrypted with the same pair reveal their XOR. */
+const USED_NONCES = new WeakMap<Network, Set<string>>();
+
+function createCipheriv(algorithm: string, key: KeyObject | Uint8Array, nonce: Uint8Array, options?) {
+  const { network } = runningProcess().machine;
+  const used = USED_NONCES.get(network) ?? new Set();
+  const pair = Buffer.concat([key instanceof Uint8Array ? key : key.export(), nonce]).toString('latin1');
+  if (algorithm.endsWith('gcm') && used.has(pair) && runningProcess().isAlive)
+    runningProcess().write('AssertionFailure: a nonce is used twice with one key', 'stderr');
+  USED_NONCES.set(network, used.add(pair));
+  return realCrypto.createCipheriv(algorithm, key, nonce, options);
+}
+
 export const webcrypto = { subtle, getRandomValues: (view) => fillRandom(view), randomUUID };
 
 export const crypto = {
   ...realCrypto,
-  ...{ randomBytes, randomUUID, generateKeyPairSync, webcrypto, subtle },
+  ...{ randomBytes, randomUUID, createCipheriv, generateKeyPairSync, webcrypto, subtle },
   randomFillSync: fillRandom,
   getRandomValues: webcrypto.getRandomValues,
 };

@@ -1,0 +1,54 @@
+// Ten bugs that were chosen from the product's source alone, without knowledge of the simulation.
+
+import type { SourceEdit } from '../os/node/bundle.ts';
+
+export const BLIND_BUGS: Readonly<Record<string, readonly SourceEdit[]>> = {
+  /** A re-encoded SSE-C or SSE-KMS object is decrypted with a key from the new write id: wrong bytes. */
+  'reencoder-forgets-origin': [
+    ['src/cluster/reencoding/reencode-blob.ts', 'return { ...blob, origin };', 'return blob;'],
+  ],
+  /** A commit of the re-encoder is stored but ends in an error, and the shards that it names are deleted. */
+  'reencoder-drops-blob-of-unknown-commit': [
+    [
+      'src/metadata/blobs/blob-replacement.ts',
+      'for (const one of used) this.#mayBeNamed.add(one);\n        throw error;',
+      'throw error;',
+    ],
+  ],
+  /** With M of 2 or more, a later parity shard is rebuilt with the bytes of the first: silent corruption. */
+  'repair-rebuilds-first-parity': [
+    ['src/objects/repair/rebuild-shard.ts', 'parity)[index - k]', 'parity)[0]'],
+  ],
+  /** A node whose disk was replaced rebuilds only shards listed as missing, so protection never returns. */
+  'repair-sweep-skips-absent-shards': [
+    ['src/objects/maintenance/repair-sweep.ts', "!== 'stored') {", "=== 'damaged') {"],
+  ],
+  /** A rebuild that finds two readable writes of an unversioned key restores the older: a write is lost. */
+  'recovery-keeps-oldest-write': [
+    ['src/objects/recovery/metadata-rebuild.ts', 'records.findLast(', 'records.find('],
+  ],
+  /** One of three members is restored from a backup, one lags and one is down: old metadata is served. */
+  'recovery-trusts-silent-member': [
+    ['src/metadata/recovery/rollback-rules.ts', 'isOriginal !== true', 'isOriginal === false'],
+  ],
+  /** The second change of a key after a snapshot replaces the retained record, so the snapshot changes. */
+  'snapshot-retains-twice': [
+    ['src/metadata/snapshots/copy-on-write.ts', 'last.number >= number', 'last.number > number'],
+  ],
+  /** Deleting a snapshot that has two older ones releases records that the newer of those still shows. */
+  'snapshot-collector-asks-oldest': [
+    [
+      'src/metadata/snapshots/unneeded-rows.ts',
+      'Math.max(0, ...live.filter((number) => number < deleted.number))',
+      'live.find((number) => number < deleted.number) ?? 0',
+    ],
+  ],
+  /** A copy whose commit is delayed until its deleted source was reclaimed succeeds, and has no shards. */
+  'reclaim-keeps-guards': [
+    ['src/metadata/stream-metadata.ts', 'await this.#parts.log.revokeGuards(upTo);', ''],
+  ],
+  /** Every scan restarts the grace of an orphan, so the shards of interrupted writes leak for ever. */
+  'orphan-grace-restarts': [
+    ['src/objects/maintenance/orphans.ts', 'this.#suspects.get(name) ?? { key,', '{ key,'],
+  ],
+};
