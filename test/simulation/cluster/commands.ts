@@ -29,10 +29,13 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
       ...chance.pick(classLayouts).split(' '),
       ...sometimesForced(chance),
     ).then(() => type('class', 'apply', SECOND_CLASS)),
-  'disk add': ({ type, host, shape }) =>
-    host.disks.length < DISKS_MAX && shape.classLayouts === undefined && shape.codes[0] !== '1+0'
-      ? type('disk', 'add', host.attachDisk(), '--node', String(host.id))
-      : undefined,
+  'disk add': ({ type, host, shape }) => {
+    if (host.disks.length >= DISKS_MAX || shape.classLayouts || shape.codes[0] === '1+0') return undefined;
+    const path = host.attachDisk();
+    return type('disk', 'add', path, '--node', String(host.id)).then(
+      (outcome) => outcome?.code === 0 && host.disks.push(path),
+    );
+  },
   'disk drain': ({ type, host, chance, site }) => {
     if (host.disks.length === 0) return undefined;
     const disk = [chance.pick(host.disks), '--node', String(host.id)];

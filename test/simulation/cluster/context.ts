@@ -3,7 +3,7 @@
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import type { Clients } from './clients.ts';
 import type { DiskChecks } from './disk-checks.ts';
-import type { Host } from './host.ts';
+import type { Host, Outcome } from './host.ts';
 import type { Operator } from './operator.ts';
 import type { Shape } from './shapes.ts';
 import type { Site } from './site.ts';
@@ -18,5 +18,5 @@ export interface Context {
   /** The machine that was drawn. */
   readonly host: Host;
   /** Runs a command on a machine that is up, if there is one. */
-  readonly type: (...args: readonly string[]) => Promise<unknown>;
+  readonly type: (...args: readonly string[]) => Promise<Outcome | undefined>;
 }

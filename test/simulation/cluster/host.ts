@@ -42,7 +42,7 @@ export interface HostOptions {
 
 export class Host {
   readonly machine: Machine;
-  /** The mount points beside the data directory. */
+  /** The mount points of the disks that the node has taken, beside the data directory. */
   readonly disks: string[] = [];
   /** The last lines of the node's log, since the operator last started it. */
   recentLog: string[] = [];
@@ -89,9 +89,8 @@ export class Host {
 
   /** Mounts a new, empty disk, and returns its path. */
   attachDisk(): string {
-    const path = `/mnt/disk${this.disks.length + 2}`;
+    const path = `/mnt/disk${this.machine.files.disks.length}`;
     this.machine.files.mount(path);
-    this.disks.push(path);
     return path;
   }
 

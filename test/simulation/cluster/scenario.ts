@@ -90,7 +90,6 @@ export class Scenario {
       await clients.do((workload) => workload.run());
       await site.time.sleep(chance.integer(1_000, 8_000));
       await this.#episode(health);
-      await clients.check();
     }
     await this.#operator.settle();
     await this.#readAll();

@@ -90,6 +90,9 @@ export async function addDisks(site: Site, host: Host, { furtherDisks, classLayo
   const node = ['--node', String(host.id)];
   if (classLayouts)
     await site.insist('disk', 'set', '1', '--kind', furtherDisks > 0 ? 'ssd' : 'hdd', ...node);
-  for (let count = 0; count < furtherDisks; count += 1)
-    await site.insist('disk', 'add', host.attachDisk(), ...(classLayouts ? ['--kind', 'hdd'] : []), ...node);
+  for (let count = 0; count < furtherDisks; count += 1) {
+    const path = host.attachDisk();
+    await site.insist('disk', 'add', path, ...(classLayouts ? ['--kind', 'hdd'] : []), ...node);
+    host.disks.push(path);
+  }
 }
