@@ -95,6 +95,7 @@ export class Scenario {
     await this.#readAll();
     if (chance.chance(0.35)) {
       this.#mayLoseObjects = true;
+      await clients.do((workload) => workload.allowInternalErrors());
       await this.#draw(LOSSY);
       await this.#operator.settle();
       await this.#readAll();
@@ -105,7 +106,12 @@ export class Scenario {
   async #episode({ failures_tolerated: tolerated = 0 }: Health): Promise<void> {
     const chance = this.#chance;
     const kind = chance.fraction();
-    if (kind < 0.08) return void (await this.#draw(RECOVERABLE));
+    if (kind < 0.08) {
+      // A recovery may add a write that was refused at its last step, as long as its shards exist.
+      await this.#clients.do((workload) => workload.pause());
+      await this.#untilQuiet();
+      return void (await this.#draw(RECOVERABLE));
+    }
     if (kind < 0.2) return void (await this.#draw(PROCEDURES));
     const command = chance.chance(0.6) ? this.#draw(COMMANDS) : undefined;
     await this.#site.time.sleep(chance.pick([0, 100, 300, 2_000]) * chance.fraction());
@@ -199,14 +205,19 @@ export class Scenario {
   }
 
   async #deleteAll(): Promise<void> {
-    const { time } = this.#site;
     await this.#clients.do((workload) => workload.deleteAll());
     await this.#clients.check();
+    await this.#untilQuiet();
+  }
+
+  /** Resolves when every blob has all its shards, and no other shard is left. */
+  async #untilQuiet(): Promise<void> {
+    const { time } = this.#site;
     const deadlineMs = time.nowMs + PATIENCE_MS;
     for (let looks = 1; this.checks.unfinishedWork().length > 0 && time.nowMs < deadlineMs; looks += 1) {
       await time.sleep(VERDICT_INTERVAL_MS);
       // Held orphans wait for the operator.
-      if (looks % 20 === 0) await this.#operator.acceptOrphans();
+      if (looks % 10 === 0) await this.#operator.acceptOrphans();
     }
     this.checks.checkQuiet();
   }

@@ -18,6 +18,7 @@ export interface HistoryEvent<Action> {
 }
 
 export interface Model<Action> {
+  readonly statesMax?: number;
   /** The state after an action; 'impossible' when it cannot have been answered so in this state. */
   readonly after: (state: KeyState, action: Action) => { readonly state: KeyState } | 'impossible';
   /** It changes nothing. */
@@ -46,7 +47,7 @@ export interface History<Action> {
 export type HistoryVerdict =
   { readonly kind: 'linearizable' } | { readonly kind: 'violation'; readonly explanation: string };
 
-/** Histories that need more states than this are reported as not decided, which counts as a failure of the test. */
+/** Histories that need more states than this are reported as not decided, unless the model has a limit. */
 const STATES_MAX = 400_000;
 export const NOT_DECIDED = 'not decided: too many states';
 const SHOWN_EVENTS = 14;
@@ -106,7 +107,8 @@ class Search<Action extends { readonly kind: string }> {
       const { firstEnd } = this.#candidates(position);
       if (firstEnd === Infinity) return { kind: 'linearizable' };
       if (firstEnd > (this.#furthest?.firstEnd ?? -Infinity)) this.#furthest = { firstEnd, position };
-      if (this.#seen.size > STATES_MAX) return { kind: 'violation', explanation: NOT_DECIDED };
+      if (this.#seen.size > (this.#model.statesMax ?? STATES_MAX))
+        return { kind: 'violation', explanation: NOT_DECIDED };
       for (const next of this.#successors(position)) {
         const name = nameOf(next);
         if (this.#seen.has(name)) continue;

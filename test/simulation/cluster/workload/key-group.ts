@@ -17,6 +17,8 @@ import {
 /** Each change of unknown outcome multiplies the states of the search, so a group takes only a few. */
 const UNKNOWN_MAX = 5;
 const CHANGES_MAX = 60;
+/** A search of this size takes about two seconds. */
+const STATES_MAX = 20_000;
 
 /** The call that an event belongs to. `endedAt` is Infinity while its outcome is unknown. */
 export type Span = Omit<KeyEvent, 'action'>;
@@ -124,7 +126,7 @@ export class KeyGroup {
     const unclaimedIds = (key: string, size: number): string[] =>
       [...this.versions.get(key)!].flatMap(([id, seen]) => (seen === size && !claimed.has(id) ? [id] : []));
     const model = keyModel({ ...bucket, keys: this.keys, feeds: this.feeds, unclaimedIds });
-    const verdict = checkHistory({ definite: events, optional: [] }, model);
+    const verdict = checkHistory({ definite: events, optional: [] }, { ...model, statesMax: STATES_MAX });
     if (verdict.kind === 'linearizable') return undefined;
     if (verdict.explanation === NOT_DECIDED) return NOT_DECIDED;
     const changes = events.filter(({ action }) => isChange(action)).map(lineOf);
