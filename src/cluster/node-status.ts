@@ -262,14 +262,19 @@ export async function gatewayReadiness(config: Config, bus: Bus, problem?: strin
   return ready === undefined ? { ready: false, reason: 'no storage node is ready' } : { ready: true };
 }
 
+function silenceOf({ isStreamGone, room }: PlaneStatus): string {
+  if (isStreamGone === true)
+    return 'the NATS servers have no metadata stream. If its files are lost, stop every node and run "predastore recover"';
+  return `metadata does not answer${room.isLow ? `: ${describeRoom(room)}` : ''}`;
+}
+
 function judge(status: PlaneStatus, { config, layout, membership, metadata }: StatusSources): Readiness {
-  const { room, replicas } = status;
+  const { replicas } = status;
   if (layout.isRemoved) return { ready: false, reason: 'this node was removed from the cluster' };
   if (status.fenced) return { ready: false, reason: 'metadata is fenced' };
   const { viewProblem } = metadata;
   if (viewProblem !== undefined) return { ready: false, reason: viewProblem };
-  if (!status.reachable)
-    return { ready: false, reason: `metadata does not answer${room.isLow ? `: ${describeRoom(room)}` : ''}` };
+  if (!status.reachable) return { ready: false, reason: silenceOf(status) };
   // A leader that has lost its followers still answers until it steps down.
   if (replicas !== undefined && replicas.following <= replicas.configured / 2) {
     const reason = `metadata has no quorum: ${replicas.following} of ${replicas.configured} replicas follow`;

@@ -78,6 +78,8 @@ import type { View, ViewSnapshot } from './view/view.ts';
 const SNAPSHOT_ATTEMPTS = 5;
 /** An election takes less time. A stream without a leader for longer counts as unreachable. */
 const ELECTION_MS = 15_000;
+/** Servers that start, or whose members change, may deny for a moment that the stream exists. */
+const STREAM_GONE_MS = 30_000;
 /** Delays the warming, so that the rest of the startup can use the disk first. */
 const WARMING_AFTER_MS = 3_000;
 const REPLACEMENT_LOOK_MS = 200;
@@ -105,6 +107,8 @@ export interface PlaneStatus {
   readonly durability: Durability;
   /** Whether the stream answered just now. */
   readonly reachable: boolean;
+  /** The NATS servers keep answering that they have no such stream. */
+  readonly isStreamGone?: boolean;
   readonly leader: string;
   /** Copies of the stream, and how many of them keep up; absent if the stream did not answer. */
   readonly replicas?: { readonly configured: number; readonly following: number };
@@ -456,7 +460,7 @@ export class StreamMetadata {
   }
 
   async status(): Promise<PlaneStatus> {
-    const { view, trust, durability } = this.#parts;
+    const { view, trust, durability, admin, clock } = this.#parts;
     const { reachable, state } = await this.#lookAtStream();
     const buckets = view.decoded.buckets.list();
     const commitProblem = this.#parts.commitProbe?.problem;
@@ -466,6 +470,7 @@ export class StreamMetadata {
       isViewDamaged: view.damage !== undefined,
       durability,
       reachable,
+      isStreamGone: clock.monotonicMs() - admin.absentSinceMs(METADATA_STREAM) >= STREAM_GONE_MS,
       appliedRevision: view.position.applied,
       safeRevision: view.position.safe,
       lastRevision: state?.lastSequence ?? view.position.applied,

@@ -47,6 +47,7 @@ const NOT_RUN = {
     'because earlier releases do not report them',
     'no repair sweep has found all of them yet',
   ],
+  'The operator of the simulation follows it': ['have no metadata stream', 'A disk without a kind'],
   'Only `rs set` and `class set` print the message': ['does not report its disk space'],
   'No test reaches the state with running nodes': [
     'See `predastore disk list`',

@@ -141,6 +141,11 @@ function diskFaultsOf(one: ClassHealth): readonly string[] {
   const { name, state, disk_kind: kind, data_shards: k, parity_shards: m, write_floor: floor } = one;
   const disks = kind === undefined ? 'disk' : `${kind} disk`;
   const add = `"predastore disk add PATH${kind === undefined ? '' : ` --kind ${kind}`}"`;
+  // A node that was recovered without a surviving disk no longer knows the kind of its first one.
+  const naming =
+    kind === undefined
+      ? ''
+      : ` A disk without a kind counts after "predastore disk set DISK --kind ${kind}".`;
   const makeRoom = `Delete objects, or add a disk with ${add}.`;
   return {
     ok: [],
@@ -151,7 +156,7 @@ function diskFaultsOf(one: ClassHealth): readonly string[] {
       `Storage class ${name} is full, and its new objects are stored like ${one.overflow ?? ''} until it has room. ${makeRoom}`,
     ],
     'lacks-disks': [
-      `Storage class ${name} lacks disks: its code ${k}+${m} needs ${counted(k + m, `working ${disks}`)}, and writes fail with fewer than ${floor}. Replace the failed disks, or add some with ${add}.`,
+      `Storage class ${name} lacks disks: its code ${k}+${m} needs ${counted(k + m, `working ${disks}`)}, and writes fail with fewer than ${floor}. Replace the failed disks, or add some with ${add}.${naming}`,
     ],
   }[state];
 }

@@ -120,6 +120,7 @@ export class StreamAdmin {
   readonly #connection: BusConnection;
   readonly #manager: JetStreamManager;
   readonly #clock: Clock | undefined;
+  readonly #absentSinceMs = new Map<string, number>();
   readonly #ledMs = new Map<string, number>();
   readonly #lastStates = new Map<string, StreamState>();
   /** By stream: the replicas that its leader had heard from, as of the last state. */
@@ -166,12 +167,23 @@ export class StreamAdmin {
   async look(stream: string): Promise<StreamState | 'leaderless' | 'unknown'> {
     try {
       const outcome = await this.#ask(stream);
+      this.#noteAbsence(stream, outcome.kind !== 'info' && outcome.withoutStream === true);
       if (outcome.kind !== 'info') return outcome.leaderless === true ? 'leaderless' : 'unknown';
       if (this.#clock !== undefined) this.#ledMs.set(stream, this.#clock.monotonicMs());
       return this.#observe(stream, outcome.info);
     } catch {
       return 'unknown'; // operations on the stream report a closed connection or refused subject
     }
+  }
+
+  /** Since when every `look` was told that there is no such stream; Infinity if the last was not. */
+  absentSinceMs(stream: string): number {
+    return this.#absentSinceMs.get(stream) ?? Infinity;
+  }
+
+  #noteAbsence(stream: string, isAbsent: boolean): void {
+    const nowMs = this.#clock?.monotonicMs() ?? Infinity;
+    this.#absentSinceMs.set(stream, isAbsent ? Math.min(nowMs, this.absentSinceMs(stream)) : Infinity);
   }
 
   /** When `look` last got an answer from the stream's leader, for any caller. Needs the clock. */
