@@ -24,6 +24,8 @@ export interface OperatorEvents {
   /** Called before the operator gives up the objects that the cluster reports as lost. */
   lost(objects: readonly ListedObject[]): Promise<void>;
   remedy(name: string): void;
+  /** Names the kind of the first disk of every machine. */
+  setKinds(): Promise<void>;
   /** A scrub that began at that time has ended. */
   scrubbed(host: Host, startedMs: number): void;
   /** Sets up the further disks of a machine that has joined. */
@@ -160,6 +162,10 @@ export class Operator {
       await this.#remedy('lost', () => this.#discard());
     else if (reason.includes('"predastore recover --apply" on each'))
       await this.#remedy('held disk', () => this.#release());
+    else if (reason.includes('stop every node and run "predastore recover"'))
+      await this.#remedy('recover', () => this.recover(this.#survivors));
+    else if (reason.includes('"predastore disk set DISK --kind'))
+      await this.#remedy('disk set', () => this.#events.setKinds());
     else if (command !== undefined)
       await this.#remedy(command, () => site.run(site.console!, ...command.split(' ')));
   }

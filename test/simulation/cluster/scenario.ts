@@ -11,10 +11,12 @@ import { DiskChecks } from './disk-checks.ts';
 import { LOSSES, LOSSES_OF_SHARDS, mend, OUTAGES } from './faults.ts';
 import { DATA_DIRECTORY, type Host } from './host.ts';
 import { Operator } from './operator.ts';
-import { addDisks, drawSettings, setUp, SHAPES, type Shape } from './shapes.ts';
+import { addDisks, drawSettings, kindCommand, setUp, SHAPES, type Shape } from './shapes.ts';
 import { PATIENCE_MS, Site, type SiteOptions } from './site.ts';
 import { Violation } from './violation.ts';
 
+/** What an episode is about. A table is listed as often as it should be drawn. */
+const KINDS = [RECOVERABLE, PROCEDURES, ...Array(4).fill(LOSSES), ...Array(5).fill(OUTAGES)];
 const VERDICT_INTERVAL_MS = 3_000;
 /** A round of the clients changes the disks of a machine about this often, within the time below. */
 const CHANGES_MAX = 60;
@@ -62,6 +64,10 @@ export class Scenario {
       verdict: (health, askedAtMs) => checks.checkVerdict(health, askedAtMs),
       remedy: (name) => this.#note(`remedy: ${name}`),
       scrubbed: ({ machine }, startedMs) => checks.noteScrubbed(machine, startedMs),
+      setKinds: async () => {
+        for (const host of site.hosts)
+          await site.run(site.console!, ...kindCommand(host, this.#shape.furtherDisks));
+      },
       joined: (host) => addDisks(site, host, this.#shape),
       lost: (lostObjects) => {
         if (!this.#mayLoseObjects)
@@ -93,7 +99,7 @@ export class Scenario {
     }
     await this.#operator.settle();
     await this.#readAll();
-    if (chance.chance(0.35)) {
+    if (chance.chance(0.35) || this.#isNamed(LOSSY)) {
       this.#mayLoseObjects = true;
       await clients.do((workload) => workload.allowInternalErrors());
       await this.#draw(LOSSY);
@@ -105,23 +111,32 @@ export class Scenario {
 
   async #episode({ failures_tolerated: tolerated = 0 }: Health): Promise<void> {
     const chance = this.#chance;
-    const kind = chance.fraction();
-    if (kind < 0.08) {
+    const kind = this.#drawKind();
+    if (kind === RECOVERABLE) {
       // A recovery may add a write that was refused at its last step, as long as its shards exist.
       await this.#clients.do((workload) => workload.pause());
       await this.#untilQuiet();
       return void (await this.#draw(RECOVERABLE));
     }
-    if (kind < 0.2) return void (await this.#draw(PROCEDURES));
+    if (kind === PROCEDURES) return void (await this.#draw(PROCEDURES));
     const command = chance.chance(0.6) ? this.#draw(COMMANDS) : undefined;
     await this.#site.time.sleep(chance.pick([0, 100, 300, 2_000]) * chance.fraction());
     // A command may lower the tolerance, but not below one failure.
-    if (kind < 0.55) await this.#lose(command === undefined ? tolerated : Math.min(1, tolerated));
+    if (kind === LOSSES) await this.#lose(command === undefined ? tolerated : Math.min(1, tolerated));
     else await this.#interrupt();
     await this.#watch(chance.pick([300, 300, 3_000, 3_000, 15_000, 15_000, 45_000]));
     if (chance.chance(0.15)) await this.#prolong();
     this.#mend();
     await Promise.all([command, this.#operator.settle()]);
+  }
+
+  #drawKind(): object {
+    const named = KINDS.filter((table) => this.#isNamed(table));
+    return this.#chance.pick(named.length > 0 ? named : KINDS);
+  }
+
+  #isNamed(table: object): boolean {
+    return this.#choices.only?.some((name) => name in table) === true;
   }
 
   /** Outages of any machines, which may overlap. */

@@ -88,11 +88,15 @@ export async function setUp(
 /** Gives a new machine the disks that the others have. */
 export async function addDisks(site: Site, host: Host, { furtherDisks, classLayouts }: Shape): Promise<void> {
   const node = ['--node', String(host.id)];
-  if (classLayouts)
-    await site.insist('disk', 'set', '1', '--kind', furtherDisks > 0 ? 'ssd' : 'hdd', ...node);
+  if (classLayouts) await site.insist(...kindCommand(host, furtherDisks));
   for (let count = 0; count < furtherDisks; count += 1) {
     const path = host.attachDisk();
     await site.insist('disk', 'add', path, ...(classLayouts ? ['--kind', 'hdd'] : []), ...node);
     host.disks.push(path);
   }
+}
+
+/** Names the kind of the disk with the data directory. */
+export function kindCommand({ id }: Host, furtherDisks: number): string[] {
+  return ['disk', 'set', '1', '--kind', furtherDisks > 0 ? 'ssd' : 'hdd', '--node', String(id)];
 }

@@ -1,7 +1,7 @@
 // The models of the operations on buckets, and of the settings that affect how objects are stored or deleted.
 
 import { Bucket, type BucketKind } from './bucket.ts';
-import { ABSENT } from './key-model.ts';
+import { ABSENT, NULL_ID } from './key-model.ts';
 import { beginWatch } from './watches.ts';
 import { ACCOUNTS, type World } from './world.ts';
 import { deleteAt, putAt } from './writes.ts';
@@ -75,6 +75,9 @@ export function putObjectLockConfiguration(world: World, bucket: Bucket): Promis
 export async function putBucketLifecycleConfiguration(world: World, bucket: Bucket): Promise<void> {
   const place = world.placeIn(bucket, bucket.newGroup('expiring'));
   place.group.attempt({ kind: 'write', key: place.key, size: ABSENT }, world.fromNow('the lifecycle rule'));
+  // The rule also removes its delete marker, if no version is left under it.
+  const marker = { kind: 'drop', key: place.key, at: NULL_ID, bypass: false } as const;
+  place.group.attempt(marker, world.fromNow('the lifecycle rule'));
   await putAt(world, place);
   const expiry = {
     ID: 'expiry',
