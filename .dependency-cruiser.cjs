@@ -68,9 +68,16 @@ module.exports = {
       to: {},
     },
     {
+      // A simulated machine and its processes, or a server and its parts, name each other's types.
+      name: 'no-cycles-at-run-time',
+      severity: 'error',
+      from: { path: '^test/simulation/cluster/(os|nats)/' },
+      to: { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } },
+    },
+    {
       name: 'no-cycles',
       severity: 'error',
-      from: {},
+      from: { pathNot: '^test/simulation/cluster/(os|nats)/' },
       // A command table imports its handlers on demand, and they take the type of their input from it.
       to: { circular: true, viaOnly: { pathNot: '^src/tools/cli/(command-table|s3d-flags)\\.ts$' } },
     },

@@ -1,5 +1,5 @@
 // Bundles the programs from their sources, and runs them in simulated processes. Each process evaluates
-// the bundle anew, so processes share no module state.
+// the bundle itself, so processes share no module state.
 
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
