@@ -3,7 +3,7 @@
 
 import { join } from 'node:path';
 import type { Context } from './context.ts';
-import { loseShardDisk, loseWhileOff, mend } from './faults.ts';
+import { loseShardDisk, loseWhileOff, endOutages } from './faults.ts';
 import { DATA_DIRECTORY } from './host.ts';
 
 /** A view or a mirror may lack its last changes for 5 s (docs/recovery.md). */
@@ -17,7 +17,7 @@ export const RECOVERABLE: Disasters = {
   'every stream is lost': async (context) => {
     await stopWriting(context);
     loseEverywhere(context, ['nats']);
-    mend(context);
+    endOutages(context);
   },
   'every stream is lost while the nodes run': async (context) => {
     await stopWriting(context);
@@ -33,7 +33,7 @@ export const RECOVERABLE: Disasters = {
     if (site.hosts.length > 2 || shape.codes[0] === '1+0') return undefined;
     return stopWriting(context).then(() => {
       loseWhileOff({ ...context, host: host! }, DATA_DIRECTORY);
-      mend(context);
+      endOutages(context);
     });
   },
 };

@@ -45,11 +45,11 @@ export const OUTAGES: Readonly<Record<string, (context: Context) => unknown>> = 
 };
 
 /** Ends every outage. */
-export function mend({ site, operator }: Pick<Context, 'site' | 'operator'>): void {
+export function endOutages({ site, operator }: Pick<Context, 'site' | 'operator'>): void {
   site.network.slowness = 1;
-  site.network.mend();
+  site.network.restore();
   for (const host of site.hosts.filter((one) => !operator.lostHosts.has(one))) {
-    for (const disk of host.machine.files.disks) if (!operator.lostDisks.has(disk)) disk.mend();
+    for (const disk of host.machine.files.disks) if (!operator.lostDisks.has(disk)) disk.endFaults();
     host.machine.skewMs = 0;
     host.machine.resume();
     host.boot();

@@ -157,7 +157,7 @@ export class Operator {
     const site = this.#site;
     const [, disk, node] = FAILED_DISK.exec(reason) ?? [];
     const [, command] = HARMLESS.exec(reason) ?? [];
-    if (disk !== undefined) await this.#remedy(`disk ${disk} ${node}`, () => this.#mendDisk(disk, node!));
+    if (disk !== undefined) await this.#remedy(`disk ${disk} ${node}`, () => this.#repairDisk(disk, node!));
     else if (reason.includes('"predastore lost discard --all"'))
       await this.#remedy('lost', () => this.#discard());
     else if (reason.includes('"predastore recover --apply" on each'))
@@ -181,7 +181,7 @@ export class Operator {
   }
 
   /** Replaces a disk that is lost. One that works again is taken back, if need be by a restart. */
-  async #mendDisk(disk: string, node: string): Promise<void> {
+  async #repairDisk(disk: string, node: string): Promise<void> {
     const site = this.#site;
     const host = site.hosts.find(({ id }) => String(id) === node)!;
     const { stdout, code } = await site.run(host, 'disk', 'list', '--json');
@@ -191,7 +191,7 @@ export class Operator {
       .disks.find((one) => String(one.disk) === disk);
     const drive = host.machine.files.diskAt(path);
     if (this.lostDisks.has(drive)) {
-      drive.mend();
+      drive.endFaults();
       if ((await site.run(host, 'disk', 'replace', disk)).code === 0) this.lostDisks.delete(drive);
     } else if ((await site.run(host, 'disk', 'add', path)).code !== 0) {
       await site.within(`${host.name} stops`, host.stop());

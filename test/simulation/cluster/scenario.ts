@@ -8,7 +8,7 @@ import { COMMANDS, PROCEDURES } from './commands.ts';
 import type { Context } from './context.ts';
 import { LOSSY, RECOVERABLE } from './disasters.ts';
 import { DiskChecks } from './disk-checks.ts';
-import { LOSSES, LOSSES_OF_SHARDS, mend, OUTAGES } from './faults.ts';
+import { LOSSES, LOSSES_OF_SHARDS, endOutages, OUTAGES } from './faults.ts';
 import { DATA_DIRECTORY, type Host } from './host.ts';
 import { Operator } from './operator.ts';
 import { addDisks, drawSettings, kindCommand, setUp, SHAPES, type Shape } from './shapes.ts';
@@ -126,7 +126,7 @@ export class Scenario {
     else await this.#interrupt();
     await this.#watch(chance.pick([300, 300, 3_000, 3_000, 15_000, 15_000, 45_000]));
     if (chance.chance(0.15)) await this.#prolong();
-    this.#mend();
+    this.#endOutages();
     await Promise.all([command, this.#operator.settle()]);
   }
 
@@ -148,7 +148,7 @@ export class Scenario {
       this.#draw(OUTAGES, host);
       await this.#watch(chance.pick([0, 500, 5_000]));
       if (count > 1 && chance.chance(0.5)) {
-        this.#mend();
+        this.#endOutages();
         await this.#watch(chance.pick([200, 2_000]));
       }
     }
@@ -184,8 +184,8 @@ export class Scenario {
     throw new Violation('the verdict calls the cluster healthy, but it takes no writes');
   }
 
-  #mend(): void {
-    mend({ site: this.#site, operator: this.#operator });
+  #endOutages(): void {
+    endOutages({ site: this.#site, operator: this.#operator });
     this.#site.note('the outages end');
   }
 

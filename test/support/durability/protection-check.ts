@@ -94,8 +94,9 @@ class ProtectionCheck {
     // A repair may have stored a shard that the record still lists as missing.
     const unrecorded = old.shards.filter(({ index, copy }) => copy && old.record.missing?.includes(index));
     const excused = lost + (isSameWrite ? 0 : unrecorded.length);
+    const due = { ...old.survives, domains: Math.min(old.survives.domains, old.domainsIfFull) };
     const lowered = UNITS.filter((unit) => unit !== 'domains' || before.domains === after.domains).filter(
-      (unit) => blob.survives[unit] + excused + (unit === 'shards' ? 0 : moved) < old.survives[unit],
+      (unit) => blob.survives[unit] + excused + (unit === 'shards' ? 0 : moved) < due[unit],
     );
     if (lowered.length === 0) return undefined;
     const figures = lowered.map((unit) => `${blob.survives[unit]} instead of ${old.survives[unit]} ${unit}`);

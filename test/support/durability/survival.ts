@@ -28,6 +28,8 @@ export interface Blob {
   /** Every copy of its shards, on any node. */
   readonly copies: readonly ShardCopy[];
   readonly survives: Survival;
+  /** The failed domains that it would survive if no shard were empty. Placement counts the empty ones. */
+  readonly domainsIfFull: number;
 }
 
 /** The failure domain of each node that has one. */
@@ -56,7 +58,8 @@ export function blobOf(record: BlobRecord, copies: readonly ShardCopy[], domains
     machines: by(({ machine }) => machine),
     domains: by(({ node, machine }) => domains.get(node) ?? `machine ${machine}`),
   };
-  return { record, shards, copies, survives };
+  const allDomains = record.nodes.map((node) => domains.get(node) ?? node);
+  return { record, shards, copies, survives, domainsIfFull: failuresSurvived(allDomains, record.m) };
 }
 
 /** `places` has the place of each shard. The worst case is that the places with the most shards fail. */

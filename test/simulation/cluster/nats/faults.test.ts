@@ -63,7 +63,7 @@ class Writer {
 
   async heal(): Promise<void> {
     const { bench } = this;
-    bench.network.mend();
+    bench.network.restore();
     for (const machine of bench.machines) machine.resume();
     await bench.run(4_000);
     for (const machine of bench.machines) bench.start(machine);
@@ -82,7 +82,7 @@ const FAULTS: readonly ((bench: NatsBench, machine: Machine) => void)[] = [
     const disk = machine.files.diskAt(STORE);
     bench.chance.pick([() => disk.fill(), () => disk.hang(), () => (disk.failWrites = true)])();
     bench.time.after(3_000, () => {
-      disk.mend();
+      disk.endFaults();
       bench.signal(machine, 'SIGTERM');
     });
   },
@@ -153,7 +153,7 @@ test.each([
   if (fault === 'fill') disk.fill();
   else disk.failWrites = true;
   while (await writer.writeOnce(machine));
-  disk.mend();
+  disk.endFaults();
   expect(await writer.writeOnce(machine)).toBe(false);
   const health = await writer.ask(machine, '$SYS.REQ.SERVER.PING.HEALTHZ', {}, true);
   expect(health?.data?.errors?.[0]?.error).toContain(complaint);

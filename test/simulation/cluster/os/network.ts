@@ -99,7 +99,7 @@ export class Endpoint {
     this.#forget();
   }
 
-  /** Holds back everything on this connection until the network is mended. */
+  /** Holds back everything on this connection until `Network.restore`. */
   stall(): void {
     const port = Math.max(this.local.port, this.peer.local.port);
     this.#network.cut(this.process.machine, this.peer.process.machine, port);
@@ -109,7 +109,8 @@ export class Endpoint {
   reset(): void {
     for (const end of [this, this.peer]) {
       end.#outgoing = [];
-      end.#arrive(['ECONNRESET']);
+      // Each process needs an event of its own.
+      this.#network.time.after(0, () => end.#arrive(['ECONNRESET']));
     }
   }
 
@@ -193,7 +194,7 @@ export class Network {
     this.retransmit();
   }
 
-  mend(): void {
+  restore(): void {
     this.#cuts.clear();
     this.retransmit();
   }

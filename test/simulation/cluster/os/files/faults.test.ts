@@ -74,7 +74,7 @@ describe('files', () => {
       expect(fs.existsSync('/mnt/disk/file')).toBe(fault !== 'failAll');
       expect(files.readFile('/mnt/disk/file').toString()).toBe('kept');
       fs.writeFileSync('/elsewhere', 'text');
-      disk.mend();
+      disk.endFaults();
     }
     disk.fill();
     expect(write).toThrow(failing('ENOSPC'));
@@ -216,7 +216,7 @@ describe('LMDB', () => {
     disk.failWrites = true;
     await expect(finish(failed)).rejects.toMatchObject({ code: 5 });
     expect(storedNumber(files)).toBe(1);
-    disk.mend();
+    disk.endFaults();
     await finish(commit(3));
     machine.cutPower();
     expect(storedNumber(files)).toBe(3);

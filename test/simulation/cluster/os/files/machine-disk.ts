@@ -95,7 +95,7 @@ export class MachineDisk {
   /** Replaces the disk by an empty one without faults. */
   erase(): void {
     this.#format();
-    this.mend();
+    this.endFaults();
     this.#host.mountsChanged();
   }
 
@@ -133,7 +133,7 @@ export class MachineDisk {
   }
 
   /** Ends every fault but an unmount. */
-  mend(): void {
+  endFaults(): void {
     this.failWrites = this.failAll = this.isReadOnly = false;
     this.slowness = 1;
     this.free();

@@ -1,0 +1,85 @@
+// Runs fixed seeds of the simulation (docs/simulation.md). Each run has a process of its own, because the
+// simulation replaces the global timers.
+
+import { execFile } from 'node:child_process';
+import { describe, expect, test } from '@jest/globals';
+import type { RunResult } from '../run.ts';
+import { SHAPES } from '../shapes.ts';
+
+const LIMIT_MS = 15 * 60_000;
+
+/** The faults that a seed has found. Each names its episodes, because any change gives a seed another history. */
+const REGRESSIONS = {
+  'the directories of a new node survive a power cut': ['one-disk', 'the power is cut'],
+  'the verdict names the remedy for a stream that is lost under running nodes': [
+    'one-disk',
+    'every stream is lost while the nodes run',
+  ],
+  'the verdict names the remedy for a recovered disk that has no kind': [
+    'four-machines',
+    'the system disk is lost',
+  ],
+};
+
+/** One bug that the clients notice, and one that the disks show. */
+const PLANTED = {
+  'snapshot-retains-twice': ['one-disk', /no order explains it|snapshot/],
+  'shared-blob-reclaimed': ['one-disk', /no declared fault explains that/],
+} as const;
+
+/** Returns the results, and the text that says why a seed has failed and how to repeat it. */
+function simulate(...args: string[]): Promise<{ results: RunResult[]; problems: string }> {
+  return new Promise((resolve) =>
+    execFile('npm', ['run', '--silent', 'simulate', '--', '--json', ...args], (error, stdout, stderr) => {
+      const results = stdout.split('\n').flatMap((line) => (line === '' ? [] : [JSON.parse(line)]));
+      resolve({ results, problems: error === null ? '' : stderr || error.message });
+    }),
+  );
+}
+
+describe('every invariant holds', () => {
+  test.each(Object.keys(SHAPES))(
+    'in the shape %s',
+    async (shape) => {
+      const { results, problems } = await simulate('--seed', shape, '--shape', shape);
+      expect(problems).toBe('');
+      expect(results[0]!.counts['calls']).toBeGreaterThan(100);
+    },
+    LIMIT_MS,
+  );
+});
+
+test.each(Object.entries(REGRESSIONS))(
+  '%s',
+  async (_title, [shape, fault]) => {
+    const options = ['--shape', shape!, '--only', fault!, '--episodes', '1'];
+    const { results, problems } = await simulate('--seed', '1', ...options);
+    expect(problems).toBe('');
+    expect(results[0]!.counts[fault!]).toBeGreaterThan(0);
+  },
+  LIMIT_MS,
+);
+
+test(
+  'a seed has the same history in every process, whatever ran before it',
+  async () => {
+    const options = ['--shape', 'two-machines', '--episodes', '2'];
+    const [other, second] = (await simulate('--seed', '2', '--seed', '1', ...options)).results;
+    const [first] = (await simulate('--seed', '1', ...options)).results;
+    expect(second!.digest).toBe(first!.digest);
+    expect(other!.digest).not.toBe(first!.digest);
+  },
+  LIMIT_MS,
+);
+
+test.each(Object.entries(PLANTED))(
+  'the planted bug %s is found, with the command that repeats it',
+  async (bug, [shape, message]) => {
+    const seeds = Array.from({ length: 10 }, (_, seed) => ['--seed', String(seed)]).flat();
+    const { results, problems } = await simulate('--plant', bug, '--shape', shape, ...seeds);
+    const { seed, failure } = results.at(-1)!;
+    expect(failure).toMatch(message);
+    expect(problems).toContain(`make simulate SEED=${seed} ARGS="--shape '${shape}' --plant '${bug}' --log"`);
+  },
+  LIMIT_MS,
+);
