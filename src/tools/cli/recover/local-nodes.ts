@@ -1,11 +1,12 @@
 // Finds the nodes that `predastore recover` works on, and continues as their user.
 
 import { existsSync, statSync, type Stats } from 'node:fs';
-import { lchown, mkdir, readdir } from 'node:fs/promises';
+import { lchown, readdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { processNodes } from '../../../contracts/config/config.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import { errorCodeOf } from '../../../base/core/errors.ts';
+import { makeDirectory } from '../../../base/platform/atomic-file.ts';
 import { dataDirectoryOf } from '../../../storage/data-directory/data-directory.ts';
 import { clusterKeyFileOf } from '../../../storage/data-directory/node-keys.ts';
 import { LABEL_FILE } from '../../../storage/disks/disk-records.ts';
@@ -124,7 +125,7 @@ function ownerOf(nodes: readonly NodeSettings[], disks: readonly string[]): Stat
 async function handOverPlaces({ basePath, metadataPath, node }: NodeSettings, owner: Stats): Promise<void> {
   const { path, metadata: pointed } = dataDirectoryOf(basePath, node.id);
   const metadata = metadataPath === undefined ? pointed : join(metadataPath, `node-${node.id}`);
-  await mkdir(dirname(resolve(basePath)), { recursive: true, mode: PARENT_MODE });
+  await makeDirectory(dirname(resolve(basePath)), PARENT_MODE);
   for (const own of [resolve(basePath), path, metadata]) await handOver(own, owner);
 }
 
@@ -136,7 +137,7 @@ async function handOver(path: string, { uid, gid }: Stats): Promise<void> {
   if (!existsSync(path)) {
     const parent = statOf(dirname(path));
     if (parent === undefined || parent.uid === uid) return;
-    await mkdir(path, { mode: DIRECTORY_MODE });
+    await makeDirectory(path, DIRECTORY_MODE);
   }
   const names = (await readdir(path)).filter((name) => name !== 'lost+found');
   const isUnused = names.every((name) => statOf(join(path, name))?.uid === uid);
