@@ -172,6 +172,7 @@ export class StreamAdmin {
       if (this.#clock !== undefined) this.#ledMs.set(stream, this.#clock.monotonicMs());
       return this.#observe(stream, outcome.info);
     } catch {
+      this.#noteAbsence(stream, false);
       return 'unknown'; // operations on the stream report a closed connection or refused subject
     }
   }

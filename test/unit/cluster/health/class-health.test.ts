@@ -169,6 +169,7 @@ test('a class that lacks disks degrades the cluster', () => {
   const health = verdict({ space: (id, kind) => (id === 2 && kind === 'hdd' ? { active_disks: 0 } : {}) });
   expect(health).toMatchObject({ state: 'degraded', caught_up: true });
   expect(health.reasons.join()).toMatch(/STANDARD_IA lacks disks: its code 4\+1 needs 5 working hdd disks/);
+  expect(health.reasons.join()).toContain('"predastore disk set DISK --kind hdd"');
 });
 
 test('classes on one kind of disk say that they share it', () => {

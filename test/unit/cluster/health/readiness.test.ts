@@ -33,3 +33,11 @@ test('a node whose commits fail is not ready, but one whose metadata is merely f
   const room = { isLow: true, isFull: true, of: 'server', usedFraction: 1 };
   expect(await readiness({ room })).toMatchObject({ ready: true });
 });
+
+test('only a stream that is gone, and not one that is silent, calls for a recovery', async () => {
+  expect(await readiness({ reachable: false })).toEqual({ ready: false, reason: 'metadata does not answer' });
+  expect(await readiness({ reachable: false, isStreamGone: true })).toEqual({
+    ready: false,
+    reason: expect.stringMatching(/no metadata stream.*"predastore recover"/),
+  });
+});
