@@ -76,6 +76,9 @@ export class DurabilityChecker {
 
   /** Call it before the command runs, with the arguments of `predastore`. */
   noteOperatorCommand(words: readonly string[]): void {
+    // The disk commands that set a cluster up move no shard, so they must not excuse the moves of the test.
+    const isEmpty = this.#options.isAtomic === true && this.#last?.inspection.objects.length === 0;
+    if (isEmpty && words[0] === 'disk' && words[1] === 'set') return;
     this.#faults.noteCommand(words, this.#options.nowMs());
   }
 
@@ -121,8 +124,8 @@ export class DurabilityChecker {
     const isUnfounded = (entry: ListedObject): boolean =>
       entry.state === 'lost' &&
       !unreadable.some((object) => isSame(object, entry)) &&
-      // The record of a deleted snapshot is listed until it is released.
-      leftovers.length === 0;
+      // The record of a deleted snapshot is listed until it is released. A part without its upload has no key.
+      !leftovers.some(({ key }) => key === entry.key || key === '');
     this.#fail([
       ...unreadable
         .filter((object) => object.isCertain && !listed.some((entry) => isSame(object, entry)))

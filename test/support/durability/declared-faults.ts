@@ -5,6 +5,8 @@
 const COMMIT_WITHIN_MS = 10 * 60_000;
 /** A running node finds a failed or hanging disk within this time. */
 const NOTICED_WITHIN_MS = 90_000;
+/** Only a `disk` command with `--node` is known to concern a single node. */
+const ANY_NODE = 'any node';
 
 export interface Damage {
   readonly node: number;
@@ -58,17 +60,21 @@ export class DeclaredFaults {
     const [group = '', action = '', target] = words.filter((word) => !word.startsWith('-'));
     const isForced = words.includes('--force') && ['remove', 'replace'].includes(action);
     if (group === 'node' && isForced) this.#forcedNodes.add(Number(target));
-    this.#commandMs.set(group, nowMs).set(`${group} ${action}`, nowMs);
-    if (group === 'disk' && isForced) this.#commandMs.set('forced disk', nowMs);
+    const hasNode = group === 'disk' && words.includes('--node');
+    const node = hasNode ? words[words.indexOf('--node') + 1] : ANY_NODE;
+    const names = [group, `${group} ${action}`, ...(group === 'disk' && isForced ? ['forced disk'] : [])];
+    for (const name of names) this.#commandMs.set(`${name} on ${node}`, nowMs);
   }
 
   isForcedOut(node: number): boolean {
     return this.#forcedNodes.has(node);
   }
 
-  /** Whether the command, such as `recover`, `disk set` or `forced disk`, may have acted since that time. */
-  hasRun(command: string, sinceMs: number): boolean {
-    return (this.#commandMs.get(command) ?? -Infinity) >= sinceMs - COMMIT_WITHIN_MS;
+  /** Whether the command, such as `disk set` or `forced disk`, may have acted on the node since that time. */
+  hasRun(command: string, sinceMs: number, node?: number): boolean {
+    return [ANY_NODE, node].some(
+      (one) => (this.#commandMs.get(`${command} on ${one}`) ?? -Infinity) >= sinceMs - COMMIT_WITHIN_MS,
+    );
   }
 
   /** The damage that explains why a shard has left the node since that time. */

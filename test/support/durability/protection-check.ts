@@ -133,7 +133,7 @@ class ProtectionCheck {
     const { faults, beforeMs, after } = this.#at;
     if (hasLeft(node, after.records)) return faults.isForcedOut(node);
     const stored = after.nodes.find(({ source }) => source.id === node);
-    return faults.hasRun('forced disk', beforeMs) && stored?.hasDisk(diskPath) !== true;
+    return faults.hasRun('forced disk', beforeMs, node) && stored?.hasDisk(diskPath) !== true;
   }
 
   /** The node has not acknowledged this shard yet. */
@@ -159,7 +159,7 @@ class ProtectionCheck {
   #mayHaveLostDisk(node: number): boolean {
     const { faults, beforeMs: sinceMs } = this.#at;
     const commands = ['forced disk', 'disk drain', 'disk set'];
-    return faults.hadFailingDisk(node, sinceMs) || commands.some((one) => faults.hasRun(one, sinceMs));
+    return faults.hadFailingDisk(node, sinceMs) || commands.some((one) => faults.hasRun(one, sinceMs, node));
   }
 }
 

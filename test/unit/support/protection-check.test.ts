@@ -95,6 +95,9 @@ test('a shard may join another one on a machine only to leave a failing disk', (
   const moved = [object([blob({ nodes: [1, 2, 3, 1] })])];
   expect(problemsBetween(stored, moved)).toMatch(/1 instead of 2 machines/);
   expect(problemsBetween(stored, moved, (faults) => faults.noteFailingDisk(4, 1))).toBe('');
+  const drain = (node) => (faults) => faults.noteCommand(['disk', 'drain', '2', '--node', node], 1);
+  expect(problemsBetween(stored, moved, drain('4'))).toBe('');
+  expect(problemsBetween(stored, moved, drain('3'))).toMatch(/1 instead of 2 machines/);
 });
 
 test('a rebuilt shard must have the bytes that it first had', () => {

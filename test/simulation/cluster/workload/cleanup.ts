@@ -51,6 +51,9 @@ export class Cleanup {
 
   async #deleteBucket(Bucket: string, account: string): Promise<number> {
     const left = (await this.#retries.until(`emptying ${Bucket}`, () => this.#empty(Bucket, account))) ?? 0;
+    const kind = this.#world.buckets.find(({ name }) => name === Bucket)?.kind;
+    if (left > 0 && kind !== undefined && kind !== 'locked')
+      this.#world.report({ by: `emptying ${Bucket}` }, `${left} versions without a lock cannot be deleted`);
     const uploads =
       left === 0 ? [] : (await this.#insist('ListMultipartUploads', { Bucket }, account))?.reply?.Uploads;
     for (const { Key, UploadId } of uploads ?? [])
