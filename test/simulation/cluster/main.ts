@@ -5,10 +5,14 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { setFlagsFromString } from 'node:v8';
+import { COMMANDS, PROCEDURES } from './commands.ts';
+import { LOSSY, RECOVERABLE } from './disasters.ts';
+import { LOSSES, OUTAGES } from './faults.ts';
 import { bundle, ROOT } from './os/node/bundle.ts';
 import { PLANTED_BUGS } from './planted/bugs.ts';
 import type * as Programs from './programs/index.ts';
 import { runSeed, type RunResult } from './run.ts';
+import { SHAPES } from './shapes.ts';
 import { LIMIT_EDITS } from './small-limits.ts';
 
 const { values: flags } = parseArgs({
@@ -47,10 +51,20 @@ function reportFailure({ seed, failure }: RunResult, lines: readonly string[]): 
   process.stderr.write(`  make simulate SEED=${seed} ARGS="${[...options, '--log'].join(' ')}"\n`);
 }
 
-const edits = (flags.plant ?? []).flatMap((name) => {
-  if (name in PLANTED_BUGS) return PLANTED_BUGS[name]!;
-  throw new Error(`--plant takes one of these: ${Object.keys(PLANTED_BUGS).join(', ')}`);
-});
+function requireKnown(option: string, known: readonly string[]): void {
+  for (const value of [flags[option] ?? []].flat())
+    if (!known.includes(value)) throw new Error(`--${option} takes one of these: ${known.join(', ')}`);
+}
+
+requireKnown('shape', Object.keys(SHAPES));
+requireKnown('plant', Object.keys(PLANTED_BUGS));
+requireKnown(
+  'only',
+  [OUTAGES, LOSSES, RECOVERABLE, LOSSY, COMMANDS, PROCEDURES].flatMap((table) => Object.keys(table)),
+);
+for (const option of ['seconds', 'episodes'])
+  if (!/^\d+$/.test(flags[option] ?? '0')) throw new Error(`--${option} takes a whole number`);
+const edits = (flags.plant ?? []).flatMap((name) => PLANTED_BUGS[name]!);
 const load = await bundle<typeof Programs>('test/simulation/cluster/programs/index.ts', [
   ...LIMIT_EDITS,
   ...edits,
@@ -60,8 +74,8 @@ for (const seed of flags.seed ?? newSeeds()) {
   const lines: string[] = [];
   const keep = (line: string): void => void (lines.push(line) && flags.log && print(line));
   const result = await runSeed({ ...choices, seed, load, print: keep });
-  const { shape, simulatedSeconds, cpuSeconds, events, digest, failure } = result;
-  const figures = `${simulatedSeconds} s simulated in ${cpuSeconds} s of CPU, ${events} events, history ${digest}`;
+  const { shape, simulatedSeconds, cpuSeconds, counts, digest, failure } = result;
+  const figures = `${simulatedSeconds} s simulated in ${cpuSeconds} s of CPU, ${counts['calls']} calls, ${counts['undecided']} histories too large to check, digest ${digest}`;
   print(flags.json ? JSON.stringify(result) : `seed ${seed}, ${shape}: ${figures}`);
   if (failure === undefined) continue;
   reportFailure(result, lines);

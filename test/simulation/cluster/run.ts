@@ -10,7 +10,8 @@ import { Scenario, type Choices } from './scenario.ts';
 import { Violation } from './violation.ts';
 
 /** A failed assertion of the product, or a gap in the simulation, which the product may have caught. */
-const FATAL = /AssertionFailure|TypeError|is not a function|simulat(ion|ed \S+) does not implement/;
+const FATAL =
+  /AssertionFailure|(Type|Reference)Error|Cannot read properties|is not (a function|iterable)|simulat(ion|ed \S+) does not implement/;
 
 export interface RunOptions extends Choices {
   readonly load: Loader<typeof Programs>;
@@ -45,7 +46,8 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
     if (FATAL.test(line)) fail(new Violation(`${source} has logged: ${line}`));
   };
   // What a killed process still does in its last event has no effect.
-  const onCrash = (error: unknown): void => void (runningProcess().isAlive && fail(error));
+  const onCrash = (error: unknown): void =>
+    void ((error instanceof Violation || runningProcess().isAlive) && fail(error));
   const scenario = new Scenario({ time, chance: new SeededChance(seed), load, log }, options);
   const restoreGlobals = replaceGlobals();
   process.on('uncaughtException', onCrash).on('unhandledRejection', onCrash);
