@@ -3,6 +3,7 @@
 
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import type { Context } from './context.ts';
+import { LOSSES } from './faults.ts';
 import { addDisks, SECOND_CLASS } from './shapes.ts';
 
 const MACHINES_MAX = 5;
@@ -10,13 +11,18 @@ const DISKS_MAX = 3;
 
 type Command = (context: Context) => Promise<unknown> | undefined;
 
-const sometimesForced = (chance: SeededChance): string[] => (chance.chance(0.5) ? ['--force'] : []);
+const sometimes = (chance: SeededChance, flag: string): string[] => (chance.chance(0.5) ? [flag] : []);
 
-/** Each returns undefined if it does not apply to the cluster. */
-export const COMMANDS: Readonly<Record<string, Command>> = {
+const CHANGES_OF_CODE: Readonly<Record<string, Command>> = {
   'rs set': ({ type, shape, chance }) =>
     shape.codes.length > 1
-      ? type('rs', 'set', chance.pick(shape.codes), ...sometimesForced(chance))
+      ? type(
+          'rs',
+          'set',
+          chance.pick(shape.codes),
+          ...sometimes(chance, '--force'),
+          ...sometimes(chance, '--wait'),
+        )
       : undefined,
   'class set': ({ type, shape: { classLayouts }, chance }) =>
     classLayouts &&
@@ -27,8 +33,26 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
       '--kind',
       'hdd',
       ...chance.pick(classLayouts).split(' '),
-      ...sometimesForced(chance),
-    ).then(() => type('class', 'apply', SECOND_CLASS)),
+      ...sometimes(chance, '--force'),
+    ).then(() => type('class', 'apply', SECOND_CLASS, ...sometimes(chance, '--wait'))),
+};
+
+/** Each returns undefined if it does not apply to the cluster. */
+export const COMMANDS: Readonly<Record<string, Command>> = {
+  ...CHANGES_OF_CODE,
+  'rs pause': (context) => {
+    const { type, shape, chance, operator } = context;
+    if (shape.codes.length === 1) return undefined;
+    const isLimit = chance.chance(0.25);
+    return type('rs', ...(isLimit ? ['limit', '1'] : ['pause'])).then(() => {
+      operator.hasPaused ||= !isLimit;
+      return CHANGES_OF_CODE[shape.classLayouts && chance.chance(0.7) ? 'class set' : 'rs set']!(context);
+    });
+  },
+  status: ({ type, chance, site }) =>
+    site.time
+      .sleep(chance.integer(0, 10_000))
+      .then(() => type('status', chance.pick(['--wait', '--caught-up']))),
   'disk add': ({ type, host, shape }) => {
     if (host.disks.length >= DISKS_MAX || shape.classLayouts || shape.codes[0] === '1+0') return undefined;
     const path = host.attachDisk();
@@ -66,6 +90,12 @@ export const PROCEDURES: Readonly<Record<string, Command>> = {
   join: ({ site, shape }) =>
     site.hosts.length < MACHINES_MAX ? site.join().then((host) => addDisks(site, host, shape)) : undefined,
   'node replace': ({ site, operator, host }) => (site.hosts.length >= 3 ? operator.replace(host) : undefined),
+  'a lost machine is replaced at once': (context) => {
+    const { site, operator, host } = context;
+    if (site.hosts.length < 3 || operator.tolerated === 0) return undefined;
+    LOSSES['the machine is lost']!(context);
+    return operator.replace(host, { mustBegin: true });
+  },
   'node retire': ({ site, operator, host, shape }) =>
     site.hosts.length > Math.max(3, shape.machines)
       ? site.insist('node', 'retire', String(host.id)).then(() => operator.remove(host))

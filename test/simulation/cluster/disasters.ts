@@ -3,11 +3,13 @@
 
 import { join } from 'node:path';
 import type { Context } from './context.ts';
-import { loseShardDisk, loseWhileOff, endOutages } from './faults.ts';
+import { loseShardDisk, loseWhileOff, endOutages, mirrorsOf } from './faults.ts';
 import { DATA_DIRECTORY } from './host.ts';
 
 /** A view or a mirror may lack its last changes for 5 s (docs/recovery.md). */
 const VIEW_LAG_MS = 6_000;
+/** The recovered nodes get this long before the operator turns to the others. */
+const PARTIAL_RECOVERY_MS = 30_000;
 
 /** Each returns undefined if it does not apply to the cluster. */
 type Disasters = Readonly<Record<string, (context: Context) => Promise<void> | undefined>>;
@@ -21,11 +23,17 @@ export const RECOVERABLE: Disasters = {
   },
   'every stream is lost while the nodes run': async (context) => {
     await stopWriting(context);
-    for (const { machine, natsServer, nodeDirectory } of context.site.hosts) {
-      natsServer?.signal('SIGKILL');
-      machine.files.remove(`${nodeDirectory}/nats/store`);
-      context.checks.noteDamage(machine, 'lost');
-    }
+    loseRunningStreams(context);
+  },
+  'every stream is lost, and some nodes run on during the recovery': (context) => {
+    const { site, chance, operator } = context;
+    if (site.hosts.length === 1) return undefined;
+    return stopWriting(context).then(async () => {
+      loseRunningStreams(context);
+      await site.time.sleep(chance.integer(0, 10_000));
+      await operator.recover(chance.shuffled(site.hosts).slice(chance.pick([-1, -1, 1])));
+      await site.time.sleep(PARTIAL_RECOVERY_MS);
+    });
   },
   'the system disk of the only member is lost': (context) => {
     const { site, shape } = context;
@@ -46,21 +54,30 @@ export const LOSSY: Disasters = {
     restore();
     await recoverAll(context, sinceMs);
   },
-  'every data directory is restored from a backup': (context) => {
-    const { site, shape } = context;
-    // The shards of the other disks prove the later uploads. The code 1+1 needs any one shard.
-    if (site.hosts.length > 1 || shape.codes.join() !== '1+1') return undefined;
-    return writeAfterSaving(context, '').then(async ({ sinceMs, restore }) => {
-      loseEverywhere(context, ['']);
-      restore();
-      await recoverAll(context, sinceMs);
-    });
-  },
+  'every data directory is restored from a backup': (context) =>
+    restoreDataDirectory(context)?.then((sinceMs) => recoverAll(context, sinceMs)),
+  'a restored data directory serves before it is recovered': (context) =>
+    restoreDataDirectory(context)?.then(async (sinceMs) => {
+      const { site, clients, chance, operator, host } = context;
+      await host.stop();
+      host.machine.boot();
+      await site.require(host, 'node', 'start-alone');
+      host.start();
+      await site.until(`${host.name} is ready`, () => host.isReady);
+      await clients.do((workload) => workload.forgetSince(sinceMs));
+      await clients.do((workload) => workload.run());
+      await site.time.sleep(chance.integer(2_000, 6_000));
+      await clients.do((workload) => workload.run());
+      await clients.do((workload) => workload.pause());
+      if (chance.chance(0.5)) host.node?.signal('SIGKILL');
+      await operator.recover(site.hosts);
+    }),
   'all metadata is lost': async (context) => {
     const sinceMs = await stopWriting(context);
     await context.site.insist('backups', 'start');
     await context.site.time.sleep(VIEW_LAG_MS);
     await writeMore(context);
+    if (context.shape.codes[0] !== '1+0' && context.chance.chance(0.5)) await loseSomeShards(context);
     loseEverywhere(context, ['nats', 'view']);
     await recoverAll(context, sinceMs);
   },
@@ -98,6 +115,38 @@ async function writeAfterSaving(context: Context, name: string) {
     sinceMs,
     restore: () => saved.forEach(({ files, path, archive }) => files.restore(path, archive)),
   };
+}
+
+/**
+ * Takes the data directory of a single machine back in time, and resolves with that time. The shards of the
+ * other disks prove the later uploads, with or without the mirrors.
+ */
+function restoreDataDirectory(context: Context): Promise<number> | undefined {
+  const { site, shape, host, chance } = context;
+  if (site.hosts.length > 1 || shape.furtherDisks === 0) return undefined;
+  return writeAfterSaving(context, '').then(({ sinceMs, restore }) => {
+    loseEverywhere(context, ['']);
+    if (chance.chance(0.5)) for (const mirror of mirrorsOf(host)) loseWhileOff(context, mirror);
+    restore();
+    return sinceMs;
+  });
+}
+
+/** Loses the shards of one disk. A rebuild takes an object with too few shards for deleted. */
+async function loseSomeShards(context: Context): Promise<void> {
+  const { host, chance, checks, clients } = context;
+  if (host.disks.length > 0) loseShardDisk(context, chance.pick(host.disks));
+  else loseWhileOff(context, `${host.nodeDirectory}/segments`);
+  const lostObjects = checks.unreadableObjects();
+  await clients.do((workload) => workload.excuse({ lostObjects }));
+}
+
+function loseRunningStreams({ site, checks }: Context): void {
+  for (const { machine, natsServer, nodeDirectory } of site.hosts) {
+    natsServer?.signal('SIGKILL');
+    machine.files.remove(`${nodeDirectory}/nats/store`);
+    checks.noteDamage(machine, 'lost');
+  }
 }
 
 function loseEverywhere(context: Context, names: readonly string[]): void {

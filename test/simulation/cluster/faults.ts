@@ -76,6 +76,14 @@ export const LOSSES_OF_SHARDS: Losses = {
     operator.unscrubbed.add(host);
     return true;
   },
+  'a metadata mirror is corrupt': ({ host, chance, checks, operator }) => {
+    const mirrors = mirrorsOf(host);
+    if (mirrors.length === 0) return false;
+    host.machine.files.flipBit(chance.pick(mirrors));
+    checks.noteDamage(host.machine, 'corrupt');
+    operator.unscrubbed.add(host);
+    return true;
+  },
 };
 
 export const LOSSES: Losses = {
@@ -96,6 +104,10 @@ export const LOSSES: Losses = {
     return [DATA_DIRECTORY, ...host.disks].every((path) => loseWhileOff(context, path));
   },
 };
+
+export function mirrorsOf({ disks, machine }: Host): string[] {
+  return disks.map((path) => `${path}/metadata-mirror`).filter((path) => machine.files.exists(path));
+}
 
 function cutPower({ host, checks }: Context): void {
   host.machine.cutPower();

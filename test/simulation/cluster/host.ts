@@ -17,8 +17,10 @@ const ENVIRONMENT = {
 };
 /** `RestartSec` and `RestartPreventExitStatus` of config/predastore.service. */
 const RESTART_MS = 5_000;
-const MISUSE = 2;
+export const MISUSE = 2;
 const RECENT_LINES = 40;
+/** The operator presses Ctrl-C after this time. */
+const WAIT_MS_MAX = 20_000;
 
 export interface Outcome {
   readonly code: number | null;
@@ -35,8 +37,8 @@ export interface Command {
 
 export interface HostOptions {
   readonly log: (line: string) => void;
-  /** Called with the arguments of `predastore`, before it runs. */
-  readonly onCommand: (args: readonly string[]) => void;
+  /** Called with the arguments of `predastore`, before it runs. Its result is called when it has succeeded. */
+  readonly onCommand: (args: readonly string[]) => () => void;
   readonly hasSmallLimits: boolean;
 }
 
@@ -98,7 +100,7 @@ export class Host {
   launch(args: readonly string[]): Command {
     const output = { stdout: '', stderr: '' };
     const { time } = this.machine;
-    this.#onCommand(args);
+    const onSuccess = this.#onCommand(args);
     const process = this.machine.spawn({
       argv: ['predastore', ...args],
       env: this.#environment,
@@ -108,10 +110,20 @@ export class Host {
     const outcome = new Promise<Outcome>((resolve) =>
       process.onExit(({ code }) => {
         this.#log(`predastore ${args[0]} exits with ${code}: ${output.stdout}${output.stderr}`.trim());
-        time.after(0, () => resolve({ code, ...output }));
+        time.after(0, () => {
+          if (code === 0) onSuccess();
+          resolve({ code, ...output });
+        });
       }),
     );
     return { process, output, outcome };
+  }
+
+  /** Runs a command that may wait for as long as a fault lasts. */
+  runBriefly(args: readonly string[]): Promise<Outcome> {
+    const { process, outcome } = this.launch(args);
+    const timer = this.machine.time.after(WAIT_MS_MAX, () => process.signal('SIGKILL'));
+    return outcome.finally(() => timer.cancel());
   }
 
   /** `systemctl enable --now predastore` */

@@ -3,7 +3,8 @@
 
 import type { Health } from '../../../src/cluster/health/verdict.ts';
 import type { ListedObject } from '../../support/durability/checker.ts';
-import type { Host } from './host.ts';
+import type { SeededChance } from '../../support/seeded-chance.ts';
+import { MISUSE, type Host } from './host.ts';
 import type { MachineDisk } from './os/files/machine-disk.ts';
 import { PATIENCE_MS, type Site } from './site.ts';
 import { Violation } from './violation.ts';
@@ -14,6 +15,14 @@ const POLL_MS_MAX = 10_000;
 const REPEAT_MS = 60_000;
 /** The cluster gets this long to heal by itself before a remedy runs. */
 const HESITATION_MS = 10_000;
+/** After a change of the layout, verdicts are asked for at intervals that grow from this one. */
+const CLOSE_POLL_MS = 30;
+const CHANGES_LAYOUT =
+  /^(rs set|class (set|apply)|node (set|add|drain|remove)|disk (add|drain|replace)|metadata move) /;
+const DISCARD = /"predastore (lost discard[^"]*)"/;
+const REPLACE_DISK = /`predastore (disk replace [^`]*)`/;
+/** The exit codes of a command that names the wrong thing, or nothing. */
+const MISDIRECTED: readonly (number | null)[] = [MISUSE, 3];
 const FAILED_DISK = /^Disk (\d+) of node (\d+) (?:has failed|is read-only)/;
 /** Printed commands that are safe to run as they stand. */
 const HARMLESS = /"predastore (repair start|rs resume)"/;
@@ -38,14 +47,35 @@ export class Operator {
   readonly lostDisks = new Set<MachineDisk>();
   /** The machines with corrupt files, which their nodes find only when they read them. */
   readonly unscrubbed = new Set<Host>();
+  /** Re-encoding may be paused. */
+  hasPaused = false;
+  /** The failures that the cluster tolerated when it last settled. */
+  tolerated = 0;
   readonly #site: Site;
+  readonly #chance: SeededChance;
   readonly #events: OperatorEvents;
   readonly #dueMs = new Map<string, number>();
   #hasRecovered = false;
+  #changedMs = -Infinity;
+  #wake: (() => void) | undefined;
 
-  constructor(site: Site, events: OperatorEvents) {
+  constructor(site: Site, chance: SeededChance, events: OperatorEvents) {
     this.#site = site;
+    this.#chance = chance;
     this.#events = events;
+  }
+
+  noteSuccess(args: readonly string[]): void {
+    if (!CHANGES_LAYOUT.test(args.join(' '))) return;
+    this.#changedMs = this.#site.time.nowMs;
+    this.#wake?.();
+  }
+
+  /** The pause between two verdicts. A change of the layout ends it, and shortens the next ones. */
+  rest(longestMs: number): Promise<void> {
+    const { time } = this.#site;
+    const closeMs = Math.max(CLOSE_POLL_MS, 3 * (time.nowMs - this.#changedMs));
+    return new Promise((resolve) => time.after(Math.min(longestMs, closeMs), (this.#wake = resolve)));
   }
 
   async verdict(): Promise<Health | undefined> {
@@ -65,12 +95,13 @@ export class Operator {
       const text = health ? [health.summary, ...health.reasons].join(' ') : 'No node answers.';
       if (text !== last) this.#site.note(`verdict: ${(last = text)}`);
       if (health !== undefined && this.#isSettled(health)) {
+        this.tolerated = health.failures_tolerated ?? 0;
         if (this.unscrubbed.size === 0) return health;
         await this.#scrub();
       }
       if (time.nowMs > deadlineMs) throw new Violation(`the cluster does not become healthy: ${text}`);
       await this.#applyRemedies(health);
-      await time.sleep(pauseMs);
+      await this.rest(pauseMs);
     }
   }
 
@@ -111,8 +142,8 @@ export class Operator {
     await site.insist('orphans', 'start', '--accept');
   }
 
-  /** The steps of "Replace a machine" in docs/maintenance.md. */
-  async replace(host: Host): Promise<void> {
+  /** The steps of "Replace a machine" in docs/maintenance.md. `mustBegin`: nothing justifies a refusal. */
+  async replace(host: Host, { mustBegin = false } = {}): Promise<void> {
     const site = this.#site;
     const force = this.lostHosts.has(host) ? ['--force'] : [];
     const stays = site.hosts.find((other) => other !== host && other.isReady);
@@ -120,6 +151,8 @@ export class Operator {
     const { output, outcome, process } = stays.launch(['node', 'replace', String(host.id), ...force]);
     const token = () => /pdjoin\d+_[\w-]+/.exec(output.stdout + output.stderr)?.[0];
     await site.until('node replace prints a token', () => token() !== undefined || !process.isAlive);
+    if (token() === undefined && mustBegin && [1, MISUSE].includes((await outcome).code!))
+      throw new Violation(`node replace is refused within the tolerance: ${output.stderr}`);
     if (token() === undefined) return;
     await this.#events.joined(await site.join([], token()));
     if ((await site.within('node replace ends', outcome)).code !== 0)
@@ -139,7 +172,7 @@ export class Operator {
     const { hosts } = this.#site;
     const hasMembers = (members?.length ?? 0) >= (hosts.length >= 3 ? 3 : 1);
     const isWhole = hosts.every(({ isReady }) => isReady) && this.lostDisks.size === 0;
-    return state === 'healthy' && isCaughtUp && !moves && hasMembers && isWhole;
+    return state === 'healthy' && isCaughtUp && !moves && hasMembers && isWhole && !this.hasPaused;
   }
 
   async #applyRemedies(health: Health | undefined): Promise<void> {
@@ -150,6 +183,7 @@ export class Operator {
       return this.#remedy('recover', () => this.recover(serves ? asking : this.#survivors));
     for (const host of [...this.lostHosts])
       if (serves) await this.#remedy(`node replace ${host.id}`, () => this.replace(host));
+    if (serves && this.hasPaused) await this.#remedy('rs resume', () => this.#resume());
     for (const reason of health?.reasons ?? []) await this.#follow(reason);
   }
 
@@ -157,9 +191,9 @@ export class Operator {
     const site = this.#site;
     const [, disk, node] = FAILED_DISK.exec(reason) ?? [];
     const [, command] = HARMLESS.exec(reason) ?? [];
+    const [, discard] = DISCARD.exec(reason) ?? [];
     if (disk !== undefined) await this.#remedy(`disk ${disk} ${node}`, () => this.#repairDisk(disk, node!));
-    else if (reason.includes('"predastore lost discard --all"'))
-      await this.#remedy('lost', () => this.#discard());
+    else if (discard !== undefined) await this.#remedy('lost', () => this.#discard(discard));
     else if (reason.includes('"predastore recover --apply" on each'))
       await this.#remedy('held disk', () => this.#release());
     else if (reason.includes('stop every node and run "predastore recover"'))
@@ -180,20 +214,41 @@ export class Operator {
     this.#dueMs.set(name, time.nowMs + REPEAT_MS);
   }
 
-  /** Replaces a disk that is lost. One that works again is taken back, if need be by a restart. */
+  async #resume(): Promise<void> {
+    const site = this.#site;
+    if ((await site.run(site.console!, 'rs', 'resume')).code === 0) this.hasPaused = false;
+  }
+
+  /** Runs a command that a node has printed on any machine, and on that of the node if that fails. */
+  async #runPrinted(home: Host, command: string): Promise<boolean> {
+    const site = this.#site;
+    const host = this.#chance.pick([home, ...site.hosts.filter(({ isReady }) => isReady)]);
+    const { code, stderr } = await site.run(host, ...command.split(' '));
+    if (host === home || !MISDIRECTED.includes(code)) return code === 0;
+    if ((await site.run(home, ...command.split(' '))).code !== 0) return false;
+    throw new Violation(
+      `the printed "predastore ${command}" works on ${home.name}, but not on ${host.name}: ${stderr}`,
+    );
+  }
+
+  /**
+   * Replaces a disk that is lost. One that works again is taken back, if need be by a restart. A node tries its
+   * only disk again within seconds (docs/disks.md), and a restart would hide that it does not recover.
+   */
   async #repairDisk(disk: string, node: string): Promise<void> {
     const site = this.#site;
     const host = site.hosts.find(({ id }) => String(id) === node)!;
     const { stdout, code } = await site.run(host, 'disk', 'list', '--json');
     if (code !== 0) return;
-    const { path } = JSON.parse(stdout)
+    const { path, problem = '' } = JSON.parse(stdout)
       .nodes.find((one) => one.node_id === node)
       .disks.find((one) => String(one.disk) === disk);
     const drive = host.machine.files.diskAt(path);
     if (this.lostDisks.has(drive)) {
       drive.endFaults();
-      if ((await site.run(host, 'disk', 'replace', disk)).code === 0) this.lostDisks.delete(drive);
-    } else if ((await site.run(host, 'disk', 'add', path)).code !== 0) {
+      const command = REPLACE_DISK.exec(problem)?.[1] ?? `disk replace ${disk} --node ${node}`;
+      if (await this.#runPrinted(host, command)) this.lostDisks.delete(drive);
+    } else if (host.disks.length > 0 && (await site.run(host, 'disk', 'add', path)).code !== 0) {
       await site.within(`${host.name} stops`, host.stop());
       host.start();
     }
@@ -204,12 +259,18 @@ export class Operator {
     return this.#hasRecovered ? this.acceptOrphans() : this.recover(this.#survivors);
   }
 
-  async #discard(): Promise<void> {
+  async #discard(command: string): Promise<void> {
     const site = this.#site;
     const { stdout } = await site.run(site.console!, 'lost', 'list', '--json');
     if (stdout === '') return;
     await this.#events.lost(JSON.parse(stdout).objects);
-    await site.run(site.console!, 'lost', 'discard', '--all', '--partly-readable', '--yes');
+    const { code, stderr } = await site.run(
+      site.console!,
+      ...command.split(' '),
+      '--partly-readable',
+      '--yes',
+    );
+    if (code === MISUSE) throw new Violation(`the printed "predastore ${command}" is refused: ${stderr}`);
   }
 
   get #survivors(): Host[] {

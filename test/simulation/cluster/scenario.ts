@@ -11,7 +11,7 @@ import { DiskChecks } from './disk-checks.ts';
 import { LOSSES, LOSSES_OF_SHARDS, endOutages, OUTAGES } from './faults.ts';
 import { DATA_DIRECTORY, type Host } from './host.ts';
 import { Operator } from './operator.ts';
-import { addDisks, drawSettings, kindCommand, setUp, SHAPES, type Shape } from './shapes.ts';
+import { addDisks, drawSettings, kindCommand, mayLackParity, setUp, SHAPES, type Shape } from './shapes.ts';
 import { PATIENCE_MS, Site, type SiteOptions } from './site.ts';
 import { Violation } from './violation.ts';
 
@@ -54,13 +54,16 @@ export class Scenario {
     this.#episodes = choices.episodes ?? drawn.episodes;
     this.shapeName = choices.shape ?? drawn.shape;
     this.#shape = SHAPES[this.shapeName]!;
-    const onCommand = (args: readonly string[]): void => checks.noteOperatorCommand(args);
+    const onCommand = (args: readonly string[]) => {
+      checks.noteOperatorCommand(args);
+      return () => this.#operator.noteSuccess(args);
+    };
     const hasSmallLimits = chance.chance(0.6);
     const settings = drawSettings(chance, hasSmallLimits);
     const site = (this.#site = new Site({ ...options, settings, hasSmallLimits, onCommand }));
     const checks = (this.checks = new DiskChecks(site.time, () => site.network.machines.values()));
     this.#clients = new Clients(site);
-    this.#operator = new Operator(site, {
+    this.#operator = new Operator(site, chance.fork('operator'), {
       verdict: (health, askedAtMs) => checks.checkVerdict(health, askedAtMs),
       remedy: (name) => this.#note(`remedy: ${name}`),
       scrubbed: ({ machine }, startedMs) => checks.noteScrubbed(machine, startedMs),
@@ -124,7 +127,10 @@ export class Scenario {
     // A command may lower the tolerance, but not below one failure.
     if (kind === LOSSES) await this.#lose(command === undefined ? tolerated : Math.min(1, tolerated));
     else await this.#interrupt();
-    await this.#watch(chance.pick([300, 300, 3_000, 3_000, 15_000, 15_000, 45_000]));
+    const durationMs = chance.pick([300, 300, 3_000, 3_000, 15_000, 15_000, 45_000]);
+    await this.#watch(durationMs / 2);
+    if (durationMs >= 3_000 && chance.chance(0.6)) await this.#clients.do((workload) => workload.burst());
+    await this.#watch(durationMs / 2);
     if (chance.chance(0.15)) await this.#prolong();
     this.#endOutages();
     await Promise.all([command, this.#operator.settle()]);
@@ -157,7 +163,7 @@ export class Scenario {
   /** Losses on as many machines as may fail. */
   async #lose(tolerated: number): Promise<void> {
     const chance = this.#chance;
-    if (this.#shape.codes[0] === '1+0') return this.#interrupt();
+    if (mayLackParity(this.#shape)) return this.#interrupt();
     const [first, ...others] = chance.shuffled(this.#site.hosts).slice(0, chance.integer(1, tolerated || 1));
     await this.#untilBusy(first!);
     this.#draw(tolerated === 0 ? LOSSES_OF_SHARDS : LOSSES, first);
@@ -193,9 +199,9 @@ export class Scenario {
   async #watch(durationMs: number): Promise<void> {
     const { time } = this.#site;
     const endMs = time.nowMs + durationMs;
-    while (time.nowMs < endMs) {
-      await time.sleep(Math.min(VERDICT_INTERVAL_MS, endMs - time.nowMs));
-      if (time.nowMs < endMs) await this.#operator.verdict();
+    while (time.nowMs < endMs - 1) {
+      await this.#operator.rest(Math.min(VERDICT_INTERVAL_MS, endMs - time.nowMs));
+      if (time.nowMs < endMs - 1) await this.#operator.verdict();
     }
   }
 
@@ -239,7 +245,10 @@ export class Scenario {
 
   #context(host: Host): Context {
     const site = this.#site;
-    const type = async (...args: readonly string[]) => site.console && site.run(site.console, ...args);
+    const type = async (...args: readonly string[]) => {
+      const { console: where } = site;
+      return where && (args.includes('--wait') ? where.runBriefly(args) : site.run(where, ...args));
+    };
     const parts = { shape: this.#shape, operator: this.#operator, clients: this.#clients };
     return { ...parts, site, host, type, checks: this.checks, chance: this.#chance };
   }

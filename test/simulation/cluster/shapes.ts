@@ -29,6 +29,10 @@ export const SHAPES: Readonly<Record<string, Shape>> = {
     ...{ machines: 3, furtherDisks: 1, codes: ['2+1', '1+2'] },
     classLayouts: ['--copies 2', '--copies 3', '--code 2+1', '--code 2+1 --overflow STANDARD'],
   },
+  'three-with-scratch': {
+    ...{ machines: 3, furtherDisks: 0, codes: ['2+1', '1+2'] },
+    classLayouts: ['--copies 1', '--copies 2'],
+  },
   'four-machines': {
     machines: 4,
     furtherDisks: 0,
@@ -42,6 +46,11 @@ export const SHAPES: Readonly<Record<string, Shape>> = {
     domains: ['a', 'b', 'c', 'a', 'b'],
   },
 };
+
+/** Whether some objects may have no parity, so that any loss of a shard loses them. */
+export function mayLackParity({ codes, classLayouts = [] }: Shape): boolean {
+  return codes.includes('1+0') || classLayouts.includes('--copies 1');
+}
 
 /** Intervals are short, so that every background task runs several times in a few minutes. */
 export function drawSettings(chance: SeededChance, hasSmallLimits: boolean): Settings {

@@ -76,7 +76,8 @@ export function describeReplicas(
       peer,
       current: raft.role === 'LEADER' && raft.isCaughtUp(name) && raft.log.voters.includes(name),
       active: heardMs === undefined ? 0 : 1 + Math.round((server.nowMs - heardMs) * NANOS_PER_MS),
-      ...(server.jetStream?.meta.isOnline(name) !== true && { offline: true }),
+      // A server that has disabled JetStream still counts as online.
+      ...(name !== server.name && !server.routes.has(name) && { offline: true }),
       ...(lag > 0 && { lag }),
     };
   });

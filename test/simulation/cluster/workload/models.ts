@@ -96,6 +96,27 @@ export const MODELS: Partial<Record<OperationName, readonly OperationModel[]>> =
   AdminKms: [{ weight: 1, run: buckets.adminKms }],
 };
 
+export interface Burst {
+  readonly models: readonly OperationModel[];
+  readonly shares: Partial<World['shares']>;
+}
+
+/** Requests that rarely meet each other, or an outage, unless the clients send nothing else for a moment. */
+export const BURSTS: readonly Burst[] = [
+  // Reads and writes of the same keys.
+  { models: [MODELS.PutObject![0], ...MODELS.GetObject!, ...MODELS.DeleteObject!], shares: { kept: 0 } },
+  // Requests that store existing bytes again.
+  { models: [MODELS.PutObject![1]], shares: {} },
+  {
+    models: [
+      ...MODELS.CopyObject!,
+      ...MODELS.UpdateObjectEncryption!,
+      { weight: 3, run: buckets.adminKms, fits: ({ account }, { kmsKeys }) => !kmsKeys.has(account) },
+    ],
+    shares: { kms: 0.5 },
+  },
+];
+
 /**
  * The operations without a model.
  * - `example`: it changes no object, and is drawn from its example in schemas/examples.

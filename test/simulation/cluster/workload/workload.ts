@@ -14,12 +14,14 @@ import { Connections, type ConnectionOptions } from './connections.ts';
 import { EXAMPLE_ACCOUNT, exampleModel, type Examples } from './examples.ts';
 import type { KeyGroup } from './key-group.ts';
 import { checkLastUploads, lastUploadsOf, type LastUpload } from './last-uploads.ts';
-import { MODELS, type OperationModel } from './models.ts';
+import { BURSTS, MODELS, type OperationModel } from './models.ts';
 import { World } from './world.ts';
 
 /** After so many calls, the clients wait longer between two rounds. */
-const BUSY_CALLS = 500;
+const BUSY_CALLS = 440;
 const SLOWDOWN = 6;
+const BURST_ROUNDS = 10;
+const BURST_ROUND_MS = 100;
 const TIMEOUT_MS = 120_000;
 
 export interface WorkloadOptions extends ConnectionOptions {
@@ -48,6 +50,8 @@ export class Workload {
   readonly #roundMs: number;
   readonly #busy = new Set<Promise<void>>();
   readonly #creating = new Set<BucketKind>();
+  readonly #shares: World['shares'];
+  #burst = { models: [] as readonly OperationModel[], roundsLeft: 0 };
   #lastUploads: LastUpload[] = [];
   #nextRound: NodeJS.Timeout | undefined;
 
@@ -70,6 +74,7 @@ export class Workload {
     this.#kinds = ['plain', ...(['versioned', 'locked'] as const).filter(() => chance.chance(0.65))];
     this.#clients = chance.integer(3, 4);
     this.#roundMs = roundMs;
+    this.#shares = this.#world.shares;
   }
 
   /** The calls in all, and those of each operation by outcome. `undecided` histories were too hard to check. */
@@ -83,13 +88,18 @@ export class Workload {
     const world = this.#world;
     const { chance } = world;
     clearTimeout(this.#nextRound);
-    const meanMs = this.#roundMs * (world.caller.calls < BUSY_CALLS ? 1 : SLOWDOWN);
+    const isBurst = (this.#burst.roundsLeft -= 1) >= 0;
+    if (!isBurst) world.shares = this.#shares;
+    const models = isBurst ? this.#burst.models : this.#models;
+    const meanMs = isBurst
+      ? BURST_ROUND_MS
+      : this.#roundMs * (world.caller.calls < BUSY_CALLS ? 1 : SLOWDOWN);
     this.#nextRound = setTimeout(() => this.run(), 2 * meanMs * chance.fraction());
     world.focus = world.pickAny(world.buckets.filter(({ isInUse }) => isInUse));
     // A client whose call hangs is not replaced, but it must not keep the others from meeting the fault.
     const idle = Math.min(this.#clients, 2 * this.#clients - this.#busy.size);
     for (let client = 0; client < idle; client += 1) {
-      const work = this.#work(chance.pick([0, 0, 2, 10, 40]) * chance.fraction())
+      const work = this.#work(models, chance.pick([0, 0, 2, 10, 40]) * chance.fraction())
         .catch(
           (error: unknown) =>
             void world.violations.push(`the workload has failed: ${(error as Error).stack}`),
@@ -97,6 +107,14 @@ export class Workload {
         .finally(() => this.#busy.delete(work));
       this.#busy.add(work);
     }
+  }
+
+  /** The next rounds follow each other quickly, and use only a few operations. */
+  burst(): void {
+    const { models, shares } = this.#world.chance.pick(BURSTS);
+    this.#burst = { models, roundsLeft: BURST_ROUNDS };
+    this.#world.shares = { ...this.#shares, ...shares };
+    this.run();
   }
 
   /** Sends requests through these servers too, such as those of machines that have joined. */
@@ -183,7 +201,7 @@ export class Workload {
     await this.#connections.close();
   }
 
-  async #work(delayMs: number): Promise<void> {
+  async #work(models: readonly OperationModel[], delayMs: number): Promise<void> {
     const world = this.#world;
     if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs));
     const isMissing = (kind: BucketKind): boolean =>
@@ -194,14 +212,14 @@ export class Workload {
       await addBucket(world, missing);
       this.#creating.delete(missing);
     }
-    const { run, fits } = this.#drawModel();
+    const { run, fits } = this.#drawModel(models);
     const bucket = world.pickBucket((one) => fits?.(one, world) ?? true);
     if (bucket !== undefined) await run(world, bucket);
   }
 
-  #drawModel(): OperationModel {
-    let rest = this.#world.chance.fraction() * this.#models.reduce((sum, { weight }) => sum + weight, 0);
-    return this.#models.find(({ weight }) => (rest -= weight) < 0) ?? this.#models[0];
+  #drawModel(models: readonly OperationModel[]): OperationModel {
+    let rest = this.#world.chance.fraction() * models.reduce((sum, { weight }) => sum + weight, 0);
+    return models.find(({ weight }) => (rest -= weight) < 0) ?? models[0];
   }
 }
 

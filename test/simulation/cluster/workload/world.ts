@@ -55,8 +55,8 @@ export class World {
   /** The ARN of a KMS key of each account. */
   readonly kmsKeys = new Map<string, string>();
   readonly violations: string[] = [];
-  /** The share of the writes that use each option in this run. */
-  readonly shares: Readonly<Record<'conditional' | 'kept' | 'kms' | 'largePart', number>>;
+  /** The share of the writes that use each option in this run, or in the current burst. */
+  shares: Readonly<Record<'conditional' | 'kept' | 'kms' | 'largePart', number>>;
   /** The bucket that most requests go to at the moment, so that they race. */
   focus: Bucket | undefined;
   allowsInternalErrors = false;
