@@ -132,7 +132,7 @@ function versioningRefusals({ kind }: Bucket): string[] {
   return kind === 'versioned' ? ['InvalidRequest'] : [];
 }
 
-/** Appends several times, because about every eighth append merges blobs. */
+/** Appends several times, and mostly as many bytes, because only eight blobs of similar size are merged. */
 export async function appendToObject(world: World, bucket: Bucket): Promise<void> {
   const { chance, contents } = world;
   const place = chance.chance(0.8)
@@ -143,7 +143,7 @@ export async function appendToObject(world: World, bucket: Bucket): Promise<void
     const over = Math.max(0, group.lastSizes.get(key) ?? 0);
     if (!contents.has(over)) return;
     const whole = contents.create(
-      chance.chance(0.9) ? chance.integer(1, 2_000) : contents.drawLength(),
+      chance.chance(0.95) ? chance.integer(900, 1_000) : contents.drawLength(),
       over,
     );
     const answer = await perform(world, place, {
