@@ -95,7 +95,9 @@ export const LOSSES: Losses = {
     const { host } = context;
     if (host.backup === undefined) return false;
     loseWhileOff(context, DATA_DIRECTORY);
-    host.machine.files.restore(DATA_DIRECTORY, host.backup);
+    host.machine.files.restore(DATA_DIRECTORY, host.backup.files);
+    // The restored node does not know the disks that were added since.
+    host.disks.splice(host.backup.disks);
     return true;
   },
   'the machine is lost': (context) => {

@@ -53,8 +53,8 @@ export class Host {
   /** When the node last finished a scrub. */
   scrubbedMs = 0;
   node: OsProcess | undefined;
-  /** A snapshot of the data directory from an earlier episode. */
-  backup: Archive | undefined;
+  /** A snapshot of the data directory from an earlier episode, and the number of further disks then. */
+  backup: { readonly files: Archive; readonly disks: number } | undefined;
   #isEnabled = false;
   #nodeId: number | undefined;
   readonly #log: HostOptions['log'];

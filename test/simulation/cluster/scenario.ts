@@ -94,7 +94,8 @@ export class Scenario {
     for (let episode = 0; episode < this.#episodes; episode += 1) {
       const health = await this.#operator.settle();
       for (const host of site.hosts)
-        if (chance.chance(0.3)) host.backup = host.machine.files.save(DATA_DIRECTORY);
+        if (chance.chance(0.3))
+          host.backup = { files: host.machine.files.save(DATA_DIRECTORY), disks: host.disks.length };
       await clients.do((workload) => workload.addServers(site.natsUrls));
       await clients.do((workload) => workload.run());
       await site.time.sleep(chance.integer(1_000, 8_000));
