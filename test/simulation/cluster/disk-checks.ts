@@ -45,7 +45,12 @@ export class DiskChecks {
     this.#time = time;
     this.#machines = machines;
     const nodes = () => [...machines()].flatMap((machine) => this.#nodeOf(machine) ?? []);
-    this.#checker = new DurabilityChecker({ nodes, nowMs: () => time.nowMs, isAtomic: true });
+    this.#checker = new DurabilityChecker({
+      nodes,
+      nowMs: () => time.nowMs,
+      isAtomic: true,
+      hasUniqueSizes: true,
+    });
   }
 
   /** Call it after every event. No object may survive fewer failures than before. */
@@ -92,6 +97,11 @@ export class DiskChecks {
       askedAtMs,
       down.flatMap(({ node }) => node?.id ?? []),
     );
+  }
+
+  /** Call it when a command has exited with 0. If it waits for a state, the disks must show that state. */
+  checkAwaited(args: readonly string[], startedMs: number): void {
+    this.#checker.checkAwaited(args, startedMs);
   }
 
   unreadableObjects(): readonly UnreadableObject[] {

@@ -55,8 +55,12 @@ export class Scenario {
     this.shapeName = choices.shape ?? drawn.shape;
     this.#shape = SHAPES[this.shapeName]!;
     const onCommand = (args: readonly string[]) => {
+      const startedMs = options.time.nowMs;
       checks.noteOperatorCommand(args);
-      return () => this.#operator.noteSuccess(args);
+      return () => {
+        checks.checkAwaited(args, startedMs);
+        this.#operator.noteSuccess(args);
+      };
     };
     const hasSmallLimits = chance.chance(0.6);
     const settings = drawSettings(chance, hasSmallLimits);

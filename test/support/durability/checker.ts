@@ -13,7 +13,7 @@ import { protectionProblems } from './protection-check.ts';
 import { garbageOf, incompleteBlobsOf, unreadableObjectsOf, type UnreadableObject } from './quiet-check.ts';
 import { ShardHistory } from './shard-history.ts';
 import { UNITS, type Survival } from './survival.ts';
-import { verdictProblems, type Health } from './verdict-check.ts';
+import { awaitedProblems, verdictProblems, type Health } from './verdict-check.ts';
 
 const PROBLEMS_SHOWN = 5;
 /** Running nodes move shards while their files are read, so a problem must show in each of these attempts. */
@@ -27,6 +27,8 @@ export interface CheckerOptions {
   readonly configured?: ClassSettings;
   /** Nothing changes the files during an inspection, as in the simulation. */
   readonly isAtomic?: boolean;
+  /** No two contents that the clients write have the same size. */
+  readonly hasUniqueSizes?: boolean;
 }
 
 /** An entry of `predastore lost list --json`. */
@@ -111,6 +113,13 @@ export class DurabilityChecker {
     this.#fail(verdictProblems({ health, askedAtMs, downNodes }, { inspection, ...evidence }));
   }
 
+  /** A command that waits for the cluster has succeeded. `words` are the arguments of `predastore`. */
+  checkAwaited(words: readonly string[], startedMs: number): void {
+    const evidence = { history: this.#history, faults: this.#faults, classes: this.#classes };
+    const inspection = this.#inspect();
+    if (inspection !== undefined) this.#fail(awaitedProblems(words, startedMs, { inspection, ...evidence }));
+  }
+
   unreadableObjects(): readonly UnreadableObject[] {
     return unreadableObjectsOf(this.#inspectRecords());
   }
@@ -170,7 +179,8 @@ export class DurabilityChecker {
     const isRestored =
       after.stream !== before.stream || Math.min(before.applied, after.applied) < this.#furthest;
     const parts = { faults: this.#faults, classes: this.#classes, history: this.#history };
-    return protectionProblems({ before, beforeMs, after, isRestored, ...parts });
+    const { hasUniqueSizes } = this.#options;
+    return protectionProblems({ before, beforeMs, after, isRestored, hasUniqueSizes, ...parts });
   }
 
   /** Undefined while no node has a readable view. */

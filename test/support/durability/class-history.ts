@@ -44,6 +44,12 @@ export class ClassHistory {
     );
   }
 
+  /** The lowest parity that the class has asked for since `sinceMs`. */
+  leastParity(storageClass: string | undefined, sinceMs: number): number {
+    const periods = this.#of(storageClass).filter(({ untilMs }) => untilMs >= sinceMs - APPLIED_WITHIN_MS);
+    return periods.length === 0 ? 0 : Math.min(...periods.map(({ layout }) => layout.m));
+  }
+
   /** The shards beyond K that a write must have stored. An upload may have begun under an earlier layout. */
   spareShardsPromised(storageClass: string | undefined, blob: BlobRecord): number {
     const own = this.#of(storageClass).map(({ layout }) => layout);

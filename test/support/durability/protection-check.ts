@@ -2,7 +2,9 @@
 //
 // The bytes of an object are followed by their position in it, so through re-encoding, re-encryption and the
 // merges of appends. A record that is new is compared with the records that held the same bytes, so after a
-// rename, a copy or a completed upload. Bytes that no record held before must have the write floor.
+// rename, a copy or a completed upload. Bytes that no record held before must have the write floor, and
+// a copy in another class must have the parity of that class. A restore may take a record back to an earlier
+// state, but must not give it weaker bytes or a weaker class that it never had.
 //
 // Protection may fall only as far as declared faults explain, or to a complete blob with the layout that the
 // object's own storage class asks for.
@@ -13,10 +15,12 @@ import type { DeclaredFaults } from './declared-faults.ts';
 import { areSame, hasLeft, type HeldBytes, type Inspection } from './inspection.ts';
 import type { ShardHistory } from './shard-history.ts';
 import type { Holder } from './stored-records.ts';
-import { blobText, holderText, UNITS, type Blob, type Shard } from './survival.ts';
+import { blobOf, blobText, holderText, UNITS, type Blob, type Shard } from './survival.ts';
 
 /** A shard that a repair has written is synced within this time, even on a slow disk. */
 const SYNCED_WITHIN_MS = 30_000;
+
+type ByOrigin = ReadonlyMap<string, readonly { readonly holder: Holder; readonly blob: Blob }[]>;
 
 export interface Comparison {
   readonly before: Inspection;
@@ -24,8 +28,10 @@ export interface Comparison {
   readonly after: Inspection;
   readonly faults: DeclaredFaults;
   readonly classes: ClassHistory;
-  /** The records do not continue the earlier ones, as after a restore. Only unchanged blobs are compared. */
+  /** The records do not continue the earlier ones, as after a restore. */
   readonly isRestored: boolean;
+  /** No two contents have the same size, so a copy onto itself can be told from a new upload. */
+  readonly hasUniqueSizes?: boolean | undefined;
   /** As of `before`. */
   readonly history: ShardHistory;
 }
@@ -37,20 +43,21 @@ export function protectionProblems(comparison: Comparison): readonly string[] {
   const earlier = new Map(before.objects.map((object) => [object.holder.id, object]));
   return after.objects.flatMap((object) => {
     const old = earlier.get(object.holder.id);
-    return old !== undefined && areSame(old.blobs, object.blobs) ? [] : check.problemsOf(object, old);
+    const isUnchanged = old !== undefined && areSame(old.blobs, object.blobs);
+    return isUnchanged ? [] : [...check.problemsOf(object, old), ...check.classProblemsOf(object, old)];
   });
 }
 
 class ProtectionCheck {
   readonly #at: Comparison;
-  #byOrigin: ReadonlyMap<string, readonly Blob[]> | undefined;
+  #byOrigin: ByOrigin | undefined;
 
   constructor(comparison: Comparison) {
     this.#at = comparison;
   }
 
   problemsOf({ holder, blobs }: HeldBytes, old: HeldBytes | undefined): readonly string[] {
-    const continued = old !== undefined && continues(old.holder.record, holder.record) ? old : undefined;
+    const continued = old !== undefined && this.#hasBytesOf(old.holder, holder) ? old : undefined;
     let end = 0;
     return blobs.flatMap((blob) => {
       const start = end;
@@ -65,13 +72,72 @@ class ProtectionCheck {
     });
   }
 
-  #problemOfNew(holder: Holder, blob: Blob): string | undefined {
+  classProblemsOf({ holder }: HeldBytes, old: HeldBytes | undefined): readonly string[] {
+    const { classes, history, isRestored } = this.#at;
+    if (!isRestored || old === undefined || !continues(old.holder.record, holder.record)) return [];
+    const [was, now] = [old.holder, holder].map(({ storageClass }) => classes.current(storageClass)?.m ?? 0);
+    if (now >= was || history.hasHadClass(holder)) return [];
+    return [`${holderText(holder)}: a restore has given it a weaker class, which it never had`];
+  }
+
+  #hasBytesOf(old: Holder, holder: Holder): boolean {
+    if (continues(old.record, holder.record)) return true;
+    const { hasUniqueSizes, history } = this.#at;
+    const [earlier, later] = [old.record, holder.record] as ObjectRecord[];
+    // These may be a repeated request, a completed upload, or a restored version or snapshot.
+    const mayBeOther =
+      earlier.request === later.request ||
+      later.upload !== undefined ||
+      holder.versionId !== undefined ||
+      later.blobs.some((blob) => this.#sourcesOf(blob).length > 0);
+    return (
+      hasUniqueSizes === true && earlier.size === later.size && !mayBeOther && history.isOnlyOfItsSize(holder)
+    );
+  }
+
+  #sourcesOf(record: BlobRecord) {
     this.#byOrigin ??= blobsByOrigin(this.#at.before);
-    const sources = this.#byOrigin.get(originOf(blob.record));
-    if (sources === undefined) return this.#floorProblem(holder, blob);
+    return this.#byOrigin.get(originOf(record)) ?? [];
+  }
+
+  #problemOfNew(holder: Holder, blob: Blob): string | undefined {
+    const sources = this.#sourcesOf(blob.record);
+    if (sources.length === 0) return this.#floorProblem(holder, blob);
     // Any of them may have been the source.
-    const problems = sources.map((source) => this.#problemBetween(holder, source, blob));
-    return problems.includes(undefined) ? undefined : problems[0];
+    const problems = sources.map((source) => this.#problemBetween(holder, source.blob, blob));
+    return problems.includes(undefined) ? this.#parityProblem(holder, blob) : problems[0];
+  }
+
+  /** An object that changes its own class keeps its bytes until they have moved, and so do its copies. */
+  #parityProblem(holder: Holder, blob: Blob): string | undefined {
+    const { classes, after, beforeMs, isRestored } = this.#at;
+    const promised = classes.leastParity(holder.storageClass, beforeMs);
+    const isCopy = holder.heldBy === 'current' && (holder.record as ObjectRecord).upload === undefined;
+    if (isRestored || !isCopy || blob.record.m >= promised) return undefined;
+    const nameOf = ({ storageClass }: Holder) => classes.current(storageClass)?.name;
+    const isForeign = (other: Holder): boolean =>
+      nameOf(other) !== nameOf(holder) && (other.bucket !== holder.bucket || other.key !== holder.key);
+    const others = (blobsByOrigin(after).get(originOf(blob.record)) ?? [])
+      .map((one) => one.holder)
+      .filter((other) => other !== holder);
+    // A source that has changed since the last inspection may have had any class and name meanwhile.
+    const isUnchanged = ({ id, revision }: Holder): boolean =>
+      others.some((other) => other.id === id && other.revision === revision);
+    if (!others.every(isForeign) || !this.#sourcesOf(blob.record).every((one) => isUnchanged(one.holder)))
+      return undefined;
+    return `a copy was committed with ${blob.record.m} parity shards, but its class has ${promised}: ${blobText(blob)}`;
+  }
+
+  #restoreProblem(holder: Holder, { record: old }: Blob, blob: Blob): string | undefined {
+    const { after, classes, history } = this.#at;
+    const { record } = blob;
+    if (record.m >= old.m || originOf(record) !== originOf(old) || !history.hasHadWrite(holder, old))
+      return undefined;
+    if (history.hasHadWrite(holder, record) || classes.asksFor(holder.storageClass, record, -Infinity))
+      return undefined;
+    const kept = blobOf(old, after.copies.get(old.write) ?? [], after.domains);
+    if (kept.survives.shards <= blob.survives.shards) return undefined;
+    return `a restore has exchanged ${blobText(kept)} for the weaker ${blobText(blob)}`;
   }
 
   #floorProblem({ storageClass }: Holder, blob: Blob): string | undefined {
@@ -87,7 +153,8 @@ class ProtectionCheck {
   #problemBetween(holder: Holder, old: Blob, blob: Blob): string | undefined {
     const { before, after, isRestored } = this.#at;
     const isSameWrite = old.record.write === blob.record.write;
-    if (isRestored && !(isSameWrite && areSame(old.record.nodes, blob.record.nodes))) return undefined;
+    if (isRestored && !(isSameWrite && areSame(old.record.nodes, blob.record.nodes)))
+      return this.#restoreProblem(holder, old, blob);
     const lost = blob.shards.filter((shard) => this.#isLossExplained(old, blob, shard)).length;
     if (this.#isAskedFor(holder, old, blob) && blob.survives.shards + lost >= blob.record.m) return undefined;
     const moved = old.shards.filter((shard) => this.#hadToMove(shard, old, blob)).length;
@@ -163,10 +230,11 @@ class ProtectionCheck {
   }
 }
 
-function blobsByOrigin({ objects }: Inspection): ReadonlyMap<string, readonly Blob[]> {
-  const byOrigin = new Map<string, Blob[]>();
-  for (const blob of objects.flatMap(({ blobs }) => blobs))
-    byOrigin.set(originOf(blob.record), [...(byOrigin.get(originOf(blob.record)) ?? []), blob]);
+function blobsByOrigin({ objects }: Inspection): ByOrigin {
+  const byOrigin = new Map<string, { holder: Holder; blob: Blob }[]>();
+  for (const { holder, blobs } of objects)
+    for (const blob of blobs)
+      byOrigin.set(originOf(blob.record), [...(byOrigin.get(originOf(blob.record)) ?? []), { holder, blob }]);
   return byOrigin;
 }
 

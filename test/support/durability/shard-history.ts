@@ -29,6 +29,10 @@ export class ShardHistory {
   readonly #repairedMs = new Map<string, number>();
   readonly #contents = new Map<string, number>();
   readonly #compared = new WeakSet<Blob>();
+  /** Each holder with every write and every class that it has had. */
+  readonly #past = new Set<string>();
+  /** Null if objects of that size have had several names. */
+  readonly #namesBySize = new Map<number, string | null>();
   #last: Inspection | undefined;
   #lastMs = -Infinity;
   #hasUnreadable = false;
@@ -54,6 +58,19 @@ export class ShardHistory {
 
   unchangedSinceMs({ id }: Holder): number {
     return this.#holders.get(id)!.sinceMs;
+  }
+
+  hasHadWrite({ id }: Holder, { write }: Blob['record']): boolean {
+    return this.#past.has(`${id} ${write}`);
+  }
+
+  hasHadClass({ id, storageClass = 'STANDARD' }: Holder): boolean {
+    return this.#past.has(`${id} ${storageClass}`);
+  }
+
+  /** Whether no object of this size has ever been stored under another name. */
+  isOnlyOfItsSize({ bucket, key, record }: Holder): boolean {
+    return this.#namesBySize.get(record.size) === `${bucket}/${key}`;
   }
 
   absenceOf({ record }: Blob, shard: Shard): Absence | undefined {
@@ -82,12 +99,20 @@ export class ShardHistory {
     for (const holder of holders) {
       const { id, revision } = holder;
       const known = this.#holders.get(id);
+      if (known?.revision !== revision) this.#remember(holder);
       histories.set(
         id,
         known?.revision === revision ? known : { revision, sinceMs: nowMs, classes: this.classesOf(holder) },
       );
     }
     this.#holders = histories;
+  }
+
+  #remember({ id, bucket, key, storageClass = 'STANDARD', record: { blobs, size } }: Holder): void {
+    for (const had of [storageClass, ...blobs.map(({ write }) => write)]) this.#past.add(`${id} ${had}`);
+    const name = `${bucket}/${key}`;
+    const isFirst = !this.#namesBySize.has(size) || this.#namesBySize.get(size) === name;
+    this.#namesBySize.set(size, isFirst ? name : null);
   }
 
   #noteAbsences({ objects }: Inspection, nowMs: number): void {

@@ -17,11 +17,13 @@ const SETTLED_MS = 45_000;
 const COUNTED_WITHIN_MS = 10 * 60_000;
 /** The verdict states this only in words. */
 const DISKS_CLAIM = /objects survive (\d+) failed disk/;
+const AWAITS_SHARDS = /^status .*--(caught-up|wait)|^node (replace|retire) .*--force/;
+const AWAITS_MOVES = /^(?:rs set|class apply (\w+)) .*--wait/;
 
 export type Health = ReplyOf<'AdminHealth'>;
 
 export interface Verdict {
-  readonly health: Health;
+  readonly health: Pick<Health, 'state' | 'summary' | 'caught_up' | 'reasons'> & Partial<Health>;
   readonly askedAtMs: number;
   /** The nodes that have not run since before the question. */
   readonly downNodes: readonly number[];
@@ -45,6 +47,23 @@ export function verdictProblems(verdict: Verdict, evidence: Evidence): readonly 
   return problems.map((problem) => `The verdict "${verdict.health.summary}" ${problem}`);
 }
 
+/** What a command that began at `askedAtMs` has promised by its exit code 0. */
+export function awaitedProblems(
+  words: readonly string[],
+  askedAtMs: number,
+  evidence: Evidence,
+): readonly string[] {
+  const summary = words.join(' ');
+  const health = { state: 'degraded' as const, summary, caught_up: true, reasons: [] };
+  const check = new VerdictCheck({ health, askedAtMs, downNodes: [] }, evidence);
+  const [isMove, storageClass = 'STANDARD'] = AWAITS_MOVES.exec(summary) ?? [];
+  const problems = [
+    ...(AWAITS_SHARDS.test(summary) ? check.completeness() : []),
+    ...(isMove === undefined ? [] : check.moves(storageClass)),
+  ];
+  return problems.map((problem) => `The success of "predastore ${summary}" ${problem}`);
+}
+
 class VerdictCheck {
   readonly #verdict: Verdict;
   readonly #evidence: Evidence;
@@ -66,6 +85,17 @@ class VerdictCheck {
       ...this.#failedReplicas(),
     ];
     return faults.map((fault) => `claims that nothing is missing, but ${fault}`);
+  }
+
+  moves(storageClass: string): readonly string[] {
+    const { classes } = this.#evidence;
+    const { name, m = 0 } = classes.current(storageClass) ?? {};
+    const objects = this.#objectsOlderThan(0).filter(
+      ({ holder }) => holder.heldBy === 'current' && classes.current(holder.storageClass)?.name === name,
+    );
+    return this.#weakBlobs(objects, ({ record }) => record.m < m).map(
+      (fault) => `claims that the data of ${name} has ${m} parity shards, but ${fault}`,
+    );
   }
 
   tolerance(): readonly string[] {
