@@ -44,9 +44,10 @@ export class ClassHistory {
     );
   }
 
-  /** The lowest parity that the class has asked for since `sinceMs`. */
-  leastParity(storageClass: string | undefined, sinceMs: number): number {
-    const periods = this.#of(storageClass).filter(({ untilMs }) => untilMs >= sinceMs - APPLIED_WITHIN_MS);
+  /** The lowest parity that the class has asked for since `sinceMs`, but not before `firstMs`. */
+  leastParity(storageClass: string | undefined, sinceMs: number, firstMs: number): number {
+    const fromMs = Math.max(firstMs, sinceMs - APPLIED_WITHIN_MS);
+    const periods = this.#of(storageClass).filter(({ untilMs }) => untilMs >= fromMs);
     return periods.length === 0 ? 0 : Math.min(...periods.map(({ layout }) => layout.m));
   }
 

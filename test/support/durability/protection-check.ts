@@ -44,7 +44,7 @@ export function protectionProblems(comparison: Comparison): readonly string[] {
   return after.objects.flatMap((object) => {
     const old = earlier.get(object.holder.id);
     const isUnchanged = old !== undefined && areSame(old.blobs, object.blobs);
-    return isUnchanged ? [] : [...check.problemsOf(object, old), ...check.classProblemsOf(object, old)];
+    return [...(isUnchanged ? [] : check.problemsOf(object, old)), ...check.classProblemsOf(object, old)];
   });
 }
 
@@ -110,8 +110,8 @@ class ProtectionCheck {
 
   /** An object that changes its own class keeps its bytes until they have moved, and so do its copies. */
   #parityProblem(holder: Holder, blob: Blob): string | undefined {
-    const { classes, after, beforeMs, isRestored } = this.#at;
-    const promised = classes.leastParity(holder.storageClass, beforeMs);
+    const { classes, history, after, beforeMs, isRestored } = this.#at;
+    const promised = classes.leastParity(holder.storageClass, beforeMs, history.emptyMs);
     const isCopy = holder.heldBy === 'current' && (holder.record as ObjectRecord).upload === undefined;
     if (isRestored || !isCopy || blob.record.m >= promised) return undefined;
     const nameOf = ({ storageClass }: Holder) => classes.current(storageClass)?.name;

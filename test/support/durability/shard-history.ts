@@ -22,6 +22,8 @@ interface HolderHistory {
 export class ShardHistory {
   /** When an inspection last found an object with too few shards. */
   unreadableMs = -Infinity;
+  /** When an inspection last found no object. */
+  emptyMs = -Infinity;
   readonly #faults: DeclaredFaults;
   readonly #classes: ClassHistory;
   #holders = new Map<string, HolderHistory>();
@@ -47,6 +49,7 @@ export class ShardHistory {
     const { records, objects } = inspection;
     const isChanged = objects !== this.#last?.objects;
     if (records !== this.#last?.records) this.#noteHolders(records.holders, nowMs);
+    if (objects.length === 0) this.emptyMs = nowMs;
     if (isChanged) this.#noteAbsences(inspection, nowMs);
     if (this.#hasUnreadable) this.unreadableMs = nowMs;
     this.#hasUnreadable = objects.some(({ blobs }) => blobs.some(({ survives }) => survives.shards < 0));

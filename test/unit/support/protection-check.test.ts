@@ -34,17 +34,18 @@ function object(blobs, { key = 'key', heldBy = 'current', storageClass = undefin
   return { holder: { id: key, bucket: 'bucket', key, heldBy, storageClass, record, revision }, blobs };
 }
 
-function problemsBetween(earlier, later, declare = (_faults) => undefined) {
+function problemsBetween(earlier, later, declare = (_faults) => undefined, options = {}) {
   const [faults, classes] = [new DeclaredFaults(), new ClassHistory()];
   const history = new ShardHistory(faults, classes);
   const [before, after] = [earlier, later].map((objects) => {
     const records = { holders: objects.map(({ holder }) => holder) };
-    return { objects, records, nodes: [], draining: new Set(), domains: DOMAINS };
+    const copies = new Map([['first', blob().copies]]);
+    return { objects, records, copies, nodes: [], draining: new Set(), domains: DOMAINS };
   });
   classes.note(SETTINGS, 0);
   history.note(before, 0);
   declare(faults);
-  const comparison = { before, beforeMs: 0, after, faults, classes, history, isRestored: false };
+  const comparison = { before, beforeMs: 0, after, faults, classes, history, isRestored: false, ...options };
   return [...protectionProblems(comparison), ...history.note(after, 1)].join('\n');
 }
 
@@ -84,6 +85,26 @@ test('a new write needs its floor, whatever it replaces', () => {
   const written = (missing) => [object([blob({ write: 'second', missing })], { modified: '2' })];
   expect(problemsBetween(stored, written([3]))).toBe('');
   expect(problemsBetween(stored, written([2, 3]))).toMatch(/0 spare shards, but its floor promises 1/);
+});
+
+test('a copy needs the parity of its own class', () => {
+  const source = object([blob(WEAK)], { storageClass: SCRATCH });
+  const copied = (storageClass) => [source, object([blob(WEAK)], { key: 'copy', storageClass })];
+  expect(problemsBetween([source], copied(SCRATCH))).toBe('');
+  expect(problemsBetween([source], copied('STANDARD'))).toMatch(/0 parity shards, but its class has 2/);
+});
+
+test('a copy onto itself keeps the protection, if sizes tell it from an upload', () => {
+  const later = [object([blob({ write: 'second', missing: [3] })], { modified: '2', request: 'copy' })];
+  expect(problemsBetween(stored, later)).toBe('');
+  expect(problemsBetween(stored, later, undefined, { hasUniqueSizes: true })).toMatch(/1 instead of 2/);
+});
+
+test('a restore gives an object neither the bytes nor the class of its weaker copy', () => {
+  const restored = (later) => problemsBetween(stored, [later], undefined, { isRestored: true });
+  expect(restored(object([blob({ write: 'second', origin: 'first', missing: [3] })]))).toBe('');
+  expect(restored(object([blob(WEAK)]))).toMatch(/a restore has exchanged blob first/);
+  expect(restored(object([blob()], { storageClass: SCRATCH }))).toMatch(/a weaker class/);
 });
 
 test('a renamed object keeps its protection', () => {
