@@ -65,18 +65,10 @@ export class DiskChecks {
     this.#checker.checkProtection();
   }
 
-  /**
-   * Call it in the event that does the damage. `isLasting` is for a disk that fails or is read-only until
-   * `endDamage`, and for a flipped bit outside the `.seg` and `.idx` files.
-   */
-  noteDamage(machine: Machine, kind: Damage['kind'], { isLasting = false } = {}): void {
+  /** Call it in the event that does the damage. */
+  noteDamage(machine: Machine, kind: Damage['kind']): void {
     const node = this.#nodeOf(machine)?.id;
-    if (node !== undefined)
-      this.#checker.noteDamage({ node, kind, isLasting, isNodeDown: !runsNode(machine) });
-  }
-
-  endDamage(machine: Machine): void {
-    this.#checker.endDamage(this.#nodeOf(machine)!.id);
+    if (node !== undefined) this.#checker.noteDamage({ node, kind, isNodeDown: !runsNode(machine) });
   }
 
   /** A scrub that began at that time has ended, so the node must know of all earlier corruption. */

@@ -22,6 +22,7 @@ const VERDICT_INTERVAL_MS = 3_000;
 const CHANGES_MAX = 60;
 const BUSY_WAIT_MS = 60;
 const NOTICED_WITHIN_MS = 70_000;
+const BURST_MS = 700;
 const BUSY_POLL_MS = 0.1;
 
 /** What is absent is drawn from the seed. */
@@ -178,6 +179,11 @@ export class Scenario {
   /** Begins a round of the clients, and resolves between two steps of the machine's work on its disks. */
   async #untilBusy({ machine }: Host): Promise<void> {
     const { time } = this.#site;
+    if (this.#chance.chance(0.5)) {
+      // Part of a burst comes before the fault, and the rest meets it.
+      await this.#clients.do((workload) => workload.burst());
+      await time.sleep(BURST_MS * this.#chance.fraction());
+    }
     await this.#clients.do((workload) => workload.run());
     const version = machine.files.version + Math.floor(CHANGES_MAX * this.#chance.fraction() ** 2);
     const endMs = time.nowMs + BUSY_WAIT_MS;

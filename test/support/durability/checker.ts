@@ -66,11 +66,6 @@ export class DurabilityChecker {
     this.#faults.noteFailingDisk(node, this.#options.nowMs());
   }
 
-  /** Ends the lasting damage of a node. */
-  endDamage(node: number): void {
-    this.#faults.endDamage(node, this.#options.nowMs());
-  }
-
   /** A scrub that began at that time has read all shards of the node. */
   noteScrubbed(node: number, startedMs: number): void {
     this.#faults.noteScrubbed(node, startedMs);

@@ -18,13 +18,13 @@ export interface Damage {
   readonly kind: 'lost' | 'corrupt' | 'power-cut';
   /** The node does not run, so it must know of the loss when it next reports. */
   readonly isNodeDown?: boolean;
-  /** Shards may go on disappearing until `endDamage`, as on a failing disk or after a flip in an index. */
+  /** Shards may go on disappearing, as on a failing disk or after a flip in an index. */
   readonly isLasting?: boolean;
 }
 
 export interface DeclaredDamage extends Damage {
   readonly atMs: number;
-  untilMs: number;
+  readonly untilMs: number;
   isScrubbed: boolean;
 }
 
@@ -45,10 +45,6 @@ export class DeclaredFaults {
 
   noteFailingDisk(node: number, nowMs: number): void {
     this.#failingMs.set(node, nowMs);
-  }
-
-  endDamage(node: number, nowMs: number): void {
-    for (const damage of this.#of(node)) damage.untilMs = Math.min(damage.untilMs, nowMs);
   }
 
   noteScrubbed(node: number, startedMs: number): void {

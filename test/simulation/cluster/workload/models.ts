@@ -105,6 +105,7 @@ export interface Burst {
 export const BURSTS: readonly Burst[] = [
   // Reads and writes of the same keys.
   { models: [MODELS.PutObject![0], ...MODELS.GetObject!, ...MODELS.DeleteObject!], shares: { kept: 0 } },
+  { models: [MODELS.PutObject![0], ...MODELS.HeadObject!], shares: { kept: 0, conditional: 0.8 } },
   // Requests that store existing bytes again.
   { models: [MODELS.PutObject![1]], shares: {} },
   {

@@ -10,7 +10,7 @@ const NOT_FOUND = { code: 404, err_code: 10059, description: 'stream not found' 
 test.each([
   ['the servers are not ready', { code: 503, err_code: 10008, description: 'temporarily unavailable' }],
   ['the request is refused', { code: 400, err_code: 10003, description: 'bad request' }],
-])('the absence begins anew after %s', async (_what, other) => {
+])('the absence begins again after %s', async (_what, other) => {
   const clock = new TestClock();
   let error = NOT_FOUND;
   const connection = {
