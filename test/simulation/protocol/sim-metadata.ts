@@ -22,15 +22,12 @@ import type {
 import type { Conditional } from '../../../src/metadata/log/commits.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { SimJournal } from './sim-journal.ts';
-import { SimSnapshots } from './sim-snapshots.ts';
 import { never, type Incarnation, type SimTime } from '../sim-time.ts';
 
 interface Commit {
   readonly revision: number;
   readonly name: string;
   readonly record: ObjectRecord | undefined;
-  /** Where the replaced record is kept for a snapshot. */
-  readonly retainedAs?: string | undefined;
   /** A change of the ring, and of nothing else. */
   readonly ring?: RingRecord;
 }
@@ -46,7 +43,6 @@ export class SimMetadata {
   readonly views = new Map<number, SimView>();
   /** Writes that the orphan collector has marked. */
   readonly condemned = new Set<WriteId>();
-  readonly snapshots = new SimSnapshots();
   readonly journal: SimJournal;
   readonly bucket: BucketRecord;
   ring: RingRecord;
@@ -99,10 +95,6 @@ export class SimMetadata {
         },
         list: () => Promise.reject(new PredastoreError('internal', 'not simulated')),
       },
-      snapshots: {
-        object: (address) => this.#ask(life, () => this.truth.get(this.snapshots.nameOf(address))),
-        peek: (address) => this.truth.get(this.snapshots.nameOf(address)),
-      },
       buckets: {
         isLeased: () => false,
         get: () => this.#ask(life, () => bucket),
@@ -146,10 +138,6 @@ export class SimMetadata {
     this.#revision += 1;
     const commit = { revision: this.#revision, name: 'the ring', record: undefined, ring };
     for (const [node, view] of this.views) void this.#show(node, view, commit);
-  }
-
-  deleteSnapshot(number: number): void {
-    for (const name of this.snapshots.delete(number)) this.#commit(name, undefined, 'any');
   }
 
   heal(): void {
@@ -275,9 +263,7 @@ export class SimMetadata {
         : this.#commit(name, record, expected.expected);
     if (!this.#fits(name, expected)) return { kind: 'conflict' };
     this.#revision += 1;
-    const retainedAs = this.snapshots.retain(name, this.truth.get(name), record);
-    if (retainedAs !== undefined) this.truth.set(retainedAs, this.truth.get(name)!);
-    const commit = { revision: this.#revision, name, record, retainedAs };
+    const commit = { revision: this.#revision, name, record };
     if (record === undefined) this.truth.delete(name);
     else this.truth.set(name, { record, revision: commit.revision });
     this.#time.note(`commit ${commit.revision} ${name} ${record?.request ?? 'gone'}`);
@@ -320,14 +306,13 @@ export class SimView {
     this.ring = ring;
   }
 
-  apply({ revision, name, record, ring, retainedAs }: Commit, nowMs: number): void {
+  apply({ revision, name, record, ring }: Commit, nowMs: number): void {
     if (ring !== undefined) {
       this.ring = ring;
       this.applied = revision;
       return;
     }
     const previous = this.records.get(name);
-    if (retainedAs !== undefined) this.records.set(retainedAs, previous!);
     if (record === undefined) this.records.delete(name);
     else this.records.set(name, { record, revision });
     this.applied = revision;

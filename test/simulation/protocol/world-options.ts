@@ -31,8 +31,6 @@ export interface WorldOptions {
   readonly faults?: readonly FaultName[];
   /** Ends with the last operation: nothing is healed, waited for and read again. For canaries that are caught before. */
   readonly endsEarly?: boolean;
-  /** Snapshots are taken, read and deleted meanwhile. */
-  readonly snapshots?: boolean;
   /** Replaces a layer by one with a planted bug. */
   readonly plant?: Plant;
 }

@@ -41,7 +41,6 @@ import {
 import { someBucket } from '../../support/metadata-planes.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
 import { BODY_BYTES_LIMIT, bodyBytes, md5 } from './bodies.ts';
-import { SnapshotClient } from './snapshot-client.ts';
 import { Inventory, K, M } from './inventory.ts';
 import { Nemesis, type TroubledWorld } from './nemesis.ts';
 import { EngineDisk } from './sim-engine.ts';
@@ -155,18 +154,16 @@ export class World implements PlantedWorld, TroubledWorld {
     const chance = this.chance.fork('nemesis');
     const nemesis = new Nemesis(this, chance, this.#options.faults).run(() => isQuiet);
     const everySecond = this.#everySecond(() => isQuiet);
-    const snapshots = this.#options.snapshots === true && this.#snapshotClient().run(() => isQuiet);
     const over = { is: false };
     const story = (async () => {
       await Promise.all(clients);
       isQuiet = true;
       if (this.#options.endsEarly === true) return;
-      await Promise.all([nemesis, snapshots]);
+      await nemesis;
       this.heal();
       await this.time.sleep(SETTLE_MS);
       this.violations.push(...this.inventory.judgeRest());
       await this.#audit();
-      await this.#snapshotClient().audit();
       await everySecond;
     })();
     void story
@@ -502,20 +499,6 @@ export class World implements PlantedWorld, TroubledWorld {
       await this.time.sleep(1_000);
       await everySecond(this);
     }
-  }
-
-  #snapshotClient(): SnapshotClient {
-    return new SnapshotClient(this, {
-      gate: () => this.#gate,
-      readyNode: (id) => this.#processes.get(id)?.ready,
-      record: (node, key, read) =>
-        this.#record(
-          node,
-          { key, by: 'snapshots', action: { kind: 'read', value: undefined } },
-          read,
-          () => 'nothing',
-        ),
-    });
   }
 
   // --- Judging --------------------------------------------------------------------------------------------------
