@@ -250,6 +250,9 @@ const HISTORIES: Record<string, (script: Script) => Promise<void>> = {
   },
 };
 
+/** The real server refuses a change until it has finished the previous one, which its reports do not show. */
+const insist = (change: () => Promise<unknown>) => until(() => change().then(() => true));
+
 /** It removes a server, so it runs last. */
 async function changeMembers(script: Script): Promise<void> {
   const { admin, connection, system } = script;
@@ -271,15 +274,15 @@ async function changeMembers(script: Script): Promise<void> {
   );
   await admin.resize('M', 3, { dropsPlacement: true });
   await script.state('M', ({ replicas }) => replicas.configured === 3);
-  await admin.shrink('M', 2);
+  await insist(() => admin.shrink('M', 2));
   const shrunk = await script.state('M', ({ replicas }) => replicas.configured === 2);
   const leaving = shrunk.servers.find((name) => name !== 'n1')!;
-  await servers.moveStreamOff(leaving, '$G', 'M');
+  await insist(() => servers.moveStreamOff(leaving, '$G', 'M'));
   await script.state('M', (state) => !state.servers.includes(leaving));
   if ((await servers.standings())(leaving) === 'leader') await servers.stepDown();
   await until(async () => (await servers.standings())(leaving) === 'following');
   await script.note('runs JetStream', servers.runsJetStream(leaving));
-  await servers.remove(leaving);
+  await insist(() => servers.remove(leaving));
   await until(async () => !(await servers.runsJetStream(leaving)));
   await script.note('standing', (await servers.standings())(leaving));
   await script.note('complaints', servers.complaints(leaving));
