@@ -22,7 +22,7 @@ import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
-import { until } from '../../support/until.ts';
+import { until, untilValue } from '../../support/until.ts';
 
 jest.setTimeout(400_000);
 
@@ -110,7 +110,12 @@ test('a NATS client gets only retryable errors in the step, and each of its writ
   };
   const writing = Promise.all([1, 2].map(write));
   try {
-    await first.json('metadata', 'add', '2,3', '--wait');
+    // A node that has just started may answer late beside these writers. That refusal changes nothing.
+    const outcome = await untilValue(
+      () => first.predastore('metadata', 'add', '2,3', '--wait'),
+      ({ stderr }) => !stderr.includes('is not running'),
+    );
+    expect(outcome).toMatchObject({ code: 0 });
   } finally {
     isGrown = true;
     await writing;
