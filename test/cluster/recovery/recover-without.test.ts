@@ -46,6 +46,8 @@ test('two members restore the stream, and a new machine replaces the third', asy
     const outcome = await probeEndpoint({ endpoint, path: READY_PATH, ca: [access.ca], names: [] });
     return outcome.kind === 'answer' ? outcome.body : '';
   };
+  // Until node 2 has started, the message names it too.
+  await until(async () => (await readiness()).includes('node 3 does not answer'), 120_000);
   await followRemedy(first, readiness, 'does not answer, and may have newer metadata', async ({ run }) => {
     await Promise.all([first.stop(), second.stop()]);
     for (const on of [first, second]) await run('predastore recover --without 3', { on });

@@ -61,7 +61,9 @@ func probe(address, caFile string) error {
 		return err
 	}
 	_, err = stream.Write([]byte("\x00\x00\x10\x05\x00\x00\x00\x02{}"))
-	if err = errors.Join(err, stream.Close(), stream.SetDeadline(deadline)); err != nil {
+	// Close fails if the node has already answered and stopped reading. Any other fault fails the read below.
+	_ = stream.Close()
+	if err = errors.Join(err, stream.SetDeadline(deadline)); err != nil {
 		return err
 	}
 	var status answer
