@@ -1,5 +1,6 @@
 // The command line of the simulation (docs/simulation.md). It exits with 1 if a seed has failed.
 
+import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,6 +15,8 @@ import type * as Programs from './programs/index.ts';
 import { runSeed, type RunResult } from './run.ts';
 import { SHAPES } from './shapes.ts';
 import { LIMIT_EDITS } from './small-limits.ts';
+
+const BATCH_SECONDS = 180;
 
 const { values: flags } = parseArgs({
   options: {
@@ -40,6 +43,16 @@ function* newSeeds(): Generator<string> {
   while (Date.now() < endMs) yield randomBytes(4).toString('hex');
 }
 
+/** Node.js does not free all that the killed processes of a run have left, so a long search restarts itself. */
+function runInBatches(): void {
+  const endMs = Date.now() + 1000 * Number(flags.seconds);
+  while (Date.now() < endMs && !(process.exitCode && flags.plant)) {
+    const seconds = Math.min(BATCH_SECONDS, Math.ceil((endMs - Date.now()) / 1000));
+    const args = [...process.execArgv, ...process.argv.slice(1), '--seconds', String(seconds)];
+    if (spawnSync(process.execPath, args, { stdio: 'inherit' }).status !== 0) process.exitCode = 1;
+  }
+}
+
 function reportFailure({ seed, failure }: RunResult, lines: readonly string[]): void {
   const file = `.cache/simulation/${seed}.log`;
   const options = ['shape', 'episodes', 'only', 'plant'].flatMap((name) =>
@@ -64,6 +77,10 @@ requireKnown(
 );
 for (const option of ['seconds', 'episodes'])
   if (!/^\d+$/.test(flags[option] ?? '0')) throw new Error(`--${option} takes a whole number`);
+if (flags.seed === undefined && Number(flags.seconds) > BATCH_SECONDS) {
+  runInBatches();
+  process.exit();
+}
 const edits = (flags.plant ?? []).flatMap((name) => PLANTED_BUGS[name]!);
 const load = await bundle<typeof Programs>('test/simulation/cluster/programs/index.ts', [
   ...LIMIT_EDITS,

@@ -79,7 +79,7 @@ export class Site {
 
   async init(): Promise<void> {
     const host = this.newHost();
-    await this.require(host, 'init', ...SETUP_FLAGS);
+    await this.#setUp(host, 'init');
     this.outside.machine.files.writeFile(KEY_FILE, host.machine.files.readFile(KEY_FILE));
     const { files } = host.machine;
     // The machines that join copy these settings.
@@ -94,7 +94,7 @@ export class Site {
   async join(flags: readonly string[] = [], token?: string): Promise<Host> {
     const host = this.newHost();
     const create = async () => JSON.parse((await this.insist('token', 'create', '--json')).stdout).token;
-    await this.require(host, 'join', token ?? (await create()), ...SETUP_FLAGS, ...flags);
+    await this.#setUp(host, 'join', token ?? (await create()), ...flags);
     await this.#start(host);
     return host;
   }
@@ -163,6 +163,15 @@ export class Site {
       });
       void work.then(resolve, reject).finally(() => timer.cancel());
     });
+  }
+
+  /** The keys must survive a power cut right after the command. */
+  async #setUp(host: Host, ...args: readonly string[]): Promise<void> {
+    await this.require(host, ...args, ...SETUP_FLAGS);
+    const { files } = host.machine;
+    const written = [CONFIG_DIRECTORY, DATA_DIRECTORY].flatMap((path) => files.filesBelow(path));
+    const unsynced = written.filter((path) => !files.exists(path, 'synced'));
+    if (unsynced.length > 0) throw new Violation(`${args[0]} has not synced ${unsynced.join(', ')}`);
   }
 
   async #start(host: Host): Promise<void> {

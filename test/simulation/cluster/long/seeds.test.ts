@@ -10,7 +10,6 @@ const LIMIT_MS = 15 * 60_000;
 
 /** The faults that a seed has found. Each names its episodes, because any change gives a seed another history. */
 const REGRESSIONS = {
-  'the directories of a new node survive a power cut': ['one-disk', 'the power is cut'],
   'the verdict names the remedy for a stream that is lost under running nodes': [
     'one-disk',
     'every stream is lost while the nodes run',
@@ -21,8 +20,9 @@ const REGRESSIONS = {
   ],
 };
 
-/** One bug that the clients notice, and one that the disks show. */
+/** One bug that the set-up shows, one that the clients notice, and one that the disks show. */
 const PLANTED = {
+  'unsynced-directories': ['one-disk', /init has not synced/],
   'snapshot-retains-twice': ['one-disk', /no order explains it|snapshot/],
   'shared-blob-reclaimed': ['one-disk', /no declared fault explains that/],
 } as const;
