@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { generateKeyPairSync } from 'node:crypto';
-import { chmod, mkdtemp, readdir, rm, stat, symlink, writeFile } from 'node:fs/promises';
+import { chmod, mkdtemp, readdir, rm, stat, symlink, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import {
@@ -40,6 +40,13 @@ describe('node key', () => {
     await expect(createNodeKey(path)).rejects.toMatchObject({ code: 'invalid-key-file' });
     expect((await loadOrCreateNodeKey(path)).peerId).toBe(first.peerId);
     expect(await readdir(directory)).toEqual(['node.key']);
+  });
+
+  test('an identity that exists is loaded without a write, so a full disk does not matter', async () => {
+    await createNodeKey(path);
+    await utimes(directory, 0, 0);
+    await loadOrCreateNodeKey(path);
+    expect((await stat(directory)).mtimeMs).toBe(0);
   });
 
   test('concurrent creators all end up with the same identity', async () => {
