@@ -4,9 +4,10 @@
 import { execFile } from 'node:child_process';
 import { describe, expect, test } from '@jest/globals';
 import type { RunResult } from '../run.ts';
-import { SHAPES } from '../shapes.ts';
 
 const LIMIT_MS = 15 * 60_000;
+/** A seed takes half a minute or more, so the shapes that resemble these are left to `make simulate`. */
+const SHAPES = ['one-disk', 'four-disks', 'two-machines', 'three-with-classes', 'five-in-racks'];
 
 /** The faults that a seed has found. Each names its episodes, because any change gives a seed another history. */
 const REGRESSIONS = {
@@ -38,7 +39,7 @@ function simulate(...args: string[]): Promise<{ results: RunResult[]; problems: 
 }
 
 describe('every invariant holds', () => {
-  test.each(Object.keys(SHAPES))(
+  test.each(SHAPES)(
     'in the shape %s',
     async (shape) => {
       const { results, problems } = await simulate('--seed', shape, '--shape', shape);
