@@ -60,7 +60,7 @@ async function writeNewFile(path: string, data: string | Uint8Array, mode: numbe
   }
 }
 
-async function syncDirectory(path: string): Promise<void> {
+export async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, 'r');
   try {
     await directory.sync();

@@ -10,7 +10,7 @@ import { getSystemErrorName } from 'node:util';
 import type { DiskKind } from '../core/disk-kind.ts';
 import { errorOf, systemCodeOf } from '../core/errors.ts';
 import { nativeCore, type NativeCore } from '../native/addon.ts';
-import { makeDirectory } from './atomic-file.ts';
+import { makeDirectory, syncDirectory } from './atomic-file.ts';
 import { kindOfDevice } from './disk-kind-detection.ts';
 import { Limiter } from './limiter.ts';
 
@@ -275,14 +275,7 @@ const pathOperations: Omit<Files, 'open'> = {
   unlink: (path) => promises.unlink(path),
   readdir: (path) => promises.readdir(path),
   mkdir: (path) => makeDirectory(path, DIRECTORY_MODE),
-  syncDirectory: async (path) => {
-    const handle = await promises.open(path, 'r');
-    try {
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
-  },
+  syncDirectory,
   statfs: async (path) => {
     const stat = await promises.statfs(path);
     return { totalBytes: stat.blocks * stat.bsize, availableBytes: stat.bavail * stat.bsize };
