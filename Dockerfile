@@ -1,7 +1,7 @@
 # The image of one node, for linux/amd64 and linux/arm64 (docs/containers.md). compose.yaml runs three of them.
 #
 # `make docker` builds every stage. `make image` needs no registry: it puts the last stage on a root file system
-# that it makes from the offline package (scripts/image.ts). That stage must therefore run no command.
+# that it makes from the offline package (scripts/package/image.ts). That stage must therefore run no command.
 
 # The native core. Where crates.io cannot be reached: `docker build --build-arg NATIVE=off`. Everything runs then, slower.
 FROM node:24-trixie-slim AS core
@@ -23,7 +23,7 @@ RUN npm ci --ignore-scripts
 COPY . .
 # The build context has no .git. `make docker` passes the commit.
 ARG PREDASTORE_COMMIT
-RUN npm run build && scripts/make-launchers.sh
+RUN npm run build && scripts/build/make-launchers.sh
 RUN install "$(node dist/scripts/fetch-nats-server.js)" /usr/local/bin/nats-server
 # What only people and compilers read is a third of the packages.
 RUN npm prune --omit=dev --ignore-scripts \

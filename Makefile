@@ -6,7 +6,7 @@ SECONDS ?= 300
 # The folders that `make test` leaves to `make test-long`. CI runs both.
 LONG_TESTS := 'test/(cluster|faults|kubernetes|simulation)/' 'test/.*/long/'
 # Lists the test files whose behaviour depends on the native core.
-CORE_TESTS := node dist/scripts/native-core-tests.js
+CORE_TESTS := node dist/scripts/test/native-core-tests.js
 # Scripts of package.json that can run side by side, the longest first.
 CHECKS := $(addprefix check-,format rust-and-shell lint layers asyncapi dead contracts compatibility prose)
 
@@ -23,16 +23,16 @@ $(NODE_MODULES): package-lock.json
 
 build: $(NODE_MODULES) ## compile to dist/ and make bin/s3d and bin/predastore
 	npm run --silent build
-	@node dist/scripts/build-native.js --beside
-	./scripts/make-launchers.sh
+	@node dist/scripts/build/build-native.js --beside
+	./scripts/build/make-launchers.sh
 
 dev: build ## run a cluster (CLUSTER=3node) until Ctrl-C
 	@exec ./bin/predastore dev $(CLUSTER)
 
 test-tools: build
 	@node dist/scripts/fetch-nats-server.js
-	@./scripts/fetch-test-clients.sh
-	@node dist/scripts/build-native.js
+	@./scripts/test/fetch-test-clients.sh
+	@node dist/scripts/build/build-native.js
 
 # Two cores carry three clusters of processes at a time. These tests share one, and get a fourth worker.
 test: test-tools ## the quick tests, against real servers and clients
@@ -54,14 +54,14 @@ test-faults: build ## real clusters under faults for SECONDS (300) each; SEED=..
 
 test-growth: build ## grow one machine to seven in network namespaces, under a writing client; needs root; ARGS=--kills
 	@node dist/scripts/fetch-nats-server.js
-	./scripts/growth.sh $(ARGS)
+	./scripts/test/growth.sh $(ARGS)
 
 test-kubernetes: build ## install the Helm chart on a real API server, and kill and move its pods in namespaces; needs root
-	./scripts/test-kubernetes.sh $(ARGS)
+	./scripts/test/test-kubernetes.sh $(ARGS)
 
 test-recovery: build ## every cluster shape under every kind of loss, restore and rollback; ARGS="-t 'two machines'" selects cells
 	@node dist/scripts/fetch-nats-server.js
-	./scripts/test-recovery.sh $(ARGS)
+	./scripts/test/test-recovery.sh $(ARGS)
 
 test-kills: build ## kill -9 a storage engine under load, KILLS (250) times
 	KILLS=$(or $(KILLS),250) npm test -- test/faults/storage/segments/kill -w 1
@@ -76,7 +76,7 @@ simulate: $(NODE_MODULES) ## simulate whole clusters from new seeds for SECONDS 
 	npm run --silent simulate -- $(if $(SEED),--seed $(SEED),--seconds $(SECONDS)) $(ARGS)
 
 test-sanitized: build ## the tests of the native core under AddressSanitizer, RUNS (500) fuzzed connections; wants Rust nightly
-	FUZZ_RUNS=$(or $(RUNS),500) FUZZ_SEED=$(SEED) ./scripts/test-sanitized.sh
+	FUZZ_RUNS=$(or $(RUNS),500) FUZZ_SEED=$(SEED) ./scripts/test/test-sanitized.sh
 
 check: $(NODE_MODULES) ## format, contracts, types, lint, layers, dead code, prose, commit subjects, Rust and shell
 	npm run --silent build
@@ -87,7 +87,7 @@ $(CHECKS): check-%:
 	npm run --silent check:$*
 
 audit: $(NODE_MODULES) ## known vulnerabilities of the dependencies
-	./scripts/audit.sh
+	./scripts/check/audit.sh
 
 preflight: check test test-long audit ## what a commit should pass
 
@@ -102,13 +102,13 @@ bench-overload: build ## slow, flooding and aborting clients against one node, 9
 
 package: $(NODE_MODULES) ## a tarball and a .deb that install without a network, in dist/packages; ARGS=--fast compresses less
 	npm run --silent build:native
-	node dist/scripts/package.js $(ARGS)
+	node dist/scripts/package/package.js $(ARGS)
 
 test-package: package ## install both in a bare Debian root without a network, and use them; needs root and debootstrap
-	./scripts/test-package.sh dist/packages
+	./scripts/test/test-package.sh dist/packages
 
 image: package ## build the image `predastore` from that package, without a registry; needs podman, buildah or docker
-	node dist/scripts/image.js
+	node dist/scripts/package/image.js
 
 test-image: image ## run that image; needs podman or docker; CONTAINER_RUN_FLAGS adds flags to `run`
 	TEST_IMAGE=predastore npm test -- test/cluster/host/image -w 1

@@ -74,7 +74,7 @@ function writeCodeCache(tree: string, program: string, flags: readonly string[])
 }
 
 function writeLaunchers(tree: string): void {
-  run('scripts/make-launchers.sh', [join(tree, 'bin')]);
+  run('scripts/build/make-launchers.sh', [join(tree, 'bin')]);
   for (const path of LAUNCHERS.map((name) => join(tree, 'bin', name))) {
     const launcher = readFileSync(path, 'utf8').replace(/^command -v node .*\n/m, '');
     if (!/^exec node /m.test(launcher)) throw new Error(`${path} does not end with "exec node"`);

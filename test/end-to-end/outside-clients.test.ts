@@ -1,5 +1,5 @@
 // rclone, restic, s3cmd, s3fs and boto3 against a cluster over TLS, as their users run them. What is not installed is skipped loudly;
-// `make test` installs it where it may (scripts/fetch-test-clients.sh).
+// `make test` installs it where it may (scripts/test/fetch-test-clients.sh).
 
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';

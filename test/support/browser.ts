@@ -1,4 +1,4 @@
-// Real browsers for tests of the console: those of the system (scripts/fetch-test-clients.sh). Chromium is driven by Playwright, Firefox by
+// Real browsers for tests of the console: those of the system (scripts/test/fetch-test-clients.sh). Chromium is driven by Playwright, Firefox by
 // firefox.ts.
 
 import { accessSync, constants } from 'node:fs';

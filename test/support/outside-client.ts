@@ -1,4 +1,4 @@
-// Programs of other people that tests run where they are installed (scripts/fetch-test-clients.sh).
+// Programs of other people that tests run where they are installed (scripts/test/fetch-test-clients.sh).
 
 import { execFile, execFileSync } from 'node:child_process';
 import { readFile } from 'node:fs/promises';

@@ -15,7 +15,7 @@ export const PROJECT_DIRECTORY = present(
 
 interface Release {
   readonly version: string;
-  /** Absent if the build did not know it (scripts/record-commit.sh). */
+  /** Absent if the build did not know it (scripts/build/record-commit.sh). */
   readonly commit?: string;
 }
 

@@ -26,7 +26,7 @@ const IN_A_CONTAINER = 'In a container';
 /** Commands that need more than these tests have, each with the file that runs it and the text that does. */
 const RUN_ELSEWHERE: Record<string, [file: string, text: string]> = {
   'make test': ['.ci/run', 'PATH="$bare" make test\n'],
-  [`dpkg -i predastore_${predastoreVersion()}-1_amd64.deb`]: ['scripts/test-package.sh', "'^dpkg -i '"],
+  [`dpkg -i predastore_${predastoreVersion()}-1_amd64.deb`]: ['scripts/test/test-package.sh', "'^dpkg -i '"],
 };
 
 /** One command for each element, without its comment. */

@@ -1,5 +1,5 @@
 // Runs the tests of the Go client (src/net/client/go) against a real node, on its embedded NATS server and on a
-// shared one. They are skipped without Go or its modules, which scripts/fetch-test-clients.sh downloads.
+// shared one. They are skipped without Go or its modules, which scripts/test/fetch-test-clients.sh downloads.
 
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,5 +1,5 @@
 // Grows a cluster from one machine to seven, pulls a disk and retires the first machine. Run it with
-// scripts/growth.sh.
+// scripts/test/growth.sh.
 //
 // It checks that no acknowledged write is lost, that no request fails during a step after the SDK's default
 // retries, and that the health verdict is true after each step. Requests may fail while processes are killed.

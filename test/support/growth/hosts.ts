@@ -1,6 +1,6 @@
 // Hosts for a test: each has a network namespace on one bridge, and ext4 file systems on loop devices.
 //
-// The caller must run in a network and mount namespace of its own (scripts/growth.sh), so that nothing
+// The caller must run in a network and mount namespace of its own (scripts/test/growth.sh), so that nothing
 // outside is reachable and everything is released when it ends.
 
 import { execFileSync } from 'node:child_process';
@@ -21,7 +21,7 @@ function run(line: string, ...more: string[]): void {
 export function createNetwork(): void {
   const links = JSON.parse(execFileSync('ip', ['-json', 'link'], { encoding: 'utf8' }));
   if (links.some(({ operstate }) => operstate !== 'DOWN'))
-    throw new Error('this test needs an empty network namespace: run scripts/growth.sh');
+    throw new Error('this test needs an empty network namespace: run scripts/test/growth.sh');
   mkdirSync('/run/netns', { recursive: true });
   run('mount -t tmpfs tmpfs /run/netns');
   run('ip link set lo up');

@@ -182,7 +182,7 @@ async function expectClassesKept(site: Deployment): Promise<void> {
   await site.run(site.first, 'predastore rs resume');
 }
 
-/** Needs a network namespace of its own (scripts/test-recovery.sh). */
+/** Needs a network namespace of its own (scripts/test/test-recovery.sh). */
 export async function portIsBlocked(site: Deployment, verdict): Promise<void> {
   const cut = site.members.at(-1)!;
   const table = `ip cell${randomBytes(4).toString('hex')}`;

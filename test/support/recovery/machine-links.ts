@@ -2,7 +2,7 @@
 //
 // A machine's outgoing connections do not carry its address. Its programs therefore run with a group id of
 // their own, by which the firewall marks those connections. That needs root, and the network namespace of
-// scripts/test-recovery.sh.
+// scripts/test/test-recovery.sh.
 
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

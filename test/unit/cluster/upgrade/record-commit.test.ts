@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
 
-const SCRIPT = 'scripts/record-commit.sh';
+const SCRIPT = 'scripts/build/record-commit.sh';
 const root = mkdtempSync(join(tmpdir(), 'predastore-commit-'));
 afterAll(() => rmSync(root, { recursive: true }));
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from '@jest/globals';
 import { encode as oracleEncode, reconstruct as oracleReconstruct } from 'wasm-reed-solomon-erasure';
-import { kernelSource } from '../../../../scripts/generate-erasure-kernel.ts';
+import { kernelSource } from '../../../../scripts/build/generate-erasure-kernel.ts';
 import { codeMatrix, createErasureCode } from '../../../../src/storage/shards/erasure/reed-solomon.ts';
 import { createWasmKernel } from '../../../../src/storage/shards/erasure/erasure-kernel.ts';
 

@@ -19,7 +19,7 @@ let launchers: string;
 
 beforeAll(() => {
   launchers = join(mkdtempSync(join(tmpdir(), 'predastore-launchers-')), 'bin');
-  execFileSync(new URL('scripts/make-launchers.sh', root).pathname, [launchers]);
+  execFileSync(new URL('scripts/build/make-launchers.sh', root).pathname, [launchers]);
 });
 afterAll(() => rmSync(join(launchers, '..'), { recursive: true }));
 
@@ -42,7 +42,7 @@ test.each(Object.entries(entries.exports))('the export %s is built', (_name, tar
 
 test('the package carries the native core, where it was built', () => {
   expect(entries.files).toContain('dist/native');
-  expect(readFileSync(new URL('scripts/prepare-package.sh', root), 'utf8')).toContain(
+  expect(readFileSync(new URL('scripts/build/prepare-package.sh', root), 'utf8')).toContain(
     'build-native.js --cached',
   );
 });

@@ -1,7 +1,7 @@
 // Builds a tarball and a .deb for this machine's architecture. Both install without a network: they hold
 // Node.js, the locked production dependencies, the native core and nats-server.
 //
-// Usage: node dist/scripts/package.js [--out DIRECTORY] [--node FILE] [--revision N] [--fast]
+// Usage: node dist/scripts/package/package.js [--out DIRECTORY] [--node FILE] [--revision N] [--fast]
 //   --out       where the packages and SHA256SUMS go; default: dist/packages
 //   --node      the Node.js to include, which must be an official build; default: the one that runs this script
 //   --revision  the Debian revision, for a second package of one version; default: 1
@@ -14,15 +14,15 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { messageOf } from '../src/base/core/errors.ts';
-import { ensureNatsServer } from '../src/cluster/nats-server/nats-binary.ts';
-import { silentLogger } from '../src/base/platform/log.ts';
-import { warningsAboutNode } from '../src/base/platform/node-release.ts';
-import { predastoreVersion } from '../src/base/platform/version.ts';
-import { buildDeb, buildTarball } from './package/archives.ts';
-import { assemble } from './package/assemble.ts';
-import { portabilityProblems } from './package/portability.ts';
-import { run } from './package/tools.ts';
+import { messageOf } from '../../src/base/core/errors.ts';
+import { ensureNatsServer } from '../../src/cluster/nats-server/nats-binary.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { warningsAboutNode } from '../../src/base/platform/node-release.ts';
+import { predastoreVersion } from '../../src/base/platform/version.ts';
+import { buildDeb, buildTarball } from './archives.ts';
+import { assemble } from './assemble.ts';
+import { portabilityProblems } from './portability.ts';
+import { run } from './tools.ts';
 
 async function buildPackages(work: string): Promise<void> {
   const { values } = parseArgs({

@@ -1,7 +1,7 @@
 // Checks the text of the project: the width of comments, the files that comments name, and discouraged words.
 // Words are checked in the manual, and in the names, comments and test titles of all TypeScript files.
 //
-// Usage: node dist/scripts/check-prose.js
+// Usage: node dist/scripts/check/check-prose.js
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';

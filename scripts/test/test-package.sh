@@ -109,7 +109,7 @@ test_deb() {
   cp "$packages/$name" "$root/"
   ln -s "$name" "$root/predastore.deb"
   mock_systemd
-  install=$(grep '^dpkg -i ' "$(dirname "$0")/../README.md")
+  install=$(grep '^dpkg -i ' "$(dirname "$0")/../../README.md")
   inside sh -ec "cd / && ${install/amd64/$(dpkg --print-architecture)}"
   expect_no_service_change 'the installation'
   [ -z "$(inside dpkg --verify predastore)" ] || fail 'files differ from their checksums'

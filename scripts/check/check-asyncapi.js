@@ -1,5 +1,5 @@
 // Holds every subjects/*.asyncapi.json against AsyncAPI's own parser, the tool of the people who make the standard:
-//   node scripts/check-asyncapi.js [folder]
+//   node scripts/check/check-asyncapi.js [folder]
 //
 // Plain JavaScript, so that building the product does not depend on a tool that only looks at documents. Anything the
 // parser has to say fails the check, except that a newer version of AsyncAPI exists. What is inside our schemas (JSON

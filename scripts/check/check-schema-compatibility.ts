@@ -1,5 +1,5 @@
 // Compares schemas/ and subjects/ with their published versions, and fails for an incompatible change:
-//   node dist/scripts/check-schema-compatibility.js [git ref]
+//   node dist/scripts/check/check-schema-compatibility.js [git ref]
 //
 // Without a ref, it compares with the release that existing programs were written against, and with the
 // latest published state: the newest tag v*, or else main when on a branch, or else the previous commit.
@@ -8,8 +8,8 @@ import { execFileSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { brokenPromises, incompatibilities } from './contracts/compatibility.ts';
-import { loadSources } from './contracts/sources.ts';
+import { brokenPromises, incompatibilities } from '../contracts/compatibility.ts';
+import { loadSources } from '../contracts/sources.ts';
 
 /** A release's subjects and messages must stay compatible permanently. */
 const PROMISED = '532b211';

@@ -1,6 +1,6 @@
 // Builds the container image from the tarball of `make package`, without a registry or a network.
 //
-// Usage: node dist/scripts/image.js [--package FILE] [--tag NAME] [--engine podman|buildah|docker]
+// Usage: node dist/scripts/package/image.js [--package FILE] [--tag NAME] [--engine podman|buildah|docker]
 //
 // The last stage of the Dockerfile defines the image. Here it follows a root file system that is made from the
 // package, instead of one that is built on a base image.
@@ -10,10 +10,10 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { messageOf } from '../src/base/core/errors.ts';
-import { predastoreVersion } from '../src/base/platform/version.ts';
-import { writeImageRoot } from './package/image-root.ts';
-import { write } from './package/tools.ts';
+import { messageOf } from '../../src/base/core/errors.ts';
+import { predastoreVersion } from '../../src/base/platform/version.ts';
+import { writeImageRoot } from './image-root.ts';
+import { write } from './tools.ts';
 
 const ENGINES = ['podman', 'buildah', 'docker'];
 const LAST_STAGE = '\nFROM root\n';

@@ -5,7 +5,7 @@
 # own, in which it may block ports. PREVIOUS_RELEASE names a built checkout of the previous release; by
 # default the script builds one from the history.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 previous=4a6b62f
 if [ -z "${PREVIOUS_RELEASE:-}" ]; then
   # Outside the checkout, so that the two do not share modules.

@@ -2,8 +2,8 @@
 // With --check it writes nothing and fails on drift.
 
 import { readFile, writeFile } from 'node:fs/promises';
-import { renderPublished } from './contracts/publish.ts';
-import { renderPages } from './docs/pages.ts';
+import { renderPublished } from './publish.ts';
+import { renderPages } from '../docs/pages.ts';
 
 async function main(checkOnly: boolean): Promise<number> {
   const stale: string[] = [];

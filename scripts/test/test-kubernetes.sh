@@ -5,7 +5,7 @@
 # Needs `make build`, root, iproute2 and curl. It installs helm, kubectl, kube-apiserver and etcd from
 # conda-forge if one is missing. The run has network and mount namespaces of its own.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 tools=/usr/local/lib/kubernetes
 PATH=$tools/bin:$PATH
 for program in helm kubectl kube-apiserver etcd; do

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Known vulnerabilities of what we ship. A registry that cannot be reached is reported, not a failure: preflight works offline.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 report=$(npm audit --omit=dev --audit-level=high --json 2>/dev/null) && verdict=0 || verdict=$?
 case "$report" in
   *'"auditReportVersion"'*) ;;

@@ -2,7 +2,7 @@
 # Checks that every commit since the release e7714e5 has a subject of the form `area: change`.
 # With --types, it also type-checks two of the submitted commits in a temporary directory.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 release=e7714e5
 # Some commits before this one do not compile.
 compiles_since=7a58e339

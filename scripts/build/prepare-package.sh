@@ -1,7 +1,7 @@
 #!/bin/sh
 # What `npm pack`, `npm install` from git and `npm ci` run: compiles and makes the launchers, so that the package is whole.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 tsc=node_modules/typescript7/bin/tsc
 if [ ! -e "$tsc" ]; then
   if [ "${npm_config_global:-}" = true ]; then
@@ -11,11 +11,11 @@ if [ ! -e "$tsc" ]; then
   echo 'predastore is not compiled: the compiler is missing, which `npm ci` without --omit=dev installs' >&2
   exit 0
 fi
-./scripts/compile.sh
+./scripts/build/compile.sh
 # A package that others install carries the native core where cargo is. A clone waits for `make build`.
 if [ "${npm_command:-}" = pack ] || [ -n "${_PACOTE_NO_PREPARE_:-}" ]; then # npm sets the second while it prepares a package from git
-  node dist/scripts/build-native.js
+  node dist/scripts/build/build-native.js
 else
-  node dist/scripts/build-native.js --cached
+  node dist/scripts/build/build-native.js --cached
 fi
-./scripts/make-launchers.sh
+./scripts/build/make-launchers.sh

@@ -4,7 +4,7 @@
 # The commit comes from PREDASTORE_COMMIT, from git, or from the line that `git archive` fills in. A tree that
 # has none of them gets an empty file, and its programs report an unknown commit.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 # shellcheck disable=SC2016
 archived='$Format:%H$'
 commit=${PREDASTORE_COMMIT:-}

@@ -1,6 +1,6 @@
 // Builds the native core (src/base/native/core) into dist/native, where src/base/native/addon.ts loads it.
 //
-// Usage: node dist/scripts/build-native.js [--beside | --all | --cached]
+// Usage: node dist/scripts/build/build-native.js [--beside | --all | --cached]
 //   (nothing)  builds for this machine if the sources changed; without cargo, the TypeScript fallbacks run
 //   --beside   the same, in the background
 //   --all      builds for Linux on x64 and arm64, with glibc and musl, for `npm pack`; needs rustup and
@@ -11,7 +11,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { checksumOf, platformName } from '../src/base/native/addon.ts';
+import { checksumOf, platformName } from '../../src/base/native/addon.ts';
 
 const SOURCES = 'src/base/native/core';
 const CACHE = '.cache/native';

@@ -1,13 +1,13 @@
 #!/bin/sh
 # Runs the tests that reach the native core on a build with AddressSanitizer, then puts the usual build back. Wants Rust nightly, gcc and glibc.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 target=$(rustc +nightly --print host-tuple)
 built=.cache/native/sanitized
 RUSTFLAGS='-Zsanitizer=address -Zexternal-clangrt -Cdebug-assertions' CARGO_PROFILE_RELEASE_STRIP=false CARGO_PROFILE_RELEASE_LTO=off \
   cargo +nightly build --release --locked --quiet --manifest-path src/base/native/core/Cargo.toml --target "$target" --target-dir "$built"
-node dist/scripts/build-native.js
-trap 'node dist/scripts/build-native.js --cached 2>/dev/null' EXIT
+node dist/scripts/build/build-native.js
+trap 'node dist/scripts/build/build-native.js --cached 2>/dev/null' EXIT
 library=$built/$target/release/libpredastore_core.so
 # The loader verifies the checksum at the end of the binary.
 { cat "$library"; sha256sum <"$library" | head -c 64; } >"$library.node"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Lints the native core and the shell scripts. A tool that is not installed is skipped with a message.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 # These scripts are older than the check.
 unchecked='audit|bench|clean|compile|fetch-test-clients|make-launchers|prepare-package|soak|start|stop|test-sanitized'

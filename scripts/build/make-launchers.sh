@@ -1,10 +1,10 @@
 #!/bin/sh
 # make-launchers.sh [DIRECTORY]: makes s3d and predastore, which run what `npm run build` compiled; in bin/ unless told otherwise.
 set -eu
-root="$(cd "$(dirname "$0")/.." && pwd)"
+root="$(cd "$(dirname "$0")/../.." && pwd)"
 directory="${1:-$root/bin}"
 mkdir -p "$directory"
-cp "$root/scripts/require-node.cjs" "$directory/"
+cp "$root/scripts/build/require-node.cjs" "$directory/"
 
 # launcher NAME FILE FLAGS [VARIABLE]
 launcher() {
