@@ -1,4 +1,4 @@
-// The HTML reference of the NATS API, made from nothing but subjects/ and schemas/.
+// The HTML reference of the NATS API, made from subjects/, schemas/ and the examples of the contract tests.
 
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
@@ -133,7 +133,7 @@ function headerSchemas(document: SubjectDocument, message: DocumentMessage): Jso
 
 async function schemaBlock({ root, schemas }: Reference, title: string, id: string): Promise<string> {
   const rows = propertyRows(schemas.get(id) ?? {}, '');
-  const folder = path.join(root, 'schemas', 'examples');
+  const folder = path.join(root, 'test', 'contract', 'examples');
   const valid = await readFile(path.join(folder, `${id}.valid.json`), 'utf8');
   const invalid = JSON.parse(await readFile(path.join(folder, `${id}.invalid.json`), 'utf8')) as {
     reason: string;

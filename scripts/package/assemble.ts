@@ -43,9 +43,7 @@ export function assemble(tree: string, programs: Programs): string {
 function copyProduct(tree: string): void {
   const core = `dist/native/${platformName()}.node`;
   if (!existsSync(core)) throw new Error(`there is no ${core}. Install cargo and run npm run build:native.`);
-  const paths = ['package.json', 'LICENSE', 'README.md', 'config', 'docs', 'dist/src', core];
-  const schemas = filesIn('schemas').filter((name) => /^[^/]+\.json$/.test(name));
-  for (const path of [...paths, ...schemas.map((name) => `schemas/${name}`)])
+  for (const path of ['package.json', 'LICENSE', 'README.md', 'config', 'docs', 'schemas', 'dist/src', core])
     cpSync(path, join(tree, path), { recursive: true, filter: (source) => !DEVELOPMENT_FILE.test(source) });
 }
 

@@ -1,5 +1,5 @@
-// Real browsers for tests of the console: those of the system (scripts/test/fetch-test-clients.sh). Chromium is driven by Playwright, Firefox by
-// firefox.ts.
+// Real browsers for tests of the console: those of the system (scripts/test/fetch-test-clients.sh). Chromium
+// is driven by Playwright, Firefox by firefox.ts.
 
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';

@@ -133,7 +133,9 @@ describe('who may manage an account', () => {
     const key = { UserName: 'uploader', AccessKeyId, Status: 'Inactive' };
     const outcomes = {};
     for (const { name, requestSchema } of managing) {
-      const request = JSON.parse(await readFile(`schemas/examples/${requestSchema}.valid.json`, 'utf8'));
+      const request = JSON.parse(
+        await readFile(`test/contract/examples/${requestSchema}.valid.json`, 'utf8'),
+      );
       outcomes[name] = await outcome(iam[name[0].toLowerCase() + name.slice(1)](request));
     }
     for (const method of [

@@ -16,7 +16,7 @@ import { isS3ErrorCode } from '../../../src/contracts/s3-errors.ts';
 import { validateMessage } from '../../support/validate-message.ts';
 import { ServiceBench } from '../../support/service-bench.ts';
 
-const EXAMPLES = path.join('schemas', 'examples');
+const EXAMPLES = path.join('test', 'contract', 'examples');
 
 let sources: ContractSources;
 beforeAll(async () => {

@@ -50,7 +50,7 @@ export async function installSetting(owner, { http }, victim) {
 }
 
 export function exampleOf({ requestSchema }) {
-  return JSON.parse(readFileSync(`schemas/examples/${requestSchema}.valid.json`, 'utf8'));
+  return JSON.parse(readFileSync(`test/contract/examples/${requestSchema}.valid.json`, 'utf8'));
 }
 
 /** A rule for the keys below `shared/`. */

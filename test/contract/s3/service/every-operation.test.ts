@@ -35,7 +35,7 @@ afterAll(async () => {
 });
 
 async function example<T>(schema: string, kind: 'valid' | 'invalid'): Promise<T> {
-  const file = path.join('schemas', 'examples', `${schema}.${kind}.json`);
+  const file = path.join('test', 'contract', 'examples', `${schema}.${kind}.json`);
   return JSON.parse(await readFile(file, 'utf8')) as T;
 }
 

@@ -1,4 +1,4 @@
-// Reads the example requests in schemas/examples. Call it outside the simulation, whose machines lack the files.
+// Reads the example requests of the contract tests. Call it outside the simulation, whose machines lack them.
 
 import { readFileSync } from 'node:fs';
 import { operations } from '../../../../src/contracts/operations.ts';
@@ -7,7 +7,7 @@ import type { Examples } from './examples.ts';
 export function loadExamples(): Examples {
   return Object.fromEntries(
     Object.values(operations).map(({ name, requestSchema }) => {
-      const file = new URL(`../../../../schemas/examples/${requestSchema}.valid.json`, import.meta.url);
+      const file = new URL(`../../../contract/examples/${requestSchema}.valid.json`, import.meta.url);
       return [name, JSON.parse(readFileSync(file, 'utf8'))];
     }),
   );

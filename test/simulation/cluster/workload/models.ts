@@ -120,7 +120,7 @@ export const BURSTS: readonly Burst[] = [
 
 /**
  * The operations without a model.
- * - `example`: it changes no object, and is drawn from its example in schemas/examples.
+ * - `example`: it changes no object, and is drawn from its example in test/contract/examples.
  * - `operator`: it changes or examines the cluster itself, which is left to the simulated operator.
  * - `external`: it needs a server outside the cluster, which the simulation does not have.
  */

@@ -29,7 +29,7 @@ const UNUSUAL =
 
 test.each(operationNames.filter((name) => !UNUSUAL.test(name)))('%s needs an Allow', async (name) => {
   const file = operations[name].requestSchema;
-  const example = JSON.parse(readFileSync(`schemas/examples/${file}.valid.json`, 'utf8'));
+  const example = JSON.parse(readFileSync(`test/contract/examples/${file}.valid.json`, 'utf8'));
   const request = 'Bucket' in example ? { ...example, Bucket: 'photos' } : example;
   const asked = through({ Action: 'ec2:*' });
   const bench = await start();
