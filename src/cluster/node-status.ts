@@ -7,6 +7,7 @@ import type { ReplyOf } from '../contracts/operations.ts';
 import type { Config } from '../contracts/config/config.ts';
 import { natsNodes, storageNodes } from '../contracts/config/config.ts';
 import type { NodeId } from '../base/core/ids.ts';
+import { METADATA_LOW_FRACTION } from '../base/core/limits.ts';
 import type { Readiness } from '../s3/gateway/node-routes.ts';
 import type { ViewPosition } from './health/layout-lag.ts';
 import { askOverBus, firstAnswer, membersOf } from './health/observe.ts';
@@ -92,7 +93,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     is_leader: isLeader,
     objects: status.objects,
     buckets: status.buckets,
-    metadata_used_percent: percentOf(status.room),
+    ...metadataSpaceOf(status.room),
     ...releaseOf(sources),
     ...NATIVE_CORE,
     ready,
@@ -295,6 +296,12 @@ function judge(status: PlaneStatus, { config, layout, membership, metadata }: St
 function readyDespite({ isViewDamaged, room }: PlaneStatus): Readiness {
   if (isViewDamaged) return { ready: true, reason: 'ready, but part of the metadata view is corrupt' };
   return room.isLow ? { ready: true, reason: `ready, but ${describeRoom(room)}` } : { ready: true };
+}
+
+function metadataSpaceOf(room: CapacityReport): StatusFields {
+  // If JetStream refuses writes far below the nearest visible limit, another limit is the cause.
+  const limit = room.usedFraction >= METADATA_LOW_FRACTION ? room.of : 'unknown';
+  return { metadata_used_percent: percentOf(room), ...(room.isFull && { metadata_limit_reached: limit }) };
 }
 
 function percentOf({ usedFraction }: CapacityReport): number {

@@ -53,7 +53,7 @@ interface ConnectedParts extends ClusterLinkParts {
 export interface RunningDisks {
   readonly store: ShardStore;
   readonly status: () => DisksStatus &
-    Pick<ReplyOf<'AdminStatus'>, 'room_bytes' | 'metadata_mirrors' | 'foreign_shards'>;
+    Pick<ReplyOf<'AdminStatus'>, 'room_bytes' | 'full_disks' | 'metadata_mirrors' | 'foreign_shards'>;
   readonly spaceOf: (kind: DiskKind | undefined) => KindSpace;
   readonly held: DiskMetadata['histories'];
   readonly scrubMirrors: DiskMetadata['mirrors']['scrub'];
@@ -121,7 +121,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     store: disks.store,
     status: () => ({
       ...disksStatus(disks),
-      room_bytes: roomForShards(disks),
+      ...roomForShards(disks),
       ...(mirrors.status && { metadata_mirrors: mirrors.status }),
       ...(connected?.maintenance.report.orphans.held === OLDER_THAN_STREAM && { foreign_shards: true }),
     }),

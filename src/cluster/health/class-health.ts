@@ -70,7 +70,7 @@ function healthOfClass(
   const width = data_shards + parity_shards;
   const shardsPerNode = Math.ceil(width / Math.max(1, withDisks.length));
   const writes = toleranceWith((status) => forWrites(narrow(status), shardsPerNode)).failures_tolerated ?? 0;
-  const state = stateOf(width, reports, unreported);
+  const state = stateOfDisks(width, reports, unreported);
   const isObserved = sumOf(reports, ({ active_disks: disks }) => disks) >= width;
   const sharing = all.filter((other) => other !== own && sharesDisks(own, other));
   return {
@@ -114,7 +114,11 @@ function sharesDisks({ disk_kind: one }: ClassStatus, { disk_kind: other }: Clas
 }
 
 /** A node without a report may have any disks. The verdict counts it as failed, and names it. */
-function stateOf(width: number, reports: readonly ClassStatus[], unreported: number): ClassHealth['state'] {
+export function stateOfDisks(
+  width: number,
+  reports: readonly Pick<ClassStatus, 'active_disks' | 'full_disks'>[],
+  unreported: number,
+): ClassHealth['state'] {
   return roomStateOf(width, [
     ...reports.map(({ active_disks: disks, full_disks: full }) => ({ disks, withRoom: disks - full })),
     ...Array.from({ length: unreported }, () => ({ disks: width, withRoom: width })),

@@ -16,6 +16,7 @@ import {
   protectionFaultsOf,
   unfinishedMirrorsOf,
 } from './disk-protection.ts';
+import { fullStorageFaultsOf } from './full-storage.ts';
 import { counted, nodeList } from './phrases.ts';
 import { reachabilityOf, type Reachability } from './reachability.ts';
 import { shardStateOf, unconfirmedMovesOf, type NodeObservation, type ShardState } from './shard-state.ts';
@@ -47,11 +48,27 @@ interface Assessment {
 
 /** The limit of the reply's schema. */
 const REASONS_MAX = 100;
+const NO_LEADER = 'Unavailable: the metadata has no leader. More than half of its replicas must be running.';
 
 export function healthOf(observed: Observations): Health {
   const statuses = observed.nodes.flatMap(({ status }) => status ?? []);
-  const health = withClasses(withUnreadableObjects(toleranceOf(observed), statuses), observed);
+  const tolerance = withUnreadableObjects(toleranceOf(observed), statuses);
+  const health = withFullStorage(withClasses(tolerance, observed), observed);
   return { ...health, reasons: health.reasons.slice(0, REASONS_MAX) };
+}
+
+/** Full storage needs an operator too. It costs no stored object, so it does not delay a restart. */
+function withFullStorage(health: Health, { nodes, membership }: Observations): Health {
+  const holders = nodes.filter(({ id }) => mayHoldShards(id, membership) && !isDraining(id, membership));
+  const faults = fullStorageFaultsOf(nodes, holders);
+  if (faults.length === 0 && !health.storage_classes?.some(({ state }) => state === 'full')) return health;
+  const summary = `${summaryOf('degraded', health.failures_tolerated)} Storage for new objects is full.`;
+  return {
+    ...health,
+    ...(['healthy', 'degraded'].includes(health.state) && { state: 'degraded', summary }),
+    // Commands that wait print the first reason, so it must be one that delays them.
+    reasons: health.caught_up ? [...faults, ...health.reasons] : [...health.reasons, ...faults],
+  };
 }
 
 /** Like a failed disk, a class that lacks disks needs an operator but does not delay a restart. */
@@ -105,6 +122,7 @@ function toleranceOf(observed: Observations): Health {
     ...(tolerated !== undefined && { failures_tolerated: tolerated }),
     ...(best !== undefined && { failures_tolerated_max: best }),
     ...(hasUnprotectedObjects(statuses) && { unprotected_objects: true }),
+    ...(outage === NO_LEADER && { no_metadata_leader: true }),
     summary: outage ?? summaryOf(state, tolerated),
     reasons,
     ...storageOf(holders, observed.membership),
@@ -119,8 +137,7 @@ function storageOf(
 ): Pick<Health, 'capacity' | 'shards_to_move'> {
   const statuses = holders.flatMap(({ id, status }) => {
     if (status === undefined) return [];
-    const isDraining = membership?.nodes.some(({ node, state }) => node === id && state === 'draining');
-    return isDraining === true ? { ...status, room_bytes: 0 } : status;
+    return isDraining(id, membership) ? { ...status, room_bytes: 0 } : status;
   });
   const capacity = capacityOf(statuses, holders.length);
   const toMove = Math.max(0, ...statuses.map(({ shards_to_move: count = 0 }) => count));
@@ -147,6 +164,10 @@ function mayHoldShards(id: number, membership: Membership | undefined): boolean 
   return membership.nodes.some(({ node, state }) => node === id && state !== 'outside');
 }
 
+function isDraining(id: number, membership: Membership | undefined): boolean {
+  return membership?.nodes.some(({ node, state }) => node === id && state === 'draining') === true;
+}
+
 function toleratedBy(aspects: readonly Assessment[]): number | undefined {
   // What is still unknown cannot lower a margin that known faults have used up.
   if (aspects.some(({ margin = 1, faults }) => margin <= 0 && faults.length > 0)) return 0;
@@ -164,8 +185,7 @@ function outageOf(
   if (statuses.length === 0) return 'Unavailable: no node reports its status.';
   if (statuses.every(({ state }) => state === 'Fenced'))
     return 'Unavailable: the metadata is fenced, because its stream lost acknowledged records.';
-  if (statuses.every(({ state }) => state === 'Fenced' || state === 'Unavailable'))
-    return 'Unavailable: the metadata has no leader. More than half of its replicas must be running.';
+  if (statuses.every(({ state }) => state === 'Fenced' || state === 'Unavailable')) return NO_LEADER;
   if (statuses.every((status) => status.commit_problem !== undefined))
     return 'Unavailable: the metadata stores no changes. Check the disks of its NATS servers.';
   const silent = holders.filter(({ status }) => status === undefined).length;

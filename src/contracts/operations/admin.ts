@@ -107,6 +107,10 @@ export const adminStatus = operation('AdminStatus', {
       1000,
       'Metadata store usage against its nearest limit; at 100, new objects are rejected.',
     ).optional(),
+    metadata_limit_reached: text(
+      64,
+      'The limit at which it refuses new objects: `disk`, `server`, `account`, `stream` or `unknown`; absent if it accepts them.',
+    ).optional(),
     version: text(255, 'Version of the software.').optional(),
     commit: text(64, 'Commit that it was built from; absent if unknown, as before 0.4.0.').optional(),
     cluster_version_max: integer(
@@ -134,6 +138,7 @@ export const adminStatus = operation('AdminStatus', {
     used_bytes: counter('Bytes of its shards, including deleted ones that await compaction.').optional(),
     free_bytes: counter('Free bytes of those file systems.').optional(),
     room_bytes: counter('Bytes of shards that its active disks take before they are full.').optional(),
+    full_disks: counter('Its active disks that are full; absent if there are none.').optional(),
     disks: list(65_535, diskStatus, 'Its disks.').optional(),
     metadata_mirrors: mirrorsStatus.optional(),
     foreign_shards: flag('It keeps unreferenced shards that are older than the metadata stream.').optional(),
@@ -251,7 +256,7 @@ export const adminHealth = operation('AdminHealth', {
   reply: {
     state: oneOf(
       ['healthy', 'degraded', 'unknown', 'unavailable'],
-      '`degraded`: a node, a disk, a shard or a metadata replica is missing. `unavailable`: requests may fail already; with `lost_objects`, repair cannot bring some objects back.',
+      '`degraded`: a node, a disk, a shard or a metadata replica is missing, or storage is full. `unavailable`: requests may fail already; with `lost_objects`, repair cannot bring some objects back.',
     ),
     caught_up: flag(
       'All nodes are ready and have all their shards, and all metadata replicas are up to date.',
@@ -264,6 +269,7 @@ export const adminHealth = operation('AdminHealth', {
       SHARDS_MAX,
       'The same with all nodes up and nothing missing; absent while it is not known.',
     ).optional(),
+    no_metadata_leader: flag('No node reaches a leader of the metadata; absent if one does.').optional(),
     unprotected_objects: flag('Some stored objects have no parity, although new ones get some.').optional(),
     lost_objects: lostObjects,
     unavailable_objects: unavailableObjects,

@@ -9,7 +9,7 @@ const NODE_STATUS = fields(
   `node_id state leader leader_addr term commit_index applied_index is_leader objects buckets
   metadata_used_percent version commit cluster_version_max cluster_version earlier_nodes
   native_core native_core_problem ready not_ready free_fraction capacity_bytes used_bytes
-  free_bytes room_bytes foreign_shards certificate_expires data_shards parity_shards
+  metadata_limit_reached full_disks free_bytes room_bytes foreign_shards certificate_expires data_shards parity_shards
   supports_reencoding cluster_lease_ms full_copy_buckets serves_small_requests metadata_replicas
   metadata_replicas_following metadata_replica_problem commit_problem repairs_owed caught_up
   metadata_servers metadata_nodes metadata_members metadata_changing view_problem config_conflicts
@@ -38,7 +38,7 @@ const CAPACITY = fields(`raw_bytes usable_bytes usable_full_copy_bytes used_byte
 const HEALTH = fields(
   `state caught_up failures_tolerated failures_tolerated_max unprotected_objects lost_objects
   unavailable_objects shards_to_move unreachable_nodes summary reasons metadata_servers
-  metadata_nodes`,
+  metadata_nodes no_metadata_leader`,
   {
     capacity: CAPACITY,
     storage_classes: fields(

@@ -34,10 +34,10 @@ export function disksStatus(node: NodeDisks): DisksStatus {
   };
 }
 
-/** The bytes that the disks which take new shards can store before they refuse writes. */
-export function roomForShards(node: NodeDisks): number {
-  const active = node.all.filter((disk) => stateOf(disk, node) === 'active');
-  return Math.floor(roomBytes(active, node.plan.storeOptions.watermarks.full));
+/** What the disks which take new shards can store before they refuse writes, and how many do already. */
+export function roomForShards(node: NodeDisks): Pick<ReplyOf<'AdminStatus'>, 'room_bytes' | 'full_disks'> {
+  const { room_bytes, full_disks } = kindSpace(node, undefined);
+  return { room_bytes, ...(full_disks > 0 && { full_disks }) };
 }
 
 /** The space of the disks of one kind, or of all disks. */

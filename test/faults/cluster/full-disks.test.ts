@@ -8,6 +8,7 @@ import { systemClock } from '../../../src/base/platform/clock.ts';
 import { FaultCluster } from '../../support/faults/fault-cluster.ts';
 import type { S3Wire, WireReply } from '../../support/faults/s3-wire.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
+import { until } from '../../support/until.ts';
 
 const canMount = process.getuid?.() === 0 && process.platform === 'linux';
 const DISK_BYTES = 128 << 20;
@@ -81,6 +82,10 @@ const isFull = ({ status }: WireReply): boolean => status === 507;
     const refused = await untilPut(isFull);
     expect(refused.body.toString()).toContain('<Code>InsufficientStorage</Code>');
     expect((await put()).status).toBe(507);
+    await until(
+      async () => (await cluster!.cluster.predastore('status')).text.includes('Disks of nodes 2, 3 are full'),
+      RECOVERY_LIMIT_MS,
+    );
     await expectAll();
     const [gone] = bodies.keys();
     const removed = await wires[0]!.send({ method: 'DELETE', path: `/disks/${gone}` });

@@ -85,6 +85,7 @@ test('at the metadata limit new objects get 507, other requests succeed, and tru
   }
   expect(await usedPercent()).toBeLessThan(103);
   expect(await cluster.probe(1, '/-/readyz')).toContain('new objects are refused');
+  expect((await cluster.predastore('status')).text).toMatch(/metadata storage is full.*max_file_store_bytes/);
   expect(await cluster.probe(2, '/-/metrics')).toMatch(
     /^predastore_metadata_used_fraction\{.*limit="server"/m,
   );

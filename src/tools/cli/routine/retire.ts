@@ -119,8 +119,7 @@ async function healthAfterElection(calls: NodeCalls): Promise<Health> {
   const deadlineMs = systemClock.monotonicMs() + ELECTION_WAIT_MS;
   for (;;) {
     const health = await calls.askAny('AdminHealth', {});
-    const lacksLeader = health.state === 'unavailable' && health.summary.includes('has no leader');
-    if (!lacksLeader || systemClock.monotonicMs() >= deadlineMs) return health;
+    if (health.no_metadata_leader !== true || systemClock.monotonicMs() >= deadlineMs) return health;
     await systemClock.sleep(REMOVAL_PAUSE_MS);
   }
 }

@@ -122,12 +122,11 @@ export class Workload {
     this.#connections.add(natsUrls);
   }
 
-  /** Whether the cluster commits a change that needs no shard, or says that it is full. */
+  /** Whether the cluster commits a change that needs no shard. */
   async tryWrite(): Promise<boolean> {
     const world = this.#world;
     const request = { Bucket: world.newName('probe') };
-    const { reply, error } = await world.ask('CreateBucket', request, { account: EXAMPLE_ACCOUNT });
-    return reply !== undefined || error?.code === 'InsufficientStorage';
+    return (await world.ask('CreateBucket', request, { account: EXAMPLE_ACCOUNT })).reply !== undefined;
   }
 
   /** Begins no further round, and resolves when the operations that have begun have ended. */

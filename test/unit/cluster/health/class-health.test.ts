@@ -161,6 +161,8 @@ test('a full class is named with the remedy, and overflows only into one that ha
   const health = verdict({ classes, space: fullOn('ssd') });
   expect(figures(health, 'state')).toEqual(['overflowing', 'ok']);
   expect(health.reasons.join()).toMatch(/stored like STANDARD_IA/);
+  expect(health.state).toBe('healthy');
+  expect(verdict({ space: fullOn('ssd') })).toMatchObject({ state: 'degraded', caught_up: true });
   const space = (id, kind) => fullOn(kind)(id, kind);
   expect(figures(verdict({ classes, space }), 'state')).toEqual(['full', 'full']);
 });

@@ -351,3 +351,47 @@ test('the cluster is unavailable when the commits of every node fail', () => {
   expect(verdict([up(1), up(2), failing(3)]).state).toBe('degraded');
   expect(verdict([1, 2, 3].map(failing)).state).toBe('unavailable');
 });
+
+describe('full storage', () => {
+  const disk = (state) => ({
+    disk: 1,
+    path: '/d',
+    state,
+    capacity_bytes: 9,
+    used_bytes: 0,
+    free_bytes: 0,
+    shards: 0,
+  });
+  const withDisks = (id, full, states = ['active']) =>
+    up(id, { data_shards: 2, disks: states.map(disk), ...(full > 0 && { full_disks: full }) });
+
+  test.each([
+    [{ metadata_limit_reached: 'disk' }, 'Free space on the disks that hold the metadata'],
+    [{ metadata_limit_reached: 'server' }, 'max_file_store_bytes'],
+    [{ metadata_used_percent: 100 }, 'Check the free space and the storage limits'],
+  ])('metadata with %j degrades the cluster, but does not delay a restart', (report, remedy) => {
+    const health = verdict([1, 2, 3].map((id) => up(id, report)));
+    expect(brief(health)).toEqual(['degraded', 1, true]);
+    expect(health.summary).toContain('Storage for new objects is full.');
+    expect(health.reasons).toEqual([expect.stringContaining(remedy)]);
+  });
+
+  test('disks degrade the cluster once a new object does not fit with all its shards', () => {
+    const nodes = [withDisks(1, 0), withDisks(2, 1), withDisks(3, 0)];
+    expect(brief(verdict(nodes))).toEqual(['degraded', 1, true]);
+    expect(verdict(nodes).reasons).toEqual([expect.stringContaining('"predastore disk add PATH --node 2"')]);
+    expect(brief(verdict([...nodes, withDisks(4, 0)]))).toEqual(['healthy', 1, true]);
+    expect(verdict([nodes[0], withDisks(2, 1, ['active', 'active']), nodes[2]]).state).toBe('healthy');
+  });
+
+  test('it is named beside a failed disk, and after the reasons that delay a restart', () => {
+    const { reasons } = verdict([withDisks(1, 2, ['active', 'active', 'failed'])]);
+    expect(reasons).toContainEqual(expect.stringContaining('Disks of node 1 are full'));
+    expect(verdict([withDisks(1, 1), withDisks(2, 0), down(3)]).reasons[0]).toBe('Node 3 does not answer.');
+  });
+});
+
+test('a field says that the metadata has no leader', () => {
+  const flagWith = (state) => verdict([up(1, { state }), down(2), down(3)]).no_metadata_leader;
+  expect(['Unavailable', 'Fenced', 'Follower'].map(flagWith)).toEqual([true, undefined, undefined]);
+});
