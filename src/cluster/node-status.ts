@@ -14,7 +14,7 @@ import { askOverBus, firstAnswer, membersOf } from './health/observe.ts';
 import { isReady } from './health/shard-state.ts';
 import type { SweepCoverage } from '../objects/maintenance/repair-coverage.ts';
 import type { SweepReport } from '../objects/maintenance/repair-sweep.ts';
-import type { CapacityReport } from '../metadata/space/metadata-capacity.ts';
+import type { CapacityReport } from '../metadata/log/metadata-capacity.ts';
 import type { MetadataPlane, PlaneStatus } from '../metadata/metadata-store.ts';
 import { nativeCoreProblem, nativeCoreState } from '../base/platform/native-status.ts';
 import type { ShardStore } from '../storage/segments/shard-store.ts';

@@ -13,7 +13,7 @@ export type { ReferencedBlob } from './blobs/blob-walk.ts';
 export type { ReclaimEntry } from './blobs/reclaim-queue.ts';
 export type { QueuedRepair } from './blobs/repair-journal.ts';
 export type { ChangeHolds } from './leases/change-holds.ts';
-export type { Revealed } from './leases/holds.ts';
+export type { Revealed } from './tables/table-parts.ts';
 export type { LeasedRecord, LeasedRecords } from './leases/leased-records.ts';
 export type { SnapshotAddress } from './snapshots/snapshot-table.ts';
 export type {
@@ -23,7 +23,7 @@ export type {
   Versioned,
   ViewCondition,
   WriteWatch,
-} from './log/commits.ts';
+} from './records/commits.ts';
 export type { StreamMessages } from './log/stream-messages.ts';
 export type { Durability, PlaneStatus, StreamMetadata as MetadataPlane } from './stream-metadata.ts';
 export type { BucketTable } from './tables/bucket-table.ts';

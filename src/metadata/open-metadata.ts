@@ -25,7 +25,7 @@ import { isWorthReopening, openStreams, replicasOf, type StreamsOptions } from '
 import { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import { ViewComparison } from './quorum/view-comparison.ts';
 import { hasReached, type ViewTransport } from './recovery/view-transfer.ts';
-import { MetadataCapacity } from './space/metadata-capacity.ts';
+import { MetadataCapacity } from './log/metadata-capacity.ts';
 import { readCapacity, type ServerStorage } from './space/capacity-readings.ts';
 import { ServerDisks, type ServerDisksOptions } from './space/server-disks.ts';
 import { StreamTruncation, type TruncationOptions } from './space/stream-truncation.ts';

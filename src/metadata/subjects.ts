@@ -124,7 +124,7 @@ export type RecordName =
       readonly uploadId: string;
       readonly number: number;
     }
-  /** What a key was in a snapshot (snapshots/retained-rows.ts). */
+  /** What a key was in a snapshot (rows/retained-rows.ts). */
   | { readonly kind: 'retained'; readonly bucketId: string; readonly number: number; readonly key: Buffer }
   | { readonly kind: 'bucket'; readonly name: string }
   | { readonly kind: 'node'; readonly id: string }

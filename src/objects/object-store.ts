@@ -9,8 +9,8 @@ import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../
 import type { BucketRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
 import type { Requested } from './commit/commit-note.ts';
 import type { CustomerKey, KeyRefusal, DecryptionKeys } from './customer-key.ts';
-import type { WriteWatch } from '../metadata/log/commits.ts';
-import type { EventNote } from '../metadata/log/event-note.ts';
+import type { WriteWatch } from '../metadata/records/commits.ts';
+import type { EventNote } from '../metadata/records/event-note.ts';
 import type {
   ListedVersion,
   ListedFields,

@@ -3,9 +3,9 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { VIEW_FILE } from '../../src/metadata/view/view-file.ts';
-import { decodedRow } from '../../src/metadata/view/view-rows.ts';
-import { ViewStore } from '../../src/metadata/view/view-store.ts';
-import { openRows, RECORD_TABLES, SNAPSHOT_TABLES, TABLES } from '../../src/metadata/view/view-tables.ts';
+import { decodedRow } from '../../src/metadata/rows/view-rows.ts';
+import { ViewStore } from '../../src/metadata/rows/view-store.ts';
+import { openRows, RECORD_TABLES, SNAPSHOT_TABLES, TABLES } from '../../src/metadata/rows/view-tables.ts';
 
 function plainRow(row) {
   const { record, revision } = decodedRow(row, (bytes) => bytes);

@@ -2,7 +2,7 @@
 // for everything; a test can act between any two steps through `before`.
 
 import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../../src/contracts/records.ts';
-import type { Conditional } from '../../src/metadata/log/commits.ts';
+import type { Conditional } from '../../src/metadata/records/commits.ts';
 import type {
   CommitOutcome,
   Expectation,

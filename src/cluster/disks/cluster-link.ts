@@ -7,7 +7,7 @@ import { sumOf } from '../../base/core/amounts.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { errorCodeOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { EVERY_PENDING_WRITE } from '../../metadata/log/commits.ts';
+import { EVERY_PENDING_WRITE } from '../../metadata/records/commits.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { nodeFailuresOfCode, shardSlots, slotsOf } from '../../storage/shards/placement.ts';

@@ -17,7 +17,7 @@ import { deriveNkey, type NatsRole } from '../../net/bus/nkey.ts';
 import { natsNodes, type Config, type NatsNode, type NodeConfig } from '../../contracts/config/config.ts';
 import { STREAM_CHUNK_BYTES_MAX } from '../../base/core/limits.ts';
 import { assert } from '../../base/core/assert.ts';
-import { reserveOf } from '../../metadata/space/metadata-capacity.ts';
+import { reserveOf } from '../../metadata/log/metadata-capacity.ts';
 import { deriveSecret } from '../../base/platform/master-key.ts';
 import { permissionsConf } from './nats-permissions.ts';
 import { spreadOf } from './stream-replicas.ts';

@@ -20,7 +20,7 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import { STORAGE_CLASS_DEFAULT } from '../../contracts/storage-classes.ts';
 import { composeWriteId, type NodeId, type WriteId } from '../../base/core/ids.ts';
 import { ScanThrottle } from '../../objects/maintenance/scan-throttle.ts';
-import type { Replacement } from '../../metadata/blobs/blob-replacement.ts';
+import type { Replacement } from '../../metadata/ledger/blob-replacement.ts';
 import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
 import type { MetadataPlane, WriteWatch } from '../../metadata/metadata-store.ts';
 import { mayExchange } from '../../objects/commit/blob-exchange.ts';

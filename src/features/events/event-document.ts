@@ -6,7 +6,7 @@ import { accountEventsOf } from '../../net/bus/logins/login-subjects.ts';
 import type { ObjectEvent } from '../../contracts/messages.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { serviceCaller, type EventCaller } from '../../contracts/event-caller.ts';
-import type { EventNote } from '../../metadata/log/event-note.ts';
+import type { EventNote } from '../../metadata/records/event-note.ts';
 import { versionName } from '../../metadata/subjects.ts';
 
 type EventObject = ObjectEvent['Records'][number]['s3']['object'];

@@ -15,12 +15,12 @@
 //   5. A commit has the events that its bucket's configuration asked for at that point of the stream.
 //
 // Events can be lost in two cases. Until every node is upgraded, the stream keeps only the last overwrites of
-// a key (metadata/log/complete-history.ts). Also, truncation waits for the publisher only up to a limit
+// a key (metadata/space/complete-history.ts). Also, truncation waits for the publisher only up to a limit
 // (metadata/space/stream-truncation.ts); the publisher counts the commits that it missed.
 
 import { createHash } from 'node:crypto';
 import { decodeCaller } from '../../contracts/event-caller.ts';
-import { decodeNote } from '../../metadata/log/event-note.ts';
+import { decodeNote } from '../../metadata/records/event-note.ts';
 import { decodeBucket, decodeObject } from '../../metadata/records/record-codec.ts';
 import {
   METADATA_STREAM,

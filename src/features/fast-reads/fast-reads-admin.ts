@@ -8,7 +8,7 @@ import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
 import type { FastReads } from '../../contracts/bucket-settings.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { FAST_READ_LIMITS } from '../../contracts/fast-read-limits.ts';
-import type { ClusterLease } from '../../metadata/leases/cluster-lease.ts';
+import type { ClusterLease } from '../../metadata/tables/cluster-lease.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { currentBucket, storeSetting } from '../../s3/service/bucket-settings.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';

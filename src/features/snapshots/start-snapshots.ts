@@ -1,5 +1,5 @@
 // Starts the snapshots of a node: their operations, including restores and forks, and their schedules.
-// Copy-on-write is in metadata/snapshots/. S3 reads of a snapshot are in s3/service/snapshot-reads/.
+// Copy-on-write is in metadata/view/. S3 reads of a snapshot are in s3/service/snapshot-reads/.
 
 import { sourceIn } from '../../objects/buckets/snapshot-buckets.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';

@@ -6,9 +6,9 @@ import { messageOf } from '../../base/core/errors.ts';
 import { parseWriteId, writeIdBytes, type WriteId } from '../../base/core/ids.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { namingRecord } from '../records/record-codec.ts';
-import { storedRow } from '../view/stored-row.ts';
-import { storedRecord } from '../view/view-rows.ts';
-import type { ViewTables } from '../view/view-tables.ts';
+import { storedRow } from '../rows/stored-row.ts';
+import { storedRecord } from '../rows/view-rows.ts';
+import type { ViewTables } from '../rows/view-tables.ts';
 import { holdersOf, readReference, referenceIn, UNREADABLE, type Reference } from './blob-references.ts';
 import type { RecordChanges } from './record-changes.ts';
 

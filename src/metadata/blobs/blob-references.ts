@@ -23,8 +23,8 @@ import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import { writeIdBytes, type WriteId } from '../../base/core/ids.ts';
 import type { Steps } from '../../base/platform/steps.ts';
 import { blob } from '../records/blob-pack.ts';
-import type { RowGroups } from '../view/row-groups.ts';
-import type { ChangedTables } from '../view/view-tables.ts';
+import type { RowGroups } from '../rows/row-groups.ts';
+import type { ChangedTables } from '../rows/view-tables.ts';
 import { blobsOf, type Naming } from '../records/record-codec.ts';
 import type { BlobChange } from './record-changes.ts';
 

@@ -12,8 +12,8 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { writeIdBytes } from '../../base/core/ids.ts';
-import type { ViewEdit } from '../view/view-store.ts';
-import type { ViewTables } from '../view/view-tables.ts';
+import type { ViewEdit } from '../rows/view-store.ts';
+import type { ViewTables } from '../rows/view-tables.ts';
 import {
   hasUnreadable,
   queuedBlob,

@@ -8,11 +8,11 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import { errorCodeOf } from '../../base/core/errors.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
 import { decodeObject, decodePart, decodeUpload } from '../records/record-codec.ts';
-import { markIn } from '../snapshots/retained-rows.ts';
+import { markIn } from '../rows/retained-rows.ts';
 import { parseSubject, uploadIdOfPart } from '../subjects.ts';
-import { storedRow, subjectOfRow } from '../view/stored-row.ts';
-import { openUploadKey, storedRecord } from '../view/view-rows.ts';
-import type { ViewTables } from '../view/view-tables.ts';
+import { storedRow, subjectOfRow } from '../rows/stored-row.ts';
+import { openUploadKey, storedRecord } from '../rows/view-rows.ts';
+import type { ViewTables } from '../rows/view-tables.ts';
 import type { ReadView } from './blob-records.ts';
 
 /** In the direction in which blobs usually move. */

@@ -25,8 +25,9 @@ import { SINGLE } from '../records/record-kind.ts';
 import { isObjectSubject, kmsKeyOf, parseSubject } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import type { Acknowledgements } from './acknowledgements.ts';
-import { CLUSTER_LEASE, clusterLeaseIn, leaseMsFor, leaseMsOf } from './cluster-lease.ts';
-import { bothHolds, holdMsFor, Holds, type Hold, type Revealed } from './holds.ts';
+import { CLUSTER_LEASE, clusterLeaseIn, leaseMsFor, leaseMsOf } from '../tables/cluster-lease.ts';
+import { bothHolds, holdMsFor, Holds, type Hold } from './holds.ts';
+import type { Revealed } from '../tables/table-parts.ts';
 
 const CLUSTER_LEASE_SUBJECT = CLUSTER_LEASE.subject(SINGLE);
 

@@ -4,6 +4,8 @@
 // Invariant: at most HOLDS_MAX objects and access keys have a hold of their own. Beyond that, a hold covers
 // the whole bucket or all access keys.
 
+import type { Revealed } from '../tables/table-parts.ts';
+
 const HOLDS_MAX = 8_192;
 /** The clock of this node may run this much faster than that of a node with a lease. */
 const CLOCK_RATE_RATIO_MAX = 1.1;
@@ -23,22 +25,6 @@ const NO_HOLD: Hold = { endMs: -Infinity, sequence: -Infinity };
 export function bothHolds(one: Hold, other: Hold | undefined): Hold {
   if (other === undefined || (other.endMs <= one.endMs && other.sequence <= one.sequence)) return one;
   return { endMs: Math.max(one.endMs, other.endMs), sequence: Math.max(one.sequence, other.sequence) };
-}
-
-/** What a reply may reveal. */
-export interface Revealed {
-  /** The settings of this bucket. It is also the bucket of `keys` and `prefix`. */
-  readonly bucket?: string | undefined;
-  readonly keys?: readonly string[] | undefined;
-  /** Every key with this prefix. */
-  readonly prefix?: string | undefined;
-  readonly accessKeyId?: string | undefined;
-  /** The state of any role, OIDC provider or session. */
-  readonly sessions?: boolean;
-  /** The state of any KMS key. */
-  readonly kmsKeys?: boolean;
-  /** The settings of any bucket, and any access key, session or KMS key. */
-  readonly settings?: boolean;
 }
 
 const bucketName = (bucket: string): string => `b/${bucket}`;

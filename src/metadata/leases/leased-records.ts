@@ -4,13 +4,13 @@
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
-import type { Versioned } from '../log/commits.ts';
+import type { Versioned } from '../records/commits.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import { versionName } from '../subjects.ts';
 import type { ObjectTable } from '../tables/object-table.ts';
 import type { View } from '../view/view.ts';
 import type { Acknowledgements } from './acknowledgements.ts';
-import { leaseMsFor } from './cluster-lease.ts';
+import { leaseMsFor } from '../tables/cluster-lease.ts';
 import { ReadLease, type ReadLeaseParts } from './read-lease.ts';
 
 export interface LeasedRecordsParts extends ReadLeaseParts {

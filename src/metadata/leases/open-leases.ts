@@ -4,7 +4,7 @@ import type { MemberTable } from '../tables/member-table.ts';
 import type { TableParts } from '../tables/table-parts.ts';
 import { Acknowledgements, type AcknowledgementParts } from './acknowledgements.ts';
 import { ChangeHolds, type ChangeHoldsParts } from './change-holds.ts';
-import { clusterLease, type ClusterLease } from './cluster-lease.ts';
+import { clusterLease, type ClusterLease } from '../tables/cluster-lease.ts';
 import { LeasedRecords, type LeasedRecordsParts } from './leased-records.ts';
 
 type LeaseParts = Omit<AcknowledgementParts, 'startedAt'> &

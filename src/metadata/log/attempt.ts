@@ -5,7 +5,7 @@ import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_RETRY_TIMEOUT_MS, METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { backoffMs } from '../../base/platform/random.ts';
-import type { MetadataCapacity } from '../space/metadata-capacity.ts';
+import type { MetadataCapacity } from './metadata-capacity.ts';
 
 const RETRY_BASE_MS = 20;
 /** A leader election takes most of the time until the deadline, and a longer backoff would miss its end. */

@@ -12,7 +12,7 @@
 //      receiving the commit: then it is not stored and never can be. A commit with a guard (guards.ts) has at
 //      most one try that can still be stored, because the guard is renewed before the next try.
 //   4. While the node is fenced, reads and commits are refused.
-//   5. A commit checks the capacity first (space/metadata-capacity.ts). A barrier needs no space: if the
+//   5. A commit checks the capacity first (log/metadata-capacity.ts). A barrier needs no space: if the
 //      stream is full, a purge proves the leader's quorum as well as an append does.
 
 import { whenResolved } from '../../base/core/maybe-promise.ts';
@@ -32,19 +32,19 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { Attempt } from './attempt.ts';
 import { encodeCaller } from '../../contracts/event-caller.ts';
-import { encodeNote } from './event-note.ts';
+import { encodeNote } from '../records/event-note.ts';
 import {
   EVERY_PENDING_WRITE,
   type Commit,
   type CommitOutcome,
   type RequestBarrier,
   type WriteWatch,
-} from './commits.ts';
+} from '../records/commits.ts';
 import type { Disclosures } from './disclosures.ts';
 import type { PeerProof } from './peer-proof.ts';
 import { Guards, type Guard } from './guards.ts';
 import { newSequenceOf, SharedBarriers } from './shared-barriers.ts';
-import type { MetadataCapacity } from '../space/metadata-capacity.ts';
+import type { MetadataCapacity } from './metadata-capacity.ts';
 import { StreamExtent, type ExtentOptions } from './stream-extent.ts';
 import type { StreamTrust } from './stream-trust.ts';
 import { barrierSubject, isRetainedSubject, orphanMarkSubject, parseSubject } from '../subjects.ts';

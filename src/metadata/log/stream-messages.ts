@@ -16,7 +16,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { supervise } from '../../base/platform/task.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS, orphanMarkSubject } from '../subjects.ts';
 import type { View } from '../view/view.ts';
-import type { StreamPoint } from './commits.ts';
+import type { StreamPoint } from '../records/commits.ts';
 import type { MetadataLog } from './metadata-log.ts';
 import type { FeedListener, ViewFeed } from './view-feed.ts';
 

@@ -13,7 +13,7 @@ import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { isObjectSubject, isOrphanMarkSubject, uploadIdOfPart } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import { ViewWriter } from '../view/view-writer.ts';
-import type { Versioned } from './commits.ts';
+import type { Versioned } from '../records/commits.ts';
 import { RecentRenames } from './recent-renames.ts';
 import { RevisionWaiters } from './revision-waiters.ts';
 

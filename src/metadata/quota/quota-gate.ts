@@ -20,7 +20,15 @@ import type { BucketRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { settled } from '../../base/platform/task.ts';
 import type { View } from '../view/view.ts';
-import { bucketCharge, minus, NO_CHARGE, partCharge, plus, positivePart, type Charge } from './charge.ts';
+import {
+  bucketCharge,
+  minus,
+  NO_CHARGE,
+  partCharge,
+  plus,
+  positivePart,
+  type Charge,
+} from '../records/charge.ts';
 import { UnwrittenUsage, type UnwrittenMessages } from './unwritten-usage.ts';
 import { QUOTAS } from '../records/kinds.ts';
 

@@ -10,7 +10,7 @@ import { decodePart, decodeSummary } from '../records/record-codec.ts';
 import { parseSubject, type RecordName } from '../subjects.ts';
 import type { ViewWriter } from '../view/view-writer.ts';
 import type { View } from '../view/view.ts';
-import { NO_CHARGE, objectCharge, partCharge, plus, UPLOAD_CHARGE, type Charge } from './charge.ts';
+import { NO_CHARGE, objectCharge, partCharge, plus, UPLOAD_CHARGE, type Charge } from '../records/charge.ts';
 
 export type UnwrittenMessages = Pick<ViewWriter, 'transactions' | 'unwrittenAfter'>;
 

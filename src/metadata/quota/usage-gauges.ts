@@ -3,7 +3,7 @@
 
 import type { Quota } from '../../contracts/bucket-settings.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
-import { bucketCharge } from './charge.ts';
+import { bucketCharge } from '../records/charge.ts';
 import type { GaugeMetric, Labels, Metrics } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';

@@ -15,7 +15,7 @@ import { METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { noMetrics, type Metrics } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
 import { ViewFeed } from '../log/view-feed.ts';
-import type { FollowerParts, ViewFollower } from '../log/view-follower.ts';
+import type { FollowerParts, ViewFollower } from './view-follower.ts';
 import { removeView } from '../view/view-directory.ts';
 import type { View } from '../view/view.ts';
 import { fetchOnce, type ViewSender } from './view-transfer.ts';

@@ -27,7 +27,7 @@ import { systemFiles, type OpenFile } from '../../base/platform/files.ts';
 import { settled } from '../../base/platform/task.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import type { ViewImage } from '../view/view-image.ts';
-import { VIEW_FORMAT } from '../view/view-state.ts';
+import { VIEW_FORMAT } from '../rows/view-state.ts';
 import { FETCHED_FORMATS, type View } from '../view/view.ts';
 
 /** A reply is JSON, except that to `read`. */

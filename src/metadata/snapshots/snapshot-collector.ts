@@ -18,7 +18,7 @@ import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts'
 import { TimeSlice } from '../../base/platform/steps.ts';
 import { Task, warnOfFailure } from '../../base/platform/task.ts';
 import { snapshotSubject } from '../subjects.ts';
-import { unneededPolicies } from './last-policies.ts';
+import { unneededPolicies } from '../tables/last-policies.ts';
 import type { SnapshotParts } from './snapshot-table.ts';
 import { unneededRows } from './unneeded-rows.ts';
 

@@ -6,14 +6,14 @@
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
 import type { ReadView } from '../blobs/blob-records.ts';
-import type { Versioned } from '../log/commits.ts';
+import type { Versioned } from '../records/commits.ts';
 import { decodeObject } from '../records/record-codec.ts';
 import { decodedKey } from '../view/listing.ts';
-import { bytesOf, textOf } from '../view/row-group.ts';
-import { decodedRow, ROW_KEY_BYTES_MAX } from '../view/view-rows.ts';
-import type { ViewTables } from '../view/view-tables.ts';
-import { retainedRowKey, retainedRowsEnd, splitRetainedKey } from './retained-rows.ts';
-import { isSameObject } from './same-object.ts';
+import { bytesOf, textOf } from '../rows/row-group.ts';
+import { decodedRow, ROW_KEY_BYTES_MAX } from '../rows/view-rows.ts';
+import type { ViewTables } from '../rows/view-tables.ts';
+import { retainedRowKey, retainedRowsEnd, splitRetainedKey } from '../rows/retained-rows.ts';
+import { isSameObject } from '../view/same-object.ts';
 import { covers, locate } from './snapshot-lookup.ts';
 
 /** A page also ends once its stored records have this size. */

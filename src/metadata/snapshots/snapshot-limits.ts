@@ -10,7 +10,7 @@ import {
   type SnapshotRecord,
 } from '../../contracts/snapshots.ts';
 import { sumOf } from '../../base/core/amounts.ts';
-import type { SnapshotCatalog } from './snapshot-catalog.ts';
+import type { SnapshotCatalog } from '../view/snapshot-catalog.ts';
 
 /** Returns the refusal as a full sentence, or undefined if the snapshot is within all limits. */
 export function limitExceededBy(record: SnapshotRecord, catalog: SnapshotCatalog): string | undefined {

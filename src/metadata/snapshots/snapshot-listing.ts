@@ -8,10 +8,10 @@ import { TimeSlice } from '../../base/platform/steps.ts';
 import type { ReadView } from '../blobs/blob-records.ts';
 import { listedFieldsOf } from '../view/listed-fields.ts';
 import { decodedKey, type ListEntry, type ListPage, type ListQuery } from '../view/listing.ts';
-import { bytesOf, textOf, type Row } from '../view/row-group.ts';
-import { revisionIn, ROW_KEY_BYTES_MAX } from '../view/view-rows.ts';
-import type { ViewTables } from '../view/view-tables.ts';
-import { entriesIn } from './retained-rows.ts';
+import { bytesOf, textOf, type Row } from '../rows/row-group.ts';
+import { revisionIn, ROW_KEY_BYTES_MAX } from '../rows/view-rows.ts';
+import type { ViewTables } from '../rows/view-tables.ts';
+import { entriesIn } from '../rows/retained-rows.ts';
 import { covers, retainedRow } from './snapshot-lookup.ts';
 
 /** Above every UTF-8 byte. Keys are latin1 strings of their bytes here. */

@@ -5,8 +5,8 @@ import { PredastoreError } from '../../base/core/errors.ts';
 import type { ReadView } from '../blobs/blob-records.ts';
 import { scanRange, type ScannedRecord } from '../blobs/record-scan.ts';
 import { objectSubject, retainedSubject } from '../subjects.ts';
-import { REVISION_BYTES, storedRecord, ViewCorruptionError, viewKey } from '../view/view-rows.ts';
-import type { ViewTables } from '../view/view-tables.ts';
+import { REVISION_BYTES, storedRecord, ViewCorruptionError, viewKey } from '../rows/view-rows.ts';
+import type { ViewTables } from '../rows/view-tables.ts';
 import {
   entriesIn,
   LOST_MARK,
@@ -16,7 +16,7 @@ import {
   retainedRowsEnd,
   splitRetainedKey,
   type RetainedEntry,
-} from './retained-rows.ts';
+} from '../rows/retained-rows.ts';
 
 /** A packed mark is shorter than this, and an object record is longer. */
 const MARK_ROW_BYTES_MAX = REVISION_BYTES + 2 * LOST_MARK.length;

@@ -8,11 +8,11 @@ import type { SnapshotRecord } from '../../contracts/snapshots.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
 import { retainedSubject } from '../subjects.ts';
 import { NUL } from '../view/listing.ts';
-import { bytesOf } from '../view/row-group.ts';
-import { ViewCorruptionError } from '../view/view-rows.ts';
-import type { ViewTables } from '../view/view-tables.ts';
+import { bytesOf } from '../rows/row-group.ts';
+import { ViewCorruptionError } from '../rows/view-rows.ts';
+import type { ViewTables } from '../rows/view-tables.ts';
 import type { View } from '../view/view.ts';
-import { retainedRowKey, retainedRowsEnd, splitRetainedKey } from './retained-rows.ts';
+import { retainedRowKey, retainedRowsEnd, splitRetainedKey } from '../rows/retained-rows.ts';
 import { liveNumbers, retainedAt } from './snapshot-lookup.ts';
 
 /** One page becomes one atomic batch, and other commits wait while the stream syncs it. */

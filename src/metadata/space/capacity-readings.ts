@@ -4,7 +4,7 @@
 // only if the node wrote that server's configuration, or if the operator configured its monitoring port.
 
 import type { AccountStorage, StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
-import { readingOf, reserveOf, type CapacityReading } from './metadata-capacity.ts';
+import { readingOf, reserveOf, type CapacityReading } from '../log/metadata-capacity.ts';
 import type { ServerDisks } from './server-disks.ts';
 import { METADATA_STREAM } from '../subjects.ts';
 

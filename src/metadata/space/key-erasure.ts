@@ -11,14 +11,14 @@ import type { KmsKeyRecord } from '../../contracts/records.ts';
 import { assert } from '../../base/core/assert.ts';
 import { errorCodeOf, PredastoreError } from '../../base/core/errors.ts';
 import type { Random } from '../../base/platform/random.ts';
-import type { Versioned } from '../log/commits.ts';
+import type { Versioned } from '../records/commits.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import { decodeKmsKey, encodeRecord } from '../records/record-codec.ts';
 import { kmsKeyRow, METADATA_STREAM, PADDING_SUBJECT } from '../subjects.ts';
 import { compactKeptView } from '../view/view-compaction.ts';
 import type { View } from '../view/view.ts';
-import type { MetadataCapacity } from './metadata-capacity.ts';
+import type { MetadataCapacity } from '../log/metadata-capacity.ts';
 import type { StreamTruncation } from './stream-truncation.ts';
 
 /** Together 9 MiB: a block has 8 MiB at most, and a server compacts its Raft log after as many. */

@@ -10,7 +10,7 @@ import { fields, is, type Check } from '../../contracts/stored-fields.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { SpaceStat } from '../../base/platform/files.ts';
-import { reserveOf, type CapacityReading } from './metadata-capacity.ts';
+import { reserveOf, type CapacityReading } from '../log/metadata-capacity.ts';
 
 const size: Check<number> = is((value) => typeof value === 'number');
 const DISK_USAGE = new PeerNotice('s3.room', json(fields({ usedBytes: size, limitBytes: size }, {})));

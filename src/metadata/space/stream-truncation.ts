@@ -28,7 +28,7 @@ import { decodeTruncation, encodeRecord } from '../records/record-codec.ts';
 import { VIEW_TRANSFER, type ViewPosition } from '../recovery/view-transfer.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../subjects.ts';
 import type { ViewComparison } from '../quorum/view-comparison.ts';
-import type { MetadataCapacity } from './metadata-capacity.ts';
+import type { MetadataCapacity } from '../log/metadata-capacity.ts';
 
 /** Messages written between two checks stay in the servers' memory, in addition to those that they keep. */
 const INTERVAL_MS = 10_000;

@@ -3,19 +3,18 @@
 import type { BucketRecord } from '../../contracts/records.ts';
 import { assert } from '../../base/core/assert.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
-import type { ChangeHolds } from '../leases/change-holds.ts';
-import { leaseMsFor, leaseMsOf } from '../leases/cluster-lease.ts';
-import { endLeases } from '../leases/lease-shortening.ts';
-import type { CommitOutcome, Expectation, RequestBarrier, Versioned } from '../log/commits.ts';
+import { leaseMsFor, leaseMsOf } from './cluster-lease.ts';
+import { endLeases } from './lease-shortening.ts';
+import type { CommitOutcome, Expectation, RequestBarrier, Versioned } from '../records/commits.ts';
 import { encodeRecord } from '../records/record-codec.ts';
-import { removeKeepingPolicy } from '../snapshots/last-policies.ts';
+import { removeKeepingPolicy } from './last-policies.ts';
 import { bucketSubject } from '../subjects.ts';
-import type { TableParts } from './table-parts.ts';
+import type { CommitHolds, TableParts } from './table-parts.ts';
 
 export type BucketTable = ReturnType<typeof bucketTable>;
 
 interface BucketTableParts extends Pick<TableParts, 'log' | 'view'> {
-  readonly holds: ChangeHolds;
+  readonly holds: CommitHolds;
   /** Waits until every earlier commit has been delivered. */
   readonly catchUp: () => Promise<unknown>;
 }

@@ -6,18 +6,17 @@
 import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import type { AccessKeyRecord, KmsKeyRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
-import type { ChangeHolds } from '../leases/change-holds.ts';
 import { decodeAccessKey, decodeKmsKey } from '../records/record-codec.ts';
 import { accessKeySubject, kmsKeySubject, METADATA_STREAM, PADDING_SUBJECT } from '../subjects.ts';
 import { keyUse, type KeyUsePage } from '../view/key-use.ts';
 import { aliasName } from '../view/decoded-tables.ts';
 import { compareAndSet, storedAt } from './record-table.ts';
-import type { TableParts } from './table-parts.ts';
+import type { CommitHolds, TableParts } from './table-parts.ts';
 
 export type AccessKeyTable = ReturnType<typeof accessKeyTable>;
 export type KmsKeyTable = ReturnType<typeof kmsKeyTable>;
 
-export function accessKeyTable(parts: TableParts, holds: Pick<ChangeHolds, 'wait'>) {
+export function accessKeyTable(parts: TableParts, holds: Pick<CommitHolds, 'wait'>) {
   const { accessKeys } = parts.view.decoded;
   const records = writtenRecords(parts, accessKeySubject, decodeAccessKey);
   return {

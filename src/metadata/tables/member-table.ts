@@ -10,7 +10,7 @@ import { POSITIONS_CAPABILITY } from '../../contracts/cluster-version.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import type { CommitOutcome, Expectation, Versioned } from '../log/commits.ts';
+import type { CommitOutcome, Expectation, Versioned } from '../records/commits.ts';
 import type { Disclosures, Incarnation } from '../log/disclosures.ts';
 import { decodeCluster, decoded, decodeNode, decodeRing, encodeRecord } from '../records/record-codec.ts';
 import { CLUSTER_SUBJECT, nodeSubject, RING_SUBJECT, SUCCESSION_SUBJECT } from '../subjects.ts';

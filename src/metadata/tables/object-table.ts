@@ -12,13 +12,13 @@ import type {
   Versioned,
   ViewCondition,
   WriteWatch,
-} from '../log/commits.ts';
-import type { EventNote } from '../log/event-note.ts';
+} from '../records/commits.ts';
+import type { EventNote } from '../records/event-note.ts';
 import type { RecentRenames } from '../log/recent-renames.ts';
 import { decodeObject, encodeObject } from '../records/record-codec.ts';
 import { objectSubject, parseSubject, versionName, versionSubject } from '../subjects.ts';
 import { scanObjects, withPosition, type ListPage, type ListQuery } from '../view/listing.ts';
-import { escapedKey, ROW_KEY_BYTES_MAX, VERSION_TAIL_BYTES } from '../view/view-rows.ts';
+import { escapedKey, ROW_KEY_BYTES_MAX, VERSION_TAIL_BYTES } from '../rows/view-rows.ts';
 import { recordFinder } from './key-history.ts';
 import type { TableParts } from './table-parts.ts';
 

@@ -2,7 +2,7 @@
 // provides the table of a record kind.
 
 import { PredastoreError } from '../../base/core/errors.ts';
-import type { CommitOutcome, Expectation, Versioned } from '../log/commits.ts';
+import type { CommitOutcome, Expectation, Versioned } from '../records/commits.ts';
 import { decoded, encodeJson } from '../records/record-codec.ts';
 import type { RecordKind } from '../records/record-kind.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';

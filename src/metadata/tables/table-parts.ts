@@ -2,7 +2,7 @@
 // returns, and most take their type from that function.
 
 import { METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
-import type { Commit, CommitOutcome, Versioned } from '../log/commits.ts';
+import type { Commit, CommitOutcome, Versioned } from '../records/commits.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import type { RevisionWaiters } from '../log/revision-waiters.ts';
 import type { View } from '../view/view.ts';
@@ -28,6 +28,28 @@ export interface TableParts {
   readonly catchUp: () => Promise<void>;
   /** Waits for delivery, after which small records are in memory. */
   readonly delivered: RevisionWaiters;
+}
+
+/** What a reply may reveal. */
+export interface Revealed {
+  /** The settings of this bucket. It is also the bucket of `keys` and `prefix`. */
+  readonly bucket?: string | undefined;
+  readonly keys?: readonly string[] | undefined;
+  /** Every key with this prefix. */
+  readonly prefix?: string | undefined;
+  readonly accessKeyId?: string | undefined;
+  /** The state of any role, OIDC provider or session. */
+  readonly sessions?: boolean;
+  /** The state of any KMS key. */
+  readonly kmsKeys?: boolean;
+  /** The settings of any bucket, and any access key, session or KMS key. */
+  readonly settings?: boolean;
+}
+
+/** Lets a table wait until no leased read can miss its commit (leases/change-holds.ts). */
+export interface CommitHolds {
+  noted(revision: number): Promise<void> | undefined;
+  wait(revealed: Revealed): Promise<void> | undefined;
 }
 
 /** A commit that is in the view when it resolves. */

@@ -15,7 +15,7 @@ import { assert } from '../../base/core/assert.ts';
 import { errorCodeOf, PredastoreError } from '../../base/core/errors.ts';
 import { LIST_PARTS_MAX, METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { nextTurn } from '../../base/platform/clock.ts';
-import type { CommitOutcome, Expectation, Versioned, ViewCondition } from '../log/commits.ts';
+import type { CommitOutcome, Expectation, Versioned, ViewCondition } from '../records/commits.ts';
 import { decoded, decodePart, decodeUpload, encodeRecord } from '../records/record-codec.ts';
 import { isUploadId, partSubject, uploadSubject } from '../subjects.ts';
 import {
@@ -26,7 +26,7 @@ import {
   type UploadPage,
   type UploadQuery,
 } from '../view/upload-listing.ts';
-import { ROW_KEY_BYTES_MAX, uploadRowKey } from '../view/view-rows.ts';
+import { ROW_KEY_BYTES_MAX, uploadRowKey } from '../rows/view-rows.ts';
 import type { TableParts } from './table-parts.ts';
 
 export type UploadTable = ReturnType<typeof uploadTable>;

@@ -17,8 +17,8 @@
 //   an archived version deleted or tagged  one compare-and-set on its `v.`
 
 import type { ObjectRecord } from '../../contracts/records.ts';
-import type { CommitOutcome, Versioned, ViewCondition } from '../log/commits.ts';
-import { REVISED, type EventNote } from '../log/event-note.ts';
+import type { CommitOutcome, Versioned, ViewCondition } from '../records/commits.ts';
+import { REVISED, type EventNote } from '../records/event-note.ts';
 import { decoded, decodeObject, encodeObject } from '../records/record-codec.ts';
 import { isVersionName, versionSubject } from '../subjects.ts';
 import { listedFieldsOf, type ListedFields } from '../view/listed-fields.ts';

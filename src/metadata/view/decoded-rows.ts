@@ -1,8 +1,8 @@
 // Keeps the records of a small table of the view decoded in memory, because every request reads them.
 
-import type { Versioned } from '../log/commits.ts';
+import type { Versioned } from '../records/commits.ts';
 import type { RecordKind } from '../records/record-kind.ts';
-import { decodedRow } from './view-rows.ts';
+import { decodedRow } from '../rows/view-rows.ts';
 
 export interface DecodedRowsOptions<Kept> {
   readonly onDamage: (id: string, error: unknown) => void;

@@ -13,11 +13,11 @@ import type {
   NodeRecord,
   RingRecord,
 } from '../../contracts/records.ts';
-import type { Versioned } from '../log/commits.ts';
+import type { Versioned } from '../records/commits.ts';
 import * as codec from '../records/record-codec.ts';
 import { QUOTAS, RATE_LIMITS, SCHEDULES, SITES, WEBHOOKS } from '../records/kinds.ts';
 import type { RecordKind } from '../records/record-kind.ts';
-import { SnapshotCatalog } from '../snapshots/snapshot-catalog.ts';
+import { SnapshotCatalog } from './snapshot-catalog.ts';
 import {
   CLUSTER_SUBJECT,
   kmsKeyOf,
@@ -29,10 +29,10 @@ import {
 } from '../subjects.ts';
 import { DecodedRows, rowsOfKind, type DecodedRowsOptions } from './decoded-rows.ts';
 import { SessionNotes } from './session-notes.ts';
-import { smallTableLocation } from './stored-row.ts';
+import { smallTableLocation } from '../rows/stored-row.ts';
 import { rowOf } from './view-batch.ts';
-import { RING_ROW } from './view-rows.ts';
-import type { ViewTables } from './view-tables.ts';
+import { RING_ROW } from '../rows/view-rows.ts';
+import type { ViewTables } from '../rows/view-tables.ts';
 
 /** More ends of uploads than the tail can deliver before LMDB has them (view-writer.ts). */
 const ENDED_UPLOADS_MAX = 16_384;

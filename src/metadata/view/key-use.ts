@@ -6,8 +6,8 @@
 import type { Usage } from '../../contracts/usage.ts';
 import { nextTurn } from '../../base/platform/clock.ts';
 import { decodeSummary, decodeUpload } from '../records/record-codec.ts';
-import { storedRecord } from './view-rows.ts';
-import type { ViewTables } from './view-tables.ts';
+import { storedRecord } from '../rows/view-rows.ts';
+import type { ViewTables } from '../rows/view-tables.ts';
 import type { View } from './view.ts';
 
 /** Open uploads count without their parts. Records that snapshots retain count as versions. */

@@ -9,13 +9,13 @@ import { isPredastoreError } from '../../base/core/errors.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { isDeleteMarker, namingRecord } from '../records/record-codec.ts';
 import { parseSubject } from '../subjects.ts';
-import { unpackRecord } from './packed-record.ts';
-import type { RowChanges } from './row-changes.ts';
-import { recordsOf } from './stored-row.ts';
+import { unpackRecord } from '../rows/packed-record.ts';
+import type { RowChanges } from '../rows/row-changes.ts';
+import { recordsOf } from '../rows/stored-row.ts';
 import { addUsage, countRecord } from './usage-rows.ts';
-import { ViewCorruptionError, stored } from './view-rows.ts';
-import { STATE_KEY, type ViewState } from './view-state.ts';
-import { ViewStore } from './view-store.ts';
+import { ViewCorruptionError, stored } from '../rows/view-rows.ts';
+import { STATE_KEY, type ViewState } from '../rows/view-state.ts';
+import { ViewStore } from '../rows/view-store.ts';
 import {
   openRows,
   RECORD_TABLES,
@@ -24,7 +24,7 @@ import {
   type ChangedTables,
   type Rows,
   type TableName,
-} from './view-tables.ts';
+} from '../rows/view-tables.ts';
 
 /** This format has no usage table. */
 const UNCOUNTED_FORMAT = 'predastore-view-4';

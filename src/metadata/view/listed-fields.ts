@@ -9,9 +9,9 @@
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { isVersionId } from '../../base/core/ids.ts';
 import { decodeSummary } from '../records/record-codec.ts';
-import { PACKED, unpackMoment } from './packed-record.ts';
-import { bytesOf } from './row-group.ts';
-import { REVISION_BYTES, storedRecord } from './view-rows.ts';
+import { PACKED, unpackMoment } from '../rows/packed-record.ts';
+import { bytesOf } from '../rows/row-group.ts';
+import { REVISION_BYTES, storedRecord } from '../rows/view-rows.ts';
 
 export type ListedFields = Pick<
   ObjectRecord,

@@ -10,13 +10,13 @@
 //   - Any other marker is a key, and the page is built from the keys strictly after it. After "photos/b", the
 //     group "photos/" is listed again if and only if it has a later key.
 
-import type { StreamPoint, Versioned } from '../log/commits.ts';
+import type { StreamPoint, Versioned } from '../records/commits.ts';
 import { listedFieldsOf, type ListedFields } from './listed-fields.ts';
-import { bytesOf, textOf, type Row } from './row-group.ts';
-import { escapedKey, revisionIn, ROW_KEY_BYTES_MAX, viewKey } from './view-rows.ts';
-import type { RowGroups } from './row-groups.ts';
-import { readState } from './view-state.ts';
-import type { ViewTables } from './view-tables.ts';
+import { bytesOf, textOf, type Row } from '../rows/row-group.ts';
+import { escapedKey, revisionIn, ROW_KEY_BYTES_MAX, viewKey } from '../rows/view-rows.ts';
+import type { RowGroups } from '../rows/row-groups.ts';
+import { readState } from '../rows/view-state.ts';
+import type { ViewTables } from '../rows/view-tables.ts';
 
 export interface ListedObject<Fields = ListedFields> extends Versioned<Fields> {
   readonly key: string;

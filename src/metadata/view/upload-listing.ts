@@ -4,12 +4,12 @@
 // to that id. A key marker that is a common prefix of the query skips its group, as in a listing of objects.
 
 import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
-import type { Versioned } from '../log/commits.ts';
+import type { Versioned } from '../records/commits.ts';
 import { decodePart, decodeUpload } from '../records/record-codec.ts';
 import { multiRowSource, NUL, scanPage, type ListQuery, type Page } from './listing.ts';
-import { bytesOf } from './row-group.ts';
-import { escapedKey, partRowKey, partsEnd, decodedRow, UPLOAD_TAIL_BYTES } from './view-rows.ts';
-import type { ViewTables } from './view-tables.ts';
+import { bytesOf } from '../rows/row-group.ts';
+import { escapedKey, partRowKey, partsEnd, decodedRow, UPLOAD_TAIL_BYTES } from '../rows/view-rows.ts';
+import type { ViewTables } from '../rows/view-tables.ts';
 
 /** Appended to a key, this sorts after all of its uploads and before any longer key. */
 const AFTER_ALL_IDS = Buffer.from([0, 0x80]);

@@ -7,7 +7,7 @@
 
 import type { Usage } from '../../contracts/usage.ts';
 import type { Naming } from '../records/record-codec.ts';
-import type { RowChanges } from './row-changes.ts';
+import type { RowChanges } from '../rows/row-changes.ts';
 
 const NUMBERS = [
   'objects',

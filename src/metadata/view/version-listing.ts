@@ -9,7 +9,7 @@
 
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { NULL_VERSION, versionIdBytes } from '../../base/core/ids.ts';
-import type { Versioned } from '../log/commits.ts';
+import type { Versioned } from '../records/commits.ts';
 import { decodeObject, decodeSummary, type ObjectSummary } from '../records/record-codec.ts';
 import { versionName } from '../subjects.ts';
 import { listedFieldsOf } from './listed-fields.ts';
@@ -24,8 +24,8 @@ import {
   type ListQuery,
   type Page,
 } from './listing.ts';
-import { bytesOf } from './row-group.ts';
-import { archivedRow } from './stored-row.ts';
+import { bytesOf } from '../rows/row-group.ts';
+import { archivedRow } from '../rows/stored-row.ts';
 import {
   storedRecord,
   decodedRow,
@@ -34,8 +34,8 @@ import {
   versionBounds,
   versionRowKey,
   viewKey,
-} from './view-rows.ts';
-import type { ViewTables } from './view-tables.ts';
+} from '../rows/view-rows.ts';
+import type { ViewTables } from '../rows/view-tables.ts';
 
 /** `limit`: versions and common prefixes together. */
 export interface VersionQuery extends Omit<ListQuery, 'after'> {

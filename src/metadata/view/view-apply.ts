@@ -6,17 +6,17 @@ import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import type { TailBatch } from '../../net/bus/jetstream/stream-tail.ts';
 import { runInSlices, type Steps } from '../../base/platform/steps.ts';
 import type { RecordChanges } from '../blobs/record-changes.ts';
-import type { AccountTotals } from '../quota/account-totals.ts';
+import type { AccountTotals } from './account-totals.ts';
 import { ViewBatch } from './view-batch.ts';
 import { digestOf, type ViewDigests } from './view-digests.ts';
 import type { ViewDirectoryOptions } from './view-directory.ts';
-import type { ViewState } from './view-state.ts';
-import type { ViewEdit } from './view-store.ts';
-import type { ChangedTables, Rows, ViewTables } from './view-tables.ts';
+import type { ViewState } from '../rows/view-state.ts';
+import type { ViewEdit } from '../rows/view-store.ts';
+import type { ChangedTables, Rows, ViewTables } from '../rows/view-tables.ts';
 import { writeIdBytes } from '../../base/core/ids.ts';
 import { blobsOf, decodeObject } from '../records/record-codec.ts';
 import { parseSubject } from '../subjects.ts';
-import { storedRecord, viewKey } from './view-rows.ts';
+import { storedRecord, viewKey } from '../rows/view-rows.ts';
 
 /** Half of a node's file system threads. */
 const READERS = 8;

@@ -15,8 +15,8 @@ import type { Steps } from '../../base/platform/steps.ts';
 import { ReferenceChanges } from '../blobs/blob-references.ts';
 import type { RecordChanges } from '../blobs/record-changes.ts';
 import { decodeSummary, isDeleteMarker, type Naming, namingRecord } from '../records/record-codec.ts';
-import { CopyOnWrite, type RetainedChange } from '../snapshots/copy-on-write.ts';
-import { markIn } from '../snapshots/retained-rows.ts';
+import { CopyOnWrite, type RetainedChange } from './copy-on-write.ts';
+import { markIn } from '../rows/retained-rows.ts';
 import {
   isRetainedSubject,
   parseSubject,
@@ -25,8 +25,8 @@ import {
   snapshotNumberOf,
   type RecordName,
 } from '../subjects.ts';
-import type { ChangedTables } from './view-tables.ts';
-import { smallTableLocation } from './stored-row.ts';
+import type { ChangedTables } from '../rows/view-tables.ts';
+import { smallTableLocation } from '../rows/stored-row.ts';
 import { addUsage, countRecord, type Counted } from './usage-rows.ts';
 import {
   openUploadKey,
@@ -39,7 +39,7 @@ import {
   uploadRowKey,
   versionRowKey,
   viewKey,
-} from './view-rows.ts';
+} from '../rows/view-rows.ts';
 
 const NO_PAYLOAD = new Uint8Array(0);
 /** LMDB takes all writes of a transaction in one step of the event loop, so their number is bounded. */

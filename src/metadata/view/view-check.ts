@@ -14,11 +14,11 @@ import {
   rowsOf,
   textOf,
   type Group,
-} from './row-group.ts';
-import { SUM_MODULUS, type RowGroups, type Totals } from './row-groups.ts';
-import { ViewCorruptionError } from './view-rows.ts';
-import { readState } from './view-state.ts';
-import { TABLES, type ViewTables } from './view-tables.ts';
+} from '../rows/row-group.ts';
+import { SUM_MODULUS, type RowGroups, type Totals } from '../rows/row-groups.ts';
+import { ViewCorruptionError } from '../rows/view-rows.ts';
+import { readState } from '../rows/view-state.ts';
+import { TABLES, type ViewTables } from '../rows/view-tables.ts';
 
 /** About half a millisecond of work between two turns of the event loop. */
 const BYTES_PER_TURN = 32 * 1024;

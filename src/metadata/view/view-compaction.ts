@@ -15,15 +15,22 @@ import { lmdbCommit } from '../../base/platform/lmdb-commit.ts';
 import { runInSlices } from '../../base/platform/steps.ts';
 import { settled } from '../../base/platform/task.ts';
 import { legacyStateOf } from './legacy-view.ts';
-import { RowChanges } from './row-changes.ts';
-import { bytesOf, textOf } from './row-group.ts';
+import { RowChanges } from '../rows/row-changes.ts';
+import { bytesOf, textOf } from '../rows/row-group.ts';
 import { checkView } from './view-check.ts';
 import { removeView } from './view-directory.ts';
 import { canBeOpened } from './view-file.ts';
-import { decodedRow, stored } from './view-rows.ts';
-import { encodeState, STATE_KEY, type StoredState } from './view-state.ts';
-import { ViewStore } from './view-store.ts';
-import { byTable, openTables, TABLES, type Rows, type TableName, type ViewTables } from './view-tables.ts';
+import { decodedRow, stored } from '../rows/view-rows.ts';
+import { encodeState, STATE_KEY, type StoredState } from '../rows/view-state.ts';
+import { ViewStore } from '../rows/view-store.ts';
+import {
+  byTable,
+  openTables,
+  TABLES,
+  type Rows,
+  type TableName,
+  type ViewTables,
+} from '../rows/view-tables.ts';
 
 const BYTES_PER_TRANSACTION = 1024 * 1024;
 /** The copy leaves this part of the disk free. */

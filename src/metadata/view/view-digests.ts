@@ -3,8 +3,8 @@
 // Nodes write their views in different batches, so they are rarely at the same position at the same moment.
 // With this history each can tell what its digest was at a position that another node asks about.
 
-import { SUM_MODULUS } from './row-groups.ts';
-import { RECORD_TABLES, type TableName } from './view-tables.ts';
+import { SUM_MODULUS } from '../rows/row-groups.ts';
+import { RECORD_TABLES, type TableName } from '../rows/view-tables.ts';
 
 /** Several seconds of commits at the highest rate; a question is answered within two. */
 const POSITIONS = 32_768;

@@ -14,10 +14,10 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { convertView, legacyStateOf } from './legacy-view.ts';
 import { canBeOpened, VIEW_FILE, VIEW_VERSION } from './view-file.ts';
-import { isViewCorruption, ViewCorruptionError } from './view-rows.ts';
-import { BLANK_STATE, type ViewState } from './view-state.ts';
-import { ViewStore } from './view-store.ts';
-import { FORMAT_9_FILE, format9StateOf } from './view-upgrade.ts';
+import { isViewCorruption, ViewCorruptionError } from '../rows/view-rows.ts';
+import { BLANK_STATE, type ViewState } from '../rows/view-state.ts';
+import { ViewStore } from '../rows/view-store.ts';
+import { FORMAT_9_FILE, format9StateOf } from '../rows/view-upgrade.ts';
 
 /** The files of earlier versions, newest first. */
 const EARLIER_FILES = [

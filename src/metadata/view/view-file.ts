@@ -11,7 +11,7 @@
 import { truncate } from 'node:fs/promises';
 import { systemFiles, type OpenFile } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
-import { VIEW_PAGE_BYTES } from './view-tables.ts';
+import { VIEW_PAGE_BYTES } from '../rows/view-tables.ts';
 
 export const VIEW_VERSION = 10;
 /**

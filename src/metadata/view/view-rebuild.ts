@@ -6,13 +6,13 @@
 import type { Transaction } from 'lmdb';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { runInSlices, type Steps } from '../../base/platform/steps.ts';
-import { allRecordsOf, type ViewRecord } from './stored-row.ts';
+import { allRecordsOf, type ViewRecord } from '../rows/stored-row.ts';
 import { ViewBatch } from './view-batch.ts';
 import { digestOf } from './view-digests.ts';
 import type { ViewDirectoryOptions } from './view-directory.ts';
-import { readState } from './view-state.ts';
-import { ViewStore } from './view-store.ts';
-import type { ViewTables } from './view-tables.ts';
+import { readState } from '../rows/view-state.ts';
+import { ViewStore } from '../rows/view-store.ts';
+import type { ViewTables } from '../rows/view-tables.ts';
 
 const RECORDS_PER_TRANSACTION = 500;
 

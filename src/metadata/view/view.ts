@@ -22,16 +22,16 @@ import { causeOfCommit } from '../../base/platform/lmdb-commit.ts';
 import { majorPageFaults } from '../../base/platform/process-usage.ts';
 import { supervise } from '../../base/platform/task.ts';
 import { ViewBlobs } from '../blobs/view-blobs.ts';
-import { AccountTotals } from '../quota/account-totals.ts';
+import { AccountTotals } from './account-totals.ts';
 import { queuedBlob } from '../blobs/blob-references.ts';
 import { ReclaimQueue } from '../blobs/reclaim-queue.ts';
 import { RecordChanges } from '../blobs/record-changes.ts';
-import type { Versioned } from '../log/commits.ts';
+import type { Versioned } from '../records/commits.ts';
 import { SNAPSHOT_COUNTER_SUBJECT } from '../subjects.ts';
 import { DecodedTables } from './decoded-tables.ts';
 import { ViewImage } from './view-image.ts';
 import { LEGACY_FORMATS } from './legacy-view.ts';
-import { recordsOf, storedRow, type ViewRecord } from './stored-row.ts';
+import { recordsOf, storedRow, type ViewRecord } from '../rows/stored-row.ts';
 import { usageIn } from './usage-rows.ts';
 import { applyBatch, prefetchFor, type ViewChanges } from './view-apply.ts';
 import { rowOf } from './view-batch.ts';
@@ -48,11 +48,11 @@ import {
 } from './view-directory.ts';
 import { VIEW_FILE } from './view-file.ts';
 import { rebuildView } from './view-rebuild.ts';
-import { CorruptRowError, decodedRow, isViewCorruption } from './view-rows.ts';
-import { BLANK_STATE, readState, VIEW_FORMAT, type ViewState } from './view-state.ts';
-import { ViewStore, type ViewEdit } from './view-store.ts';
-import type { ViewTables } from './view-tables.ts';
-import { FORMAT_9 } from './view-upgrade.ts';
+import { CorruptRowError, decodedRow, isViewCorruption } from '../rows/view-rows.ts';
+import { BLANK_STATE, readState, VIEW_FORMAT, type ViewState } from '../rows/view-state.ts';
+import { ViewStore, type ViewEdit } from '../rows/view-store.ts';
+import type { ViewTables } from '../rows/view-tables.ts';
+import { FORMAT_9 } from '../rows/view-upgrade.ts';
 
 /** Formats of views that another node may hand over. */
 export const FETCHED_FORMATS: readonly string[] = [VIEW_FORMAT, FORMAT_9, ...LEGACY_FORMATS];

@@ -2,7 +2,7 @@
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { EventCaller } from '../../contracts/event-caller.ts';
-import type { EventNote } from '../../metadata/log/event-note.ts';
+import type { EventNote } from '../../metadata/records/event-note.ts';
 import type { ObjectContext } from '../object-context.ts';
 
 export interface Requested {

@@ -27,7 +27,7 @@ import { countsRemovedNode, withoutRemovedNodes, type ShardsNeeded } from './rem
 import { retryCommit } from './retry-commit.ts';
 import { appliedVersioning, commitObjectWithinQuota, type QuotaTarget } from './within-quota.ts';
 import { versionName } from '../../metadata/subjects.ts';
-import { REVISED, type EventNote } from '../../metadata/log/event-note.ts';
+import { REVISED, type EventNote } from '../../metadata/records/event-note.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { Expectation, ObjectAddress, Versioned, ViewCondition } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';

@@ -20,7 +20,7 @@ import { lockVerdict } from '../object-lock.ts';
 import { retryCommit } from './retry-commit.ts';
 import { withdrawVersion } from './withdraw-version.ts';
 import { versionName } from '../../metadata/subjects.ts';
-import type { EventNote } from '../../metadata/log/event-note.ts';
+import type { EventNote } from '../../metadata/records/event-note.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { Versioned } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';

@@ -9,7 +9,7 @@ import { withVersionId } from './null-version-id.ts';
 import { retryCommit } from './retry-commit.ts';
 import { assert } from '../../base/core/assert.ts';
 import { NULL_VERSION } from '../../base/core/ids.ts';
-import { REVISED, type EventNote } from '../../metadata/log/event-note.ts';
+import { REVISED, type EventNote } from '../../metadata/records/event-note.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { CommitOutcome, ViewCondition } from '../../metadata/metadata-store.ts';

@@ -1,10 +1,10 @@
 // Changes the storage class of a version for a lifecycle rule. The re-encoder moves the data afterwards.
 //
 // Invariant: a transition to a weaker class affects no snapshot. A snapshot reads the live record until that
-// differs in more than its class (metadata/snapshots/same-object.ts), so such a transition sets `loweredTo`.
+// differs in more than its class (metadata/view/same-object.ts), so such a transition sets `loweredTo`.
 
 import { classLayoutOf } from '../../contracts/storage-classes.ts';
-import { TRANSITIONED } from '../../metadata/log/event-note.ts';
+import { TRANSITIONED } from '../../metadata/records/event-note.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import { nodeFailuresOfCode } from '../../storage/shards/placement.ts';
 import type { ObjectContext } from '../object-context.ts';

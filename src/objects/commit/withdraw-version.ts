@@ -2,7 +2,7 @@
 // version becomes current in the same step.
 
 import { versionName } from '../../metadata/subjects.ts';
-import { REVISED, type EventNote } from '../../metadata/log/event-note.ts';
+import { REVISED, type EventNote } from '../../metadata/records/event-note.ts';
 import type { CommitOutcome, ObjectAddress, Versioned } from '../../metadata/metadata-store.ts';
 import type { FoundRecord } from '../read/find-record.ts';
 import type { ObjectContext } from '../object-context.ts';

@@ -6,7 +6,7 @@
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { errorCodeOf } from '../../base/core/errors.ts';
 import { isLaterVersion, NULL_VERSION } from '../../base/core/ids.ts';
-import { NO_CHARGE, objectCharge, partCharge, plus, UPLOAD_CHARGE } from '../../metadata/quota/charge.ts';
+import { NO_CHARGE, objectCharge, partCharge, plus, UPLOAD_CHARGE } from '../../metadata/records/charge.ts';
 import type { ViewCondition } from '../../metadata/metadata-store.ts';
 import type { QuotaWrite, Reservation } from '../../metadata/quota/quota-gate.ts';
 import { versionName } from '../../metadata/subjects.ts';

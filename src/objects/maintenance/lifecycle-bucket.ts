@@ -14,7 +14,7 @@
 import type { LifecycleRule } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord, LifecyclePosition } from '../../contracts/records.ts';
 import { serviceCaller } from '../../contracts/event-caller.ts';
-import type { Versioned } from '../../metadata/log/commits.ts';
+import type { Versioned } from '../../metadata/records/commits.ts';
 import {
   ageStartMs,
   coveredPrefixes,

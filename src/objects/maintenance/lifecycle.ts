@@ -10,7 +10,7 @@
 //   3. An interrupted pass resumes at its checkpoint, on this node or another one.
 
 import type { BucketRecord, LifecyclePass, LifecyclePassEnd } from '../../contracts/records.ts';
-import type { Versioned } from '../../metadata/log/commits.ts';
+import type { Versioned } from '../../metadata/records/commits.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { isEnabled, utcDay, type Calendar } from '../expiry.ts';
 import type { MultipartStore } from '../multipart/multipart-store.ts';

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { nodeId, writeIdBytes, type NodeId, type WriteId } from '../../base/core/ids.ts';
 import { queuedBlob, queueRow } from '../../metadata/blobs/blob-references.ts';
-import { openRows } from '../../metadata/view/view-tables.ts';
+import { openRows } from '../../metadata/rows/view-tables.ts';
 import { decodeEmbeddedRecord, type EmbeddedRecord } from '../write/embedded-record.ts';
 
 /** A shard that was found on a node. */

@@ -26,7 +26,7 @@ import {
   encodeObject,
   encodeRecord,
 } from '../../metadata/records/record-codec.ts';
-import { markIn } from '../../metadata/snapshots/retained-rows.ts';
+import { markIn } from '../../metadata/rows/retained-rows.ts';
 import {
   nodeSubject,
   objectSubject,

@@ -8,8 +8,8 @@
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import { SNAPSHOT_NUMBER_MAX, snapshotBucketName } from '../../contracts/snapshots.ts';
-import { LOST_MARK } from '../../metadata/snapshots/retained-rows.ts';
-import { decodeCounter, encodeCounter, encodeSnapshot } from '../../metadata/snapshots/snapshot-codec.ts';
+import { LOST_MARK } from '../../metadata/rows/retained-rows.ts';
+import { decodeCounter, encodeCounter, encodeSnapshot } from '../../metadata/records/snapshot-codec.ts';
 import { liveNumbers, retainedAt } from '../../metadata/snapshots/snapshot-lookup.ts';
 import {
   parseSubject,

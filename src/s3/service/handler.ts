@@ -18,7 +18,7 @@ import type { ChangeFeed } from '../watch/change-feed.ts';
 import type { AccountRemoval } from './access/account-remover.ts';
 import type { UserKeyStore } from './user-key-store.ts';
 import type { WriteTokens } from './objects/write-tokens.ts';
-import type { RequestBarrier } from '../../metadata/log/commits.ts';
+import type { RequestBarrier } from '../../metadata/records/commits.ts';
 
 type AdminAnswer<Name extends OperationName> = (request: RequestOf<Name>) => Promise<ReplyOf<Name>>;
 

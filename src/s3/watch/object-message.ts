@@ -15,7 +15,7 @@
 
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import { NULL_VERSION } from '../../base/core/ids.ts';
-import { decodeNote } from '../../metadata/log/event-note.ts';
+import { decodeNote } from '../../metadata/records/event-note.ts';
 import type { ListedFields } from '../../metadata/metadata-store.ts';
 import { decodeSummary } from '../../metadata/records/record-codec.ts';
 import { parseSubject, versionName } from '../../metadata/subjects.ts';

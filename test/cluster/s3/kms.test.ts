@@ -24,7 +24,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { jetstreamManager } from '@nats-io/jetstream';
-import { packRecord } from '../../../src/metadata/view/packed-record.ts';
+import { packRecord } from '../../../src/metadata/rows/packed-record.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { TestCluster, TEST_CREDENTIALS, TEST_REGION } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';

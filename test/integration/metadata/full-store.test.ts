@@ -7,7 +7,7 @@ import { connectBus, type BusConnection } from '../../../src/net/bus/connection.
 import { KvBucket } from '../../../src/net/bus/jetstream/kv-bucket.ts';
 import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
-import { reserveOf } from '../../../src/metadata/space/metadata-capacity.ts';
+import { reserveOf } from '../../../src/metadata/log/metadata-capacity.ts';
 import { systemClock, type Clock } from '../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { busOptions } from '../../support/bus-fixture.ts';

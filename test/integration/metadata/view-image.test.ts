@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { canBeOpened } from '../../../src/metadata/view/view-file.ts';
 import { ViewImage } from '../../../src/metadata/view/view-image.ts';
-import { openRows } from '../../../src/metadata/view/view-tables.ts';
+import { openRows } from '../../../src/metadata/rows/view-tables.ts';
 import { inTemporaryDirectory } from '../../support/segment-stores.ts';
 
 const ROWS = 2_000;

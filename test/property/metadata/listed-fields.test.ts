@@ -16,7 +16,7 @@ import { objectSubject, versionName, versionSubject } from '../../../src/metadat
 import { listedFieldsOf } from '../../../src/metadata/view/listed-fields.ts';
 import { scanObjects } from '../../../src/metadata/view/listing.ts';
 import { scanVersions, scanVersionsAs } from '../../../src/metadata/view/version-listing.ts';
-import { stored } from '../../../src/metadata/view/view-rows.ts';
+import { stored } from '../../../src/metadata/rows/view-rows.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';

@@ -1,7 +1,7 @@
 // Whatever a record holds, the view gives back the bytes that the stream had.
 
 import { expect, test } from '@jest/globals';
-import { packRecord, unpackRecord } from '../../../src/metadata/view/packed-record.ts';
+import { packRecord, unpackRecord } from '../../../src/metadata/rows/packed-record.ts';
 import { bucket, member, object, part, upload } from '../../support/fuzz/record-samples.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
 

@@ -4,7 +4,7 @@ import { expect, jest, test } from '@jest/globals';
 import { World } from './simulate.ts';
 
 const { StreamAdmin } = await import('../../../src/net/bus/jetstream/stream-admin.ts');
-const { CompleteHistory } = await import('../../../src/metadata/log/complete-history.ts');
+const { CompleteHistory } = await import('../../../src/metadata/space/complete-history.ts');
 
 test('nothing is lost or stale while views skip overwritten messages', async () => {
   const { ensure } = StreamAdmin.prototype;

@@ -3,7 +3,7 @@
 import { expect, jest, test } from '@jest/globals';
 import { World } from './simulate.ts';
 
-const { CopyOnWrite } = await import('../../../src/metadata/snapshots/copy-on-write.ts');
+const { CopyOnWrite } = await import('../../../src/metadata/view/copy-on-write.ts');
 
 const given = process.env['SIMULATION_SEED'];
 const count = given === undefined ? Number(process.env['SIMULATION_HISTORIES'] ?? 3) : 1;

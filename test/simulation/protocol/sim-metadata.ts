@@ -19,7 +19,7 @@ import type {
   ReclaimEntry,
   Versioned,
 } from '../../../src/metadata/metadata-store.ts';
-import type { Conditional } from '../../../src/metadata/log/commits.ts';
+import type { Conditional } from '../../../src/metadata/records/commits.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { SimJournal } from './sim-journal.ts';
 import { never, type Incarnation, type SimTime } from '../sim-time.ts';

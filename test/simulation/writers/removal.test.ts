@@ -2,7 +2,7 @@
 // is committed afterwards counts those shards.
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { EVERY_PENDING_WRITE } from '../../../src/metadata/log/commits.ts';
+import { EVERY_PENDING_WRITE } from '../../../src/metadata/records/commits.ts';
 import '../metadata/real-io.ts';
 
 const { Cluster } = await import('./cluster.ts');

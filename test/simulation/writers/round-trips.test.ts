@@ -7,7 +7,7 @@ import '../metadata/real-io.ts';
 const { Cluster } = await import('./cluster.ts');
 const { StreamClient } = await import('../../../src/net/bus/jetstream/stream-client.ts');
 const { StreamExtent } = await import('../../../src/metadata/log/stream-extent.ts');
-const { ViewFollower } = await import('../../../src/metadata/log/view-follower.ts');
+const { ViewFollower } = await import('../../../src/metadata/recovery/view-follower.ts');
 const { ServiceBench } = await import('../../support/service-bench.ts');
 
 /** Longer than a guard stays usable. */

@@ -4,7 +4,7 @@ import type { DiskList } from '../../../src/storage/disks/disk-records.ts';
 import { DiskCipher } from '../../../src/storage/disks/disk-cipher.ts';
 import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
 import { VIEW_FILE } from '../../../src/metadata/view/view-file.ts';
-import type { StoredState } from '../../../src/metadata/view/view-state.ts';
+import type { StoredState } from '../../../src/metadata/rows/view-state.ts';
 import { FileValue, unlessDamaged, type NodeSource, type Tables } from './machine-reader.ts';
 import { viewStateOf } from './stored-records.ts';
 import { StoredShards, type ShardCopy } from './stored-shards.ts';

@@ -6,8 +6,8 @@ import type { ClusterRecord } from '../../../src/contracts/cluster-record.ts';
 import type { ObjectRecord, PartRecord, RingRecord } from '../../../src/contracts/records.ts';
 import type { StoredSnapshot } from '../../../src/contracts/snapshots.ts';
 import * as codec from '../../../src/metadata/records/record-codec.ts';
-import { markIn } from '../../../src/metadata/snapshots/retained-rows.ts';
-import { decodeSnapshot } from '../../../src/metadata/snapshots/snapshot-codec.ts';
+import { markIn } from '../../../src/metadata/rows/retained-rows.ts';
+import { decodeSnapshot } from '../../../src/metadata/records/snapshot-codec.ts';
 import {
   CLUSTER_SUBJECT,
   parseSubject,
@@ -16,10 +16,10 @@ import {
   SUCCESSION_SUBJECT,
   versionName,
 } from '../../../src/metadata/subjects.ts';
-import { bytesOf, decodeGroup, NO_NEXT, rowsOf } from '../../../src/metadata/view/row-group.ts';
-import { subjectOfRow } from '../../../src/metadata/view/stored-row.ts';
-import { revisionIn, storedRecord } from '../../../src/metadata/view/view-rows.ts';
-import type { StoredState } from '../../../src/metadata/view/view-state.ts';
+import { bytesOf, decodeGroup, NO_NEXT, rowsOf } from '../../../src/metadata/rows/row-group.ts';
+import { subjectOfRow } from '../../../src/metadata/rows/stored-row.ts';
+import { revisionIn, storedRecord } from '../../../src/metadata/rows/view-rows.ts';
+import type { StoredState } from '../../../src/metadata/rows/view-state.ts';
 import type { Tables } from './machine-reader.ts';
 
 const TABLES = ['buckets', 'objects', 'versions', 'uploads', 'parts', 'retained', 'nodes', 'notes'] as const;

@@ -17,18 +17,18 @@ import {
   NO_NEXT,
   rowChecksum,
   textOf,
-} from '../../../src/metadata/view/row-group.ts';
+} from '../../../src/metadata/rows/row-group.ts';
 import { scanParts, scanUploads } from '../../../src/metadata/view/upload-listing.ts';
 import { scanVersions } from '../../../src/metadata/view/version-listing.ts';
-import { recordsOf } from '../../../src/metadata/view/stored-row.ts';
+import { recordsOf } from '../../../src/metadata/rows/stored-row.ts';
 import {
   partRowKey,
   stored,
   uploadRowKey,
   versionRowKey,
   viewKey,
-} from '../../../src/metadata/view/view-rows.ts';
-import { openTables, TABLES as ALL_TABLES, type ViewTables } from '../../../src/metadata/view/view-tables.ts';
+} from '../../../src/metadata/rows/view-rows.ts';
+import { openTables, TABLES as ALL_TABLES, type ViewTables } from '../../../src/metadata/rows/view-tables.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { isRefusal, type FuzzTarget } from './target.ts';
 import { blob, bucket, member, object, part, ring, upload } from './record-samples.ts';

@@ -7,7 +7,7 @@ import {
   reserveOf,
   type CapacityReading,
   type CapacityUse,
-} from '../../../src/metadata/space/metadata-capacity.ts';
+} from '../../../src/metadata/log/metadata-capacity.ts';
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { tasksOf } from '../../../src/base/platform/task.ts';

@@ -1,7 +1,7 @@
 // The form of a record on disk: nothing of it may ever change.
 
 import { expect, test } from '@jest/globals';
-import { packRecord, unpackRecord } from '../../../src/metadata/view/packed-record.ts';
+import { packRecord, unpackRecord } from '../../../src/metadata/rows/packed-record.ts';
 
 const RECORD = Buffer.from(
   '{"v":1,"size":4096,"etag":"fdb7ba256653b2f8e418e5413cf79bdf","modified":"2026-12-23T09:00:37.738Z","headers":{},"meta":{},' +

@@ -5,7 +5,7 @@ import { CLUSTER_VERSION, VERSION_3_CAPABILITIES } from '../../../src/contracts/
 import { beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { S3Error } from '../../../src/contracts/s3-errors.ts';
 import { PredastoreError } from '../../../src/base/core/errors.ts';
-import { CLUSTER_LEASE } from '../../../src/metadata/leases/cluster-lease.ts';
+import { CLUSTER_LEASE } from '../../../src/metadata/tables/cluster-lease.ts';
 import { openLeases } from '../../../src/metadata/leases/open-leases.ts';
 import { encodeObject, encodeRecord } from '../../../src/metadata/records/record-codec.ts';
 import * as subjects from '../../../src/metadata/subjects.ts';

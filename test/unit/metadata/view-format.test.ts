@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import * as subjects from '../../../src/metadata/subjects.ts';
-import { packRecord } from '../../../src/metadata/view/packed-record.ts';
+import { packRecord } from '../../../src/metadata/rows/packed-record.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';

@@ -16,7 +16,7 @@ import { withDraining } from '../../../src/cluster/layout/ring-edits.ts';
 import { membersOfKind, withKinds } from '../../../src/cluster/layout/ring-kinds.ts';
 import { packBlobs, unpackBlobs } from '../../../src/metadata/records/blob-pack.ts';
 import { decodeObject, decodeRing } from '../../../src/metadata/records/record-codec.ts';
-import { packRecord, unpackRecord } from '../../../src/metadata/view/packed-record.ts';
+import { packRecord, unpackRecord } from '../../../src/metadata/rows/packed-record.ts';
 import { withoutRemovedNodes } from '../../../src/objects/commit/removed-nodes.ts';
 import { copyShard, rebuildShard } from '../../../src/objects/repair/rebuild-shard.ts';
 import { movesOf } from '../../../src/objects/repair/shard-moves.ts';

@@ -8,7 +8,7 @@ import { composeWriteId } from '../../../src/base/core/ids.ts';
 import { FreeSpaceSurvey } from '../../../src/cluster/free-space-survey.ts';
 import { packBlobs, unpackBlobs } from '../../../src/metadata/records/blob-pack.ts';
 import { decodeBucket, decodeNode, decodeObject } from '../../../src/metadata/records/record-codec.ts';
-import { packRecord, unpackRecord } from '../../../src/metadata/view/packed-record.ts';
+import { packRecord, unpackRecord } from '../../../src/metadata/rows/packed-record.ts';
 import { planRead } from '../../../src/objects/read/read-plan.ts';
 import { moved, movesOf } from '../../../src/objects/repair/shard-moves.ts';
 import { contextForKey } from '../../../src/objects/write/full-copy.ts';

@@ -13,7 +13,7 @@ import {
   type DeletedKeys,
   type KeyErasureSteps,
 } from '../../../metadata/space/key-erasure.ts';
-import { FORMAT_9_FILE } from '../../../metadata/view/view-upgrade.ts';
+import { FORMAT_9_FILE } from '../../../metadata/rows/view-upgrade.ts';
 import { kmsKeySubject } from '../../../metadata/subjects.ts';
 import { systemFiles } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';

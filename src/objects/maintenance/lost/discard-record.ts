@@ -9,8 +9,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
 import { composeVersionId } from '../../../base/core/ids.ts';
-import type { BlobHolder } from '../../../metadata/blobs/blob-holders.ts';
-import { REVISED } from '../../../metadata/log/event-note.ts';
+import type { BlobHolder } from '../../../metadata/ledger/blob-holders.ts';
+import { REVISED } from '../../../metadata/records/event-note.ts';
 import type { CommitOutcome, MetadataPlane, ViewCondition } from '../../../metadata/metadata-store.ts';
 import { versionName } from '../../../metadata/subjects.ts';
 import { isLive } from '../../commit/next-version.ts';

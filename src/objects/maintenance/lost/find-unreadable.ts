@@ -6,7 +6,7 @@
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { BlobRecord } from '../../../contracts/records.ts';
 import { sumOf } from '../../../base/core/amounts.ts';
-import type { BlobHolder, HolderQuery } from '../../../metadata/blobs/blob-holders.ts';
+import type { BlobHolder, HolderQuery } from '../../../metadata/ledger/blob-holders.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { versionName } from '../../../metadata/subjects.ts';
 import { surveyBlobs, type BlobFault, type SurveyParts } from './shard-survey.ts';

@@ -106,7 +106,7 @@ export function concealKeys(parts: ServiceParts, table: OperationTable): Operati
 // While the metadata store is full, requests that would add records fail with 507 before their body is sent.
 //
 // Other requests continue. Reads need no capacity. Deletions, ended uploads, and changes of policies and
-// locks are how capacity is freed, so they use a reserve (metadata/space/metadata-capacity.ts).
+// locks are how capacity is freed, so they use a reserve (metadata/log/metadata-capacity.ts).
 
 /** Checks the capacity of the metadata store. `require` throws if it is full. */
 export interface RecordCapacity {

@@ -2,9 +2,9 @@
 
 import type { NodeId } from '../../../base/core/ids.ts';
 import { whileClaimed, type DataDirectory } from '../../../storage/data-directory/data-directory.ts';
-import { markIn } from '../../../metadata/snapshots/retained-rows.ts';
+import { markIn } from '../../../metadata/rows/retained-rows.ts';
 import { parseSubject, SNAPSHOT_COUNTER_SUBJECT, snapshotNumberOf } from '../../../metadata/subjects.ts';
-import type { ViewRecord } from '../../../metadata/view/stored-row.ts';
+import type { ViewRecord } from '../../../metadata/rows/stored-row.ts';
 import { View } from '../../../metadata/view/view.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { createLogger } from '../../../base/platform/json-logger.ts';

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { decodeLastPolicy } from '../../../../src/metadata/snapshots/last-policies.ts';
+import { decodeLastPolicy } from '../../../../src/metadata/tables/last-policies.ts';
 import { isOperatorNote, lastPolicySubject } from '../../../../src/metadata/subjects.ts';
 import { DecodedTables } from '../../../../src/metadata/view/decoded-tables.ts';
 import { RestoreBench } from '../../../support/restore-bench.ts';

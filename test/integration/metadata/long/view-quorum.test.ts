@@ -6,7 +6,7 @@ import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
 import { nodeId, writeIdBytes } from '../../../../src/base/core/ids.ts';
 import { encodeRecord } from '../../../../src/metadata/records/record-codec.ts';
 import { FLOOR_SUBJECT, METADATA_STREAM, objectSubject } from '../../../../src/metadata/subjects.ts';
-import { ViewCorruptionError, viewKey } from '../../../../src/metadata/view/view-rows.ts';
+import { ViewCorruptionError, viewKey } from '../../../../src/metadata/rows/view-rows.ts';
 import { View } from '../../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';

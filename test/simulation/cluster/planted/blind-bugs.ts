@@ -10,7 +10,7 @@ export const BLIND_BUGS: Readonly<Record<string, readonly SourceEdit[]>> = {
   /** A commit of the re-encoder is stored but ends in an error, and the shards that it names are deleted. */
   'reencoder-drops-blob-of-unknown-commit': [
     [
-      'src/metadata/blobs/blob-replacement.ts',
+      'src/metadata/ledger/blob-replacement.ts',
       'for (const one of used) this.#mayBeNamed.add(one);\n        throw error;',
       'throw error;',
     ],
@@ -33,7 +33,7 @@ export const BLIND_BUGS: Readonly<Record<string, readonly SourceEdit[]>> = {
   ],
   /** The second change of a key after a snapshot replaces the retained record, so the snapshot changes. */
   'snapshot-retains-twice': [
-    ['src/metadata/snapshots/copy-on-write.ts', 'last.number >= number', 'last.number > number'],
+    ['src/metadata/view/copy-on-write.ts', 'last.number >= number', 'last.number > number'],
   ],
   /** Deleting a snapshot that has two older ones releases records that the newer of those still shows. */
   'snapshot-collector-asks-oldest': [

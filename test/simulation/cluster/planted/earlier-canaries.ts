@@ -17,7 +17,7 @@ const METADATA_LOG = 'src/metadata/log/metadata-log.ts';
 const OBJECT_TABLE = 'src/metadata/tables/object-table.ts';
 const OPEN_METADATA = 'src/metadata/open-metadata.ts';
 const READ_LEASE = 'src/metadata/leases/read-lease.ts';
-const VIEW_FOLLOWER = 'src/metadata/log/view-follower.ts';
+const VIEW_FOLLOWER = 'src/metadata/recovery/view-follower.ts';
 const HELD_REPLIES = 'src/s3/service/fast-reads/held-replies.ts';
 
 const before = (path: string, text: string, added: string): SourceEdit => [path, text, `${added} ${text}`];
@@ -246,7 +246,7 @@ const METADATA: Bugs = {
   // A view retains nothing for snapshots when an object is deleted.
   'deletion-not-retained': [
     after(
-      'src/metadata/snapshots/copy-on-write.ts',
+      'src/metadata/view/copy-on-write.ts',
       'const becomesAbsent = payload.length === 0 || isDeleteMarker(payload);',
       'if (payload.length === 0) return undefined;',
     ),

@@ -14,7 +14,7 @@ const PROTECTION: Bugs = {
   // When a copy moves to a weaker class, every record that shares its blobs moves with it.
   'copy-weakens-source': [
     [
-      'src/metadata/blobs/blob-replacement.ts',
+      'src/metadata/ledger/blob-replacement.ts',
       'if (!replacement.isAllowed(storageClass, blob)) return blob;',
       '',
     ],

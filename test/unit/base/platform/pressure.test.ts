@@ -6,7 +6,7 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { PressureWatch, type ProcessReading } from '../../../../src/base/platform/pressure.ts';
 import { readProcess } from '../../../../src/base/platform/process-usage.ts';
-import { openRows } from '../../../../src/metadata/view/view-tables.ts';
+import { openRows } from '../../../../src/metadata/rows/view-tables.ts';
 import { inTemporaryDirectory } from '../../../support/segment-stores.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 

@@ -11,7 +11,7 @@ import {
   encodeObject,
   encodeRecord,
 } from '../../../../src/metadata/records/record-codec.ts';
-import { packRecord, unpackRecord } from '../../../../src/metadata/view/packed-record.ts';
+import { packRecord, unpackRecord } from '../../../../src/metadata/rows/packed-record.ts';
 import { someBlob, someObject, somePart } from '../../../support/metadata-planes.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';
 

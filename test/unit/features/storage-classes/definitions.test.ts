@@ -8,7 +8,7 @@ import {
   withDefinition,
   withoutDefinition,
 } from '../../../../src/features/storage-classes/definitions.ts';
-import { decodeNote } from '../../../../src/metadata/log/event-note.ts';
+import { decodeNote } from '../../../../src/metadata/records/event-note.ts';
 import { decodeBucket, decodeCluster } from '../../../../src/metadata/records/record-codec.ts';
 
 const erasure = { dataShards: 2, parityShards: 1, writeFloor: 2, degradedWrites: true };

@@ -2,9 +2,9 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
-import { encodeNote, TRANSITIONED } from '../../../../src/metadata/log/event-note.ts';
+import { encodeNote, TRANSITIONED } from '../../../../src/metadata/records/event-note.ts';
 import { decodeCluster, decodeNode, decodeObject } from '../../../../src/metadata/records/record-codec.ts';
-import { isSameObject } from '../../../../src/metadata/snapshots/same-object.ts';
+import { isSameObject } from '../../../../src/metadata/view/same-object.ts';
 import {
   NOTE_HEADER,
   PAIR_ANNOUNCEMENT,

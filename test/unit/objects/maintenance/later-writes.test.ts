@@ -3,7 +3,7 @@
 import { beforeEach, expect, test } from '@jest/globals';
 import { composeVersionId } from '../../../../src/base/core/ids.ts';
 import { encodeObject, encodeRecord } from '../../../../src/metadata/records/record-codec.ts';
-import { encodeSnapshot } from '../../../../src/metadata/snapshots/snapshot-codec.ts';
+import { encodeSnapshot } from '../../../../src/metadata/records/snapshot-codec.ts';
 import * as subjects from '../../../../src/metadata/subjects.ts';
 import { addLaterWrites } from '../../../../src/objects/recovery/later-writes.ts';
 import { embeddedBucketOf, encodeEmbeddedRecord } from '../../../../src/objects/write/embedded-record.ts';

@@ -11,10 +11,10 @@ import {
   decodeCounter,
   encodeCounter,
   encodeSnapshot,
-} from '../../../../src/metadata/snapshots/snapshot-codec.ts';
+} from '../../../../src/metadata/records/snapshot-codec.ts';
 import { locate } from '../../../../src/metadata/snapshots/snapshot-lookup.ts';
 import * as subjects from '../../../../src/metadata/subjects.ts';
-import { storedRecord } from '../../../../src/metadata/view/view-rows.ts';
+import { storedRecord } from '../../../../src/metadata/rows/view-rows.ts';
 import { View } from '../../../../src/metadata/view/view.ts';
 import { embeddedBucketOf, encodeEmbeddedRecord } from '../../../../src/objects/write/embedded-record.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';

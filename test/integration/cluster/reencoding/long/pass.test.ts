@@ -2,7 +2,7 @@
 // the reclaimer or the orphan collector.
 
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { decodeNote } from '../../../../../src/metadata/log/event-note.ts';
+import { decodeNote } from '../../../../../src/metadata/records/event-note.ts';
 import { StreamAdmin } from '../../../../../src/net/bus/jetstream/stream-admin.ts';
 import { StreamTail } from '../../../../../src/net/bus/jetstream/stream-tail.ts';
 import { bodyOf } from '../../../../../src/base/core/body.ts';

@@ -3,22 +3,22 @@
 
 import type { BlobRecord, ObjectRecord, PartRecord } from '../../contracts/records.ts';
 import { assert } from '../../base/core/assert.ts';
-import type { Versioned } from '../log/commits.ts';
+import type { Versioned } from '../records/commits.ts';
 import { namingRecord } from '../records/record-codec.ts';
-import { markIn } from '../snapshots/retained-rows.ts';
+import { markIn } from '../rows/retained-rows.ts';
 import { liveNumbers, retainedAt } from '../snapshots/snapshot-lookup.ts';
 import { parseSubject } from '../subjects.ts';
-import { storedRow, subjectOfRow } from '../view/stored-row.ts';
+import { storedRow, subjectOfRow } from '../rows/stored-row.ts';
 import {
   decodedRow,
   openUploadKey,
   storedRecord,
   unescapeZeros,
   UPLOAD_TAIL_BYTES,
-} from '../view/view-rows.ts';
-import type { ViewTables } from '../view/view-tables.ts';
-import type { ReadView } from './blob-records.ts';
-import { BLOB_TABLES, scanRange } from './record-scan.ts';
+} from '../rows/view-rows.ts';
+import type { ViewTables } from '../rows/view-tables.ts';
+import type { ReadView } from '../blobs/blob-records.ts';
+import { BLOB_TABLES, scanRange } from '../blobs/record-scan.ts';
 
 export type BlobHolder = {
   readonly subject: string;

@@ -6,7 +6,7 @@
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { Usage } from '../../contracts/usage.ts';
-import { bucketCharge, minus, NO_CHARGE, plus, type Charge } from './charge.ts';
+import { bucketCharge, minus, NO_CHARGE, plus, type Charge } from '../records/charge.ts';
 import { deletedBucketsIn, isCharged, type BucketsAndSnapshots } from './deleted-buckets.ts';
 
 interface Source {

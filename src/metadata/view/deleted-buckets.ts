@@ -3,7 +3,7 @@
 
 import { snapshotBucketName } from '../../contracts/snapshots.ts';
 import type { DeletedBucket } from '../../contracts/usage.ts';
-import type { DecodedTables } from '../view/decoded-tables.ts';
+import type { DecodedTables } from './decoded-tables.ts';
 
 export type BucketsAndSnapshots = Pick<DecodedTables, 'buckets' | 'snapshots'>;
 

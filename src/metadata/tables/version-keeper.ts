@@ -18,7 +18,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { Task } from '../../base/platform/task.ts';
 import { encodeRecord } from '../records/record-codec.ts';
 import { ANY_BUCKET, ANY_NODE, METADATA_STREAM, TRUNCATION_SUBJECT, VERSION_SUBJECT } from '../subjects.ts';
-import { commitAndAwaitView, type TableParts } from '../tables/table-parts.ts';
+import { commitAndAwaitView, type TableParts } from './table-parts.ts';
 
 const INTERVAL_MS = 10_000;
 

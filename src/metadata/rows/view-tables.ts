@@ -42,7 +42,7 @@ export const TABLES = [
   'snapshotBuckets',
 ] as const;
 
-/** The tables that format 10 added (snapshots/retained-rows.ts). */
+/** The tables that format 10 added (rows/retained-rows.ts). */
 export const SNAPSHOT_TABLES: readonly TableName[] = ['retained', 'retainedKeys', 'snapshotBuckets'];
 
 export type TableName = (typeof TABLES)[number];

@@ -3,8 +3,8 @@
 // Like the other decoded tables, it is as of the last message delivered, and so may be ahead of the rows.
 
 import type { SnapshotRecord, StoredSnapshot } from '../../contracts/snapshots.ts';
-import { decodedRow } from '../view/view-rows.ts';
-import { decodeSnapshot } from './snapshot-codec.ts';
+import { decodedRow } from '../rows/view-rows.ts';
+import { decodeSnapshot } from '../records/snapshot-codec.ts';
 
 const NONE: readonly SnapshotRecord[] = [];
 

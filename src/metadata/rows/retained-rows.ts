@@ -8,7 +8,7 @@
 // A retained row holds what a key was until it first changed after the snapshot with that number. The other
 // two tables are derived.
 
-import { viewKey } from '../view/view-rows.ts';
+import { viewKey } from './view-rows.ts';
 
 const NUMBER_BYTES = 4;
 const ENTRY_BYTES = NUMBER_BYTES + 1;

@@ -13,18 +13,18 @@ import { assert } from '../../base/core/assert.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { runInSlices } from '../../base/platform/steps.ts';
-import type { CommitOutcome, ViewCondition } from '../log/commits.ts';
-import { REVISED } from '../log/event-note.ts';
+import type { CommitOutcome, ViewCondition } from '../records/commits.ts';
+import { REVISED } from '../records/event-note.ts';
 import type { StreamTrust } from '../log/stream-trust.ts';
-import { ABSENT_MARK } from '../snapshots/retained-rows.ts';
+import { ABSENT_MARK } from '../rows/retained-rows.ts';
 import { retainedAt } from '../snapshots/snapshot-lookup.ts';
 import { orphanMarkSubject, retainedSubject } from '../subjects.ts';
 import { tryCompareAndSet } from '../tables/record-table.ts';
 import type { TableParts } from '../tables/table-parts.ts';
 import { holderAt, holderPage, type BlobHolder, type HolderPage, type HolderQuery } from './blob-holders.ts';
 import { BlobReplacement, type Replacement, type ReplacementOutcome } from './blob-replacement.ts';
-import { recordAt, recordsAt, scanRecords, type ScannedRecord } from './record-scan.ts';
-import { ViewBlobs } from './view-blobs.ts';
+import { recordAt, recordsAt, scanRecords, type ScannedRecord } from '../blobs/record-scan.ts';
+import { ViewBlobs } from '../blobs/view-blobs.ts';
 import { withBlobs } from '../records/record-codec.ts';
 
 /** The limit on attempts to change a record that other writers keep changing. */

@@ -22,10 +22,10 @@ import type { NodeId } from '../../base/core/ids.ts';
 import { untilTickMs } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { Task } from '../../base/platform/task.ts';
-import type { StreamTruncation } from '../space/stream-truncation.ts';
+import type { StreamTruncation } from './stream-truncation.ts';
 import { METADATA_STREAM, snapshotSubject } from '../subjects.ts';
 import type { View } from '../view/view.ts';
-import type { MetadataLog } from './metadata-log.ts';
+import type { MetadataLog } from '../log/metadata-log.ts';
 
 const INCOMPLETE_INTERVAL_MS = 1_000;
 const COMPLETE_INTERVAL_MS = 10_000;

@@ -5,7 +5,7 @@ import { present } from '../../base/core/assert.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import { nodeId, NULL_VERSION } from '../../base/core/ids.ts';
 import { decodeSummary } from '../records/record-codec.ts';
-import { retainedRowKey, splitRetainedKey } from '../snapshots/retained-rows.ts';
+import { retainedRowKey, splitRetainedKey } from './retained-rows.ts';
 import {
   accessKeySubject,
   bucketSubject,

@@ -14,9 +14,9 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ChangeHolds } from '../leases/change-holds.ts';
 import { decodeFloor, decodeTruncation } from '../records/record-codec.ts';
-import { storedMsOf } from '../recovery/stream-lineage.ts';
-import { fetchOnce, type ViewTransport } from '../recovery/view-transfer.ts';
-import type { MetadataCapacity } from '../space/metadata-capacity.ts';
+import { storedMsOf } from './stream-lineage.ts';
+import { fetchOnce, type ViewTransport } from './view-transfer.ts';
+import type { MetadataCapacity } from '../log/metadata-capacity.ts';
 import {
   ALL_NOTES,
   ANY_ACCESS_KEY,
@@ -26,9 +26,9 @@ import {
 } from '../subjects.ts';
 import { removeView } from '../view/view-directory.ts';
 import type { View } from '../view/view.ts';
-import type { MetadataLog } from './metadata-log.ts';
-import type { StreamTrust } from './stream-trust.ts';
-import type { ViewFeed } from './view-feed.ts';
+import type { MetadataLog } from '../log/metadata-log.ts';
+import type { StreamTrust } from '../log/stream-trust.ts';
+import type { ViewFeed } from '../log/view-feed.ts';
 
 const FETCH_RETRY_MS = 1_000;
 

@@ -6,12 +6,12 @@
 // leaves the bucket with ordinary reads.
 
 import type { BucketRecord } from '../../contracts/records.ts';
-import type { CommitOutcome, Versioned } from '../log/commits.ts';
-import type { ChangeHolds } from './change-holds.ts';
+import type { CommitOutcome, Versioned } from '../records/commits.ts';
+import type { CommitHolds } from './table-parts.ts';
 
 /** Resolves with the revision that the actual change must expect, or with a conflict. */
 export async function endLeases(
-  holds: Pick<ChangeHolds, 'noted' | 'wait'>,
+  holds: CommitHolds,
   current: Versioned<BucketRecord>,
   replace: (record: BucketRecord) => Promise<CommitOutcome>,
 ): Promise<CommitOutcome> {

@@ -14,7 +14,7 @@
 
 import { PredastoreError } from '../../base/core/errors.ts';
 import { versionIdBytes } from '../../base/core/ids.ts';
-import type { Versioned } from '../log/commits.ts';
+import type { Versioned } from '../records/commits.ts';
 import { packRecord, unpackRecord } from './packed-record.ts';
 
 export const REVISION_BYTES = 6;

@@ -5,10 +5,10 @@
 
 import { lastPolicyFields, type LastPolicyRecord } from '../../contracts/snapshot-buckets.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
-import type { Commit } from '../log/commits.ts';
+import type { Commit } from '../records/commits.ts';
 import { decode } from '../records/record-codec.ts';
 import { lastPolicySubject } from '../subjects.ts';
-import type { TableParts } from '../tables/table-parts.ts';
+import type { TableParts } from './table-parts.ts';
 import type { View } from '../view/view.ts';
 
 export function decodeLastPolicy(bytes: Uint8Array): LastPolicyRecord {

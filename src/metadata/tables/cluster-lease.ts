@@ -7,12 +7,11 @@
 import { hasFastReadOption } from '../../contracts/fast-reads.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { count, fields, flag } from '../../contracts/stored-fields.ts';
-import type { CommitOutcome, Expectation } from '../log/commits.ts';
+import type { CommitOutcome, Expectation } from '../records/commits.ts';
 import { recordKind, SINGLE } from '../records/record-kind.ts';
-import { compareAndSet, storedAt } from '../tables/record-table.ts';
-import type { TableParts } from '../tables/table-parts.ts';
+import { compareAndSet, storedAt } from './record-table.ts';
+import type { CommitHolds, TableParts } from './table-parts.ts';
 import type { DecodedTables } from '../view/decoded-tables.ts';
-import type { Revealed } from './holds.ts';
 
 /** With `isEnding`, no new read uses the lease. */
 export const CLUSTER_LEASE = recordKind({
@@ -24,11 +23,6 @@ export const CLUSTER_LEASE = recordKind({
 });
 
 type LeaseRecord = ReturnType<typeof CLUSTER_LEASE.decode>;
-
-interface EndingHolds {
-  noted(revision: number): Promise<void> | undefined;
-  wait(revealed: Revealed): Promise<void> | undefined;
-}
 
 export const leaseMsOf = (bucket: BucketRecord | undefined): number =>
   bucket?.settings?.fastReads?.leaseMs ?? 0;
@@ -48,7 +42,7 @@ export function leaseMsFor(decoded: DecodedTables, bucket: BucketRecord | undefi
 export type ClusterLease = ReturnType<typeof clusterLease>;
 
 /** A duration of 0 means that the setting is off. */
-export function clusterLease(parts: TableParts, holds: EndingHolds) {
+export function clusterLease(parts: TableParts, holds: CommitHolds) {
   const stored = storedAt(parts, CLUSTER_LEASE.subject(SINGLE), CLUSTER_LEASE.decode, 'the read lease');
   const replace = async (
     before: LeaseRecord | undefined,

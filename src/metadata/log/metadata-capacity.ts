@@ -17,7 +17,7 @@ import { METADATA_LOW_FRACTION as LOW } from '../../base/core/limits.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { supervise, Task } from '../../base/platform/task.ts';
-import { Barrier } from '../log/barrier.ts';
+import { Barrier } from './barrier.ts';
 
 const MIB = 1024 * 1024;
 const LOOK_INTERVAL_MS = 10_000;

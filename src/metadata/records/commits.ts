@@ -27,7 +27,7 @@ export type Expectation = { readonly revision: number } | 'absent' | 'any';
 
 /**
  * Whether the local view still shows what a commit was decided on. It is evaluated before each try, and the
- * try is sent with a guard (guards.ts). If it is false, the outcome is `conflict`.
+ * try is sent with a guard (log/guards.ts). If it is false, the outcome is `conflict`.
  */
 export type ViewCondition = () => boolean;
 

@@ -2,7 +2,7 @@
 
 import { snapshotFields, type StoredSnapshot } from '../../contracts/snapshots.ts';
 import { checked, count, fields } from '../../contracts/stored-fields.ts';
-import { decode } from '../records/record-codec.ts';
+import { decode } from './record-codec.ts';
 
 /** Validates the record, because a snapshot that the views cannot read would retain nothing. */
 export function encodeSnapshot(record: StoredSnapshot): Buffer {

@@ -14,13 +14,13 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import { errorOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { runInSlices } from '../../base/platform/steps.ts';
-import type { Commit, ViewCondition } from '../log/commits.ts';
-import { REVISED } from '../log/event-note.ts';
+import type { Commit, ViewCondition } from '../records/commits.ts';
+import { REVISED } from '../records/event-note.ts';
 import { decodeSummary, withBlobs } from '../records/record-codec.ts';
-import { markIn } from '../snapshots/retained-rows.ts';
+import { markIn } from '../rows/retained-rows.ts';
 import { uploadIdOfPart } from '../subjects.ts';
 import type { TableParts } from '../tables/table-parts.ts';
-import { recordAt } from './record-scan.ts';
+import { recordAt } from '../blobs/record-scan.ts';
 
 /** The limit on attempts to change a record that other writers keep changing. */
 const TRIES_MAX = 8;

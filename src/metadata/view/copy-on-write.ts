@@ -13,8 +13,8 @@ import type { StoredSnapshot } from '../../contracts/snapshots.ts';
 import { errorCodeOf } from '../../base/core/errors.ts';
 import { decodeObject, isDeleteMarker } from '../records/record-codec.ts';
 import type { RecordName } from '../subjects.ts';
-import { stored, storedRecord, viewKey } from '../view/view-rows.ts';
-import type { ChangedTables } from '../view/view-tables.ts';
+import { stored, storedRecord, viewKey } from '../rows/view-rows.ts';
+import type { ChangedTables } from '../rows/view-tables.ts';
 import {
   ABSENT_MARK,
   encodeEntries,
@@ -23,9 +23,9 @@ import {
   LOST_MARK,
   numbersIn,
   retainedRowKey,
-} from './retained-rows.ts';
+} from '../rows/retained-rows.ts';
 import { isSameObject } from './same-object.ts';
-import { decodeSnapshot } from './snapshot-codec.ts';
+import { decodeSnapshot } from '../records/snapshot-codec.ts';
 
 type ObjectName = Pick<RecordName & { readonly kind: 'object' }, 'bucketId' | 'key'>;
 
