@@ -27,7 +27,7 @@ import type { Runtime } from '../base/platform/runtime.ts';
 import type { ClusterRing } from './cluster-ring.ts';
 import type { ClusterLayout } from './layout/cluster-layout.ts';
 import { describeMembers } from './layout/describe-members.ts';
-import { DrainCheck } from './layout/drain-check.ts';
+import { DrainCheck } from './drain-check.ts';
 import { machineOfMember, withMachine } from './layout/machines.ts';
 import {
   memberOf,

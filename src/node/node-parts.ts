@@ -5,7 +5,6 @@ import type { Bus } from '../net/bus/connection.ts';
 import type { StorageNode } from '../contracts/config/config.ts';
 import { present } from '../base/core/assert.ts';
 import type { NodeId } from '../base/core/ids.ts';
-import { requireUnreservedId } from '../cluster/enrollment/activation.ts';
 import { startEnrollment } from '../cluster/enrollment/server/start-enrollment.ts';
 import { askOverBus } from '../cluster/health/observe.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
@@ -35,7 +34,7 @@ import { MetadataMembers } from '../cluster/members/metadata-members.ts';
 import { hasPublishedEvents } from '../features/events/start-events.ts';
 import { startIdentities, type Identities, type IdentityPlan } from '../cluster/start-identities.ts';
 import { startGatewayLink, startGatewayRegistry } from '../cluster/gateways/start-gateway-reports.ts';
-import { describeFile } from '../cluster/settings/file-differences.ts';
+import { describeFile } from '../cluster/layout/file-differences.ts';
 import { serveSettings } from '../cluster/settings/serve-settings.ts';
 import { startKeys } from '../features/keys/start-keys.ts';
 import { keepRollbackEvidence, rollbackPlanOf } from '../cluster/disks/history/start-rollback-check.ts';
@@ -55,6 +54,7 @@ import {
   observeThroughView,
 } from '../features/spinifex/node-status/leader-observers.ts';
 import { NodeServices, type ProcessResources, type StorageParts } from './node-services.ts';
+import { requireUnreservedId } from '../cluster/enrollment/tokens/reserved-ids.ts';
 
 /** What a storage node has once its metadata is open. */
 interface Base {

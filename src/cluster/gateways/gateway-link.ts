@@ -9,7 +9,7 @@ import { RUNNING_RELEASE } from '../../base/platform/version.ts';
 import { Task } from '../../base/platform/task.ts';
 import { followingRecord, type ClusterLayout } from '../layout/cluster-layout.ts';
 import { machineOf } from '../layout/machines.ts';
-import type { FileDescription } from '../settings/file-differences.ts';
+import type { FileDescription } from '../layout/file-differences.ts';
 import { GATEWAY_REPORT, REPORT_INTERVAL_MS, type GatewayReport } from './gateway-messages.ts';
 
 interface LinkParts extends Pick<Runtime, 'clock' | 'logger'> {

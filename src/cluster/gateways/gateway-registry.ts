@@ -21,7 +21,7 @@ import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { withinReplyLimits } from '../layout/config-conflicts.ts';
 import { machineOf, withMachine } from '../layout/machines.ts';
-import { fileDifferences } from '../settings/file-differences.ts';
+import { fileDifferences } from '../layout/file-differences.ts';
 import {
   GATEWAY_REPORT,
   REPORT_INTERVAL_MS,

@@ -7,10 +7,10 @@ import { GatewayRegistry } from './gateway-registry.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
-import { requireUnreservedId } from '../enrollment/activation.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import type { FileDescription } from '../settings/file-differences.ts';
+import type { FileDescription } from '../layout/file-differences.ts';
 import { loadOrCreateNodeKey } from '../../net/transport/node-key.ts';
+import { requireUnreservedId } from '../enrollment/tokens/reserved-ids.ts';
 
 interface Plan {
   readonly bus: Bus;

@@ -24,8 +24,8 @@ import { compareAndSet } from '../../metadata/tables/record-table.ts';
 import type { Timer } from '../../base/platform/clock.ts';
 import { supervise, type TaskOptions } from '../../base/platform/task.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
-import { isActivationPending } from '../enrollment/activation.ts';
-import { AppliedSettings } from '../settings/applied-settings.ts';
+import { isActivationPending } from './activation.ts';
+import { AppliedSettings } from './applied-settings.ts';
 import { layoutCopyFile, readLayoutCopy, writeLayoutCopy } from './layout-copy.ts';
 import {
   machineOf,

@@ -2,7 +2,7 @@
 // status.
 //
 // Nodes, weights and the erasure code are compared with the metadata, which wins. The other settings of the
-// file are compared with what the other nodes have published (settings/file-differences.ts).
+// file are compared with what the other nodes have published (file-differences.ts).
 
 import { storageNodes, type Config, type NodeConfig } from '../../contracts/config/config.ts';
 import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
@@ -10,7 +10,7 @@ import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { quoted } from '../doctor/check.ts';
-import { codeText, describeFile, fileDifferences } from '../settings/file-differences.ts';
+import { codeText, describeFile, fileDifferences } from './file-differences.ts';
 import type { ClusterLayout } from './cluster-layout.ts';
 import { fileDecidesErasure, machineOf } from './machines.ts';
 

@@ -5,7 +5,7 @@ import type { BusConnection } from '../../net/bus/connection.ts';
 import type { Subscription } from '../../net/bus/peer-endpoint.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { configConflicts } from '../layout/config-conflicts.ts';
-import type { FileDescription } from './file-differences.ts';
+import type { FileDescription } from '../layout/file-differences.ts';
 import { NODE_SETTINGS, type SettingsQuestion, type SettingsReport } from './settings-messages.ts';
 
 /** A storage node knows the members. Any other node sends the description of its file instead. */

@@ -21,7 +21,7 @@ import type { AdminAnswers } from '../../s3/service/handler.ts';
 import { nodeList } from '../health/phrases.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { withinReplyLimits } from '../layout/config-conflicts.ts';
-import { fileDifferences } from './file-differences.ts';
+import { fileDifferences } from '../layout/file-differences.ts';
 import { ownReport } from './serve-settings.ts';
 import { NODE_SETTINGS, type SettingsQuestion, type SettingsReport } from './settings-messages.ts';
 

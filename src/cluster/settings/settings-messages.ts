@@ -2,8 +2,9 @@
 // NATS answers, also a gateway without storage. Nodes of earlier releases do not subscribe to it.
 
 import { clusterFields } from '../../contracts/cluster-record.ts';
-import { anyFields, fields, list, mapOf, oneOf, text, type TypeOf } from '../../contracts/stored-fields.ts';
+import { anyFields, fields, list, mapOf, text, type TypeOf } from '../../contracts/stored-fields.ts';
 import { json, PeerEndpoint } from '../../net/bus/peer-endpoint.ts';
+import { settingStateFields } from '../layout/applied-settings.ts';
 
 const questionFields = fields(
   {},
@@ -15,17 +16,9 @@ const questionFields = fields(
   },
 );
 
-const stateFields = fields(
-  { key: text, value: text, source: oneOf('default', 'file', 'cluster') },
-  {
-    /** The value after the next restart, if that is another one. */
-    next: text,
-  },
-);
-
 const reportFields = fields(
   {
-    settings: list(stateFields),
+    settings: list(settingStateFields),
     conflicts: list(text),
     notices: list(text),
     /** Why the node could not use the proposed settings. */
@@ -45,5 +38,4 @@ export const NODE_SETTINGS = new PeerEndpoint({
 });
 
 export type SettingsQuestion = TypeOf<typeof questionFields>;
-export type SettingState = TypeOf<typeof stateFields>;
 export type SettingsReport = TypeOf<typeof reportFields>;

@@ -5,7 +5,7 @@ import { present } from '../../base/core/assert.ts';
 import type { DigestAlgorithm } from '../../base/core/body.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
-import { CrcCombination, isCrcAlgorithm, type CrcAlgorithm } from '../../objects/multipart/crc-combine.ts';
+import { CrcCombination, isCrcAlgorithm, type CrcAlgorithm } from '../../base/core/crc-combine.ts';
 
 type Checksums = NonNullable<ObjectRecord['checksums']>;
 

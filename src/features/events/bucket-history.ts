@@ -10,7 +10,7 @@ import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { decodeBucket } from '../../metadata/records/record-codec.ts';
 import { ANY_BUCKET, bucketSubject } from '../../metadata/subjects.ts';
 import { isNotified, NotifiedBuckets } from './event-targets.ts';
-import type { EventPosition } from './leader-lease.ts';
+import type { EventPosition } from '../../cluster/election/leader-lease.ts';
 
 type Stream = Pick<StreamClient, 'next'>;
 

@@ -8,7 +8,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { EventLog } from './event-log.ts';
 import { EventPublisher, type EventPublisherParts, type WebhookSink } from './event-publisher.ts';
-import { LeaderLease, leaseSettings } from './leader-lease.ts';
+import { LeaderLease, leaseSettings } from '../../cluster/election/leader-lease.ts';
 
 export interface PublisherPlan {
   readonly connection: BusConnection;

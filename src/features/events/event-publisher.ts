@@ -49,25 +49,12 @@ import {
 } from './event-document.ts';
 import type { EventLog, OutgoingEvent } from './event-log.ts';
 import { deliveriesOf, NotifiedBuckets } from './event-targets.ts';
-import { LEASE_RENEW_MS, type EventPosition, type LeaderLease } from './leader-lease.ts';
+import { LEASE_RENEW_MS, type EventPosition, type LeaderLease } from '../../cluster/election/leader-lease.ts';
+import type { WebhookEvent } from '../webhooks/backlog-stream.ts';
 
 const AFTER_FAILURE_MS = 1_000;
 /** The maximum number of events being published at once. At most one of them is for each key. */
 const IN_FLIGHT_MAX = 64;
-
-export interface WebhookEvent {
-  /** The name of the webhook. */
-  readonly webhook: string;
-  /** The owner of the bucket. */
-  readonly account: string;
-  /** The same from every publisher and in every attempt. */
-  readonly id: string;
-  /** The sequence of its commit in the metadata stream. */
-  readonly sequence: number;
-  /** Equal for the events of one key. */
-  readonly orderedBy: string;
-  readonly document: object;
-}
 
 export interface WebhookSink {
   /** Resolves when a quorum has stored the event, and rejects when that is not known. */

@@ -11,7 +11,7 @@ import { fields, flag } from '../../contracts/stored-fields.ts';
 import type { Expectation, MetadataPlane, Versioned } from '../../metadata/metadata-store.ts';
 import { recordKind, SINGLE } from '../../metadata/records/record-kind.ts';
 import { tryCompareAndSet } from '../../metadata/tables/record-table.ts';
-import type { LeaderLease } from '../events/leader-lease.ts';
+import type { LeaderLease } from '../../cluster/election/leader-lease.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 
 /** Holds a value while replication is paused. */

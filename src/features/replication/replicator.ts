@@ -7,7 +7,7 @@
 //   3. The lease holds the last completed request for a verification, so the next leader repeats an
 //      unfinished one.
 
-import { LEASE_RENEW_MS, type LeaderLease } from '../events/leader-lease.ts';
+import { LEASE_RENEW_MS, type LeaderLease } from '../../cluster/election/leader-lease.ts';
 import { untilTickMs } from '../../base/platform/clock.ts';
 import { AT_ONCE, DONE, Task } from '../../base/platform/task.ts';
 import { LeaderTerm, type LeaderTermParts } from './leader-term.ts';

@@ -16,7 +16,6 @@ import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import type { WebhookTable } from '../../contracts/webhooks.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS as TIMEOUT_MS } from '../../base/core/limits.ts';
-import type { WebhookEvent } from '../events/event-publisher.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
 
 export const BACKLOG_STREAM = 'S3_WEBHOOKS';
@@ -31,6 +30,20 @@ const CONSUMERS_MAX = 100;
 /** What the stream stores besides the payload: subject, headers and framing. */
 const MESSAGE_OVERHEAD_BYTES = 200;
 const ORDERING_KEY_CHARACTERS = 16;
+
+export interface WebhookEvent {
+  /** The name of the webhook. */
+  readonly webhook: string;
+  /** The owner of the bucket. */
+  readonly account: string;
+  /** The same from every publisher and in every attempt. */
+  readonly id: string;
+  /** The sequence of its commit in the metadata stream. */
+  readonly sequence: number;
+  /** Equal for the events of one key. */
+  readonly orderedBy: string;
+  readonly document: object;
+}
 
 /** Selects events by webhook and account. An omitted part selects all. */
 export interface BacklogFilter {

@@ -3,7 +3,7 @@
 // The lease is separate from that of the event publisher, so a large backlog never delays the publisher. A
 // cluster without webhooks sends no request for it.
 
-import type { LeaderLease } from '../events/leader-lease.ts';
+import type { LeaderLease } from '../../cluster/election/leader-lease.ts';
 import { untilTickMs } from '../../base/platform/clock.ts';
 import { Task, warnOfFailure, type TaskOptions } from '../../base/platform/task.ts';
 import { DispatchSession, type SessionParts } from './dispatch-session.ts';

@@ -5,7 +5,7 @@ import { storageNodes } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import { WEBHOOK_BACKLOG_EVENTS_MAX } from '../../contracts/webhooks.ts';
-import { LeaderLease } from '../events/leader-lease.ts';
+import { LeaderLease } from '../../cluster/election/leader-lease.ts';
 import { streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import { deriveSecret } from '../../base/platform/master-key.ts';
 import { BacklogStream } from './backlog-stream.ts';
@@ -13,7 +13,7 @@ import { DISPATCHER_LEASE, WebhookDispatcher } from './dispatcher.ts';
 import { WebhookAdmin } from './webhook-admin.ts';
 import { WebhookMetrics } from './webhook-metrics.ts';
 import { StatusStore } from './webhook-status.ts';
-import { leaseBucket } from '../events/lease-bucket.ts';
+import { leaseBucket } from '../../cluster/election/lease-bucket.ts';
 import { webhookOperations } from './operations.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
 

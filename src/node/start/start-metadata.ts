@@ -13,7 +13,7 @@ import { replicaPlanOf } from '../../cluster/members/replica-plan.ts';
 import { natsNodes, storageNodes, type Config } from '../../contracts/config/config.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { VIEW_RESERVE_BYTES } from '../../base/core/limits.ts';
-import { publishedSequence, resumePublisherAt } from '../../features/events/leader-lease.ts';
+import { publishedSequence, resumePublisherAt } from '../../cluster/election/leader-lease.ts';
 import type { Durability, MetadataPlane } from '../../metadata/metadata-store.ts';
 import { openMetadata } from '../../metadata/open-metadata.ts';
 import type { Peer } from '../../metadata/open-streams.ts';
@@ -28,7 +28,7 @@ import { ownStreams } from '../../cluster/nats-server/nats-permissions.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { natsServers, replicaNotices, streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import { BACKLOG_STREAM } from '../../features/webhooks/backlog-stream.ts';
-import { leaseBucket } from '../../features/events/lease-bucket.ts';
+import { leaseBucket } from '../../cluster/election/lease-bucket.ts';
 
 /**
  * The stream keeps so many times as much for who is behind: a whole view is long on its way over a bad link,

@@ -12,7 +12,7 @@ import type { ObjectContext, PlacementRing } from '../../objects/object-context.
 import type { KmsSecrets } from '../../objects/customer-key.ts';
 import { DamageReports } from '../../objects/repair/damage-reports.ts';
 import { OverflowReports } from '../../objects/write/overflow-reports.ts';
-import type { MultipartStore } from '../../objects/multipart/multipart-store.ts';
+import type { MultipartStore } from '../../objects/multipart-store.ts';
 import type { ObjectStore } from '../../objects/object-store.ts';
 import type { Restorer } from '../../objects/restore/restorer.ts';
 import { createObjectStore, createRestorer } from '../../objects/stored-objects.ts';

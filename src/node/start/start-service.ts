@@ -50,7 +50,7 @@ import { startIam } from '../../features/iam/start-iam.ts';
 import type { Identities } from '../../cluster/start-identities.ts';
 import { natsLoginsOf } from '../../features/nats-logins/start-nats-logins.ts';
 import type { Stores } from './start-objects.ts';
-import { watchIsolation } from '../../cluster/nats-server/isolation-check.ts';
+import { watchIsolation } from '../../cluster/members/isolation-check.ts';
 import { startSharedNats } from '../../cluster/nats-server/start-shared-nats.ts';
 import { startAccountRemoval } from '../../features/spinifex/account-removal/start-account-removal.ts';
 import { startSts } from '../../features/sts/start-sts.ts';

@@ -13,15 +13,8 @@
 import { bucketSurvivedCommit, bucketUnchanged, enforceVersioning } from './bucket-condition.ts';
 import { withCaller, type Requested } from './commit-note.ts';
 import { evaluateWriteConditions, unconditional, type WriteVerdict } from '../conditions.ts';
-import { addressOf, lookUpVersion } from '../read/find-record.ts';
-import {
-  hasGivenId,
-  isLive,
-  nextVersion,
-  replicated,
-  versioningOf,
-  type NextVersion,
-} from './next-version.ts';
+import { addressOf, isLive, lookUpVersion } from '../read/find-record.ts';
+import { hasGivenId, nextVersion, replicated, versioningOf, type NextVersion } from './next-version.ts';
 import { repairPartialBatch, withdrawVersion } from './withdraw-version.ts';
 import { countsRemovedNode, withoutRemovedNodes, type ShardsNeeded } from './removed-nodes.ts';
 import { retryCommit } from './retry-commit.ts';

@@ -16,6 +16,7 @@ import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { HeadChange, Versioned } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { ObjectLocator, Replica } from '../object-store.ts';
+import { isLive } from '../read/find-record.ts';
 
 const CHANCE_BYTES = 16;
 const NULL = { nullVersion: true } as const;
@@ -176,9 +177,4 @@ export function versioningOf(context: ObjectContext, bucket: BucketRecord): Buck
 function viewed({ metadata }: ObjectContext, bucket: BucketRecord): BucketRecord | undefined {
   const record = metadata.viewedBucket(bucket.name)?.record;
   return record?.id === bucket.id ? record : undefined;
-}
-
-/** Whether the record is an object rather than a delete marker. */
-export function isLive(record: Pick<ObjectRecord, 'deleteMarker'>): boolean {
-  return record.deleteMarker !== true;
 }

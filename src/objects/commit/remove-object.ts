@@ -14,8 +14,8 @@ import {
   type CommitDecision,
 } from './commit-object.ts';
 import { evaluateWriteConditions, unconditional } from '../conditions.ts';
-import { addressOf, lookUpVersion } from '../read/find-record.ts';
-import { isLive, replicaOf, versioningOf } from './next-version.ts';
+import { addressOf, isLive, lookUpVersion } from '../read/find-record.ts';
+import { replicaOf, versioningOf } from './next-version.ts';
 import { lockVerdict } from '../object-lock.ts';
 import { retryCommit } from './retry-commit.ts';
 import { withdrawVersion } from './withdraw-version.ts';

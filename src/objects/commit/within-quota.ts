@@ -10,11 +10,11 @@ import { NO_CHARGE, objectCharge, partCharge, plus, UPLOAD_CHARGE } from '../../
 import type { ViewCondition } from '../../metadata/metadata-store.ts';
 import type { QuotaWrite, Reservation } from '../../metadata/quota/quota-gate.ts';
 import { versionName } from '../../metadata/subjects.ts';
-import type { UploadPartRequest } from '../multipart/multipart-store.ts';
+import type { UploadPartRequest } from '../multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { ObjectLocator, PutRequest, Replica } from '../object-store.ts';
-import { addressOf } from '../read/find-record.ts';
-import { hasGivenId, isLive, replicaOf, versioningOf } from './next-version.ts';
+import { addressOf, isLive } from '../read/find-record.ts';
+import { hasGivenId, replicaOf, versioningOf } from './next-version.ts';
 
 type NewRecord = Pick<ObjectRecord, 'size' | 'deleteMarker' | 'versionId' | 'nullVersion'>;
 

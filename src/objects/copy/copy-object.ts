@@ -19,11 +19,11 @@ import type { ObjectRecord } from '../../contracts/records.ts';
 import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
 import { classLayoutOf } from '../../contracts/storage-classes.ts';
 import type { DigestAlgorithm } from '../../base/core/body.ts';
-import type { CopyOutcome, CopyRequest, CopySource, SourceRefusal } from '../multipart/multipart-store.ts';
+import type { CopyOutcome, CopyRequest, CopySource, SourceRefusal } from '../multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import { putObject } from '../write/put-object.ts';
 import type { PutRequest } from '../object-store.ts';
-import { CrcCombination, isCrcAlgorithm } from '../multipart/crc-combine.ts';
+import { CrcCombination, isCrcAlgorithm } from '../../base/core/crc-combine.ts';
 
 /** The checksums of the copy, and the source they belong to. */
 interface ComputedChecksums {

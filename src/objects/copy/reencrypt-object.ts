@@ -22,7 +22,7 @@ import { storeBody } from '../write/store-body.ts';
 import { writesOf } from './copy-object.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { ViewCondition } from '../../metadata/metadata-store.ts';
-import type { ReencryptOutcome, ReencryptRequest } from '../multipart/multipart-store.ts';
+import type { ReencryptOutcome, ReencryptRequest } from '../multipart-store.ts';
 import { copyBytes } from '../transfer-memory.ts';
 import type { ObjectContext } from '../object-context.ts';
 

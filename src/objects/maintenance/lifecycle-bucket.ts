@@ -27,7 +27,7 @@ import {
   type Calendar,
   type Due,
 } from '../expiry.ts';
-import type { MultipartStore } from '../multipart/multipart-store.ts';
+import type { MultipartStore } from '../multipart-store.ts';
 import { versionName, type ObjectStore, type RemoveRequest, type VersionEntry } from '../object-store.ts';
 import { dueTransition, hasTransitionTo, type AgedVersion } from '../transitions.ts';
 import type { Clock } from '../../base/platform/clock.ts';

@@ -13,7 +13,7 @@ import type { BucketRecord, LifecyclePass, LifecyclePassEnd } from '../../contra
 import type { Versioned } from '../../metadata/records/commits.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { isEnabled, utcDay, type Calendar } from '../expiry.ts';
-import type { MultipartStore } from '../multipart/multipart-store.ts';
+import type { MultipartStore } from '../multipart-store.ts';
 import { hasTransitionTo, transitionTargets } from '../transitions.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';

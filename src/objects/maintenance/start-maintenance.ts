@@ -20,7 +20,7 @@ import type { MoveRing } from '../repair/shard-moves.ts';
 import type { ShardStore } from '../../storage/segments/shard-store.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ObjectStore } from '../object-store.ts';
-import type { MultipartStore } from '../multipart/multipart-store.ts';
+import type { MultipartStore } from '../multipart-store.ts';
 
 export interface MaintenanceParts {
   readonly config: Config;

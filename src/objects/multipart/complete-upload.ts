@@ -23,7 +23,7 @@ import { uploadAddressOf } from './upload-part.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { Versioned } from '../../metadata/metadata-store.ts';
-import type { CompletedPart, CompleteUploadOutcome, CompleteUploadRequest } from './multipart-store.ts';
+import type { CompletedPart, CompleteUploadOutcome, CompleteUploadRequest } from '../multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 
 type Refusal = Exclude<CompleteUploadOutcome, { readonly kind: 'completed' }>;

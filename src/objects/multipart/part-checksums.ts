@@ -4,7 +4,7 @@
 // FULL_OBJECT checksum equals the digest of the whole body; only CRCs can be combined in this way.
 
 import { createDigest } from '../../base/platform/digests.ts';
-import { CrcCombination, isCrcAlgorithm } from './crc-combine.ts';
+import { CrcCombination, isCrcAlgorithm } from '../../base/core/crc-combine.ts';
 import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 
 export type ChecksumPlan = NonNullable<UploadRecord['checksum']>;

@@ -15,7 +15,7 @@ import type {
   ListPartsOutcome,
   MultipartStore,
   UploadLocator,
-} from './multipart-store.ts';
+} from '../multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import { composeWriteId } from '../../base/core/ids.ts';
 import { newKeyRecord } from '../customer-key.ts';

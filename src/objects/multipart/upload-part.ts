@@ -20,7 +20,7 @@ import type {
   UploadPartCopyOutcome,
   UploadPartOutcome,
   UploadPartRequest,
-} from './multipart-store.ts';
+} from '../multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { PART_BYTES_MAX } from '../../base/core/limits.ts';

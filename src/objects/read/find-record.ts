@@ -1,6 +1,5 @@
 // Looks up the record of a key or of one of its versions, or reports why there is none, and lists records.
 
-import { isLive } from '../commit/next-version.ts';
 import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
 import { assert } from '../../base/core/assert.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
@@ -162,4 +161,9 @@ export async function listPage<Request extends { readonly bucket: BucketRecord }
   // The listing's barrier has passed, so the view knows of a deletion of the bucket that came before it.
   const viewed = metadata.viewedBucket(bucket.name);
   return viewed?.record.id === bucket.id ? { kind: 'page', page } : { kind: 'no-such-bucket' };
+}
+
+/** Whether the record is an object rather than a delete marker. */
+export function isLive(record: Pick<ObjectRecord, 'deleteMarker'>): boolean {
+  return record.deleteMarker !== true;
 }

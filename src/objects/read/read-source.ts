@@ -10,7 +10,7 @@ import { openRange } from './open-range.ts';
 import { copyBytes } from '../transfer-memory.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { ByteRange, OutgoingBody } from '../../base/core/body.ts';
-import type { CopySource, SourceRefusal } from '../multipart/multipart-store.ts';
+import type { CopySource, SourceRefusal } from '../multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 
 /** Finds the record to copy. For a copy, "not modified" is a failed precondition. */

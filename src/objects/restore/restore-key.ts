@@ -14,11 +14,11 @@ import type { SnapshotAddress, Versioned, ViewCondition } from '../../metadata/m
 import { bucketUnchanged } from '../commit/bucket-condition.ts';
 import { withCaller } from '../commit/commit-note.ts';
 import { commitOnce, type CommitBasis, type CommitResult } from '../commit/commit-object.ts';
-import { isLive, versioningOf } from '../commit/next-version.ts';
+import { versioningOf } from '../commit/next-version.ts';
 import { deleteMarker } from '../commit/remove-object.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import type { ObjectContext } from '../object-context.ts';
-import { addressOf } from '../read/find-record.ts';
+import { addressOf, isLive } from '../read/find-record.ts';
 import { journalMissing } from '../write/after-write.ts';
 import type { RestoreKeyOutcome, RestoreKeyRequest } from './restorer.ts';
 import { haveSameContent, sharedRecord } from './shared-record.ts';

@@ -10,7 +10,7 @@ import type { AccountDirectory, IdentitySource } from '../../auth/identity.ts';
 import type { Sessions } from '../../auth/sessions/sessions.ts';
 import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
 import type { CustomerKey } from '../../objects/customer-key.ts';
-import type { MultipartStore } from '../../objects/multipart/multipart-store.ts';
+import type { MultipartStore } from '../../objects/multipart-store.ts';
 import type { ChangeHolds, LeasedRecords, ObjectStore } from '../../objects/object-store.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import type { RateLimiter } from '../rate-limits/rate-limiter.ts';

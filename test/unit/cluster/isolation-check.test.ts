@@ -1,7 +1,7 @@
 // When a node leaves the requests of a shared NATS system to the others.
 
 import { expect, test } from '@jest/globals';
-import { IsolationCheck } from '../../../src/cluster/nats-server/isolation-check.ts';
+import { IsolationCheck } from '../../../src/cluster/members/isolation-check.ts';
 import { TestClock } from '../../support/test-clock.ts';
 
 test.each([

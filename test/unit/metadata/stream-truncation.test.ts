@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/base/core/ids.ts';
-import { publishedSequence as positionIn } from '../../../src/features/events/leader-lease.ts';
+import { publishedSequence as positionIn } from '../../../src/cluster/election/leader-lease.ts';
 import { StreamTruncation } from '../../../src/metadata/space/stream-truncation.ts';
 import { SUCCESSION_SUBJECT } from '../../../src/metadata/subjects.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';

@@ -11,7 +11,7 @@ import { silentLogger } from '../../../src/base/platform/log.ts';
 import { runInSlices } from '../../../src/base/platform/steps.ts';
 import { moveRingOf } from '../../../src/cluster/cluster-ring.ts';
 import { FreeSpaceSurvey } from '../../../src/cluster/free-space-survey.ts';
-import { DrainCheck } from '../../../src/cluster/layout/drain-check.ts';
+import { DrainCheck } from '../../../src/cluster/drain-check.ts';
 import { withDraining } from '../../../src/cluster/layout/ring-edits.ts';
 import { membersOfKind, withKinds } from '../../../src/cluster/layout/ring-kinds.ts';
 import { packBlobs, unpackBlobs } from '../../../src/metadata/records/blob-pack.ts';

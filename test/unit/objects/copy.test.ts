@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
-import type { CopyOutcome, CopyRequest } from '../../../src/objects/multipart/multipart-store.ts';
+import type { CopyOutcome, CopyRequest } from '../../../src/objects/multipart-store.ts';
 import { createDigest } from '../../../src/base/platform/digests.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 

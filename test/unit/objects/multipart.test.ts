@@ -11,7 +11,7 @@ import type {
   CompleteUploadRequest,
   UploadPartRequest,
   UploadLocator,
-} from '../../../src/objects/multipart/multipart-store.ts';
+} from '../../../src/objects/multipart-store.ts';
 import { createDigest } from '../../../src/base/platform/digests.ts';
 import { someBlob } from '../../support/metadata-planes.ts';
 import { ObjectBench } from '../../support/object-bench.ts';

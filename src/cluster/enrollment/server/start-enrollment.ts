@@ -8,7 +8,7 @@ import type { DataDirectory } from '../../../storage/data-directory/data-directo
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { openS3Authority, pemOf } from '../../../net/pki/s3-authority.ts';
 import type { ServedCertificate } from '../../../net/pki/served-certificate.ts';
-import { activate } from '../activation.ts';
+import { activate } from '../../layout/activation.ts';
 import { tokenKeyOf } from '../tokens/join-token.ts';
 import { withoutOldTokens } from '../tokens/token-rules.ts';
 import type { EnrollmentParts } from './enrollment-parts.ts';

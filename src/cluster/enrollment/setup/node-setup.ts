@@ -29,7 +29,7 @@ import {
 } from '../../../base/platform/atomic-file.ts';
 import { systemFiles } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
-import { writeActivationMarker, type Placement } from '../activation.ts';
+import { writeActivationMarker, type Placement } from '../../layout/activation.ts';
 import { environmentLine, NODE_FILES, parseEnvironment, readEnvironment } from '../installed-node.ts';
 
 const OPEN_DIRECTORY_MODE = 0o755;

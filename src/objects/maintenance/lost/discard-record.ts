@@ -13,8 +13,8 @@ import type { BlobHolder } from '../../../metadata/ledger/blob-holders.ts';
 import { REVISED } from '../../../metadata/records/event-note.ts';
 import type { CommitOutcome, MetadataPlane, ViewCondition } from '../../../metadata/metadata-store.ts';
 import { versionName } from '../../../metadata/subjects.ts';
-import { isLive } from '../../commit/next-version.ts';
 import type { Random } from '../../../base/platform/random.ts';
+import { isLive } from '../../read/find-record.ts';
 
 const CONFLICT = { kind: 'conflict' } as const;
 const REQUEST_ID_BYTES = 8;

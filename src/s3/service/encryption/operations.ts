@@ -7,7 +7,7 @@ import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, KmsUse } from '../../../contracts/records.ts';
 import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
-import type { ReencryptOutcome } from '../../../objects/multipart/multipart-store.ts';
+import type { ReencryptOutcome } from '../../../objects/multipart-store.ts';
 import { authorizeBucket, requireKmsKey, type KmsAccessRequest } from '../access/access.ts';
 import { requireKey } from '../objects/object-headers.ts';
 import { writeWarnings } from '../objects/put-object.ts';

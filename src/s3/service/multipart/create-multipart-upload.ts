@@ -4,7 +4,7 @@
 import type { Identity } from '../../../auth/identity.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { ObjectProperties } from '../../../contracts/records.ts';
-import type { CreateUploadRequest } from '../../../objects/multipart/multipart-store.ts';
+import type { CreateUploadRequest } from '../../../objects/multipart-store.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
 import { authorizeBucket, identityOf, noSuchBucket } from '../access/access.ts';
 import { digestOf, type ChecksumAlgorithm, type ChecksumType } from '../objects/checksums.ts';

@@ -10,7 +10,7 @@ import type {
   CompletedPart,
   CompleteUploadOutcome,
   CompleteUploadRequest,
-} from '../../../objects/multipart/multipart-store.ts';
+} from '../../../objects/multipart-store.ts';
 import {
   badChecksum,
   checksumDiffersError,

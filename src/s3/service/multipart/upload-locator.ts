@@ -4,7 +4,7 @@
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { LIST_PARTS_MAX, MULTIPART_PARTS_MAX } from '../../../base/core/limits.ts';
-import type { UploadLocator } from '../../../objects/multipart/multipart-store.ts';
+import type { UploadLocator } from '../../../objects/multipart-store.ts';
 import { authorizeBucket, type BucketRequest } from '../access/access.ts';
 import { kmsPermit } from '../encryption/kms.ts';
 import type { ServiceParts } from '../handler.ts';

@@ -5,7 +5,7 @@ import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { ObjectRecord } from '../../../contracts/records.ts';
 import type { DigestAlgorithm, DigestClaim, IncomingBody } from '../../../base/core/body.ts';
-import type { ChecksumDiffers, ClaimedChecksum } from '../../../objects/multipart/multipart-store.ts';
+import type { ChecksumDiffers, ClaimedChecksum } from '../../../objects/multipart-store.ts';
 
 export type ChecksumAlgorithm = NonNullable<RequestOf<'PutObject'>['ChecksumAlgorithm']>;
 type ChecksumField = `Checksum${ChecksumAlgorithm}`;

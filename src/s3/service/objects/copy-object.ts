@@ -3,7 +3,7 @@
 import { OBJECT_SIZE_HEADER } from '../../../contracts/access-log.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
-import type { CopyOutcome, CopyRequest } from '../../../objects/multipart/multipart-store.ts';
+import type { CopyOutcome, CopyRequest } from '../../../objects/multipart-store.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
 import { authorizeBucket } from '../access/access.ts';
 import { conditionsOf, quoted } from '../reading/object-reading.ts';

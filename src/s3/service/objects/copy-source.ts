@@ -5,7 +5,7 @@ import { parseCopySource } from '../../../contracts/copy-source.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
 import { invalidRequest, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
-import type { CopySource, SourceRefusal } from '../../../objects/multipart/multipart-store.ts';
+import type { CopySource, SourceRefusal } from '../../../objects/multipart-store.ts';
 import { authorizeSourceBucket, isAllowedOnKey, noSuchBucket } from '../access/access.ts';
 import { conditionsOf, preconditionFailed } from '../reading/object-reading.ts';
 import { keyErrorOf, sourceKeyOf } from '../encryption/customer-key.ts';

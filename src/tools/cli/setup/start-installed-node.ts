@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { TOO_FEW_SHARDS } from '../../../cluster/peer-reach.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { runningNode, type DataDirectory } from '../../../storage/data-directory/data-directory.ts';
-import { isActivationPending } from '../../../cluster/enrollment/activation.ts';
+import { isActivationPending } from '../../../cluster/layout/activation.ts';
 import type { InstalledNode, Variables } from '../../../cluster/enrollment/installed-node.ts';
 import { LOG_FILE, type Owner } from '../../../cluster/enrollment/setup/node-setup.ts';
 import type { SystemService } from '../../../cluster/enrollment/setup/system-service.ts';

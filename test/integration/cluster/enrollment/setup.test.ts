@@ -21,7 +21,7 @@ import {
   activate,
   isActivationPending,
   writeActivationMarker,
-} from '../../../../src/cluster/enrollment/activation.ts';
+} from '../../../../src/cluster/layout/activation.ts';
 import {
   defaultDirectories,
   environmentLine,

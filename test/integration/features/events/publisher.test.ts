@@ -14,7 +14,7 @@ import {
   LeaderLease,
   leaseSettings,
   resumePublisherAt,
-} from '../../../../src/features/events/leader-lease.ts';
+} from '../../../../src/cluster/election/leader-lease.ts';
 import type { MetadataPlane } from '../../../../src/metadata/metadata-store.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';

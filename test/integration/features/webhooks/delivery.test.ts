@@ -9,7 +9,7 @@ import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
 import { webhookArn } from '../../../../src/contracts/webhooks.ts';
 import { EventLog } from '../../../../src/features/events/event-log.ts';
 import { EventPublisher } from '../../../../src/features/events/event-publisher.ts';
-import { LeaderLease, leaseSettings } from '../../../../src/features/events/leader-lease.ts';
+import { LeaderLease, leaseSettings } from '../../../../src/cluster/election/leader-lease.ts';
 import { systemClock as clock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';

@@ -7,7 +7,7 @@ import type { BucketRecord } from '../../../../src/contracts/records.ts';
 import { bodyOf, collect } from '../../../../src/base/core/body.ts';
 import type { MetadataPlane } from '../../../../src/metadata/metadata-store.ts';
 import { versionName, type ObjectStore } from '../../../../src/objects/object-store.ts';
-import type { MultipartStore } from '../../../../src/objects/multipart/multipart-store.ts';
+import type { MultipartStore } from '../../../../src/objects/multipart-store.ts';
 import { createObjectStore } from '../../../../src/objects/stored-objects.ts';
 import { createMultipartStore } from '../../../../src/objects/multipart/stored-uploads.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';

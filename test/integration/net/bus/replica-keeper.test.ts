@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { connectBus, type Bus } from '../../../../src/net/bus/connection.ts';
 import { reconcileReplicas } from '../../../../src/net/bus/jetstream/replica-reconciler.ts';
 import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
-import { leaseSettings } from '../../../../src/features/events/leader-lease.ts';
+import { leaseSettings } from '../../../../src/cluster/election/leader-lease.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { busOptions } from '../../../support/bus-fixture.ts';
 import { TestClock } from '../../../support/test-clock.ts';

@@ -10,16 +10,14 @@ import { loadConfig } from '../../../../../src/contracts/config/load-config.ts';
 import { nodeId } from '../../../../../src/base/core/ids.ts';
 import { dataDirectoryOf } from '../../../../../src/storage/data-directory/data-directory.ts';
 import { systemRandom } from '../../../../../src/base/platform/random.ts';
-import {
-  isActivationPending,
-  requireUnreservedId,
-} from '../../../../../src/cluster/enrollment/activation.ts';
+import { isActivationPending } from '../../../../../src/cluster/layout/activation.ts';
 import { draftToken } from '../../../../../src/cluster/enrollment/tokens/draft-token.ts';
 import { readRecoveryRequest } from '../../../../../src/cluster/node-recovery/recovery-request.ts';
 import type { JoinToken } from '../../../../../src/cluster/enrollment/tokens/join-token.ts';
 import { fetchText } from '../../../../../src/net/outbound/http.ts';
 import { loadNodeKey } from '../../../../../src/net/transport/node-key.ts';
 import { EnrollmentBench, S3_PORT, type BenchOptions } from '../../../../support/enrollment-bench.ts';
+import { requireUnreservedId } from '../../../../../src/cluster/enrollment/tokens/reserved-ids.ts';
 
 jest.setTimeout(120_000);
 

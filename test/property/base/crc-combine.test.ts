@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { CrcCombination, type CrcAlgorithm } from '../../../src/objects/multipart/crc-combine.ts';
+import { CrcCombination, type CrcAlgorithm } from '../../../src/base/core/crc-combine.ts';
 import { createDigest } from '../../../src/base/platform/digests.ts';
 
 const ALGORITHMS: readonly CrcAlgorithm[] = ['crc32', 'crc32c', 'crc64nvme'];

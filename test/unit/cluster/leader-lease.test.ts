@@ -1,9 +1,9 @@
 // Who may go on with the work of a node that is gone, and when.
 
 import { expect, test } from '@jest/globals';
-import { LeaderLease } from '../../../../src/features/events/leader-lease.ts';
-import { PredastoreError } from '../../../../src/base/core/errors.ts';
-import { TestClock } from '../../../support/test-clock.ts';
+import { LeaderLease } from '../../../src/cluster/election/leader-lease.ts';
+import { PredastoreError } from '../../../src/base/core/errors.ts';
+import { TestClock } from '../../support/test-clock.ts';
 
 test('a node takes its own lease at once after a restart, and that of another one when it has ended', async () => {
   const clock = new TestClock();

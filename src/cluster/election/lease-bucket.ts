@@ -1,6 +1,6 @@
 // Opens the key-value bucket that holds the leases of events, webhooks and replication.
 
-import { streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
+import { streamReplicas } from '../nats-server/stream-replicas.ts';
 import type { Config } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Bus } from '../../net/bus/connection.ts';

@@ -7,12 +7,12 @@ import type {
   ObjectRecord,
   PartRecord,
   UploadRecord,
-} from '../../contracts/records.ts';
-import type { BodyAdmission } from '../../base/core/body-admission.ts';
-import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../../base/core/body.ts';
-import type { PartPage, UploadPage, UploadQuery } from '../../metadata/metadata-store.ts';
-import type { Requested } from '../commit/commit-note.ts';
-import type { CustomerKey, KeyRefusal, DecryptionKeys } from '../customer-key.ts';
+} from '../contracts/records.ts';
+import type { BodyAdmission } from '../base/core/body-admission.ts';
+import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../base/core/body.ts';
+import type { PartPage, UploadPage, UploadQuery } from '../metadata/metadata-store.ts';
+import type { Requested } from './commit/commit-note.ts';
+import type { CustomerKey, KeyRefusal, DecryptionKeys } from './customer-key.ts';
 import type {
   Conditions,
   ListOutcome,
@@ -22,9 +22,9 @@ import type {
   ReadRefusal,
   Replica,
   VersionLocator,
-} from '../object-store.ts';
+} from './object-store.ts';
 
-export type { PartPage, UploadEntry, UploadPage } from '../../metadata/metadata-store.ts';
+export type { PartPage, UploadEntry, UploadPage } from '../metadata/metadata-store.ts';
 
 export interface CreateUploadRequest extends ObjectLocator {
   readonly headers: Readonly<Record<string, string>>;

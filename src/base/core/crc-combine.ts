@@ -6,8 +6,8 @@
 // same length, so its matrix is made once. Polynomials are reflected: the highest bit is x^0, and multiplying
 // by x shifts right.
 
-import { assert } from '../../base/core/assert.ts';
-import type { DigestAlgorithm } from '../../base/core/body.ts';
+import { assert } from './assert.ts';
+import type { DigestAlgorithm } from './body.ts';
 
 export type CrcAlgorithm = Extract<DigestAlgorithm, 'crc32' | 'crc32c' | 'crc64nvme'>;
 

@@ -3,15 +3,15 @@
 //
 // A node that does not report its space does not cause a refusal: draining is often urgent when nodes fail.
 
-import { invalidRequest } from '../../contracts/s3-errors.ts';
-import type { BlobRecord, RingRecord } from '../../contracts/records.ts';
-import type { DiskKind } from '../../base/core/disk-kind.ts';
-import type { NodeId } from '../../base/core/ids.ts';
-import type { AskNode } from '../health/observe.ts';
-import { shardBytes } from '../../objects/layout.ts';
-import { movesOf, type MoveRing } from '../../objects/repair/shard-moves.ts';
-import { reportOfKind } from '../../storage/shards/class-room.ts';
-import { moveRingOf } from '../cluster-ring.ts';
+import { invalidRequest } from '../contracts/s3-errors.ts';
+import type { BlobRecord, RingRecord } from '../contracts/records.ts';
+import type { DiskKind } from '../base/core/disk-kind.ts';
+import type { NodeId } from '../base/core/ids.ts';
+import type { AskNode } from './health/observe.ts';
+import { shardBytes } from '../objects/layout.ts';
+import { movesOf, type MoveRing } from '../objects/repair/shard-moves.ts';
+import { reportOfKind } from '../storage/shards/class-room.ts';
+import { moveRingOf } from './cluster-ring.ts';
 
 const MIB = 1024 * 1024;
 

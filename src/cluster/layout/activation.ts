@@ -9,13 +9,11 @@ import { join } from 'node:path';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { checked, fields, is, text, type Check, type TypeOf } from '../../contracts/stored-fields.ts';
-import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
-import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { backoffMs } from '../../base/platform/random.ts';
-import { claimsOf } from './tokens/token-rules.ts';
 
 const RETRY_BASE_MS = 200;
 const RETRY_MAX_MS = 10_000;
@@ -61,24 +59,4 @@ export async function activate(
       await clock.sleep(backoffMs(random, attempt, RETRY_BASE_MS, RETRY_MAX_MS), signal);
     }
   }
-}
-
-/**
- * Refuses to start a node from a configuration file under an id that a token has allocated to another machine
- * that has not started yet. Afterwards the member record protects the id.
- */
-export async function requireUnreservedId(
-  { joinTokens, members }: Pick<MetadataPlane, 'joinTokens' | 'members'>,
-  id: NodeId,
-  peerId: string,
-): Promise<void> {
-  if (members.ring?.record.nodes.some((node) => node.id === id) === true) return;
-  if (members.list().some((member) => member.id === id)) return;
-  const { tokens } = await joinTokens.read();
-  const claim = tokens.flatMap(claimsOf).find(({ node }) => node === id);
-  if (claim === undefined || claim.peerId === peerId) return;
-  throw new PredastoreError(
-    'invalid-config',
-    `node id ${id} was given to the machine that joined from ${claim.host}. Give this node another id, or add it with \`predastore join\`.`,
-  );
 }

@@ -14,8 +14,18 @@ import {
   valueText,
 } from '../../contracts/config/setting-keys.ts';
 import { withStoredSettings, type Outcome } from '../../contracts/config/stored-settings.ts';
+import { fields, oneOf, text, type TypeOf } from '../../contracts/stored-fields.ts';
 import { EditedFile } from './edited-file.ts';
-import type { SettingState } from './settings-messages.ts';
+
+export const settingStateFields = fields(
+  { key: text, value: text, source: oneOf('default', 'file', 'cluster') },
+  {
+    /** The value after the next restart, if that is another one. */
+    next: text,
+  },
+);
+
+type SettingState = TypeOf<typeof settingStateFields>;
 
 const IGNORING =
   'The node ignores the settings of the cluster. Remove --ignore-cluster-settings or PREDASTORE_IGNORE_CLUSTER_SETTINGS, and restart it.';

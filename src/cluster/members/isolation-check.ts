@@ -10,7 +10,7 @@ import { Task } from '../../base/platform/task.ts';
 import { storageNodes, type Config } from '../../contracts/config/config.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Bus } from '../../net/bus/connection.ts';
-import { MemberPeers } from '../members/member-peers.ts';
+import { MemberPeers } from './member-peers.ts';
 
 const INTERVAL_MS = 500;
 const ANSWER_MS = 1_000;
