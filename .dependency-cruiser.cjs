@@ -82,6 +82,13 @@ module.exports = {
       to: { circular: true, viaOnly: { pathNot: '^src/tools/cli/(command-table|s3d-flags)\\.ts$' } },
     },
     {
+      name: 'no-cycles-between-subfolders',
+      severity: 'error',
+      scope: 'folder',
+      from: { path: '^src/[^/]+/[^/]+$' },
+      to: { path: '^src/[^/]+/[^/]+$', circular: true },
+    },
+    {
       name: 'src-never-imports-test',
       severity: 'error',
       from: { path: '^src/' },
