@@ -6,7 +6,7 @@ import type { RateLimitTable } from '../../contracts/rate-limits.ts';
 import type { LifecycleRecord } from '../../contracts/records.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
 import type { Clock } from '../../base/platform/clock.ts';
-import { deletedBucketsIn } from '../view/deleted-buckets.ts';
+import { deletedBucketsIn } from '../view/account-totals.ts';
 import type { CommitOutcome, Versioned } from '../records/commits.ts';
 import { QUOTAS, RATE_LIMITS, SCHEDULES, SITES } from '../records/kinds.ts';
 import { decoded, decodeLifecycle, encodeRecord } from '../records/record-codec.ts';

@@ -5,9 +5,12 @@
 // a snapshot covers it, and after that until its row changes.
 
 import type { BucketRecord } from '../../contracts/records.ts';
-import type { Usage } from '../../contracts/usage.ts';
+import { snapshotBucketName } from '../../contracts/snapshots.ts';
+import type { DeletedBucket, Usage } from '../../contracts/usage.ts';
 import { bucketCharge, minus, NO_CHARGE, plus, type Charge } from '../records/charge.ts';
-import { deletedBucketsIn, isCharged, type BucketsAndSnapshots } from './deleted-buckets.ts';
+import type { DecodedTables } from './decoded-tables.ts';
+
+type BucketsAndSnapshots = Pick<DecodedTables, 'buckets' | 'snapshots'>;
 
 interface Source {
   readonly decoded: BucketsAndSnapshots;
@@ -94,4 +97,21 @@ function uncount(account: Account, bucketId: string): void {
   account.total = minus(account.total, account.counted.get(bucketId) ?? NO_CHARGE);
   account.counted.delete(bucketId);
   account.stale.delete(bucketId);
+}
+
+/** The deleted buckets that snapshots still cover. They count towards the quota of their last owner. */
+export function deletedBucketsIn({ buckets, snapshots }: BucketsAndSnapshots): readonly DeletedBucket[] {
+  const deleted = new Map<string, DeletedBucket>();
+  for (const { number, buckets: covered } of snapshots.all().toReversed()) {
+    for (const bucket of covered) {
+      if (buckets.hasNamed(bucket.id) || deleted.has(bucket.id)) continue;
+      deleted.set(bucket.id, { ...bucket, alias: snapshotBucketName(bucket, number) });
+    }
+  }
+  return [...deleted.values()];
+}
+
+/** Whether the usage row of a bucket counts: the bucket exists, or a snapshot covers it. */
+function isCharged({ buckets, snapshots }: BucketsAndSnapshots, bucketId: string): boolean {
+  return buckets.hasNamed(bucketId) || snapshots.of(bucketId).length > 0;
 }
