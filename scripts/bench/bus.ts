@@ -1,7 +1,7 @@
 // What the bus costs: small calls a second, streams in both directions, and the latency of small calls beside a stream.
 // Run after a build: `node dist/scripts/bench/bus.js`. Client, node and nats-server are three processes, and a second client
 // makes the small calls beside a stream; `--one` puts client and node into one, as gateway and node are; `--streams`
-// measures streams only, `--rounds N` each of them N times; `--quic` has the streams past NATS.
+// measures streams only, `--rounds N` each of them N times.
 
 import { fork, spawn, type ChildProcess } from 'node:child_process';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -16,23 +16,19 @@ import { loopUtilizationMeter, memoryLimitBytes } from '../../src/base/platform/
 import { connectBus, type Bus } from '../../src/net/bus/connection.ts';
 import type { OperationHandler } from '../../src/net/bus/rpc/operation.ts';
 import { serveOperations, type OperationServer } from '../../src/net/bus/rpc/operation-server.ts';
-import type { TicketRegistry } from '../../src/net/bus/body/ticket-registry.ts';
 import { createClient, type Client } from '../../src/net/client/client.ts';
-import { QuicBodyClient } from '../../src/net/client/quic-body-client.ts';
 import { operations, type OperationName } from '../../src/contracts/operations.ts';
 import { validateRequest } from '../../src/contracts/validators.ts';
 import { nodeId } from '../../src/base/core/ids.ts';
 import { NODE_PROCESS_FLAGS } from '../../src/tools/cli/local/local-cluster.ts';
 import { ensureNatsServer } from '../../src/cluster/nats-server/nats-binary.ts';
 import { natsEnvironment } from '../../src/cluster/nats-server/nats-environment.ts';
-import { startTickets } from '../../src/net/start-tickets.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { noMetrics } from '../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 
 const MIB = 1024 * 1024;
-const IS_QUIC = process.argv.includes('--quic');
 const ROUNDS = Number(process.argv[process.argv.indexOf('--rounds') + 1]) || 1;
 const CALLS = 30_000;
 const STREAM_BYTES = 1024 * MIB;
@@ -73,7 +69,7 @@ const head: OperationHandler = () =>
     result: { ContentLength: 4096, ETag: '"0123456789abcdef0123456789abcdef"', LastModified: 'now' },
   });
 
-async function serveNode(bus: Bus, { tickets }: { tickets?: TicketRegistry } = {}): Promise<OperationServer> {
+async function serveNode(bus: Bus): Promise<OperationServer> {
   const served = (name: OperationName, handler: OperationHandler) => ({
     description: operations[name],
     handler,
@@ -92,15 +88,7 @@ async function serveNode(bus: Bus, { tickets }: { tickets?: TicketRegistry } = {
       utilizationMeter: loopUtilizationMeter,
       pressure: () => undefined,
     }),
-    tickets,
   });
-}
-
-async function openTickets(): Promise<{ tickets?: TicketRegistry }> {
-  if (!IS_QUIC) return {};
-  const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger, metrics: noMetrics };
-  const { registry } = await startTickets({ host: '127.0.0.1', port: await freePort() }, runtime);
-  return { tickets: registry };
 }
 
 async function smallCalls(client: Client, concurrency: number, calls: number): Promise<number[]> {
@@ -254,8 +242,7 @@ async function callOnDemand(url: string): Promise<void> {
 async function forkedRole(role: string, url: string): Promise<ChildProcess> {
   // A node gets the process flags of s3d, and a client gets none.
   const execArgv = role === '--node' ? [...NODE_PROCESS_FLAGS] : [];
-  const more = IS_QUIC ? ['--quic'] : [];
-  const child = fork(fileURLToPath(import.meta.url), [role, url, ...more], { execArgv });
+  const child = fork(fileURLToPath(import.meta.url), [role, url], { execArgv });
   await new Promise((resolve) => child.once('message', resolve));
   return child;
 }
@@ -303,10 +290,8 @@ async function main(): Promise<void> {
         ['server', server.pid ?? 0],
         ['node', node.pid ?? 0],
       ]);
-      const quic = IS_QUIC ? await QuicBodyClient.open(systemClock, silentLogger) : undefined;
-      const client = createClient({ bus, ...(quic === undefined ? {} : { quic }) });
+      const client = createClient({ bus });
       await measure(client, watched, new OtherClient(calls));
-      await quic?.close();
     }
     await bus.close();
   } finally {
@@ -317,7 +302,7 @@ async function main(): Promise<void> {
 }
 
 const [role, url = ''] = process.argv.slice(2);
-if (role === '--node') await serveNode(await openBus(url, 'bench node'), await openTickets());
+if (role === '--node') await serveNode(await openBus(url, 'bench node'));
 else if (role === '--calls') await callOnDemand(url);
 else await main();
 if (role === '--node' || role === '--calls') process.send?.('ready');

@@ -78,9 +78,6 @@ export function listenAddressesOf(
   if (storage === undefined) return places;
   const { host, port } = storage;
   places.push({ host, port, protocol: config.transport === 'quic' ? 'udp' : 'tcp', what: 'shards' });
-  if (config.quicTickets !== undefined) {
-    places.push({ host: node.host, port: config.quicTickets.port, protocol: 'udp', what: 'QUIC tickets' });
-  }
   return places;
 }
 

@@ -45,19 +45,19 @@ export const acceptHeader = message(
       'The first heartbeat comes within a second. Heartbeats and offers of streams name the node in `S3-Node`.',
     ).optional(),
     local: text(64, 'Obsolete and ignored.').optional(),
-    quic: text(
-      64,
-      'The caller can use a QUIC ticket and proves this identity there: its ed25519 public key, in hex.',
-      '^[0-9a-f]{64}$',
-    ).optional(),
+    quic: text(64, 'Obsolete and ignored.', '^[0-9a-f]{64}$').optional(),
   },
 );
 
-const ticket = {
-  address: text(300, '`host:port` (UDP) of the node.'),
-  peer: text(64, 'The ed25519 public key of the node, in hex.', '^[0-9a-f]{64}$'),
-  ticket: text(43, '32 bytes in base64url; single use, 30 s.', '^[A-Za-z0-9_-]{43}$'),
-};
+/** Earlier releases could offer a direct transfer over QUIC. Their headers must stay valid. */
+const obsoleteTicket = object(
+  {
+    address: text(300, '`host:port` (UDP) of the node.'),
+    peer: text(64, 'The ed25519 public key of the node, in hex.', '^[0-9a-f]{64}$'),
+    ticket: text(43, '32 bytes in base64url.', '^[A-Za-z0-9_-]{43}$'),
+  },
+  'Obsolete: only earlier releases send it, and callers may ignore it.',
+).optional();
 
 export const bodyHeader = message(
   'body-header.v1',
@@ -74,10 +74,7 @@ export const bodyHeader = message(
     chunk: integer([1024, 1_048_576], '`stream`: maximum bytes per chunk.').optional(),
     window: integer([1, 64], '`stream`: maximum unacknowledged chunks.').optional(),
     token: text(64, '`local`: obsolete.').optional(),
-    quic: object(
-      ticket,
-      '`stream`, for callers that named `quic`: the body may be fetched there instead.',
-    ).optional(),
+    quic: obsoleteTicket,
   },
 );
 
@@ -110,7 +107,7 @@ export const grantHeader = message(
     to: text(512, 'Data subject of the node.'),
     chunk: integer([1024, 1_048_576], 'Maximum bytes per chunk.'),
     window: integer([1, 64], 'Maximum unacknowledged chunks.'),
-    quic: object(ticket, 'For callers that named `quic`: the body may go there instead.').optional(),
+    quic: obsoleteTicket,
   },
 );
 
@@ -310,7 +307,5 @@ export type GrantHeader = typeof grantHeader.shape.fitting;
 export type SendHeader = typeof sendHeader.shape.fitting;
 export type EndRecord = typeof streamEnd.shape.fitting;
 export type WireClaim = (typeof claims.fitting)[number];
-/** Grants one direct transfer: the client connects to `address`, verifies `peer` and presents the ticket. */
-export type TicketHeader = Fitting<typeof ticket>;
 export type ObjectEvent = typeof objectEvent.shape.fitting;
 export type StorageConfigReply = typeof storageConfigReply.shape.fitting;

@@ -71,7 +71,6 @@ import {
   type ServicePlan,
 } from './start/start-service.ts';
 import type { RunningDisks } from '../cluster/disks/start-disks.ts';
-import { startTickets } from '../net/start-tickets.ts';
 import { startAccessLog, type AccessLog } from '../features/access-log/start-access-log.ts';
 import type { TrafficExchange } from '../features/traffic/traffic-exchange.ts';
 import { ChangeFeed } from '../s3/watch/change-feed.ts';
@@ -218,7 +217,6 @@ export class NodeServices {
         stores: expiring,
       },
     );
-    const tickets = await this.#startTickets();
     const features = this.#features;
     const common = { config, self, bus, metadata, identities, keys, accessLog };
     const cluster = { ring, layout, reencoding, clusterKey };
@@ -229,7 +227,6 @@ export class NodeServices {
     const handled = { features, nodeHandlers, stores, changeFeed };
     const plan = {
       ...common,
-      ...tickets,
       ...limits,
       ...handled,
       layout,
@@ -330,19 +327,6 @@ export class NodeServices {
       (started) => started.stop(),
     );
     return { config: this.#settings.config, ring: plan.ring, peers };
-  }
-
-  /** Where the configuration asks for it, bodies of NATS clients may go past NATS. */
-  async #startTickets(): Promise<Pick<ServicePlan, 'tickets'>> {
-    const { config, node } = this.#settings;
-    if (config.quicTickets === undefined) return {};
-    const place = { host: node.host, port: config.quicTickets.port };
-    const { registry } = await this.#parts.start(
-      'tickets',
-      () => startTickets(place, this.#runtime),
-      (started) => started.close(),
-    );
-    return { tickets: registry };
   }
 
   async #startRateLimits({

@@ -7,7 +7,6 @@ import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { Client, type ClientOptions } from '../../src/net/client/client.ts';
 import { connectBus, type Bus, type BusOptions } from '../../src/net/bus/connection.ts';
 import type { CallerCheck } from '../../src/net/bus/rpc/operation-parts.ts';
-import type { TicketRegistry } from '../../src/net/bus/body/ticket-registry.ts';
 import type {
   CallContext,
   OperationCall,
@@ -133,7 +132,6 @@ export class BusFixture {
       bus?: Bus;
       operations?: ServedOperation[];
       callers?: CallerCheck;
-      tickets?: TicketRegistry;
       cannotServe?: () => string | undefined;
     } = {},
   ): Promise<OperationServer> {
@@ -144,7 +142,6 @@ export class BusFixture {
       version: '0.1.0',
       admission: testAdmission(),
       ...(options.callers === undefined ? {} : { callers: options.callers }),
-      tickets: options.tickets,
       ...(options.cannotServe === undefined ? {} : { cannotServe: options.cannotServe }),
     });
     this.#closers.push(() => server.stop(500));

@@ -179,20 +179,6 @@ export const STREAM_WINDOW_CHUNKS = 32;
 export const STREAMS_PER_CONNECTION_MAX = 384;
 
 /**
- * Valid tickets for direct QUIC transfers; each retains an offered body. Without a ticket, a body is sent
- * over NATS.
- */
-export const TICKETS_MAX = 256;
-/** Valid tickets of one client. */
-export const TICKETS_PER_CLIENT_MAX = 32;
-/** Streams of clients that have not presented their ticket yet; the next one is aborted. */
-export const TICKETS_PRESENTED_MAX = 64;
-/** Such streams of one client, so that it cannot lock the others out. */
-export const TICKETS_PRESENTED_PER_CLIENT_MAX = 16;
-/** QUIC connections of clients; a new one evicts the oldest. */
-export const TICKET_CONNECTIONS_MAX = 128;
-
-/**
  * Request slots of one node. Long transfers give theirs back and reserve memory instead (src/net/admission/).
  */
 export const OPERATIONS_RUNNING_MAX = 256;
@@ -318,14 +304,6 @@ export const BODY_IDLE_TIMEOUT_MS = 30_000;
 export const STREAM_PROGRESS_TIMEOUT_MS = 300_000;
 /** A body stream is aborted if the other end sends nothing for this long. */
 export const STREAM_SILENCE_TIMEOUT_MS = 30_000;
-/** A ticket expires if it is not presented within this time, which covers a dial with a margin. */
-export const TICKET_TTL_MS = 30_000;
-/** A client that opened a stream presents its ticket within this. */
-export const TICKET_PRESENT_MS = 5_000;
-/** How long a client tries to reach a node over QUIC before it sends the body over NATS. */
-export const TICKET_DIAL_MS = 1_500;
-/** How long the client then avoids QUIC to that node, so that a blocked port does not delay every body. */
-export const TICKET_REDIAL_DELAY_MS = 60_000;
 /** The interval of the heartbeats for a running call, if the caller requests them. */
 export const CALL_ALIVE_INTERVAL_MS = 2_000;
 /** The heartbeat interval of a long poll. A watcher notices a failed node this much later. */

@@ -40,6 +40,7 @@ export const LAYOUT_TABLES: readonly string[] = [
 
 const MACHINE_NAME = /(^|_)(host|port|urls?|address(es)?|user|role_id|token|file)$|secret|password/;
 const CLUSTER_TABLES: readonly string[] = ['s3', 'ratelimit', ...Object.keys(MAINTENANCE)];
+const UNUSED_TABLES: readonly string[] = ['meta', 'quic_tickets'];
 const EXCEPTIONS: ReadonlyMap<string, Scope> = new Map([
   ['nats.logins', 'cluster'],
   ['nats.trust', 'cluster'],
@@ -71,7 +72,7 @@ const ACTION_KEY = /^ratelimit\.action\.s3:[A-Za-z]{1,64}\.(rate|burst)$/;
 
 function scopeOf(key: string, setting: Setting): Scope {
   const [table = '', name = table] = [key.split('.')[0], key.split('.').at(-1)];
-  if (table === 'meta' || setting.options.ignored !== undefined) return 'unused';
+  if (UNUSED_TABLES.includes(table) || setting.options.ignored !== undefined) return 'unused';
   if (LAYOUT_TABLES.includes(table) || MACHINE_NAME.test(name) || FILE_KEY.test(name)) return 'machine';
   return EXCEPTIONS.get(key) ?? (CLUSTER_TABLES.includes(table) ? 'cluster' : 'files');
 }
@@ -135,6 +136,7 @@ export function appliesTo(key: string, { storage, gateway }: NodeConfig): boolea
 /** The tables that a file may leave out to turn a feature off. */
 export const OPTIONAL_TABLES: readonly string[] = Object.entries<Setting>(SETTINGS)
   .filter(([, { settings, options }]) => settings !== undefined && options.default === undefined)
+  .filter(([, { options }]) => options.ignored === undefined)
   .map(([name]) => name);
 
 /** The keys that `node` reads from `config`, except those of one machine. */

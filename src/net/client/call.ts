@@ -4,7 +4,6 @@ import type { LazyBulkLink } from '../bus/body/bulk-link.ts';
 import type { Bus } from '../bus/connection.ts';
 import type { CallContext } from '../bus/rpc/operation.ts';
 import type { ReplyInbox } from '../bus/rpc/reply-inbox.ts';
-import type { QuicBodyClient } from './quic-body-client.ts';
 import type { IncomingBody, OutgoingBody } from '../../base/core/body.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 
@@ -36,6 +35,4 @@ export interface ClientParts {
   readonly bus: Bus;
   readonly inbox: ReplyInbox;
   readonly bulk: LazyBulkLink;
-  /** Transfers bodies directly over QUIC if a node grants a ticket. */
-  readonly quic: QuicBodyClient | undefined;
 }

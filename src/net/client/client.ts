@@ -9,8 +9,7 @@
 //   T3. The client reads a request body to its end or releases it. The caller must read a reply body or call
 //       `return()` on it, as `break` does.
 //   T4. A body takes the cheapest available path: a direct call within the process, inline in the message, or
-//       as a flow-controlled stream. A stream uses QUIC only if the client enables it and the node grants a
-//       ticket.
+//       as a flow-controlled stream.
 //   T5. The requests of a login wait in the client, below the amount that counts as a flood.
 
 import { PredastoreError } from '../../base/core/errors.ts';
@@ -47,7 +46,6 @@ import type { CallOptions, CallReply, ClientParts } from './call.ts';
 import { Failover, type Route, type RoutedCall } from './failover.ts';
 import { NodeLocator, suffixIn } from './node-locator.ts';
 import { PendingExchange } from './pending-exchange.ts';
-import type { QuicBodyClient } from './quic-body-client.ts';
 import { readReply, type Reader } from './reply.ts';
 import { sendRequest } from './request-body.ts';
 import { messageSigner, type SigningOptions } from './request-signer.ts';
@@ -61,8 +59,6 @@ export interface ClientOptions {
   readonly direct?: DirectCalls;
   /** Signs the origin of requests. Only processes of the cluster have one. */
   readonly originSigner?: OriginSigner;
-  /** Transfers bodies directly over QUIC if a node grants a ticket. The caller must close it. */
-  readonly quic?: QuicBodyClient;
   /** Signs every request, as clusters with `[nats] trust = "signed"` require. */
   readonly signing?: SigningOptions;
   /** A login names its address in each request, for policies with `aws:SourceIp`. */
@@ -111,7 +107,6 @@ export class Client {
       bus,
       inbox: new ReplyInbox(bus.control, bus.clock, bus.random, silenceTimeoutMs),
       bulk: new LazyBulkLink(bus, bus.control.inboxPrefix),
-      quic: options.quic,
     };
     this.#locator = new NodeLocator(this.#parts.inbox, bus);
     this.#silence = new SilenceWatch(this.#locator, bus.clock);
@@ -121,7 +116,6 @@ export class Client {
       stream: true,
       alive: Math.min(CALL_ALIVE_INTERVAL_MS, Math.ceil(silenceTimeoutMs / 4)),
       ...(node === undefined && { node: true }),
-      ...(options.quic === undefined ? {} : { quic: options.quic.self }),
     };
     this.#usual = { accept: headerJson(accept), silenceTimeoutMs };
     // Heartbeats at the usual interval would cost a node more than the polls that wait.

@@ -3,7 +3,6 @@
 import { type BusAuth, type BusTls, connectBus } from '../bus/connection.ts';
 import type { AccessKeyLogin } from '../bus/logins/access-key-login.ts';
 import { type Client, createClient } from './client.ts';
-import { QuicBodyClient } from './quic-body-client.ts';
 import type { SigningOptions } from './request-signer.ts';
 import { systemClock } from '../../base/platform/clock.ts';
 import { type Logger, silentLogger } from '../../base/platform/log.ts';
@@ -21,7 +20,7 @@ export interface ConnectedClient {
  */
 export async function connectClient(options: ConnectOptions): Promise<ConnectedClient> {
   const logger = options.logger ?? options.log ?? silentLogger;
-  const quic = options.quic === true ? await QuicBodyClient.open(systemClock, logger) : undefined;
+  if (options.quic === true) logger.warn('the option quic has no effect: bodies always travel over NATS');
   const bus = await connectBus({
     clock: systemClock,
     random: systemRandom,
@@ -33,12 +32,10 @@ export async function connectClient(options: ConnectOptions): Promise<ConnectedC
   const client = createClient({
     bus,
     sendsAddress: options.sendsAddress === true,
-    ...(quic === undefined ? {} : { quic }),
     ...(options.signing === undefined ? {} : { signing: options.signing }),
   });
   const close = async (): Promise<void> => {
     client.close();
-    await quic?.close();
     await bus.close();
   };
   try {
@@ -69,10 +66,7 @@ export interface ConnectOptions {
   readonly connectPatienceMs?: number;
   /** Signs every request (AWS Signature Version 4), which identifies the caller as the owner of the key. */
   readonly signing?: SigningOptions;
-  /**
-   * Transfers large bodies directly over QUIC with nodes that allow it (`[quic_tickets]`), and falls back to
-   * NATS otherwise. Default: false.
-   */
+  /** Has no effect; accepted for existing programs. Bodies always travel over NATS. */
   readonly quic?: boolean;
   /**
    * A login names its address in each request, so that conditions on `aws:SourceIp` can be evaluated. Every

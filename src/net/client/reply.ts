@@ -60,7 +60,7 @@ async function openBody(
   header: string,
   reader: Reader,
 ): Promise<OutgoingBody> {
-  const { kind, length, ack, chunk, window, quic } = parseObject(header) ?? {};
+  const { kind, length, ack, chunk, window } = parseObject(header) ?? {};
   if (typeof length !== 'number') throw unreadable(header);
   switch (kind) {
     case 'inline':
@@ -70,7 +70,7 @@ async function openBody(
       if (typeof ack !== 'string') throw unreadable(header);
       return {
         lengthBytes: length,
-        bytes: await streamBytes(parts, { ack, lengthBytes: length, chunk, window, quic, ...reader }),
+        bytes: await streamBytes(parts, { ack, lengthBytes: length, chunk, window, ...reader }),
       };
     default:
       throw unreadable(header);
@@ -86,8 +86,6 @@ interface OfferedStream extends Reader {
   readonly lengthBytes: number;
   readonly chunk: unknown;
   readonly window: unknown;
-  /** A ticket, where the node grants one. */
-  readonly quic: unknown;
 }
 
 /**
@@ -145,12 +143,6 @@ async function receive(
       onSilent: (error) => receiver.abort(error),
       progress: () => receiver.receivedBytes,
     });
-    const admitted = await parts.quic?.pipeFor(stream.quic, receiver.subject);
-    if (admitted !== undefined) {
-      if (!receiver.takePipe(admitted.reader))
-        admitted.pipe.abort(new PredastoreError('cancelled', 'the reader stopped'));
-      return receiver;
-    }
     const start = JSON.stringify({ chunk: shape.chunkBytes, window: shape.windowChunks });
     link.publish(`${ack}.0`, start, { reply: receiver.subject });
     return receiver;

@@ -116,7 +116,7 @@ async function sendStream(
     }
     exchange.progress = () => sender.acknowledgedChunks;
     exchange.onAbandon((error) => sender.abort(error));
-    await startSender(parts, sender, grant);
+    startSender(sender, grant);
   } catch (error) {
     await sender.discard();
     throw error;
@@ -124,14 +124,11 @@ async function sendStream(
   return sender.run();
 }
 
-async function startSender(parts: ClientParts, sender: BodySender, grant: string): Promise<void> {
-  const { v, to, chunk, window, quic } = parseObject(grant) ?? {};
+function startSender(sender: BodySender, grant: string): void {
+  const { v, to, chunk, window } = parseObject(grant) ?? {};
   if (v !== PROTOCOL_VERSION || typeof to !== 'string') {
     throw new S3Error('InternalError', `${HEADER.grant} cannot be understood: ${grant}`);
   }
-  const admitted = await parts.quic?.pipeFor(quic, '');
-  if (admitted !== undefined && sender.takePipe(admitted.pipe, to)) return;
-  admitted?.pipe.abort(new PredastoreError('cancelled', 'the body was given up'));
   sender.start(to, { chunk, window });
 }
 

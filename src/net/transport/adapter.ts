@@ -9,11 +9,6 @@ export interface AdapterOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly nodeKey: NodeKey;
   /** Asked for every connection, both ways, right after the handshake. */
   readonly membership: Membership;
-  /**
-   * The limit on inbound QUIC connections; a new one evicts the oldest. By default only the cluster's size
-   * limits them.
-   */
-  readonly connectionsMax?: number;
 }
 
 /** The check of a dialled peer's proven identity; throws `peer-rejected`. */

@@ -12,7 +12,6 @@ import {
   type OperationServer,
   type OperationServerOptions,
 } from '../../net/bus/rpc/operation-server.ts';
-import type { TicketRegistry } from '../../net/bus/body/ticket-registry.ts';
 import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
 import { natsNodes, type Config } from '../../contracts/config/config.ts';
 import type { LoginCallers } from '../../net/bus/rpc/operation-parts.ts';
@@ -66,7 +65,6 @@ interface ServerPlan {
   readonly metadata: MetadataPlane;
   readonly identities: Identities;
   readonly admission: Admission;
-  readonly tickets?: TicketRegistry;
   readonly logins?: LoginCallers | undefined;
   readonly changeFeed?: ChangeFeed;
   readonly isIsolated?: () => boolean;
@@ -262,10 +260,10 @@ async function serveEverywhere(
 function serve(plan: ServerPlan, handlers: OperationTable, runtime: Runtime): Promise<OperationServer> {
   const { config, identities } = plan;
   const { originSigner } = identities;
+  runtime.metrics.counter('predastore_tickets_total', 'Always 0; kept for existing dashboards');
   return serveOperations({
     ...serviceOf(plan, handlers, runtime),
     bus: plan.bus,
-    tickets: plan.tickets,
     callers: new BusCallers({ trust: config.nats.trust, originSigner, verifier: verifierOf(plan, runtime) }),
     logins: plan.logins,
     isIsolated: plan.isIsolated,

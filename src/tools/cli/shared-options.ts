@@ -18,7 +18,7 @@ export const STORE = {
     '--inbox-prefix PREFIX': 'prefix of reply subjects (NATS_INBOX_PREFIX)',
     '--account ACCOUNT': 'account to act as: 12 digits, or on a node its name (PREDASTORE_ACCOUNT)',
     '--sign': 'sign requests, for trust = "signed" (PREDASTORE_SIGN=1)',
-    '--quic': 'transfer bodies over QUIC if enabled (PREDASTORE_QUIC=1)',
+    '--quic': 'has no effect; accepted for existing scripts (PREDASTORE_QUIC=1)',
     '--json': 'print results as JSON lines',
     '-q, --quiet': 'suppress messages and progress bars',
   },

@@ -125,16 +125,17 @@ afterAll(async () => {
 });
 
 describe('a login', () => {
-  test.each([false, true])('streams bodies in both directions (QUIC: %s)', async (quic) => {
-    const store = await storeOf(alice, { quic });
-    const Body = randomBytes(5 * 1024 * 1024);
-    await store.putObject({ Bucket: 'alice', Key: 'large', Body });
-    const read = await store.getObject({ Bucket: 'alice', Key: 'large' });
-    expect((await buffer(read.Body)).equals(Body)).toBe(true);
-    const metrics = await Promise.all([1, 2, 3].map((node) => cluster.probe(node, '/-/metrics')));
-    const tickets = [...metrics.join('').matchAll(/^predastore_tickets_total\{.*"admitted".*\} (\d+)/gm)];
-    expect(tickets.reduce((sum, [, count]) => sum + Number(count), 0)).toBe(quic ? 2 : 0);
-  });
+  test.each([false, true])(
+    'streams bodies in both directions (with the obsolete option quic: %s)',
+    async (quic) => {
+      const store = await storeOf(alice, { quic });
+      const Body = randomBytes(5 * 1024 * 1024);
+      await store.putObject({ Bucket: 'alice', Key: 'large', Body });
+      const read = await store.getObject({ Bucket: 'alice', Key: 'large' });
+      expect((await buffer(read.Body)).equals(Body)).toBe(true);
+      expect(await cluster.probe(1, '/-/metrics')).toMatch(/^predastore_tickets_total(\{.*\})? 0$/m);
+    },
+  );
 
   test('follows the change feed', async () => {
     const { Position } = await alice.store.watch({ Bucket: 'alice' });

@@ -162,10 +162,10 @@ describe('the files of two nodes', () => {
       (sentence) => /differs in (.*) from/.exec(sentence)[1],
     );
 
-  test('differ in every shared setting, but not in addresses, written defaults or stored settings', () => {
+  test('differ in every shared setting, but not in addresses, written defaults, unused or stored settings', () => {
     const one = fileWith('[s3]\nport = 9000\ndomains = ["a.org"]\n[reclaim]\ngrace_seconds = 900\n');
-    const other = fileWith('[scrub]\nperiod_days = 30\n[quic_tickets]\n');
-    expect(differences(one, other)).toEqual(['[s3] domains', '[reclaim] grace_seconds', '[quic_tickets]']);
+    const other = fileWith('[scrub]\nperiod_days = 30\n[website]\nport = 8080\n[quic_tickets]\n');
+    expect(differences(one, other)).toEqual(['[s3] domains', '[reclaim] grace_seconds', '[website]']);
     expect(differences(one, other, { settings: { 's3.domains': [] } })).not.toContain('[s3] domains');
     expect(differences(one, fileWith('', GATEWAY))).toEqual(['[s3] domains']);
   });

@@ -85,11 +85,10 @@ export const SETTINGS = {
   ),
   vault: optional(VAULT),
   site: repeated(SITE, 'name'),
-  quic_tickets: optional(
-    table('If this table is present, NATS clients may transfer object bodies directly over QUIC.', {
-      port: integer('UDP port of every node.', { ...PORT, default: 9992 }),
-    }),
-  ),
+  quic_tickets: {
+    ...table('Has no effect; accepted for existing files.', { port: integer('Has no effect.', PORT) }),
+    options: { ignored: 'bodies always travel over NATS' },
+  },
   iam: optional(IAM),
   ...MAINTENANCE,
   ratelimit: RATE_LIMIT,

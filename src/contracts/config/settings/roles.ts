@@ -16,7 +16,7 @@ export const LISTENER_KEYS: readonly string[] = [
 
 /** The tables that only storage nodes read. */
 export const STORAGE_TABLES: readonly string[] = [
-  ...['bucket', 'vault', 'site', 'quic_tickets', 'watermark', 'reclaim', 'compaction', 'segments'],
+  ...['bucket', 'vault', 'site', 'watermark', 'reclaim', 'compaction', 'segments'],
   ...['repair', 'scrub', 'orphans', 'lifecycle', 'metadata_copies', 'shared_nats'],
 ];
 

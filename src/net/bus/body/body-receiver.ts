@@ -7,19 +7,16 @@
 //       quarter of the window is consumed, or shortly after its queue runs empty.
 //   R4. A reader that stops early (`return()`) stops the sender. While the reader waits, a disconnected
 //       sender is detected within seconds, and an idle one after BODY_IDLE_TIMEOUT_MS.
-//   R5. A direct pipe (byte-pipe.ts) is read on demand and not buffered here. Until its first byte arrives,
-//       an upload may still come over NATS: a caller that was not admitted in time falls back to that.
 
 import type { Msg, MsgHdrs } from '@nats-io/transport-node';
 
 import type { DigestClaim } from '../../../base/core/body.ts';
-import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
+import { PredastoreError } from '../../../base/core/errors.ts';
 import { BODY_IDLE_TIMEOUT_MS, STREAM_PROGRESS_TIMEOUT_MS } from '../../../base/core/limits.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { Timer } from '../../../base/platform/clock.ts';
 import type { ReceiverLink } from './bulk-link.ts';
-import { END_RECORD_BYTES_MAX, PIPE_ERROR_GRACE_MS, type PipeReader } from './byte-pipe.ts';
 import type { ChunkPiece } from './chunk-filter.ts';
 import {
   PROBE_AFTER_MS,
@@ -74,9 +71,6 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
   #lent: ChunkPiece | undefined;
   #ended = false;
   #ackTimer: Timer | undefined;
-  /** If set, the body arrives through this pipe instead of in chunks. */
-  #pipe: PipeReader | undefined;
-  #isReadingPipe = false;
   /** The reader has stopped reading. */
   #stopped = false;
   #closed = false;
@@ -115,19 +109,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     this.#quietSinceMs = this.#link.clock.monotonicMs();
     return new Promise((resolve, reject) => {
       this.#waiting = { resolve, reject };
-      this.#readPipe();
     });
-  }
-
-  /**
-   * Reads the body from the current position of `pipe`. Returns false if the body already arrives by another
-   * path or is no longer wanted.
-   */
-  takePipe(pipe: PipeReader): boolean {
-    if (this.#isOver || this.#received > 0 || this.#pipe !== undefined) return false;
-    this.#pipe = pipe;
-    this.#readPipe();
-    return true;
   }
 
   /**
@@ -156,68 +138,6 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
 
   onLost(error: PredastoreError): void {
     this.#fail(error, 'quiet');
-  }
-
-  // --- Direct pipe
-
-  /**
-   * After its end a pipe answers every read at once: a loop that went on reading would block the process.
-   */
-  get #isOver(): boolean {
-    return this.#closed || this.#stopped || this.#ended;
-  }
-
-  /** Reads one portion for the waiting reader. After the last byte it also reads the end record. */
-  #readPipe(): void {
-    const pipe = this.#pipe;
-    if (pipe === undefined || this.#isReadingPipe || this.#isOver) return;
-    const leftBytes = this.#options.lengthBytes - this.#receivedBytes;
-    if (leftBytes > 0 && this.#waiting === undefined) return;
-    this.#isReadingPipe = true;
-    const read = leftBytes > 0 ? this.#readPortion(pipe, leftBytes) : this.#readPipeEnd(pipe);
-    read.then(
-      () => {
-        this.#isReadingPipe = false;
-        this.#readPipe();
-      },
-      (error: unknown) => {
-        this.#isReadingPipe = false;
-        this.#losePipe(pipe, error);
-      },
-    );
-  }
-
-  async #readPortion(pipe: PipeReader, leftBytes: number): Promise<void> {
-    const bytes = await pipe.portion(leftBytes);
-    if (this.#pipe !== pipe) return;
-    if (bytes === null) throw this.#tooShort();
-    this.#receivedBytes += bytes.length;
-    this.#takeWaiting()?.resolve({ done: false, value: bytes });
-  }
-
-  async #readPipeEnd(pipe: PipeReader): Promise<void> {
-    const record = await pipe.all(END_RECORD_BYTES_MAX);
-    if (this.#pipe === pipe) this.#takeEnd(textOf(record));
-  }
-
-  /**
-   * Before the pipe's first byte, an upload can still fall back to NATS. Otherwise this waits briefly for a
-   * more specific error from NATS.
-   */
-  #losePipe(pipe: PipeReader, error: unknown): void {
-    if (this.#pipe !== pipe || this.#closed) return;
-    if (this.#leavePipe()) return;
-    this.#link.clock.after(PIPE_ERROR_GRACE_MS, () => {
-      this.#fail(errorOf(error), 'notify');
-    });
-  }
-
-  /** Returns true if the body can still fall back to NATS. */
-  #leavePipe(): boolean {
-    if (this.#receivedBytes > 0 || !this.#options.ownerFinishes) return false;
-    this.#pipe?.abort(new PredastoreError('cancelled', 'the body comes over NATS'));
-    this.#pipe = undefined;
-    return true;
   }
 
   onMessage(msg: Msg, tail: string | undefined): void {
@@ -295,8 +215,6 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     const { shape, lengthBytes, ack } = this.#options;
     const expected = this.#received + 1;
     if (this.#ended) return protocolError('a chunk after the end');
-    if (this.#pipe !== undefined && !this.#leavePipe())
-      return protocolError('a chunk arrived although the body uses a direct transfer');
     if (reply !== `${ack}.${expected}`) return lostChunk(expected);
     if (this.#received - this.#acked >= shape.windowChunks) return protocolError('the window is overrun');
     if (sizeBytes === 0 || sizeBytes > shape.chunkBytes) {
@@ -327,7 +245,8 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
       return protocolError(`the end record does not agree with what arrived (${counted})`);
     }
     if (this.#receivedBytes !== this.#options.lengthBytes) {
-      return this.#tooShort();
+      const message = `the body ended after ${this.#receivedBytes} of ${this.#options.lengthBytes} bytes`;
+      return new PredastoreError('body-incomplete', message);
     }
     try {
       this.#claims = readClaims(record['claims']);
@@ -335,11 +254,6 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     } catch (error) {
       return s3ErrorOf(error);
     }
-  }
-
-  #tooShort(): PredastoreError {
-    const message = `the body ended after ${this.#receivedBytes} of ${this.#options.lengthBytes} bytes`;
-    return new PredastoreError('body-incomplete', message);
   }
 
   #lend(piece: ChunkPiece): IteratorResult<Uint8Array> {
@@ -399,7 +313,6 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     if (this.#closed) return;
     this.#closed = true;
     this.#ackTimer?.cancel();
-    if (!this.#ended) this.#pipe?.abort(new PredastoreError('cancelled', 'the body is not wanted any more'));
     this.#link.remove(this.subject);
     this.#options.onClose(this.#failure);
   }

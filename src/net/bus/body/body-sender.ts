@@ -5,8 +5,6 @@
 //   S2. If the stream ends before the source does, the sender releases the source (`return()`).
 //   S3. A receiver that disconnects, goes silent or stops consuming fails the stream after a timeout. Timing
 //       out a slow source is the receiver's job, so the sender flushes a partial chunk within a second.
-//   S4. The sender can switch to a direct pipe (byte-pipe.ts) only before the first byte. The pipe's flow
-//       control then replaces chunks and acknowledgements. Control messages still use NATS.
 //
 // Two ways to lower the latency of small calls during a transfer were measured and rejected: a pause of 1 or
 // 2 ms after each MiB, and half the window. Both cost a fifth of the throughput and left tail latency
@@ -15,12 +13,11 @@
 import type { Msg } from '@nats-io/transport-node';
 
 import type { DigestClaim } from '../../../base/core/body.ts';
-import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
+import { PredastoreError } from '../../../base/core/errors.ts';
 import { STREAM_PROGRESS_TIMEOUT_MS, STREAM_SILENCE_TIMEOUT_MS } from '../../../base/core/limits.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
 import { settled } from '../../../base/platform/task.ts';
 import type { BulkLink } from './bulk-link.ts';
-import { PIPE_ERROR_GRACE_MS, type BytePipe } from './byte-pipe.ts';
 import {
   GONE_GRACE_MS,
   PROBE_AFTER_MS,
@@ -74,9 +71,6 @@ export class BodySender implements LinkedStream {
    */
   readonly #buffers: Buffer[] = [];
   #partialBytes = 0;
-  /** If set, the body is written to this pipe instead of being sent in chunks. */
-  #pipe: BytePipe | undefined;
-  #isPipeEnded = false;
 
   #readingSource = false;
   #wake: (() => void) | undefined;
@@ -117,20 +111,6 @@ export class BodySender implements LinkedStream {
     this.#wake?.();
   }
 
-  /**
-   * Sends the body through `pipe`; control messages still go to `to`. Returns false if the transfer has
-   * already started or ended. Call it instead of `start`.
-   */
-  takePipe(pipe: BytePipe, to: string | undefined): boolean {
-    const isFree = this.#to === undefined && this.#failure === undefined && this.#finalReply === undefined;
-    if (!isFree || !this.#link.isPeerSubject(this.ack, to)) return false;
-    this.#pipe = pipe;
-    this.#to = to;
-    this.#noteLife();
-    this.#wake?.();
-    return true;
-  }
-
   /** Sends the body once the stream has started, and resolves with the receiver's final reply. */
   async run(): Promise<Msg> {
     const iterator = this.#body.bytes[Symbol.asyncIterator]();
@@ -143,7 +123,6 @@ export class BodySender implements LinkedStream {
         Promise.resolve(iterator.return?.()),
         'the source is told to stop; the stream has ended already',
       );
-      this.#leavePipe(error);
       if (error instanceof EarlyFinalReply) return error.msg;
       this.#notifyReceiver(error);
       throw error;
@@ -186,7 +165,7 @@ export class BodySender implements LinkedStream {
       case 'f':
         this.#receiverKnows = true;
         this.#finalReply ??= msg;
-        this.#interruptSource();
+        this.#interrupt?.(new EarlyFinalReply(this.#finalReply));
         return this.#wake?.();
       case 'p':
         this.#acknowledge(Number(textOf(msg.data)));
@@ -225,7 +204,7 @@ export class BodySender implements LinkedStream {
     for (;;) {
       const step = await this.#readSource(iterator);
       if (step.done === true) break;
-      await (this.#pipe === undefined ? this.#append(step.value) : this.#writeToPipe(this.#pipe, step.value));
+      await this.#append(step.value);
       if (this.#bytesSent + this.#partialBytes > this.#body.lengthBytes) {
         throw new PredastoreError('body-too-long', `body goes on past ${this.#body.lengthBytes} bytes`);
       }
@@ -250,36 +229,6 @@ export class BodySender implements LinkedStream {
       this.#readingSource = false;
       this.#interrupt = undefined;
       this.#noteLife();
-    }
-  }
-
-  /**
-   * The pipe copies the piece. A body that exceeds its declared length fails before any excess byte is sent.
-   */
-  async #writeToPipe(pipe: BytePipe, piece: Uint8Array): Promise<void> {
-    this.#bytesSent += piece.length;
-    if (this.#bytesSent > this.#body.lengthBytes) return;
-    await this.#orReason(pipe.write(piece));
-    this.#throwIfOver();
-    this.#progressMs = this.#link.clock.monotonicMs();
-  }
-
-  /** If the write fails, waits briefly for the receiver's more specific error to arrive over NATS. */
-  async #orReason(writing: Promise<void>): Promise<void> {
-    try {
-      await writing;
-    } catch (error) {
-      let isLate = false;
-      const timer = this.#link.clock.after(PIPE_ERROR_GRACE_MS, () => {
-        isLate = true;
-        this.#wake?.();
-      });
-      try {
-        await this.#until(() => isLate);
-      } finally {
-        timer.cancel();
-      }
-      throw error;
     }
   }
 
@@ -329,11 +278,7 @@ export class BodySender implements LinkedStream {
       bytes: this.#bytesSent,
       ...(claims.length === 0 ? {} : { claims: wireClaims(claims) }),
     };
-    if (this.#pipe === undefined) this.#control('end', JSON.stringify(record), 'f');
-    else {
-      await this.#orReason(this.#pipe.end(Buffer.from(JSON.stringify(record))));
-      this.#isPipeEnded = true;
-    }
+    this.#control('end', JSON.stringify(record), 'f');
     await this.#until(() => this.#finalReply !== undefined);
     if (this.#finalReply === undefined)
       throw new PredastoreError('internal', 'the body stream ended without a final reply');
@@ -389,19 +334,6 @@ export class BodySender implements LinkedStream {
     if (this.#finalReply !== undefined) throw new EarlyFinalReply(this.#finalReply);
   }
 
-  #interruptSource(): void {
-    if (this.#finalReply === undefined) return;
-    const early = new EarlyFinalReply(this.#finalReply);
-    this.#interrupt?.(early);
-    this.#leavePipe(early);
-  }
-
-  /** Makes pending and later writes to the pipe reject with `reason`. */
-  #leavePipe(reason: unknown): void {
-    if (this.#isPipeEnded) return;
-    this.#pipe?.abort(errorOf(reason));
-  }
-
   #receiverGone(): void {
     if (this.#gone) return;
     this.#gone = true;
@@ -414,7 +346,6 @@ export class BodySender implements LinkedStream {
     if (this.#failure !== undefined || this.#finalReply !== undefined) return;
     this.#failure = error;
     this.#interrupt?.(error);
-    this.#leavePipe(error);
     this.#wake?.();
   }
 

@@ -46,7 +46,6 @@ import {
   type RequestBody,
 } from './operation-request.ts';
 import type { StreamWindow } from '../body/stream-windows.ts';
-import type { GrantedTicket, TicketHolder } from '../body/ticket-registry.ts';
 import {
   isAdminOperation,
   permitFor,
@@ -224,10 +223,6 @@ export class OperationExchange {
     const link = await this.#parts.bulk.get();
     const { shape, release } = link.receiving.take(this.#context.accountId, link.shape);
     let receiver: BodyReceiver;
-    const ticket = this.#ticketFor({
-      node: 'receives',
-      take: (_pipe, reader) => this.#receiver?.takePipe(reader) ?? false,
-    });
     try {
       receiver = new BodyReceiver({
         link: isImportedReply(this.#replyTo) ? new ImportedUpload(link, body.ack) : link,
@@ -238,13 +233,11 @@ export class OperationExchange {
         ownerFinishes: true,
         onClose: (failure) => {
           release();
-          ticket?.withdraw();
           if (failure !== undefined) this.#abort(failure);
         },
       });
     } catch (error) {
       release();
-      ticket?.withdraw();
       throw error;
     }
     const grant: GrantHeader = {
@@ -252,7 +245,6 @@ export class OperationExchange {
       to: receiver.subject,
       chunk: shape.chunkBytes,
       window: shape.windowChunks,
-      ...(ticket === undefined ? {} : { quic: ticket.header }),
     };
     this.#receiver = receiver;
     this.#parts.publish(this.#replyTo, EMPTY, singleHeader(HEADER.grant, headerJson(grant)));
@@ -317,13 +309,10 @@ export class OperationExchange {
   async #offerStream(result: string, headers: MsgHdrs, body: OutgoingBody): Promise<void> {
     let sender: BodySender;
     let window: StreamWindow | undefined;
-    let ticket: GrantedTicket | undefined;
     try {
       const link = await this.#parts.bulk.get();
       window = link.offering.take(this.#context.accountId, link.shape);
       sender = new BodySender(link, body, 'receiver', { shape: window.shape, login: this.#login });
-      const taker = sender;
-      ticket = this.#ticketFor({ node: 'sends', take: (pipe, _reader, to) => taker.takePipe(pipe, to) });
       const header: BodyHeader = {
         v: PROTOCOL_VERSION,
         kind: 'stream',
@@ -331,7 +320,6 @@ export class OperationExchange {
         ack: sender.ack,
         chunk: window.shape.chunkBytes,
         window: window.shape.windowChunks,
-        ...(ticket === undefined ? {} : { quic: ticket.header }),
       };
       headers.append(HEADER.body, headerJson(header));
     } catch (error) {
@@ -339,15 +327,8 @@ export class OperationExchange {
       await releaseBody(body);
       throw error;
     }
-    const sending = this.#sendBody(sender, window).finally(() => ticket?.withdraw());
-    supervise(sending, this.#parts.logger, 'sending a body');
+    supervise(this.#sendBody(sender, window), this.#parts.logger, 'sending a body');
     this.#respond(result, this.#withNode(headers));
-  }
-
-  /** Issues a ticket for a direct transfer, if both the caller and this node support it. */
-  #ticketFor(holder: TicketHolder): GrantedTicket | undefined {
-    const { quic: client } = this.#accept;
-    return client === undefined ? undefined : this.#parts.tickets?.grant(client, holder);
   }
 
   async #sendBody(sender: BodySender, window: StreamWindow): Promise<void> {

@@ -8,7 +8,6 @@ import type { LazyBulkLink } from '../body/bulk-link.ts';
 import type { Sender } from '../logins/floods.ts';
 import type { HeaderMap } from './envelope.ts';
 import type { CallContext, OperationHandler } from './operation.ts';
-import type { TicketRegistry } from '../body/ticket-registry.ts';
 import type { OperationDescription, OperationName } from '../../../contracts/operations.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { Limiter } from '../../../base/platform/limiter.ts';
@@ -54,8 +53,6 @@ export interface ServerParts extends Pick<Runtime, 'clock' | 'logger'> {
   /** Bounds the checks of callers, which come before admission because admission needs the account. */
   readonly callerChecks: Limiter;
   readonly bulk: LazyBulkLink;
-  /** Undefined if direct transfers over QUIC are disabled. */
-  readonly tickets: TicketRegistry | undefined;
   /** If this is absent, the identity in a request's headers is trusted. */
   readonly callers: CallerCheck | undefined;
   readonly logins: LoginCallers | undefined;

@@ -27,7 +27,6 @@ import {
   type HeaderMap,
 } from './envelope.ts';
 import type { AcceptHeader } from '../../../contracts/messages.ts';
-import { isClientKey } from '../body/ticket-registry.ts';
 import { isObject } from '../../../contracts/stored-fields.ts';
 
 export type RequestBody =
@@ -184,13 +183,12 @@ function takeInlineBody(parameters: Record<string, unknown>): RequestBody {
 /** Parses the reply formats that the caller supports. An absent header means plain JSON only. */
 export function readAccept(text: string | undefined): AcceptHeader {
   if (text === undefined || text === '') return PLAIN;
-  const { v, stream, alive, node, quic } = parseVersioned(text, HEADER.accept);
+  const { v, stream, alive, node } = parseVersioned(text, HEADER.accept);
   return {
     v: Number(v),
     stream: stream === true,
     ...(typeof alive === 'number' && alive > 0 ? { alive } : {}),
     ...(node === true ? { node } : {}),
-    ...(isClientKey(quic) ? { quic } : {}),
   };
 }
 

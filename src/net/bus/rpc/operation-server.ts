@@ -62,7 +62,6 @@ import { HeldRequests, LOGIN_LIMITS } from './held-requests.ts';
 import { MicroService, type EndpointStats } from './micro-service.ts';
 import { OperationExchange } from './operation-exchange.ts';
 import { Sweep } from '../sweep.ts';
-import type { TicketRegistry } from '../body/ticket-registry.ts';
 
 export type { ServedOperation } from './operation-parts.ts';
 
@@ -70,8 +69,6 @@ export interface OperationServerOptions {
   readonly bus: Bus;
   readonly node: NodeId;
   readonly operations: readonly ServedOperation[];
-  /** Issues tickets for direct body transfers to callers that support them. */
-  readonly tickets?: TicketRegistry | undefined;
   /** Authenticates callers. Without it their headers are trusted, and requests have no origin. */
   readonly callers?: CallerCheck;
   /** Only for embedded servers: no other server is known to reserve a login's subjects for it. */
@@ -144,7 +141,6 @@ export class OperationServer implements DirectCalls {
       operators: new Limiter(ADMIN_OPERATIONS_RUNNING_MAX, ADMIN_OPERATIONS_WAITING_MAX, wait),
       callerChecks: new Limiter(OPERATIONS_RUNNING_MAX, CALLS_PENDING_MAX, wait),
       bulk: new LazyBulkLink(bus, `s3.io.${node}`),
-      tickets: options.tickets,
       callers: options.callers,
       logins: undefined,
       maxPayloadBytes: () => bus.control.maxPayloadBytes,

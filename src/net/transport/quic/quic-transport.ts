@@ -168,8 +168,6 @@ class QuicListener implements TransportListener {
   readonly #acceptor: ChannelAcceptor;
   readonly #options: AdapterOptions;
   readonly #connections = new Set<QuicConnection>();
-  /** The connections of members, oldest first. */
-  readonly #admitted = new Set<QuicConnection>();
   readonly #byPeer = new Map<PeerId, Set<QuicConnection>>();
   readonly #accepting: Promise<void>;
   #refusals = 0;
@@ -232,10 +230,8 @@ class QuicListener implements TransportListener {
     const connections = this.#byPeer.get(peer) ?? new Set();
     this.#byPeer.set(peer, connections);
     connections.add(raw);
-    this.#admitted.add(raw);
     whenClosed(raw, () => {
       connections.delete(raw);
-      this.#admitted.delete(raw);
       if (connections.size === 0 && this.#byPeer.get(peer) === connections) this.#byPeer.delete(peer);
     });
     const [oldest] = connections;
@@ -243,14 +239,7 @@ class QuicListener implements TransportListener {
       this.#options.logger.warn('a peer has too many connections: its oldest one is closed', { peer });
       oldest.abort();
       connections.delete(oldest);
-      this.#admitted.delete(oldest);
     }
-    const [oldestOfAll] = this.#admitted;
-    if (this.#admitted.size <= (this.#options.connectionsMax ?? Infinity) || oldestOfAll === undefined)
-      return;
-    this.#options.logger.warn('there are too many connections: the oldest one is closed');
-    oldestOfAll.abort();
-    this.#admitted.delete(oldestOfAll);
   }
 
   /** Returns the authenticated peer. Closes the connection if the peer has no ed25519 identity. */

@@ -301,13 +301,16 @@ interval_seconds = 5
     expect(() => parsed('[iam]\nmaster_key_path = "m"\nnats_token = "t"\n')).toThrow(/nats_url/);
   });
 
-  test('sets the addresses where bodies bypass NATS, and has none by default', () => {
-    const parsed = (text: string) => parse(HEAD + RS + host(1) + host(2) + host(3) + text).quicTickets;
-    expect(parsed('')).toBeUndefined();
-    expect(parsed('[quic_tickets]\n')).toEqual({ port: 9992 });
-    expect(parsed('[quic_tickets]\nport = 7000\n')).toEqual({ port: 7000 });
-    expect(() => parsed('[quic_tickets]\nport = 70000\n')).toThrow(/port/);
-  });
+  test.each(['', 'port = 7000\n'])(
+    'accepts [quic_tickets] with one notice that it has no effect (%j)',
+    (keys) => {
+      const parsed = (text: string) => parse(HEAD + RS + host(1) + host(2) + host(3) + text);
+      expect(parsed(`[quic_tickets]\n${keys}`).notices).toEqual([
+        'quic_tickets has no effect: bodies always travel over NATS',
+        ...parsed('').notices,
+      ]);
+    },
+  );
 
   test('accepts seal_workers with a notice that it has no effect', () => {
     const parsed = (text: string) => parse(HEAD + RS + host(1) + host(2) + host(3) + text);
