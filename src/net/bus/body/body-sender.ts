@@ -163,10 +163,8 @@ export class BodySender implements LinkedStream {
         this.#fail(readError(textOf(msg.data)));
         return;
       case 'f':
-        this.#receiverKnows = true;
-        this.#finalReply ??= msg;
-        this.#interrupt?.(new EarlyFinalReply(this.#finalReply));
-        return this.#wake?.();
+        this.#takeFinalReply(msg);
+        return;
       case 'p':
         this.#acknowledge(Number(textOf(msg.data)));
         return;
@@ -332,6 +330,13 @@ export class BodySender implements LinkedStream {
   #throwIfOver(): void {
     if (this.#failure !== undefined) throw this.#failure;
     if (this.#finalReply !== undefined) throw new EarlyFinalReply(this.#finalReply);
+  }
+
+  #takeFinalReply(msg: Msg): void {
+    this.#receiverKnows = true;
+    this.#finalReply ??= msg;
+    this.#interrupt?.(new EarlyFinalReply(this.#finalReply));
+    this.#wake?.();
   }
 
   #receiverGone(): void {
