@@ -18,7 +18,9 @@ const OF_S3 = {
     description: 'Account of the caller. Without it only reads of public buckets are allowed.',
   },
   'X-Principal-ARN': text('User or role of the caller, whose policies are applied too.'),
-  'Spinifex-Idempotency-Key': text('The same key gets the same answer, within a window.'),
+  'Spinifex-Idempotency-Key': text(
+    'A request that repeats this key within a window gets the answer of the first request.',
+  ),
   'S3-Params': text('The request as JSON, when the payload is the body instead.'),
   'S3-Send': text('JSON: how the body travels: `raw` in the payload, or as a `stream`.'),
 };
@@ -34,7 +36,7 @@ const REPLY = {
 const ERROR = {
   'X-Amz-Request-Id': text('Names the request in logs.'),
   'S3-Status-Code': text('HTTP status of the error.'),
-  'Nats-Service-Error-Code': text('The same, where NATS tools look for it.'),
+  'Nats-Service-Error-Code': text('HTTP status of the error, in the header that NATS tools read.'),
   'Nats-Service-Error': text('Code and message, where NATS tools look for them.'),
   'S3-Error-Detail': text('JSON: `fields` of the XML error document and `headers` of the HTTP response.'),
 };

@@ -166,7 +166,7 @@ function channelsOf({ name, subject, nodeSubject, about }: OperationDescription)
     [name, { address: subject, description: about, messages }],
     [
       `${name}AtNode`,
-      { address: nodeSubject, description: 'The same, at one chosen node.', parameters, messages },
+      { address: nodeSubject, description: `Sends ${name} to one chosen node.`, parameters, messages },
     ],
   ];
 }

@@ -8,9 +8,9 @@ const NAME_MAX = 64;
 
 export const capacityFields = {
   raw_bytes: counter('Size of the file systems that hold shards.'),
-  usable_bytes: counter('Bytes of objects that fit into them with the current erasure code.'),
+  usable_bytes: counter('Bytes of objects that fit into the file systems with the current erasure code.'),
   usable_full_copy_bytes: counter(
-    'The same for objects that are stored as full copies; absent if no bucket has that option.',
+    'Bytes of objects that fit into the file systems as full copies; absent if no bucket has that option.',
   ).optional(),
   used_bytes: counter('Bytes of shards, parity included.'),
   free_bytes: counter('Free bytes of the file systems.'),
@@ -34,15 +34,23 @@ export const classStatuses = list(
   CLASSES_MAX,
   object({
     ...definition,
-    capacity_bytes: counter('Size of the file systems of those disks on this node.'),
-    used_bytes: counter('Bytes of the shards on them, of every class.'),
-    free_bytes: counter('Free bytes of those file systems.'),
-    room_bytes: counter('Bytes of shards that they take before they are full.'),
-    active_disks: counter('Those disks that work and are not being drained.'),
+    capacity_bytes: counter('Size of the file systems of the disks that the class uses on this node.'),
+    used_bytes: counter('Bytes of shards, of every class, on the disks that this class uses.'),
+    free_bytes: counter('Free bytes of the file systems of the disks that the class uses.'),
+    room_bytes: counter('Bytes of shards that the disks of the class take before they are full.'),
+    active_disks: counter('Disks of the class that work and are not being drained.'),
     full_disks: counter('Active disks that are full.'),
-    lowest_parity: integer(SHARDS_MAX, 'As for the node, but only for this class.').optional(),
-    node_failures_tolerated: integer(SHARDS_MAX, 'Likewise.').optional(),
-    write_failures_tolerated: counter('Likewise.').optional(),
+    lowest_parity: integer(
+      SHARDS_MAX,
+      'The fewest parity shards of any object of the class that the last sweep saw, or that the node writes now.',
+    ).optional(),
+    node_failures_tolerated: integer(
+      SHARDS_MAX,
+      'Node failures that the least protected objects of the class tolerate.',
+    ).optional(),
+    write_failures_tolerated: counter(
+      'Nodes that may be down while writes to the class still reach its write floor.',
+    ).optional(),
   }),
   'STANDARD and every other defined storage class; absent if none is defined.',
 );
@@ -60,11 +68,17 @@ export const classHealths = list(
     ).optional(),
     shares_disks_with: list(CLASSES_MAX, text(NAME_MAX), 'Classes whose capacity includes the same disks.'),
     capacity: object(capacityFields, 'The space of its disks; absent if no node reports one.').optional(),
-    failures_tolerated: integer(SHARDS_MAX, 'As for the cluster, but only for this class.').optional(),
-    failures_tolerated_max: integer(SHARDS_MAX, 'Likewise.').optional(),
+    failures_tolerated: integer(
+      SHARDS_MAX,
+      'Nodes that may fail now, at least, with every object of the class readable; absent while it is not known.',
+    ).optional(),
+    failures_tolerated_max: integer(
+      SHARDS_MAX,
+      'Node failures that the class tolerates with all nodes up and nothing missing; absent while it is not known.',
+    ).optional(),
     write_failures_tolerated: integer(
       SHARDS_MAX,
-      'Those of `failures_tolerated` with which the class also takes writes.',
+      'Nodes that may fail now while the class still takes writes; at most `failures_tolerated`.',
     ).optional(),
   }),
   'STANDARD and every other defined storage class; absent if none is defined.',

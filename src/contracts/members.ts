@@ -201,7 +201,7 @@ export const KMS_ERRORS = [
 
 /** The members that the reply to a write has in addition to `usedKey`. */
 export const usedContext = {
-  SSEKMSEncryptionContext: text(8192, 'As in the request.')
+  SSEKMSEncryptionContext: text(8192, 'The KMS encryption context of the request.')
     .header('x-amz-server-side-encryption-context')
     .optional(),
 } as const;
@@ -215,7 +215,7 @@ export const usedKey = {
     .header('x-amz-server-side-encryption')
     .optional(),
   SSEKMSKeyId: text(2048, 'KMS key ARN.').header('x-amz-server-side-encryption-aws-kms-key-id').optional(),
-  BucketKeyEnabled: flag('As requested.')
+  BucketKeyEnabled: flag('The `BucketKeyEnabled` with which the object was written.')
     .header('x-amz-server-side-encryption-bucket-key-enabled')
     .optional(),
   SSECustomerAlgorithm: oneOf(
@@ -407,8 +407,8 @@ export const namedKeys = {
 
 /** The request members that a listing echoes, and its common prefixes. */
 export const listedKeys = {
-  Prefix: text(16_384, 'As requested.'),
-  Delimiter: text(1024, 'As requested.').optional(),
+  Prefix: text(16_384, 'The `Prefix` of the request.'),
+  Delimiter: text(1024, 'The `Delimiter` of the request.').optional(),
   EncodingType: echoedEncoding,
   CommonPrefixes: list(100_000, commonPrefix, 'Keys grouped by the delimiter.')
     .element('CommonPrefixes')

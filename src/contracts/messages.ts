@@ -121,7 +121,7 @@ export const objectEvent = message(
       object(
         {
           eventVersion: oneOf(['2.1'], "Version of AWS's form."),
-          eventSource: oneOf(['aws:s3'], 'As AWS names it.'),
+          eventSource: oneOf(['aws:s3'], 'The service that sent the event, by its name at AWS.'),
           awsRegion: text(64, 'Region of the bucket.'),
           eventTime: text(
             24,
@@ -240,7 +240,7 @@ const nodeAddress = object(
     host: text(255, 'Its address.'),
     port: integer([1, 65_535], 'Its port.'),
   },
-  'One of them.',
+  'A node and its address.',
 );
 
 export const storageConfigReply = message(
@@ -249,7 +249,10 @@ export const storageConfigReply = message(
   "Reply on `spinifex.storage.config`, which is Spinifex's subject and not one of `s3.*`: the layout of the store.",
   {
     encoding: object(
-      { data_shards: integer([1, 255], 'K.'), parity_shards: integer(255, 'M.') },
+      {
+        data_shards: integer([1, 255], 'Data shards of the erasure code (K).'),
+        parity_shards: integer(255, 'Parity shards of the erasure code (M).'),
+      },
       'Erasure coding of new objects.',
     ),
     meta_nodes: list(
@@ -260,7 +263,7 @@ export const storageConfigReply = message(
     blob_nodes: list(1024, nodeAddress, 'Storage nodes.'),
     buckets: list(
       100_000,
-      object({ name: text(63, 'Its name.'), region: text(64, 'Its region.') }, 'One of them.'),
+      object({ name: text(63, 'Its name.'), region: text(64, 'Its region.') }, 'A bucket.'),
       'Buckets that the configuration declares.',
     ),
   },

@@ -12,7 +12,7 @@ export const reencodingStatus = object(
     remaining_objects: counter(
       'Objects, versions and parts of the cluster that have another code or kind of disk; absent until they are counted.',
     ).optional(),
-    remaining_bytes: counter('Their bytes.').optional(),
+    remaining_bytes: counter('Bytes of the objects that `remaining_objects` counts.').optional(),
     eta_seconds: counter('Estimated time left; absent until progress has been observed.').optional(),
     problem: text(1024, 'Why this node waits, or its last failure; absent if there is none.').optional(),
     classes: list(
@@ -21,9 +21,9 @@ export const reencodingStatus = object(
         storage_class: oneOf(STORAGE_CLASSES, 'The class that the data moves to.'),
         state: oneOf(['running', 'waiting', 'paused'], 'A class that waits does not hold up the others.'),
         remaining_objects: counter('Objects, versions and parts that were found so far. Copies count once.'),
-        remaining_bytes: counter('Their bytes.'),
+        remaining_bytes: counter('Bytes of the objects that `remaining_objects` counts.'),
         underprotected_objects: counter(
-          'Those that have less parity than the class; absent if none has.',
+          'Remaining objects that have less parity than the class; absent if none has.',
         ).optional(),
         node_failures_tolerated: counter(
           'The node failures that all remaining objects tolerate where they are; absent in earlier releases.',

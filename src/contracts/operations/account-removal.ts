@@ -27,7 +27,7 @@ export const adminAccountRemovals = operation('AdminAccountRemovals', {
         first_key: text(1024, 'The first key with a locked version.').optional(),
         complete: flag('False if the bucket has more versions than were examined.'),
       }),
-      'Their buckets with Object Lock.',
+      'Buckets of the accounts that have Object Lock.',
     ),
     snapshots: list(
       REMOVAL_ENTRIES_MAX,
@@ -37,7 +37,7 @@ export const adminAccountRemovals = operation('AdminAccountRemovals', {
         name: text(64, 'Its name, if it has one.').optional(),
         locked_until: text(64, 'When its lock ends; absent if it has ended.').optional(),
       }),
-      'Their snapshots that are or were locked.',
+      'Snapshots of the accounts that are or were locked.',
     ),
     omitted: integer(COUNT, 'Further buckets and snapshots, which the lists have no room for.'),
   },

@@ -146,7 +146,7 @@ export const adminKmsUse = operation('AdminKmsUse', {
     objects: counter('Current objects.'),
     bytes: counter('Current object bytes.'),
     versions: counter('Noncurrent versions, and objects that snapshots retain.'),
-    version_bytes: counter('Their bytes.'),
+    version_bytes: counter('Bytes of noncurrent versions, and of objects that snapshots retain.'),
     uploads: counter('Open uploads.'),
     buckets: list(
       KEY_BUCKETS_MAX,

@@ -49,7 +49,7 @@ export const listBuckets = operation('ListBuckets', {
       'In name order.',
     ).wrapping('Bucket'),
     Owner: owner,
-    Prefix: text(255, 'As requested.').optional(),
+    Prefix: text(255, 'The `Prefix` of the request.').optional(),
     ContinuationToken: continuationToken.optional(),
   },
 });

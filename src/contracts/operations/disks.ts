@@ -40,7 +40,7 @@ export const adminDisks = operation('AdminDisks', {
     warnings: list(8, text(2048), 'What the operator should know about the change.'),
     capacity_bytes: counter('Size of the file systems that hold shards. Each is counted once.'),
     used_bytes: counter('Bytes of shards, including deleted ones that await compaction.'),
-    free_bytes: counter('Free bytes of those file systems.'),
+    free_bytes: counter('Free bytes of the file systems that hold shards.'),
     disks: list(65_535, diskStatus, 'The disks after the change.'),
     moves: list(
       65_535,
@@ -48,7 +48,7 @@ export const adminDisks = operation('AdminDisks', {
         disk: integer([1, 65_535], 'A disk that is draining or read-only.'),
         complete: flag('The other disks have all of its shards, so it can be removed.'),
         moved_shards: counter('Shards copied since the node started.'),
-        moved_bytes: counter('Their bytes.'),
+        moved_bytes: counter('Bytes of the shards copied since the node started.'),
         left_bytes: counter('Bytes that remain to be copied.'),
         stuck_shards: counter('Shards that the last pass could not copy.'),
         eta_seconds: counter('Estimated time to the end; absent if there is no estimate.').optional(),

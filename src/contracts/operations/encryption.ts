@@ -34,7 +34,9 @@ export const getBucketEncryption = operation('GetBucketEncryption', {
         },
         'Default encryption.',
       ).optional(),
-      BucketKeyEnabled: flag('As it was set.').optional(),
+      BucketKeyEnabled: flag(
+        'The value that PutBucketEncryption stored; it has no effect on cost.',
+      ).optional(),
       BlockedEncryptionTypes: object(
         {
           EncryptionType: list(100, oneOf(['SSE-C', 'NONE']), BLOCKED_TYPES),

@@ -38,11 +38,11 @@ export const adminErasure = operation('AdminErasure', {
     codes: list(
       SHARDS_MAX * SHARDS_MAX,
       object({
-        data_shards: integer(SHARDS_MAX, 'K.'),
-        parity_shards: integer(SHARDS_MAX, 'M.'),
-        full_copy: flag('They are full copies, which take only the M of the cluster.').optional(),
+        data_shards: integer(SHARDS_MAX, 'Data shards of the erasure code (K).'),
+        parity_shards: integer(SHARDS_MAX, 'Parity shards of the erasure code (M).'),
+        full_copy: flag('The objects are full copies, which take only the M of the cluster.').optional(),
         objects: counter('Objects, versions and parts with this code. Empty objects have none.'),
-        bytes: counter('Their bytes, without parity.'),
+        bytes: counter('Bytes of the objects with this code, without parity.'),
       }),
       'The codes of the stored objects; absent while the node is counting them.',
     ).optional(),
@@ -50,7 +50,7 @@ export const adminErasure = operation('AdminErasure', {
     started: text(64, 'When the code was set, ISO 8601; absent before the first `set`.').optional(),
     limit_mib_per_second: limit('The rate limit of this node; absent if `reencoding` is.').optional(),
     reencoded_blobs: counter('Blobs that this node has re-encoded since it started.'),
-    reencoded_bytes: counter('Their bytes.'),
+    reencoded_bytes: counter('Bytes of the blobs that this node has re-encoded since it started.'),
     failures: counter('Failed attempts of this node, which are retried.'),
   },
 });

@@ -74,7 +74,7 @@ export const adminConvertBucket = operation('AdminConvertBucket', {
   reply: {
     state: oneOf(['running', 'waiting', 'done'], 'After `done`, the next request starts another pass.'),
     converted_blobs: integer(Number.MAX_SAFE_INTEGER, 'Blobs that this pass has converted.'),
-    converted_bytes: integer(Number.MAX_SAFE_INTEGER, 'Their bytes.'),
+    converted_bytes: integer(Number.MAX_SAFE_INTEGER, 'Bytes of the blobs that this pass has converted.'),
     failures: integer(Number.MAX_SAFE_INTEGER, 'Failures of this pass. Another pass tries again.'),
     problem: text(1024, 'Why the conversion waits, or its last failure.').optional(),
   },

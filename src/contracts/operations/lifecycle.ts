@@ -89,7 +89,11 @@ const lifecycleRule = <Needed extends boolean>(ID: Shape<string, Needed>) =>
       )
         .element('Transition')
         .optional(),
-      NoncurrentVersionTransitions: list(16, noncurrentVersionTransition, 'The same for replaced versions.')
+      NoncurrentVersionTransitions: list(
+        16,
+        noncurrentVersionTransition,
+        'Storage class transitions of noncurrent versions. They take effect for a class that the operator has applied.',
+      )
         .element('NoncurrentVersionTransition')
         .optional(),
     },

@@ -71,7 +71,7 @@ export const listObjectsV2 = operation('ListObjectsV2', {
   reply: {
     ...objectPage,
     KeyCount: integer(100_000, 'Objects and common prefixes of this page.'),
-    StartAfter: text(16_384, 'As requested.').optional(),
+    StartAfter: text(16_384, 'The `StartAfter` of the request.').optional(),
     ContinuationToken: continuationToken.optional(),
     NextContinuationToken: continuationToken.optional(),
   },
@@ -94,7 +94,7 @@ export const listObjects = operation('ListObjects', {
   replyDocument: 'ListBucketResult',
   reply: {
     ...objectPage,
-    Marker: text(16_384, 'As requested.'),
+    Marker: text(16_384, 'The `Marker` of the request.'),
     NextMarker: text(16_384, 'Marker of the next page; set on every truncated page.').optional(),
   },
 });
@@ -134,8 +134,8 @@ export const listObjectVersions = operation('ListObjectVersions', {
     RequestCharged: requestCharged,
     Name: text([1, 255], 'Bucket.'),
     ...listedKeys,
-    KeyMarker: text(16_384, 'As requested.'),
-    VersionIdMarker: text(1024, 'As requested.'),
+    KeyMarker: text(16_384, 'The `KeyMarker` of the request.'),
+    VersionIdMarker: text(1024, 'The `VersionIdMarker` of the request.'),
     NextKeyMarker: text([1, 16_384], 'KeyMarker of the next page.').optional(),
     NextVersionIdMarker: text(
       [1, 1024],

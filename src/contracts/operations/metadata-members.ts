@@ -15,7 +15,7 @@ export const adminMetadata = operation('AdminMetadata', {
   request: {
     action: oneOf(
       ['add', 'move', 'remove'],
-      '`add`: grows to three or five members. `move`: hands the role to another node. `remove`: the same with a node that the cluster chooses, or shrinks from five members to three. Absent: only report.',
+      '`add`: grows to three or five members. `move`: hands the role to another node. `remove`: hands the role to a node that the cluster chooses, or shrinks from five members to three. Absent: only report.',
     ).optional(),
     node: node('The node to add, or the member to move or remove.').optional(),
     to: node(

@@ -72,7 +72,9 @@ const listed = {
   errors: [...BUCKET_ERRORS, 'NoSuchConfiguration'],
   request: {
     ...ofBucket,
-    Id: text(64, 'Asks for one of them: NoSuchConfiguration.').query('id').optional(),
+    Id: text(64, 'Asks for the configuration with this id, which fails with NoSuchConfiguration.')
+      .query('id')
+      .optional(),
     ContinuationToken: text(32_768, 'Ignored: there is one page.').query('continuation-token').optional(),
   },
   reply: { IsTruncated: flag('More pages follow.') },

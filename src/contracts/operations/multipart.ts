@@ -124,7 +124,7 @@ export const createMultipartUpload = operation('CreateMultipartUpload', {
     Bucket: bucket,
     Key: key,
     UploadId: text([1, 1024], 'Id of the upload, from CreateMultipartUpload.'),
-    ChecksumAlgorithm: oneOf(CHECKSUM_ALGORITHMS, 'As requested.')
+    ChecksumAlgorithm: oneOf(CHECKSUM_ALGORITHMS, 'The `ChecksumAlgorithm` of the request.')
       .header('x-amz-checksum-algorithm')
       .optional(),
     ChecksumType: uploadChecksumType.header('x-amz-checksum-type').optional(),
@@ -304,7 +304,7 @@ export const listParts = operation('ListParts', {
     Key: key,
     UploadId: text([1, 1024], 'Id of the upload, from CreateMultipartUpload.'),
     EncodingType: echoedEncoding,
-    PartNumberMarker: text(32, 'As requested, or `0`.'),
+    PartNumberMarker: text(32, 'The `PartNumberMarker` of the request, or `0`.'),
     NextPartNumberMarker: text(32, 'Marker of the next page: the last part of this one.').optional(),
     MaxParts: integer(10_000, 'The page size that was used.'),
     IsTruncated: isTruncated,
@@ -343,8 +343,8 @@ export const listMultipartUploads = operation('ListMultipartUploads', {
     RequestCharged: requestCharged,
     Bucket: text([1, 255], 'Bucket.'),
     ...listedKeys,
-    KeyMarker: text(16_384, 'As requested.'),
-    UploadIdMarker: text(1024, 'As requested.'),
+    KeyMarker: text(16_384, 'The `KeyMarker` of the request.'),
+    UploadIdMarker: text(1024, 'The `UploadIdMarker` of the request.'),
     NextKeyMarker: text(16_384, 'With IsTruncated: the next marker.').optional(),
     NextUploadIdMarker: text(
       1024,

@@ -47,7 +47,10 @@ export const getObjectLockConfiguration = operation('GetObjectLockConfiguration'
   errors: [...BUCKET_ERRORS, 'ObjectLockConfigurationNotFoundError', 'ServiceUnavailable'],
   request: ofBucket,
   reply: {
-    ObjectLockConfiguration: object(lockConfiguration, 'As it was set.').document('ObjectLockConfiguration'),
+    ObjectLockConfiguration: object(
+      lockConfiguration,
+      'The Object Lock configuration of the bucket.',
+    ).document('ObjectLockConfiguration'),
   },
 });
 

@@ -10,7 +10,8 @@ const bucketName = text(255, 'The bucket.');
 const accountId = text(64, 'The account.');
 
 const SNAPSHOT_OBJECTS = 'Overwritten and deleted objects that snapshots retain; absent: none.';
-const SNAPSHOT_BYTES = 'Their bytes, which count towards quotas; absent: none.';
+const SNAPSHOT_BYTES =
+  'Bytes of the objects that snapshots retain, which count towards quotas; absent: none.';
 const DELETED =
   'Set for a deleted bucket that still has snapshots: the name it had. The entry is named after its newest snapshot.';
 
@@ -68,7 +69,7 @@ export const adminUsage = operation('AdminUsage', {
           object({
             name: text(64, 'The storage class that the objects report.'),
             objects: integer(COUNT, 'Current objects and noncurrent versions.'),
-            bytes: integer(COUNT, 'Their bytes.'),
+            bytes: integer(COUNT, 'Bytes of the current objects and noncurrent versions.'),
           }),
           'The totals of this page.',
         ),

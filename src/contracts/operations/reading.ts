@@ -23,7 +23,7 @@ import { VERSION_READ_ERRORS, timestamp, checksumType } from './shared.ts';
 const getObjectAttributesParts = object(
   {
     TotalPartsCount: integer(10_000, 'Parts of the object (`PartsCount` in XML).').element('PartsCount'),
-    PartNumberMarker: text(32, 'As requested, or `0`.'),
+    PartNumberMarker: text(32, 'The `PartNumberMarker` of the request, or `0`.'),
     NextPartNumberMarker: text(32, 'Marker of the next page: the last part of this one.').optional(),
     MaxParts: integer(10_000, 'The page size that was used.'),
     IsTruncated: flag('More pages follow.'),
@@ -111,7 +111,10 @@ const readVersion = text(
 /** The request members that select a version and a range, and the preconditions. */
 const read = {
   ...ofObject,
-  Range: text(1024, 'As the HTTP header: `bytes=0-99`. Several or malformed ranges are ignored.')
+  Range: text(
+    1024,
+    'The bytes to read, in the form of the HTTP header: `bytes=0-99`. Several or malformed ranges are ignored.',
+  )
     .header('range')
     .optional(),
   IfMatch: ifMatch,

@@ -74,7 +74,7 @@ export const adminReplication = operation('AdminReplication', {
       'With `elsewhere`, if any bucket has rules: the counts that the replicating node saved last.',
     ).optional(),
     copied: integer(COUNT, 'Versions that this node has replicated since it started.'),
-    copied_bytes: integer(COUNT, 'Bytes of these versions.'),
+    copied_bytes: integer(COUNT, 'Bytes of the versions that this node has replicated since it started.'),
     refused: integer(COUNT, 'Versions that destinations have refused since this node started.'),
     problem: text(8192, 'Why versions are not reaching some site; empty if there is no problem.'),
     sites: list(

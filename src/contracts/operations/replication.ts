@@ -50,11 +50,16 @@ const rule = object(
           {
             Status: oneOf(['Enabled', 'Disabled'], 'Stored; metrics are always on.'),
             EventThreshold: object(
-              { Minutes: integer(INT32_MAX, 'Stored.').optional() },
+              {
+                Minutes: integer(
+                  INT32_MAX,
+                  'The threshold in minutes. It is stored and has no effect.',
+                ).optional(),
+              },
               'Emits no event.',
             ).optional(),
           },
-          'Stored.',
+          'Settings of replication metrics. They are stored and have no effect.',
         ).optional(),
       },
       'Destination.',
@@ -201,7 +206,9 @@ export const adminListSites = operation('AdminListSites', {
   subject: 's3.admin.listsites',
   errors: ['ServiceUnavailable'],
   request: {},
-  reply: { sites: list(10_000, object(site), 'Those of the configuration file come first.') },
+  reply: {
+    sites: list(10_000, object(site), 'The replication sites. Sites of the configuration file come first.'),
+  },
 });
 
 export const adminRemoveSite = operation('AdminRemoveSite', {

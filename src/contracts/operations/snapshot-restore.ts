@@ -99,7 +99,7 @@ export const forkBucket = operation('ForkBucket', {
   reply: {
     Snapshot: snapshotNumber,
     Objects: integer(COUNT, 'Objects that all calls have added so far.'),
-    Bytes: integer(COUNT, 'Their size.'),
+    Bytes: integer(COUNT, 'Bytes of the objects that all calls have added so far.'),
     DefaultEncryption: oneOf(['AES256', 'aws:kms', 'aws:kms:dsse'], 'Of new objects in the fork.'),
     SourceDeleted: flag(
       'The source bucket is deleted. A fork inherits its default encryption only before that.',

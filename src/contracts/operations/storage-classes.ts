@@ -9,7 +9,10 @@ import { STORAGE_CLASSES } from '../storage-classes.ts';
 
 const amount = (about: string) =>
   object(
-    { objects: counter('Objects, versions and parts.'), bytes: counter('Their bytes, without parity.') },
+    {
+      objects: counter('Objects, versions and parts.'),
+      bytes: counter('Bytes of the objects, versions and parts, without parity.'),
+    },
     about,
   );
 
@@ -47,8 +50,8 @@ export const adminStorageClasses = operation('AdminStorageClasses', {
       object({
         name: oneOf(STORAGE_CLASSES, 'The class.'),
         kind: oneOf(DISK_KINDS, 'Absent: STANDARD has no definition, and uses every disk.').optional(),
-        data_shards: integer(SHARDS_MAX, 'K.'),
-        parity_shards: integer(SHARDS_MAX, 'M.'),
+        data_shards: integer(SHARDS_MAX, 'Data shards of the erasure code (K).'),
+        parity_shards: integer(SHARDS_MAX, 'Parity shards of the erasure code (M).'),
         overflow: oneOf(STORAGE_CLASSES, 'The class that takes new data while this one is full.').optional(),
         pending: flag('Stored data does not move until the class is applied.'),
         moves: amount('Of a pending class: what `apply` would move. Absent while it is counted.').optional(),
