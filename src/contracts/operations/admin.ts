@@ -79,7 +79,7 @@ const lostObjects = counter(
   'Objects, versions and parts of the cluster that repair found to be lost; absent if it found none.',
 ).optional();
 const unavailableObjects = counter(
-  'Those that repair found to be unreadable until a node or a disk returns; absent if it found none.',
+  'Objects, versions and parts that repair found to be unreadable until a node or a disk returns; absent if it found none.',
 ).optional();
 
 export const adminStatus = operation('AdminStatus', {
@@ -136,7 +136,7 @@ export const adminStatus = operation('AdminStatus', {
     free_fraction: number([0, 1], 'Free fraction of the shard disk.').optional(),
     capacity_bytes: counter('Size of the file systems that hold its shards.').optional(),
     used_bytes: counter('Bytes of its shards, including deleted ones that await compaction.').optional(),
-    free_bytes: counter('Free bytes of those file systems.').optional(),
+    free_bytes: counter('Free bytes of the file systems that hold its shards.').optional(),
     room_bytes: counter('Bytes of shards that its active disks take before they are full.').optional(),
     full_disks: counter('Its active disks that are full; absent if there are none.').optional(),
     disks: list(65_535, diskStatus, 'Its disks.').optional(),
@@ -195,7 +195,10 @@ export const adminStatus = operation('AdminStatus', {
     shared_nats_up: flag(
       'Whether it serves S3 operations on a shared NATS system now; absent if it has none.',
     ).optional(),
-    shared_nats_problem: text(1024, 'Why it does not, or not all of them; absent if it does.').optional(),
+    shared_nats_problem: text(
+      1024,
+      'Why it serves no or only some operations on the shared NATS system; absent if it serves all.',
+    ).optional(),
     webhooks: counter('Webhooks in its metadata view; absent if there are none.').optional(),
     removes_accounts: flag('True if it takes part in the removal of Spinifex accounts.').optional(),
     node_status_problem: text(
@@ -219,7 +222,7 @@ export const adminStatus = operation('AdminStatus', {
     ).optional(),
     node_failures_tolerated: integer(
       SHARDS_MAX,
-      'The node failures that those objects tolerate. It is below `lowest_parity` if a node holds several shards of one.',
+      'The node failures that the least protected objects tolerate. It is below `lowest_parity` if a node holds several shards of one.',
     ).optional(),
     write_failures_tolerated: counter(
       'Nodes that may be down while writes still reach the write floor.',
@@ -228,7 +231,7 @@ export const adminStatus = operation('AdminStatus', {
       'Shards of the whole cluster that await rebalancing, as of its last sweep.',
     ).optional(),
     shards_to_restore: counter(
-      'Those of them that are on a removed node, or in a crowded failure domain or disk, as of its last sweep.',
+      'Shards that await rebalancing and are on a removed node, or in a crowded failure domain or disk, as of its last sweep.',
     ).optional(),
     shards_to_spread: counter(
       'Shards that it has yet to take from a crowded failure domain or disk; absent if there are none.',
@@ -267,7 +270,7 @@ export const adminHealth = operation('AdminHealth', {
     ).optional(),
     failures_tolerated_max: integer(
       SHARDS_MAX,
-      'The same with all nodes up and nothing missing; absent while it is not known.',
+      'Node failures that the cluster tolerates with all nodes up and nothing missing; absent while it is not known.',
     ).optional(),
     no_metadata_leader: flag('No node reaches a leader of the metadata; absent if one does.').optional(),
     unprotected_objects: flag('Some stored objects have no parity, although new ones get some.').optional(),
@@ -434,7 +437,7 @@ export const adminMembership = operation('AdminMembership', {
         auto_weight: flag('Its weight follows its capacity.').optional(),
         s3_port: integer([1, 65_535], 'Port of its S3 endpoint.').optional(),
         disks: counter('Its disks, as it last reported them.').optional(),
-        capacity_bytes: counter('Their total size.').optional(),
+        capacity_bytes: counter('The total size of its disks.').optional(),
         shards: counter('Blobs with a shard on this node; only with `count`.').optional(),
       }),
       'In the order of their ids.',
@@ -448,7 +451,11 @@ export const adminMembership = operation('AdminMembership', {
         connected: flag('It has reported to the replying node in the last ten seconds.'),
         version: text(64, 'Its release; only while it is connected.').optional(),
         commit: text(64, 'The commit of that release.').optional(),
-        config_conflicts: list(100, text(1024), 'As in the status of a storage node.').optional(),
+        config_conflicts: list(
+          100,
+          text(1024),
+          'Where the configuration of the gateway disagrees with the cluster, and pending restarts.',
+        ).optional(),
       }),
       'The gateways without storage. Absent if there are none, or the files have `[[host]]` entries.',
     ).optional(),

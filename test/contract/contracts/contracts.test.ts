@@ -40,6 +40,17 @@ describe('schemas/ and subjects/', () => {
       expect({ file, upToDate: (await readFile(file, 'utf8')) === text }).toEqual({ file, upToDate: true });
     }
   });
+
+  // Tools show one field at a time, so its neighbour is not there to refer to.
+  test('have descriptions that stand alone', async () => {
+    const refersBack =
+      /^(As|The same|Same|Those|These|They|Their|One of them)\b|\b(likewise|ditto|(as|see) (above|below))\b/i;
+    const documents = [...sources.schemas.map(({ schema }) => schema), ...(await loadDocuments('subjects'))];
+    const dependent = [...objectsIn(documents)].flatMap(([place, { description }]) =>
+      typeof description === 'string' && refersBack.test(description) ? `${place}: ${description}` : [],
+    );
+    expect(dependent).toEqual([]);
+  });
 });
 
 describe('examples', () => {
