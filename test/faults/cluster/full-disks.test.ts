@@ -5,10 +5,12 @@ import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
+import { ClusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts';
+import { NodeCalls } from '../../../src/tools/cli/commands/node-calls.ts';
 import { FaultCluster } from '../../support/faults/fault-cluster.ts';
 import type { S3Wire, WireReply } from '../../support/faults/s3-wire.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
-import { until } from '../../support/until.ts';
+import { untilValue } from '../../support/until.ts';
 
 const canMount = process.getuid?.() === 0 && process.platform === 'linux';
 const DISK_BYTES = 128 << 20;
@@ -82,10 +84,11 @@ const isFull = ({ status }: WireReply): boolean => status === 507;
     const refused = await untilPut(isFull);
     expect(refused.body.toString()).toContain('<Code>InsufficientStorage</Code>');
     expect((await put()).status).toBe(507);
-    await until(
-      async () => (await cluster!.cluster.predastore('status')).text.includes('Disks of nodes 2, 3 are full'),
-      RECOVERY_LIMIT_MS,
-    );
+    const calls = await NodeCalls.connect(new ClusterAccess(cluster!.cluster));
+    await untilValue(
+      () => calls.askAny('AdminHealth', {}),
+      ({ reasons }) => reasons.join().includes('Disks of nodes 2, 3 are full'),
+    ).finally(() => calls.close());
     await expectAll();
     const [gone] = bodies.keys();
     const removed = await wires[0]!.send({ method: 'DELETE', path: `/disks/${gone}` });
