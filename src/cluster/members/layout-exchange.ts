@@ -4,9 +4,12 @@
 // JetStream to have a quorum. It therefore connects directly to the NATS servers of other nodes and offers
 // its record on `s3.layout.<node id>`. The owner of the server answers with its own, and both keep the newer
 // one. That is safe because a node only ever holds records that were committed.
+//
+// The only member has no other server to connect to. It announces on its own server that it wants the record,
+// and the nodes that are connected to it begin the exchange.
 
-import { connectBus, type Bus, type BusOptions } from '../../net/bus/connection.ts';
-import { jsonOrNull, PeerEndpoint } from '../../net/bus/peer-endpoint.ts';
+import { connectBus, type Bus, type BusConnection, type BusOptions } from '../../net/bus/connection.ts';
+import { jsonOrNull, PeerEndpoint, PeerNotice, plainText } from '../../net/bus/peer-endpoint.ts';
 import type { NatsNode } from '../../contracts/config/config.ts';
 import { clusterFields } from '../../contracts/cluster-record.ts';
 import type { TypeOf } from '../../contracts/stored-fields.ts';
@@ -17,6 +20,7 @@ import { firstAnswer } from '../health/observe.ts';
 import { natsServerName } from '../nats-server/nats-conf.ts';
 import { greetingAt } from '../nats-server/port-probes.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
+import { supervise } from '../../base/platform/task.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 
 const ASKING_MS = 3_000;
@@ -28,6 +32,8 @@ export const LAYOUT = new PeerEndpoint({
   reply: jsonOrNull(clusterFields),
   timeoutMs: METADATA_REQUEST_TIMEOUT_MS,
 });
+
+const LAYOUT_WANTED = new PeerNotice('s3.layout-wanted', plainText);
 
 export class LayoutExchange {
   readonly #layout: ClusterLayout;
@@ -50,6 +56,19 @@ export class LayoutExchange {
     });
   }
 
+  /** Exchanges the record with every member that asks for it, for as long as `connection` is open. */
+  answerMembersOn(connection: BusConnection): void {
+    const exchange = async (member: NodeId): Promise<void> => {
+      const theirs = await LAYOUT.at(member).askIfReachable(connection, this.#layout.record ?? null);
+      this.#adopt(theirs ?? null);
+    };
+    LAYOUT_WANTED.listen(
+      connection,
+      (member) => supervise(exchange(member), this.#login.logger, 'passing on the cluster record'),
+      this.#layout.self,
+    );
+  }
+
   async close(): Promise<void> {
     const own = this.#own;
     this.#own = undefined;
@@ -63,6 +82,9 @@ export class LayoutExchange {
 
   async #askMembers(): Promise<void> {
     const others = this.#layout.config.nodes.filter(({ id }) => id !== this.#layout.self);
+    const isOnlyMember = others.every(({ natsServer }) => natsServer === undefined);
+    if (isOnlyMember && this.#own?.control.connected === true)
+      LAYOUT_WANTED.announce(this.#own.control, this.#layout.self, '');
     for (const isMember of [true, false]) {
       const nodes = others.filter(({ natsServer }) => (natsServer !== undefined) === isMember);
       if (await firstAnswer(nodes.map(({ id }) => this.exchangeWith(id)))) return;

@@ -102,7 +102,10 @@ export class LocalRole {
     if (!this.#isEmbedded) return startBus(plan, runtime);
     const bus = await startBus({ ...plan, servers: this.#choice.urls }, runtime);
     this.#choice.track(bus);
-    if (plan.role === 'node') this.participant.serveOn(bus.control);
+    if (plan.role === 'node') {
+      this.participant.serveOn(bus.control);
+      this.#exchange.answerMembersOn(bus.control);
+    }
     return bus;
   }
 
