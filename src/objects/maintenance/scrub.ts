@@ -8,6 +8,8 @@
 //   2. A routine pass reads just fast enough to finish within the period, but at least at RATE_MIN. No pass
 //      exceeds the configured maximum rate.
 //   3. A corrupt shard is repaired immediately. If that fails, it is added to the repair journal.
+//   4. Every shard is read after an operator's request. The requested pass replaces a routine one. It follows
+//      another requested one, so that repeated requests cannot keep the last shards from being read.
 
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import { parseWriteId } from '../../base/core/ids.ts';
@@ -56,6 +58,8 @@ export class Scrub {
   #savedMs = 0;
   /** True if an operator requested this pass, which then runs at the highest allowed rate. */
   #isExpedited = false;
+  /** An operator has requested a pass that has not begun yet. */
+  #isRequested = false;
 
   constructor(
     context: MaintenanceContext,
@@ -93,48 +97,65 @@ export class Scrub {
     };
   }
 
-  /** Makes the current pass, or the next one, run at the highest allowed rate. */
+  /** Requests a pass over all shards at the highest allowed rate. */
   expedite(): void {
-    this.#isExpedited = true;
+    this.#isRequested = true;
     this.#pace.bytesPerSecond = this.#limits.bytesPerSecondMax;
   }
 
   /** The time until the next pass is due; 0 if a pass was interrupted. */
   restMs(): number {
-    if (this.#note.after !== '') return 0;
+    if (this.#note.after !== '' || this.#note.completedMs < this.#note.startedMs) return 0;
     return Math.max(0, this.#note.startedMs + this.#limits.periodMs - this.#context.clock.nowMs());
   }
 
-  /** Runs one pass, resuming an interrupted one. Does nothing unless a pass is due or was requested. */
+  /** Runs the passes that are due or were requested, and resumes an interrupted one. */
   async pass(): Promise<void> {
-    const { clock, logger, metadata } = this.#context;
-    if (this.restMs() > 0 && !this.#isExpedited) return;
+    if (this.restMs() > 0 && !this.#isRequested && !this.#isExpedited) return;
     this.#running = true;
     try {
-      if (this.#note.after === '') {
-        this.#note = { ...this.#note, startedMs: clock.nowMs(), shards: 0, damaged: 0 };
-        await metadata.scrubView({ isRoutine: !this.#isExpedited });
-      }
-      let keys = await this.#nextKeys();
-      while (keys.length > 0 && !this.#stopping.aborted) {
-        for (const key of keys) await this.#look(key);
-        if (clock.monotonicMs() - this.#savedMs > SAVE_MS) await this.#save();
-        keys = await this.#nextKeys();
-      }
-      await this.#scrubMirrors();
-      if (this.#stopping.aborted) return;
-      this.#isExpedited = false;
-      this.#note = { ...this.#note, after: '', completedMs: clock.nowMs() };
-      this.#completed.set(this.#note.completedMs / MS_PER_SECOND);
-      const { shards, damaged } = this.#note;
-      logger.info('scrub pass finished', { shards, damaged });
+      do await this.#onePass();
+      while (this.#isRequested && !this.#stopping.aborted);
     } finally {
       this.#running = false;
       await this.#save();
     }
   }
 
-  /** They come last, so that they are also read if an operator has expedited a pass that was running. */
+  /** The current pass has to end without its result. */
+  get #isOver(): boolean {
+    return this.#stopping.aborted || (this.#isRequested && !this.#isExpedited);
+  }
+
+  async #onePass(): Promise<void> {
+    const { clock, logger } = this.#context;
+    if (this.#note.after === '' || (this.#isRequested && !this.#isExpedited)) await this.#begin();
+    let keys = await this.#nextKeys();
+    while (keys.length > 0 && !this.#isOver) {
+      for (const key of keys) await this.#look(key);
+      if (clock.monotonicMs() - this.#savedMs > SAVE_MS) await this.#save();
+      keys = await this.#nextKeys();
+    }
+    if (!this.#isOver) await this.#scrubMirrors();
+    if (this.#isOver) return;
+    this.#isExpedited = false;
+    this.#note = { ...this.#note, after: '', completedMs: clock.nowMs() };
+    this.#completed.set(this.#note.completedMs / MS_PER_SECOND);
+    const { shards, damaged } = this.#note;
+    logger.info('scrub pass finished', { shards, damaged });
+  }
+
+  async #begin(): Promise<void> {
+    const { clock, logger, metadata } = this.#context;
+    this.#isExpedited ||= this.#isRequested;
+    this.#isRequested = false;
+    this.#note = { ...this.#note, after: '', startedMs: clock.nowMs(), shards: 0, damaged: 0 };
+    logger.info('scrub pass started', { requested: this.#isExpedited });
+    // After a crash, the node must not resume the pass that this one replaces.
+    if (this.#isExpedited) await this.#save();
+    await metadata.scrubView({ isRoutine: !this.#isExpedited });
+  }
+
   async #scrubMirrors(): Promise<void> {
     const damaged = (await this.#context.scrubMirrors?.(this.#stopping)) ?? 0;
     this.#damaged.add(damaged);
@@ -147,14 +168,14 @@ export class Scrub {
     this.#shardsInStore = shards;
     const bytes = liveBytes + shards * SHARD_COST_BYTES;
     const due = (bytes * RATE_MARGIN * MS_PER_SECOND) / this.#limits.periodMs;
-    if (!this.#isExpedited) {
+    if (!this.#isExpedited && !this.#isRequested) {
       this.#pace.bytesPerSecond = Math.min(this.#limits.bytesPerSecondMax, Math.max(RATE_MIN, due));
     }
     return store.keys(keyOf(this.#note.after), PAGE_KEYS);
   }
 
   async #look(key: ShardKey): Promise<void> {
-    if (this.#stopping.aborted) return;
+    if (this.#isOver) return;
     const verdict = await this.#context.store.verify(key);
     await this.#judge(key, verdict);
     const damaged = this.#note.damaged + (verdict.kind === 'damaged' ? 1 : 0);

@@ -147,7 +147,7 @@ test('a machine that was replaced has another key: refused until an operator acc
   expect(await cluster.predastore('node', 'accept', '9')).toMatchObject({ code: 3 });
 }, 180_000);
 
-/** A whole pass: one that is under way goes on from where it is. */
+/** Runs a whole pass. */
 async function scrubbed(node: number): Promise<void> {
   const before = (await maintenance(node, { start: 'scrub' })).scrub.completed;
   await until(async () => (await maintenance(node)).scrub.completed > before);

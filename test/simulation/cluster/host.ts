@@ -50,12 +50,13 @@ export class Host {
   recentLog: string[] = [];
   /** The running `s3d` has logged that it is ready. */
   isReady = false;
-  /** When the node last finished a scrub. */
+  /** When the last scrub that the node has finished began. */
   scrubbedMs = 0;
   node: OsProcess | undefined;
   /** A snapshot of the data directory from an earlier episode, and the number of further disks then. */
   backup: { readonly files: Archive; readonly disks: number } | undefined;
   #isEnabled = false;
+  #scrubStartedMs = 0;
   #nodeId: number | undefined;
   readonly #log: HostOptions['log'];
   readonly #onCommand: HostOptions['onCommand'];
@@ -165,7 +166,8 @@ export class Host {
 
   #noteLog(text: string): void {
     this.isReady ||= text.includes('"msg":"ready"');
-    if (text.includes('scrub pass finished')) this.scrubbedMs = this.machine.time.nowMs;
+    if (text.includes('scrub pass started')) this.#scrubStartedMs = this.machine.time.nowMs;
+    if (text.includes('scrub pass finished')) this.scrubbedMs = this.#scrubStartedMs;
     if (this.recentLog.push(text) > RECENT_LINES) this.recentLog.shift();
     this.#log(text.trimEnd());
   }

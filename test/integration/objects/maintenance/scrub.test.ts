@@ -22,6 +22,8 @@ let directory: string;
 let context: MaintenanceContext;
 const looked: string[] = [];
 let viewScrubs = 0;
+/** Called after each shard with the number of shards read so far. */
+let onLook: ((count: number) => void) | undefined;
 
 beforeEach(async () => {
   directory = await temporaryDirectory();
@@ -32,12 +34,14 @@ beforeEach(async () => {
       if (name !== 'verify') return target[name].bind(target);
       return async (key: Parameters<ShardStore['verify']>[0]) => {
         looked.push(key.writeId);
+        onLook?.(looked.length);
         return target.verify(key);
       };
     },
   });
   looked.length = 0;
   viewScrubs = 0;
+  onLook = undefined;
   const plane = { blobs: { stream: 's' }, scrubView: async () => void (viewScrubs += 1) } as MetadataPlane;
   context = await maintenanceContext({ directory, plane, store });
 });
@@ -46,9 +50,14 @@ afterEach(async () => {
   await rm(directory, { recursive: true });
 });
 
-function scrubUntil(stopping: AbortSignal, state = context.state): Scrub {
+/** With so short a period, a routine pass is always due, and is fast. */
+function routineScrub(stopping: AbortSignal, state = context.state): Scrub {
   const own = { ...context, state };
-  const scrub = new Scrub(own, new ShardRepairer(own, stopping), { limits: LIMITS, stopping });
+  return new Scrub(own, new ShardRepairer(own, stopping), { limits: { ...LIMITS, periodMs: 1 }, stopping });
+}
+
+function scrubUntil(stopping: AbortSignal): Scrub {
+  const scrub = new Scrub(context, new ShardRepairer(context, stopping), { limits: LIMITS, stopping });
   scrub.expedite();
   return scrub;
 }
@@ -63,12 +72,31 @@ test('an interrupted pass resumes from its position after a restart', async () =
   const seen = looked.length;
   expect(seen).toBeLessThan(SHARDS);
   const state = await MaintenanceState.open(join(directory, 'maintenance.json'), silentLogger);
-  const second = scrubUntil(new AbortController().signal, state);
+  const second = routineScrub(new AbortController().signal, state);
   expect(second.report.shards).toBe(seen);
   await second.pass();
   expect(looked).toHaveLength(SHARDS);
   expect(new Set(looked).size).toBe(SHARDS);
   expect(second.report).toMatchObject({ shards: SHARDS, damaged: 0, after: '', running: false });
+});
+
+test.each([
+  ['replaces a routine pass', routineScrub, 70],
+  ['follows a requested pass', scrubUntil, SHARDS],
+])('a requested pass reads every shard after the request, and %s', async (_title, create, before) => {
+  const scrub = create(new AbortController().signal);
+  onLook = (count) => count === 70 && scrub.expedite();
+  await scrub.pass();
+  expect(looked).toHaveLength(before + SHARDS);
+  expect(new Set(looked.slice(before)).size).toBe(SHARDS);
+  expect(scrub.report).toMatchObject({ shards: SHARDS, after: '', running: false });
+  expect(viewScrubs).toBe(2);
+});
+
+test('a pass that is stopped before its first shard is still due after a restart', async () => {
+  await scrubUntil(AbortSignal.abort()).pass();
+  expect(looked).toEqual([]);
+  expect(scrubUntil(new AbortController().signal).restMs()).toBe(0);
 });
 
 test('a pass that is not due does nothing, unless it is requested', async () => {

@@ -79,12 +79,9 @@ const RECOVERY: Bugs = {
     ['src/cluster/node-recovery/survey-view.ts', 'return flaws.length === 0 ?', 'return true ?'],
   ],
   // Scrubbing does not read the mirrors, so the verdict counts a damaged one.
-  'mirrors-not-scrubbed': [[SCRUB, 'await this.#scrubMirrors();', '']],
-  // Scrubbing reads the mirrors first, so `scrub start` misses them while a routine pass runs.
-  'mirrors-scrubbed-first': [
-    [SCRUB, 'await this.#scrubMirrors();', ''],
-    [SCRUB, 'await metadata.scrubView(', 'await this.#scrubMirrors(); await metadata.scrubView('],
-  ],
+  'mirrors-not-scrubbed': [[SCRUB, 'if (!this.#isOver) await this.#scrubMirrors();', '']],
+  // `scrub start` only speeds up a routine pass that runs, so it misses what that pass has read already.
+  'scrub-joins-routine-pass': [[SCRUB, 'this.#isRequested = true;', 'this.#isExpedited = true;']],
   // JetStream stays stopped after a write error, although its disk works again.
   'jetstream-stays-stopped': [[JETSTREAM_RECOVERY, 'await this.#parts.restart();', '']],
   // A NATS server that is being removed from JetStream is started again on its old store.
