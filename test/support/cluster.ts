@@ -13,7 +13,6 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { S3Client, type S3ClientConfig } from '@aws-sdk/client-s3';
 import type { Bus } from '../../src/net/bus/connection.ts';
-import { jetstreamManager } from '@nats-io/jetstream';
 import { ClusterAccess } from '../../src/tools/cli/commands/cluster-access.ts';
 import { NodeCalls } from '../../src/tools/cli/commands/node-calls.ts';
 import { loadConfig } from '../../src/contracts/config/load-config.ts';
@@ -31,6 +30,7 @@ import { silentLogger } from '../../src/base/platform/log.ts';
 import { loadMasterKey } from '../../src/base/platform/master-key.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import { S3Wire } from './faults/s3-wire.ts';
+import { remakeStream } from './metadata-stream.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** The built s3d. */
@@ -387,14 +387,7 @@ export class TestCluster {
   /** Removes the metadata stream and makes an empty one in its place, as a careless operator might. */
   async remakeMetadataStream(): Promise<void> {
     const bus = await this.nodeBus();
-    try {
-      const manager = await jetstreamManager(bus.control.nats);
-      const stream = await manager.streams.info('KV_s3');
-      await manager.streams.delete('KV_s3');
-      await manager.streams.add(stream.config);
-    } finally {
-      await bus.close();
-    }
+    await remakeStream(bus).finally(() => bus.close());
   }
 
   log(node: number): Promise<string> {

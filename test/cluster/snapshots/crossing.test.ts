@@ -19,10 +19,10 @@ import {
   PutObjectCommand,
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
-import { jetstreamManager } from '@nats-io/jetstream';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { NO_READ_CACHE, TestCluster } from '../../support/cluster.ts';
 import { field } from '../../support/faults/inventory.ts';
+import { truncateStream } from '../../support/metadata-stream.ts';
 import { until } from '../../support/until.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
@@ -133,20 +133,6 @@ async function gaugeSum(name: string): Promise<number> {
   return pages.reduce((sum, page) => sum + Number(new RegExp(`^${name} (\\d+)$`, 'm').exec(page)?.[1]), 0);
 }
 
-/** Writes barrier messages, which views ignore, until everything that the stream holds now is truncated. */
-async function truncateStream(): Promise<void> {
-  const bus = await cluster.nodeBus();
-  const { streams } = await jetstreamManager(bus.control.nats);
-  const { last_seq: end } = (await streams.info('KV_s3')).state;
-  let marks = 0;
-  await until(async () => {
-    const { state } = await streams.info('KV_s3');
-    const mark = () => bus.control.ask(`$KV.s3._b.filler.${(marks += 1)}`, '.', 5_000);
-    if (state.last_seq < end + 2_000) await Promise.all(Array.from({ length: 200 }, mark));
-    return state.first_seq > end;
-  }, LIMIT_MS).finally(() => bus.close());
-}
-
 beforeAll(async () => {
   cluster = await TestCluster.start({
     nodes: 3,
@@ -211,7 +197,8 @@ test(
   async () => {
     await cluster.ask(1, 'AdminErasure', { action: 'set', data_shards: 2, parity_shards: 1 });
     await until(async () => (await cluster.ask(1, 'AdminErasure')).reencoding.state === 'done', LIMIT_MS);
-    await truncateStream();
+    const bus = await cluster.nodeBus();
+    await truncateStream(bus, 2_000, LIMIT_MS).finally(() => bus.close());
     await cluster.stop(2);
     await rm(join(cluster.directory, 'node-2', 'segments'), { recursive: true });
     await cluster.restart(2);

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { ShardViewTransport } from '../../../src/cluster/members/view-transport.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { encodeRequest } from '../../../src/storage/shards/wire-format.ts';
+import { truncateStream } from '../../support/metadata-stream.ts';
 import { PipeNetwork } from '../../support/pipe-transport.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { newTransport, readAll } from '../../support/transport-pair.ts';
@@ -27,18 +28,18 @@ afterAll(async () => {
 
 test('a node without a view fetches one over the shard transport, and serves truncated records', async () => {
   const [first, third] = [1, 3].map((node) => cluster.wire(node, { silenceMs: 30_000 }));
-  await first.send({ method: 'PUT', path: '/kept' });
-  await first.send({ method: 'PUT', path: '/kept/old', body: Buffer.from('old') });
-  for (let mark = 0; mark < 1_500; mark += 1) bus.control.publish(`$KV.s3._g.9.${mark}`, '.');
-  await until(async () => (await cluster.log(1)).includes('records left the metadata stream'), 60_000);
+  expect((await first.send({ method: 'PUT', path: '/kept' })).status).toBe(200);
+  expect((await first.send({ method: 'PUT', path: '/kept/old', body: Buffer.from('old') })).status).toBe(200);
+  await truncateStream(bus, 1_500, 120_000);
   await cluster.stop(3);
   await rm(join(cluster.directory, 'node-3', 'view'), { recursive: true });
   const asked = new Set();
   bus.control.subscribe('s3.view.*', { onMessage: (message) => asked.add(message.json().ask) });
+  await bus.control.nats.flush();
   await cluster.restart(3);
   expect((await third.send({ method: 'GET', path: '/kept/old' })).body.toString()).toBe('old');
   expect([asked.has('write'), asked.has('read')]).toEqual([true, false]);
-}, 180_000);
+}, 300_000);
 
 test('the other nodes lose no connection, because each uses the NATS server of its own machine', async () => {
   for (const node of [1, 2]) expect(await cluster.log(node)).not.toContain('NATS disconnect');

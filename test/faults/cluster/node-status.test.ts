@@ -6,10 +6,10 @@ import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { jetstreamManager } from '@nats-io/jetstream';
 import { nativeCore } from '../../../src/base/native/addon.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { nodeBusOf, PREDASTORE, NodeProcesses, randomNetwork } from '../../support/cluster.ts';
+import { remakeStream } from '../../support/metadata-stream.ts';
 import { hasGoClient, probe, probeWithGo } from '../../support/node-status.ts';
 import { until } from '../../support/until.ts';
 
@@ -129,14 +129,7 @@ withCore(
   'fenced nodes name no leader, although the new stream has one',
   async () => {
     const bus = await nodeBusOf(cluster);
-    try {
-      const { streams } = await jetstreamManager(bus.control.nats);
-      const { config } = await streams.info('KV_s3');
-      await streams.delete('KV_s3');
-      await streams.add(config);
-    } finally {
-      await bus.close();
-    }
+    await remakeStream(bus).finally(() => bus.close());
     for (const id of [1, 2])
       await until(async () => /fenced/.test(await readFile(cluster.logFile(id), 'utf8')));
     await systemClock.sleep(OBSERVATION_EXPIRED_MS);

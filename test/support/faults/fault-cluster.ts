@@ -7,15 +7,14 @@ import { mkdir, mkdtemp, open, readdir, rm, stat, writeFile } from 'node:fs/prom
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { jetstreamManager } from '@nats-io/jetstream';
 import { ClusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts';
 import { ClusterWatcher, leaderOf } from '../../../src/tools/cli/commands/cluster-state.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { LocalCluster, NODE_PROCESS_FLAGS } from '../../../src/tools/cli/local/local-cluster.ts';
 import { dataDirectoryOf } from '../../../src/storage/data-directory/data-directory.ts';
-import { systemClock } from '../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { ENTRY, NO_READ_CACHE, nodeBusOf, NodeProcesses, PORTS, tomlOf } from '../cluster.ts';
+import { truncateStream } from '../metadata-stream.ts';
 import type { SeededChance } from '../seeded-chance.ts';
 import { until } from '../until.ts';
 import { Links } from './links.ts';
@@ -23,7 +22,6 @@ import { NodeClocks } from './node-clocks.ts';
 import { S3Wire } from './s3-wire.ts';
 
 const READY_LIMIT_MS = 120_000;
-const MARKS_AT_ONCE = 250;
 const COMMAND_LIMIT_MS = 120_000;
 const BALLAST = 'ballast';
 const run = promisify(execFile);
@@ -240,34 +238,11 @@ export class FaultCluster {
     await until(hasAgreed, READY_LIMIT_MS).finally(() => bus.close());
   }
 
-  /** Writes barrier messages, which views ignore, until every message that the metadata stream holds now has been truncated away. */
+  /** Resolves when every message that the metadata stream holds now has been truncated. */
   async truncateStream(limitMs = READY_LIMIT_MS, isNodeAway = false): Promise<void> {
     const bus = await nodeBusOf(this.cluster);
-    const name = systemRandom.bytes(4).toString('hex');
-    const wanted = (isNodeAway ? KEPT_FOR_ABSENT_NODES + 1 : 2) * STREAM_MESSAGES;
-    let target: number | undefined;
-    let marks = 0;
-    const isTruncated = async (): Promise<boolean> => {
-      const manager = await jetstreamManager(bus.control.nats, { checkAPI: false });
-      const { state } = await manager.streams.info('KV_s3');
-      target ??= state.last_seq;
-      if (state.first_seq > target) return true;
-      if (state.last_seq - target >= wanted) await systemClock.sleep(1_000);
-      else {
-        // Messages that are lost in an election are made up for by the next look.
-        const mark = (): Promise<Buffer> =>
-          bus.control.ask(`$KV.s3._b.crowd-${name}.${(marks += 1)}`, '.', 2_000);
-        await Promise.allSettled(Array.from({ length: MARKS_AT_ONCE }, mark));
-      }
-      return false;
-    };
-    try {
-      await until(isTruncated, limitMs);
-    } catch (cause) {
-      throw new Error(`the stream was not truncated past ${target} within ${limitMs / 1000} s`, { cause });
-    } finally {
-      await bus.close();
-    }
+    const messages = (isNodeAway ? KEPT_FOR_ABSENT_NODES + 1 : 2) * STREAM_MESSAGES;
+    await truncateStream(bus, messages, limitMs).finally(() => bus.close());
   }
 
   dataOf(node: number): ReturnType<typeof dataDirectoryOf> {
