@@ -476,9 +476,12 @@ describe('permissions', () => {
     'a Deny if %j that admits the class %s with the default %s admits a rename and an append',
     async (condition, StorageClass, storageClass) => {
       const { buckets } = bench.stores.plane;
-      const { record, revision } = await buckets.get(Bucket);
+      // `revise` waits for the view. A small PUT that begins on the earlier class gets ServiceUnavailable.
       if (storageClass)
-        await buckets.put({ ...record, settings: { ...record.settings, storageClass } }, { revision });
+        await service.parts.buckets.revise((await buckets.get(Bucket)).record, (record) => ({
+          ...record,
+          settings: { ...record.settings, storageClass },
+        }));
       deny('s3:PutObject', '*', condition);
       const writer = bench.serviceWith({ identities: service.parts.identities });
       const table = startAppend({ objectContext: bench.stores.nodes[0].context }).wrap(
