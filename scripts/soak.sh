@@ -11,7 +11,7 @@
 #   --seed TEXT    repeats a schedule
 #   --report FILE  writes the result as JSON
 #
-# Needs `make build`. The cluster lives in $TMPDIR and listens on 127.35.x.*, or on $FAULTS_NETWORK.* (such as 127.36.1).
+# Needs `make build`. The cluster lives in $TMPDIR and listens on random loopback addresses, or on $FAULTS_NETWORK.* (such as 127.36.1).
 # Ends with 1 when something grew or was lost, and with 2 when it is interrupted; logs and data are kept in both cases.
 set -eu
 cd "$(dirname "$0")/.."

@@ -4,7 +4,6 @@
 // `npm run build`; a test fails at once, and says so, when the build is missing.
 
 import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
-import { randomInt } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { Agent } from 'node:https';
@@ -31,6 +30,7 @@ import { loadMasterKey } from '../../src/base/platform/master-key.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import { S3Wire } from './faults/s3-wire.ts';
 import { remakeStream } from './metadata-stream.ts';
+import { reserveNetwork } from './reservations.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** The built s3d. */
@@ -74,11 +74,6 @@ export interface TestClusterOptions {
   readonly logLevel?: string;
   /** More variables for the nodes. */
   readonly environment?: Readonly<Record<string, string>>;
-}
-
-/** The first three bytes of loopback addresses that no other cluster is likely to use. */
-export function randomNetwork(): string {
-  return `127.${randomInt(20, 250)}.${randomInt(1, 250)}`;
 }
 
 /** The path of the nats-server that nodes run. */
@@ -187,7 +182,7 @@ export class TestCluster {
     const directory = await mkdtemp(join(tmpdir(), 'predastore-cluster-'));
     const [file, laterFile] = [join(directory, 'cluster.toml'), join(directory, 'later.toml')];
     const { nodes, later = 0 } = options;
-    const network = randomNetwork();
+    const network = reserveNetwork();
     await writeFile(
       file,
       tomlOf(options, (id) => `${network}.${id}`, nodes),

@@ -1,7 +1,7 @@
 // One node's enrollment in this process: a real NATS server, metadata plane, cluster layout and HTTPS endpoint,
 // without shards or S3. Machines join it into temporary directories and are not started.
 
-import { randomBytes, randomInt } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import type { RequestListener } from 'node:http';
 import { createServer, type Server } from 'node:https';
@@ -26,6 +26,7 @@ import { noMetrics } from '../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import { MetadataPlanes } from './metadata-planes.ts';
 import { startNats, type TestNats } from './nats-server.ts';
+import { reserveNetwork } from './reservations.ts';
 
 export const S3_PORT = 8443;
 
@@ -42,7 +43,7 @@ export interface BenchOptions {
 }
 
 export class EnrollmentBench {
-  readonly network = `127.${randomInt(20, 250)}.${randomInt(1, 250)}`;
+  readonly network = reserveNetwork();
   readonly host = `${this.network}.1`;
   readonly clusterKey = randomBytes(32);
   readonly logged: string[] = [];

@@ -17,7 +17,8 @@ import { readPointer } from '../../src/storage/data-directory/metadata-location.
 import { runningProcess, signalProcess } from '../../src/storage/data-directory/process-record.ts';
 import { readInstalledNode } from '../../src/cluster/enrollment/installed-node.ts';
 import { natsRecordFile } from '../../src/cluster/nats-server/nats-supervisor.ts';
-import { COMMAND_FLAGS, ENTRY, PREDASTORE, natsServerPath, randomNetwork, sdkClientOf } from './cluster.ts';
+import { COMMAND_FLAGS, ENTRY, PREDASTORE, natsServerPath, sdkClientOf } from './cluster.ts';
+import { reserveNetwork } from './reservations.ts';
 import { until } from './until.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
@@ -51,7 +52,7 @@ export class Machines {
   }
 
   /** `network` is the first three bytes of the addresses. */
-  static async create(network = randomNetwork()): Promise<Machines> {
+  static async create(network = reserveNetwork()): Promise<Machines> {
     const natsServer = await natsServerPath();
     return new Machines(await mkdtemp(join(tmpdir(), 'predastore-machines-')), network, natsServer);
   }

@@ -17,6 +17,7 @@ import { ensureNatsServer } from '../../src/cluster/nats-server/nats-binary.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { freezeProcess } from './freeze-process.ts';
 import { memoryDirectory } from './memory-directory.ts';
+import { reserve } from './reservations.ts';
 
 const CACHE_DIRECTORY = fileURLToPath(new URL('../../.cache', import.meta.url));
 const READY_TIMEOUT_MS = 30_000;
@@ -61,17 +62,9 @@ const PORTS = { first: 10_000, count: 20_000 };
 export async function freePort(): Promise<number> {
   for (;;) {
     const port = PORTS.first + randomInt(PORTS.count);
-    if ((await reserve(port)) && (await isFree(port))) return port;
+    // A probe alone can return one port twice before its server has started, or while it restarts.
+    if (reserve(`port-${port}`) && (await isFree(port))) return port;
   }
-}
-
-/**
- * A probe alone can return one port twice before its server has started, or while it restarts. A socket in
- * Linux's abstract namespace is a lock that ends with the process and leaves no file.
- */
-function reserve(port: number): Promise<boolean> {
-  if (process.platform !== 'linux') return Promise.resolve(true);
-  return listens(createServer().unref(), { path: `\0predastore-test-port-${port}` });
 }
 
 async function isFree(port: number): Promise<boolean> {

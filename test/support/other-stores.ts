@@ -2,7 +2,7 @@
 // looked for in PATH. Each listens on an address of this machine, keeps its files in a temporary directory, and is ended by its pid.
 
 import { execFile, spawn, type ChildProcess } from 'node:child_process';
-import { randomBytes, randomInt } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -11,6 +11,7 @@ import { promisify } from 'node:util';
 import { S3Client } from '@aws-sdk/client-s3';
 import { freePort } from './nats-server.ts';
 import { isInstalled } from './outside-client.ts';
+import { reserveNetwork } from './reservations.ts';
 import { until } from './until.ts';
 
 const run = promisify(execFile);
@@ -55,7 +56,7 @@ function opened(endpoint: string, keys: Keys, child: ChildProcess, directory: st
   };
 }
 
-const addressOfItsOwn = (): string => `127.${randomInt(20, 250)}.${randomInt(1, 250)}.9`;
+const addressOfItsOwn = (): string => `${reserveNetwork()}.9`;
 
 export async function startMinio(): Promise<OtherStore> {
   const directory = await mkdtemp(join(tmpdir(), 'predastore-minio-'));

@@ -1,7 +1,6 @@
 // A real HashiCorp Vault in its development mode, with TLS, for tests. `VAULT_BIN` names the program, else it is looked for in PATH.
 
 import { spawn } from 'node:child_process';
-import { randomInt } from 'node:crypto';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { request } from 'node:https';
 import { tmpdir } from 'node:os';
@@ -9,6 +8,7 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { freezeProcess } from './freeze-process.ts';
 import { isInstalled } from './outside-client.ts';
+import { reserveNetwork } from './reservations.ts';
 import { until } from './until.ts';
 
 const PROGRAM = process.env['VAULT_BIN'] ?? 'vault';
@@ -41,7 +41,7 @@ export class TestVault {
 
   static async start() {
     const directory = await mkdtemp(join(tmpdir(), 'predastore-vault-'));
-    const address = `https://127.${randomInt(20, 250)}.${randomInt(1, 250)}.1:8200`;
+    const address = `https://${reserveNetwork()}.1:8200`;
     const vault = new TestVault(address, directory);
     await until(() => vault.#printed.includes('Root Token'));
     vault.#ca = await readFile(vault.caFile);

@@ -13,7 +13,8 @@ import {
   PutBucketPolicyCommand,
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
-import { ENTRY, PREDASTORE, natsServerPath, randomNetwork, sdkClientOf } from '../../support/cluster.ts';
+import { ENTRY, PREDASTORE, natsServerPath, sdkClientOf } from '../../support/cluster.ts';
+import { reserveNetwork } from '../../support/reservations.ts';
 import { refusal } from '../../support/sdk.ts';
 import { until } from '../../support/until.ts';
 
@@ -22,7 +23,7 @@ type Variables = Record<string, string>;
 const SECRET = 'first-secret-0123456789';
 const KEY = { PREDASTORE_ACCESS_KEY_ID: 'first', PREDASTORE_SECRET_ACCESS_KEY: SECRET };
 const LIMIT_MS = 180_000;
-const network = randomNetwork();
+const network = reserveNetwork();
 const children: ChildProcess[] = [];
 let directory: string;
 let natsServer: string;

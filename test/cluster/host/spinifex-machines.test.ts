@@ -2,7 +2,7 @@
 // variables of its unit, IAM in a NATS server of its own.
 
 import { spawn } from 'node:child_process';
-import { randomBytes, randomInt } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { Agent, get } from 'node:https';
@@ -14,13 +14,14 @@ import { issueNatsCertificate, natsAuthorityPem } from '../../../src/net/pki/nat
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { ENTRY } from '../../support/cluster.ts';
 import { startNats } from '../../support/nats-server.ts';
+import { reserveNetwork } from '../../support/reservations.ts';
 import { ADMIN_PORT, NORTHSTAR_KEY, SYSTEM_KEY, spinifexFile } from '../../support/spinifex-files.ts';
 import { until } from '../../support/until.ts';
 
 const READY_LIMIT_MS = 90_000;
 const USUAL_PORTS = { gate: 8443, meta: 7660, blob: 6660 };
 const MOVING_PORTS = { gate: 18_443, meta: 17_660, blob: 16_660 };
-const network = `127.${randomInt(20, 250)}.${randomInt(1, 250)}`;
+const network = reserveNetwork();
 const machines = [1, 2, 3].map((id) => `${network}.${id}`);
 const body = randomBytes(3_000_000);
 let root;

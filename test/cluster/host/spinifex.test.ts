@@ -10,10 +10,11 @@ import { Agent } from 'node:https';
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/base/core/ids.ts';
-import { PREDASTORE, NodeProcesses, randomNetwork } from '../../support/cluster.ts';
+import { PREDASTORE, NodeProcesses } from '../../support/cluster.ts';
+import { reserveNetwork } from '../../support/reservations.ts';
 import { SYSTEM_KEY, fixtureFile } from '../../support/spinifex-files.ts';
 
-const address = `${randomNetwork()}.1`;
+const address = `${reserveNetwork()}.1`;
 let cluster: NodeProcesses;
 let s3: S3Client;
 

@@ -1,7 +1,7 @@
 // Guests reach real nodes through a relay, and the endpoint policy holds for every kind of request. Host 1
 // stores the data. Host 2 has only a gate, so all of its requests travel over NATS.
 
-import { randomBytes, randomInt } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { Agent, request } from 'node:https';
@@ -18,6 +18,7 @@ import { outcomeOf } from '../../support/access-bench.ts';
 import { nodeBusOf, NodeProcesses } from '../../support/cluster.ts';
 import { createAuthority, startRelay } from '../../support/endpoint-relay.ts';
 import { ENDPOINT, GUEST, policyOf, proxyHeader } from '../../support/proxy-header.ts';
+import { reserveNetwork } from '../../support/reservations.ts';
 import { ACCESS_KEY, REGION, SECRET_KEY } from '../../support/test-gateway.ts';
 import { until } from '../../support/until.ts';
 import { BOUNDARY, formBody, signedFields } from '../../support/upload-form.ts';
@@ -29,7 +30,7 @@ const SYSTEM = { accessKeyId: 'AKIASYSTEM', secretAccessKey: 'system-secret' };
 const Bucket = 'photos';
 /** Of the greatest size, and padded with what JSON has to escape. */
 const ONLY_OPEN = policyOf({ Resource: 'arn:aws:s3:::photos/open/*' }).padEnd(20_480, '\n');
-const network = `127.43.${randomInt(1, 250)}`;
+const network = reserveNetwork();
 const cleanups = [];
 let cluster;
 let ca;

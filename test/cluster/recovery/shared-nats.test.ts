@@ -11,8 +11,9 @@ import { connect } from '@nats-io/transport-node';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { connectStore } from '../../../src/net/client/index.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
-import { PREDASTORE, NodeProcesses, randomNetwork } from '../../support/cluster.ts';
+import { PREDASTORE, NodeProcesses } from '../../support/cluster.ts';
 import { startNats } from '../../support/nats-server.ts';
+import { reserveNetwork } from '../../support/reservations.ts';
 import { SYSTEM_KEY, fixtureFile } from '../../support/spinifex-files.ts';
 import { until } from '../../support/until.ts';
 
@@ -25,7 +26,7 @@ beforeAll(async () => {
   await nats.server.kill();
   const directory = await mkdtemp(join(tmpdir(), 'shared-nats-'));
   const file = join(directory, 'predastore.toml');
-  const address = `${randomNetwork()}.1`;
+  const address = `${reserveNetwork()}.1`;
   const host = fixtureFile(address, [8443, 7660, 6660]).replace('2\nparity = 1', '1\nparity = 0');
   const iam = `[iam]\nnats_url = "${nats.server.url}"\nnats_token = "${token}"\nmaster_key_path = "master.key"\n`;
   await writeFile(join(directory, 'master.key'), randomBytes(32), { mode: 0o600 });

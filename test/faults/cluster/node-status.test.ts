@@ -8,12 +8,13 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nativeCore } from '../../../src/base/native/addon.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
-import { nodeBusOf, PREDASTORE, NodeProcesses, randomNetwork } from '../../support/cluster.ts';
+import { nodeBusOf, PREDASTORE, NodeProcesses } from '../../support/cluster.ts';
 import { remakeStream } from '../../support/metadata-stream.ts';
 import { hasGoClient, probe, probeWithGo } from '../../support/node-status.ts';
+import { reserveNetwork } from '../../support/reservations.ts';
 import { until } from '../../support/until.ts';
 
-const network = randomNetwork();
+const network = reserveNetwork();
 const HOSTS = [1, 2, 3];
 const PORTS = { gate: 8443, meta: 7660, blob: 6660 };
 /** Longer than a node reuses an observation. */

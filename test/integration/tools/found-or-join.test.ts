@@ -1,4 +1,4 @@
-import { randomBytes, randomInt } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { afterEach, expect, test } from '@jest/globals';
 import { PredastoreError } from '../../../src/base/core/errors.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
@@ -7,9 +7,10 @@ import { systemRandom } from '../../../src/base/platform/random.ts';
 import { untilNamesAreCurrent } from '../../../src/tools/cli/container/peers/current-names.ts';
 import { foundOrJoin } from '../../../src/tools/cli/container/peers/found-or-join.ts';
 import { openPeerSurvey } from '../../../src/tools/cli/container/peers/peer-survey.ts';
+import { reserveNetwork } from '../../support/reservations.ts';
 
 const KEY = randomBytes(32);
-const NETWORK = `127.${randomInt(20, 250)}.${randomInt(1, 250)}`;
+const NETWORK = reserveNetwork();
 const peers = [1, 2, 3].map((last) => `${NETWORK}.${last}`);
 const [FIRST, SECOND, THIRD] = peers as [string, string, string];
 const closers: (() => Promise<void>)[] = [];

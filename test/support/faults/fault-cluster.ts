@@ -12,9 +12,9 @@ import { ClusterWatcher, leaderOf } from '../../../src/tools/cli/commands/cluste
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { LocalCluster, NODE_PROCESS_FLAGS } from '../../../src/tools/cli/local/local-cluster.ts';
 import { dataDirectoryOf } from '../../../src/storage/data-directory/data-directory.ts';
-import { systemRandom } from '../../../src/base/platform/random.ts';
 import { ENTRY, NO_READ_CACHE, nodeBusOf, NodeProcesses, PORTS, tomlOf } from '../cluster.ts';
 import { truncateStream } from '../metadata-stream.ts';
+import { reserveNetwork } from '../reservations.ts';
 import type { SeededChance } from '../seeded-chance.ts';
 import { until } from '../until.ts';
 import { Links } from './links.ts';
@@ -90,7 +90,7 @@ export class FaultCluster {
   static async start(options: FaultClusterOptions): Promise<FaultCluster> {
     const directory = await mkdtemp(join(tmpdir(), 'predastore-faults-'));
     const nodes = Array.from({ length: options.nodes }, (_, index) => index + 1);
-    const network = process.env['FAULTS_NETWORK'] ?? `127.35.${systemRandom.bytes(1)[0]!}`;
+    const network = process.env['FAULTS_NETWORK'] ?? reserveNetwork();
     const hostOf = (node: number): string => `${network}.${node}`;
     const proxyOf = (from: number, to: number): string => `${network}.${100 + from * 10 + to}`;
     const fileOf = (node: number): string => join(directory, `cluster-${node}.toml`);

@@ -1,4 +1,3 @@
-import { randomInt } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { chown, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -35,8 +34,9 @@ import { findSystemService, type System } from '../../../../src/cluster/enrollme
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
+import { reserveNetwork } from '../../../support/reservations.ts';
 
-const host = `127.${randomInt(20, 250)}.${randomInt(1, 250)}.1`;
+const host = `${reserveNetwork()}.1`;
 const NODE = { host, region: 'us-east-1', s3Port: 8443, shardPort: 9991, natsPort: 4222, clusterPort: 6222 };
 const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger };
 const isRoot = process.getuid?.() === 0;

@@ -2,14 +2,14 @@
 
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
-import { randomInt } from 'node:crypto';
 import { afterEach, expect, test } from '@jest/globals';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { AdminPort } from '../../../../src/features/spinifex/admin-port/admin-port.ts';
+import { reserveNetwork } from '../../../support/reservations.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import { until } from '../../../support/until.ts';
 
-const address = { host: `127.42.${randomInt(1, 250)}.${randomInt(1, 250)}`, port: 8660 };
+const address = { host: `${reserveNetwork()}.1`, port: 8660 };
 let port;
 let clock;
 

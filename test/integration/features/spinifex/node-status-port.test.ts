@@ -2,7 +2,6 @@
 // it cannot be opened.
 
 import { execFileSync } from 'node:child_process';
-import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,6 +13,7 @@ import { nativeCore } from '../../../../src/base/native/addon.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
 import { NodeStatusPort } from '../../../../src/features/spinifex/node-status/node-status-port.ts';
+import { reserveNetwork } from '../../../support/reservations.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import {
   GO_CLIENT_HINT,
@@ -27,7 +27,7 @@ import {
 import { spinifexFile } from '../../../support/spinifex-files.ts';
 import { until } from '../../../support/until.ts';
 
-const network = `127.${randomInt(20, 250)}.${randomInt(1, 250)}`;
+const network = reserveNetwork();
 const machines = [1, 2, 3].map((id) => `${network}.${id}`);
 const [HOST] = machines;
 const PORT = 7660;
