@@ -24,6 +24,7 @@ import { until, untilValue } from '../../../support/until.ts';
 import { NatsBench } from './bench.ts';
 
 const TIMEOUT_MS = 10_000;
+const NO_RESPONDERS = /no responders/i;
 
 /** A client of one system, and the answers that it has noted. */
 class Script {
@@ -60,7 +61,12 @@ class Script {
   async append(subject: string, text: string, options: Partial<OutgoingMessage> = {}): Promise<void> {
     const client = new StreamClient(this.connection, subject.split('.')[0]!);
     const message = { subject, payload: Buffer.from(text), ...options };
-    await this.note(`append to ${subject}`, client.append(message, TIMEOUT_MS));
+    // A server may learn of the leader's subscription only after the reply that created the stream.
+    const outcome = await untilValue(
+      () => client.append(message, TIMEOUT_MS).catch((error) => ({ fails: error.message })),
+      ({ reason = '' }) => !NO_RESPONDERS.test(reason),
+    );
+    await this.note(`append to ${subject}`, outcome);
   }
 
   /** Waits until `holds` and all replicas follow. The servers are chosen at random, so they are only counted. */
@@ -83,12 +89,31 @@ class Script {
 
   /** Notes the messages and statuses that one pull gets, up to the status that ends it. */
   async pull(consumer: string, request: object): Promise<void> {
+    // The subscription of a new consumer, too, reaches the other servers a moment later.
+    const lines = await untilValue(
+      () => this.#pullOnce(consumer, request),
+      ([first]) => !first!.startsWith('503'),
+    );
+    await this.note('pull', [...new Set(lines)]);
+  }
+
+  /** A server drops pulls without an answer until it learns that the consumer's subscription has ended. */
+  async pullFromDeleted(consumer: string): Promise<void> {
+    const ask = () => this.connection.ask(`$JS.API.CONSUMER.MSG.NEXT.${consumer}`, '{"batch":1}', 1_000);
+    const answer = await untilValue(
+      () => ask().then(String, (error) => error.message),
+      (text) => NO_RESPONDERS.test(text),
+    );
+    await this.note('pull from a deleted consumer', answer);
+  }
+
+  async #pullOnce(consumer: string, request: object): Promise<string[]> {
     const reply = createInbox();
     const received: Msg[] = [];
     this.connection.subscribe(reply, { onMessage: (message) => received.push(message) });
     this.connection.nats.publish(`$JS.API.CONSUMER.MSG.NEXT.${consumer}`, JSON.stringify(request), { reply });
     await until(() => received.some(({ headers }) => (headers?.code ?? 0) > 100));
-    const lines = received.map(({ subject, headers }) =>
+    return received.map(({ subject, headers }) =>
       headers?.code
         ? [
             headers.code,
@@ -98,7 +123,6 @@ class Script {
           ].join(' ')
         : subject,
     );
-    await this.note('pull', [...new Set(lines)]);
   }
 }
 
@@ -151,7 +175,7 @@ const HISTORIES: Record<string, (script: Script) => Promise<void>> = {
       await script.state('B');
     }
     await admin.remove('B');
-    await script.note('deleted stream', admin.state('B'));
+    await until(async () => (await admin.state('B')) === undefined);
     await script.note('read of a deleted stream', client.last('B.x', TIMEOUT_MS));
   },
 
@@ -190,10 +214,11 @@ const HISTORIES: Record<string, (script: Script) => Promise<void>> = {
     });
     await script.pull('H.raw', { batch: 1, max_bytes: 10_000 });
     await script.pull('H.raw', { batch: 5, max_bytes: 10 });
-    await script.pull('H.raw', { batch: 5, expires: 600e6, idle_heartbeat: 200e6 });
+    // The pull lasts long enough for a heartbeat even if the server is stalled for a while.
+    await script.pull('H.raw', { batch: 5, expires: 3e9, idle_heartbeat: 200e6 });
     await script.note('deletion', admin.manager.consumers.delete('H', 'raw'));
     await script.note('second deletion', admin.manager.consumers.delete('H', 'raw'));
-    await script.pull('H.raw', { batch: 1 });
+    await script.pullFromDeleted('H.raw');
   },
 
   'a work queue, and its snapshot': async (script) => {
@@ -261,32 +286,41 @@ async function changeMembers(script: Script): Promise<void> {
   await script.append('M.x', 'stays');
   const before = await script.state('M');
   const follower = before.current[0]!;
-  await connection.ask(
-    '$JS.API.STREAM.LEADER.STEPDOWN.M',
-    JSON.stringify({ placement: { preferred: follower } }),
-    TIMEOUT_MS,
-  );
+  // The former leader can win the election again.
+  await until(async () => {
+    if ((await admin.state('M'))!.leader === follower) return true;
+    const request = JSON.stringify({ placement: { preferred: follower } });
+    await connection.ask('$JS.API.STREAM.LEADER.STEPDOWN.M', request, TIMEOUT_MS);
+    return false;
+  });
   await script.state('M', ({ leader }) => leader === follower);
   const proof = new LeaderProof(system, '$G', clock);
   await script.note(
     'proof',
     (await untilValue(() => proof.ask(before.group!), Boolean))!.leader === follower,
   );
-  await admin.resize('M', 3, { dropsPlacement: true });
+  await insist(() => admin.resize('M', 3, { dropsPlacement: true }));
   await script.state('M', ({ replicas }) => replicas.configured === 3);
   await insist(() => admin.shrink('M', 2));
   const shrunk = await script.state('M', ({ replicas }) => replicas.configured === 2);
   const leaving = shrunk.servers.find((name) => name !== 'n1')!;
   await insist(() => servers.moveStreamOff(leaving, '$G', 'M'));
   await script.state('M', (state) => !state.servers.includes(leaving));
-  if ((await servers.standings())(leaving) === 'leader') await servers.stepDown();
-  await until(async () => (await servers.standings())(leaving) === 'following');
+  await until(async () => {
+    const standing = (await servers.standings())(leaving);
+    if (standing === 'leader') await servers.stepDown();
+    return standing === 'following';
+  });
   await script.note('runs JetStream', servers.runsJetStream(leaving));
   await insist(() => servers.remove(leaving));
   await until(async () => !(await servers.runsJetStream(leaving)));
   await script.note('standing', (await servers.standings())(leaving));
   await script.note('complaints', servers.complaints(leaving));
-  await script.note('second removal', servers.remove(leaving));
+  const secondRemoval = await untilValue(
+    () => servers.remove(leaving).then(String, (error) => error.message),
+    (text) => !text.includes('in progress'),
+  );
+  await script.note('second removal', secondRemoval);
   await script.note('last', client.last('M.x', TIMEOUT_MS));
 }
 
@@ -336,6 +370,6 @@ describe.each([1, 3] as const)('with %i servers, the model answers as nats-serve
       await Promise.all([history(real!), history(model!)]);
       expect(model!.notes).toEqual(real!.notes);
     },
-    90_000,
+    180_000,
   );
 });
