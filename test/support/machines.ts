@@ -19,7 +19,7 @@ import { readInstalledNode } from '../../src/cluster/enrollment/installed-node.t
 import { natsRecordFile } from '../../src/cluster/nats-server/nats-supervisor.ts';
 import { COMMAND_FLAGS, ENTRY, PREDASTORE, natsServerPath, sdkClientOf } from './cluster.ts';
 import { reserveNetwork } from './reservations.ts';
-import { until } from './until.ts';
+import { until, untilValue } from './until.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const WAIT_LIMIT_MS = 120_000;
@@ -127,6 +127,19 @@ export class Machine {
   /** Runs a command with `--json`. Throws unless it exits with 0. */
   async json<T = Record<string, unknown>>(...args: readonly string[]): Promise<T> {
     return documentOf(args.join(' '), await this.predastore(...args, '--json'));
+  }
+
+  /**
+   * Runs `predastore metadata` with a change of the members. A node that is starting or answers late counts as
+   * not running, and that refusal changes nothing, so the command is then repeated.
+   */
+  async changeMembers(...args: readonly string[]): Promise<void> {
+    const outcome = await untilValue(
+      () => this.predastore('metadata', ...args, '--json'),
+      ({ stderr }) => !stderr.includes('is not running'),
+      WAIT_LIMIT_MS,
+    );
+    documentOf(`metadata ${args.join(' ')}`, outcome);
   }
 
   /** Runs any program with this machine's prefix and variables. `predastore` and `s3d` are on its PATH. */

@@ -25,7 +25,7 @@ import { systemRandom } from '../../../src/base/platform/random.ts';
 import { VerifyingClient } from '../../support/growth/client.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
-import { until } from '../../support/until.ts';
+import { until, untilValue } from '../../support/until.ts';
 import { WebhookReceiver } from '../../support/webhook-receiver.ts';
 
 jest.setTimeout(400_000);
@@ -129,7 +129,10 @@ test('two machines keep one member, and the third makes three without a failed r
 });
 
 test('a change that would leave two members is refused in one line', async () => {
-  const { code, stderr } = await second.predastore('metadata', 'remove', '1');
+  const { code, stderr } = await untilValue(
+    () => second.predastore('metadata', 'remove', '1'),
+    (outcome) => !outcome.stderr.includes('is not running'),
+  );
   expect([code, stderr]).toEqual([2, expect.stringMatching(/^predastore: .*Add a machine first\.\n$/)]);
 });
 
@@ -137,13 +140,13 @@ test('five machines make five members, and removing one leaves three', async () 
   await joinAndServe(fourth);
   await joinAndServe(fifth);
   await untilMembers(fifth, [1, 2, 3, 4, 5]);
-  await first.json('metadata', 'remove', '2');
+  await first.changeMembers('remove', '2');
   await untilMembers(first, [1, 3, 4]);
   await until(() => Promise.resolve(!existsSync(storeOf(second))));
 });
 
 test('a membership moves to a former member, which runs a new server', async () => {
-  await third.json('metadata', 'move', '3', '2', '--wait');
+  await third.changeMembers('move', '3', '2', '--wait');
   await untilMembers(third, [1, 2, 4]);
   expect((await list(third)).members[1]).toMatchObject({ node: 2, server: 'predastore-2-2' });
   await client.stop();

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { probeEndpoint, READY_PATH } from '../../../src/tools/cli/local/endpoint-probe.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { followRemedy } from '../../support/remedies.ts';
-import { until } from '../../support/until.ts';
+import { until, untilValue } from '../../support/until.ts';
 
 jest.setTimeout(400_000);
 
@@ -41,13 +41,13 @@ test('two members restore the stream, and a new machine replaces the third', asy
     await machine.json('recover', '--apply');
   }
   await Promise.all([first.launch(), second.launch()]);
-  const readiness = async () => {
+  const probe = async () => {
     const { endpoint, access } = first;
     const outcome = await probeEndpoint({ endpoint, path: READY_PATH, ca: [access.ca], names: [] });
     return outcome.kind === 'answer' ? outcome.body : '';
   };
-  // Until node 2 has started, the message names it too.
-  await until(async () => (await readiness()).includes('node 3 does not answer'), 120_000);
+  // The message names node 2 as well until that has started, and whenever it answers late.
+  const readiness = () => untilValue(probe, (text) => !text.includes('--without 2'), 120_000);
   await followRemedy(first, readiness, 'does not answer, and may have newer metadata', async ({ run }) => {
     await Promise.all([first.stop(), second.stop()]);
     for (const on of [first, second]) await run('predastore recover --without 3', { on });

@@ -22,7 +22,7 @@ import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
-import { until, untilValue } from '../../support/until.ts';
+import { until } from '../../support/until.ts';
 
 jest.setTimeout(400_000);
 
@@ -110,12 +110,7 @@ test('a NATS client gets only retryable errors in the step, and each of its writ
   };
   const writing = Promise.all([1, 2].map(write));
   try {
-    // A node that has just started may answer late beside these writers. That refusal changes nothing.
-    const outcome = await untilValue(
-      () => first.predastore('metadata', 'add', '2,3', '--wait'),
-      ({ stderr }) => !stderr.includes('is not running'),
-    );
-    expect(outcome).toMatchObject({ code: 0 });
+    await first.changeMembers('add', '2,3', '--wait');
   } finally {
     isGrown = true;
     await writing;
@@ -125,6 +120,6 @@ test('a NATS client gets only retryable errors in the step, and each of its writ
   let objects = 0;
   for await (const { KeyCount } of paginateListObjectsV2({ client: first.s3(5) }, { Bucket }))
     objects += KeyCount!;
-  await until(async () => (await countEvents()) >= objects, 30_000);
+  await until(async () => (await countEvents()) >= objects);
   expect(await countEvents()).toBe(objects);
 });

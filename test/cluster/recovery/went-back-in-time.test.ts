@@ -131,7 +131,9 @@ test('two of three members serve after a power failure, unless they were restore
 
   await Promise.all([first, second].map((machine) => restore(machine, 'three')));
   await Promise.all([first.launch(), second.launch()]);
-  for (const machine of [first, second]) expect(await readiness(machine)).toMatch(/^waiting for node 3,/);
+  // Until the other one has started, each waits for two nodes.
+  for (const machine of [first, second])
+    expect(await readiness(machine, /^waiting for nodes /)).toMatch(/^waiting for node 3,/);
   await third.launch();
   await readiness(first, /^waiting/);
   // The NATS servers may agree on either history.

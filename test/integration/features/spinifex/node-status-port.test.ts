@@ -25,7 +25,7 @@ import {
   statusClient,
 } from '../../../support/node-status.ts';
 import { spinifexFile } from '../../../support/spinifex-files.ts';
-import { until } from '../../../support/until.ts';
+import { until, untilValue } from '../../../support/until.ts';
 
 const network = reserveNetwork();
 const machines = [1, 2, 3].map((id) => `${network}.${id}`);
@@ -112,7 +112,8 @@ withCore('the reply uses the ids of meta nodes, and has a leader only while one 
 
 withGo.each(['ecdsa', 'rsa-chain'])('Go in FIPS mode gets an answer after a retry: %s', async (name) => {
   const { port } = await start(name);
-  const status = () => probeWithGo(`${HOST}:${PORT}`, at('root.pem'));
+  // On a loaded machine a probe can miss its 2 s.
+  const status = () => untilValue(() => probeWithGo(`${HOST}:${PORT}`, at('root.pem')));
   const handshake = { fips: true, group: 'CurveP384', helloRetry: true };
   expect(await status()).toMatchObject({ ...handshake, status: { node_id: '2', leader: '' } });
   port.observe(ledBy('predastore-2'));
