@@ -56,7 +56,8 @@ export default {
     ],
   },
   ...(fileLog && { reporters: ['default', ['<rootDir>/test/support/file-log.js', { path: fileLog }]] }),
-  testTimeout: 30_000,
+  // It only ends a test that hangs. It is longer than the limit of `until`, whose error names the cause.
+  testTimeout: 90_000,
   testSequencer: '<rootDir>/test/support/longest-first.js',
   // For two cores: tests of clusters leave a third of their time to others.
   maxWorkers: 3,

@@ -219,17 +219,19 @@ describe('a version', () => {
 
   test('under COMPLIANCE cannot be deleted until its retention ends', async () => {
     const Bucket = await newBucket();
-    const soon = new Date(Date.now() + 3000);
-    const VersionId = await put(Bucket, 'k', {
-      ObjectLockMode: 'COMPLIANCE',
-      ObjectLockRetainUntilDate: soon,
-    });
-    const version = { Bucket, Key: 'k', VersionId };
+    const lockUntil = async (ObjectLockRetainUntilDate: Date) => {
+      const VersionId = await put(Bucket, 'k', { ObjectLockMode: 'COMPLIANCE', ObjectLockRetainUntilDate });
+      return { Bucket, Key: 'k', VersionId };
+    };
+    const version = await lockUntil(inDays(1));
     expect(await refusalOf(remove(version, true))).toMatchObject(LOCKED);
     expect(await refusalOf(retain(version, {}, true))).toMatchObject(LOCKED);
-    const governance = { Mode: 'GOVERNANCE', RetainUntilDate: inDays(1) } as const;
+    const governance = { Mode: 'GOVERNANCE', RetainUntilDate: inDays(2) } as const;
     expect(await refusalOf(retain(version, governance, true))).toMatchObject(LOCKED);
-    await untilValue(() => remove(version));
+    // On a loaded machine the date may pass before the upload arrives, which is then refused.
+    let soon!: Date;
+    const brief = await untilValue(() => lockUntil((soon = new Date(Date.now() + 3000))));
+    await untilValue(() => remove(brief));
     expect(Date.now()).toBeGreaterThanOrEqual(Math.floor(soon.getTime() / 1000) * 1000);
   });
 

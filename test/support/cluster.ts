@@ -27,8 +27,10 @@ import { systemClock } from '../../src/base/platform/clock.ts';
 import { startBus } from '../../src/cluster/nats-server/start-bus.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { loadMasterKey } from '../../src/base/platform/master-key.ts';
+import { runningProcess } from '../../src/storage/data-directory/process-record.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import { S3Wire } from './faults/s3-wire.ts';
+import { freezeProcess } from './freeze-process.ts';
 import { remakeStream } from './metadata-stream.ts';
 import { reserveNetwork } from './reservations.ts';
 
@@ -121,6 +123,12 @@ export class NodeProcesses extends LocalCluster {
   async powerOff(node: number): Promise<void> {
     await this.signalMachine(nodeId(node), 'SIGKILL');
     await this.untilGone(node);
+  }
+
+  /** Freezes s3d and its NATS server, and resolves when neither can answer any more. */
+  async freeze(node: number): Promise<void> {
+    const nats = await runningProcess(this.files.natsRecord(nodeId(node)));
+    for (const pid of [await this.pidOf(nodeId(node)), nats?.pid]) if (pid !== undefined) freezeProcess(pid);
   }
 
   async untilGone(node: number): Promise<void> {
@@ -304,7 +312,7 @@ export class TestCluster {
 
   /** Freezes s3d and its NATS server: sockets stay open and silent. */
   pause(node: number): Promise<void> {
-    return this.#cluster.signalMachine(nodeId(node), 'SIGSTOP');
+    return this.#cluster.freeze(node);
   }
 
   resume(node: number): Promise<void> {

@@ -93,7 +93,7 @@ test('SIGTERM lets running requests finish, aborts the rest after a timeout, and
   const node = cluster.spawn(3);
   let output = '';
   node.stdout.on('data', (chunk: Buffer) => (output += chunk.toString()));
-  const ended = new Promise<number | null>((resolve) => node.once('exit', resolve));
+  const ended = new Promise<number | null>((resolve) => node.once('close', resolve));
   // Files that change while a node starts are read again when it is ready.
   await until(() => Promise.resolve(output.includes('"starting"')));
   node.kill('SIGHUP');
@@ -274,7 +274,7 @@ test('a second process on the same data directory is refused', async () => {
   const child = cluster.spawn(1);
   let complaint = '';
   child.stderr.on('data', (chunk: Buffer) => (complaint += chunk.toString()));
-  const code = await new Promise((resolve) => child.once('exit', resolve));
+  const code = await new Promise((resolve) => child.once('close', resolve));
   expect(code).toBe(2);
   expect(complaint).toMatch(/is in use by process \d+/);
 });

@@ -58,12 +58,14 @@ test('a request is one trace from the client over the gateway and the operation 
   expect((await reply.Body.transformToByteArray()).length).toBe(Body.length);
   const mine = () => spans.filter(({ traceId }) => traceId === TRACE);
   const childrenOf = (parent) => mine().filter(({ parentSpanId }) => parentSpanId === parent.spanId);
-  await until(async () => mine().filter(({ name }) => name.startsWith('get shard')).length >= 2);
+  // A span is exported when it ends, which may be after its parent.
+  const count = (prefix) => mine().filter(({ name }) => name.startsWith(prefix)).length;
+  await until(() => count('put shard') >= 3 && count('get shard') >= 2);
   for (const [method, operation, transfer, shards] of [
     ['PUT', 'PutObject', 'put shard', 3],
     ['GET', 'GetObject', 'get shard', 2],
   ]) {
-    await until(async () => mine().some(({ name }) => name === `S3 ${method}`));
+    await until(async () => count(`S3 ${method}`) > 0 && count(operation) > 0);
     const atGateway = mine().find(({ name }) => name === `S3 ${method}`);
     expect(atGateway.parentSpanId).toBe('1111111111111111');
     const [served] = childrenOf(atGateway);

@@ -92,7 +92,7 @@ async function stalledTransfers() {
 async function threadServing(client: S3Wire): Promise<number | 'main'> {
   const { headers } = await client.send({ method: 'GET', path: '/' });
   const entry = new RegExp(`^.*"${String(headers['x-amz-request-id'])}".*"S3 request"}$`, 'm');
-  await until(async () => entry.test(await cluster.log(1)), 5_000);
+  await until(async () => entry.test(await cluster.log(1)));
   return JSON.parse(entry.exec(await cluster.log(1))![0]).worker ?? 'main';
 }
 

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { connectStore } from '../../../src/net/client/index.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { startNats, twoAccounts } from '../../support/nats-server.ts';
+import { untilValue } from '../../support/until.ts';
 
 const LIMIT_MS = 120_000;
 const MIB = 1024 * 1024;
@@ -17,6 +18,8 @@ beforeAll(async () => {
   cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0 });
   const auth = { kind: 'password', user: 'app', password: 'secret' };
   store = await connectStore({ servers: shared.urls, auth, accountId: TEST_CREDENTIALS.accountId });
+  // A node is ready before it has connected to the shared system.
+  await untilValue(() => store.listBuckets({}));
   await store.createBucket({ Bucket });
 }, LIMIT_MS);
 

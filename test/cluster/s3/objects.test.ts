@@ -198,14 +198,15 @@ test('a key overwritten by 16 writers is read whole by 16 readers, never mixed, 
   const until = Date.now() + 8_000;
   let reads = 0;
   let writes = 0;
+  const isRunning = (): boolean => Date.now() < until || Math.min(reads, writes) <= 16;
   const writer = async (n: number): Promise<void> => {
-    while (Date.now() < until) {
+    while (isRunning()) {
       await put(at(n), 'contended', verifiableBytes(1000 + Math.floor(Math.random() * 400_000)));
       writes += 1;
     }
   };
   const reader = async (n: number): Promise<void> => {
-    while (Date.now() < until) {
+    while (isRunning()) {
       expect(isVerifiable(await get(at(n), 'contended'))).toBe(true);
       reads += 1;
     }

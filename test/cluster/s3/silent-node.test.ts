@@ -6,7 +6,7 @@ import { connect, headers } from '@nats-io/transport-node';
 import { connectStore } from '../../../src/net/client/index.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { startNats } from '../../support/nats-server.ts';
-import { until } from '../../support/until.ts';
+import { until, untilValue } from '../../support/until.ts';
 
 const LIMIT_MS = 120_000;
 const Bucket = 'volumes';
@@ -24,7 +24,8 @@ beforeAll(async () => {
   cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0 });
   nats = await connect({ servers: shared.urls });
   store = await connectStore({ servers: shared.urls, accountId });
-  await store.listBuckets({});
+  // A node is ready before it has connected to the shared system.
+  await untilValue(() => store.listBuckets({}));
   await store.createBucket({ Bucket });
   await store.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
   await until(async () => (await probe()).token !== '');

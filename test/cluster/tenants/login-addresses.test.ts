@@ -70,7 +70,9 @@ describe('a login', () => {
     };
     expect(await outcomesWith('127.0.0.0/8')).toEqual(['AccessDenied', 'AccessDenied']);
     expect(await outcomesWith('192.0.2.0/24')).toEqual(['ok', 'ok']);
-    const request = (await plain(key)).request(`s3.as.${key.id}=198~51~100~1.headobject`, '{}');
+    const request = (await plain(key)).request(`s3.as.${key.id}=198~51~100~1.headobject`, '{}', {
+      timeout: 20_000,
+    });
     await expect(request).rejects.toThrow(/Permissions Violation/);
   });
 

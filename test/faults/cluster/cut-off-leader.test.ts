@@ -4,6 +4,7 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { FaultCluster } from '../../support/faults/fault-cluster.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
+import { until, untilValue } from '../../support/until.ts';
 
 const HEADS = 12;
 const HEAD_INTERVAL_MS = 400;
@@ -34,15 +35,19 @@ test('an object that was deleted elsewhere is not found through a leader that wa
   cluster.links.heal();
   const statuses = await Promise.all(heads);
   expect(statuses.filter((status) => status !== 503 && status !== 404)).toEqual([]);
-  while ((await theirs.send({ method: 'HEAD', path })).status === 503);
-  expect((await theirs.send({ method: 'HEAD', path })).status).toBe(404);
+  const { status } = await untilValue(
+    () => theirs.send({ method: 'HEAD', path }),
+    (reply) => reply.status !== 503,
+  );
+  expect(status).toBe(404);
 }, 180_000);
 
 test('successive link failures never bring back a replaced object', async () => {
   const cutOff = await cluster.leader();
   const [second, third] = cluster.nodes.filter((node) => node !== cutOff);
   const [theirs, ours] = [cluster.wire(cutOff, 30_000), cluster.wire(second, 30_000)];
-  await ours.send({ method: 'PUT', path: '/links' });
+  // The return of the node that was cut off may still cause an election.
+  await until(async () => (await ours.send({ method: 'PUT', path: '/links' })).status !== 503);
   const path = '/links/counter';
   let [acknowledged, next, isOver] = [0, 1, false];
   const seen = [];

@@ -117,7 +117,7 @@ withCore(
     // Host 3 only repeats what a storage node says, so the test keeps one of those.
     const kept = Math.min(await agreedLeader(), 2);
     const others = HOSTS.filter((id) => id !== kept);
-    for (const id of others) await cluster.signalMachine(id, 'SIGSTOP');
+    for (const id of others) await cluster.freeze(id);
     await systemClock.sleep(OBSERVATION_EXPIRED_MS);
     expect(await answerOf(kept)).toMatchObject({ leader: '', is_leader: false });
     for (const id of others) await cluster.signalMachine(id, 'SIGCONT');

@@ -183,7 +183,7 @@ test('a revoked access key reads nothing', async () => {
 test('a paused node does not serve an object that was deleted right after the setting was removed', async () => {
   const path = '/leased/paused';
   const answer = await answerAfter(await leased(path), async () => {
-    await cluster.cluster.signalMachine(reader, 'SIGSTOP');
+    await cluster.cluster.freeze(reader);
     try {
       await admin('AdminFastReads', { bucket: 'leased', rules: [] });
       expect((await at[writer].send({ method: 'DELETE', path })).status).toBe(204);

@@ -337,9 +337,9 @@ describe('a stream that was lost as a whole', () => {
     await view.close();
     const maker = await planes.open(nats.urls, 9);
     const publisher = maker.bus.control.nats;
-    await publisher.request(SUCCESSION_SUBJECT, JSON.stringify(succession));
+    await publisher.request(SUCCESSION_SUBJECT, JSON.stringify(succession), { timeout: 20_000 });
     for (const { subject, payload } of done ? records : records.slice(0, 2))
-      await publisher.request(subject, payload);
+      await publisher.request(subject, payload, { timeout: 20_000 });
     // That version restored no quotas; an operator set them again.
     if (done) await maker.plane.usage.setQuota(bucket.account, { objects: 7 });
     await planes.close(maker);

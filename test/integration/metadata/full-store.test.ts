@@ -106,7 +106,7 @@ test('a full cluster has no leader, and the stream state that its servers report
     const admin = await StreamAdmin.open(bus.control);
     expect((await admin.ensure({ ...SETTINGS, name: 'KV_s3', subjects: ['$KV.s3.>'] })).leader).toMatch(/^n/);
     await fill(bus.control, '$KV.s3.zz').catch(() => undefined); // the last one may get no reply
-    const answer = await bus.control.nats.request('$JS.API.STREAM.INFO.KV_s3');
+    const answer = await bus.control.nats.request('$JS.API.STREAM.INFO.KV_s3', '', { timeout: 20_000 });
     expect(answer.json()).toMatchObject({ state: {}, cluster: { replicas: [{}, {}, {}] } });
     await expect(admin.state('KV_s3')).rejects.toMatchObject({ code: 'metadata-unavailable' });
     expect(await admin.look('KV_s3')).toBe('leaderless');

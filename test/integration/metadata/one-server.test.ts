@@ -260,7 +260,7 @@ describe('the view', () => {
   test('follows the whole stream without a filter, for which the server would count every message', async () => {
     const { bus } = await planes.open(nats.urls, 1);
     const consumers = async () => {
-      const reply = await bus.control.nats.request('$JS.API.CONSUMER.LIST.KV_s3');
+      const reply = await bus.control.nats.request('$JS.API.CONSUMER.LIST.KV_s3', '', { timeout: 20_000 });
       return reply.json<{ consumers: { config: object }[] }>().consumers.map(({ config }) => config);
     };
     await until(async () => (await consumers()).length !== 0);

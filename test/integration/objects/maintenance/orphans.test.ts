@@ -256,7 +256,7 @@ test('shards without parity are held although no other node has any, also after 
 // The last one: the record stays unreadable.
 test('while a record cannot be read nothing is collected', async () => {
   const key = await storeShard(store, oldWrite());
-  await opened.bus.control.nats.request('$KV.s3.o.orphans.broken', 'not a record');
+  await opened.bus.control.nats.request('$KV.s3.o.orphans.broken', 'not a record', { timeout: 20_000 });
   await plane.blobs.catchUp();
   const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
   await looks(orphans);

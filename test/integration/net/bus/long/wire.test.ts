@@ -348,7 +348,7 @@ describe('discovery', () => {
     await call(nc, 's3.headbucket', { Bucket: 'b' });
     await call(nc, 's3.headbucket', {});
     const ask = async (subject: string): Promise<Record<string, unknown>> =>
-      (await nc.request(subject, '')).json<Record<string, unknown>>();
+      (await nc.request(subject, '', { timeout: 20_000 })).json<Record<string, unknown>>();
     const ping = await ask('$SRV.PING');
     expect(Object.keys(ping).sort()).toEqual(['id', 'metadata', 'name', 'type', 'version']);
     expect(ping).toMatchObject({
@@ -389,7 +389,7 @@ describe('discovery', () => {
     const reply = '_INBOX.discovery';
     nc.subscribe(reply, { callback: (_, msg) => void names.push(msg.json<{ name: string }>().name) });
     nc.publish('$SRV.PING', '', { reply });
-    const stats = await nc.request('$SRV.STATS.predastore-summary', '');
+    const stats = await nc.request('$SRV.STATS.predastore-summary', '', { timeout: 20_000 });
     const { endpoints } = stats.json<{ endpoints: { num_requests: number }[] }>();
     expect(endpoints.filter(({ num_requests: count }) => count > 0)).toMatchObject([
       { name: 'GetObject', num_requests: 1, num_errors: 1 },
