@@ -197,13 +197,16 @@ const HISTORIES: Record<string, (script: Script) => Promise<void>> = {
     await script.create('H');
     for (const key of 'xyxx')
       await script.append(`H.${key}`, key, { messageId: `${script.notes.length}`, note: key });
+    // The consumer may read any replica.
+    await script.state('H');
     const options = { connection, admin, clock, stream: 'H', subjects: ['H.>'], startSequence: 1 };
     const session = await StreamSession.open({ ...options, filter: 'H.x', consumer: 'session' });
-    await script.append('H.x', 'later');
     for (let last = 0; last < 5;) {
       const { subject, sequence, note, messageId } = (await session.next(1))[0]!;
       await script.note('delivery', { subject, sequence, note, messageId });
       last = sequence;
+      // An earlier append would supersede message 3, which the consumer may or may not have sent by then.
+      if (last === 4) await script.append('H.x', 'later');
     }
     await session.close();
     await admin.manager.consumers.add('H', {
