@@ -8,15 +8,16 @@ import type { Random } from '../../../src/base/platform/random.ts';
 import type { MsgHdrs, NatsConnection } from '@nats-io/transport-node';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { never, type SimTime } from '../sim-time.ts';
+import { matches } from '../cluster/nats/subjects.ts';
+import type { ClientMessage } from './client-message.ts';
 import { SimConsumers } from './sim-consumers.ts';
 import { SimJetStream } from './sim-jetstream.ts';
 import type { SimProcess } from '../sim-process.ts';
 import type { SimServer, SimServers } from './sim-servers.ts';
-import { matches, type Published } from './stream-copy.ts';
 
 const LATE_MS = 6_000;
 
-interface Envelope extends Published {
+interface Envelope extends ClientMessage {
   readonly reply: string;
 }
 
@@ -24,7 +25,7 @@ interface Client {
   readonly home: SimServer;
   readonly process: SimProcess;
   readonly hears: Map<object, { readonly subject: string; readonly hear: (message: Envelope) => void }>;
-  readonly batches: Map<string, Published[]>;
+  readonly batches: Map<string, ClientMessage[]>;
   /** Nothing that goes to or comes from this client overtakes what went before, but what is late. */
   sentMs: number;
   heardMs: number;
@@ -159,7 +160,7 @@ export class SimBus {
   }
 
   /** At the server of the client. */
-  #arrive(home: SimServer, message: Envelope, batch: readonly Published[]): void {
+  #arrive(home: SimServer, message: Envelope, batch: readonly ClientMessage[]): void {
     if (!home.isUp) return;
     if (this.holds && this.#isRefused(home, [...batch, message])) {
       this.#held.push(() => this.#arrive(home, message, batch));
@@ -177,7 +178,7 @@ export class SimBus {
   }
 
   /** Whether the leader has another record than a commit expects. */
-  #isRefused(home: SimServer, messages: readonly Published[]): boolean {
+  #isRefused(home: SimServer, messages: readonly ClientMessage[]): boolean {
     const copy = this.#servers.leadersFor(home)[0]?.stream(METADATA_STREAM);
     return messages.some(({ subject, headers }) => {
       const expected = headers?.get('Nats-Expected-Last-Subject-Sequence') ?? '';

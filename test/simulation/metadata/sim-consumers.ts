@@ -2,11 +2,10 @@
 
 import { headers, type MsgHdrs } from '@nats-io/transport-node';
 import type { SeededChance } from '../../support/seeded-chance.ts';
+import { NANOS_PER_MS } from '../cluster/nats/message.ts';
 import type { SimTime } from '../sim-time.ts';
+import { fromStored, type ClientMessage } from './client-message.ts';
 import type { SimServer, SimServers } from './sim-servers.ts';
-import type { Published } from './stream-copy.ts';
-
-const NANOS_PER_MS = 1_000_000;
 
 interface Pull {
   readonly batch: number;
@@ -27,7 +26,11 @@ interface Consumer {
   untilMs: number;
 }
 
-export type Deliver = (from: SimServer, to: string, message: Published & { readonly reply: string }) => void;
+export type Deliver = (
+  from: SimServer,
+  to: string,
+  message: ClientMessage & { readonly reply: string },
+) => void;
 
 export class SimConsumers {
   readonly #time: SimTime;
@@ -83,7 +86,7 @@ export class SimConsumers {
       const { sequence, storedMs } = message;
       const place = `1.${sequence}.${consumer.delivered}.${Math.floor(storedMs)}000000.0`;
       const reply = `$JS.ACK.${consumer.stream}.${consumer.name}.${place}`;
-      this.#deliver(consumer.server, consumer.inbox, { ...message, reply });
+      this.#deliver(consumer.server, consumer.inbox, { ...fromStored(message), reply });
     }
   }
 

@@ -1,11 +1,13 @@
 // What JetStream answers: its requests in their wire form, over the streams of simulated servers.
 
-import type { MsgHdrs } from '@nats-io/transport-node';
 import type { SeededChance } from '../../support/seeded-chance.ts';
+import { headerOf, type Refusal } from '../cluster/nats/message.ts';
+import type { Operation, Stored, StreamConfig } from '../cluster/nats/stream-copy.ts';
+import { matches } from '../cluster/nats/subjects.ts';
 import { EPOCH_MS, type SimTime } from '../sim-time.ts';
+import { toStored, type ClientMessage } from './client-message.ts';
 import { SimConsumers } from './sim-consumers.ts';
 import type { SimServer, SimServers } from './sim-servers.ts';
-import { matches, type Operation, type Published, type Refusal, type Stored } from './stream-copy.ts';
 
 const GROUP = 'S-R3F-sim';
 const ACCOUNT = 'SIM';
@@ -13,10 +15,10 @@ const UNLIMITED = { max_memory: -1, max_storage: -1, max_streams: -1, max_consum
 /** Which stream takes what is published there. */
 const STREAMS = { '$KV.s3.>': 'KV_s3', 's3.journal.repair.>': 'S3_REPAIR' };
 
-export interface Request extends Published {
+export interface Request extends ClientMessage {
   readonly reply: string;
   /** The other messages of a batch that this one commits. */
-  readonly batch: readonly Published[];
+  readonly batch: readonly ClientMessage[];
 }
 
 export type Answer = (from: SimServer, to: string, data: string) => void;
@@ -35,7 +37,8 @@ export class SimJetStream {
   readonly #time: SimTime;
   readonly #servers: SimServers;
   readonly #answer: Answer;
-  #created = 0;
+  /** The creation time of each stream. Several nodes may create one at the same time. */
+  readonly #created = new Map<string, string>();
 
   constructor(
     time: SimTime,
@@ -91,7 +94,7 @@ export class SimJetStream {
 
   #append(leader: SimServer, { reply, batch, ...last }: Request): void {
     const [, stream] = Object.entries(STREAMS).find(([filter]) => matches(filter, last.subject))!;
-    const messages = [...batch, last];
+    const messages = [...batch, last].map(toStored);
     const copy = leader.stream(stream);
     const answer = (data: object): void => {
       if (reply !== '') this.#answer(leader, reply, JSON.stringify({ stream, ...data }));
@@ -101,7 +104,7 @@ export class SimJetStream {
     const underway = leader.underway(stream);
     const known = id === '' ? undefined : copy.storedAs(id, atMs);
     if (known !== undefined) return answer({ seq: known, duplicate: true });
-    if (id !== '' && underway.some(({ headers }) => headers?.get('Nats-Msg-Id') === id))
+    if (id !== '' && underway.some((message) => headerOf(message, 'Nats-Msg-Id') === id))
       return answer({ error: { code: 409, err_code: 10_158, description: 'message id is in process' } });
     const error = copy.refusalOf(messages, underway);
     if (error !== undefined) return answer({ error });
@@ -124,7 +127,7 @@ export class SimJetStream {
     };
     const serve = this.#verbs[`${noun} ${verb}`];
     if (serve === undefined) throw new Error(`the simulated JetStream knows no ${subject}`);
-    const isThere = server.stream(stream).config !== undefined || noun === 'INFO' || verb === 'CREATE';
+    const isThere = server.stream(stream).settings !== undefined || noun === 'INFO' || verb === 'CREATE';
     if (isThere) serve(call);
     else
       answer({ error: { code: 404, err_code: 10_059, description: 'stream not found' } satisfies Refusal });
@@ -134,13 +137,8 @@ export class SimJetStream {
     'INFO undefined': ({ answer }) => answer({ storage: 0, limits: UNLIMITED }),
     'STREAM INFO': ({ server, stream, query, answer }) =>
       answer(this.#info(server, stream, query['subjects_filter'])),
-    'STREAM CREATE': ({ server, stream, query, agree }) => {
-      this.#created += 1;
-      const created = new Date(EPOCH_MS + this.#time.nowMs + this.#created).toISOString();
-      agree({ kind: 'create', config: query as never, created }, () => this.#info(server, stream));
-    },
-    'STREAM UPDATE': ({ server, stream, query, agree }) =>
-      agree({ kind: 'update', config: query as never }, () => this.#info(server, stream)),
+    'STREAM CREATE': (call) => this.#configure(call, call.server.stream(call.stream).settings?.config),
+    'STREAM UPDATE': (call) => this.#configure(call),
     'STREAM PURGE': ({ query, agree }) =>
       agree({ ...(query as object), kind: 'purge' }, (purged) => ({ success: true, purged })),
     'STREAM MSG': ({ server, stream, query, answer }) => {
@@ -161,19 +159,27 @@ export class SimJetStream {
     'CONSUMER DELETE': ({ answer }) => answer({ success: true }),
   };
 
+  /** A stream that exists keeps its configuration if it is created again. */
+  #configure({ server, stream, query, agree }: Call, config: StreamConfig = query as never): void {
+    const created = this.#created.get(stream) ?? new Date(EPOCH_MS + this.#time.nowMs).toISOString();
+    this.#created.set(stream, created);
+    const settings = { config, created, revision: 0 };
+    agree({ kind: 'configure', settings }, () => this.#info(server, stream));
+  }
+
   #info(server: SimServer, stream: string, filter?: string): object {
     const copy = server.stream(stream);
     const others = this.#servers.all.filter((other) => other !== server);
     return {
       config: copy.config,
-      created: copy.created,
+      created: copy.settings!.created,
       state: {
         messages: copy.messages.size,
         bytes: copy.messages.size,
         first_seq: copy.firstSequence,
         last_seq: copy.lastSequence,
         ...(filter !== undefined && {
-          subjects: Object.fromEntries(copy.subjects(filter).map((subject) => [subject, 1])),
+          subjects: Object.fromEntries(copy.subjects(filter)),
         }),
       },
       cluster: {
@@ -188,13 +194,12 @@ export class SimJetStream {
 function wireOf({ sequence, payload, headers, storedMs }: Stored): object {
   return {
     seq: sequence,
-    data: payload.toString('base64'),
+    data: base64Of(payload),
     time: new Date(storedMs).toISOString(),
-    ...(headers !== undefined && { hdrs: Buffer.from(textOf(headers)).toString('base64') }),
+    ...(headers !== '' && { hdrs: base64Of(headers) }),
   };
 }
 
-function textOf(headers: MsgHdrs): string {
-  const lines = headers.keys().flatMap((key) => headers.values(key).map((value) => `${key}: ${value}\r\n`));
-  return `NATS/1.0\r\n${lines.join('')}\r\n`;
+function base64Of(bytes: string): string {
+  return Buffer.from(bytes, 'latin1').toString('base64');
 }

@@ -6,8 +6,10 @@
 // without a leader every server answers how it sees the stream.
 
 import type { SeededChance } from '../../support/seeded-chance.ts';
+import type { Published } from '../cluster/nats/message.ts';
+import { StreamCopy, type Operation } from '../cluster/nats/stream-copy.ts';
 import type { SimTime } from '../sim-time.ts';
-import { StreamCopy, type Operation, type Published } from './stream-copy.ts';
+import { fromStored, type ClientMessage } from './client-message.ts';
 
 /** A leader that hears from no follower gives up after this. */
 const LONELY_MS = 10_000;
@@ -72,6 +74,14 @@ export class SimServers {
     this.#time = time;
     this.#chance = chance;
     this.all[0]!.isLeader = true;
+  }
+
+  /** The messages that were ever committed to a stream, in order: those after `after`, up to `upTo`. */
+  committed(name: string, after = 0, upTo = Infinity): readonly ClientMessage[] {
+    const messages = this.log.flatMap(({ stream, operation }) =>
+      stream === name && operation.kind === 'append' ? operation.messages : [],
+    );
+    return messages.slice(after, upTo).map(fromStored);
   }
 
   reaches(one: SimServer, other: SimServer): boolean {

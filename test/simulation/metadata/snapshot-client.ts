@@ -133,15 +133,12 @@ export class SnapshotClient {
   /** The value of each key at the message that created the snapshot. */
   #modelOf(snapshot) {
     const values = new Map();
-    for (const { stream, operation } of this.#world.servers.log) {
-      if (stream !== METADATA_STREAM || operation.kind !== 'append') continue;
-      for (const { subject, payload } of operation.messages) {
-        if (subject === snapshotSubject(snapshot)) return values;
-        const name = parseSubject(subject);
-        if (name.kind !== 'object') continue;
-        if (payload.length === 0) values.delete(name.key.toString());
-        else values.set(name.key.toString(), JSON.parse(payload.toString()).request);
-      }
+    for (const { subject, payload } of this.#world.servers.committed(METADATA_STREAM)) {
+      if (subject === snapshotSubject(snapshot)) return values;
+      const name = parseSubject(subject);
+      if (name.kind !== 'object') continue;
+      if (payload.length === 0) values.delete(name.key.toString());
+      else values.set(name.key.toString(), JSON.parse(payload.toString()).request);
     }
     throw new Error(`snapshot ${snapshot} is not in the stream`);
   }

@@ -126,18 +126,11 @@ export class WatchedBucket {
 
   /** The key and the size of each change of an object after `after`, up to `upTo`. */
   #committed(after: number, upTo: number) {
-    return this.#world.servers.log
-      .flatMap(({ stream, operation }) =>
-        stream === METADATA_STREAM && operation.kind === 'append' ? operation.messages : [],
-      )
-      .slice(after, upTo)
-      .flatMap(({ subject, payload }) => {
-        const name = parseSubject(subject);
-        if (name.kind !== 'object') return [];
-        return [
-          [name.key.toString(), payload.length === 0 ? undefined : JSON.parse(payload.toString()).size],
-        ];
-      });
+    return this.#world.servers.committed(METADATA_STREAM, after, upTo).flatMap(({ subject, payload }) => {
+      const name = parseSubject(subject);
+      if (name.kind !== 'object') return [];
+      return [[name.key.toString(), payload.length === 0 ? undefined : JSON.parse(payload.toString()).size]];
+    });
   }
 
   #stateAt(sequence: number) {

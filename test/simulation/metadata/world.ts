@@ -191,7 +191,7 @@ export class World {
       watched: this.#watched?.counts,
       steps: this.time.steps,
       simulatedMs: Math.round(this.time.nowMs),
-      truncatedTo: this.servers.all[0]!.stream(METADATA_STREAM).firstSequence - 1,
+      truncatedTo: Math.max(0, this.servers.all[0]!.stream(METADATA_STREAM).firstSequence - 1),
       trace: this.time.traceDigest(),
       violations: this.violations,
     };
@@ -497,25 +497,18 @@ export class World {
   /** What is left of all that the stream ever took. */
   #truth(): ReadonlyMap<string, string> {
     const truth = new Map<string, string>();
-    for (const { stream, operation } of this.servers.log) {
-      if (stream !== METADATA_STREAM || operation.kind !== 'append') continue;
-      for (const { subject, payload } of operation.messages) {
-        if (['mark', 'note', 'orphanMark'].includes(parseSubject(subject).kind)) continue;
-        if (payload.length === 0) truth.delete(subject);
-        else truth.set(subject, payload.toString());
-      }
+    for (const { subject, payload } of this.servers.committed(METADATA_STREAM)) {
+      if (['mark', 'note', 'orphanMark'].includes(parseSubject(subject).kind)) continue;
+      if (payload.length === 0) truth.delete(subject);
+      else truth.set(subject, payload.toString());
     }
     return truth;
   }
 
   #judgeHistories(): void {
-    const stored = this.servers.log.flatMap(({ operation }) =>
-      operation.kind === 'append'
-        ? operation.messages.map(
-            ({ payload, headers }) => `${payload.toString()} ${headers?.get(NOTE_HEADER) ?? ''}`,
-          )
-        : [],
-    );
+    const stored = this.servers
+      .committed(METADATA_STREAM)
+      .map(({ payload, headers }) => `${payload.toString()} ${headers?.get(NOTE_HEADER) ?? ''}`);
     for (const mark of this.#refused)
       if (stored.some((text) => text.includes(mark)))
         this.violations.push(`a commit was refused and took place: ${mark}`);
