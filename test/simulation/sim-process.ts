@@ -16,6 +16,8 @@ export class SimProcess {
   readonly clock: Clock;
   readonly ended: Promise<'ended'>;
   isAlive = true;
+  /** How far the wall clock is off. It may jump. */
+  skewMs = 0;
   #end: (how: 'ended') => void = () => undefined;
   readonly #time: SimTime;
   #held: (() => void)[] | undefined;
@@ -29,7 +31,7 @@ export class SimProcess {
     this.#isSuspended = isSuspended;
     this.ended = new Promise((resolve) => (this.#end = resolve));
     this.clock = {
-      nowMs: () => EPOCH_MS + Math.floor(rate * time.nowMs),
+      nowMs: () => EPOCH_MS + Math.floor(rate * time.nowMs) + this.skewMs,
       monotonicMs: () => rate * ((this.#frozenAtMs ?? time.nowMs) - this.#suspendedMs),
       after: (delayMs, action) => {
         let isCancelled = false;

@@ -6,7 +6,7 @@
 
 import { createHash, type Hash } from 'node:crypto';
 import { setImmediate } from 'node:timers';
-import type { Clock, Timer } from '../../src/base/platform/clock.ts';
+import type { Timer } from '../../src/base/platform/clock.ts';
 
 interface ScheduledEvent {
   readonly atMs: number;
@@ -119,60 +119,6 @@ function before(a: ScheduledEvent, b: ScheduledEvent): boolean {
 /** Every microtask runs before the next turn of the loop; nothing of the code under test waits for real I/O. */
 function endOfTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
-}
-
-/** One process: what it scheduled dies with it. */
-export class Incarnation {
-  readonly node: number;
-  readonly clock: Clock;
-  readonly ended: Promise<'ended'>;
-  /** How far the wall clock of this machine is off; it may jump. */
-  skewMs: number;
-  #alive = true;
-  #end: (how: 'ended') => void = () => undefined;
-
-  constructor(time: SimTime, node: number, skewMs: number) {
-    this.node = node;
-    this.skewMs = skewMs;
-    this.ended = new Promise((resolve) => (this.#end = resolve));
-    this.clock = {
-      nowMs: () => EPOCH_MS + Math.floor(time.nowMs) + this.skewMs,
-      monotonicMs: () => time.nowMs,
-      after: (delayMs, action) => time.after(delayMs, () => this.alive && action()),
-      sleep: (delayMs, signal) =>
-        new Promise((resolve) => {
-          const finish = (): void => {
-            timer.cancel();
-            signal?.removeEventListener('abort', finish);
-            resolve();
-          };
-          const timer = time.after(delayMs, () => this.alive && finish());
-          if (signal?.aborted === true) finish();
-          else signal?.addEventListener('abort', finish, { once: true });
-        }),
-    };
-  }
-
-  get alive(): boolean {
-    return this.#alive;
-  }
-
-  /** kill -9: nothing that this process was waiting for ever comes. */
-  kill(): void {
-    this.#alive = false;
-    this.#end('ended');
-  }
-
-  /** Passes a result on while the process lives; a dead one waits for ever. */
-  async whileAlive<T>(work: Promise<T>): Promise<T> {
-    try {
-      const result = await work;
-      return this.alive ? result : await never();
-    } catch (error) {
-      if (this.alive) throw error;
-      return never();
-    }
-  }
 }
 
 export function never(): Promise<never> {

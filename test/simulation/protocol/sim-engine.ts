@@ -15,7 +15,8 @@ import { lossByChance } from '../loss.ts';
 import { DIRECTORY, emptyDisk, MASTER_KEY, SEGMENT_BYTES_MAX } from '../segments/engine.ts';
 import { simulatedTables } from '../tables.ts';
 import { BLANK_NOTES, ShardMap, type HeldShard, type NodeDisk } from './sim-store.ts';
-import { never, type Incarnation, type SimTime } from '../sim-time.ts';
+import { never, type SimTime } from '../sim-time.ts';
+import type { NodeProcess } from './node-process.ts';
 
 const COMPACTION = { intervalMs: 3_000, bytesPerS: 1e9 };
 /** A commit is many operations of the disk: each takes a part of what one of the simple store takes. */
@@ -48,7 +49,7 @@ export class EngineDisk implements NodeDisk {
     this.#disk.capacityBytes = isFull ? this.#disk.usedBytes() : Infinity;
   }
 
-  async open(life: Incarnation): Promise<ShardStore> {
+  async open(life: NodeProcess): Promise<ShardStore> {
     const port = new DiskPort(this.#disk, { step: (run) => this.#step(life, run) });
     if (this.liesAboutSync) this.#disk.syncFile = () => undefined;
     const { chance } = this.#parts;
@@ -80,10 +81,10 @@ export class EngineDisk implements NodeDisk {
     this.notes = BLANK_NOTES;
   }
 
-  async #step<T>(life: Incarnation, run: () => T): Promise<T> {
+  async #step<T>(life: NodeProcess, run: () => T): Promise<T> {
     const { time, chance } = this.#parts;
     await time.sleep(this.slownessMs * PACE * chance.fraction());
-    return life.alive ? run() : never();
+    return life.isAlive ? run() : never();
   }
 
   /** The engine, with a note of every commit and deletion that it reports. */

@@ -4,7 +4,8 @@
 
 import { nodesToRepair, type RepairEntry } from '../../../src/metadata/blobs/repair-journal.ts';
 import type { QueuedRepair } from '../../../src/metadata/metadata-store.ts';
-import type { Incarnation, SimTime } from '../sim-time.ts';
+import type { SimTime } from '../sim-time.ts';
+import type { NodeProcess } from './node-process.ts';
 
 interface Held {
   readonly entry: RepairEntry;
@@ -37,7 +38,7 @@ export class SimJournal {
     this.#posted = new Promise((resolve) => (this.#wake = resolve));
   }
 
-  async next(life: Incarnation, limitMs: number): Promise<QueuedRepair | undefined> {
+  async next(life: NodeProcess, limitMs: number): Promise<QueuedRepair | undefined> {
     const queue = this.#queue(life.node);
     const deadlineMs = this.#time.nowMs + limitMs;
     for (;;) {

@@ -22,7 +22,8 @@ import type {
 import type { Conditional } from '../../../src/metadata/records/commits.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { SimJournal } from './sim-journal.ts';
-import { never, type Incarnation, type SimTime } from '../sim-time.ts';
+import { never, type SimTime } from '../sim-time.ts';
+import type { NodeProcess } from './node-process.ts';
 
 interface Commit {
   readonly revision: number;
@@ -70,7 +71,7 @@ export class SimMetadata {
   }
 
   /** What a process on `life.node` sees. */
-  of(life: Incarnation): MetadataPlane {
+  of(life: NodeProcess): MetadataPlane {
     const view = this.views.get(life.node)!;
     const bucket = { record: this.bucket, revision: 1 };
     // What is missing is not simulated: a call to it fails at once.
@@ -154,7 +155,7 @@ export class SimMetadata {
   }
 
   /** The blob ledger of a node: what its view says, and changes by compare-and-set of the truth. */
-  #ledger(life: Incarnation, view: SimView): BlobLedger {
+  #ledger(life: NodeProcess, view: SimView): BlobLedger {
     return {
       complete: true,
       stream: 'simulated',
@@ -194,7 +195,7 @@ export class SimMetadata {
   }
 
   async #reviseAt(
-    life: Incarnation,
+    life: NodeProcess,
     name: string,
     change: (blob: BlobRecord) => BlobRecord,
   ): Promise<'revised' | 'unchanged' | 'contended'> {
@@ -211,12 +212,12 @@ export class SimMetadata {
     return 'contended';
   }
 
-  async #barrier(life: Incarnation, view: SimView): Promise<void> {
+  async #barrier(life: NodeProcess, view: SimView): Promise<void> {
     const revision = await this.#ask(life, () => this.#revision);
     while (view.applied < revision) await life.clock.sleep(1);
   }
 
-  async #ask<T>(life: Incarnation, apply: () => T, kind: 'read' | 'commit' = 'read'): Promise<T> {
+  async #ask<T>(life: NodeProcess, apply: () => T, kind: 'read' | 'commit' = 'read'): Promise<T> {
     if (isDead(life)) return never();
     const startedMs = this.#time.nowMs;
     await this.#time.sleep((0.5 + 2 * this.#chance.fraction()) * this.slowness);
@@ -228,7 +229,7 @@ export class SimMetadata {
     return this.#answered(life, startedMs, apply());
   }
 
-  async #answered<T>(life: Incarnation, startedMs: number, result: T): Promise<T> {
+  async #answered<T>(life: NodeProcess, startedMs: number, result: T): Promise<T> {
     await this.#time.sleep((0.5 + 2 * this.#chance.fraction()) * this.slowness);
     if (isDead(life)) return never();
     if (this.cutOff.has(life.node)) return this.#giveUp(life, startedMs);
@@ -241,12 +242,12 @@ export class SimMetadata {
   }
 
   /** False: the process died meanwhile. */
-  async #thawed(life: Incarnation): Promise<boolean> {
+  async #thawed(life: NodeProcess): Promise<boolean> {
     while (this.frozen.has(life.node)) await this.#time.sleep(50);
     return !isDead(life);
   }
 
-  async #giveUp(life: Incarnation, startedMs: number): Promise<never> {
+  async #giveUp(life: NodeProcess, startedMs: number): Promise<never> {
     await this.#time.sleep(startedMs + METADATA_RETRY_TIMEOUT_MS - this.#time.nowMs);
     if (isDead(life)) return never();
     throw new PredastoreError('metadata-unavailable', 'no quorum');
@@ -368,8 +369,8 @@ export class SimView {
 }
 
 /** Asked again after every wait: the process may have died meanwhile. */
-function isDead(life: Incarnation): boolean {
-  return !life.alive;
+function isDead(life: NodeProcess): boolean {
+  return !life.isAlive;
 }
 
 function nameOf({ bucketId, key }: ObjectAddress): string {

@@ -16,7 +16,8 @@ import type {
   TransportStream,
 } from '../../../src/net/transport/transport.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
-import { never, type Incarnation, type SimTime } from '../sim-time.ts';
+import { never, type SimTime } from '../sim-time.ts';
+import type { NodeProcess } from './node-process.ts';
 
 const NODES_MAX = 8;
 /** Identities carry no chance of the history: they are the same in every run of a process. */
@@ -75,7 +76,7 @@ export class SimNetwork {
     return { address: { host: 'sim', port }, peerId: KEYS[node]!.peerId };
   }
 
-  transport(life: Incarnation): { transport: Transport; break: () => void } {
+  transport(life: NodeProcess): { transport: Transport; break: () => void } {
     const inner = createPipeTransport(
       {
         nodeKey: KEYS[life.node]!,
@@ -100,9 +101,9 @@ class SimTransport implements Transport {
   readonly self: PeerId;
   readonly #network: SimNetwork;
   readonly #inner: Transport;
-  readonly #life: Incarnation;
+  readonly #life: NodeProcess;
 
-  constructor(network: SimNetwork, inner: Transport, life: Incarnation) {
+  constructor(network: SimNetwork, inner: Transport, life: NodeProcess) {
     this.self = inner.self;
     this.#network = network;
     this.#inner = inner;
@@ -114,7 +115,7 @@ class SimTransport implements Transport {
     onStream: (stream: TransportStream, peer: PeerId) => void,
   ): Promise<TransportListener> {
     return this.#inner.listen(address, (stream, peer) => {
-      if (!this.#life.alive) return;
+      if (!this.#life.isAlive) return;
       const from = KEYS.findIndex(({ peerId }) => peerId === peer);
       onStream(new SimStream(stream, this.#life, () => this.#network.hop(this.#life.node, from)), peer);
     });
@@ -143,14 +144,14 @@ class SimTransport implements Transport {
 
 class SimStream implements TransportStream {
   readonly #inner: TransportStream;
-  readonly #life: Incarnation;
+  readonly #life: NodeProcess;
   readonly #hop: () => Promise<void>;
   #sent: Promise<unknown> = Promise.resolve();
   #aborted: Error | undefined;
   #onAbort: (reason: Error) => void = () => undefined;
   readonly #abortion: Promise<never>;
 
-  constructor(inner: TransportStream, life: Incarnation, hop: () => Promise<void>) {
+  constructor(inner: TransportStream, life: NodeProcess, hop: () => Promise<void>) {
     this.#inner = inner;
     this.#life = life;
     this.#hop = hop;
@@ -174,7 +175,7 @@ class SimStream implements TransportStream {
   readMessage(limitBytes: number, receiver: MessageReceiver): void {
     const message = new Promise<Uint8Array>((received, failed) => {
       const progressed = (bytes: number): void => {
-        if (this.#life.alive && this.#aborted === undefined) receiver.progressed(bytes);
+        if (this.#life.isAlive && this.#aborted === undefined) receiver.progressed(bytes);
       };
       this.#inner.readMessage(limitBytes, { progressed, received, failed });
     });
@@ -194,11 +195,11 @@ class SimStream implements TransportStream {
 
   #send(work: () => Promise<void>): Promise<void> {
     if (this.#aborted !== undefined) return Promise.reject(this.#aborted);
-    if (!this.#life.alive) return never();
+    if (!this.#life.isAlive) return never();
     const arriving = this.#hop();
     const sending = this.#sent.then(async () => {
       await arriving;
-      if (!this.#life.alive) return never();
+      if (!this.#life.isAlive) return never();
       if (this.#aborted !== undefined) throw this.#aborted;
       await work();
     });

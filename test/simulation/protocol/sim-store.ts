@@ -25,7 +25,8 @@ import {
   type StoreStatus,
 } from '../../../src/storage/segments/shard-store.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
-import { never, type Incarnation, type SimTime } from '../sim-time.ts';
+import { never, type SimTime } from '../sim-time.ts';
+import type { NodeProcess } from './node-process.ts';
 
 export interface HeldShard {
   readonly stat: ShardStat;
@@ -70,7 +71,7 @@ export interface NodeDisk {
   full: boolean;
   /** Milliseconds that an operation takes at most. */
   slownessMs: number;
-  open(life: Incarnation): Promise<ShardStore>;
+  open(life: NodeProcess): Promise<ShardStore>;
   /** Power loss. */
   crash(): void;
   /** Has a shard fail to authenticate; false where that cannot be done to one shard alone. */
@@ -100,7 +101,7 @@ export class SimDisk implements NodeDisk {
     this.#parts = parts;
   }
 
-  open(life: Incarnation): Promise<ShardStore> {
+  open(life: NodeProcess): Promise<ShardStore> {
     const { time, chance } = this.#parts;
     return Promise.resolve(new SimStore(this, life, { time, chance }) as unknown as ShardStore);
   }
@@ -150,11 +151,11 @@ type SimulatedStore = Pick<
 
 export class SimStore implements SimulatedStore {
   readonly #disk: SimDisk;
-  readonly #life: Incarnation;
+  readonly #life: NodeProcess;
   readonly #time: SimTime;
   readonly #chance: SeededChance;
 
-  constructor(disk: SimDisk, life: Incarnation, world: { time: SimTime; chance: SeededChance }) {
+  constructor(disk: SimDisk, life: NodeProcess, world: { time: SimTime; chance: SeededChance }) {
     this.#disk = disk;
     this.#life = life;
     this.#time = world.time;
@@ -285,7 +286,7 @@ export class SimStore implements SimulatedStore {
   }
 
   async #work(): Promise<void> {
-    if (!this.#life.alive) return never();
+    if (!this.#life.isAlive) return never();
     await this.#life.whileAlive(this.#time.sleep(this.#disk.slownessMs * this.#chance.fraction()));
   }
 }

@@ -49,7 +49,8 @@ import { SimMetadata } from './sim-metadata.ts';
 import { SimNetwork } from './sim-network.ts';
 import { firstRing, SimRing } from './sim-ring.ts';
 import { digestOf, maintenanceStateOn, SimDisk, type HeldShard, type NodeDisk } from './sim-store.ts';
-import { Incarnation, SimTime } from '../sim-time.ts';
+import { SimTime } from '../sim-time.ts';
+import { NodeProcess } from './node-process.ts';
 
 /** Long enough for two sweeps, a pass of scrubbing, and two looks at orphans a grace apart, whose clocks were wrong before. */
 const SETTLE_MS = 220_000;
@@ -75,14 +76,14 @@ const MAINTENANCE: MaintenancePlan = {
 };
 
 interface Process {
-  readonly life: Incarnation;
+  readonly life: NodeProcess;
   readonly breakConnections: () => void;
   /** Absent while it starts. */
   ready?: Node;
 }
 
 interface Node {
-  readonly life: Incarnation;
+  readonly life: NodeProcess;
   readonly objects: ReturnType<typeof createObjectStore>;
   readonly multipart: ReturnType<typeof createMultipartStore>;
 }
@@ -218,7 +219,7 @@ export class World implements PlantedWorld, TroubledWorld {
 
   start(id: number): void {
     this.time.note(`start ${id}`);
-    const life = new Incarnation(this.time, id, this.chance.integer(-2_000, 2_000));
+    const life = new NodeProcess(this.time, id, this.chance.integer(-2_000, 2_000));
     const { transport, break: breakConnections } = this.network.transport(life);
     const process: Process = { life, breakConnections };
     this.#processes.set(id, process);
@@ -305,7 +306,7 @@ export class World implements PlantedWorld, TroubledWorld {
   }
 
   /** After a restart everything that the truth needs of this node is there, and authenticates. */
-  async #recheck(life: Incarnation, store: ShardStore): Promise<void> {
+  async #recheck(life: NodeProcess, store: ShardStore): Promise<void> {
     for (const { node, name, blob, index } of [...this.inventory.needed()]) {
       if (node !== life.node || !this.inventory.isWhole(node, name)) continue;
       const verdict = await life.whileAlive(store.verify({ writeId: blob.write, index }));
@@ -315,7 +316,7 @@ export class World implements PlantedWorld, TroubledWorld {
   }
 
   /** The parts of a node, each as planted. */
-  #context(life: Incarnation, store: ShardStore, transport: Transport): ObjectContext {
+  #context(life: NodeProcess, store: ShardStore, transport: Transport): ObjectContext {
     const { node: id } = life;
     const plant = this.#options.plant ?? {};
     const chance = this.chance.fork(`node ${id}`);
