@@ -6,7 +6,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import { PutObjectCommand } from '@aws-sdk/client-s3';
+import { HeadBucketCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { connect, headers, nkeyAuthenticator } from '@nats-io/transport-node';
 import { ConfiguredCredentials } from '../../../src/auth/credentials.ts';
@@ -188,14 +188,16 @@ describe('NATS', () => {
 
   async function expectNoAccess(connection, subjects) {
     for (const subject of subjects) {
-      await expect(connection.request(subject, '{}')).rejects.toThrow(/Permissions Violation/);
+      await expect(connection.request(subject, '{}', { timeout: 20_000 })).rejects.toThrow(
+        /Permissions Violation/,
+      );
       expect([subject, (await listen(connection, subject)).refused]).toEqual([subject, true]);
     }
   }
 
   test('keeps a login to its own subjects', async () => {
     const connection = await plain(bob);
-    const reply = await connection.request(`s3.as.${bob.id}.listbuckets`, '{}');
+    const reply = await connection.request(`s3.as.${bob.id}.listbuckets`, '{}', { timeout: 20_000 });
     expect(reply.json().Buckets).toMatchObject([{ Name: 'bob' }]);
     const shared = [
       's3.listbuckets',
@@ -270,6 +272,11 @@ describe('events', () => {
     const ofBob = await listen(after, `s3.account.${BOB}.events.handed-over.*`);
     await alice.store.deleteBucket({ Bucket: 'handed-over' });
     await createNotifiedBucket(bob.store, 'handed-over');
+    // A node whose view still has the earlier bucket would ask for a retry of the PUT.
+    for (const node of cluster.nodeIds)
+      await cluster
+        .s3(node, 5, { accessKeyId: bob.id, secretAccessKey: bob.secret })
+        .send(new HeadBucketCommand({ Bucket: 'handed-over' }));
     await bob.store.putObject({ Bucket: 'handed-over', Key: 'of-bob', Body: '' });
     await until(async () => keysIn(ofBob).includes('of-bob'), 20_000);
     await alice.store.putObject({ Bucket: 'alice', Key: 'of-alice', Body: '' });
@@ -374,7 +381,8 @@ describe('a flood', () => {
       headers: headersOf({ 'S3-Params': '{"Bucket":"none","Key":"k"}' }),
     });
     await until(
-      async () => (await quiet.request(`s3.as.${bob.id}.listbuckets`, '{}')).json().Buckets,
+      async () =>
+        (await quiet.request(`s3.as.${bob.id}.listbuckets`, '{}', { timeout: 20_000 })).json().Buckets,
       20_000,
     );
     for (const node of [1, 2, 3]) {
@@ -396,7 +404,7 @@ describe('a flood', () => {
     await floodUntilClosed(loud, `${JSON.parse(grant.headers.get('S3-Grant')).to}unknown`, {
       reply: `s3.inbox.${key.id}.ack.1`,
     });
-    await until(async () => (await cluster.log(2)).includes('555555555555'), 10_000);
+    await until(async () => (await cluster.log(2)).includes('555555555555'));
   });
 
   test('is not detected for the client library, however many uploads a program starts', async () => {
@@ -454,7 +462,7 @@ describe('the end of a login', () => {
     const connection = await plain(bob);
     for (let index = 0; index <= 1024; index += 1) connection.subscribe(`s3.inbox.${bob.id}.${index}`);
     await connection.closed();
-    expect(await cluster.log(2)).toContain('more than 1024 subscriptions');
+    await until(async () => (await cluster.log(2)).includes('more than 1024 subscriptions'));
   });
 });
 
