@@ -41,10 +41,7 @@ const sources = importsBelow('src');
 const tests = importsBelow('test');
 const choosers = [...sources].filter(([, imports]) => imports.includes(LOADER)).map(([file]) => file);
 const names = new Set(choosers.map((file) => `${basename(file, '.ts')}.test.ts`));
-// `node` only passes the core on to other folders.
-const folders = choosers
-  .filter((file) => !file.startsWith('src/node/'))
-  .map((file) => `/${file.split('/').slice(1, 3).join('/')}/`);
+const folders = choosers.map((file) => `/${file.split('/').slice(1, 3).join('/')}/`);
 const direct = reachingLoader(tests);
 const indirect = reachingLoader(new Map([...sources, ...tests]));
 

@@ -1,5 +1,5 @@
-// Defines what a feature receives from a storage node, and what it returns. src/node/features.ts lists the
-// features.
+// Defines what a feature receives from a node, and what it returns. src/node/features.ts lists the features by
+// the phase of the start that has what they need.
 
 import type { NodeId } from '../base/core/ids.ts';
 import type { ClusterRing } from '../cluster/cluster-ring.ts';
@@ -16,13 +16,30 @@ import type { ObjectContext } from '../objects/object-context.ts';
 import type { ObjectStore } from '../objects/object-store.ts';
 import type { Restorer } from '../objects/restore/restorer.ts';
 import type { OperationTable, ServiceParts } from '../s3/service/handler.ts';
-import type { AccessLog } from './access-log/start-access-log.ts';
-import type { ClusterKeys } from './keys/start-keys.ts';
+import type { ServedCertificate } from '../net/pki/served-certificate.ts';
+import type { ExtraListener } from '../s3/endpoint/listeners.ts';
+import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
 
-export interface FeatureContext extends Pick<NodeSettings, 'config' | 'viperblock'> {
+/** What every node has that is connected to the bus, also a gateway without storage and a fenced node. */
+export interface BusContext extends Pick<NodeSettings, 'config' | 'node' | 'viperblock'> {
   readonly self: NodeId;
   readonly bus: Bus;
+  readonly certificate: ServedCertificate | undefined;
+  /** Returns what another entry point has returned. That feature must come earlier in the list. */
+  readonly started: <Result extends Feature>(start: StartFeature<never, Result>) => Result;
+}
+
+/** What a storage node has before its object store. A fenced node does not get this far. */
+export interface MetadataContext extends BusContext {
   readonly metadata: MetadataPlane;
+  readonly directory: DataDirectory;
+  readonly outdatedMirrors: () => readonly string[];
+  /** Derive secrets from it at once, because the node zeroes it after the start. */
+  readonly clusterKey: Uint8Array;
+}
+
+/** What a storage node has just before it serves requests. */
+export interface FeatureContext extends MetadataContext {
   readonly ring: ClusterRing;
   readonly layout: ClusterLayout;
   readonly reencoding: Reencoding;
@@ -32,27 +49,25 @@ export interface FeatureContext extends Pick<NodeSettings, 'config' | 'viperbloc
   readonly buckets: BucketStore;
   readonly restorer: Restorer;
   readonly identities: Identities;
-  readonly keys: ClusterKeys;
-  readonly accessLog: AccessLog;
-  /** Derive secrets from it at once, because the node zeroes it after the start. */
-  readonly clusterKey: Uint8Array;
-  /** Returns what another entry point has returned. That feature must come earlier in the list. */
-  readonly started: <Result extends Feature>(start: StartFeature<Result>) => Result;
 }
 
 export interface Feature {
   /** Builds the handlers of the feature's operations. The node wraps them in the request pipeline. */
   readonly handlers?: (service: ServiceParts) => Partial<OperationTable>;
+  /** A stage of the request pipeline, after all of its checks. A later feature's stage comes first. */
+  readonly wrap?: (service: ServiceParts, table: OperationTable) => OperationTable;
+  /** A further listener of the gateway. It stays open while the node restarts its components. */
+  readonly listener?: () => ExtraListener | undefined;
   /** Fields that the feature adds to the status of the node. */
   readonly status?: () => StatusFields;
   /** Starts work once the node serves requests. The node stops that work before it drains them. */
   readonly afterServing?: (service: ServiceParts) => { stop(): Promise<void> } | undefined;
   /** Called after the requests have drained. */
-  readonly stop?: () => Promise<void>;
+  readonly stop?: () => Promise<void> | void;
 }
 
-/** The entry point of a feature. Fenced nodes and gateways without storage do not call it. */
-export type StartFeature<Result extends Feature = Feature> = (
-  node: FeatureContext,
+/** The entry point of a feature. */
+export type StartFeature<Context, Result extends Feature = Feature> = (
+  node: Context,
   runtime: Runtime,
 ) => Result;

@@ -15,7 +15,7 @@ export const DRAIN_LIMIT_MS = 30_000;
 
 interface Part {
   readonly name: string;
-  readonly stop: () => Promise<void>;
+  readonly stop: () => Promise<void> | void;
   readonly hasWatchdog: boolean;
 }
 
@@ -36,7 +36,7 @@ export class Lifecycle {
   async start<T>(
     name: string,
     start: () => T | Promise<T>,
-    stop?: (part: T) => Promise<void>,
+    stop?: (part: T) => Promise<void> | void,
     { hasWatchdog = false } = {},
   ): Promise<T> {
     if (this.#stopping !== undefined) throw new PredastoreError('store-closed', 'the process is stopping');
@@ -45,6 +45,14 @@ export class Lifecycle {
     this.#logger.debug(`started ${name}`, { tookMs: Math.round(this.#clock.monotonicMs() - startedMs) });
     if (stop !== undefined) this.#parts.push({ name, stop: () => stop(part), hasWatchdog });
     return part;
+  }
+
+  /** Starts a part that has its own `stop`. `start` returns undefined if the node does not need the part. */
+  run<T extends Partial<Pick<Part, 'stop'>> | undefined>(
+    name: string,
+    start: () => T | Promise<T>,
+  ): Promise<T> {
+    return this.start(name, start, (part) => part?.stop?.());
   }
 
   /** Stops everything within `limitMs`, plus the time of parts with a watchdog. Later calls wait for it. */
@@ -74,7 +82,7 @@ export class Lifecycle {
       const leftMs = Math.max(1, deadlineMs - begunMs);
       const tooSlow = (): Error => new PredastoreError('cancelled', `${name} did not stop in time`);
       try {
-        const stopped = stop();
+        const stopped = Promise.resolve(stop());
         this.#stops.push(stopped);
         await (hasWatchdog ? stopped : within(realTime, leftMs, stopped, tooSlow));
         this.#logger.debug(`stopped ${name}`);

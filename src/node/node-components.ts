@@ -11,7 +11,7 @@ import type { ShardStore } from '../storage/segments/shard-store.ts';
 import { DRAIN_LIMIT_MS, Lifecycle } from './lifecycle.ts';
 import { NodeParts } from './node-parts.ts';
 import type { ProcessResources } from './node-services.ts';
-import { S3Endpoint } from './start/start-gateway.ts';
+import { S3Endpoint } from '../s3/endpoint/s3-endpoint.ts';
 import type { RequestGate } from '../s3/gateway/request-gate.ts';
 
 export class NodeComponents implements Components {

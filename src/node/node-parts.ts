@@ -36,14 +36,11 @@ import { startIdentities, type Identities, type IdentityPlan } from '../cluster/
 import { startGatewayLink, startGatewayRegistry } from '../cluster/gateways/start-gateway-reports.ts';
 import { describeFile } from '../cluster/layout/file-differences.ts';
 import { serveSettings } from '../cluster/settings/serve-settings.ts';
-import { startKeys } from '../features/keys/start-keys.ts';
 import { keepRollbackEvidence, rollbackPlanOf } from '../cluster/disks/history/start-rollback-check.ts';
 import { startMetadata } from './start/start-metadata.ts';
 import { natsServers } from '../cluster/nats-server/stream-replicas.ts';
 import { startTransport } from '../storage/start-storage.ts';
 import { earlierDataSearch, startDisks } from '../cluster/disks/start-disks.ts';
-import { TrafficExchange } from '../features/traffic/traffic-exchange.ts';
-import { tracedShards } from './traced-parts.ts';
 import { mayHoldShards } from '../storage/disks/stored-disks.ts';
 import { startUsageGauges } from '../metadata/quota/usage-gauges.ts';
 import { checksOfStorageNode, checksThroughPeers } from '../features/spinifex/admin-port/host-checks.ts';
@@ -55,6 +52,7 @@ import {
 } from '../features/spinifex/node-status/leader-observers.ts';
 import { NodeServices, type ProcessResources, type StorageParts } from './node-services.ts';
 import { requireUnreservedId } from '../cluster/enrollment/tokens/reserved-ids.ts';
+import { Features } from './features.ts';
 
 /** What a storage node has once its metadata is open. */
 interface Base {
@@ -96,14 +94,17 @@ export class NodeParts {
     const { storage, gateway } = this.#settings.node;
     if ((storage ?? gateway ?? this.#resources.statusPort) === undefined) return undefined;
     const bus = await this.#withClusterKeyCheck(keys, () => this.#connectBus(keys.clusterKey));
-    const traffic = await this.#parts.start(
-      'traffic',
-      () => new TrafficExchange(bus, this.#settings.node.id, this.#runtime),
-      (started) => started.stop(),
-    );
+    const connected = {
+      ...this.#settings,
+      self: this.#settings.node.id,
+      bus,
+      certificate: this.#resources.certificate,
+    };
+    const features = new Features(this.#parts, connected, this.#runtime);
+    await features.start('bus', {});
     const services = new NodeServices(this.#parts, this.#settings, this.#runtime, {
       ...this.#resources,
-      traffic,
+      features,
     });
     if (storage === undefined) {
       await this.#startWithoutStorage(services, bus, keys);
@@ -140,47 +141,26 @@ export class NodeParts {
       () => keepRollbackEvidence(this.#resources, this.#runtime),
       (stop) => stop(),
     );
-    await this.#parts.start(
-      'usage gauges',
-      () => startUsageGauges(metadata.usage, this.#runtime),
-      (gauges) => gauges.stop(),
-    );
+    await this.#parts.run('usage gauges', () => startUsageGauges(metadata.usage, this.#runtime));
     const storageParts = await this.#startStorage(base);
     const { outdatedMirrors } = storageParts.disks;
-    const keysPlan = {
-      ...this.#settings,
-      bus,
-      clusterKey: keys.clusterKey,
-      directory: this.#directory,
-      outdatedMirrors,
-    };
-    const made = await this.#parts.start(
-      'keys',
-      () => startKeys(metadata, keysPlan, this.#runtime),
-      (started) => started.stop(),
-    );
+    const opened = { metadata, clusterKey: keys.clusterKey, directory: this.#directory, outdatedMirrors };
+    await services.features.start('metadata', opened);
     const joins = {
-      ...keysPlan,
+      ...this.#settings,
+      ...opened,
+      bus,
       settings: this.#settings,
       layout: this.#layout,
       certificate: this.#resources.certificate,
       isRunning: async (id: NodeId) => (await askOverBus(bus)(id, 'AdminStatus')) !== undefined,
     };
-    const enrollment = await this.#parts.start(
-      'enrollment',
-      () => startEnrollment({ ...joins, metadata }, this.#runtime),
-      (started) => started.stop(),
-    );
+    const enrollment = await this.#parts.run('enrollment', () => startEnrollment(joins, this.#runtime));
     const members = present(this.#members, 'the metadata members');
-    const gateways = await this.#parts.start(
-      'gateway registry',
-      () => startGatewayRegistry({ bus, metadata, layout: this.#layout }, this.#runtime),
-      (started) => started.stop(),
+    const gateways = await this.#parts.run('gateway registry', () =>
+      startGatewayRegistry({ bus, metadata, layout: this.#layout }, this.#runtime),
     );
-    await services.start(
-      { ...storageParts, members, gateways },
-      { keys: made, identities, enrollment, clusterKey: keys.clusterKey },
-    );
+    await services.start({ ...storageParts, members, gateways }, { identities, enrollment, opened });
     const leader = observeThroughView(metadata, this.#layout);
     await this.#answerProbes(leader, {
       checks: checksOfStorageNode({ layout: this.#layout, leader }, storageParts),
@@ -196,10 +176,8 @@ export class NodeParts {
       const file = describeFile(layout.file, layout.node, clusterKey);
       await layout.requireCurrentSettings();
       await this.#serveSettings(bus, { layout, file });
-      const link = await this.#parts.start(
-        'gateway link',
-        () => startGatewayLink({ ...this.#resources, bus, file }, this.#runtime),
-        async (started) => started?.stop(),
+      const link = await this.#parts.run('gateway link', () =>
+        startGatewayLink({ ...this.#resources, bus, file }, this.#runtime),
       );
       await services.startGatewayOnly(bus, await this.#startIdentities({ bus, clusterKey }), link);
     }
@@ -211,7 +189,7 @@ export class NodeParts {
     await this.#parts.start(
       'settings reports',
       () => serveSettings(bus.control, source),
-      (subscription) => Promise.resolve().then(() => subscription.unsubscribe()),
+      (subscription) => subscription.unsubscribe(),
     );
   }
 
@@ -219,12 +197,12 @@ export class NodeParts {
     await this.#parts.start(
       'readiness checks',
       () => this.#resources.adminPort?.observe(host),
-      (end) => Promise.resolve().then(end),
+      (end) => end?.(),
     );
     await this.#parts.start(
       'leader reports',
       () => this.#resources.statusPort?.observe(observer),
-      (end) => Promise.resolve().then(end),
+      (end) => end?.(),
     );
   }
 
@@ -267,10 +245,8 @@ export class NodeParts {
     );
     const links = { connection: bus.control, system: system?.control, participant: this.#role.participant };
     const hasPublished = hasPublishedEvents.bind(undefined, { ...plan, metadata }, runtime);
-    this.#members = await this.#parts.start(
-      'metadata members',
-      () => MetadataMembers.start({ ...links, layout, metadata, hasPublished, runtime }),
-      (members) => members.stop(),
+    this.#members = await this.#parts.run('metadata members', () =>
+      MetadataMembers.start({ ...links, layout, metadata, hasPublished, runtime }),
     );
     return metadata;
   }
@@ -279,10 +255,8 @@ export class NodeParts {
     parts: Pick<IdentityPlan, 'bus' | 'clusterKey' | 'accessKeys' | 'sessionTables'>,
   ): Promise<Identities> {
     const { config, node } = this.#settings;
-    return this.#parts.start(
-      'identities',
-      () => startIdentities({ config, name: `predastore-${node.id}`, ...parts }, this.#runtime),
-      (started) => started.stop(),
+    return this.#parts.run('identities', () =>
+      startIdentities({ config, name: `predastore-${node.id}`, ...parts }, this.#runtime),
     );
   }
 
@@ -315,22 +289,19 @@ export class NodeParts {
       () => startTransport({ config, nodeKey, membership: mayConnect }, this.#runtime),
       (started) => started.close(),
     );
-    const disks = await this.#parts.start(
-      'segments',
-      () =>
-        startDisks(
-          {
-            ...this.#settings,
-            directory: this.#directory,
-            keys,
-            weights: this.#weights,
-            metadata,
-            layout: this.#layout,
-            scannedDisks: this.#recovery?.scannedDisks ?? [],
-          },
-          this.#runtime,
-        ),
-      (started) => started.stop(),
+    const disks = await this.#parts.run('segments', () =>
+      startDisks(
+        {
+          ...this.#settings,
+          directory: this.#directory,
+          keys,
+          weights: this.#weights,
+          metadata,
+          layout: this.#layout,
+          scannedDisks: this.#recovery?.scannedDisks ?? [],
+        },
+        this.#runtime,
+      ),
     );
     const server = await this.#startShardServer(disks.store, metadata);
     const shards = await this.#startShardClient(transport, server, { bus, membership });
@@ -355,11 +326,7 @@ export class NodeParts {
       record,
       isRecovered: this.#recovery !== undefined,
     };
-    await this.#parts.start(
-      'member',
-      () => startMember(member, this.#runtime),
-      (started) => started.stop(),
-    );
+    await this.#parts.run('member', () => startMember(member, this.#runtime));
     if (member.isRecovered) await endRecovery(this.#directory);
     metadata.peers.query = (peer, question) => shards.query(peer, question);
     await withStartupRetry(this.#runtime, 'joining', () => metadata.members.offerPositions(record));
@@ -371,25 +338,19 @@ export class NodeParts {
     server: ShardServer,
     { bus, membership }: Pick<StorageParts, 'bus' | 'membership'>,
   ): Promise<ShardClient> {
-    const { clock, random, logger, metrics, tracer } = this.#runtime;
     const options = {
+      ...this.#runtime,
       transport,
       self: this.#settings.node.id,
       local: server.local,
       resolve: membership.locate,
       onReturn: membership.onReturn,
       onShutdownNotice: onShutdownNotice.bind(undefined, bus.control),
-      clock,
-      random,
-      logger: logger.child({ part: 'shards' }),
-      metrics,
+      logger: this.#runtime.logger.child({ part: 'shards' }),
     };
     return this.#parts.start(
       'shard client',
-      () => {
-        const client = createShardClient(options);
-        return tracer === undefined ? client : tracedShards(tracer, client);
-      },
+      () => createShardClient(options),
       (client) => client.close(),
     );
   }

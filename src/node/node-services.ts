@@ -6,9 +6,7 @@ import { loggedByNodes } from '../features/access-log/service-calls.ts';
 import type { Bus } from '../net/bus/connection.ts';
 import { directObjects } from '../net/bus/rpc/direct-call.ts';
 import { createClient, type Client } from '../net/client/client.ts';
-import { storageNodes } from '../contracts/config/config.ts';
 import { present } from '../base/core/assert.ts';
-import type { NodeId } from '../base/core/ids.ts';
 import { doctorHandler } from '../cluster/doctor/node-doctor.ts';
 import type { Enrollment } from '../cluster/enrollment/server/start-enrollment.ts';
 import type { Readiness } from '../s3/gateway/node-routes.ts';
@@ -40,7 +38,8 @@ import type { Runtime } from '../base/platform/runtime.ts';
 import type { ServedCertificate } from '../net/pki/served-certificate.ts';
 import type { LocalRole } from '../cluster/members/local-role.ts';
 import type { MetadataMembers } from '../cluster/members/metadata-members.ts';
-import type { GatewayPlan, S3Endpoint } from './start/start-gateway.ts';
+import type { S3Endpoint } from '../s3/endpoint/s3-endpoint.ts';
+import { gatewayOptionsOf, type GatewayPlan } from './start/start-gateway.ts';
 import {
   startFirstCatchUp,
   startHealthMonitor,
@@ -49,7 +48,6 @@ import {
   type PeerWatchPlan,
 } from '../cluster/health/start-health.ts';
 import type { Identities } from '../cluster/start-identities.ts';
-import type { ClusterKeys } from '../features/keys/start-keys.ts';
 import { startLostObjects } from '../cluster/health/start-lost-objects.ts';
 import {
   maintenanceHandler,
@@ -71,13 +69,18 @@ import {
   type ServicePlan,
 } from './start/start-service.ts';
 import type { RunningDisks } from '../cluster/disks/start-disks.ts';
-import { startAccessLog, type AccessLog } from '../features/access-log/start-access-log.ts';
+import { startAccessLog } from '../features/access-log/start-access-log.ts';
 import type { TrafficExchange } from '../features/traffic/traffic-exchange.ts';
 import { ChangeFeed } from '../s3/watch/change-feed.ts';
 import type { AdminPort } from '../features/spinifex/admin-port/admin-port.ts';
 import type { NodeStatusPort } from '../features/spinifex/node-status/node-status-port.ts';
 import { resultHandlers, type AdminAnswers } from '../s3/service/handler.ts';
-import { Features } from './features.ts';
+import type { Features } from './features.ts';
+import { deriveSecret } from '../base/platform/master-key.ts';
+import type { BusContext, MetadataContext } from '../features/feature.ts';
+import { startKms } from '../features/kms/start-kms.ts';
+import { startTraffic } from '../features/traffic/start-traffic.ts';
+import { PositionTokens } from '../s3/watch/position-tokens.ts';
 
 /** Operations under way may take this long to end. */
 const SERVICE_DRAIN_MS = 10_000;
@@ -97,9 +100,8 @@ export interface StorageParts {
 
 /** The secrets and identities that requests are checked with. */
 interface Authorities {
-  readonly keys: ClusterKeys;
   readonly identities: Identities;
-  readonly clusterKey: Uint8Array;
+  readonly opened: Omit<MetadataContext, keyof BusContext>;
   readonly enrollment: Enrollment;
 }
 
@@ -108,7 +110,6 @@ interface GatewayParts {
   readonly identities: Identities;
   readonly readiness: () => Promise<Readiness>;
   /** Absent: this process has no view of the buckets, and the nodes that it calls write their logs. */
-  readonly accessLog?: AccessLog;
   readonly buckets?: GatewayPlan['buckets'];
   readonly join?: GatewayPlan['join'];
 }
@@ -136,26 +137,26 @@ interface Administration {
 export class NodeServices {
   /** Undefined until the node has started its background tasks. */
   maintenance: Maintenance | undefined;
+  readonly features: Features;
   readonly #parts: Lifecycle;
   readonly #settings: NodeSettings;
   readonly #runtime: Runtime;
   readonly #resources: ProcessResources;
   readonly #refusals: Refusals;
   readonly #traffic: TrafficExchange;
-  readonly #features: Features;
 
   constructor(
     parts: Lifecycle,
     settings: NodeSettings,
     runtime: Runtime,
-    { traffic, ...resources }: ProcessResources & { readonly traffic: TrafficExchange },
+    { features, ...resources }: ProcessResources & { readonly features: Features },
   ) {
     this.#parts = parts;
     this.#settings = settings;
     this.#runtime = runtime;
     this.#resources = resources;
-    this.#traffic = traffic;
-    this.#features = new Features(parts);
+    this.#traffic = features.started(startTraffic).exchange;
+    this.features = features;
     this.#refusals = new Refusals(runtime);
   }
 
@@ -196,17 +197,19 @@ export class NodeServices {
   /** Starts everything that a storage node serves. */
   async start(storageParts: StorageParts, authorities: Authorities): Promise<void> {
     const { bus, metadata, shards } = storageParts;
-    const { identities, keys, clusterKey, enrollment } = authorities;
+    const { identities, opened, enrollment } = authorities;
+    const { features } = this;
     const { config, node } = this.#settings;
     const self = node.id;
     const { layout, load } = this.#resources;
     const ring = new ClusterRing(config, metadata.members);
-    const stored = { config, self, metadata, shards, ring, kmsSecrets: keys.keyService, load };
+    const kmsSecrets = features.started(startKms).keyService;
+    const stored = { config, self, metadata, shards, ring, kmsSecrets, load };
     const freeSpace = new FreeSpaceSurvey({ ...this.#runtime, config, ring, ask: askOverBus(bus) });
     const objects = await startObjects(this.#parts, { ...stored, freeSpace }, this.#runtime);
     const stores = createStores(objects);
     await withStartupRetry(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
-    const accessLog = await this.#startAccessLog({ bus, metadata });
+    const accessLog = features.started(startAccessLog);
     const expiring = { ...stores, objects: withLoggedExpiry(stores.objects, accessLog) };
     const { nodeHandlers, changeRing, readiness, reencoding } = await this.#startAdministration(
       storageParts,
@@ -217,21 +220,12 @@ export class NodeServices {
         stores: expiring,
       },
     );
-    const features = this.#features;
-    const common = { config, self, bus, metadata, identities, keys, accessLog };
-    const cluster = { ring, layout, reencoding, clusterKey };
-    await features.start({ ...this.#settings, ...common, ...stores, ...cluster }, this.#runtime);
-    const changeFeed = new ChangeFeed({ ...this.#runtime, metadata, tokens: keys.positionTokens });
-    const rateLimits = await this.#startRateLimits({ bus, metadata });
-    const limits = { admission: load.admission, rateLimits };
-    const handled = { features, nodeHandlers, stores, changeFeed };
-    const plan = {
-      ...common,
-      ...limits,
-      ...handled,
-      layout,
-      sharedNats: this.#settings.sharedNats,
-    };
+    await features.start('objects', { ...opened, ...stores, identities, ring, layout, reencoding });
+    const positionTokens = new PositionTokens(deriveSecret(opened.clusterKey, 'watch positions v1'));
+    const changeFeed = new ChangeFeed({ ...this.#runtime, metadata, tokens: positionTokens });
+    const limits = { admission: load.admission, rateLimits: await this.#startRateLimits({ bus, metadata }) };
+    const handled = { features, nodeHandlers, stores, changeFeed, positionTokens };
+    const plan = { ...this.#settings, self, bus, metadata, identities, layout, ...limits, ...handled };
     const service = await this.#parts.start(
       'service',
       () => startService(plan, this.#runtime),
@@ -241,7 +235,7 @@ export class NodeServices {
     if (node.gateway !== undefined) {
       const direct = config.s3.directCalls ? { direct: directObjects(service) } : {};
       const client = createClient({ bus, node: self, originSigner: identities.originSigner, ...direct });
-      const local = { readiness, buckets: stores.buckets, accessLog, join: enrollment.endpoint };
+      const local = { readiness, buckets: stores.buckets, join: enrollment.endpoint };
       await this.#startGateway({ client, identities, ...local });
     }
     await features.afterServing(service.parts);
@@ -266,7 +260,7 @@ export class NodeServices {
     const lost = await this.#parts.start(
       'lost objects',
       () => startLostObjects({ bus, layout, maintenance, ...stored }, this.#runtime),
-      ({ count }) => Promise.resolve().then(() => count.stop()),
+      ({ count }) => count.stop(),
     );
     const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
     const reencoding = await this.#startReencoding({ bus, maintenance, firstCode, ...stored });
@@ -277,7 +271,7 @@ export class NodeServices {
       ...sources,
       layoutLag,
       members,
-      features: this.#features,
+      features: this.features,
       reencoding: reencoding.status,
     };
     const reports = await this.#startReports(bus, ring, reported);
@@ -296,7 +290,6 @@ export class NodeServices {
       AdminHealth: reports.adminHealth,
       AdminMaintenance: maintenanceHandler(self, maintenance, this.#runtime.clock),
       AdminMembership: changeRing,
-      AdminTraffic: () => this.#traffic.answer(),
       ...enrollment.admin,
       ...lost.admin,
       ...settingsHandlers({ layout, members: metadata.members, connection: bus.control }, this.#runtime),
@@ -321,11 +314,7 @@ export class NodeServices {
   }
 
   async #startPeerWatch(plan: PeerWatchPlan): Promise<ReachSources> {
-    const peers = await this.#parts.start(
-      'peer watch',
-      () => startPeerWatch(plan, this.#runtime),
-      (started) => started.stop(),
-    );
+    const peers = await this.#parts.run('peer watch', () => startPeerWatch(plan, this.#runtime));
     return { config: this.#settings.config, ring: plan.ring, peers };
   }
 
@@ -334,11 +323,7 @@ export class NodeServices {
     metadata,
   }: Pick<StorageParts, 'bus' | 'metadata'>): Promise<ServicePlan['rateLimits']> {
     const plan = { self: this.#settings.node.id, bus, table: metadata.rateLimits, refusals: this.#refusals };
-    const { limiter } = await this.#parts.start(
-      'rate limits',
-      () => startRateLimits(plan, this.#runtime),
-      (started) => started.stop(),
-    );
+    const { limiter } = await this.#parts.run('rate limits', () => startRateLimits(plan, this.#runtime));
     return limiter;
   }
 
@@ -349,20 +334,16 @@ export class NodeServices {
     const logger = this.#runtime.logger.child({ part: 'reclaimer' });
     const graceMs = (): number => config.reclaim.graceMs;
     const timing = { graceMs, intervalMs: RECLAIM_INTERVAL_MS, isPaused: disks.pausesReclaim };
-    await this.#parts.start(
-      'reclaimer',
-      () => startReclaimer({ self, metadata, shards, ...timing, clock, logger, metrics }),
-      (reclaimer) => reclaimer.stop(),
+    await this.#parts.run('reclaimer', () =>
+      startReclaimer({ self, metadata, shards, ...timing, clock, logger, metrics }),
     );
   }
 
   /** The answers to `s3.admin.status` and `s3.admin.health`. */
   async #startReports(bus: Bus, ring: ClusterRing, sources: StatusSources): Promise<NodeReports> {
     const { config, metadata } = sources;
-    const monitor = await this.#parts.start(
-      'health monitor',
-      () => startHealthMonitor({ config, bus, metadata, ring }, this.#runtime),
-      (started) => started.stop(),
+    const monitor = await this.#parts.run('health monitor', () =>
+      startHealthMonitor({ config, bus, metadata, ring }, this.#runtime),
     );
     return {
       adminStatus: () => adminStatusOf({ ...sources, traffic: this.#traffic }),
@@ -378,15 +359,11 @@ export class NodeServices {
   ): Promise<{ readonly maintenance: Maintenance } & Required<Pick<StatusSources, 'sweeps'>>> {
     const { config } = this.#settings;
     const { maintenanceFile: stateFile, metadataCopies: copiesDirectory } = this.#resources.directory;
-    const maintenance = await this.#parts.start(
-      'maintenance',
-      () => startMaintenance({ config, stateFile, copiesDirectory, ...storageParts }, this.#runtime),
-      (started) => started.stop(),
+    const maintenance = await this.#parts.run('maintenance', () =>
+      startMaintenance({ config, stateFile, copiesDirectory, ...storageParts }, this.#runtime),
     );
-    const coverage = await this.#parts.start(
-      'sweep coverage',
-      () => startSweepCoverage({ config, maintenance, ...peers, ...storageParts }, this.#runtime),
-      (started) => started.stop(),
+    const coverage = await this.#parts.run('sweep coverage', () =>
+      startSweepCoverage({ config, maintenance, ...peers, ...storageParts }, this.#runtime),
     );
     return {
       maintenance,
@@ -395,24 +372,8 @@ export class NodeServices {
   }
 
   #startReencoding(plan: Omit<ReencodingPlan, 'layout'>): Promise<Reencoding> {
-    return this.#parts.start(
-      're-encoding',
-      () => startReencoding({ layout: this.#resources.layout, ...plan }, this.#runtime),
-      (started) => started.stop(),
-    );
-  }
-
-  #startAccessLog(storageParts?: Pick<StorageParts, 'bus' | 'metadata'>): Promise<AccessLog> {
-    const { config, node } = this.#settings;
-    const nodes = (): readonly NodeId[] => storageNodes(config).map(({ id }) => id);
-    const ofBuckets = storageParts && {
-      metadata: storageParts.metadata,
-      peers: { connection: storageParts.bus.control, self: node.id, nodes },
-    };
-    return this.#parts.start(
-      'access log',
-      () => startAccessLog({ file: config.accessLog.file, ...ofBuckets }, this.#runtime),
-      (started) => started.stop(),
+    return this.#parts.run('re-encoding', () =>
+      startReencoding({ layout: this.#resources.layout, ...plan }, this.#runtime),
     );
   }
 
@@ -420,7 +381,6 @@ export class NodeServices {
     client: ours,
     identities,
     readiness: others,
-    accessLog,
     buckets,
     join,
   }: GatewayParts): Promise<void> {
@@ -429,24 +389,21 @@ export class NodeServices {
     await this.#parts.start(
       'client',
       () => ours,
-      (started) => {
-        started.close();
-        return Promise.resolve();
-      },
+      (started) => started.close(),
     );
     const pressure = this.#resources.load.admission.checkPressure;
     const readiness = (): Promise<Readiness> => this.#resources.load.readiness(others);
-    const logging = accessLog === undefined ? loggedByNodes(ours) : ours;
+    const logging = buckets === undefined ? loggedByNodes(ours) : ours;
     const sending = node.storage === undefined ? withMd5Always(logging) : logging;
     const client = withGatewayLimit(sending, { config, refusals: this.#refusals }, this.#runtime);
     const certificate = this.#resources.certificate;
-    const access = accessLog ?? (await this.#startAccessLog());
+    if (buckets === undefined) await this.features.start('withoutView', {});
+    const access = this.features.started(startAccessLog);
     const hooks = { onAccess: access.add, isLogged: access.isLogged, traffic: this.#traffic.meter, join };
-    const plan = { config, node, at, client, ...identities, certificate, readiness, pressure, ...hooks };
-    await this.#parts.start(
-      'gateway',
-      () => this.#resources.endpoint.serve({ ...plan, buckets }, this.#runtime),
-      (gateway) => gateway.stop(),
+    const served = { config, node, at, certificate, listeners: this.features.listeners() };
+    const plan = { ...served, client, ...identities, readiness, pressure, buckets, ...hooks };
+    await this.#parts.run('gateway', () =>
+      this.#resources.endpoint.serve(plan, gatewayOptionsOf(plan, this.#runtime), this.#runtime),
     );
   }
 }

@@ -158,18 +158,12 @@ class NodeBuilder {
     await persistKeyChoice(this.#settings, this.#directory);
     await this.#startCertificate(keys.clusterKey);
     await requireKeyOfDisks(this.#directory, keys);
-    const load = await this.#parts.start(
-      'admission control',
-      () => startAdmission(this.#settings.config, this.#runtime),
-      (started) => started.stop(),
+    const load = await this.#parts.run('admission control', () =>
+      startAdmission(this.#settings.config, this.#runtime),
     );
     const [settings, runtime] = [this.#settings, this.#runtime];
     const probed = { settings, file: this.#layout.file, certificate: this.#certificate };
-    const statusPort = await this.#parts.start(
-      'NodeStatus port',
-      () => NodeStatusPort.start(probed, runtime),
-      async (started) => started?.stop(),
-    );
+    const statusPort = await this.#parts.run('NodeStatus port', () => NodeStatusPort.start(probed, runtime));
     const base = { directory: this.#directory, layout: this.#layout, gate: new RequestGate(runtime.clock) };
     const role = await this.#parts.start(
       'nats-server',
@@ -195,18 +189,16 @@ class NodeBuilder {
   #startAdminPort(): Promise<AdminPort | undefined> {
     const { file, config, self } = this.#layout;
     const exposed = config.s3.metrics && !file.hostEntries ? this.#runtime.metrics : undefined;
-    return this.#parts.start(
-      'admin port',
-      () => AdminPort.start(nodeOf(file, self).adminListener, { ...this.#runtime, exposed }),
-      async (started) => started?.stop(),
+    return this.#parts.run('admin port', () =>
+      AdminPort.start(nodeOf(file, self).adminListener, { ...this.#runtime, exposed }),
     );
   }
 
   async #reportNativeCore(): Promise<void> {
     await this.#parts.start(
       'native core',
-      () => Promise.resolve(reportNativeCore(this.#runtime.logger, this.#runtime.metrics)),
-      (stopReporting) => Promise.resolve().then(stopReporting),
+      () => reportNativeCore(this.#runtime.logger, this.#runtime.metrics),
+      (stopReporting) => stopReporting(),
     );
   }
 
@@ -231,10 +223,8 @@ class NodeBuilder {
 
   async #startCertificate(clusterKey: Uint8Array): Promise<void> {
     const plan = { settings: this.#settings, directory: this.#directory.certificates, clusterKey };
-    this.#certificate = await this.#parts.start(
-      'certificate',
-      () => startServedCertificate(plan, this.#runtime),
-      async (certificate) => certificate?.stop(),
+    this.#certificate = await this.#parts.run('certificate', () =>
+      startServedCertificate(plan, this.#runtime),
     );
   }
 }

@@ -17,6 +17,7 @@ import { MemoryObjectStore } from './memory-object-store.ts';
 import { ObjectBench } from './object-bench.ts';
 import { iamOperations } from '../../src/features/iam/start-iam.ts';
 import { keyOperations } from '../../src/features/keys/operations.ts';
+import { kmsOperations } from '../../src/features/kms/start-kms.ts';
 import { renameOperations } from '../../src/features/rename/start-rename.ts';
 import { replicationOperations } from '../../src/features/replication/operations.ts';
 import { signInOperations } from '../../src/features/sts/sign-in.ts';
@@ -126,7 +127,8 @@ function otherHandlers(parts) {
     ...lockReportOperations(parts),
     ...notificationOperations(parts),
     ...snapshotOperations(parts),
-    ...keyOperations(absent('ServiceUnavailable'), parts.keyService, parts),
+    ...keyOperations(absent('ServiceUnavailable'), parts),
+    ...kmsOperations(parts.keyService),
     ...renameOperations(parts, parts.renameStore ?? ((request) => authorizeRename(parts, request))),
     ...replicationOperations(parts, parts.sites ?? { access: absent(), admin: absent() }),
     ...signInOperations({ ...stsParts, signIn: absent() }),
@@ -188,7 +190,6 @@ const OMITTED_STAGES = new Set([
   'capacity',
   'key use',
   'no-effect warning',
-  'append',
 ]);
 
 export class ServiceBench {
@@ -222,8 +223,8 @@ export class ServiceBench {
     const omitted = new Set(OMITTED_STAGES);
     if (this.parts.view === CURRENT_VIEW) omitted.add('current view');
     if (this.parts.leases === UNRESTRICTED.leases) omitted.add('held reply');
-    const removeAccounts = (table) => withAccountRemoval(this.parts, table);
-    const pipeline = requestPipeline(this.parts, { removeAccounts }).filter(([name]) => !omitted.has(name));
+    const features = (table) => withAccountRemoval(this.parts, table);
+    const pipeline = requestPipeline(this.parts, { features }).filter(([name]) => !omitted.has(name));
     this.table = createService(this.parts, otherHandlers(this.parts), pipeline);
   }
 

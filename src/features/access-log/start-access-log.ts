@@ -14,8 +14,10 @@ import { isPredastoreError, PredastoreError } from '../../base/core/errors.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import { storageNodes } from '../../contracts/config/config.ts';
+import type { BusContext } from '../feature.ts';
 
-export interface AccessLogPlan {
+interface AccessLogPlan {
   /** A path, or `-` for standard output; absent: none. */
   readonly file: string | undefined;
   /** Absent: this process has no view of the buckets, and logs into none. */
@@ -31,7 +33,16 @@ export interface AccessLog extends AccessSink {
   stop(): Promise<void>;
 }
 
-export function startAccessLog({ file, metadata, peers }: AccessLogPlan, runtime: Runtime): AccessLog {
+export function startAccessLog(
+  { config, self, bus, metadata }: BusContext & Pick<AccessLogPlan, 'metadata'>,
+  runtime: Runtime,
+): AccessLog {
+  const peers = { connection: bus.control, self, nodes: () => storageNodes(config).map(({ id }) => id) };
+  return openAccessLog({ file: config.accessLog.file, ...(metadata && { metadata, peers }) }, runtime);
+}
+
+/** @internal Tests open a log without a node. */
+export function openAccessLog({ file, metadata, peers }: AccessLogPlan, runtime: Runtime): AccessLog {
   const { clock, random, metrics } = runtime;
   const logger = runtime.logger.child({ part: 'access log' });
   const json = file === undefined ? undefined : new JsonLines({ path: file, clock, logger, metrics });

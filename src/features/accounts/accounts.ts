@@ -18,9 +18,10 @@ import {
   withoutAccount,
   type AccountNames,
 } from './account-names.ts';
+import type { ClusterKeys } from '../keys/start-keys.ts';
 
 type Entry = ReplyOf<'AdminCreateAccount'>;
-type Node = Pick<FeatureContext, 'config' | 'metadata' | 'identities' | 'keys'>;
+type Node = Pick<FeatureContext, 'config' | 'metadata' | 'identities'> & { readonly keys: ClusterKeys };
 type AccountsRuntime = Pick<Runtime, 'clock' | 'random' | 'logger'>;
 
 /** Spinifex counts its accounts up from zero, so a generated id never begins with a zero. */

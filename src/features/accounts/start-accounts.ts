@@ -6,9 +6,11 @@ import type { Feature, FeatureContext } from '../feature.ts';
 import { startIam } from '../iam/start-iam.ts';
 import { Accounts } from './accounts.ts';
 import { Users } from './users.ts';
+import { startKeys } from '../keys/start-keys.ts';
 
 export function startAccounts(node: FeatureContext, runtime: Runtime) {
-  const { config, metadata, identities, keys } = node;
+  const { config, metadata, identities } = node;
+  const keys = node.started(startKeys);
   const { iam } = node.started(startIam);
   const logger = runtime.logger.child({ part: 'accounts' });
   const accounts = new Accounts({ config, metadata, identities, keys }, { ...runtime, logger });

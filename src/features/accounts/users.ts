@@ -26,6 +26,7 @@ import { grantingBuckets } from '../iam/user-grants.ts';
 import { userSlot } from '../iam/user-slot.ts';
 import { createUser } from '../iam/users.ts';
 import { scopeOfUser, USER_POLICY_NAME, userPolicyOf } from './user-policy.ts';
+import type { ClusterKeys } from '../keys/start-keys.ts';
 
 type User = ReplyOf<'AdminRemoveUser'>;
 type Addition = Readonly<RequestOf<'AdminAddUser'>>;
@@ -35,7 +36,8 @@ const CREATOR = 'user add';
 /** Enough for the longest list of buckets, beside what a tenant can add through IAM. */
 const POLICY_BYTES_MAX = 8192;
 
-interface UsersParts extends Pick<FeatureContext, 'config' | 'metadata' | 'keys'> {
+interface UsersParts extends Pick<FeatureContext, 'config' | 'metadata'> {
+  readonly keys: ClusterKeys;
   readonly service: ServiceParts;
   readonly iam: IamParts;
   readonly logger: Logger;

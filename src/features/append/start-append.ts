@@ -10,7 +10,7 @@ import { authorizeBucket } from '../../s3/service/access/access.ts';
 import { encryptionOf } from '../../s3/service/encryption/customer-key.ts';
 import { contextOf } from '../../s3/service/encryption/kms.ts';
 import { eventCallerOf } from '../../s3/service/event-caller.ts';
-import type { OperationTable, ServiceParts } from '../../s3/service/handler.ts';
+import type { ServiceParts } from '../../s3/service/handler.ts';
 import { expirationFieldOf } from '../../s3/service/lifecycle/expiration.ts';
 import { checksumFieldsOf } from '../../s3/service/objects/checksums.ts';
 import { requireKey } from '../../s3/service/objects/object-headers.ts';
@@ -23,23 +23,19 @@ import { appendToObject, type AppendOutcome } from './append-object.ts';
 
 type Request = Append['request'];
 
-interface Appends extends Feature {
-  /** A stage of the request pipeline. */
-  readonly wrap: (service: ServiceParts, table: OperationTable) => OperationTable;
-}
-
-export function startAppend({ objectContext }: FeatureContext): Appends {
-  const wrap: Appends['wrap'] = (service, table) => {
-    const put = table.PutObject;
-    return {
-      ...table,
-      PutObject: (call) =>
-        call.parameters['WriteOffsetBytes'] === undefined
-          ? put(call)
-          : append(service, objectContext, put, call),
-    };
-  };
-  return { wrap };
+export function startAppend({ objectContext }: FeatureContext) {
+  return {
+    wrap: (service, table) => {
+      const put = table.PutObject;
+      return {
+        ...table,
+        PutObject: (call) =>
+          call.parameters['WriteOffsetBytes'] === undefined
+            ? put(call)
+            : append(service, objectContext, put, call),
+      };
+    },
+  } satisfies Feature;
 }
 
 async function append(

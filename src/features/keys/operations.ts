@@ -1,28 +1,12 @@
-// Handles the admin operations on access keys and KMS keys, and reports the state of Vault.
+// Handles the admin operations on access keys.
 
 import { assert } from '../../base/core/assert.ts';
 import { identityOf } from '../../s3/service/access/access.ts';
 import { requireNamedByRole } from '../../s3/service/access/operators.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
 import { resultHandlers, type AdminKeys, type ServiceParts } from '../../s3/service/handler.ts';
-import type { Feature, FeatureContext } from '../feature.ts';
-import type { KmsKeys } from '../kms/kms-keys.ts';
 
-/** The keys themselves start earlier (start-keys.ts), because the object store needs them. */
-export function startKeyAdmin({ keys: { adminKeys, keyService, vault } }: FeatureContext) {
-  return {
-    handlers: (parts: ServiceParts) => keyOperations(adminKeys, keyService, parts),
-    status: () => {
-      if (vault === undefined) return {};
-      const { problem } = vault;
-      return problem === undefined
-        ? { vault_up: true }
-        : { vault_up: false, vault_problem: problem.slice(0, 1024) };
-    },
-  } satisfies Feature;
-}
-
-export const keyOperations = (accessKeys: AdminKeys, kmsKeys: KmsKeys, parts: ServiceParts) =>
+export const keyOperations = (accessKeys: AdminKeys, parts: ServiceParts) =>
   resultHandlers({
     AdminCreateKey: async (request, call) => {
       const { context } = call;
@@ -50,6 +34,4 @@ export const keyOperations = (accessKeys: AdminKeys, kmsKeys: KmsKeys, parts: Se
     AdminListKeys: (request) => accessKeys.list(request),
     AdminLimitKey: (request) => accessKeys.limit(request),
     AdminRevokeKey: (request) => accessKeys.revoke(request),
-    AdminKms: (request) => kmsKeys.answer(request),
-    AdminKmsUse: (request) => kmsKeys.use(request),
   });

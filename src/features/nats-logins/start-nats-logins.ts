@@ -1,26 +1,29 @@
 // Lets a storage node check the access keys and sessions that log in to the embedded NATS servers.
 
-import { hasNatsLogins, type Config } from '../../contracts/config/config.ts';
+import { hasNatsLogins } from '../../contracts/config/config.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
-import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import type { Bus } from '../../net/bus/connection.ts';
 import { askLoginAddresses } from '../../net/bus/logins/login-addresses.ts';
 import { NatsLogins } from '../../s3/service/access/nats-logins.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
-import type { Identities } from '../../cluster/start-identities.ts';
+import { answerLoginChecks } from '../../net/bus/logins/login-checks.ts';
+import type { FeatureContext } from '../feature.ts';
 
-interface NatsLoginsPlan {
-  readonly config: Config;
-  readonly metadata: MetadataPlane;
-  readonly identities: Identities;
-  readonly bus: Pick<Bus, 'control'>;
+export function startNatsLogins(node: FeatureContext) {
+  const { config, bus } = node;
+  let stopChecks: (() => void) | undefined;
+  return {
+    /** Begins to answer the checks. The service asks the result who a caller is. */
+    serve: (service: ServiceParts): NatsLogins | undefined => {
+      if (!hasNatsLogins(config)) return undefined;
+      const logins = natsLoginsOf(node, service);
+      stopChecks = answerLoginChecks(bus.control, (checks) => logins.judge(checks), bus.logger);
+      return logins;
+    },
+    stop: () => stopChecks?.(),
+  };
 }
 
-export function natsLoginsOf(
-  { config, metadata, identities, bus }: NatsLoginsPlan,
-  parts: ServiceParts,
-): NatsLogins | undefined {
-  if (!hasNatsLogins(config)) return undefined;
+function natsLoginsOf({ metadata, identities, bus }: FeatureContext, parts: ServiceParts): NatsLogins {
   return new NatsLogins({
     parts,
     credentials: identities.ownCredentials,

@@ -27,6 +27,7 @@ import { resultHandlers } from '../../s3/service/handler.ts';
 import { withLoggedReads } from '../access-log/internal-accesses.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
 import { replicationOperations } from './operations.ts';
+import { startAccessLog } from '../access-log/start-access-log.ts';
 
 const LEASE_KEY = 'replicator';
 
@@ -44,7 +45,7 @@ export function startReplication(node: FeatureContext, runtime: Runtime) {
 
 function startReplicator(node: FeatureContext, sites: ReplicationSites, runtime: Runtime) {
   const { config, self, bus, metadata } = node;
-  const objects = withLoggedReads(node.objects, node.accessLog);
+  const objects = withLoggedReads(node.objects, node.started(startAccessLog));
   const { clock, random, metrics } = runtime;
   const logger = runtime.logger.child({ part: 'replication' });
   const values = leaseBucket({ config, bus }, runtime);

@@ -3,13 +3,8 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import type { Bus } from '../../net/bus/connection.ts';
-import { keepLeadersTogether } from '../../net/bus/jetstream/leader-placement.ts';
 import { natsServerName } from '../../cluster/nats-server/nats-conf.ts';
-import { METADATA_STREAM } from '../../metadata/subjects.ts';
-import { reconcileReplicas } from '../../net/bus/jetstream/replica-reconciler.ts';
-import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
-import { replicaPlanOf } from '../../cluster/members/replica-plan.ts';
 import { natsNodes, storageNodes, type Config } from '../../contracts/config/config.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { VIEW_RESERVE_BYTES } from '../../base/core/limits.ts';
@@ -29,6 +24,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { natsServers, replicaNotices, streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import { BACKLOG_STREAM } from '../../features/webhooks/backlog-stream.ts';
 import { leaseBucket } from '../../cluster/election/lease-bucket.ts';
+import { keepStreamReplicas } from '../../cluster/members/replica-keeper.ts';
 
 /**
  * The stream keeps so many times as much for who is behind: a whole view is long on its way over a bad link,
@@ -115,46 +111,14 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     await discardCarriedStreams(natsServer);
     await rm(restoreMarker, { force: true });
   }
+  // External NATS servers need to grant access to a later stream only once it can exist.
+  const streams = (): readonly string[] =>
+    ownStreams(plane.members.isFinalized).filter(
+      (stream) => stream !== BACKLOG_STREAM || plane.webhooks.list().length > 0,
+    );
   if (streamReplicas(config) > 1)
-    supervise(runReplicaKeeper(plan, plane, runtime), runtime.logger, 'keeping stream replicas');
+    supervise(keepStreamReplicas({ ...plan, streams }, runtime), runtime.logger, 'keeping stream replicas');
   return plane;
-}
-
-/** Runs until the connection closes. */
-async function runReplicaKeeper(
-  { config, layout, bus, system }: MetadataPlan,
-  { webhooks, members }: MetadataPlane,
-  { clock, logger }: Runtime,
-): Promise<void> {
-  const closed = new AbortController();
-  const options = {
-    admin: await StreamAdmin.open(bus.control),
-    // External NATS servers need to grant access to a later stream only once it can exist.
-    get streams() {
-      const hasWebhooks = webhooks.list().length > 0;
-      return ownStreams(members.isFinalized).filter((stream) => hasWebhooks || stream !== BACKLOG_STREAM);
-    },
-    get plan() {
-      return replicaPlanOf(layout);
-    },
-    ownsPlacement: config.nats.urls.length === 0,
-    clock,
-    logger: logger.child({ part: 'replicas' }),
-  };
-  const placement = system && {
-    ...{ admin: options.admin, clock, logger: options.logger },
-    connection: bus.control,
-    system: system.control,
-    server: () => natsServerName(layout.node),
-    main: METADATA_STREAM,
-    streams: () => options.streams,
-  };
-  await Promise.all([
-    reconcileReplicas(options, closed.signal),
-    // The leaders of external servers are their operator's to place.
-    options.ownsPlacement && placement && keepLeadersTogether(placement, closed.signal),
-    bus.control.closed.finally(() => closed.abort()),
-  ]);
 }
 
 /**

@@ -55,10 +55,9 @@ export async function startObjects(
   const context = createObjectContext(plan, runtime);
   const { readCache: cache, admission } = plan.load;
   if (cache.capacityBytes === 0) return context;
-  const cachedReads = await parts.start(
+  const cachedReads = await parts.run(
     'read-ahead',
     () => new CachedReads(context, { cache, metrics: runtime.metrics, isCongested: admission.isCongested }),
-    (started) => started.stop(),
   );
   // A spread would evaluate the getter of the erasure code once.
   return Object.assign(context, { cachedReads });

@@ -34,7 +34,7 @@ import { withCephDialect } from '../../features/iam/ceph-dialect.ts';
 import type { KeyUses } from '../../features/iam/key-uses.ts';
 import { requestPipeline, type Stage } from '../../s3/service/pipeline.ts';
 import { createService, type OperationTable, type ServiceParts } from '../../s3/service/service.ts';
-import { tracedHandler } from '../traced-parts.ts';
+import { tracedHandler } from '../../net/bus/rpc/traced-handler.ts';
 import { streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import { sharedNatsInForce } from '../../contracts/config/shared-nats-settings.ts';
@@ -43,19 +43,18 @@ import { present } from '../../base/core/assert.ts';
 import { predastoreVersion } from '../../base/platform/version.ts';
 import type { ChangeFeed } from '../../s3/watch/change-feed.ts';
 import { WriteTokens } from '../../s3/service/objects/write-tokens.ts';
-import type { AccessLog } from '../../features/access-log/start-access-log.ts';
-import { startAppend } from '../../features/append/start-append.ts';
 import { startIam } from '../../features/iam/start-iam.ts';
 import type { Identities } from '../../cluster/start-identities.ts';
-import { natsLoginsOf } from '../../features/nats-logins/start-nats-logins.ts';
 import type { Stores } from './start-objects.ts';
 import { watchIsolation } from '../../cluster/members/isolation-check.ts';
 import { startSharedNats } from '../../cluster/nats-server/start-shared-nats.ts';
-import { startAccountRemoval } from '../../features/spinifex/account-removal/start-account-removal.ts';
 import { startSts } from '../../features/sts/start-sts.ts';
-import { answerLoginChecks } from '../../net/bus/logins/login-checks.ts';
-import type { ClusterKeys } from '../../features/keys/start-keys.ts';
 import type { FeatureOperation, Features } from '../features.ts';
+import { startAccessLog } from '../../features/access-log/start-access-log.ts';
+import { startKeys } from '../../features/keys/start-keys.ts';
+import { startKms } from '../../features/kms/start-kms.ts';
+import { startNatsLogins } from '../../features/nats-logins/start-nats-logins.ts';
+import type { PositionTokens } from '../../s3/watch/position-tokens.ts';
 
 interface ServerPlan {
   readonly config: Config;
@@ -81,33 +80,29 @@ export interface ServicePlan extends ServerPlan {
   readonly features: Features;
   /** The operations that neither the S3 service nor a feature handles. */
   readonly nodeHandlers: Omit<Parameters<typeof createService>[1], FeatureOperation>;
-  readonly accessLog: AccessLog;
-  readonly keys: ClusterKeys;
+  readonly positionTokens: PositionTokens;
   readonly changeFeed: ChangeFeed;
   readonly rateLimits: ServiceParts['rateLimits'];
-  readonly sharedNats: NodeSettings['sharedNats'];
+  readonly sharedNats?: NodeSettings['sharedNats'];
 }
 
 export async function startService(
   plan: ServicePlan,
   runtime: Runtime,
 ): Promise<Pick<OperationServer, 'direct' | 'stop'> & { readonly parts: ServiceParts }> {
-  const { bus, features } = plan;
+  const { features } = plan;
   const parts = servicePartsOf(plan, runtime);
   const { keyUses } = features.started(startIam);
   const handlers = { ...plan.nodeHandlers, ...features.handlers(parts) };
   const service = createService(parts, handlers, pipelineOf(plan, parts, keyUses, runtime));
   const { cephAccount } = plan.config.s3;
   const table = cephAccount === undefined ? service : withCephDialect(service, cephAccount);
-  const logins = natsLoginsOf(plan, parts);
+  const logins = features.started(startNatsLogins).serve(parts);
   const server = await serveEverywhere({ ...plan, logins, writeTokens: parts.writeTokens }, table, runtime);
-  const stopLoginChecks =
-    logins && answerLoginChecks(bus.control, (checks) => logins.judge(checks), bus.logger);
   return {
     parts,
     direct: server.direct.bind(server),
     stop: async (drainMs) => {
-      stopLoginChecks?.();
       keyUses.stop();
       await server.stop(drainMs);
     },
@@ -138,14 +133,14 @@ function servicePartsOf(plan: ServicePlan, runtime: Runtime): ServiceParts {
       'Listings that returned more than 1000 entries because of unlimited_list_accounts or unlimited_list.',
     ),
     accountRemoval: accountRemovalOf(plan, runtime),
-    userKeys: plan.keys.userKeys,
-    keyService: plan.keys.keyService,
+    userKeys: features.started(startKeys).userKeys,
+    keyService: features.started(startKms).keyService,
     explicitReplicaPermission: config.s3.explicitReplicaPermission,
     changeFeed: plan.changeFeed,
     writeTokens: new WriteTokens({
       ...runtime,
       metadata: plan.metadata,
-      positions: plan.keys.positionTokens,
+      positions: plan.positionTokens,
     }),
     definesClasses: () => (config.storageClasses ?? []).length > 0,
     usage: plan.metadata.usage,
@@ -160,15 +155,15 @@ function pipelineOf(
   keyUses: KeyUses,
   runtime: Runtime,
 ): readonly Stage[] {
-  const { config, metadata, accessLog } = plan;
+  const { config, metadata, features } = plan;
+  const accessLog = features.started(startAccessLog);
   return requestPipeline(parts, {
     recordAccesses: (table) => withAccessLog(table, accessLog),
     deliverLogsWith: (delivery) => accessLog.deliverWith(delivery),
     idempotency: openIdempotencyStores(plan, runtime),
     capacity: metadata.room,
     keyUses,
-    append: (table) => plan.features.started(startAppend).wrap(parts, table),
-    removeAccounts: (table) => plan.features.started(startAccountRemoval).wrap(parts, table),
+    features: (table) => features.wrap(parts, table),
     warnings: {
       accounts: parts.accounts,
       viewedBucket: (name) => metadata.viewedBucket(name),

@@ -30,8 +30,7 @@ interface PipelineParts {
   readonly capacity: RecordCapacity;
   readonly keyUses: { readonly tracking: Wrapper };
   readonly warnings: WarningParts;
-  readonly append: Wrapper;
-  readonly removeAccounts: Wrapper;
+  readonly features: Wrapper;
 }
 
 export function requestPipeline(parts: ServiceParts, own: PipelineParts): readonly Stage[] {
@@ -66,9 +65,7 @@ export function requestPipeline(parts: ServiceParts, own: PipelineParts): readon
     ['payer', (table) => requirePayers(parts, table)],
     // Turns the handler's 404 into a 403 for a caller who may not list the bucket.
     ['concealed key', (table) => concealKeys(parts, table)],
-    // Takes over a PutObject that has a write offset, after every check that applies to other writes.
-    ['append', own.append],
-    // Last, because it extends four handlers for the removal of an account, and every check applies to it.
-    ['account removal', own.removeAccounts],
+    // Last, because features extend or take over handlers, and every check applies to what they do.
+    ['features', own.features],
   ];
 }

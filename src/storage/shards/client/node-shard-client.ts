@@ -33,6 +33,7 @@ import type {
   ShardUpload,
   ShardPeer,
 } from '../shard-client.ts';
+import { tracedShards } from './traced-shard-client.ts';
 
 export type { NodeLocation } from './node-connection.ts';
 
@@ -205,5 +206,6 @@ class NodeShardClient implements ShardClient {
 
 /** Creates the shard client of this process. Nothing is dialled before the first operation on a node. */
 export function createShardClient(options: ShardClientOptions): ShardClient {
-  return new NodeShardClient(options);
+  const client = new NodeShardClient(options);
+  return options.tracer === undefined ? client : tracedShards(options.tracer, client);
 }

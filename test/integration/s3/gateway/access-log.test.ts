@@ -12,7 +12,7 @@ import { loggedByNodes, withAccessLog } from '../../../../src/features/access-lo
 import { ConfiguredCredentials } from '../../../../src/auth/credentials.ts';
 import { collect } from '../../../../src/base/core/body.ts';
 import { createGateway } from '../../../../src/s3/gateway/gateway.ts';
-import { startAccessLog } from '../../../../src/features/access-log/start-access-log.ts';
+import { openAccessLog } from '../../../../src/features/access-log/start-access-log.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
@@ -130,7 +130,7 @@ beforeEach(async () => {
     viewedBucket: (name) => stores.metadata.heldBuckets.get(name),
     usage: { buckets: () => [] },
   };
-  access = startAccessLog(
+  access = openAccessLog(
     { file: path, metadata },
     { clock: systemClock, random: systemRandom, logger, metrics },
   );
@@ -374,7 +374,7 @@ describe('every read and deletion is logged', () => {
     const metadata = { viewedBucket: (name) => stores.metadata.heldBuckets.get(name) };
     const [clock, random] = [systemClock, systemRandom];
     const runtime = { clock, random, logger: silentLogger, metrics: createMetrics() };
-    const sink = startAccessLog({ file: undefined, metadata }, runtime);
+    const sink = openAccessLog({ file: undefined, metadata }, runtime);
     const recorded = [];
     const table = withAccessLog(bench.table, { ...sink, add: ({ bucket }) => recorded.push(bucket) });
     const context = { requestId: 'r', accountId: ACCOUNT };

@@ -12,7 +12,7 @@ import { connect } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { HandshakeFailures } from '../../../../src/s3/gateway/handshake-failures.ts';
 import { Listener } from '../../../../src/s3/gateway/listener.ts';
-import { connectionsFor } from '../../../../src/node/start/start-gateway.ts';
+import { connectionsFor } from '../../../../src/s3/endpoint/listeners.ts';
 import { nativeCore } from '../../../../src/base/native/addon.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
@@ -325,7 +325,7 @@ withCore('connections through the front leave half of the descriptors free', asy
   const isSocket = (fd: string): boolean =>
     statSync(`/proc/self/fd/${fd}`, { throwIfNoEntry: false })?.isSocket() === true;
   const sockets = (): number => readdirSync('/proc/self/fd').filter(isSocket).length;
-  const connectionsMax = connectionsFor({ config: {}, certificate: {} }, 0, 60);
+  const connectionsMax = connectionsFor([{ certificate: {} }], 60);
   await withServer(
     (_request, response) => response.end(),
     { connectionsMax },

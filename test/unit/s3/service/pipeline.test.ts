@@ -51,8 +51,7 @@ test('the pipeline has these stages, outermost first', () => {
     'session',
     'payer',
     'concealed key',
-    'append',
-    'account removal',
+    'features',
   ]);
 });
 

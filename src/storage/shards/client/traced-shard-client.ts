@@ -1,23 +1,9 @@
-// Wraps a node's operation handlers and shard transfers in tracing spans.
+// Wraps the transfers of a shard client in tracing spans.
 
-import type { OperationHandler } from '../net/bus/rpc/operation.ts';
-import { isPredastoreError } from '../base/core/errors.ts';
-import type { NodeId } from '../base/core/ids.ts';
-import { isS3Error } from '../contracts/s3-errors.ts';
-import type { Span, Tracer } from '../base/platform/tracer.ts';
-import type { ShardClient, ShardDownload, ShardUpload } from '../storage/shards/shard-client.ts';
-
-/**
- * The span ends with the answer; the bytes of a body that is read go on after it, in spans of their shards.
- */
-export function tracedHandler(tracer: Tracer, handler: OperationHandler): OperationHandler {
-  return (call) => {
-    const { traceparent, requestId } = call.context;
-    const span = tracer.start(call.operation, 'server', traceparent);
-    const attributes = { 'aws.request_id': requestId };
-    return tracer.within(span, () => ending(span, handler(call), attributes));
-  };
-}
+import type { NodeId } from '../../../base/core/ids.ts';
+import type { Span, Tracer } from '../../../base/platform/tracer.ts';
+import type { ShardClient, ShardDownload, ShardUpload } from '../shard-client.ts';
+import { ending, failing, problemOf } from '../../../contracts/span-outcome.ts';
 
 /** Transfers that belong to a request. What the node does by itself is not traced. */
 export function tracedShards(tracer: Tracer, shards: ShardClient): ShardClient {
@@ -95,24 +81,4 @@ async function* untilEnd(span: Span, bytes: AsyncIterable<Uint8Array>): AsyncGen
   } finally {
     span.end();
   }
-}
-
-async function ending<T>(span: Span, work: Promise<T>, attributes = {}): Promise<T> {
-  const result = await failing(span, work, attributes);
-  span.end(attributes);
-  return result;
-}
-
-async function failing<T>(span: Span, work: Promise<T>, attributes = {}): Promise<T> {
-  try {
-    return await work;
-  } catch (error) {
-    span.end(attributes, problemOf(error));
-    throw error;
-  }
-}
-
-/** The code alone: messages name keys of users. */
-function problemOf(error: unknown): string {
-  return isS3Error(error) || isPredastoreError(error) ? error.code : 'internal';
 }

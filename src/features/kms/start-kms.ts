@@ -1,0 +1,64 @@
+// Starts the KMS keys, handles their admin operations, and reports the state of Vault.
+
+import { natsNodes, storageNodes } from '../../contracts/config/config.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { KeyErasure } from './erasure/key-erasure.ts';
+import { KmsKeys } from './kms-keys.ts';
+import { PeerClocks } from './peer-clocks.ts';
+import { VaultTransit } from './vault-transit.ts';
+import { natsStoreOf } from '../../cluster/nats-server/nats-conf.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import { kmsKeyCipher } from '../../cluster/start-identities.ts';
+import type { StatusFields } from '../../cluster/node-status.ts';
+import { resultHandlers } from '../../s3/service/handler.ts';
+import type { MetadataContext } from '../feature.ts';
+
+export function startKms(
+  { config, self, bus, metadata, clusterKey, directory, outdatedMirrors }: MetadataContext,
+  { clock, random, logger, metrics }: Runtime,
+) {
+  const nodes = (): readonly NodeId[] => storageNodes(config).map(({ id }) => id);
+  const runtime = { clock, random, metrics, logger: logger.child({ part: 'key service' }) };
+  const vault = config.vault && new VaultTransit(config.vault, runtime);
+  const erasure = new KeyErasure({
+    ...runtime,
+    steps: metadata.keyErasure,
+    outdatedMirrors,
+    directories: { ...directory, natsStore: natsStoreOf(directory.nats) },
+    needsBackup: () => storageNodes(config).length === 1 && config.maintenance.copies.enabled,
+    hasOtherNatsServers: () =>
+      config.nats.urls.length > 0 || natsNodes(config).some(({ storage }) => storage === undefined),
+  });
+  const peerClocks = new PeerClocks({ connection: bus.control, self, nodes, clock });
+  const keyService = new KmsKeys({
+    ...runtime,
+    keys: metadata.kmsKeys,
+    peerClocks,
+    buckets: () => metadata.usage.buckets(),
+    cipher: kmsKeyCipher(clusterKey),
+    vault,
+    erasure,
+    region: config.region,
+  });
+  for (const part of [vault, erasure, keyService]) part?.start();
+  const stop = async (): Promise<void> => {
+    vault?.stop();
+    peerClocks.stop();
+    await Promise.all([keyService.stop(), erasure.stop()]);
+  };
+  const status = (): StatusFields => {
+    if (vault === undefined) return {};
+    const { problem } = vault;
+    return problem === undefined
+      ? { vault_up: true }
+      : { vault_up: false, vault_problem: problem.slice(0, 1024) };
+  };
+  return { keyService, handlers: () => kmsOperations(keyService), status, stop };
+}
+
+/** @internal Tests serve the operations without a node. */
+export const kmsOperations = (keys: KmsKeys) =>
+  resultHandlers({
+    AdminKms: (request) => keys.answer(request),
+    AdminKmsUse: (request) => keys.use(request),
+  });
