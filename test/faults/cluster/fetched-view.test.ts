@@ -10,7 +10,6 @@ import { truncateStream } from '../../support/metadata-stream.ts';
 import { PipeNetwork } from '../../support/pipe-transport.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { newTransport, readAll } from '../../support/transport-pair.ts';
-import { until } from '../../support/until.ts';
 
 let cluster;
 let bus;
