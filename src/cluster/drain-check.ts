@@ -7,10 +7,10 @@ import { invalidRequest } from '../contracts/s3-errors.ts';
 import type { BlobRecord, RingRecord } from '../contracts/records.ts';
 import type { DiskKind } from '../base/core/disk-kind.ts';
 import type { NodeId } from '../base/core/ids.ts';
-import type { AskNode } from './health/observe.ts';
 import { shardBytes } from '../objects/layout.ts';
 import { movesOf, type MoveRing } from '../objects/repair/shard-moves.ts';
 import { reportOfKind } from '../storage/shards/class-room.ts';
+import type { StatusCache } from './health/status-cache.ts';
 import { moveRingOf } from './cluster-ring.ts';
 
 const MIB = 1024 * 1024;
@@ -59,12 +59,12 @@ export class DrainCheck {
   }
 
   /** `fullFraction` is the part of a disk that a node keeps free. */
-  async requireFeasible(ask: AskNode, fullFraction: number): Promise<void> {
+  async requireFeasible(statuses: StatusCache, fullFraction: number): Promise<void> {
     const { obstacle } = this;
     if (obstacle !== undefined) throw invalidRequest(`node ${this.#id} cannot be drained: ${obstacle}`);
     await Promise.all(
       [...this.#incomingBytes].map(async ([node, byKind]) => {
-        const status = await ask(node, 'AdminStatus');
+        const status = await statuses.of(node);
         const roomOfNode = (status?.free_bytes ?? Infinity) - fullFraction * (status?.capacity_bytes ?? 0);
         for (const [kind, bytes] of byKind) {
           const roomBytes = reportOfKind(status, kind)?.room_bytes ?? Math.max(0, roomOfNode);

@@ -16,18 +16,19 @@ import type { ClassLayout } from '../contracts/storage-classes.ts';
 import type { FreeSpace } from '../objects/object-context.ts';
 import type { MoveRing } from '../objects/repair/shard-moves.ts';
 import { classHasRoom, reportOfKind } from '../storage/shards/class-room.ts';
-import type { AskNode } from './health/observe.ts';
+import type { StatusCache } from './health/status-cache.ts';
 
 const SURVEY_INTERVAL_MS = 30_000;
 /** The interval while a class that overflows is nearly full. */
 const NEAR_FULL_INTERVAL_MS = 2_000;
+const REPORT_AGE_MS_MAX = 1_000;
 /** A node is much fuller than the others if its free fraction is below this share of their average. */
 const FREE_SHARE_MIN = 0.5;
 
 export interface SurveyParts {
   readonly ring: Pick<MoveRing, 'members' | 'ofKind'>;
   readonly config: Pick<Config, 'watermark'>;
-  readonly ask: AskNode;
+  readonly statuses: StatusCache;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly logger: Logger;
 }
@@ -82,10 +83,11 @@ export class FreeSpaceSurvey implements FreeSpace {
   }
 
   async #survey(): Promise<void> {
-    const { ring, ask } = this.#parts;
+    const { ring, statuses } = this.#parts;
     const active = [...ring.members.values()].filter(({ state }) => state === 'active');
-    this.#reports = new Map(
-      await Promise.all(active.map(async ({ id }) => [id, await ask(id, 'AdminStatus')] as const)),
+    this.#reports = await statuses.ofAll(
+      active.map(({ id }) => id),
+      REPORT_AGE_MS_MAX,
     );
     this.#crowded.clear();
   }

@@ -4,8 +4,7 @@
 import type { Bus } from '../net/bus/connection.ts';
 import { CLUSTER_VERSION } from '../contracts/cluster-version.ts';
 import type { ReplyOf } from '../contracts/operations.ts';
-import type { Config } from '../contracts/config/config.ts';
-import { natsNodes, storageNodes } from '../contracts/config/config.ts';
+import { natsNodes, storageNodes, type Config } from '../contracts/config/config.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import { METADATA_LOW_FRACTION } from '../base/core/limits.ts';
 import type { Readiness } from '../s3/gateway/node-routes.ts';
@@ -28,6 +27,7 @@ import type { ClusterMembership } from './membership.ts';
 import { natsServerName } from './nats-server/nats-conf.ts';
 import type { ServedCertificate } from '../net/pki/served-certificate.ts';
 import { RUNNING_RELEASE } from '../base/platform/version.ts';
+import type { StatusCache } from './health/status-cache.ts';
 
 /** Leaves room in a reply's field for the sentence around a reason. */
 const REASON_MAX = 512;
@@ -245,21 +245,25 @@ export async function readinessOf(sources: StatusSources): Promise<Readiness> {
 }
 
 /** A gateway without storage forwards every request, so it is ready while some storage node is. */
-export async function gatewayReadiness(config: Config, bus: Bus, problem?: string): Promise<Readiness> {
+export async function gatewayReadiness(
+  config: Config,
+  bus: Bus,
+  statuses: StatusCache,
+  problem?: string,
+): Promise<Readiness> {
   if (!bus.control.connected) return { ready: false, reason: 'not connected to NATS' };
   if (problem !== undefined) return { ready: false, reason: problem };
-  const ask = askOverBus(bus);
   const firstReady = (ids: readonly NodeId[]): Promise<NodeId | undefined> =>
     firstAnswer(
       ids.map(async (id) => {
-        const status = await ask(id, 'AdminStatus');
+        const status = await statuses.of(id);
         return status !== undefined && isReady(status) ? id : undefined;
       }),
     );
   // It has no view, so only the other nodes know which nodes were added since its file was written.
   const ready =
     (await firstReady(storageNodes(config).map(({ id }) => id))) ??
-    (await firstReady(membersOf([], await ask(undefined, 'AdminMembership'))));
+    (await firstReady(membersOf([], await askOverBus(bus)(undefined, 'AdminMembership'))));
   return ready === undefined ? { ready: false, reason: 'no storage node is ready' } : { ready: true };
 }
 

@@ -20,10 +20,10 @@ import { nodeId, type NodeId } from '../base/core/ids.ts';
 import { invalidRequest, S3Error } from '../contracts/s3-errors.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import type { BlobRecord, NodeRecord, RingMember, RingRecord } from '../contracts/records.ts';
-import type { AskNode } from './health/observe.ts';
 import { Barrier } from '../metadata/log/barrier.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
+import type { StatusCache } from './health/status-cache.ts';
 import type { ClusterRing } from './cluster-ring.ts';
 import type { ClusterLayout } from './layout/cluster-layout.ts';
 import { describeMembers } from './layout/describe-members.ts';
@@ -55,7 +55,7 @@ export interface RingChangeParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly ring: ClusterRing;
   readonly layout: ClusterLayout;
   readonly members: Pick<MetadataMembers, 'release'>;
-  readonly ask: AskNode;
+  readonly statuses: StatusCache;
 }
 
 type Request = RequestOf<'AdminMembership'>;
@@ -129,13 +129,13 @@ export class RingChanges {
   }
 
   async #drain(id: NodeId, force: boolean): Promise<void> {
-    const { ring, layout, ask } = this.#parts;
+    const { ring, layout, statuses } = this.#parts;
     const record = ring.recordWithKinds;
     const draining = withDraining(record, this.#departure(id, force));
     if (!force && memberOf(record, id).state === 'active') {
       const check = new DrainCheck(id, draining);
       await this.#count(check);
-      await check.requireFeasible(ask, layout.config.watermark.fullFraction);
+      await check.requireFeasible(statuses, layout.config.watermark.fullFraction);
     }
     await this.#updateFrom(record.epoch, (current) => withDraining(current, this.#departure(id, force)));
   }

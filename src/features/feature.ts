@@ -19,11 +19,13 @@ import type { OperationTable, ServiceParts } from '../s3/service/handler.ts';
 import type { ServedCertificate } from '../net/pki/served-certificate.ts';
 import type { ExtraListener } from '../s3/endpoint/listeners.ts';
 import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
+import type { StatusCache } from '../cluster/health/status-cache.ts';
 
 /** What every node has that is connected to the bus, also a gateway without storage and a fenced node. */
 export interface BusContext extends Pick<NodeSettings, 'config' | 'node' | 'viperblock'> {
   readonly self: NodeId;
   readonly bus: Bus;
+  readonly statuses: StatusCache;
   readonly certificate: ServedCertificate | undefined;
   /** Returns what another entry point has returned. That feature must come earlier in the list. */
   readonly started: <Result extends Feature>(start: StartFeature<never, Result>) => Result;

@@ -52,6 +52,7 @@ import {
 } from '../features/spinifex/node-status/leader-observers.ts';
 import { NodeServices, type ProcessResources, type StorageParts } from './node-services.ts';
 import { requireUnreservedId } from '../cluster/enrollment/tokens/reserved-ids.ts';
+import { StatusCache } from '../cluster/health/status-cache.ts';
 import { Features } from './features.ts';
 
 /** What a storage node has once its metadata is open. */
@@ -94,18 +95,13 @@ export class NodeParts {
     const { storage, gateway } = this.#settings.node;
     if ((storage ?? gateway ?? this.#resources.statusPort) === undefined) return undefined;
     const bus = await this.#withClusterKeyCheck(keys, () => this.#connectBus(keys.clusterKey));
-    const connected = {
-      ...this.#settings,
-      self: this.#settings.node.id,
-      bus,
-      certificate: this.#resources.certificate,
-    };
+    const statuses = new StatusCache(askOverBus(bus), this.#runtime.clock);
+    const { certificate } = this.#resources;
+    const connected = { ...this.#settings, self: this.#settings.node.id, bus, statuses, certificate };
     const features = new Features(this.#parts, connected, this.#runtime);
     await features.start('bus', {});
-    const services = new NodeServices(this.#parts, this.#settings, this.#runtime, {
-      ...this.#resources,
-      features,
-    });
+    const shared = { ...this.#resources, features, statuses };
+    const services = new NodeServices(this.#parts, this.#settings, this.#runtime, shared);
     if (storage === undefined) {
       await this.#startWithoutStorage(services, bus, keys);
       return undefined;
@@ -153,7 +149,7 @@ export class NodeParts {
       settings: this.#settings,
       layout: this.#layout,
       certificate: this.#resources.certificate,
-      isRunning: async (id: NodeId) => (await askOverBus(bus)(id, 'AdminStatus')) !== undefined,
+      isRunning: async (id: NodeId) => (await services.statuses.of(id)) !== undefined,
     };
     const enrollment = await this.#parts.run('enrollment', () => startEnrollment(joins, this.#runtime));
     const members = present(this.#members, 'the metadata members');
@@ -181,8 +177,9 @@ export class NodeParts {
       );
       await services.startGatewayOnly(bus, await this.#startIdentities({ bus, clusterKey }), link);
     }
-    const leader = observeThroughPeers(this.#settings.config, bus);
-    await this.#answerProbes(leader, { checks: checksThroughPeers({ layout: this.#layout, leader }, bus) });
+    const leader = observeThroughPeers(this.#settings.config, services.statuses);
+    const checks = checksThroughPeers({ layout: this.#layout, leader }, services.statuses);
+    await this.#answerProbes(leader, { checks });
   }
 
   async #serveSettings(bus: Bus, source: Parameters<typeof serveSettings>[1]): Promise<void> {

@@ -26,7 +26,6 @@ import { FreeSpaceSurvey } from '../cluster/free-space-survey.ts';
 import type { GatewayLink } from '../cluster/gateways/gateway-link.ts';
 import type { GatewayRegistry } from '../cluster/gateways/gateway-registry.ts';
 import { layoutLagOf, type ViewPosition } from '../cluster/health/layout-lag.ts';
-import { askOverBus } from '../cluster/health/observe.ts';
 import type { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
 import { finalizeUpgrade } from '../cluster/upgrade/finalize-upgrade.ts';
 import { settingsHandlers } from '../cluster/settings/settings-admin.ts';
@@ -81,6 +80,7 @@ import type { BusContext, MetadataContext } from '../features/feature.ts';
 import { startKms } from '../features/kms/start-kms.ts';
 import { startTraffic } from '../features/traffic/start-traffic.ts';
 import { PositionTokens } from '../s3/watch/position-tokens.ts';
+import type { StatusCache } from '../cluster/health/status-cache.ts';
 
 /** Operations under way may take this long to end. */
 const SERVICE_DRAIN_MS = 10_000;
@@ -138,6 +138,7 @@ export class NodeServices {
   /** Undefined until the node has started its background tasks. */
   maintenance: Maintenance | undefined;
   readonly features: Features;
+  readonly statuses: StatusCache;
   readonly #parts: Lifecycle;
   readonly #settings: NodeSettings;
   readonly #runtime: Runtime;
@@ -149,7 +150,7 @@ export class NodeServices {
     parts: Lifecycle,
     settings: NodeSettings,
     runtime: Runtime,
-    { features, ...resources }: ProcessResources & { readonly features: Features },
+    { features, statuses, ...resources }: ProcessResources & Pick<NodeServices, 'features' | 'statuses'>,
   ) {
     this.#parts = parts;
     this.#settings = settings;
@@ -157,13 +158,15 @@ export class NodeServices {
     this.#resources = resources;
     this.#traffic = features.started(startTraffic).exchange;
     this.features = features;
+    this.statuses = statuses;
     this.#refusals = new Refusals(runtime);
   }
 
   /** A gateway without shards of its own asks whichever node is free. */
   startGatewayOnly(bus: Bus, identities: Identities, link: GatewayLink | undefined): Promise<void> {
     const client = createClient({ bus, originSigner: identities.originSigner });
-    const readiness = (): Promise<Readiness> => gatewayReadiness(this.#settings.config, bus, link?.problem);
+    const readiness = (): Promise<Readiness> =>
+      gatewayReadiness(this.#settings.config, bus, this.statuses, link?.problem);
     return this.#startGateway({ client, identities, readiness });
   }
 
@@ -181,7 +184,7 @@ export class NodeServices {
     const membership = new ClusterMembership(config, metadata.members);
     const { layout, certificate, statusPort } = this.#resources;
     const sources = { config, layout, self, metadata, membership, certificate, statusPort };
-    const reports = await this.#startReports(bus, new ClusterRing(config, metadata.members), sources);
+    const reports = await this.#startReports(new ClusterRing(config, metadata.members), sources);
     const { admission } = this.#resources.load;
     const plan = { config, layout, self, bus, identities, admission, metadata, ...reports };
     await this.#parts.start(
@@ -205,7 +208,7 @@ export class NodeServices {
     const ring = new ClusterRing(config, metadata.members);
     const kmsSecrets = features.started(startKms).keyService;
     const stored = { config, self, metadata, shards, ring, kmsSecrets, load };
-    const freeSpace = new FreeSpaceSurvey({ ...this.#runtime, config, ring, ask: askOverBus(bus) });
+    const freeSpace = new FreeSpaceSurvey({ ...this.#runtime, config, ring, statuses: this.statuses });
     const objects = await startObjects(this.#parts, { ...stored, freeSpace }, this.#runtime);
     const stores = createStores(objects);
     await withStartupRetry(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
@@ -253,6 +256,7 @@ export class NodeServices {
     const { layout, certificate, statusPort } = this.#resources;
     const { clock } = this.#runtime;
     const { ring } = data;
+    const { features, statuses } = this;
     const self = node.id;
     const { store, held: heldDisks, scrubMirrors } = disks;
     const stored = { ...data, metadata, store, heldDisks, scrubMirrors };
@@ -263,21 +267,15 @@ export class NodeServices {
       ({ count }) => count.stop(),
     );
     const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
-    const reencoding = await this.#startReencoding({ bus, maintenance, firstCode, ...stored });
+    const reencoding = await this.#startReencoding({ statuses, maintenance, firstCode, ...stored });
     const { mayHaveBlobsOn } = reencoding;
     disks.connect({ config, self, metadata, ring, maintenance, coverage: sweeps.coverage, mayHaveBlobsOn });
     const layoutLag = (position: ViewPosition) => layoutLagOf(position, { metadata, disks, clock });
-    const reported = {
-      ...sources,
-      layoutLag,
-      members,
-      features: this.features,
-      reencoding: reencoding.status,
-    };
-    const reports = await this.#startReports(bus, ring, reported);
+    const reported = { ...sources, layoutLag, members, features, reencoding: reencoding.status };
+    const reports = await this.#startReports(ring, reported);
     const reach = await this.#startPeerWatch({ layout, ring, membership, shards });
     const logger = this.#runtime.logger.child({ part: 'ring' });
-    const changes = new RingChanges({ members, metadata, ring, layout, ask: askOverBus(bus), clock, logger });
+    const changes = new RingChanges({ members, metadata, ring, layout, statuses, clock, logger });
     this.maintenance = maintenance;
     this.#traffic.repairs = () => maintenance.report.repair;
     const examined = { settings: this.#settings, members: metadata.members, bus, ...reports };
@@ -296,7 +294,7 @@ export class NodeServices {
       AdminDisks: disks.answer,
       AdminMetadata: members.answer,
       AdminFinalizeUpgrade: () =>
-        finalizeUpgrade({ config, metadata, ask: askOverBus(bus), traffic: this.#traffic, logger }),
+        finalizeUpgrade({ config, metadata, statuses, traffic: this.#traffic, logger }),
       AdminErasure: reencoding.answer,
       AdminConvertBucket: reencoding.convert,
       AdminDoctor: doctorHandler(
@@ -304,7 +302,7 @@ export class NodeServices {
         this.#runtime,
       ),
     });
-    const catchUp = startFirstCatchUp(self, { config, bus, metadata, ring }, this.#runtime);
+    const catchUp = startFirstCatchUp(self, { config, statuses, metadata, ring }, this.#runtime);
     const readiness = async (): Promise<Readiness> => {
       const own = readinessWithReach(reach, await readinessOf(sources));
       const lacks = own.ready ? catchUp.reason() : undefined;
@@ -340,10 +338,10 @@ export class NodeServices {
   }
 
   /** The answers to `s3.admin.status` and `s3.admin.health`. */
-  async #startReports(bus: Bus, ring: ClusterRing, sources: StatusSources): Promise<NodeReports> {
+  async #startReports(ring: ClusterRing, sources: StatusSources): Promise<NodeReports> {
     const { config, metadata } = sources;
     const monitor = await this.#parts.run('health monitor', () =>
-      startHealthMonitor({ config, bus, metadata, ring }, this.#runtime),
+      startHealthMonitor({ config, statuses: this.statuses, metadata, ring }, this.#runtime),
     );
     return {
       adminStatus: () => adminStatusOf({ ...sources, traffic: this.#traffic }),

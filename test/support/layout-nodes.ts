@@ -2,6 +2,7 @@
 
 import { mkdir } from 'node:fs/promises';
 import { ClusterRing } from '../../src/cluster/cluster-ring.ts';
+import { StatusCache } from '../../src/cluster/health/status-cache.ts';
 import { CapacityPublisher } from '../../src/cluster/layout/capacity-publisher.ts';
 import { ClusterLayout } from '../../src/cluster/layout/cluster-layout.ts';
 import { configConflicts } from '../../src/cluster/layout/config-conflicts.ts';
@@ -75,7 +76,7 @@ export class LayoutNodes {
       metadata,
       ring,
       layout,
-      ask,
+      statuses: new StatusCache(ask, systemClock),
       clock: systemClock,
       logger: silentLogger,
     });

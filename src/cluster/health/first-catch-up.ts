@@ -11,7 +11,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { supervise } from '../../base/platform/task.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
-import { observeNode, type AskNode } from './observe.ts';
+import type { StatusCache } from './status-cache.ts';
 import { isReady, shardStateOf } from './shard-state.ts';
 import type { Membership } from './verdict.ts';
 
@@ -22,7 +22,7 @@ export interface CatchUpParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly self: NodeId;
   readonly members: () => readonly Pick<NodeRecord, 'id' | 'startedAt'>[];
   readonly membership: () => Membership | undefined;
-  readonly ask: AskNode;
+  readonly statuses: StatusCache;
 }
 
 export class FirstCatchUp {
@@ -45,21 +45,21 @@ export class FirstCatchUp {
   }
 
   async #check(): Promise<void> {
-    const { self, ask, membership, clock } = this.#parts;
-    const { faults, unknowns } = shardStateOf(await observeNode(self, ask), membership());
+    const { self, statuses, membership, clock } = this.#parts;
+    const { faults, unknowns } = shardStateOf(await statuses.observe(self), membership());
     const [lack] = [...faults, ...unknowns];
     this.#reason = lack !== undefined && (await this.#othersServe()) ? lack : undefined;
     if (lack !== undefined) this.#nextCheckMs = clock.monotonicMs() + CHECK_INTERVAL_MS;
   }
 
   async #othersServe(): Promise<boolean> {
-    const { self, ask, members } = this.#parts;
+    const { self, statuses, members } = this.#parts;
     const [first, ...later] = [...members()].sort(
       (a, b) => Date.parse(a.startedAt) - Date.parse(b.startedAt) || a.id - b.id,
     );
     if (first === undefined || first.id === self) return false;
-    const others = [first, ...later].filter(({ id }) => id !== self);
-    const statuses = await Promise.all(others.map(({ id }) => ask(id, 'AdminStatus')));
-    return statuses.every((status) => status !== undefined && isReady(status));
+    const others = [first, ...later].flatMap(({ id }) => (id === self ? [] : id));
+    const reports = await statuses.ofAll(others, CHECK_INTERVAL_MS);
+    return [...reports.values()].every((status) => status !== undefined && isReady(status));
   }
 }

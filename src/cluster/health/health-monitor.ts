@@ -7,8 +7,9 @@ import { settledWithin } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { supervise, Task } from '../../base/platform/task.ts';
+import type { StatusCache } from './status-cache.ts';
 import { classGauges } from './class-metrics.ts';
-import { membersOf, observeNode, type AskNode } from './observe.ts';
+import { membersOf } from './observe.ts';
 import { healthOf, type Health, type Membership } from './verdict.ts';
 
 const INTERVAL_MIN_MS = 15_000;
@@ -25,7 +26,7 @@ export interface MonitorParts extends Pick<Runtime, 'clock' | 'logger' | 'metric
   /** The storage nodes in this node's configuration file. */
   readonly configured: readonly NodeId[];
   readonly membership: () => Membership;
-  readonly ask: AskNode;
+  readonly statuses: StatusCache;
 }
 
 export class HealthMonitor {
@@ -115,9 +116,9 @@ export class HealthMonitor {
   }
 
   async #round(): Promise<Health> {
-    const { configured, ask } = this.#parts;
+    const { configured, statuses } = this.#parts;
     const membership = this.#parts.membership();
-    const nodes = await Promise.all(membersOf(configured, membership).map((id) => observeNode(id, ask)));
+    const nodes = await Promise.all(membersOf(configured, membership).map((id) => statuses.observe(id)));
     const health = healthOf({ membership, nodes });
     this.#publish(health);
     this.#lost.set(health.lost_objects ?? 0);

@@ -48,8 +48,12 @@ export function membersOf(
   return [...new Set([...kept, ...listed])].sort((a, b) => a - b);
 }
 
-export async function observeNode(id: NodeId, ask: AskNode): Promise<NodeObservation> {
-  const status = await ask(id, 'AdminStatus');
+/** The status of an earlier release does not count the missing shards, so such a node is asked for more. */
+export async function observeNode(
+  id: NodeId,
+  status: NodeObservation['status'],
+  ask: AskNode,
+): Promise<NodeObservation> {
   if (status === undefined || status.shards_missing !== undefined) return { id, status };
   return { id, status, repair: (await ask(id, 'AdminMaintenance'))?.repair };
 }

@@ -6,7 +6,6 @@ import { natsNodes, storageNodes, type Config } from '../../contracts/config/con
 import { natsPortsOf, shardPortOf, type NodePort } from '../../contracts/config/node-ports.ts';
 import { FirstCatchUp } from './first-catch-up.ts';
 import { HealthMonitor } from './health-monitor.ts';
-import { askOverBus } from './observe.ts';
 import { PeerWatch } from './peer-watch.ts';
 import { lateWriteWatcher } from '../../objects/maintenance/late-writes.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
@@ -20,15 +19,17 @@ import type { ClusterRing } from '../cluster-ring.ts';
 import type { ClusterMembership } from '../membership.ts';
 import { describeMembers } from '../layout/describe-members.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import type { StatusCache } from './status-cache.ts';
 
 interface HealthPlan {
   readonly config: Config;
-  readonly bus: Bus;
+  readonly statuses: StatusCache;
   readonly metadata: MetadataPlane;
   readonly ring: ClusterRing;
 }
 
-interface CoveragePlan extends HealthPlan {
+interface CoveragePlan extends Omit<HealthPlan, 'statuses'> {
+  readonly bus: Bus;
   readonly objects: Pick<BlobContext, 'self'>;
   readonly maintenance: Maintenance;
   readonly membership: ClusterMembership;
@@ -70,7 +71,7 @@ export function startHealthMonitor(plan: HealthPlan, { clock, logger, metrics }:
   return new HealthMonitor({
     configured: storageNodes(plan.config).map(({ id }) => id),
     membership: () => describeMembers(plan),
-    ask: askOverBus(plan.bus),
+    statuses: plan.statuses,
     clock,
     logger: logger.child({ part: 'health' }),
     metrics,
@@ -82,7 +83,7 @@ export function startFirstCatchUp(self: NodeId, plan: HealthPlan, { clock, logge
     self,
     members: () => plan.metadata.members.list(),
     membership: () => describeMembers(plan),
-    ask: askOverBus(plan.bus),
+    statuses: plan.statuses,
     clock,
     logger: logger.child({ part: 'health' }),
   });

@@ -1,16 +1,15 @@
 // Starts the re-encoding of stored objects, and provides its answers to admin operations.
 
-import type { Bus } from '../../net/bus/connection.ts';
 import type { ClusterRing } from '../cluster-ring.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
-import { askOverBus } from '../health/observe.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
 import { cpuUtilization } from '../../base/platform/process-usage.ts';
+import type { StatusCache } from '../health/status-cache.ts';
 import { BucketConverter } from './bucket-conversion.ts';
 import { countClasses, type ClassCensus } from './class-census.ts';
 import type { Observation } from './cluster-checks.ts';
@@ -20,9 +19,12 @@ import { startFirstCode } from './first-code.ts';
 import { Reencoder } from './reencoder.ts';
 import { COUNT_WAIT_MS, SlowCount } from './slow-count.ts';
 
+/** The background work may use the reports that another caller has just asked for. */
+const REPORT_AGE_MS_MAX = 1_000;
+
 export interface ReencodingPlan {
   readonly layout: ClusterLayout;
-  readonly bus: Bus;
+  readonly statuses: StatusCache;
   readonly metadata: MetadataPlane;
   readonly objects: ObjectContext;
   readonly ring: ClusterRing;
@@ -49,13 +51,12 @@ export interface Reencoding {
 export function startReencoding(plan: ReencodingPlan, { clock, logger: root, metrics }: Runtime): Reencoding {
   const { layout, metadata, ring, maintenance } = plan;
   const logger = root.child({ part: 'reencoding' });
-  const ask = askOverBus(plan.bus);
-  const observe = async (): Promise<Observation> => {
+  const observe = async (ageMsMax = 0): Promise<Observation> => {
     const { members } = ring;
     const ids = new Set([...members.keys(), ...metadata.members.list().map(({ id }) => id)]);
     const nodes = [...ids]
       .sort((a, b) => a - b)
-      .map(async (id) => ({ id, member: members.get(id), status: await ask(id, 'AdminStatus') }));
+      .map(async (id) => ({ id, member: members.get(id), status: await plan.statuses.of(id, ageMsMax) }));
     return {
       nodes: await Promise.all(nodes),
       watermark: layout.config.watermark,
@@ -68,7 +69,7 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
     objects: { ...plan.objects, logger },
     metadata,
     job: () => jobOf(layout),
-    observe,
+    observe: () => observe(REPORT_AGE_MS_MAX),
     sweptParity: () => maintenance.report.repair.protection?.lowestParity,
     requestSweep: () => {
       if (layout.config.maintenance.repair.enabled) maintenance.ask('repair');

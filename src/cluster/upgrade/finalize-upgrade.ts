@@ -6,15 +6,15 @@ import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import type { AskNode } from '../health/observe.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Logger } from '../../base/platform/log.ts';
+import type { StatusCache } from '../health/status-cache.ts';
 import { refusalToFinalize, upgradeStateOf } from './upgrade-state.ts';
 
 interface FinalizeParts {
   readonly config: Config;
   readonly metadata: Pick<MetadataPlane, 'members' | 'version'>;
-  readonly ask: AskNode;
+  readonly statuses: StatusCache;
   readonly traffic: { untilAllAreHeard(): Promise<void> };
   readonly logger: Logger;
 }
@@ -34,7 +34,7 @@ type Starts = ReadonlyMap<NodeId, string | undefined>;
 
 async function requireUpgradedNodes(parts: FinalizeParts, starts: Starts): Promise<void> {
   await parts.traffic.untilAllAreHeard();
-  const nodes = [...starts.keys()].map(async (id) => ({ id, status: await parts.ask(id, 'AdminStatus') }));
+  const nodes = [...starts.keys()].map(async (id) => ({ id, status: await parts.statuses.of(id) }));
   const refusal = refusalToFinalize(upgradeStateOf(await Promise.all(nodes)));
   if (refusal !== undefined) throw new S3Error('InvalidRequest', refusal);
   // A node that has started since it answered may run another release.

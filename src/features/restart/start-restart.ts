@@ -52,14 +52,14 @@ async function requireStartable(control: ProcessControl): Promise<void> {
   }
 }
 
-async function requireOthersUp({ bus, ring, self }: FeatureContext): Promise<void> {
+async function requireOthersUp({ bus, ring, self, statuses }: FeatureContext): Promise<void> {
   const ask = askOverBus(bus);
   const others = [...ring.members.keys()].filter((id) => id !== self);
   const areUp = await Promise.all(
     others.map(async (id) => {
       const report = await ask(id, 'AdminRestart');
       // A node of an earlier release answers only with its status.
-      return report === undefined ? (await ask(id, 'AdminStatus')) !== undefined : !report.restarting;
+      return report === undefined ? (await statuses.of(id)) !== undefined : !report.restarting;
     }),
   );
   const away = others.filter((_, at) => areUp[at] !== true);

@@ -4,18 +4,20 @@ import { nextTurn, systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { FirstCatchUp } from '../../../src/cluster/health/first-catch-up.ts';
 import type { AskNode } from '../../../src/cluster/health/observe.ts';
+import { StatusCache } from '../../../src/cluster/health/status-cache.ts';
 
 /** Three nodes that started in the order of their ids. A node without an entry in `missing` is down. */
 function probeOf(self: number, missing: Record<number, number>) {
   let nowMs = 0;
   const ask = (id: number) =>
     Promise.resolve(id in missing ? { ready: true, shards_missing: missing[id] } : undefined);
+  const clock = Object.assign(Object.create(systemClock) as typeof systemClock, { monotonicMs: () => nowMs });
   const catchUp = new FirstCatchUp({
     self: nodeId(self),
     members: () => [3, 1, 2].map((id) => ({ id: nodeId(id), startedAt: new Date(id).toISOString() })),
     membership: () => undefined,
-    ask: ask as AskNode,
-    clock: Object.assign(Object.create(systemClock) as typeof systemClock, { monotonicMs: () => nowMs }),
+    statuses: new StatusCache(ask as AskNode, clock),
+    clock,
     logger: silentLogger,
   });
   return async () => {

@@ -6,7 +6,7 @@ import { describe, expect, test } from '@jest/globals';
 import { bodyOf } from '../../../src/base/core/body.ts';
 import { PredastoreError } from '../../../src/base/core/errors.ts';
 import { composeWriteId } from '../../../src/base/core/ids.ts';
-import { nextTurn } from '../../../src/base/platform/clock.ts';
+import { nextTurn, systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { runInSlices } from '../../../src/base/platform/steps.ts';
 import { moveRingOf } from '../../../src/cluster/cluster-ring.ts';
@@ -23,6 +23,7 @@ import { movesOf } from '../../../src/objects/repair/shard-moves.ts';
 import { decodeEmbeddedRecord } from '../../../src/objects/write/embedded-record.ts';
 import { classHasRoom } from '../../../src/storage/shards/class-room.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
+import { StatusCache } from '../../../src/cluster/health/status-cache.ts';
 
 const HASHES = Array.from({ length: 100 }, (_, n) => createHash('sha256').update(`${n}`).digest());
 const GB = 1e9;
@@ -150,7 +151,9 @@ describe('the ring of a kind', () => {
     check.add(blobOf(HASHES[0], 'ssd'));
     const classes = [{ disk_kind: 'ssd', room_bytes: 0 }];
     const ask = async () => ({ free_bytes: GB, capacity_bytes: 2 * GB, storage_classes: classes });
-    await expect(check.requireFeasible(ask, 0.05)).rejects.toThrow(/Add a disk of the kind ssd/);
+    await expect(check.requireFeasible(new StatusCache(ask, systemClock), 0.05)).rejects.toThrow(
+      /Add a disk of the kind ssd/,
+    );
   });
 });
 
@@ -163,11 +166,13 @@ function classBench(storageClasses: object[], ssds = [{ ssd: 1 }, { ssd: 1 }, {}
   const bench = new ObjectBench();
   const ring = moveRingOf(ringOf(...ssds.map((ssd) => ({ ...ssd, hdd: 1 }))));
   const state = { nowMs: 0, free: { ssd: 1, hdd: 1 }, refused: [], failed: [], sent: [], overflows: [] };
+  const ask = async () => ({ disks: Object.entries(state.free).map(([kind, free]) => diskOf(kind, free)) });
+  const clock = { monotonicMs: () => state.nowMs };
   const freeSpace = new FreeSpaceSurvey({
     ring,
     config: { watermark: { fullFraction: 0.05, nearFullFraction: 0.15 } },
-    ask: async () => ({ disks: Object.entries(state.free).map(([kind, free]) => diskOf(kind, free)) }),
-    clock: { monotonicMs: () => state.nowMs },
+    statuses: new StatusCache(ask, clock),
+    clock,
     logger: silentLogger,
   });
   const overflows = { report: (...report) => state.overflows.push(report) };

@@ -15,6 +15,7 @@ import { contextForKey } from '../../../src/objects/write/full-copy.ts';
 import { nextTurn, systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { runInSlices } from '../../../src/base/platform/steps.ts';
+import { StatusCache } from '../../../src/cluster/health/status-cache.ts';
 
 const HASHES = Array.from({ length: 100 }, (_, n) => createHash('sha256').update(`${n}`).digest());
 const bucket = { settings: { fastReads: { rules: [{ keys: '*', fullCopy: true }], leaseMs: 100 } } };
@@ -73,7 +74,13 @@ test.each([
 ])('with the free fractions %j, the first copies go to %j', async (free, expected) => {
   const ask = async (id) => ({ free_fraction: free[id - 1] });
   const config = { watermark: { fullFraction: 0.05 } };
-  const parts = { ring: ringOf({}, {}, {}), config, ask, clock: systemClock, logger: silentLogger };
+  const parts = {
+    ring: ringOf({}, {}, {}),
+    config,
+    statuses: new StatusCache(ask, systemClock),
+    clock: systemClock,
+    logger: silentLogger,
+  };
   const more = { freeSpace: new FreeSpaceSurvey(parts) };
   writing(ringOf({}, {}, {}), more);
   await nextTurn();

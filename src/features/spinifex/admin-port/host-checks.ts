@@ -1,15 +1,14 @@
 // Defines the checks of `/readyz` on the admin port, for a host with and without a blob node. Every check
 // asks the metadata or a storage node when it runs. The names are those of the Go version.
 
-import type { Bus } from '../../../net/bus/connection.ts';
 import { storageNodes, type Config } from '../../../contracts/config/config.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
-import { askOverBus } from '../../../cluster/health/observe.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { slotsOf } from '../../../storage/shards/placement.ts';
 import type { ShardClient } from '../../../storage/shards/shard-client.ts';
 import { UNUSED_SHARD } from '../../../storage/shards/shard-presence.ts';
 import type { LeaderObserver } from '../node-status/leader-check.ts';
+import type { StatusCache } from '../../../cluster/health/status-cache.ts';
 import type { HostChecks } from './readiness-checks.ts';
 
 interface Host {
@@ -32,12 +31,11 @@ export function checksOfStorageNode(
 }
 
 /** A host without a blob node reaches the storage nodes only through NATS. */
-export function checksThroughPeers(host: Host, bus: Bus): () => HostChecks {
-  const ask = askOverBus(bus);
+export function checksThroughPeers(host: Host, statuses: StatusCache): () => HostChecks {
   return () =>
     checksOf(
       host,
-      async (id) => (await ask(id, 'AdminStatus')) !== undefined,
+      async (id) => (await statuses.of(id)) !== undefined,
       () => 1,
     );
 }

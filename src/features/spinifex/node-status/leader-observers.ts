@@ -1,10 +1,10 @@
 // Observes the leader of the metadata stream, from a node with or without a view of the metadata.
 
-import type { Bus } from '../../../net/bus/connection.ts';
 import { storageNodes, type Config } from '../../../contracts/config/config.ts';
-import { askOverBus, firstAnswer } from '../../../cluster/health/observe.ts';
+import { firstAnswer } from '../../../cluster/health/observe.ts';
 import { isReady } from '../../../cluster/health/shard-state.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
+import type { StatusCache } from '../../../cluster/health/status-cache.ts';
 import type { LeaderObserver } from './leader-check.ts';
 
 /**
@@ -25,12 +25,11 @@ export function observeThroughView(
 }
 
 /** A host without a blob node has no view. It reports the leader of a ready storage node that it reaches. */
-export function observeThroughPeers(config: Config, bus: Bus): LeaderObserver {
-  const ask = askOverBus(bus);
+export function observeThroughPeers(config: Config, statuses: StatusCache): LeaderObserver {
   return () =>
     firstAnswer(
       storageNodes(config).map(async ({ id }) => {
-        const status = await ask(id, 'AdminStatus');
+        const status = await statuses.of(id);
         if (status === undefined || !isReady(status) || status.leader === '') return undefined;
         return {
           server: status.leader,

@@ -148,7 +148,7 @@ export class ClusterWatcher {
       local?.pidOf(id),
       this.#probe(endpoint, READY_PATH),
       withTraffic ? this.#probe(endpoint, METRICS_PATH) : undefined,
-      calls && observeNode(id, calls.report),
+      calls?.report(id, 'AdminStatus').then((status) => observeNode(id, status, calls.report)),
     ]);
     const status = observed?.status;
     const samples = samplesIn(metrics);

@@ -5,6 +5,7 @@ import { HealthMonitor } from '../../../../src/cluster/health/health-monitor.ts'
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
 import { TestClock } from '../../../support/test-clock.ts';
+import { StatusCache } from '../../../../src/cluster/health/status-cache.ts';
 
 const STATUS = {
   state: 'Leader',
@@ -26,11 +27,11 @@ test('rounds run only while the metrics are scraped, and a late round leaves the
   const monitor = new HealthMonitor({
     configured: [1],
     membership: () => ({ epoch: 1, source: 'metadata', nodes: [{ node: 1, state: 'active', domain: '' }] }),
-    ask: async () => {
+    statuses: new StatusCache(async () => {
       rounds += 1;
       if (answerMs > 0) await clock.sleep(answerMs);
       return STATUS;
-    },
+    }, clock),
     clock,
     logger: silentLogger,
     metrics,

@@ -3,7 +3,9 @@
 import { expect, test } from '@jest/globals';
 import { finalizeUpgrade } from '../../../../src/cluster/upgrade/finalize-upgrade.ts';
 import { upgradeStateOf } from '../../../../src/cluster/upgrade/upgrade-state.ts';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { StatusCache } from '../../../../src/cluster/health/status-cache.ts';
 
 const OLDEST = { version: '0.1.0' };
 const PREVIOUS = { version: '0.1.0', supports_reencoding: true };
@@ -37,7 +39,7 @@ function cluster(answer, untilAllAreHeard = async () => undefined) {
   const parts = {
     config: { nodes: [{ id: 1, storage: {} }] },
     metadata: { members, version: { finalize: async () => void (members.isFinalized = true) } },
-    ask: async (id) => answer(id, records),
+    statuses: new StatusCache(async (id) => answer(id, records), systemClock),
     traffic: { untilAllAreHeard },
     logger: silentLogger,
   };
