@@ -11,7 +11,7 @@
 //   4. With a `connection`, a candidate also takes the lease of a holder that has failed or is silent
 //      (holder-probe.ts). By invariant 2 that loses nothing if the holder was only busy.
 
-import { leaseStore, type KvSettings, type KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
+import { leaseStore, KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { untilTickMs, type Clock } from '../../base/platform/clock.ts';
 import { KvLease, type LeaseStore } from '../../base/platform/kv-lease.ts';
@@ -20,6 +20,8 @@ import { DONE, Task } from '../../base/platform/task.ts';
 import { count, fields, firstVersion, flag, parsed, text } from '../../contracts/stored-fields.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
 import { HolderProbe, type ProbeConnection } from './holder-probe.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import type { BusConnection } from '../../net/bus/connection.ts';
 
 /** How often the lease is renewed and the position is stored. */
 export const LEASE_RENEW_MS = 4_000;
@@ -40,15 +42,14 @@ export interface EventPosition {
 
 type IdleCheck = (position: EventPosition) => boolean;
 
-/** `nats kv get s3_events publisher` shows the lease. */
-export function leaseSettings(replicas: number): KvSettings {
-  return {
-    bucket: 's3_events',
-    replicas,
-    replicasLike: METADATA_STREAM,
-    messageBytesMax: 4 * 1024,
-    bytesMax: 1024 * 1024,
-  };
+/** Holds the leases of events, webhooks and replication. `nats kv get s3_events publisher` shows one. */
+export function leaseBucket(
+  connection: BusConnection,
+  { clock, random }: Pick<Runtime, 'clock' | 'random'>,
+): KvBucket {
+  const limits = { messageBytesMax: 4 * 1024, bytesMax: 1024 * 1024 };
+  const settings = { bucket: 's3_events', replicasLike: METADATA_STREAM, ...limits };
+  return new KvBucket({ connection, settings, clock, random });
 }
 
 export interface LeaseParts {

@@ -17,10 +17,13 @@ import { restoreSnapshot, takeSnapshot } from '../../net/bus/jetstream/stream-sn
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { anyFields, checked, fields } from '../../contracts/stored-fields.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
-import { METADATA_STREAM } from '../../metadata/subjects.ts';
+import { METADATA_STREAM, REPAIR_STREAM } from '../../metadata/subjects.ts';
 import { makeDirectory, PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { OWN_STREAMS } from './nats-permissions.ts';
 
-const CARRIED_STREAMS = ['S3_EVENTS', 'S3_WEBHOOKS', 'KV_s3_answers', 'KV_s3_events', 'KV_s3_tokens'];
+const CARRIED_STREAMS = OWN_STREAMS.filter(
+  (stream) => stream !== METADATA_STREAM && stream !== REPAIR_STREAM,
+);
 const DIRECTORY_MODE = 0o700;
 /** A server may have died since the metadata stream was created. Nodes add the third replica later. */
 const REPLICAS_MIN = 2;

@@ -32,7 +32,7 @@ interface NatsPermissions {
 /** The client tokens of renames. */
 const TOKEN_STREAM = 'KV_s3_tokens';
 /** The streams that nodes create and maintain. */
-const OWN_STREAMS = [
+export const OWN_STREAMS = [
   'KV_s3',
   'KV_s3_answers',
   'KV_s3_events',
@@ -85,10 +85,7 @@ const PERMISSIONS: Readonly<Record<NatsRole, NatsPermissions>> = {
       // Replies: to the other roles, and to any other client with credentials for the same account.
       '_INBOX.>',
       ...Object.values(INBOX_PREFIX).map((prefix) => `${prefix}.>`),
-      '$KV.s3.>',
-      '$KV.s3_answers.>',
-      '$KV.s3_events.>',
-      '$KV.s3_tokens.>',
+      ...OWN_STREAMS.flatMap((stream) => (stream.startsWith('KV_') ? `$KV.${stream.slice(3)}.>` : [])),
       // Lets a node check whether Spinifex answers this subject.
       'spinifex.storage.config',
       '$JS.API.INFO',

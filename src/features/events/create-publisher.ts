@@ -1,19 +1,17 @@
 // Assembles the publisher of bucket events from a connection and the metadata.
 
 import type { Bus, BusConnection } from '../../net/bus/connection.ts';
-import { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { RelayChoice } from '../../net/bus/shared/relay-choice.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { EventLog } from './event-log.ts';
 import { EventPublisher, type EventPublisherParts, type WebhookSink } from './event-publisher.ts';
-import { LeaderLease, leaseSettings } from '../../cluster/election/leader-lease.ts';
+import { LeaderLease, leaseBucket } from '../../cluster/election/leader-lease.ts';
 
 export interface PublisherPlan {
   readonly connection: BusConnection;
   readonly self: NodeId;
-  readonly replicas: number;
   /** Set if tenants can log in to the servers of this bus. */
   readonly loginBus?: Bus | undefined;
   readonly metadata: Pick<MetadataPlane, 'buckets' | 'disclosures' | 'leases' | 'localSequence'>;
@@ -21,10 +19,10 @@ export interface PublisherPlan {
 }
 
 export function createPublisher(
-  { connection, self, replicas, loginBus, metadata, webhooks }: PublisherPlan,
+  { connection, self, loginBus, metadata, webhooks }: PublisherPlan,
   { clock, random, logger, metrics }: Pick<EventPublisherParts, 'clock' | 'random' | 'logger' | 'metrics'>,
 ): EventPublisher {
-  const values = new KvBucket({ connection, settings: leaseSettings(replicas), clock, random });
+  const values = leaseBucket(connection, { clock, random });
   const holder = `${self}.${random.bytes(6).toString('hex')}`;
   return new EventPublisher({
     connection,
@@ -34,7 +32,7 @@ export function createPublisher(
     holds: metadata.leases.holds,
     localSequence: () => metadata.localSequence,
     lease: new LeaderLease({ values, clock, holder, connection }),
-    events: new EventLog(connection, replicas, { loginBus, relays: new RelayChoice(connection, clock) }),
+    events: new EventLog(connection, { loginBus, relays: new RelayChoice(connection, clock) }),
     webhooks,
     clock,
     random,

@@ -7,7 +7,7 @@
 // The copies have a connection of their own, because NATS delays the publisher for a slow subscriber.
 
 import type { Bus, BusConnection } from '../../net/bus/connection.ts';
-import { StreamAdmin, type StreamSettings } from '../../net/bus/jetstream/stream-admin.ts';
+import { StreamAdmin, type LateStreamSettings } from '../../net/bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
 import { HANDED_OVER, type RelayedEvent } from '../../net/bus/shared/event-relay.ts';
 import type { RelayChoice } from '../../net/bus/shared/relay-choice.ts';
@@ -27,6 +27,20 @@ const EVENT_BYTES_MAX = 16 * 1024;
 /** After this many relays have failed to confirm an event, it is left to their queue group. */
 const HANDOVERS_MAX = 2;
 
+const SETTINGS: LateStreamSettings = {
+  name: EVENT_STREAM,
+  subjects: [SUBJECTS],
+  replicasLike: METADATA_STREAM,
+  purpose: 'log',
+  history: 0,
+  messageBytesMax: EVENT_BYTES_MAX,
+  duplicateWindowMs: EVENT_DUPLICATE_WINDOW_MS,
+  consumersMax: CONSUMERS_MAX,
+  bytesMax: EVENTS_BYTES_MAX,
+  ageMaxMs: EVENTS_AGE_MAX_MS,
+  whenFull: 'forget',
+};
+
 export interface OutgoingEvent {
   readonly subject: string;
   readonly accountSubject: string;
@@ -42,18 +56,16 @@ interface EventCopies {
 
 export class EventLog {
   readonly #connection: BusConnection;
-  readonly #replicas: number;
   readonly #client: StreamClient;
   readonly #loginBus: Bus | undefined;
   readonly #relays: RelayChoice | undefined;
   #toLogins: Promise<Bus> | undefined;
   #opened = false;
 
-  constructor(connection: BusConnection, replicas: number, { loginBus, relays }: EventCopies = {}) {
+  constructor(connection: BusConnection, { loginBus, relays }: EventCopies = {}) {
     this.#relays = relays;
     this.#loginBus = loginBus;
     this.#connection = connection;
-    this.#replicas = replicas;
     this.#client = new StreamClient(connection, EVENT_STREAM);
   }
 
@@ -96,24 +108,7 @@ export class EventLog {
   async #open(): Promise<void> {
     if (this.#opened) return;
     const admin = await StreamAdmin.open(this.#connection);
-    await admin.ensure(settingsOf(this.#replicas));
+    await admin.ensureLike(SETTINGS);
     this.#opened = true;
   }
-}
-
-function settingsOf(replicas: number): StreamSettings {
-  return {
-    name: EVENT_STREAM,
-    subjects: [SUBJECTS],
-    replicas,
-    replicasLike: METADATA_STREAM,
-    purpose: 'log',
-    history: 0,
-    messageBytesMax: EVENT_BYTES_MAX,
-    duplicateWindowMs: EVENT_DUPLICATE_WINDOW_MS,
-    consumersMax: CONSUMERS_MAX,
-    bytesMax: EVENTS_BYTES_MAX,
-    ageMaxMs: EVENTS_AGE_MAX_MS,
-    whenFull: 'forget',
-  };
 }

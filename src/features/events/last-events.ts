@@ -13,8 +13,8 @@ export async function publishLastEvents(
   { connection, self, metadata }: LastMessages,
   runtime: Runtime,
 ): Promise<void> {
-  const webhooks = new BacklogStream({ connection, table: metadata.webhooks, replicas: 1 });
-  const publisher = createPublisher({ connection, self, metadata, webhooks, replicas: 1 }, runtime);
+  const webhooks = new BacklogStream({ connection, table: metadata.webhooks });
+  const publisher = createPublisher({ connection, self, metadata, webhooks }, runtime);
   const limit = runtime.clock.after(PUBLISHING_MS, () => void publisher.stop());
   const isDone = await publisher.publishRest().finally(() => limit.cancel());
   if (!isDone) throw notCarried('the last bucket events', 'publishing them takes too long');

@@ -2,22 +2,17 @@
 // active only while it holds the lease.
 
 import type { Bus } from '../../net/bus/connection.ts';
-import { hasNatsLogins, type Config } from '../../contracts/config/config.ts';
-import type { NodeId } from '../../base/core/ids.ts';
+import { hasNatsLogins } from '../../contracts/config/config.ts';
 import { createPublisher } from './create-publisher.ts';
 import { NotifiedBuckets } from './event-targets.ts';
-import { publishedSequence } from '../../cluster/election/leader-lease.ts';
+import { leaseBucket, publishedSequence } from '../../cluster/election/leader-lease.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
-import { leaseBucket } from '../../cluster/election/lease-bucket.ts';
 import { notificationOperations } from './notification-operations.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
 import { startWebhooks } from '../webhooks/start-webhooks.ts';
 
 interface EventsPlan {
-  readonly config: Config;
-  readonly self: NodeId;
   readonly bus: Bus;
   readonly metadata: Pick<MetadataPlane, 'buckets' | 'leases' | 'localSequence'>;
 }
@@ -31,7 +26,7 @@ export async function hasPublishedEvents(
   const buckets = (await plan.metadata.buckets.list()).map(({ record }) => record);
   return (
     new NotifiedBuckets(buckets).size === 0 ||
-    (await publishedSequence(leaseBucket(plan, runtime))) >= sequence
+    (await publishedSequence(leaseBucket(plan.bus.control, runtime))) >= sequence
   );
 }
 
@@ -41,8 +36,8 @@ export function startEvents(node: FeatureContext, runtime: Runtime) {
   return {
     handlers: (service) => notificationOperations({ ...service, ...destinations }),
     afterServing: () => {
-      const servers = { replicas: streamReplicas(config), loginBus: hasNatsLogins(config) ? bus : undefined };
-      const plan = { ...servers, self, metadata, connection: bus.control, webhooks };
+      const loginBus = hasNatsLogins(config) ? bus : undefined;
+      const plan = { loginBus, self, metadata, connection: bus.control, webhooks };
       const publisher = createPublisher(plan, runtime);
       publisher.start();
       return publisher;

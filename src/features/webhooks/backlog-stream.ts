@@ -9,7 +9,7 @@
 
 import { createHash } from 'node:crypto';
 import type { BusConnection } from '../../net/bus/connection.ts';
-import { StreamAdmin, type StreamSettings } from '../../net/bus/jetstream/stream-admin.ts';
+import { StreamAdmin, type LateStreamSettings } from '../../net/bus/jetstream/stream-admin.ts';
 import { StreamClient, type LastMessage, type LastOutcome } from '../../net/bus/jetstream/stream-client.ts';
 import { countBySubject, deleteMessage } from '../../net/bus/jetstream/stream-messages.ts';
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
@@ -30,6 +30,19 @@ const CONSUMERS_MAX = 100;
 /** What the stream stores besides the payload: subject, headers and framing. */
 const MESSAGE_OVERHEAD_BYTES = 200;
 const ORDERING_KEY_CHARACTERS = 16;
+
+const SETTINGS: LateStreamSettings = {
+  name: BACKLOG_STREAM,
+  subjects: [BACKLOG_SUBJECTS],
+  replicasLike: METADATA_STREAM,
+  purpose: 'log',
+  history: 0,
+  messageBytesMax: EVENT_BYTES_MAX,
+  duplicateWindowMs: DUPLICATE_WINDOW_MS,
+  consumersMax: CONSUMERS_MAX,
+  bytesMax: STREAM_BYTES_MAX,
+  whenFull: 'refuse',
+};
 
 export interface WebhookEvent {
   /** The name of the webhook. */
@@ -69,8 +82,6 @@ export interface QueuedEvent {
 export interface BacklogStreamParts {
   readonly connection: BusConnection;
   readonly table: Pick<WebhookTable, 'get' | 'catchUp'>;
-  /** The replicas of the stream, if it has to be created. */
-  readonly replicas: number;
 }
 
 export class BacklogStream {
@@ -87,7 +98,7 @@ export class BacklogStream {
 
   /** Creates the stream unless it exists. */
   async ensure(): Promise<void> {
-    await (await this.#admin()).ensure(settingsOf(this.#parts.replicas));
+    await (await this.#admin()).ensureLike(SETTINGS);
   }
 
   /** Resolves when a quorum has stored the event. An event for a webhook that does not exist is skipped. */
@@ -168,20 +179,4 @@ function unavailable(reason: string): PredastoreError {
     'metadata-unavailable',
     `the stream ${BACKLOG_STREAM} is unavailable: ${reason}`,
   );
-}
-
-function settingsOf(replicas: number): StreamSettings {
-  return {
-    name: BACKLOG_STREAM,
-    subjects: [BACKLOG_SUBJECTS],
-    replicas,
-    replicasLike: METADATA_STREAM,
-    purpose: 'log',
-    history: 0,
-    messageBytesMax: EVENT_BYTES_MAX,
-    duplicateWindowMs: DUPLICATE_WINDOW_MS,
-    consumersMax: CONSUMERS_MAX,
-    bytesMax: STREAM_BYTES_MAX,
-    whenFull: 'refuse',
-  };
 }

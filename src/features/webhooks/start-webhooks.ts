@@ -5,15 +5,13 @@ import { storageNodes } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import { WEBHOOK_BACKLOG_EVENTS_MAX } from '../../contracts/webhooks.ts';
-import { LeaderLease } from '../../cluster/election/leader-lease.ts';
-import { streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
+import { leaseBucket, LeaderLease } from '../../cluster/election/leader-lease.ts';
 import { deriveSecret } from '../../base/platform/master-key.ts';
 import { BacklogStream } from './backlog-stream.ts';
 import { DISPATCHER_LEASE, WebhookDispatcher } from './dispatcher.ts';
 import { WebhookAdmin } from './webhook-admin.ts';
 import { WebhookMetrics } from './webhook-metrics.ts';
 import { StatusStore } from './webhook-status.ts';
-import { leaseBucket } from '../../cluster/election/lease-bucket.ts';
 import { webhookOperations } from './operations.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
 
@@ -25,8 +23,8 @@ export function startWebhooks(plan: FeatureContext, runtime: Runtime) {
   const { clock, random } = runtime;
   const connection = plan.bus.control;
   const table = metadata.webhooks;
-  const values = leaseBucket(plan, runtime);
-  const backlog = new BacklogStream({ connection, table, replicas: streamReplicas(config) });
+  const values = leaseBucket(connection, runtime);
+  const backlog = new BacklogStream({ connection, table });
   const cipher = new SecretCipher(deriveSecret(clusterKey, 'webhook secrets v1'));
   const logger = runtime.logger.child({ part: 'webhooks' });
   const common = { table, backlog, cipher, statuses: new StatusStore(values), clock, random, logger };

@@ -8,7 +8,7 @@ import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
 import { natsNodes, storageNodes, type Config } from '../../contracts/config/config.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { VIEW_RESERVE_BYTES } from '../../base/core/limits.ts';
-import { publishedSequence, resumePublisherAt } from '../../cluster/election/leader-lease.ts';
+import { leaseBucket, publishedSequence, resumePublisherAt } from '../../cluster/election/leader-lease.ts';
 import type { Durability, MetadataPlane } from '../../metadata/metadata-store.ts';
 import { openMetadata } from '../../metadata/open-metadata.ts';
 import type { Peer } from '../../metadata/open-streams.ts';
@@ -23,7 +23,6 @@ import { ownStreams } from '../../cluster/nats-server/nats-permissions.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { natsServers, replicaNotices, streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import { BACKLOG_STREAM } from '../../features/webhooks/backlog-stream.ts';
-import { leaseBucket } from '../../cluster/election/lease-bucket.ts';
 import { keepStreamReplicas } from '../../cluster/members/replica-keeper.ts';
 
 /**
@@ -57,7 +56,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
   const { config, self, bus, system, directory, holdsShards, natsServer, restoreMarker } = plan;
   for (const notice of replicaNotices(config)) runtime.logger.warn(notice);
   let restores = false as boolean;
-  const leases = leaseBucket(plan, runtime);
+  const leases = leaseBucket(plan.bus.control, runtime);
   const plane = await openMetadata({
     viewReserveBytes: VIEW_RESERVE_BYTES,
     get restores() {

@@ -35,7 +35,6 @@ import type { KeyUses } from '../../features/iam/key-uses.ts';
 import { requestPipeline, type Stage } from '../../s3/service/pipeline.ts';
 import { createService, type OperationTable, type ServiceParts } from '../../s3/service/service.ts';
 import { tracedHandler } from '../../net/bus/rpc/traced-handler.ts';
-import { streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import { sharedNatsInForce } from '../../contracts/config/shared-nats-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -304,15 +303,11 @@ function verifierOf({ config, identities }: ServerPlan, { clock }: Runtime): Sig
   return new SignatureVerifier({ credentials: identities.credentials, region: config.region, clock });
 }
 
-function openIdempotencyStores(
-  { config, self, bus, metadata }: ServicePlan,
-  runtime: Runtime,
-): IdempotencyStores {
+function openIdempotencyStores({ self, bus, metadata }: ServicePlan, runtime: Runtime): IdempotencyStores {
   const { clock, random } = runtime;
   const logger = runtime.logger.child({ part: 'idempotency' });
-  const replicas = streamReplicas(config);
   const open = (kind: IdempotencyKind): IdempotencyStore => {
-    const stream = openIdempotencyBucket({ connection: bus.control, replicas, clock, random }, kind);
+    const stream = openIdempotencyBucket({ connection: bus.control, clock, random }, kind);
     return new IdempotencyStore({ stream, clock, random, logger, node: self });
   };
   const tokens = open('tokens');

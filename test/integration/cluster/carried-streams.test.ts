@@ -21,7 +21,7 @@ test('a failed restore of the events is reported, and the next attempt brings th
     const place = { connection, directory: await planes.directory() };
     const runtime = { clock: systemClock, logger: silentLogger };
     const event = { subject: 's3.events.b', accountSubject: '', messageId: 'one', document: {} };
-    await new EventLog(connection, 1).publish(event);
+    await new EventLog(connection).publish(event);
     await saveCarriedStreams(place, runtime);
     const file = join(place.directory, 'carried', 'S3_EVENTS.snapshot');
     const intact = await readFile(file);

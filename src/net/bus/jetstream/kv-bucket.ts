@@ -16,7 +16,7 @@ import { lagFree } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { backoffMs } from '../../../base/platform/random.ts';
 import type { BusConnection } from '../connection.ts';
-import { StreamAdmin, type StreamSettings } from './stream-admin.ts';
+import { StreamAdmin, type LateStreamSettings } from './stream-admin.ts';
 import { StreamClient } from './stream-client.ts';
 import type { LeaseStore } from '../../../base/platform/kv-lease.ts';
 
@@ -31,8 +31,8 @@ export interface KvContext extends Pick<Runtime, 'clock' | 'random'> {
 }
 
 export interface KvSettings extends Pick<
-  StreamSettings,
-  'replicas' | 'replicasLike' | 'messageBytesMax' | 'bytesMax' | 'messagesMax' | 'ageMaxMs' | 'whenFull'
+  LateStreamSettings,
+  'replicasLike' | 'messageBytesMax' | 'bytesMax' | 'messagesMax' | 'ageMaxMs' | 'whenFull'
 > {
   readonly bucket: string;
 }
@@ -51,7 +51,7 @@ export type WriteOutcome =
 export class KvBucket {
   readonly #context: KvContext;
   readonly #bucket: string;
-  readonly #stream: StreamSettings;
+  readonly #stream: LateStreamSettings;
   readonly #client: StreamClient;
   readonly #instance: string;
   #opening: Promise<StreamAdmin> | undefined;
@@ -142,7 +142,7 @@ export class KvBucket {
   async #ensure(): Promise<StreamAdmin> {
     const admin = await StreamAdmin.open(this.#context.connection);
     await this.#retry(() =>
-      admin.ensure(this.#stream).catch((error: unknown) => {
+      admin.ensureLike(this.#stream).catch((error: unknown) => {
         if (isPredastoreError(error) && error.retryable) return error.message;
         throw error;
       }),
@@ -152,7 +152,7 @@ export class KvBucket {
 }
 
 /** @internal */
-export function streamSettingsOf({ bucket, ...limits }: KvSettings): StreamSettings {
+function streamSettingsOf({ bucket, ...limits }: KvSettings): LateStreamSettings {
   const names = { name: `KV_${bucket}`, subjects: [`$KV.${bucket}.>`] };
   return {
     ...names,

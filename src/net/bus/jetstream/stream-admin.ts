@@ -51,8 +51,6 @@ export interface StreamSettings {
   readonly name: string;
   readonly subjects: readonly string[];
   readonly replicas: number;
-  /** A new stream gets at least the replicas of this one, because the cluster may have grown. */
-  readonly replicasLike?: string;
   readonly purpose: 'key-value' | 'work-queue' | 'log';
   /** Messages kept of one subject (key-value only). */
   readonly history: number;
@@ -73,6 +71,12 @@ export interface StreamSettings {
   readonly startSequence?: number;
   /** It may be created with two replicas if a third server has not joined. Default false. */
   readonly mayStartWithTwo?: boolean;
+}
+
+/** Of a stream that is created on first use, when the cluster may have grown since the node started. */
+export interface LateStreamSettings extends Omit<StreamSettings, 'replicas'> {
+  /** The stream whose number of replicas it gets. */
+  readonly replicasLike: string;
 }
 
 export interface StreamState {
@@ -208,10 +212,8 @@ export class StreamAdmin {
   async ensure(settings: StreamSettings): Promise<StreamState> {
     const existing = await this.verify(settings);
     if (existing !== undefined) return existing;
-    const model = settings.replicasLike === undefined ? 'unknown' : await this.look(settings.replicasLike);
-    const replicas = Math.max(settings.replicas, typeof model === 'string' ? 0 : model.replicas.configured);
     try {
-      await this.#add({ ...settings, replicas });
+      await this.#add(settings);
     } catch (error) {
       // Another node may have been faster with the same settings; anything else shows in the verification.
       if (!(error instanceof JetStreamApiError) || error.code === STREAM_NOT_FOUND) throw error;
@@ -227,6 +229,17 @@ export class StreamAdmin {
       );
     }
     return created;
+  }
+
+  /** Like `ensure`. A replicated stream that exists does not depend on an answer about its model. */
+  async ensureLike({ replicasLike, ...settings }: LateStreamSettings): Promise<StreamState> {
+    if (this.#connection.nats.info?.cluster === undefined) return this.ensure({ ...settings, replicas: 1 });
+    const existing = await this.verify({ ...settings, replicas: 1 });
+    if (existing !== undefined && existing.replicas.configured > 1) return existing;
+    const model = await this.look(replicasLike);
+    if (typeof model !== 'string') return this.ensure({ ...settings, replicas: model.replicas.configured });
+    const message = `stream ${settings.name} needs the replicas of ${replicasLike}, which does not answer`;
+    throw new PredastoreError('metadata-unavailable', message);
   }
 
   /**

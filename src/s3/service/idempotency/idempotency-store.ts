@@ -123,17 +123,12 @@ const BUCKETS = {
 } as const satisfies Record<string, Partial<KvSettings>>;
 
 export type IdempotencyKind = keyof typeof BUCKETS;
-export type IdempotencyBucketOptions = KvContext & { readonly replicas: number };
 
-export function openIdempotencyBucket(
-  { replicas, ...parts }: IdempotencyBucketOptions,
-  kind: IdempotencyKind = 'keys',
-): KvBucket {
+export function openIdempotencyBucket(parts: KvContext, kind: IdempotencyKind = 'keys'): KvBucket {
   return new KvBucket({
     ...parts,
     settings: {
       ...BUCKETS[kind],
-      replicas,
       replicasLike: METADATA_STREAM,
       // Base64 expands by 4/3. The rest is room for headers and the other fields of the record.
       messageBytesMax: Math.ceil((IDEMPOTENCY_ANSWER_BYTES_MAX * 4) / 3) + 16 * 1024,

@@ -3,7 +3,6 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 
 import { connectBus, type Bus } from '../../../../src/net/bus/connection.ts';
-import { KvBucket } from '../../../../src/net/bus/jetstream/kv-bucket.ts';
 import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
 import { validateMessage } from '../../../support/validate-message.ts';
 import type { BucketRecord } from '../../../../src/contracts/records.ts';
@@ -12,7 +11,7 @@ import { EVENT_STREAM, EventLog, type OutgoingEvent } from '../../../../src/feat
 import { EventPublisher } from '../../../../src/features/events/event-publisher.ts';
 import {
   LeaderLease,
-  leaseSettings,
+  leaseBucket,
   resumePublisherAt,
 } from '../../../../src/cluster/election/leader-lease.ts';
 import type { MetadataPlane } from '../../../../src/metadata/metadata-store.ts';
@@ -50,10 +49,10 @@ afterAll(async () => {
   await nats.stop();
 });
 
-function publisher(holder: string, events = new EventLog(bus.control, 1), overrides = {}): EventPublisher {
+function publisher(holder: string, events = new EventLog(bus.control), overrides = {}): EventPublisher {
   const connection = bus.control;
   const parts = { connection, clock, random: systemRandom };
-  const values = new KvBucket({ ...parts, settings: leaseSettings(1) });
+  const values = leaseBucket(parts.connection, parts);
   return new EventPublisher({
     ...parts,
     admin: () => StreamAdmin.open(connection),
@@ -312,7 +311,7 @@ test.each([
     const upTo = (await admin.state('KV_s3'))!.lastSequence;
     await admin.forget('KV_s3', `$KV.s3.b.${bucket.name}`, upTo);
     const parts = { connection: bus.control, clock, random: systemRandom };
-    const values = new KvBucket({ ...parts, settings: leaseSettings(1) });
+    const values = leaseBucket(parts.connection, parts);
     const expectedSequence = (await values.read('publisher'))?.sequence ?? 0;
     await values.write({
       key: 'publisher',
@@ -380,12 +379,7 @@ test('truncation that passes an idle publisher is counted, and later commits hav
   const upTo = (await admin.state('KV_s3'))!.lastSequence;
   await write(bucket.id, 'later');
   await admin.truncate('KV_s3', upTo);
-  const values = new KvBucket({
-    connection: bus.control,
-    clock,
-    random: systemRandom,
-    settings: leaseSettings(1),
-  });
+  const values = leaseBucket(bus.control, { clock, random: systemRandom });
   await values.write({
     key: 'publisher',
     value: Buffer.from(JSON.stringify({ v: 1, holder: '1.old', active: false, sequence })),

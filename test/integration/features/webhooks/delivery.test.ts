@@ -4,12 +4,11 @@
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 
 import { SecretCipher } from '../../../../src/auth/secret-cipher.ts';
-import { KvBucket } from '../../../../src/net/bus/jetstream/kv-bucket.ts';
 import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
 import { webhookArn } from '../../../../src/contracts/webhooks.ts';
 import { EventLog } from '../../../../src/features/events/event-log.ts';
 import { EventPublisher } from '../../../../src/features/events/event-publisher.ts';
-import { LeaderLease, leaseSettings } from '../../../../src/cluster/election/leader-lease.ts';
+import { LeaderLease, leaseBucket } from '../../../../src/cluster/election/leader-lease.ts';
 import { systemClock as clock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
@@ -49,7 +48,7 @@ function startPublisher(webhooks = parts.backlog) {
     holds: plane.leases.holds,
     localSequence: () => plane.localSequence,
     lease: new LeaderLease({ values, clock, holder: `1.${random.bytes(4).toString('hex')}` }),
-    events: new EventLog(connection, 1),
+    events: new EventLog(connection),
     webhooks,
     metrics: noMetrics,
   });
@@ -105,9 +104,9 @@ beforeAll(async () => {
   nats = await startNats();
   const opened = await planes.open(nats.urls, 1);
   [plane, connection] = [opened.plane, opened.bus.control];
-  values = new KvBucket({ connection, clock, random, settings: leaseSettings(1) });
+  values = leaseBucket(connection, { clock, random });
   const table = plane.webhooks;
-  const backlog = new BacklogStream({ connection, table, replicas: 1 });
+  const backlog = new BacklogStream({ connection, table });
   const cipher = new SecretCipher(random.bytes(32));
   parts = { connection, table, backlog, cipher, statuses: new StatusStore(values), clock, random, logger };
   admin = new WebhookAdmin({ ...parts, missingSupport: () => outdatedNodes });

@@ -2,19 +2,18 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { connectBus, type Bus } from '../../../../src/net/bus/connection.ts';
 import { reconcileReplicas } from '../../../../src/net/bus/jetstream/replica-reconciler.ts';
 import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
-import { leaseSettings } from '../../../../src/cluster/election/leader-lease.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { busOptions } from '../../../support/bus-fixture.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import { until } from '../../../support/until.ts';
-import { streamSettingsOf } from '../../../../src/net/bus/jetstream/kv-bucket.ts';
 
 let nats: TestNats;
 let bus: Bus;
 let admin: StreamAdmin;
 const settings = (name: string, replicas: number) => ({
-  ...streamSettingsOf(leaseSettings(replicas)),
+  ...{ purpose: 'key-value', history: 1, duplicateWindowMs: 30_000, consumersMax: 16 },
+  ...{ messageBytesMax: 4096, bytesMax: 1 << 20, replicas },
   name,
   subjects: [`${name}.>`],
 });
@@ -52,9 +51,16 @@ test('a stream that should have five replicas begins with three where only three
 
 test('a stream that is created on first use gets the replicas that the cluster has gained meanwhile', async () => {
   await admin.ensure(settings('model', 3));
-  const late = await admin.ensure({ ...settings('late', 1), replicasLike: 'model' });
+  const late = await admin.ensureLike({ ...settings('late', 1), replicasLike: 'model' });
   expect(late.replicas.configured).toBe(3);
 }, 30_000);
+
+test('a stream is not created while the replicas of its model are unknown, but an existing one opens', async () => {
+  const early = { ...settings('early', 3), replicasLike: 'missing' };
+  await expect(admin.ensureLike(early)).rejects.toMatchObject({ code: 'metadata-unavailable' });
+  await admin.ensure(early);
+  expect((await admin.ensureLike(early)).replicas.configured).toBe(3);
+}, 60_000);
 
 test('a replica that has never answered a new leader does not count as following', async () => {
   const { leader } = await admin.ensure(settings('elected', 3));

@@ -74,7 +74,7 @@ const relay = () =>
 /** `publish` sends 30 events, and resolves with their ids when all have arrived on the shared system. */
 async function publisher() {
   const { control } = await own.bus('publisher');
-  const log = new EventLog(control, 1, { relays: new RelayChoice(control, systemClock) });
+  const log = new EventLog(control, { relays: new RelayChoice(control, systemClock) });
   const subscriber = await shared.plain();
   const received = [];
   subscriber.subscribe('s3.events.>', { callback: (_error, msg) => received.push(msg.json().id) });

@@ -59,7 +59,6 @@ async function node(id: number): Promise<{ stop(): Promise<void> }> {
   const bus = await fixture.bus(`node ${id}`);
   const stream = openIdempotencyBucket({
     connection: bus.control,
-    replicas: 1,
     clock,
     random: systemRandom,
   });
@@ -203,7 +202,6 @@ describe('a request with an idempotency key', () => {
     const dying = await fixture.bus('dying');
     const stream = openIdempotencyBucket({
       connection: dying.control,
-      replicas: 1,
       clock,
       random: systemRandom,
     });
