@@ -33,6 +33,7 @@ import { StreamMetadata, type Durability, type PlaneParts } from './stream-metad
 import { METADATA_STREAM, REPAIR_STREAM, repairSubject } from './subjects.ts';
 import { ViewMaintenance, type ViewMaintenanceParts } from './view/view-maintenance.ts';
 import { View } from './view/view.ts';
+import type { RecordKind } from './records/record-kind.ts';
 
 export interface MetadataOptions
   extends
@@ -48,6 +49,8 @@ export interface MetadataOptions
   readonly directory: string;
   /** The evidence that the server syncs every write. */
   readonly durability: Durability;
+  /** The view decodes these kinds before it follows the stream. It decodes others from their first use on. */
+  readonly recordKinds?: readonly RecordKind<unknown>[];
   readonly lines?: ViewTransport;
   readonly metrics: Metrics;
   /**
@@ -78,6 +81,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
   reportDurability(options);
   const admin = await StreamAdmin.open(connection, options.clock);
   const view = await View.open(options);
+  for (const kind of options.recordKinds ?? []) view.decoded.of(kind);
   const maintenance = new ViewMaintenance({ ...options, view });
   try {
     requireKnownVersion(view.decoded.version?.record.version, `the metadata in ${options.directory}`);

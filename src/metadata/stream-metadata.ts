@@ -7,12 +7,8 @@ import type { StreamAdmin, StreamState } from '../net/bus/jetstream/stream-admin
 import type { BusConnection } from '../net/bus/connection.ts';
 import { StreamTail } from '../net/bus/jetstream/stream-tail.ts';
 import type { BucketRecord } from '../contracts/records.ts';
-import type { KeyUseTable } from '../contracts/iam.ts';
 import type { RateLimitTable } from '../contracts/rate-limits.ts';
 import type { ProviderTable, RoleTable } from '../contracts/roles.ts';
-import type { SiteTable } from '../contracts/sites.ts';
-import type { ScheduleTable } from '../contracts/snapshot-schedules.ts';
-import type { WebhookTable } from '../contracts/webhooks.ts';
 import type { UsageTable } from '../contracts/usage.ts';
 import { PredastoreError } from '../base/core/errors.ts';
 import type { NodeId } from '../base/core/ids.ts';
@@ -39,7 +35,6 @@ import { ViewFollower } from './recovery/view-follower.ts';
 import { QuotaGate } from './quota/quota-gate.ts';
 import type { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import type { ViewComparison } from './quorum/view-comparison.ts';
-import { KEY_USES, WEBHOOKS } from './records/kinds.ts';
 import type { RecordKind } from './records/record-kind.ts';
 import { StreamLineage } from './recovery/stream-lineage.ts';
 import { ViewExport } from './recovery/view-export.ts';
@@ -56,14 +51,7 @@ import { bucketTable, type BucketTable } from './tables/bucket-table.ts';
 import { joinTokenTable, type JoinTokenTable } from './tables/join-token-table.ts';
 import { accessKeyTable, kmsKeyTable, type AccessKeyTable, type KmsKeyTable } from './tables/key-tables.ts';
 import { memberTable, type MemberTable } from './tables/member-table.ts';
-import {
-  lifecycleTable,
-  rateLimitTable,
-  scheduleTable,
-  siteTable,
-  usageTable,
-  type LifecycleTable,
-} from './tables/note-tables.ts';
+import { lifecycleTable, rateLimitTable, usageTable, type LifecycleTable } from './tables/note-tables.ts';
 import { objectTable, type ObjectTable } from './tables/object-table.ts';
 import { recordTable, type RecordTable } from './tables/record-table.ts';
 import { RevokedSessions } from './tables/revoked-sessions.ts';
@@ -154,8 +142,10 @@ export interface PlaneParts extends Runtime {
 }
 
 export class StreamMetadata {
-  /** Returns the table of a record kind. */
-  readonly records: <Kept extends object>(kind: RecordKind<Kept>) => RecordTable<Kept>;
+  /** Returns the table of a record kind. `catchUp` resolves with a sequence that `get` and `list` have reached. */
+  readonly records: <Kept extends object>(
+    kind: RecordKind<Kept>,
+  ) => RecordTable<Kept> & { readonly catchUp: () => Promise<number> };
   readonly objects: ObjectTable;
   readonly versions: VersionTable;
   readonly buckets: BucketTable;
@@ -165,17 +155,13 @@ export class StreamMetadata {
   readonly version: VersionKeeper;
   readonly joinTokens: JoinTokenTable;
   readonly accessKeys: AccessKeyTable;
-  readonly keyUses: KeyUseTable;
   readonly kmsKeys: KmsKeyTable;
   readonly keyErasure: KeyErasureSteps;
   readonly lifecycle: LifecycleTable;
   readonly usage: UsageTable;
   readonly quotas: QuotaGate;
   readonly rateLimits: RateLimitTable;
-  readonly sites: SiteTable;
   readonly snapshots: SnapshotTable;
-  readonly schedules: ScheduleTable;
-  readonly webhooks: WebhookTable;
   readonly roles: RoleTable;
   readonly providers: ProviderTable;
   readonly revokedSessions: RevokedSessions;
@@ -211,7 +197,7 @@ export class StreamMetadata {
       catchUp: () => this.#catchUpWritten(),
       delivered: feed.delivered,
     };
-    this.records = (kind) => recordTable(tables, kind);
+    this.records = (kind) => ({ ...recordTable(tables, kind), catchUp: () => this.#catchUp() });
     this.objects = objectTable(tables, feed.renames);
     this.versions = versionTable(tables);
     this.members = memberTable(tables, parts.disclosures);
@@ -223,17 +209,13 @@ export class StreamMetadata {
     this.uploads = uploadTable(tables);
     this.joinTokens = joinTokenTable(tables);
     this.accessKeys = accessKeyTable(tables, holds);
-    this.keyUses = this.records(KEY_USES);
     this.kmsKeys = kmsKeyTable(tables, admin);
     this.keyErasure = new KeyErasureSteps(parts);
     this.lifecycle = lifecycleTable(tables);
     this.usage = usageTable(tables, clock);
     this.quotas = new QuotaGate({ view, writer: feed.unwritten, catchUp: tables.catchUp });
     this.rateLimits = rateLimitTable(tables);
-    this.sites = siteTable(tables);
     this.snapshots = new SnapshotTable({ ...parts, ...tables, barrier: () => this.#catchUp() });
-    this.schedules = scheduleTable(tables, room);
-    this.webhooks = { ...this.records(WEBHOOKS), catchUp: () => this.#catchUp() };
     this.roles = roleTable(tables, () => this.#catchUp());
     this.providers = providerTable(tables, () => this.#catchUp());
     this.revokedSessions = new RevokedSessions({ ...parts, ...tables });

@@ -37,6 +37,9 @@ import { startWebsite } from '../features/website/start-website.ts';
 import type { ExtraListener } from '../s3/endpoint/listeners.ts';
 import type { OperationTable, ServiceParts } from '../s3/service/handler.ts';
 import type { Lifecycle } from './lifecycle.ts';
+import { SITES } from '../features/replication/sites/site-table.ts';
+import { SCHEDULES } from '../features/snapshots/schedule-table.ts';
+import { WEBHOOKS } from '../features/webhooks/webhook-records.ts';
 
 /** What the features of each phase of a node's start receive. */
 interface Contexts {
@@ -76,6 +79,9 @@ const FEATURES = {
   },
   withoutView: { 'access log': startAccessLog },
 } satisfies { [Name in Phase]: Record<string, StartFeature<Contexts[Name]>> };
+
+/** Damage to these is noticed when the view opens, before their features start. */
+export const FEATURE_RECORDS = [SITES, WEBHOOKS, SCHEDULES];
 
 type EntryPoint = { [Name in Phase]: (typeof FEATURES)[Name][keyof (typeof FEATURES)[Name]] }[Phase];
 

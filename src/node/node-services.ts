@@ -81,6 +81,7 @@ import { startKms } from '../features/kms/start-kms.ts';
 import { startTraffic } from '../features/traffic/start-traffic.ts';
 import { PositionTokens } from '../s3/watch/position-tokens.ts';
 import type { StatusCache } from '../cluster/health/status-cache.ts';
+import { WEBHOOKS } from '../features/webhooks/webhook-records.ts';
 
 /** Operations under way may take this long to end. */
 const SERVICE_DRAIN_MS = 10_000;
@@ -298,7 +299,7 @@ export class NodeServices {
       AdminErasure: reencoding.answer,
       AdminConvertBucket: reencoding.convert,
       AdminDoctor: doctorHandler(
-        { ...examined, iam: identities.iam, webhooks: metadata.webhooks },
+        { ...examined, iam: identities.iam, webhooks: metadata.records(WEBHOOKS) },
         this.#runtime,
       ),
     });

@@ -8,7 +8,7 @@ import { silentLogger } from '../../src/base/platform/log.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import { openSites } from '../../src/features/replication/sites/replication-sites.ts';
 import { REGION } from './service-bench.ts';
-import { SITES } from '../../src/metadata/records/kinds.ts';
+import { SITES } from '../../src/features/replication/sites/site-table.ts';
 
 /** Nothing connects to it. */
 export const SITE_CONNECTION = {

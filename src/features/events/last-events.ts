@@ -6,6 +6,7 @@ import type { LastMessages } from '../../cluster/nats-server/single-server-store
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { BacklogStream } from '../webhooks/backlog-stream.ts';
 import { createPublisher } from './create-publisher.ts';
+import { WEBHOOKS } from '../webhooks/webhook-records.ts';
 
 const PUBLISHING_MS = 60_000;
 
@@ -13,7 +14,7 @@ export async function publishLastEvents(
   { connection, self, metadata }: LastMessages,
   runtime: Runtime,
 ): Promise<void> {
-  const webhooks = new BacklogStream({ connection, table: metadata.webhooks });
+  const webhooks = new BacklogStream({ connection, table: metadata.records(WEBHOOKS) });
   const publisher = createPublisher({ connection, self, metadata, webhooks }, runtime);
   const limit = runtime.clock.after(PUBLISHING_MS, () => void publisher.stop());
   const isDone = await publisher.publishRest().finally(() => limit.cancel());

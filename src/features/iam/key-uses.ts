@@ -8,7 +8,13 @@ import { keyIdOfArn } from '../../auth/access-keys.ts';
 import { principalArnOf } from '../../auth/credentials.ts';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { jsonOrNull, PeerEndpoint, plainText, type Subscription } from '../../net/bus/peer-endpoint.ts';
-import { keyUseFields, keyUseGroupOf, type KeyUse, type KeyUseTable } from '../../contracts/iam.ts';
+import {
+  keyUsesFields,
+  keyUseFields,
+  keyUseGroupOf,
+  type KeyUse,
+  type KeyUseTable,
+} from '../../contracts/iam.ts';
 import { operations } from '../../contracts/operations.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { ACCESS_KEYS_MAX } from '../../base/core/limits.ts';
@@ -16,6 +22,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { DONE, Task, warnOfFailure } from '../../base/platform/task.ts';
 import { isAuthenticated } from '../../s3/service/access/bus-callers.ts';
 import { mapHandlers, type OperationTable } from '../../s3/service/handler.ts';
+import { recordKind } from '../../metadata/records/record-kind.ts';
 
 const STORE_DELAY_MS = 10 * 60_000;
 /** The request is the ARN of the key. */
@@ -24,6 +31,15 @@ const LAST_USE = new PeerEndpoint({
   request: plainText,
   reply: jsonOrNull(keyUseFields),
   timeoutMs: 2_000,
+});
+
+/** By group of access keys. */
+export const KEY_USES = recordKind({
+  what: 'uses of access keys',
+  prefix: 'key-use.',
+  fields: keyUsesFields,
+  inBackups: true,
+  onDamage: 'drop',
 });
 
 interface KeyUsesParts extends Pick<Runtime, 'clock' | 'logger'> {

@@ -5,7 +5,7 @@ import { storageNodes } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { checkIssuer } from '../oidc/provider-settings.ts';
 import type { IamParts, IamSource } from './iam-parts.ts';
-import { KeyUses } from './key-uses.ts';
+import { KEY_USES, KeyUses } from './key-uses.ts';
 import { Revocations } from '../roles/revocations.ts';
 import { createRoleAdmin } from '../roles/start-roles.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
@@ -21,7 +21,7 @@ export function startIam(plan: FeatureContext, runtime: Runtime) {
   const logger = runtime.logger.child({ part: 'iam api' });
   const isFinalized = (): boolean => members.isFinalized;
   const keyUses = new KeyUses({
-    table: metadata.keyUses,
+    table: metadata.records(KEY_USES),
     arnOfKey: (id) => {
       const key = keys.get(id);
       return identities.accounts.principalOf(id) ?? (key && principalArnOf(key.account, id));

@@ -27,13 +27,14 @@ import { withLoggedReads } from '../access-log/internal-accesses.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
 import { replicationOperations } from './operations.ts';
 import { startAccessLog } from '../access-log/start-access-log.ts';
+import { siteTable } from './sites/site-table.ts';
 
 const LEASE_KEY = 'replicator';
 
 export function startReplication(node: FeatureContext, runtime: Runtime) {
   const { config, metadata, clusterKey } = node;
   const cipher = new SecretCipher(deriveSecret(clusterKey, 'site secrets v1'));
-  const catalog = { configured: config.sites, region: config.region, table: metadata.sites, cipher };
+  const catalog = { configured: config.sites, region: config.region, table: siteTable(metadata), cipher };
   const sites = openSites(catalog, runtime);
   const { handlers, stop } = startReplicator(node, sites.connections, runtime);
   return {

@@ -22,9 +22,10 @@ import {
 } from '../../contracts/roles.ts';
 import { invalidRequest, type S3Error } from '../../contracts/s3-errors.ts';
 import { NAMED_SCHEDULES_MAX, SESSION_ID, SESSION_ID_PREFIX } from '../../contracts/sessions.ts';
-import type { ScheduleTable } from '../../contracts/snapshot-schedules.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { revokedIfOf } from '../snapshots/schedule-rules.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { scheduleTable } from '../snapshots/schedule-table.ts';
 
 const IS_SESSION_ID = new RegExp(`^${SESSION_ID}$`);
 
@@ -32,12 +33,11 @@ type Request = RequestOf<'AdminRevokeSession'>;
 type Reply = ReplyOf<'AdminRevokeSession'>;
 type WebIdentity = NonNullable<Request['web_identity']>;
 
-interface Tables {
+interface Tables extends Pick<MetadataPlane, 'records' | 'room'> {
   readonly roles: Pick<RoleTable, 'list'>;
   readonly providers: Pick<ProviderTable, 'list' | 'catchUp'>;
   readonly revokedSessions: Pick<RevokedSessionTable, 'add' | 'addHolder'>;
   readonly accessKeys: Parameters<typeof revokeDescendants>[0];
-  readonly schedules: Pick<ScheduleTable, 'viewedAll' | 'change'>;
   readonly members: { readonly isFinalized: boolean };
 }
 
@@ -103,7 +103,7 @@ export class Revocations {
 
   /** They are kept, so that their owner sees them fail, and a replacement continues their retention. */
   async #stopSchedules(holders: readonly string[]): Promise<readonly string[]> {
-    const { schedules } = this.#tables;
+    const schedules = scheduleTable(this.#tables);
     const found = schedules.viewedAll().filter((one) => revokedIfOf(holders, one) !== one);
     for (const { account, name } of found) {
       await schedules.change(account, name, (before) => revokedIfOf(holders, before));

@@ -12,10 +12,7 @@ import type { Feature } from '../feature.ts';
 
 interface RolesPlan {
   readonly config: Config;
-  readonly metadata: Pick<
-    MetadataPlane,
-    'roles' | 'providers' | 'revokedSessions' | 'accessKeys' | 'schedules' | 'members' | 'viewedBucket'
-  >;
+  readonly metadata: MetadataPlane;
   readonly identities: Pick<Identities, 'accounts' | 'identities'>;
 }
 

@@ -9,6 +9,7 @@ import type { Feature, FeatureContext } from '../feature.ts';
 import { snapshotOperations } from './operations.ts';
 import { SnapshotScheduler } from './scheduler.ts';
 import type { SnapshotParts, SnapshotService } from './snapshot-parts.ts';
+import { scheduleTable } from './schedule-table.ts';
 
 export function startSnapshots({ config, metadata, restorer }: FeatureContext, runtime: Runtime) {
   const { maxSnapshotLockDays } = config.s3;
@@ -26,7 +27,7 @@ export function startSnapshots({ config, metadata, restorer }: FeatureContext, r
 export function snapshotParts(metadata: MetadataPlane): SnapshotParts {
   return {
     catalog: metadata.snapshots,
-    schedules: metadata.schedules,
+    schedules: scheduleTable(metadata),
     historyProblem: () => metadata.history.problem(),
     allBuckets: async () => (await metadata.buckets.list()).map(({ record }) => record),
     sourceOf: (covered) => sourceIn(metadata, covered),

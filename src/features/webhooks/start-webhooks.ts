@@ -14,6 +14,7 @@ import { WebhookMetrics } from './webhook-metrics.ts';
 import { StatusStore } from './webhook-status.ts';
 import { webhookOperations } from './operations.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
+import { WEBHOOKS } from './webhook-records.ts';
 
 /** The backlog counts towards the metadata storage, and an endpoint that is down must not use that up. */
 const METADATA_STORAGE_FRACTION = 0.1;
@@ -22,7 +23,7 @@ export function startWebhooks(plan: FeatureContext, runtime: Runtime) {
   const { config, self, metadata, clusterKey } = plan;
   const { clock, random } = runtime;
   const connection = plan.bus.control;
-  const table = metadata.webhooks;
+  const table = metadata.records(WEBHOOKS);
   const values = leaseBucket(connection, runtime);
   const backlog = new BacklogStream({ connection, table });
   const cipher = new SecretCipher(deriveSecret(clusterKey, 'webhook secrets v1'));

@@ -1,13 +1,9 @@
-// Declares the kinds of cluster-wide records that the metadata plane has tables for. A feature declares a new
-// kind in its own folder.
+// Declares the kinds of cluster-wide records that the view or the layers below the features read. A feature
+// declares its kinds in its own folder.
 
 import { quota, rateLimit } from '../../contracts/bucket-settings.ts';
-import { keyUsesFields } from '../../contracts/iam.ts';
 import { providerFields, roleFields } from '../../contracts/roles.ts';
-import { siteFields } from '../../contracts/sites.ts';
-import { scheduleFields, type ScheduleRecord } from '../../contracts/snapshot-schedules.ts';
-import { count, fields, type Check } from '../../contracts/stored-fields.ts';
-import { webhookFields } from '../../contracts/webhooks.ts';
+import { count, fields } from '../../contracts/stored-fields.ts';
 import { isNoteSubject } from '../subjects.ts';
 import { recordKind } from './record-kind.ts';
 
@@ -29,33 +25,6 @@ export const RATE_LIMITS = recordKind({
   onDamage: 'drop',
 });
 
-export const SITES = recordKind({
-  what: 'site',
-  prefix: 'site.',
-  fields: siteFields,
-  inBackups: true,
-  onDamage: 'keep-last',
-});
-
-export const WEBHOOKS = recordKind({
-  what: 'webhook',
-  prefix: 'webhook.',
-  fields: webhookFields,
-  inBackups: true,
-  onDamage: 'keep-last',
-});
-
-const storedSchedule = scheduleFields as Check<Omit<ScheduleRecord, 'v'>>;
-
-/** By `ACCOUNT/NAME`, like roles and providers. */
-export const SCHEDULES = recordKind({
-  what: 'snapshot schedule',
-  prefix: 'schedule.',
-  fields: storedSchedule,
-  inBackups: true,
-  onDamage: 'drop',
-});
-
 export const ROLES = recordKind({
   what: 'role',
   prefix: 'role.',
@@ -68,15 +37,6 @@ export const PROVIDERS = recordKind({
   what: 'OIDC provider',
   prefix: 'oidc.',
   fields: providerFields,
-  inBackups: true,
-  onDamage: 'drop',
-});
-
-/** By group of access keys. */
-export const KEY_USES = recordKind({
-  what: 'uses of access keys',
-  prefix: 'key-use.',
-  fields: keyUsesFields,
   inBackups: true,
   onDamage: 'drop',
 });

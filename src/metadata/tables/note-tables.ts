@@ -1,6 +1,5 @@
-// Provides the tables for the cluster's own records ("notes"): the lease for running lifecycle rules,
-// replication sites, snapshot schedules, and the quotas and rate limits of accounts. The usage table also
-// reports the usage of buckets.
+// Provides the tables for the cluster's own records ("notes"): the lease for running lifecycle rules, and the
+// quotas and rate limits of accounts. The usage table also reports the usage of buckets.
 
 import type { RateLimitTable } from '../../contracts/rate-limits.ts';
 import type { LifecycleRecord } from '../../contracts/records.ts';
@@ -8,14 +7,11 @@ import type { UsageTable } from '../../contracts/usage.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { deletedBucketsIn } from '../view/account-totals.ts';
 import type { CommitOutcome, Versioned } from '../records/commits.ts';
-import { QUOTAS, RATE_LIMITS, SCHEDULES, SITES } from '../records/kinds.ts';
+import { QUOTAS, RATE_LIMITS } from '../records/kinds.ts';
 import { decoded, decodeLifecycle, encodeRecord } from '../records/record-codec.ts';
-import type { MetadataCapacity } from '../log/metadata-capacity.ts';
 import { LIFECYCLE_SUBJECT } from '../subjects.ts';
 import { recordTable } from './record-table.ts';
 import type { TableParts } from './table-parts.ts';
-import type { SiteTable } from '../../contracts/sites.ts';
-import type { ScheduleTable } from '../../contracts/snapshot-schedules.ts';
 
 /** How long a report waits for the stream before it answers from the view as it is. */
 const USAGE_CATCH_UP_TIMEOUT_MS = 2_000;
@@ -89,29 +85,5 @@ export function rateLimitTable(parts: TableParts): RateLimitTable {
         [...view.decoded.of(RATE_LIMITS).records()].map(([account, kept]) => [account, kept.rateLimit]),
       ),
     setOfAccount: (account, rateLimit) => limits.put(account, rateLimit && { v: 1, rateLimit }),
-  };
-}
-
-/** Replication sites that operators manage at run time. Older nodes keep these notes without reading them. */
-export function siteTable(parts: TableParts): SiteTable {
-  return {
-    ...recordTable(parts, SITES),
-    buckets: () => [...parts.view.decoded.buckets.records().values()],
-    catchUp: parts.catchUp,
-  };
-}
-
-export function scheduleTable(parts: TableParts, room: Pick<MetadataCapacity, 'require'>): ScheduleTable {
-  const schedules = recordTable(parts, SCHEDULES);
-  return {
-    viewedAll: () => [...parts.view.decoded.of(SCHEDULES).values()].map(({ record }) => record),
-    viewed: (account, name) => schedules.get(`${account}/${name}`),
-    change: (account, name, changed) =>
-      schedules.change(`${account}/${name}`, (before) => {
-        const after = changed(before);
-        // Commits of notes skip the capacity check, but tenants create these.
-        if (before === undefined) room.require('change');
-        return after;
-      }),
   };
 }

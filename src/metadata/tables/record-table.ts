@@ -75,6 +75,8 @@ export interface RecordTable<Kept> {
   readonly get: (name: string) => Kept | undefined;
   /** From the local view, in name order. */
   readonly list: () => readonly Kept[];
+  /** Like `list`, but cheaper, in any order. */
+  readonly values: () => readonly Kept[];
   /** Includes every change that was acknowledged before the call. */
   readonly read: (name: string) => Promise<Kept | undefined>;
   /** Stores a record whatever was there, or removes it. The change is in the view when this resolves. */
@@ -94,6 +96,7 @@ export function recordTable<Kept extends object>(
   return {
     get: (name) => parts.view.decoded.of(kind).get(name)?.record,
     list: () => [...parts.view.decoded.of(kind).records().values()],
+    values: () => Array.from(parts.view.decoded.of(kind).values(), ({ record }) => record),
     read: async (name) => (await at(name).read())?.record,
     put: async (name, record) => {
       await at(name).write(record, 'any');

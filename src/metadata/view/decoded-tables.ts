@@ -15,7 +15,7 @@ import type {
 } from '../../contracts/records.ts';
 import type { Versioned } from '../records/commits.ts';
 import * as codec from '../records/record-codec.ts';
-import { QUOTAS, RATE_LIMITS, SCHEDULES, SITES, WEBHOOKS } from '../records/kinds.ts';
+import { QUOTAS, RATE_LIMITS } from '../records/kinds.ts';
 import type { RecordKind } from '../records/record-kind.ts';
 import { SnapshotCatalog } from './snapshot-catalog.ts';
 import {
@@ -74,7 +74,7 @@ export class DecodedTables {
     this.kmsKeys = table({ decode: codec.decodeKmsKey, nameOf: aliasOf, keepsLastOnDamage: true });
     this.#onDamage = onDamage;
     // Damage to these is noticed when the view loads them, and not only when a request reads them.
-    for (const kind of [QUOTAS, RATE_LIMITS, SITES, SCHEDULES, WEBHOOKS]) this.of<unknown>(kind);
+    for (const kind of [QUOTAS, RATE_LIMITS]) this.of<unknown>(kind);
     this.snapshots = new SnapshotCatalog(onDamage);
     this.#tables.push(this.snapshots);
     this.sessions = new SessionNotes(onDamage);

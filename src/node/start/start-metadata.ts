@@ -24,6 +24,8 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { natsServers, replicaNotices, streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import { BACKLOG_STREAM } from '../../features/webhooks/backlog-stream.ts';
 import { keepStreamReplicas } from '../../cluster/members/replica-keeper.ts';
+import { WEBHOOKS } from '../../features/webhooks/webhook-records.ts';
+import { FEATURE_RECORDS } from '../features.ts';
 
 /**
  * The stream keeps so many times as much for who is behind: a whole view is long on its way over a bad link,
@@ -62,6 +64,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     get restores() {
       return (restores = existsSync(restoreMarker));
     },
+    recordKinds: FEATURE_RECORDS,
     rollback: plan.rollback,
     isForming: plan.layout.record?.metadata?.change?.forming === true,
     hasLostNodes: plan.hasLostNodes,
@@ -113,7 +116,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
   // External NATS servers need to grant access to a later stream only once it can exist.
   const streams = (): readonly string[] =>
     ownStreams(plane.members.isFinalized).filter(
-      (stream) => stream !== BACKLOG_STREAM || plane.webhooks.list().length > 0,
+      (stream) => stream !== BACKLOG_STREAM || plane.records(WEBHOOKS).list().length > 0,
     );
   if (streamReplicas(config) > 1)
     supervise(keepStreamReplicas({ ...plan, streams }, runtime), runtime.logger, 'keeping stream replicas');

@@ -14,7 +14,8 @@ import { silentLogger as logger } from '../../../src/base/platform/log.ts';
 import { systemRandom as random } from '../../../src/base/platform/random.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
-import { KEY_USES, PROVIDERS, ROLES } from '../../../src/metadata/records/kinds.ts';
+import { PROVIDERS, ROLES } from '../../../src/metadata/records/kinds.ts';
+import { KEY_USES } from '../../../src/features/iam/key-uses.ts';
 
 const golden = (name) => readFileSync(`test/golden/iam/${name}.json`);
 
@@ -42,8 +43,8 @@ test('the golden records still decode, and are found under the same names', () =
 test('the uses of keys reach other nodes and backups', async () => {
   const two = (await planes.open(nats.urls, 2)).plane;
   const record = KEY_USES.decode(golden('key-uses-v1'));
-  await one.keyUses.change('0a', () => record);
-  expect(await two.keyUses.read('0a')).toEqual(record);
+  await one.records(KEY_USES).change('0a', () => record);
+  expect(await two.records(KEY_USES).read('0a')).toEqual(record);
   expect(isOperatorNote(KEY_USES.subject('0a'))).toBe(true);
 });
 

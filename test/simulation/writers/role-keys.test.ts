@@ -25,6 +25,7 @@ import {
 } from './key-bench.ts';
 
 const { subjectHolder } = await import('../../../src/auth/sessions/holders.ts');
+const { scheduleTable } = await import('../../../src/features/snapshots/schedule-table.ts');
 const { keyOperations } = await import('../../../src/features/keys/operations.ts');
 const { requireValidSessions } = await import('../../../src/s3/service/access/session-guard.ts');
 
@@ -241,7 +242,7 @@ describe('a session of a role', () => {
       early: { role: { ...role, webIdentity: web('alice') } },
       other: { role: { ...role, webIdentity: web('bob') } },
     };
-    const { schedules } = node.metadata;
+    const schedules = scheduleTable(node.metadata);
     const common = { v: 1, account, changed: '', intervalSeconds: 60, after: 0 };
     for (const [name, creator] of Object.entries(creators))
       await schedules.change(account, name, () => ({ ...common, name, creator }));

@@ -10,7 +10,7 @@ import { assume, changeRole, putRole } from '../../../support/session-fixtures.t
 import { allowing, outcomeOf, SnapshotService, START_MS } from '../../../support/snapshot-service.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { Revocations } from '../../../../src/features/roles/revocations.ts';
-import { SCHEDULES } from '../../../../src/metadata/records/kinds.ts';
+import { SCHEDULES } from '../../../../src/features/snapshots/schedule-table.ts';
 
 jest.setTimeout(60_000);
 const HOUR_MS = 3_600_000;
@@ -27,7 +27,7 @@ beforeEach(async () => {
 });
 afterEach(async () => {
   jest.restoreAllMocks();
-  const { schedules } = service.nodes[0].plane;
+  const { schedules } = service.nodes[0].snapshots;
   for (const { account, name } of schedules.viewedAll())
     await schedules.change(account, name, () => undefined);
 });
@@ -52,14 +52,14 @@ async function run(moreHours) {
 }
 
 test('the schedule of a session outlasts it, and ends with all sessions of its role', async () => {
-  const [{ plane, sessions }] = service.nodes;
+  const [{ plane, sessions, snapshots: parts }] = service.nodes;
   const role = await putRole(plane, tenant.account, allowing('s3:*'));
   const policy = allowing('s3:*', `arn:aws:s3:::${tenant.a}`);
   const { principalArn, sessionToken } = await assume(sessions, role, { policy });
   const session = service.caller({ account: tenant.account, principalArn, sessionToken });
   expect(await outcomeOf(put({ KeepCount: 10, Buckets: [tenant.b] }, session))).toBe('AccessDenied');
   await put({ KeepCount: 10 }, session);
-  expect(JSON.stringify(plane.schedules.viewedAll())).not.toContain(sessionToken);
+  expect(JSON.stringify(parts.schedules.viewedAll())).not.toContain(sessionToken);
   await run(1);
   await changeRole(plane, role, { generation: 1 });
   await service.tick(HOUR_MS);
@@ -68,7 +68,7 @@ test('the schedule of a session outlasts it, and ends with all sessions of its r
 });
 
 test.each(['after', 'during'])('a schedule fails if its holder is revoked %s its creation', async (when) => {
-  const [{ plane, sessions }] = service.nodes;
+  const [{ plane, sessions, snapshots: parts }] = service.nodes;
   const { account } = tenant;
   const { name, id, generation } = await putRole(plane, account, allowing('s3:*'));
   // The holder of a chained session does not follow from its role.
@@ -77,10 +77,10 @@ test.each(['after', 'during'])('a schedule fails if its holder is revoked %s its
   const { principalArn, sessionToken } = (await sessions.issueSession(request)).credential;
   const revocations = new Revocations({ ...plane, members: { isFinalized: true } }, silentLogger);
   const revoke = () => revocations.endRoleSessions(when, []);
-  const change = plane.schedules.change.bind(plane.schedules);
+  const change = parts.schedules.change.bind(parts.schedules);
   if (when === 'during')
     jest
-      .spyOn(plane.schedules, 'change')
+      .spyOn(parts.schedules, 'change')
       .mockImplementationOnce((...call) => revoke().then(() => change(...call)));
   const created = put({ KeepCount: 10 }, service.caller({ account, principalArn, sessionToken }));
   expect(await outcomeOf(created)).toBe(when === 'after' ? 'ok' : 'AccessDenied');

@@ -24,6 +24,7 @@ import { startNats } from '../../../support/nats-server.ts';
 import { until } from '../../../support/until.ts';
 import { validateMessage } from '../../../support/validate-message.ts';
 import { isSignedWith, WebhookReceiver } from '../../../support/webhook-receiver.ts';
+import { WEBHOOKS } from '../../../../src/features/webhooks/webhook-records.ts';
 
 const [ALICE, BOB] = ['111111111111', '222222222222'];
 const EVENTS_MAX = 40;
@@ -105,7 +106,7 @@ beforeAll(async () => {
   const opened = await planes.open(nats.urls, 1);
   [plane, connection] = [opened.plane, opened.bus.control];
   values = leaseBucket(connection, { clock, random });
-  const table = plane.webhooks;
+  const table = plane.records(WEBHOOKS);
   const backlog = new BacklogStream({ connection, table });
   const cipher = new SecretCipher(random.bytes(32));
   parts = { connection, table, backlog, cipher, statuses: new StatusStore(values), clock, random, logger };
@@ -156,7 +157,7 @@ test.concurrent(
       ['after', false, true, undefined],
     ]);
     expect(validateMessage('object-event.v1', JSON.parse(receiver.accepted[0].body))).toBeUndefined();
-    const visible = JSON.stringify([plane.webhooks.get('signed'), await admin.list(), logged]);
+    const visible = JSON.stringify([plane.records(WEBHOOKS).get('signed'), await admin.list(), logged]);
     for (const hidden of [secret, next, 'open-sesame']) expect(visible).not.toContain(hidden);
     expect(JSON.stringify([logged, await admin.listFor(ALICE)])).not.toContain('secret-path');
   },
@@ -221,7 +222,7 @@ test.concurrent(
     await write(...numbered('key', 36));
     await untilReport('hanging', ({ backlog }) => backlog === 36 && open >= 32);
     expect(open).toBe(32);
-    const { id } = plane.webhooks.get('hanging');
+    const { id } = plane.records(WEBHOOKS).get('hanging');
     expect(await admin.remove({ name: 'hanging' })).toEqual({ discarded: 36 });
     await until(async () => open === 0);
     expect(await parts.backlog.counts({ webhookId: id })).toEqual([]);
@@ -342,7 +343,7 @@ test(
   'a dropped event has left the stream before a later event of its key is sent',
   async () => {
     const { receiver, write } = await register('overtaken');
-    const filter = { webhookId: plane.webhooks.get('overtaken').id };
+    const filter = { webhookId: plane.records(WEBHOOKS).get('overtaken').id };
     await dispatcher.stop();
     await write('key', 'key');
     await untilReport('overtaken', ({ backlog }) => backlog === 2);

@@ -6,7 +6,8 @@ import { holderOfRole, userHolder } from '../../../../src/auth/sessions/holders.
 import { roleKeyExpiryMs } from '../../../../src/auth/sessions/role-identity.ts';
 import { SessionTokens } from '../../../../src/auth/sessions/session-tokens.ts';
 import { decodeAccessKey } from '../../../../src/metadata/records/record-codec.ts';
-import { REVOCATIONS, ROLES, SCHEDULES } from '../../../../src/metadata/records/kinds.ts';
+import { REVOCATIONS, ROLES } from '../../../../src/metadata/records/kinds.ts';
+import { SCHEDULES } from '../../../../src/features/snapshots/schedule-table.ts';
 
 const golden = JSON.parse(readFileSync('test/golden/roles/holders-v1.json', 'utf8'));
 const bytesOf = (record) => Buffer.from(JSON.stringify(record));

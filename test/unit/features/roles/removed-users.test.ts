@@ -23,7 +23,7 @@ test('the keys of its sessions end, then the sessions of those keys and their ke
     accessKeys,
     revokedSessions,
     roles: { list: () => [{}] },
-    schedules: { viewedAll: () => [] },
+    records: () => ({ values: () => [] }),
   };
   await new Revocations(tables, silentLogger).endUser({ id: 'user' });
   expect(ended).toEqual([userHolder('user'), 'first', userHolder('first'), 'second', userHolder('second')]);

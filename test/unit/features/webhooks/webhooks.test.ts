@@ -17,7 +17,7 @@ import { WebhookMetrics } from '../../../../src/features/webhooks/webhook-metric
 import { WebhookSender } from '../../../../src/features/webhooks/webhook-sender.ts';
 import { withSettings } from '../../../../src/features/webhooks/webhook-settings.ts';
 import { droppedByAccount, StatusStore, withDrop } from '../../../../src/features/webhooks/webhook-status.ts';
-import { WEBHOOKS } from '../../../../src/metadata/records/kinds.ts';
+import { WEBHOOKS } from '../../../../src/features/webhooks/webhook-records.ts';
 
 const SECRET = 'whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw';
 const cipher = new SecretCipher(deriveSecret(Buffer.alloc(32, 7), 'webhook secrets v1'));

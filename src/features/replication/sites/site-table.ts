@@ -1,0 +1,19 @@
+// Stores the replication sites that operators manage at run time. Older nodes keep these records without
+// reading them.
+
+import { siteFields } from '../../../contracts/sites.ts';
+import { recordKind } from '../../../metadata/records/record-kind.ts';
+import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
+import type { SiteTable } from '../../../contracts/sites.ts';
+
+export const SITES = recordKind({
+  what: 'site',
+  prefix: 'site.',
+  fields: siteFields,
+  inBackups: true,
+  onDamage: 'keep-last',
+});
+
+export function siteTable({ records, usage }: MetadataPlane): SiteTable {
+  return { ...records(SITES), buckets: () => usage.buckets(), catchUp: () => usage.catchUp() };
+}
