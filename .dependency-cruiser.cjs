@@ -16,8 +16,9 @@ const RESTRICTED = {
   'net/bus': [...COMMON, 'net/admission'],
   'storage/segments': ['base'],
   'storage/shards': [...COMMON, 'net/transport'],
+  'storage/placement': [...COMMON, 'storage/shards'],
   metadata: [...COMMON, 'net/bus'],
-  objects: [...COMMON, 'net/bus', 'storage/segments', 'storage/shards', 'metadata'],
+  objects: [...COMMON, 'net/bus', 'storage/segments', 'storage/shards', 'storage/placement', 'metadata'],
   // The gateway is a NATS client like any other.
   's3/gateway': [...COMMON, 'auth', 'net/client'],
   // The console runs in browsers, and imports only types.

@@ -39,6 +39,7 @@ import { systemRandom as random } from '../../src/base/platform/random.ts';
 import { openSegmentStore } from '../../src/storage/segments/segment-store.ts';
 import type { ShardStore } from '../../src/storage/segments/shard-store.ts';
 import type { ShardClient } from '../../src/storage/shards/shard-client.ts';
+import { Pool } from '../../src/storage/placement/pool.ts';
 import { record, startServers } from './metadata-bench.ts';
 
 const HOUR_MS = 3_600_000;
@@ -178,8 +179,7 @@ async function contextOf(
   nodes: readonly number[],
 ): Promise<MaintenanceContext> {
   const ids = nodes.map(nodeId);
-  const members = new Map(ids.map((id) => [id, { id, weight: 1, state: 'active', since: 1 } as const]));
-  const ring: MaintenanceContext['ring'] = { epoch: 1, members, order: () => ids, ofKind: () => ring };
+  const ring = new Pool({ epoch: 1, nodes: ids.map((id) => ({ id, weight: 1, state: 'active', since: 1 })) });
   return {
     self: nodeId(self),
     metadata,

@@ -5,55 +5,57 @@
 
 import { invalidRequest } from '../contracts/s3-errors.ts';
 import type { BlobRecord, RingRecord } from '../contracts/records.ts';
-import type { DiskKind } from '../base/core/disk-kind.ts';
 import type { NodeId } from '../base/core/ids.ts';
-import { shardBytes } from '../objects/layout.ts';
-import { movesOf, type MoveRing } from '../objects/repair/shard-moves.ts';
-import { reportOfKind } from '../storage/shards/class-room.ts';
+import { shardBytes } from '../objects/stripes.ts';
+import { movesOf } from '../storage/placement/shard-moves.ts';
+import { PoolSpace } from '../storage/placement/pool-space.ts';
+import { usesAllDisks, kindPhrase } from '../storage/placement/blob-layout.ts';
+import { Pool } from '../storage/placement/pool.ts';
 import type { StatusCache } from './health/status-cache.ts';
-import { moveRingOf } from './cluster-ring.ts';
 
 const MIB = 1024 * 1024;
 
 export class DrainCheck {
   readonly #id: NodeId;
-  readonly #ring: MoveRing;
-  /** By node and kind of disk. The entry without a kind counts all shards. */
-  readonly #incomingBytes = new Map<NodeId, Map<DiskKind | undefined, number>>();
+  readonly #ring: Pool;
+  /** The pool of all disks counts every shard. */
+  readonly #incomingBytes = new Map<NodeId, Map<Pool, number>>();
   #stranded = 0;
   #widest: BlobRecord | undefined;
 
   /** In `ring`, node `id` is draining already. */
   constructor(id: NodeId, ring: RingRecord) {
     this.#id = id;
-    this.#ring = moveRingOf(ring);
+    this.#ring = new Pool(ring);
   }
 
   add(blob: BlobRecord): void {
-    const isLeaving = (node: NodeId): boolean => this.#ring.members.get(node)?.state !== 'active';
+    const isLeaving = (node: NodeId): boolean => !this.#ring.isActive(node);
     if (!blob.nodes.some(isLeaving)) return;
     const moves = movesOf(blob, this.#ring).filter(({ from }) => isLeaving(from));
     const shape = { sizeBytes: blob.size, k: blob.k, m: blob.m, cellBytes: blob.cell };
-    for (const { index, to } of moves) this.#addIncoming(to, blob.diskKind, shardBytes(shape, index));
+    for (const { index, to } of moves)
+      this.#addIncoming(to, this.#ring.poolOf(blob), shardBytes(shape, index));
     if (!blob.nodes.includes(this.#id) || moves.length === blob.nodes.filter(isLeaving).length) return;
     this.#stranded += 1;
     if (blob.nodes.length > (this.#widest?.nodes.length ?? 0)) this.#widest = blob;
   }
 
-  #addIncoming(node: NodeId, diskKind: DiskKind | undefined, bytes: number): void {
-    const byKind = this.#incomingBytes.get(node) ?? new Map<DiskKind | undefined, number>();
-    for (const kind of new Set([diskKind, undefined])) byKind.set(kind, (byKind.get(kind) ?? 0) + bytes);
-    this.#incomingBytes.set(node, byKind);
+  #addIncoming(node: NodeId, pool: Pool, bytes: number): void {
+    const byPool = this.#incomingBytes.get(node) ?? new Map<Pool, number>();
+    for (const one of new Set([pool, this.#ring])) byPool.set(one, (byPool.get(one) ?? 0) + bytes);
+    this.#incomingBytes.set(node, byPool);
   }
 
   /** Why the node cannot become empty, with the remedy; undefined if every shard has a place to go. */
   get obstacle(): string | undefined {
     if (this.#widest === undefined) return undefined;
-    const { k, m, diskKind } = this.#widest;
-    const commands =
-      diskKind === undefined ? '"predastore rs set"' : '"predastore class set" and "class apply"';
+    const { k, m } = this.#widest;
+    const commands = usesAllDisks(this.#widest)
+      ? '"predastore rs set"'
+      : '"predastore class set" and "class apply"';
     return (
-      `no other node is free to take the shards of ${this.#stranded} stored objects or parts, because their erasure code ${k}+${m} needs ${k + m} nodes or disks${ofKind(diskKind)}. ` +
+      `no other node is free to take the shards of ${this.#stranded} stored objects or parts, because their erasure code ${k}+${m} needs ${k + m} nodes or disks${kindPhrase(this.#widest)}. ` +
       `Add a node, or re-encode them with ${commands}`
     );
   }
@@ -62,22 +64,15 @@ export class DrainCheck {
   async requireFeasible(statuses: StatusCache, fullFraction: number): Promise<void> {
     const { obstacle } = this;
     if (obstacle !== undefined) throw invalidRequest(`node ${this.#id} cannot be drained: ${obstacle}`);
-    await Promise.all(
-      [...this.#incomingBytes].map(async ([node, byKind]) => {
-        const status = await statuses.of(node);
-        const roomOfNode = (status?.free_bytes ?? Infinity) - fullFraction * (status?.capacity_bytes ?? 0);
-        for (const [kind, bytes] of byKind) {
-          const roomBytes = reportOfKind(status, kind)?.room_bytes ?? Math.max(0, roomOfNode);
-          if (bytes <= roomBytes) continue;
-          throw invalidRequest(
-            `node ${this.#id} cannot be drained: node ${node} would receive ${Math.ceil(bytes / MIB)} MiB, but has room for ${Math.floor(roomBytes / MIB)} MiB. Add a disk${ofKind(kind)} or a node, or delete data`,
-          );
-        }
-      }),
-    );
+    const reports = await statuses.ofAll(this.#incomingBytes.keys());
+    for (const [node, byPool] of this.#incomingBytes)
+      for (const [pool, bytes] of byPool) {
+        const roomBytes = new PoolSpace(pool, reports).roomBytes(node, fullFraction);
+        if (bytes <= roomBytes) continue;
+        const disk = pool.kind === undefined ? 'a disk' : `a disk of the kind ${pool.kind}`;
+        throw invalidRequest(
+          `node ${this.#id} cannot be drained: node ${node} would receive ${Math.ceil(bytes / MIB)} MiB, but has room for ${Math.floor(roomBytes / MIB)} MiB. Add ${disk} or a node, or delete data`,
+        );
+      }
   }
-}
-
-function ofKind(diskKind: DiskKind | undefined): string {
-  return diskKind === undefined ? '' : ` of the kind ${diskKind}`;
 }

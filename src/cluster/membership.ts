@@ -10,7 +10,7 @@ import { PredastoreError } from '../base/core/errors.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import type { MemberTable } from '../metadata/metadata-store.ts';
 import type { NodeLocation } from '../storage/shards/client/node-shard-client.ts';
-import { slotsOf } from '../storage/shards/placement.ts';
+import { slotsOf } from '../storage/placement/spread.ts';
 import type { PeerId } from '../net/transport/transport.ts';
 
 /** Refuses a key that is not the one the configuration pins for this node. */

@@ -17,7 +17,6 @@ import type { CapacityReport } from '../metadata/log/metadata-capacity.ts';
 import type { MetadataPlane, PlaneStatus } from '../metadata/metadata-store.ts';
 import { nativeCoreProblem, nativeCoreState } from '../base/platform/native-status.ts';
 import type { ShardStore } from '../storage/segments/shard-store.ts';
-import type { DiskKind } from '../base/core/disk-kind.ts';
 import type { KindSpace } from '../storage/disks/disk-report.ts';
 import { classStatusesOf, weakestTolerance, type ClassSources } from './health/class-report.ts';
 import { ringOfConfig } from './cluster-ring.ts';
@@ -27,6 +26,7 @@ import type { ClusterMembership } from './membership.ts';
 import { natsServerName } from './nats-server/nats-conf.ts';
 import type { ServedCertificate } from '../net/pki/served-certificate.ts';
 import { RUNNING_RELEASE } from '../base/platform/version.ts';
+import type { Pool } from '../storage/placement/pool.ts';
 import type { StatusCache } from './health/status-cache.ts';
 
 /** Leaves room in a reply's field for the sentence around a reason. */
@@ -42,7 +42,7 @@ export interface StatusSources {
   readonly disks?: {
     readonly store: ShardStore;
     readonly status: () => StatusFields;
-    readonly spaceOf: (kind: DiskKind | undefined) => KindSpace;
+    readonly spaceOf: (pool: Pool) => KindSpace;
   };
   /** Absent: the node is fenced and runs no sweeps. */
   readonly sweeps?: {

@@ -4,19 +4,16 @@
 // therefore waits for the readiness of another one.
 
 import type { ReplyOf } from '../contracts/operations.ts';
-import {
-  classLayoutOf,
-  classLayoutsOf,
-  type ClassLayout,
-  type ClassSettings,
-} from '../contracts/storage-classes.ts';
+import type { ClassSettings } from '../contracts/storage-classes.ts';
 import { sumOf } from '../base/core/amounts.ts';
 import type { Readiness } from '../s3/gateway/node-routes.ts';
 import type { PeerWatch } from './health/peer-watch.ts';
 import { nodeList } from './health/phrases.ts';
-import { slotsOf } from '../storage/shards/placement.ts';
+import { slotsOf } from '../storage/placement/spread.ts';
+import type { BlobLayout } from '../storage/placement/blob-layout.ts';
+import { Pool } from '../storage/placement/pool.ts';
+import { wantedLayout, classLayoutsOf } from '../storage/placement/wanted-layout.ts';
 import type { ClusterRing } from './cluster-ring.ts';
-import { membersOfKind } from './layout/ring-kinds.ts';
 
 /** Begins the reason of a node that runs, and lacks only other nodes. */
 export const TOO_FEW_SHARDS = 'too few shards are reachable';
@@ -44,16 +41,17 @@ export function readinessWithReach({ config, ring, peers }: ReachSources, own: R
   const unreachable = peers.unreachableNodes();
   const away = ring.record.nodes.filter(({ id }) => unreachable.includes(id));
   if (!own.ready || away.length === 0) return own;
-  const slotsFor = ({ diskKind }: ClassLayout): number =>
-    sumOf(membersOfKind(ring.record, diskKind), (node) =>
+  const whole = new Pool(ring.record);
+  const slotsFor = (layout: BlobLayout): number =>
+    sumOf([...whole.poolOf(layout).members.values()], (node) =>
       unreachable.includes(node.id) ? 0 : slotsOf(node),
     );
   const classes = classLayoutsOf(config);
   const failing = classes.filter((layout) => slotsFor(layout) < layout.floor);
   if (failing.length === 0) return own;
-  const isReadable = (layout: ClassLayout): boolean => slotsFor(layout) >= layout.k;
+  const isReadable = (layout: BlobLayout): boolean => slotsFor(layout) >= layout.k;
   const cause = `no answer from the shard port of ${nodeList(away.map(({ id }) => id))}`.slice(0, 512);
-  const standard = classLayoutOf(config, undefined);
+  const standard = wantedLayout(config);
   const isCutOff = away.length >= ring.record.nodes.length - 1;
   if (!isReadable(standard) && (isCutOff || !classes.some(isReadable))) {
     const shards = `${slotsFor(standard)} of the ${standard.k} that a read needs`;

@@ -132,7 +132,7 @@ export interface BlobRecord {
   readonly size: number;
   readonly k: number;
   readonly m: number;
-  /** K is 1 by choice, and stays 1 when the cluster's code changes (objects/write/full-copy.ts). */
+  /** K is 1 by choice, and stays 1 when the cluster's code changes (placement/blob-layout.ts). */
   readonly fullCopy?: true;
   /** The kind of disk on which every shard belongs. Absent: any kind. */
   readonly diskKind?: DiskKind;

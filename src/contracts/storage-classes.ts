@@ -1,12 +1,7 @@
 // Declares the storage classes, and how the cluster record defines where their data is stored.
-//
-// Invariants:
-//   1. A class without a definition is stored like STANDARD.
-//   2. STANDARD has the erasure code of the cluster. Without a definition it uses disks of every kind.
 
-import { DISK_KINDS, type DiskKind } from '../base/core/disk-kind.ts';
+import { DISK_KINDS } from '../base/core/disk-kind.ts';
 import { SHARDS_MAX } from '../base/core/limits.ts';
-import { defaultWriteFloor } from './config/settings/topology.ts';
 import { count, fields, flag, list, oneOf, that, type TypeOf } from './stored-fields.ts';
 
 export const STORAGE_CLASS_DEFAULT = 'STANDARD';
@@ -51,20 +46,6 @@ export const classDefinitions = that(
 
 export type ClassDefinition = TypeOf<typeof definitionFields>;
 
-/** How the data of a class is stored. */
-export interface ClassLayout {
-  /** The class whose definition applies. */
-  readonly name: StorageClassName;
-  readonly k: number;
-  readonly m: number;
-  /** The shards that must be durable before a write is acknowledged. */
-  readonly floor: number;
-  /** Absent: disks of every kind. */
-  readonly diskKind?: DiskKind;
-  readonly overflow?: StorageClassName;
-  readonly pending?: boolean;
-}
-
 /** These are fields of the configuration in force. */
 export interface ClassSettings {
   readonly erasure: {
@@ -74,29 +55,4 @@ export interface ClassSettings {
     readonly degradedWrites: boolean;
   };
   readonly storageClasses?: readonly ClassDefinition[] | undefined;
-}
-
-/** `storageClass` is that of an object record, in which STANDARD is absent. */
-export function classLayoutOf(
-  { erasure, storageClasses = [] }: ClassSettings,
-  storageClass: string | undefined,
-): ClassLayout {
-  const named = (wanted: string | undefined): ClassDefinition | undefined =>
-    storageClasses.find(({ name }) => name === wanted);
-  const { code, ...definition }: Partial<ClassDefinition> =
-    named(storageClass) ?? named(STORAGE_CLASS_DEFAULT) ?? {};
-  const { k, m } = code ?? { k: erasure.dataShards, m: erasure.parityShards };
-  const floor = code === undefined ? erasure.writeFloor : defaultWriteFloor(k, m, erasure.degradedWrites);
-  return { name: STORAGE_CLASS_DEFAULT, k, m, floor, ...definition };
-}
-
-/** The layout of STANDARD, and then that of every other class with a definition. */
-export function classLayoutsOf(config: ClassSettings): readonly ClassLayout[] {
-  const all = STORAGE_CLASSES.map((name) => classLayoutOf(config, name));
-  return all.filter(({ name }, at) => name === STORAGE_CLASSES[at]);
-}
-
-/** The metadata has to survive as many failures as the class with the most parity. */
-export function highestParity(config: ClassSettings): number {
-  return Math.max(...classLayoutsOf(config).map(({ m }) => m));
 }

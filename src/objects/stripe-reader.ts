@@ -6,7 +6,7 @@
 
 import { bodyBuffers } from '../base/core/buffer-pool.ts';
 import { PredastoreError } from '../base/core/errors.ts';
-import { stripeAt, storedCellBytes, type BlobShape, type Stripe } from './layout.ts';
+import { stripeAt, storedCellBytes, type BlobShape, type Stripe } from './stripes.ts';
 import type { IncomingBody } from '../base/core/body.ts';
 import type { Clock } from '../base/platform/clock.ts';
 import type { DigestCheck } from './write/digest-check.ts';

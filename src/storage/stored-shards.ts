@@ -23,6 +23,7 @@ import {
   type SmallShard,
   shardTooShort,
 } from '../base/core/shard-requests.ts';
+import { isForHardDisks } from '../base/core/disk-kind.ts';
 import type { ShardReader, ShardStore, ShardWriter } from './segments/shard-store.ts';
 import { NO_MORE_BYTES, pulledBytes } from './shards/pulled-bytes.ts';
 import type {
@@ -137,8 +138,8 @@ export class StoredShards implements ShardPeer {
     return this.#settings.reads.run(() => this.#store.delete(keys));
   }
 
-  #smallUploads({ diskKind }: AppendRequest): Limiter {
-    return diskKind === 'hdd' ? this.#settings.hardDiskUploads : this.#settings.uploads;
+  #smallUploads(request: AppendRequest): Limiter {
+    return isForHardDisks(request) ? this.#settings.hardDiskUploads : this.#settings.uploads;
   }
 
   /** Acquires a slot for a transfer. The returned function releases it and is idempotent. */

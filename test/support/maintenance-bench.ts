@@ -14,7 +14,7 @@ import { noMetrics } from '../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import type { ShardStore } from '../../src/storage/segments/shard-store.ts';
 import { createErasureCode } from '../../src/storage/shards/erasure/reed-solomon.ts';
-import { createRing } from '../../src/storage/shards/ring.ts';
+import { ringWith, rulesWith } from './placement.ts';
 import { MemoryShards } from './memory-shards.ts';
 import { store as append } from './segment-stores.ts';
 
@@ -30,7 +30,7 @@ export interface BenchParts {
 
 export async function maintenanceContext(parts: BenchParts): Promise<MaintenanceContext> {
   const { directory, plane, store, clock = systemClock } = parts;
-  const ring = createRing({ epoch: 1, nodes: [1, 2, 3].map((id) => ({ id: nodeId(id), weight: 1 })) });
+  const ring = ringWith([1, 2, 3]);
   const state = await MaintenanceState.open(join(directory, 'maintenance.json'), silentLogger);
   await state.update({ stream: plane.blobs.stream });
   return {
@@ -39,8 +39,8 @@ export async function maintenanceContext(parts: BenchParts): Promise<Maintenance
     store,
     objects: {
       self: SELF,
-      coding: { k: 2, m: 1, floor: 2 },
-      ring: () => ring,
+      rules: rulesWith({ k: 2, m: 1 }),
+      ring,
       bodyTurns: new BodyScheduler(clock),
       erasureCode: createErasureCode,
       shards: new MemoryShards(3),
@@ -48,7 +48,7 @@ export async function maintenanceContext(parts: BenchParts): Promise<Maintenance
       random: systemRandom,
       logger: silentLogger,
     },
-    ring: { epoch: 1, members: new Map(), order: (hash) => ring.order(hash) },
+    ring: Object.assign(ringWith([]), { order: (hash) => ring.order(hash) }),
     state,
     pace: new Throttle(clock, 1e12),
     clock,

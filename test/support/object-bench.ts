@@ -13,7 +13,7 @@ import { systemClock, type Clock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import { createErasureCode } from '../../src/storage/shards/erasure/reed-solomon.ts';
-import { createRing } from '../../src/storage/shards/ring.ts';
+import { ringWith, rulesWith } from './placement.ts';
 import { MemoryMetadata } from './memory-metadata.ts';
 import { MemoryShards } from './memory-shards.ts';
 import { someBucket } from './metadata-planes.ts';
@@ -31,11 +31,11 @@ export class ObjectBench {
   #requests = 0;
 
   constructor(clock: Clock = systemClock, bucket = 'photos') {
-    const ring = createRing({ epoch: 1, nodes: [1, 2, 3].map((id) => ({ id: nodeId(id), weight: 1 })) });
+    const ring = ringWith([1, 2, 3]);
     this.context = {
       self: nodeId(1),
-      coding: { k: 2, m: 1, floor: 2 },
-      ring: () => ring,
+      rules: rulesWith({ k: 2, m: 1 }),
+      ring,
       turns: new KeyLocks(),
       bodyTurns: new BodyScheduler(clock),
       erasureCode: createErasureCode,

@@ -16,7 +16,7 @@ import { systemRandom } from '../../src/base/platform/random.ts';
 import { Reencoder } from '../../src/cluster/reencoding/reencoder.ts';
 import { ReencodingPass } from '../../src/cluster/reencoding/reencoding-pass.ts';
 import { createErasureCode } from '../../src/storage/shards/erasure/reed-solomon.ts';
-import { createRing } from '../../src/storage/shards/ring.ts';
+import { ringWith, rulesWith } from './placement.ts';
 import { MemoryShards } from './memory-shards.ts';
 import { MetadataPlanes, someBucket } from './metadata-planes.ts';
 import { startNats } from './nats-server.ts';
@@ -29,7 +29,7 @@ const UNLIMITED = 1e12;
 
 export class ReencodingBench {
   readonly shards = new MemoryShards(SHARD_NODES.length);
-  readonly ring = createRing({ epoch: 1, nodes: SHARD_NODES.map((id) => ({ id, weight: 1 })) });
+  readonly ring = ringWith(SHARD_NODES);
   readonly #planes = new MetadataPlanes();
   readonly #reencoders = [];
   /** The nodes that have a view, and so can re-encode. */
@@ -58,13 +58,15 @@ export class ReencodingBench {
 
   async #addNode(id: number): Promise<void> {
     const { plane, bus } = await this.#planes.open(this.nats.urls, id);
-    const coding = () => ({ ...this.code, floor: this.code.k });
+    const erasure = () => rulesWith(this.code).erasure;
     const context = {
       self: nodeId(id),
-      get coding() {
-        return coding();
+      rules: {
+        get erasure() {
+          return erasure();
+        },
       },
-      ring: () => this.ring,
+      ring: this.ring,
       turns: new KeyLocks(),
       kmsSecrets: { secretOf: (use) => this.kmsSecrets.secretOf(use) },
       bodyTurns: new BodyScheduler(systemClock),
@@ -200,13 +202,14 @@ export class ReencodingBench {
       return SHARD_NODES.map(() => ({ kind, state: 'active', ...space }));
     });
     const classes = disks.map(({ kind, ...space }) => ({ disk_kind: kind, ...space }));
-    const nodes = this.nodes.map(({ context: { self: id } }) => ({
-      id,
-      member: { id, weight: 1, state: 'active', since: 1, disks: SHARD_NODES.length },
-      status: this.silent.has(id) ? undefined : { ready: true, disks, storage_classes: classes },
-    }));
-    const membersOf = () => new Map(nodes.map(({ id, member }) => [id, member]));
-    return Promise.resolve({ nodes, membersOf, watermark: { fullFraction: 0.05, nearFullFraction: 0.15 } });
+    const ids = this.nodes.map(({ context }) => context.self);
+    const many = { disks: SHARD_NODES.length, capacityBytes: 1, since: 1 };
+    const status = { ready: true, disks, storage_classes: classes };
+    return Promise.resolve({
+      ring: ringWith(ids.map((id) => ({ id, disks: many.disks, kinds: { ssd: many, hdd: many } }))),
+      reports: new Map(ids.map((id) => [id, this.silent.has(id) ? undefined : status])),
+      watermark: { fullFraction: 0.05, nearFullFraction: 0.15 },
+    });
   };
 
   startReencoder({ context, plane } = this.nodes[0], more = {}): Reencoder {

@@ -1,17 +1,15 @@
 // The requests and results that the storage engine and the shard client have in common.
 
-import type { DiskKind } from './disk-kind.ts';
+import type { DiskChoice } from './disk-kind.ts';
 import { PredastoreError } from './errors.ts';
 import type { ShardKey } from './shard-key.ts';
 
-export interface AppendRequest {
+export interface AppendRequest extends DiskChoice {
   readonly key: ShardKey;
   /** SHA-256 of `bucket/key`: bound into the seal of every fragment. 32 bytes. */
   readonly objectHash: Uint8Array;
   /** Exact length of the shard; the extent is reserved for it. */
   readonly lengthBytes: number;
-  /** The shard goes only to a disk of this kind. Absent: to any disk. */
-  readonly diskKind?: DiskKind | undefined;
   /**
    * The commit replaces an existing shard of this key. Repair uses it to overwrite a damaged shard. It works
    * only on the local node, because the wire protocol has no such field.

@@ -2,20 +2,21 @@
 
 import type { Config } from '../../contracts/config/config.ts';
 import type { BlobRecord, RingMember } from '../../contracts/records.ts';
-import { classLayoutsOf, type ClassLayout } from '../../contracts/storage-classes.ts';
-import { sumOf } from '../../base/core/amounts.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { errorCodeOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { EVERY_PENDING_WRITE } from '../../metadata/records/commits.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';
-import { nodeFailuresOfCode, shardSlots, slotsOf } from '../../storage/shards/placement.ts';
+import { slotsOf } from '../../storage/placement/spread.ts';
 import { holds } from '../../storage/disks/disk-set.ts';
 import type { ClusterLink, NodeDisks } from '../../storage/disks/node-disks.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
-import { shardBytes } from '../../objects/layout.ts';
+import { shardBytes } from '../../objects/stripes.ts';
 import { shapeOf } from '../../objects/read/read-plan.ts';
+import type { BlobLayout } from '../../storage/placement/blob-layout.ts';
+import { Pool, type PlacementRing } from '../../storage/placement/pool.ts';
+import { classLayoutsOf } from '../../storage/placement/wanted-layout.ts';
 import { readDescription } from './history/disk-description.ts';
 
 /** Later commits come only from paused writers, and are left to the periodic sweep. */
@@ -25,7 +26,7 @@ export interface ClusterLinkParts {
   readonly config: Pick<Config, 'erasure' | 'storageClasses'>;
   readonly self: NodeId;
   readonly metadata: Pick<MetadataPlane, 'blobs' | 'enqueueRepair' | 'members'>;
-  readonly ring: { readonly members: ReadonlyMap<NodeId, RingMember> };
+  readonly ring: PlacementRing;
   /** Discards the results of earlier repair sweeps, and starts a new one. */
   readonly coverage: { invalidate(event: string): void };
   readonly maintenance: Pick<ClusterLink, 'whileAddingShards'>;
@@ -39,13 +40,20 @@ export function clusterLink(
   const { config, self, metadata, ring, coverage, maintenance } = parts;
   const watchLateLosses = lateLossWatch(parts, node, clock);
   const width = (): number => config.erasure.dataShards + config.erasure.parityShards;
-  const active = (): RingMember[] => [...ring.members.values()].filter(({ state }) => state === 'active');
+  const active = (): readonly RingMember[] => ring.poolOf().active;
   const disksOf = (member: NodeId, kind: DiskKind): number =>
     metadata.members.list().find(({ id }) => id === member)?.diskKinds?.[kind]?.disks ?? 0;
+  /** The active nodes with the disks that they have published, if this node had `own` of them. */
+  const poolWith = (own: number, kind: DiskKind | undefined): Pool => {
+    const others = (member: RingMember): number =>
+      kind === undefined ? slotsOf(member) : disksOf(member.id, kind);
+    const nodes = active().map((member) => ({ ...member, disks: member.id === self ? own : others(member) }));
+    return new Pool({ epoch: ring.epoch, nodes: nodes.filter(({ disks }) => disks > 0) });
+  };
   return {
     isLeftover: async (key) => {
       // Where nodes take several shards of a write, an unrecorded one may belong to a move that is under way.
-      const sharesNodes = ({ k, m, diskKind }: ClassLayout): boolean =>
+      const sharesNodes = ({ k, m, diskKind }: BlobLayout): boolean =>
         active().filter(({ id }) => diskKind === undefined || disksOf(id, diskKind) > 0).length < k + m;
       if (classLayoutsOf(config).some(sharesNodes)) return false;
       const [use] = await metadata.blobs.usesOf([key], self);
@@ -57,16 +65,14 @@ export function clusterLink(
     },
     whyTooFew: (disks) => {
       if (ring.members.get(self)?.state !== 'active') return undefined;
-      const slots = shardSlots(
-        [...ring.members.values()].map((one) => (one.id === self ? { ...one, disks } : one)),
-      );
+      const { slots } = poolWith(Math.max(1, disks), undefined);
       if (slots >= width()) return undefined;
       const { dataShards, parityShards } = config.erasure;
       return `the cluster has ${slots} disks, and the erasure code ${dataShards}+${parityShards} needs ${width()}`;
     },
     whyTooFewOfKind: (kind, disks) => {
       if (ring.members.get(self)?.state !== 'active') return undefined;
-      const slots = sumOf(active(), ({ id }) => (id === self ? disks : disksOf(id, kind)));
+      const { slots } = poolWith(disks, kind);
       const wider = classLayoutsOf(config).find(({ diskKind, k, m }) => diskKind === kind && k + m > slots);
       return (
         wider &&
@@ -74,15 +80,9 @@ export function clusterLink(
       );
     },
     whyLessTolerant: (kind, disks) => {
-      const others = (member: RingMember): number =>
-        kind === undefined ? slotsOf(member) : disksOf(member.id, kind);
-      const membersWith = (own: number): RingMember[] =>
-        active()
-          .map((member) => ({ ...member, disks: member.id === self ? own : others(member) }))
-          .filter((member) => member.disks > 0);
       for (const layout of classLayoutsOf(config).filter(({ diskKind }) => diskKind === kind)) {
-        const now = nodeFailuresOfCode(membersWith(disks), layout);
-        const then = nodeFailuresOfCode(membersWith(disks - 1), layout);
+        const now = poolWith(disks, kind).nodeFailures(layout);
+        const then = poolWith(disks - 1, kind).nodeFailures(layout);
         if (then < now)
           return `the node failures that the erasure code ${layout.k}+${layout.m} tolerates would fall from ${now} to ${then}`;
       }

@@ -5,8 +5,7 @@ import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { highestParity } from '../../contracts/storage-classes.ts';
-import { DISK_KINDS, type DiskKind } from '../../base/core/disk-kind.ts';
+import { DISK_KINDS, type DiskKind, type DiskChoice } from '../../base/core/disk-kind.ts';
 import { wrapError } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
@@ -32,6 +31,8 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { startStoreGauges } from '../../storage/disks/store-gauges.ts';
 import { cpuUtilization, memoryLimitBytes } from '../../base/platform/process-usage.ts';
 import type { ShardStore } from '../../storage/segments/shard-store.ts';
+import type { Pool } from '../../storage/placement/pool.ts';
+import { highestParity } from '../../storage/placement/wanted-layout.ts';
 
 /** Of the memory: an image that was just imported is read from there. */
 const CACHED_BURST_SHARE = 1 / 16;
@@ -47,14 +48,14 @@ export interface DisksPlan
 
 interface ConnectedParts extends ClusterLinkParts {
   readonly maintenance: Maintenance;
-  readonly mayHaveBlobsOn: (kind: DiskKind) => boolean;
+  readonly mayHaveBlobsOn: (disks: DiskChoice) => boolean;
 }
 
 export interface RunningDisks {
   readonly store: ShardStore;
   readonly status: () => DisksStatus &
     Pick<ReplyOf<'AdminStatus'>, 'room_bytes' | 'full_disks' | 'metadata_mirrors' | 'foreign_shards'>;
-  readonly spaceOf: (kind: DiskKind | undefined) => KindSpace;
+  readonly spaceOf: (pool: Pool) => KindSpace;
   readonly held: DiskMetadata['histories'];
   readonly scrubMirrors: DiskMetadata['mirrors']['scrub'];
   readonly outdatedMirrors: () => readonly string[];
@@ -125,7 +126,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
       ...(mirrors.status && { metadata_mirrors: mirrors.status }),
       ...(connected?.maintenance.report.orphans.held === OLDER_THAN_STREAM && { foreign_shards: true }),
     }),
-    spaceOf: (kind) => kindSpace(disks, kind),
+    spaceOf: ({ kind }) => kindSpace(disks, kind),
     held: histories,
     scrubMirrors: (signal) => mirrors.scrub(signal),
     outdatedMirrors: () => mirrors.outdated(),
@@ -152,7 +153,8 @@ function classKindsOf({ config }: ClusterLayout, parts: ConnectedParts | undefin
   if (storageClasses === undefined) return [];
   return DISK_KINDS.filter(
     (kind) =>
-      storageClasses.some(({ diskKind }) => diskKind === kind) || parts?.mayHaveBlobsOn(kind) !== false,
+      storageClasses.some(({ diskKind }) => diskKind === kind) ||
+      parts?.mayHaveBlobsOn({ diskKind: kind }) !== false,
   );
 }
 

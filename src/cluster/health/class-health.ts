@@ -6,7 +6,7 @@
 
 import { sumOf } from '../../base/core/amounts.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { roomStateOf } from '../../storage/shards/class-room.ts';
+import { roomStateOf } from '../../storage/placement/pool-space.ts';
 import { capacityOf } from './capacity.ts';
 import { counted } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
@@ -34,10 +34,11 @@ export function classHealthsOf(observed: ClassObservations): readonly ClassHealt
   const reports = observed.holders.flatMap(({ status }) => status?.storage_classes ?? []);
   const defined = reports.filter((one) => one === reports.find(({ name }) => name === one.name));
   const classes = defined.map((one) => healthOfClass(one, defined, observed));
-  const takesWrites = (name: string | undefined): boolean =>
-    classes.some((one) => one.name === name && one.state === 'ok');
+  // Writers assume that a silent node has room, so they also overflow into a class whose nodes are down.
+  const hasRoom = (name: string | undefined): boolean =>
+    classes.some((one) => one.name === name && (one.state === 'ok' || one.state === 'nodes-down'));
   return classes.map((one) =>
-    one.state === 'full' && takesWrites(one.overflow) ? { ...one, state: 'overflowing' } : one,
+    one.state === 'full' && hasRoom(one.overflow) ? { ...one, state: 'overflowing' } : one,
   );
 }
 

@@ -5,14 +5,14 @@
 // code. One that fits no class, because it has yet to move, counts for every class. Every blob counts for a
 // pending class, whose objects may have any layout.
 
-import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { RingRecord } from '../../contracts/records.ts';
-import { classLayoutsOf, type ClassLayout, type ClassSettings } from '../../contracts/storage-classes.ts';
-import type { GroupProtection, Protection } from '../../objects/maintenance/repair-census.ts';
+import type { ClassSettings } from '../../contracts/storage-classes.ts';
+import type { StoredProtection, Protection } from '../../objects/maintenance/repair-census.ts';
 import type { KindSpace } from '../../storage/disks/disk-report.ts';
-import { nodeFailuresOfCode, writeFailuresOfCode } from '../../storage/shards/placement.ts';
-import { membersOfKind } from '../layout/ring-kinds.ts';
+import { isOnTarget } from '../../storage/placement/blob-layout.ts';
+import { Pool } from '../../storage/placement/pool.ts';
+import { classLayoutsOf, type WantedLayout } from '../../storage/placement/wanted-layout.ts';
 
 type ClassStatus = NonNullable<ReplyOf<'AdminStatus'>['storage_classes']>[number];
 type Tolerance = Record<'lowest_parity' | 'node_failures_tolerated' | 'write_failures_tolerated', number>;
@@ -26,7 +26,9 @@ export interface ClassSources {
 
 /** The figures of the weakest class. Without definitions, that is the erasure code of the cluster. */
 export function weakestTolerance({ config, ring }: ClassSources, protection: Protection): Tolerance {
-  const all = classLayoutsOf(config).map((layout) => toleranceOf(layout, ring, protection.groups));
+  const all = classLayoutsOf(config).map((layout) =>
+    toleranceOf(layout, new Pool(ring).poolOf(layout), protection.groups),
+  );
   const lowest = (figure: keyof Tolerance): number => Math.min(...all.map((one) => one[figure]));
   return {
     lowest_parity: lowest('lowest_parity'),
@@ -38,39 +40,36 @@ export function weakestTolerance({ config, ring }: ClassSources, protection: Pro
 /** Empty if no class is defined. */
 export function classStatusesOf(
   { config, ring, protection }: ClassSources,
-  spaceOf: (kind: DiskKind | undefined) => KindSpace,
+  spaceOf: (pool: Pool) => KindSpace,
 ): readonly ClassStatus[] {
   if ((config.storageClasses ?? []).length === 0) return [];
   const layouts = classLayoutsOf(config);
   return layouts.map((layout) => {
-    const { name, k, m, floor, diskKind, overflow, pending } = layout;
+    const { name, k, m, floor, overflow, pending } = layout;
+    const pool = new Pool(ring).poolOf(layout);
     const groups = protection?.groups.filter(
-      (group) => pending === true || fits(group, layout) || !layouts.some((other) => fits(group, other)),
+      ({ layout: stored }) =>
+        pending === true || isOnTarget(stored, layout) || !layouts.some((other) => isOnTarget(stored, other)),
     );
     return {
       ...{ name, data_shards: k, parity_shards: m, write_floor: floor },
-      ...(diskKind !== undefined && { disk_kind: diskKind }),
+      ...(pool.kind !== undefined && { disk_kind: pool.kind }),
       ...(overflow !== undefined && { overflow }),
       ...(pending === true && { pending }),
-      ...spaceOf(diskKind),
-      ...(groups && toleranceOf(layout, ring, groups)),
+      ...spaceOf(pool),
+      ...(groups && toleranceOf(layout, pool, groups)),
     };
   });
 }
 
-function fits(group: GroupProtection, { diskKind, k, m }: ClassLayout): boolean {
-  return group.diskKind === diskKind && (group.k ?? k) === k && group.m === m;
-}
-
 /** Objects written since the sweep have the code of their class. */
-function toleranceOf(layout: ClassLayout, ring: RingRecord, stored: readonly GroupProtection[]): Tolerance {
-  const members = membersOfKind(ring, layout.diskKind);
+function toleranceOf(layout: WantedLayout, pool: Pool, stored: readonly StoredProtection[]): Tolerance {
   return {
     lowest_parity: Math.min(layout.m, ...stored.map(({ lowestParity }) => lowestParity)),
     node_failures_tolerated: Math.min(
-      nodeFailuresOfCode(members, layout),
+      pool.nodeFailures(layout),
       ...stored.map(({ nodeFailures }) => nodeFailures),
     ),
-    write_failures_tolerated: writeFailuresOfCode(members, layout),
+    write_failures_tolerated: pool.writeFailures(layout),
   };
 }

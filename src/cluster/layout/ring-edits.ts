@@ -6,16 +6,11 @@
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { NodeRecord, RingMember, RingRecord } from '../../contracts/records.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
-import {
-  classLayoutsOf,
-  STORAGE_CLASS_DEFAULT,
-  type ClassLayout,
-  type ClassSettings,
-} from '../../contracts/storage-classes.ts';
+import { STORAGE_CLASS_DEFAULT, type ClassSettings } from '../../contracts/storage-classes.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { nodeFailuresOfCode, shardSlots } from '../../storage/shards/placement.ts';
+import { Pool } from '../../storage/placement/pool.ts';
+import { classLayoutsOf, type WantedLayout } from '../../storage/placement/wanted-layout.ts';
 import { withMachineDomains } from './machine-domains.ts';
-import { membersOfKind } from './ring-kinds.ts';
 import { byCapacity, reweighed } from './weights.ts';
 
 export type Placement = Pick<
@@ -90,9 +85,9 @@ export function withDraining(ring: RingRecord, departure: Departure): RingRecord
   const nodes = ring.nodes.map((node) => (node === leaving ? { ...node, state: 'draining' as const } : node));
   const after = { ...ring, nodes };
   for (const layout of classLayoutsOf(departure)) {
-    const before = membersOfKind(ring, layout.diskKind);
-    if (before.some(({ id, state }) => id === departure.id && state === 'active'))
-      requireEnoughNodes(before, membersOfKind(after, layout.diskKind), layout, departure);
+    const before = new Pool(ring).poolOf(layout);
+    if (before.isActive(departure.id))
+      requireEnoughNodes(before, new Pool(after).poolOf(layout), layout, departure);
   }
   return after;
 }
@@ -103,21 +98,21 @@ export function without(ring: RingRecord, departure: Departure): RingRecord {
 }
 
 function requireEnoughNodes(
-  before: readonly RingMember[],
-  after: readonly RingMember[],
-  { name, k, m, diskKind }: ClassLayout,
+  before: Pool,
+  after: Pool,
+  { name, k, m }: WantedLayout,
   { id, force }: Departure,
 ): void {
-  const slots = shardSlots(after);
-  const active = after.filter(({ state }) => state === 'active').length;
+  const { slots, kind } = after;
+  const active = after.active.length;
   const command = name === STORAGE_CLASS_DEFAULT ? 'rs set' : 'class set';
   const remedy = `Add a node first, or choose a narrower code with "predastore ${command}"`;
-  const scope = diskKind === undefined ? '' : ` for the storage class ${name} (${diskKind})`;
+  const scope = kind === undefined ? '' : ` for the storage class ${name} (${kind})`;
   if (slots < k + m) {
     const left = slots === active ? `${active} active nodes` : `${slots} disks on ${active} active nodes`;
     throw invalidRequest(`${left} would be left${scope}; data + parity need ${k + m}. ${remedy}`);
   }
-  const [now, then] = [nodeFailuresOfCode(before, { k, m }), nodeFailuresOfCode(after, { k, m })];
+  const [now, then] = [before.nodeFailures({ k, m }), after.nodeFailures({ k, m })];
   if (then >= now || force) return;
   throw invalidRequest(
     `without node ${id}, nodes would hold several shards of an object${scope}, and the node failures tolerated would fall from ${now} to ${then}. ${remedy}, or accept that with --force`,

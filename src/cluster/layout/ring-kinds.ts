@@ -1,12 +1,10 @@
-// Records in the ring which kinds of disk each node has, and derives the members of one kind from that. The
-// functions are pure.
+// Records in the ring which kinds of disk each node has. The functions are pure.
 //
 // Invariant: the stored ring has no kinds until a storage class is defined. It keeps them after the last
 // class is removed, because stored blobs may still name a kind.
 
 import { DISK_KINDS, type DiskKind } from '../../base/core/disk-kind.ts';
 import type { DisksByKind, NodeRecord, RingDisks, RingMember, RingRecord } from '../../contracts/records.ts';
-import { weightOf } from './weights.ts';
 
 /** File systems on equal disks differ slightly in size, and some vary with their content. */
 const CAPACITY_DIGITS = 2;
@@ -60,32 +58,4 @@ function updated(
   const before = known ?? { capacityBytes, since: epoch };
   const grown = capacityBytes > before.capacityBytes && { epoch, fromBytes: before.capacityBytes };
   return { ...before, disks: now.disks, capacityBytes, ...(grown && { grown }) };
-}
-
-/**
- * The nodes that have disks of a kind, as if they had no others. A weight that does not follow capacity
- * applies to every kind.
- */
-export function membersOfKind(ring: RingRecord, kind: DiskKind | undefined): readonly RingMember[] {
-  if (kind === undefined) return ring.nodes;
-  const disksOf = ({ kinds }: RingMember): RingDisks | undefined =>
-    kinds?.[kind]?.disks === 0 ? undefined : kinds?.[kind];
-  const sizes = ring.nodes.flatMap((node) => disksOf(node)?.capacityBytes ?? []).sort((a, b) => a - b);
-  const unitBytes = sizes[Math.floor(sizes.length / 2)] ?? 0;
-  const followsCapacity = ring.unitBytes !== undefined && unitBytes > 0;
-  return ring.nodes.flatMap((node) => {
-    const own = disksOf(node);
-    if (own === undefined) return [];
-    const member = { ...node, disks: own.disks, since: Math.max(node.since, own.since) };
-    return followsCapacity && node.fixedWeight !== true ? weighed(member, own, unitBytes) : member;
-  });
-}
-
-function weighed(
-  { grown: _ofAllKinds, ...member }: RingMember,
-  own: RingDisks,
-  unitBytes: number,
-): RingMember {
-  const grown = own.grown && { epoch: own.grown.epoch, from: weightOf(own.grown.fromBytes / unitBytes) };
-  return { ...member, weight: weightOf(own.capacityBytes / unitBytes), ...(grown && { grown }) };
 }

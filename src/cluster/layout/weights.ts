@@ -8,14 +8,11 @@
 //      unit is chosen again only if the typical weight has moved far from 1.
 
 import type { NodeRecord, RingMember, RingRecord } from '../../contracts/records.ts';
-import { RING_WEIGHT_MAX } from '../../base/core/limits.ts';
+import { weightOf } from '../../storage/placement/ring.ts';
 
-const WEIGHT_MIN = 0.01;
 /** A lower weight gives a node too few points on the ring for an even spread. */
 const TYPICAL_WEIGHT_MIN = 0.5;
 const TYPICAL_WEIGHT_MAX = 8;
-/** File systems on equal disks differ slightly in size. */
-const WEIGHT_DIGITS = 2;
 /** A smaller rise is an effect of rounding. */
 const RISE_MIN = 1.005;
 
@@ -72,8 +69,4 @@ function unitOf({ unitBytes = 0, nodes }: RingRecord, capacities: readonly numbe
   if (known.length < nodes.length) return unitBytes;
   const typical = median / unitBytes;
   return typical < TYPICAL_WEIGHT_MIN || typical > TYPICAL_WEIGHT_MAX ? median : unitBytes;
-}
-
-export function weightOf(units: number): number {
-  return Math.min(RING_WEIGHT_MAX, Math.max(WEIGHT_MIN, Number(units.toPrecision(WEIGHT_DIGITS))));
 }

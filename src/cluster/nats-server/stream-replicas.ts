@@ -2,7 +2,7 @@
 // failures that this layout tolerates.
 
 import { natsNodes, type Config, type NatsNode } from '../../contracts/config/config.ts';
-import { highestParity } from '../../contracts/storage-classes.ts';
+import { highestParity } from '../../storage/placement/wanted-layout.ts';
 
 /** Three replicas tolerate one failure. A cluster with enough servers never has fewer. */
 const REPLICAS_MIN = 3;

@@ -16,9 +16,9 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { objectSubject, versionName, versionSubject } from '../../metadata/subjects.ts';
 import type { ListedVersion } from '../../metadata/view/version-listing.ts';
 import type { Timer } from '../../base/platform/clock.ts';
-import { obstacleOf, ofKind, type Observation } from './cluster-checks.ts';
-import { isSameCode, type Code } from './codes.ts';
-import { destinationOf } from './destinations.ts';
+import { obstacleOf, type Observation } from './cluster-checks.ts';
+import { isSameCode, codeOf, type BlobLayout } from '../../storage/placement/blob-layout.ts';
+import { wantedLayout } from '../../storage/placement/wanted-layout.ts';
 import { objectGroup, ReencodingPass, type Group, type PassParts } from './reencoding-pass.ts';
 
 /** A pass ends if no request has asked for its progress for this long. */
@@ -111,7 +111,7 @@ class Conversion {
 
   async #run(stopping: AbortSignal): Promise<void> {
     const { objects, bytesPerSecond } = this.#parts;
-    const code = { k: objects.coding.k, m: objects.coding.m };
+    const code = codeOf(objects.rules.erasure);
     const signal = AbortSignal.any([this.#closed.signal, stopping]);
     const pass = new ReencodingPass(this.#parts, {
       code,
@@ -151,21 +151,19 @@ class Conversion {
   }
 
   /** Undefined while the class is pending. */
-  #layoutOf(storageClass: string | undefined, blob: BlobRecord): Code | undefined {
-    const { classes, coding } = this.#parts.objects;
-    const { erasure, storageClasses } = classes ?? {};
-    if (erasure === undefined || storageClasses === undefined) return { k: coding.k, m: coding.m };
-    return destinationOf({ erasure, storageClasses, isCodeSet: true }, storageClass, blob);
+  #layoutOf(storageClass: string | undefined, blob: BlobRecord): BlobLayout | undefined {
+    const { erasure, storageClasses } = this.#parts.objects.rules;
+    return wantedLayout({ erasure, storageClasses, isCodeSet: true }, storageClass, { stored: blob });
   }
 
-  #obstacleAt(target: Code): string | undefined {
+  #obstacleAt(target: BlobLayout): string | undefined {
     if (this.#parts.metadata.room.isFull)
       return 'The metadata storage is full. Conversion continues when new objects are accepted again.';
-    return obstacleOf(ofKind(this.#observation, target.diskKind), target);
+    return obstacleOf(this.#observation, target);
   }
 
   /** Yields the objects that are not stored as their keys ask, one page of the listing at a time. */
-  async *#groups(code: Code): AsyncGenerator<readonly Group[]> {
+  async *#groups(code: BlobLayout): AsyncGenerator<readonly Group[]> {
     const { metadata } = this.#parts;
     let markers = { keyMarker: '', versionMarker: '' };
     for (let hasMore = true; hasMore;) {
@@ -184,10 +182,11 @@ class Conversion {
     }
   }
 
-  async #settings(code: Code): Promise<BucketRecord['settings']> {
+  async #settings(code: BlobLayout): Promise<BucketRecord['settings']> {
     const { metadata, objects } = this.#parts;
     const { settings } = await existingBucket(metadata, this.bucket.name);
-    if (!isSameCode(code, objects.coding)) throw new Error('the erasure code of the cluster has changed');
+    if (!isSameCode(code, codeOf(objects.rules.erasure)))
+      throw new Error('the erasure code of the cluster has changed');
     return settings;
   }
 

@@ -4,7 +4,6 @@
 // Changes during the scan can make them slightly wrong.
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import { classLayoutOf } from '../../contracts/storage-classes.ts';
 import { sumOf } from '../../base/core/amounts.ts';
 import { CELL_BYTES } from '../../base/core/limits.ts';
 import { runInSlices, type Steps } from '../../base/platform/steps.ts';
@@ -13,8 +12,8 @@ import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
 import { ScanThrottle } from '../../objects/maintenance/scan-throttle.ts';
 import { shardBytesOf, type Amount, type Tally } from './code-census.ts';
 import type { CounterParts } from './code-counter.ts';
-import { codeName, targetOf } from './codes.ts';
-import { moveOf, type MoveRules } from './destinations.ts';
+import { withFullCopies, layoutOf, layoutKey } from '../../storage/placement/blob-layout.ts';
+import { wantedLayout, moveOf, type PlacementRules } from '../../storage/placement/wanted-layout.ts';
 
 type ClassTally = Tally & { readonly storageClass: string | undefined };
 
@@ -33,10 +32,15 @@ export class ClassCensus {
 
   /** The record of the blob has `blobs` blobs. */
   add(storageClass: string | undefined, blob: BlobRecord, blobs: number): void {
-    const { k, m, fullCopy, diskKind, size } = blob;
-    const key = `${storageClass} ${codeName(blob)} ${fullCopy} ${diskKind}`;
-    const layout = { k, m, ...(fullCopy && { fullCopy }), ...(diskKind && { diskKind }) };
-    const tally = this.#tallies.get(key) ?? { storageClass, ...layout, objects: 0, bytes: 0, smallBytes: 0 };
+    const { size } = blob;
+    const key = `${storageClass} ${layoutKey(blob)}`;
+    const tally = this.#tallies.get(key) ?? {
+      storageClass,
+      ...layoutOf(blob),
+      objects: 0,
+      bytes: 0,
+      smallBytes: 0,
+    };
     this.#tallies.set(key, tally);
     tally.objects += 1 / blobs;
     tally.bytes += size;
@@ -44,8 +48,8 @@ export class ClassCensus {
   }
 
   /** What would move to the layout that `rules` give this class. */
-  movesTo(rules: MoveRules, storageClass: string | undefined): ClassMoves {
-    const { name } = classLayoutOf(rules, storageClass);
+  movesTo(rules: PlacementRules, storageClass: string | undefined): ClassMoves {
+    const { name } = wantedLayout(rules, storageClass);
     const moving = [...this.#tallies.values()].flatMap((from) => {
       const to = moveOf(rules, from.storageClass, from);
       return to?.name === name ? { from, to } : [];
@@ -61,7 +65,7 @@ export class ClassCensus {
           const isThere = to.diskKind === undefined || from.diskKind === to.diskKind;
           const otherShare = from.diskKind === undefined ? unplacedShare : 0;
           const freed = (isThere ? 1 : otherShare) * shardBytesOf(from, from);
-          return shardBytesOf(from, targetOf(to, from.fullCopy)) - freed;
+          return shardBytesOf(from, withFullCopies(to, from.fullCopy)) - freed;
         }),
     };
   }

@@ -10,7 +10,13 @@ import { sumOf } from '../../base/core/amounts.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { CELL_BYTES } from '../../base/core/limits.ts';
 import type { BlobChange } from '../../metadata/blobs/record-changes.ts';
-import { codeName, isOnTarget, isSameCode, targetOf, type Code } from './codes.ts';
+import {
+  codeName,
+  isOnTarget,
+  isSameCode,
+  withFullCopies,
+  type BlobLayout,
+} from '../../storage/placement/blob-layout.ts';
 
 export interface Amount {
   /** Objects, archived versions and parts of open uploads. A copy counts like its source. */
@@ -18,7 +24,7 @@ export interface Amount {
   readonly bytes: number;
 }
 
-export interface Tally extends Code {
+export interface Tally extends BlobLayout {
   objects: number;
   bytes: number;
   /** The bytes in blobs that fit into one data shard. Each parity shard of such a blob is as large as it. */
@@ -41,29 +47,29 @@ export class CodeCensus {
     this.#count(after, this.isComplete ? 1 : 0);
   }
 
-  hasOnly(code: Code): boolean {
+  hasOnly(code: BlobLayout): boolean {
     return this.isComplete && [...this.#tallies.values()].every((tally) => isOnTarget(tally, code));
   }
 
   /** The codes that are in use, the narrowest first. An object that has two codes counts for both. */
-  get codes(): readonly (Code & Amount)[] {
+  get codes(): readonly (BlobLayout & Amount)[] {
     return this.#inUse()
       .map(({ smallBytes: _smallBytes, ...amount }) => amount)
       .sort((a, b) => a.k - b.k || a.m - b.m);
   }
 
   /** What does not have this code. */
-  remaining(code: Code): Amount {
+  remaining(code: BlobLayout): Amount {
     const others = this.#inUse().filter((tally) => !isOnTarget(tally, code));
     return { objects: sumOf(others, ({ objects }) => objects), bytes: sumOf(others, ({ bytes }) => bytes) };
   }
 
   /** The factor by which the shards grow if everything gets this code; undefined if nothing was counted. */
-  growth(code: Code): number | undefined {
+  growth(code: BlobLayout): number | undefined {
     const tallies = this.#inUse();
     const before = sumOf(tallies, (tally) => shardBytesOf(tally, tally));
     return before > 0
-      ? sumOf(tallies, (tally) => shardBytesOf(tally, targetOf(code, tally.fullCopy))) / before
+      ? sumOf(tallies, (tally) => shardBytesOf(tally, withFullCopies(code, tally.fullCopy))) / before
       : undefined;
   }
 
@@ -85,7 +91,7 @@ export class CodeCensus {
     }
   }
 
-  #tallyOf({ k, m, fullCopy }: Code): Tally {
+  #tallyOf({ k, m, fullCopy }: BlobLayout): Tally {
     const code = { k, m, ...(fullCopy && { fullCopy }) };
     const name = `${codeName(code)} ${fullCopy === true}`;
     const tally = this.#tallies.get(name) ?? { ...code, objects: 0, bytes: 0, smallBytes: 0 };
@@ -94,6 +100,6 @@ export class CodeCensus {
   }
 }
 
-export function shardBytesOf({ bytes, smallBytes }: Tally, { k, m }: Code): number {
+export function shardBytesOf({ bytes, smallBytes }: Tally, { k, m }: BlobLayout): number {
   return smallBytes * (1 + m) + ((bytes - smallBytes) * (k + m)) / k;
 }

@@ -9,18 +9,16 @@ import type { Config } from '../../contracts/config/config.ts';
 import { defaultWriteFloor } from '../../contracts/config/settings/topology.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
-import type { RingMember } from '../../contracts/records.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
-import { classLayoutOf, type ClassSettings } from '../../contracts/storage-classes.ts';
+import type { ClassSettings } from '../../contracts/storage-classes.ts';
 import { SHARDS_MAX } from '../../base/core/limits.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import type { BlobContext } from '../../objects/object-context.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { nodeFailuresOfCode } from '../../storage/shards/placement.ts';
 import type { ClassCensus } from './class-census.ts';
-import { ofKind, refusalOf, type Growth, type Observation } from './cluster-checks.ts';
-import { codeName, codeOf, isSameCode, type Code } from './codes.ts';
-import type { MoveRules } from './destinations.ts';
+import { refusalOf, type Growth, type Observation } from './cluster-checks.ts';
+import { codeName, codeOf, isSameCode, type BlobLayout } from '../../storage/placement/blob-layout.ts';
+import { wantedLayout, type PlacementRules } from '../../storage/placement/wanted-layout.ts';
+import type { PlacementRing } from '../../storage/placement/pool.ts';
 import type { ClassProgress, Job, Progress, Reencoder } from './reencoder.ts';
 import { COUNT_WAIT_MS } from './slow-count.ts';
 
@@ -31,18 +29,12 @@ type Reply = ReplyOf<'AdminErasure'>;
 type CodeRequest = Pick<Request, 'data_shards' | 'parity_shards' | 'write_floor' | 'force'>;
 type Layout = Pick<ClusterLayout, 'self' | 'config' | 'record' | 'change'>;
 
-interface PlacedCode {
-  readonly code: Code;
-  /** The nodes that can store its shards. */
-  readonly members: readonly RingMember[];
-}
-
 export interface ErasureAdminParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly layout: Layout;
   readonly reencoder: Reencoder;
   readonly metadata: Pick<MetadataPlane, 'blobs'>;
   readonly classCensus: () => Promise<ClassCensus | undefined>;
-  readonly ring: BlobContext['ring'];
+  readonly ring: PlacementRing;
   readonly observe: () => Promise<Observation>;
 }
 
@@ -60,7 +52,7 @@ export function jobOf(layout: Layout): Job | undefined {
 }
 
 /** The rules by which stored data would move if `settings` were in force. */
-export function rulesOf({ record }: Layout, { erasure, storageClasses }: ClassSettings): MoveRules {
+export function rulesOf({ record }: Layout, { erasure, storageClasses }: ClassSettings): PlacementRules {
   return { erasure, storageClasses, isCodeSet: record?.reencoding?.started !== undefined };
 }
 
@@ -137,11 +129,11 @@ async function setCode(parts: ErasureAdminParts, request: Request): Promise<void
     effectOf(parts, wanted, request),
   ]);
   const growth = stored.growth ?? overheadOf(code) / overheadOf(current);
-  const { diskKind } = classLayoutOf(layout.config, undefined);
-  const reason = refusalOf(ofKind(observation, diskKind), code, growth);
+  const standard = wantedLayout(layout.config);
+  const target = { ...standard, ...code };
+  const reason = refusalOf(observation, target, growth);
   if (reason !== undefined) throw invalidRequest(reason);
-  const members = standardMembers(parts);
-  requireTolerance({ members, code: current }, { members, code }, request);
+  requireTolerance(parts.ring, standard, target, request);
   // Stored objects may have more parity than new ones. A repeated job needs no second confirmation.
   if (!isSameCode(code, current) || layout.record?.reencoding?.started === undefined)
     requireForce(request, code, stored.parity);
@@ -177,21 +169,16 @@ async function effectOf(
   return { growth, parity: Math.max(...census.codes.map(({ m }) => m)) };
 }
 
-/** The nodes that can store the shards of STANDARD. */
-function standardMembers({ layout, ring }: ErasureAdminParts): readonly RingMember[] {
-  return [...(ring(classLayoutOf(layout.config, undefined).diskKind).members?.values() ?? [])];
-}
-
 /** A busy node can miss one request, which is no reason to refuse the operator. */
 export async function observeWithRetry(observe: () => Promise<Observation>): Promise<Observation> {
   const observation = await observe();
-  const isComplete = observation.nodes.every(
-    ({ member, status }) => member === undefined || status !== undefined,
+  const isComplete = [...observation.reports].every(
+    ([node, status]) => status !== undefined || !observation.ring.members.has(node),
   );
   return isComplete ? observation : observe();
 }
 
-export function requestedCode({ data_shards: k, parity_shards: m }: CodeRequest): Code {
+export function requestedCode({ data_shards: k, parity_shards: m }: CodeRequest): BlobLayout {
   if (k === undefined || m === undefined)
     throw invalidRequest('The action set needs data_shards and parity_shards.');
   if (k + m > SHARDS_MAX)
@@ -206,7 +193,7 @@ export function requestedCode({ data_shards: k, parity_shards: m }: CodeRequest)
 /** Throws if the write floor does not fit the code, or if the parity falls without `force`. */
 export function changedErasure(
   before: Config['erasure'],
-  code: Code,
+  code: BlobLayout,
   request: CodeRequest,
 ): Config['erasure'] {
   const { degradedWrites } = before;
@@ -225,7 +212,7 @@ export function changedErasure(
   return { dataShards: k, parityShards: m, writeFloor, degradedWrites };
 }
 
-export function requireForce({ force }: CodeRequest, code: Code, parity: number): void {
+export function requireForce({ force }: CodeRequest, code: BlobLayout, parity: number): void {
   if (code.m >= parity || force === true) return;
   const cause = `RS ${codeName(code)} lowers the parity from ${parity} to ${code.m}, so objects survive fewer failures`;
   throw invalidRequest(`${cause}. Repeat the command with --force to accept that.`);
@@ -233,12 +220,13 @@ export function requireForce({ force }: CodeRequest, code: Code, parity: number)
 
 /** A code that is wider than the cluster puts several shards on one machine, so more parity may be worse. */
 export function requireTolerance(
-  current: PlacedCode,
-  { members, code }: PlacedCode,
+  ring: PlacementRing,
+  current: BlobLayout,
+  code: BlobLayout,
   { force }: CodeRequest,
 ): void {
-  const before = nodeFailuresOfCode(current.members, current.code);
-  const after = nodeFailuresOfCode(members, code);
+  const before = ring.poolOf(current).nodeFailures(current);
+  const after = ring.poolOf(code).nodeFailures(code);
   if (after >= before || force === true) return;
   const cause = `RS ${codeName(code)} puts several shards of an object on one machine, so the machines that may fail fall from ${before} to ${after}`;
   throw invalidRequest(`${cause}. Add machines, or repeat the command with --force to accept that.`);
@@ -262,17 +250,17 @@ function withJobChange(
 async function reportOf(parts: ErasureAdminParts): Promise<Reply> {
   const { layout, reencoder } = parts;
   const [census] = await Promise.all([reencoder.census(COUNT_WAIT_MS), reencoder.refresh(COUNT_WAIT_MS)]);
-  const { dataShards, parityShards, writeFloor } = layout.config.erasure;
+  const standard = wantedLayout(layout.config);
   const job = jobOf(layout);
   const started = layout.record?.reencoding?.started;
   const { blobs, bytes, failures } = reencoder.totals;
   const codes = census?.isComplete === true ? census.codes : undefined;
   return {
     node_id: String(layout.self),
-    data_shards: dataShards,
-    parity_shards: parityShards,
-    write_floor: writeFloor,
-    node_failures_tolerated: nodeFailuresOfCode(standardMembers(parts), codeOf(layout.config.erasure)),
+    data_shards: standard.k,
+    parity_shards: standard.m,
+    write_floor: standard.floor,
+    node_failures_tolerated: parts.ring.poolOf(standard).nodeFailures(standard),
     ...(codes && {
       codes: codes.map(({ k, m, fullCopy, ...amount }) => ({
         data_shards: k,
@@ -290,6 +278,6 @@ async function reportOf(parts: ErasureAdminParts): Promise<Reply> {
   };
 }
 
-function overheadOf({ k, m }: Code): number {
+function overheadOf({ k, m }: BlobLayout): number {
   return (k + m) / k;
 }

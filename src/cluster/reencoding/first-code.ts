@@ -7,13 +7,13 @@ import { DONE, Task, warnOfFailure } from '../../base/platform/task.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { ClusterRing } from '../cluster-ring.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
-import { codeName, codeOf, isSameCode, type Code } from './codes.ts';
+import { codeName, codeOf, isSameCode, type BlobLayout } from '../../storage/placement/blob-layout.ts';
 
 const CHECK_INTERVAL_MS = 2_000;
 const RETRY_MS = 5_000;
 
 interface FirstCodePlan {
-  readonly code: Code;
+  readonly code: BlobLayout;
   readonly layout: Pick<ClusterLayout, 'config' | 'record'>;
   readonly ring: Pick<ClusterRing, 'record'>;
   readonly set: (request: RequestOf<'AdminErasure'>) => Promise<unknown>;

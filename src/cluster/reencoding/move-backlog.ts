@@ -11,7 +11,7 @@
 //   3. Memory use is bounded. Changes above the limit are dropped, and another scan replaces them.
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import type { DiskKind } from '../../base/core/disk-kind.ts';
+import type { DiskKind, DiskChoice } from '../../base/core/disk-kind.ts';
 import { sumOf } from '../../base/core/amounts.ts';
 import { settledWithin, type Clock } from '../../base/platform/clock.ts';
 import { runInSlices, type Steps } from '../../base/platform/steps.ts';
@@ -20,12 +20,12 @@ import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { uploadIdOfPart } from '../../metadata/subjects.ts';
 import { ScanThrottle } from '../../objects/maintenance/scan-throttle.ts';
-import { nodeFailuresTolerated } from '../../storage/shards/placement.ts';
+import { nodeFailuresTolerated } from '../../storage/placement/spread.ts';
 import { countedBlobs } from './class-census.ts';
 import type { Amount } from './code-census.ts';
 import type { CounterParts } from './code-counter.ts';
-import { codeName } from './codes.ts';
-import { moveOf, type Destination, type MoveRules } from './destinations.ts';
+import { layoutKey } from '../../storage/placement/blob-layout.ts';
+import { moveOf, type WantedLayout, type PlacementRules } from '../../storage/placement/wanted-layout.ts';
 import { MoveQueue } from './move-queue.ts';
 import { SlowCount } from './slow-count.ts';
 
@@ -39,7 +39,7 @@ export interface BacklogParts extends CounterParts {
 }
 
 /** Whether the nodes can take shards for this destination now. */
-type IsOpen = (destination: Destination) => boolean;
+type IsOpen = (destination: WantedLayout) => boolean;
 
 /** The misplaced blobs of one record for one queue. */
 interface Move {
@@ -49,7 +49,7 @@ interface Move {
 }
 
 export class MoveBacklog {
-  readonly rules: MoveRules;
+  readonly rules: PlacementRules;
   readonly #ledger: MetadataPlane['blobs'];
   readonly #metadata: BacklogParts['metadata'];
   readonly #onFailure: (error: unknown) => Promise<void>;
@@ -73,7 +73,7 @@ export class MoveBacklog {
   #hasLostChanges = false;
   isComplete = false;
 
-  constructor(parts: BacklogParts, rules: MoveRules, onFailure: (error: unknown) => Promise<void>) {
+  constructor(parts: BacklogParts, rules: PlacementRules, onFailure: (error: unknown) => Promise<void>) {
     this.rules = rules;
     this.#metadata = parts.metadata;
     this.#onFailure = onFailure;
@@ -100,8 +100,8 @@ export class MoveBacklog {
   }
 
   /** Whether a blob may still have this kind of disk, even if no definition names it any more. */
-  mayHave(kind: DiskKind): boolean {
-    return !this.isComplete || this.#kinds.has(kind);
+  mayHave({ diskKind }: DiskChoice): boolean {
+    return !this.isComplete || this.#kinds.has(diskKind);
   }
 
   /** Scans the view if that is due, and checks the candidates. Joins a running update. Never rejects. */
@@ -274,7 +274,7 @@ export class MoveBacklog {
     const destination = moveOf(this.rules, storageClass, blob);
     if (destination === undefined) return undefined;
     const raisesParity = blob.m < destination.m;
-    const key = `${destination.name} ${codeName(destination)} ${destination.diskKind} ${raisesParity}`;
+    const key = `${destination.name} ${layoutKey(destination)} ${raisesParity}`;
     const queue = this.#queues.get(key) ?? new MoveQueue(destination, raisesParity, this.#recordsMax);
     this.#queues.set(key, queue);
     return queue;

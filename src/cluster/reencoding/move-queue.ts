@@ -1,12 +1,12 @@
 // Holds the records that have blobs for one destination, and estimates those that exceed its limit.
 
 import type { Amount } from './code-census.ts';
-import type { Destination } from './destinations.ts';
+import type { WantedLayout } from '../../storage/placement/wanted-layout.ts';
 
 const NOTHING: Amount = { objects: 0, bytes: 0 };
 
 export class MoveQueue {
-  readonly destination: Destination;
+  readonly destination: WantedLayout;
   /** Its blobs have less parity than the destination. */
   readonly raisesParity: boolean;
   /** The fewest node failures that any of its blobs has tolerated since the queue was last empty. */
@@ -22,7 +22,7 @@ export class MoveQueue {
   /** The same, as far as the running scan has counted it. */
   #recounted: Amount | undefined;
 
-  constructor(destination: Destination, raisesParity: boolean, recordsMax: number) {
+  constructor(destination: WantedLayout, raisesParity: boolean, recordsMax: number) {
     this.raisesParity = raisesParity;
     this.destination = destination;
     this.#recordsMax = recordsMax;

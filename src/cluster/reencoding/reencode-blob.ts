@@ -17,7 +17,7 @@ import type { DigestClaim, IncomingBody } from '../../base/core/body.ts';
 import { errorCodeOf, PredastoreError } from '../../base/core/errors.ts';
 import { digestInEtag } from '../../base/core/etag.ts';
 import type { WriteId } from '../../base/core/ids.ts';
-import { shardBytes } from '../../objects/layout.ts';
+import { shardBytes } from '../../objects/stripes.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
 import { openBlob } from '../../objects/read/read-blob.ts';
 import { shapeOf } from '../../objects/read/read-plan.ts';
@@ -28,15 +28,14 @@ import {
   encodeEmbeddedRecord,
   type EmbeddedRecord,
 } from '../../objects/write/embedded-record.ts';
-import { fullCopyRing, homeNodeOf } from '../../objects/write/full-copy.ts';
 import { writeBlob } from '../../objects/write/write-blob.ts';
 import { createDigest } from '../../base/platform/digests.ts';
-import type { Code } from './codes.ts';
-import { strictRing } from './strict-placement.ts';
+import type { BlobLayout } from '../../storage/placement/blob-layout.ts';
+import { homeNodeOf } from '../../storage/placement/shard-moves.ts';
 
 export interface BlobReencoding {
   readonly source: BlobRecord;
-  readonly code: Code;
+  readonly code: BlobLayout;
   /** The class that a metadata rebuild should give the object. Absent: the one that the old shards name. */
   readonly storageClass?: string | undefined;
   /** The id of the new blob. */
@@ -65,15 +64,10 @@ export async function reencodeBlob(context: BlobContext, work: BlobReencoding): 
     announced: claims.map(({ algorithm }) => algorithm),
     claims: () => claims,
   };
-  const target = { ...context, coding: { ...code, floor: code.k + code.m } };
-  const preferred = code.fullCopy
-    ? fullCopyRing(target, homeNodeOf(source), () => true)
-    : context.ring(code.diskKind);
-  const ring = strictRing(preferred, code);
-  const complete = { ...target, ring: () => ring };
+  const placed = { layout: { ...code, floor: code.k + code.m }, home: homeNodeOf(source), isStrict: true };
   const name = { bucket: embedded?.in?.name ?? '', key: embedded?.key ?? origin };
-  const write = { ...name, body, signal, writeId, checksum: 'crc32' } as const;
-  const { blob, digests } = await writeBlob(complete, write, embed).finally(opened.close);
+  const write = { ...name, ...placed, body, signal, writeId, checksum: 'crc32' } as const;
+  const { blob, digests } = await writeBlob(context, write, embed).finally(opened.close);
   try {
     if ((await crcThroughParity(context, blob, signal)) !== digests.checksums.crc32)
       throw new PredastoreError('shard-corrupt', 'the re-encoded blob differs from its source');

@@ -15,17 +15,22 @@ import { isDeepStrictEqual } from 'node:util';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { StorageClassName } from '../../contracts/storage-classes.ts';
 import { sumOf } from '../../base/core/amounts.ts';
-import type { DiskKind } from '../../base/core/disk-kind.ts';
+import type { DiskChoice } from '../../base/core/disk-kind.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId, WriteId } from '../../base/core/ids.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Metrics } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
-import { mustYield, obstacleOf, ofKind, workersOf, type Observation } from './cluster-checks.ts';
+import { mustYield, obstacleOf, workersOf, type Observation } from './cluster-checks.ts';
 import type { Amount, CodeCensus } from './code-census.ts';
 import { CodeCounter } from './code-counter.ts';
-import { codeName, type Code } from './codes.ts';
-import { destinationOf, moveOf, type Destination, type MoveRules } from './destinations.ts';
+import { codeName, type BlobLayout } from '../../storage/placement/blob-layout.ts';
+import {
+  moveOf,
+  wantedLayout,
+  type WantedLayout,
+  type PlacementRules,
+} from '../../storage/placement/wanted-layout.ts';
 import { MoveBacklog, type BacklogParts } from './move-backlog.ts';
 import { ProgressEstimate } from './progress-estimate.ts';
 import { ReencodingMetrics } from './reencoding-metrics.ts';
@@ -43,12 +48,12 @@ const RETRY_MAX_MS = 5 * 60_000;
 const RETRY_REST_FACTOR = 5;
 
 export interface Job {
-  readonly code: Code;
+  readonly code: BlobLayout;
   readonly isPaused: boolean;
   /** For each node. */
   readonly bytesPerSecond: number;
   /** Absent if no storage class was ever defined. Every blob then gets `code`. */
-  readonly rules?: MoveRules;
+  readonly rules?: PlacementRules;
 }
 
 export type ReencodingState = 'counting' | 'running' | 'waiting' | 'paused' | 'done';
@@ -90,8 +95,8 @@ interface Plan {
   readonly job: Job;
   readonly workers: readonly NodeId[];
   /** The destinations that wait, and those whose blobs only a scan can find. */
-  readonly waiting: readonly Destination[];
-  readonly scanned: readonly Destination[];
+  readonly waiting: readonly WantedLayout[];
+  readonly scanned: readonly WantedLayout[];
 }
 
 export class Reencoder {
@@ -176,8 +181,8 @@ export class Reencoder {
   }
 
   /** See `MoveBacklog.mayHave`. */
-  mayHaveBlobsOn(kind: DiskKind): boolean {
-    return this.#backlog?.mayHave(kind) ?? true;
+  mayHaveBlobsOn(disks: DiskChoice): boolean {
+    return this.#backlog?.mayHave(disks) ?? true;
   }
 
   /** Call it as soon as the job may have changed. */
@@ -255,11 +260,11 @@ export class Reencoder {
     return rules === undefined ? this.#obstacleAt(code) : undefined;
   }
 
-  #obstacleAt(code: Code): string | undefined {
-    return this.#observed && obstacleOf(ofKind(this.#observed.observation, code.diskKind), code);
+  #obstacleAt(code: BlobLayout): string | undefined {
+    return this.#observed && obstacleOf(this.#observed.observation, code);
   }
 
-  #isOpen(destination: Destination): boolean {
+  #isOpen(destination: WantedLayout): boolean {
     return this.#obstacleAt(destination) === undefined;
   }
 
@@ -426,7 +431,7 @@ export class Reencoder {
     };
     if (backlog === undefined) return new ReencodingPass(this.#parts, plan).run();
     // The pass is aborted only at the next tick after the rules have changed.
-    const isOpen = (to: Destination): boolean => backlog === this.#backlog && this.#isOpen(to);
+    const isOpen = (to: WantedLayout): boolean => backlog === this.#backlog && this.#isOpen(to);
     const mayCopy = (storageClass: string | undefined, blob: BlobRecord): boolean => {
       const destination = moveOf(backlog.rules, storageClass, blob);
       return destination !== undefined && isOpen(destination);
@@ -460,8 +465,8 @@ function layoutIn(
   job: Job | undefined,
   storageClass: string | undefined,
   blob: BlobRecord,
-): Code | undefined {
-  return job?.rules === undefined ? job?.code : destinationOf(job.rules, storageClass, blob);
+): BlobLayout | undefined {
+  return job?.rules === undefined ? job?.code : wantedLayout(job.rules, storageClass, { stored: blob });
 }
 
 function remainingIn(queues: MoveBacklog['queues']): Amount {

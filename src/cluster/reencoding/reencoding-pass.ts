@@ -30,7 +30,7 @@ import { dropBlobs } from '../../objects/write/after-write.ts';
 import { KeyLocks } from '../../base/platform/key-locks.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
-import { isOnTarget, targetOf, type Code } from './codes.ts';
+import { isOnTarget, withFullCopies, type BlobLayout } from '../../storage/placement/blob-layout.ts';
 import { reencodeBlob, requireAllShards } from './reencode-blob.ts';
 
 const MIB = 1024 * 1024;
@@ -56,12 +56,12 @@ export interface PassParts {
 }
 
 export interface PassPlan {
-  readonly code: Code;
+  readonly code: BlobLayout;
   /**
    * Replaces `code`: the layout that a record of this class asks for now. It is asked before a blob is
    * copied, and again for each record that names the blob. Undefined: the blob stays as it is.
    */
-  readonly layoutOf?: (storageClass: string | undefined, source: BlobRecord) => Code | undefined;
+  readonly layoutOf?: (storageClass: string | undefined, source: BlobRecord) => BlobLayout | undefined;
   /** Is asked first, and may wait. False: the pass leaves the blob out. */
   readonly mayCopy?: (storageClass: string | undefined, source: BlobRecord) => boolean | Promise<boolean>;
   /** The nodes that share the work. */
@@ -217,7 +217,7 @@ export class ReencodingPass {
           const blob = await this.#copy(
             source,
             writeId,
-            targetOf(layout, fullCopy ?? source.fullCopy),
+            withFullCopies(layout, fullCopy ?? source.fullCopy),
             storageClass,
           );
           const isIntact = (): boolean => !watch.isMarkedOrphan() && !countsRemovedNode(objects, [blob]);
@@ -231,7 +231,7 @@ export class ReencodingPass {
     return batch;
   }
 
-  #layoutOf(storageClass: string | undefined, source: BlobRecord): Code | undefined {
+  #layoutOf(storageClass: string | undefined, source: BlobRecord): BlobLayout | undefined {
     const { code, layoutOf } = this.#plan;
     return layoutOf === undefined ? code : layoutOf(storageClass, source);
   }
@@ -240,14 +240,14 @@ export class ReencodingPass {
   #mayTake(blob: BlobRecord, storageClass: string | undefined, old: BlobRecord): boolean {
     const layout = this.#layoutOf(storageClass, old);
     if (layout === undefined || !isOnTarget(blob, layout)) return false;
-    return mayExchange([old], blob, { layout, members: this.#parts.objects.ring().members });
+    return mayExchange([old], blob, { layout, ring: this.#parts.objects.ring });
   }
 
   /** If the shards have moved since the scan, the copy may fail. The next pass then has their new places. */
   async #copy(
     source: BlobRecord,
     writeId: WriteId,
-    code: Code,
+    code: BlobLayout,
     storageClass = STORAGE_CLASS_DEFAULT,
   ): Promise<BlobRecord> {
     // The shards embed the record of the first upload, which must not get the weaker class of its copy.

@@ -14,7 +14,7 @@ import { BucketConverter } from './bucket-conversion.ts';
 import { countClasses, type ClassCensus } from './class-census.ts';
 import type { Observation } from './cluster-checks.ts';
 import { answerErasure, bytesPerSecondOf, jobOf, progressFields } from './erasure-admin.ts';
-import type { Code } from './codes.ts';
+import type { BlobLayout } from '../../storage/placement/blob-layout.ts';
 import { startFirstCode } from './first-code.ts';
 import { Reencoder } from './reencoder.ts';
 import { COUNT_WAIT_MS, SlowCount } from './slow-count.ts';
@@ -30,7 +30,7 @@ export interface ReencodingPlan {
   readonly ring: ClusterRing;
   readonly maintenance: Maintenance;
   /** The code to set once the cluster has enough machines, unless one was set before. */
-  readonly firstCode?: Code | undefined;
+  readonly firstCode?: BlobLayout | undefined;
 }
 
 export interface Reencoding {
@@ -52,20 +52,18 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
   const { layout, metadata, ring, maintenance } = plan;
   const logger = root.child({ part: 'reencoding' });
   const observe = async (ageMsMax = 0): Promise<Observation> => {
-    const { members } = ring;
-    const ids = new Set([...members.keys(), ...metadata.members.list().map(({ id }) => id)]);
-    const nodes = [...ids]
-      .sort((a, b) => a - b)
-      .map(async (id) => ({ id, member: members.get(id), status: await plan.statuses.of(id, ageMsMax) }));
+    const ids = new Set([...ring.members.keys(), ...metadata.members.list().map(({ id }) => id)]);
     return {
-      nodes: await Promise.all(nodes),
+      ring,
+      reports: await plan.statuses.ofAll(
+        [...ids].sort((a, b) => a - b),
+        ageMsMax,
+      ),
       watermark: layout.config.watermark,
       missingSupport: missingSupport(metadata.members, ring.record.nodes),
-      membersOf: (diskKind) => plan.objects.ring(diskKind).members,
     };
   };
   const reencoder = new Reencoder({
-    // The copy keeps the code of this moment, but every pass passes its own.
     objects: { ...plan.objects, logger },
     metadata,
     job: () => jobOf(layout),
@@ -86,7 +84,7 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
     countClasses({ metadata, clock, cpuUtilization }, stopping.signal),
   );
   const classCensus = (): Promise<ClassCensus | undefined> => classes.result();
-  const admin = { layout, reencoder, classCensus, metadata, ring: plan.objects.ring, observe, clock, logger };
+  const admin = { layout, reencoder, classCensus, metadata, ring, observe, clock, logger };
   const answer: Reencoding['answer'] = (request) => answerErasure(admin, request);
   const firstCode =
     plan.firstCode && startFirstCode({ code: plan.firstCode, layout, ring, set: answer }, { clock, logger });
@@ -103,7 +101,7 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
       return progressFields(reencoder.progress).reencoding;
     },
     classCensus,
-    mayHaveBlobsOn: (kind) => reencoder.mayHaveBlobsOn(kind),
+    mayHaveBlobsOn: (disks) => reencoder.mayHaveBlobsOn(disks),
     observe,
     stop: async () => {
       unsubscribe();

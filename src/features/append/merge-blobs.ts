@@ -12,7 +12,7 @@ import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';
 import { keepsProtection } from '../../objects/commit/rewrite-protection.ts';
 import type { ObjectCipher } from '../../objects/customer-key.ts';
-import { shardBytes } from '../../objects/layout.ts';
+import { shardBytes } from '../../objects/stripes.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
 import type { ObjectLocator } from '../../objects/object-store.ts';
 import { addressOf } from '../../objects/read/find-record.ts';

@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { sumOf } from '../../base/core/amounts.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { ClassCensus, ClassMoves } from '../../cluster/reencoding/class-census.ts';
-import { ofKind, refusalOf, type Observation } from '../../cluster/reencoding/cluster-checks.ts';
+import { refusalOf, spaceFor } from '../../cluster/reencoding/cluster-checks.ts';
 import type { Amount } from '../../cluster/reencoding/code-census.ts';
 import {
   observeWithRetry,
@@ -21,16 +21,14 @@ import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import {
-  classLayoutOf,
-  classLayoutsOf,
   STORAGE_CLASS_DEFAULT,
   STORAGE_CLASSES,
-  type ClassLayout,
   type ClassSettings,
   type StorageClassName,
 } from '../../contracts/storage-classes.ts';
 import { currentBucket, storeSetting } from '../../s3/service/bucket-settings.ts';
 import type { FeatureContext } from '../feature.ts';
+import { wantedLayout, classLayoutsOf, type WantedLayout } from '../../storage/placement/wanted-layout.ts';
 import { definitionOf, withApplied, withDefinition, withoutDefinition } from './definitions.ts';
 
 type Request = RequestOf<'AdminStorageClasses'>;
@@ -84,11 +82,11 @@ async function act(parts: ClassAdminParts, request: Request): Promise<Outcome> {
 
 async function define(parts: ClassAdminParts, name: StorageClassName, request: Request): Promise<void> {
   const before = settingsOf(parts);
-  const target = classLayoutOf(withDefinition(before, name, request), name);
+  const target = wantedLayout(withDefinition(before, name, request), name);
   const observation = await observeWithRetry(parts.reencoding.observe);
-  const refusal = refusalOf(ofKind(observation, target.diskKind), target, 0);
+  const refusal = refusalOf(observation, target, 0);
   if (refusal !== undefined) throw invalidRequest(refusal);
-  requireProtection(parts, classLayoutOf(before, name), target, request);
+  requireProtection(parts, wantedLayout(before, name), target, request);
   await commit(parts, before, request, (record) => withDefinition(record, name, request));
 }
 
@@ -97,7 +95,7 @@ async function apply(parts: ClassAdminParts, name: StorageClassName): Promise<No
   const [moves, transitions] = await effectOfApplying(parts, name);
   if (moves === undefined || transitions === undefined) return { done: false };
   if (definitionOf(before, name).pending === true) {
-    await requireRoom(parts, classLayoutOf(before, name), [moves, transitions]);
+    await requireRoom(parts, wantedLayout(before, name), [moves, transitions]);
     await commit(parts, before, { action: 'apply', name }, (record) => withApplied(record, name));
   }
   return { done: true, moves: amountOf(moves), transitions: amountOf(transitions) };
@@ -122,8 +120,8 @@ async function remove(
   if (moves === undefined) return { done: false };
   if (moves.objects > 0) {
     if (request.apply !== true) return { done: false, moves: amountOf(moves) };
-    requireProtection(parts, classLayoutOf(before, name), classLayoutOf(after, name), request);
-    await requireRoom(parts, classLayoutOf(after, name), [moves]);
+    requireProtection(parts, wantedLayout(before, name), wantedLayout(after, name), request);
+    await requireRoom(parts, wantedLayout(after, name), [moves]);
   }
   await commit(parts, before, request, (record) => withoutDefinition(record, name));
   return { done: true, moves: amountOf(moves) };
@@ -164,30 +162,25 @@ function settingsOf({ layout: { config } }: ClassAdminParts): ClassSettings {
 
 function requireProtection(
   { ring }: ClassAdminParts,
-  from: ClassLayout,
-  to: ClassLayout,
+  from: WantedLayout,
+  to: WantedLayout,
   request: Request,
 ): void {
-  const placed = (code: ClassLayout) => ({ code, members: [...ring.ofKind(code.diskKind).members.values()] });
   requireForce(request, to, from.m);
-  requireTolerance(placed(from), placed(to), request);
+  requireTolerance(ring, from, to, request);
 }
 
 async function requireRoom(
   { reencoding }: ClassAdminParts,
-  target: ClassLayout,
+  target: WantedLayout,
   arriving: readonly ClassMoves[],
 ): Promise<void> {
-  const whole = await observeWithRetry(reencoding.observe);
-  const own = ofKind(whole, target.diskKind);
-  const unplacedShare = usedBytes(own) / Math.max(1, usedBytes(whole));
+  const observation = await observeWithRetry(reencoding.observe);
+  const unplacedShare =
+    spaceFor(observation, target).usedBytes / Math.max(1, spaceFor(observation).usedBytes);
   const addedBytes = sumOf(arriving, ({ growthBytes }) => growthBytes(unplacedShare));
-  const refusal = refusalOf(own, target, { addedBytes });
+  const refusal = refusalOf(observation, target, { addedBytes });
   if (refusal !== undefined) throw invalidRequest(refusal);
-}
-
-function usedBytes({ nodes }: Observation): number {
-  return sumOf(nodes, ({ status }) => status?.used_bytes ?? 0);
 }
 
 /** What would move at once, and what lifecycle rules would add. Each is undefined while it is counted. */
@@ -204,7 +197,7 @@ function amountOf({ objects, bytes }: Amount): Amount {
   return { objects, bytes };
 }
 
-async function entryOf(parts: ClassAdminParts, layout: ClassLayout): Promise<Reply['classes'][number]> {
+async function entryOf(parts: ClassAdminParts, layout: WantedLayout): Promise<Reply['classes'][number]> {
   const { name, diskKind: kind, k, m, overflow, pending = false } = layout;
   const entry = {
     name,

@@ -1,7 +1,7 @@
 // Edits the class definitions of a cluster record. The functions are pure, and throw to refuse a change.
 
 import { isDeepStrictEqual } from 'node:util';
-import { codeOf, isSameCode } from '../../cluster/reencoding/codes.ts';
+import { codeOf, isSameCode } from '../../storage/placement/blob-layout.ts';
 import { changedErasure, requestedCode } from '../../cluster/reencoding/erasure-admin.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { RequestOf } from '../../contracts/operations.ts';

@@ -5,10 +5,9 @@ import { KeyLocks } from '../../base/platform/key-locks.ts';
 import { createBucketStore } from '../../objects/buckets/stored-buckets.ts';
 import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
 import type { Config } from '../../contracts/config/config.ts';
-import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import type { ObjectContext, PlacementRing } from '../../objects/object-context.ts';
+import type { ObjectContext } from '../../objects/object-context.ts';
 import type { KmsSecrets } from '../../objects/customer-key.ts';
 import { DamageReports } from '../../objects/repair/damage-reports.ts';
 import { OverflowReports } from '../../objects/write/overflow-reports.ts';
@@ -25,6 +24,7 @@ import type { LocalView } from '../../s3/service/handler.ts';
 import { createErasureCode } from '../../storage/shards/erasure/reed-solomon.ts';
 import type { ShardClient } from '../../storage/shards/shard-client.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import type { PlacementRing } from '../../storage/placement/pool.ts';
 
 export interface ObjectsPlan {
   readonly config: Config;
@@ -32,9 +32,9 @@ export interface ObjectsPlan {
   readonly metadata: MetadataPlane;
   readonly shards: ShardClient;
   /** In force at this moment. */
-  readonly ring: { ofKind(diskKind: DiskKind | undefined): PlacementRing };
+  readonly ring: PlacementRing;
   readonly kmsSecrets: KmsSecrets;
-  readonly freeSpace: NonNullable<ObjectContext['freeSpace']>;
+  readonly room: NonNullable<ObjectContext['room']>;
 }
 
 export interface Stores {
@@ -59,28 +59,23 @@ export async function startObjects(
     'read-ahead',
     () => new CachedReads(context, { cache, metrics: runtime.metrics, isCongested: admission.isCongested }),
   );
-  // A spread would evaluate the getter of the erasure code once.
-  return Object.assign(context, { cachedReads });
+  return { ...context, cachedReads };
 }
 
 function createObjectContext(
-  { config, self, metadata, shards, ring, kmsSecrets, freeSpace }: ObjectsPlan,
+  { config, self, metadata, shards, ring, kmsSecrets, room }: ObjectsPlan,
   runtime: Runtime,
 ): ObjectContext {
   const { clock, random } = runtime;
   const logger = runtime.logger.child({ part: 'objects' });
   return {
     self,
-    get coding() {
-      const { dataShards, parityShards, writeFloor } = config.erasure;
-      return { k: dataShards, m: parityShards, floor: writeFloor };
-    },
-    classes: config,
-    ring: (diskKind) => ring.ofKind(diskKind),
+    rules: config,
+    ring,
     holds: metadata.leases.holds,
     turns: new KeyLocks(),
     kmsSecrets,
-    freeSpace,
+    room,
     overflows: new OverflowReports({ clock, logger, metrics: runtime.metrics }),
     bodyTurns: new BodyScheduler(clock),
     erasureCode: createErasureCode,

@@ -6,13 +6,14 @@
 // because a removal revokes all guards (cluster/ring-changes.ts).
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import { classLayoutsOf } from '../../contracts/storage-classes.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
-import { shardBytes } from '../layout.ts';
+import { shardBytes } from '../stripes.ts';
 import type { BlobContext } from '../object-context.ts';
 import { shapeOf } from '../read/read-plan.ts';
+import { isOnTarget } from '../../storage/placement/blob-layout.ts';
+import { classLayoutsOf, wantedLayout } from '../../storage/placement/wanted-layout.ts';
 
-type Context = Pick<BlobContext, 'coding' | 'classes' | 'ring'>;
+type Context = Pick<BlobContext, 'rules' | 'ring'>;
 
 /**
  * What the blobs of a record need. Only new bytes need the write floor. A fork or a restore names a lost blob
@@ -35,7 +36,7 @@ function namesRemovedNode(context: Context, blobs: readonly BlobRecord[]): boole
     if (nodes !== last) for (const node of nodes) named.add(node);
     last = nodes;
   }
-  const ring = context.ring();
+  const { ring } = context;
   return [...named].some((node) => ring.hasLeft?.(node));
 }
 
@@ -71,16 +72,15 @@ function recounted(context: Context, blob: BlobRecord, needed: ShardsNeeded): Bl
  * A blob needs as many spare shards as a new one of the class with its layout. If no class has that layout,
  * it needs those of the cluster's code, or all of its parity if that is less.
  */
-function spareShardsOf({ coding, classes }: Context, blob: BlobRecord): number {
-  const isOfBlob = ({ k, m, diskKind }: Context['coding']): boolean =>
-    diskKind === blob.diskKind && m === blob.m && (k === blob.k || blob.fullCopy === true);
-  const { k, floor } = (classes && classLayoutsOf(classes).find(isOfBlob)) ?? coding;
+function spareShardsOf({ rules }: Context, blob: BlobRecord): number {
+  const { k, floor } =
+    classLayoutsOf(rules).find((layout) => isOnTarget(blob, layout)) ?? wantedLayout(rules);
   return Math.min(blob.m, floor - k);
 }
 
 /** The indices of the shards that hold bytes and are not listed as missing yet. */
 function shardsOnRemovedNodes(context: Context, blob: BlobRecord): readonly number[] {
-  const ring = context.ring();
+  const { ring } = context;
   if (!blob.nodes.some((node) => ring.hasLeft?.(node))) return [];
   return blob.nodes.flatMap((node, index) => {
     const isCounted = blob.missing?.includes(index) !== true && shardBytes(shapeOf(blob), index) > 0;

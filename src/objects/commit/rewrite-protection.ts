@@ -2,12 +2,12 @@
 
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
-import { classLayoutOf } from '../../contracts/storage-classes.ts';
 import type { BlobContext } from '../object-context.ts';
+import { wantedLayout } from '../../storage/placement/wanted-layout.ts';
 import { mayExchange } from './blob-exchange.ts';
 import { withoutRemovedNodes } from './removed-nodes.ts';
 
-type Context = Pick<BlobContext, 'coding' | 'classes' | 'ring'>;
+type Context = Pick<BlobContext, 'rules' | 'ring'>;
 
 interface Rewrite {
   /** That of the record after the request. */
@@ -18,9 +18,7 @@ interface Rewrite {
 }
 
 export function keepsProtection(context: Context, rewrite: Rewrite): boolean {
-  const { classes, coding } = context;
-  const layout = classes?.storageClasses?.[0] ? classLayoutOf(classes, rewrite.storageClass) : coding;
-  const required = { layout, members: context.ring().members };
+  const required = { layout: wantedLayout(context.rules, rewrite.storageClass), ring: context.ring };
   const { blobs } = withoutRemovedNodes(context, rewrite, 'none');
   return blobs.every((blob) => mayExchange(rewrite.replaced, blob, required));
 }

@@ -3,13 +3,12 @@
 // Invariant: a transition to a weaker class affects no snapshot. A snapshot reads the live record until that
 // differs in more than its class (metadata/view/same-object.ts), so such a transition sets `loweredTo`.
 
-import { classLayoutOf } from '../../contracts/storage-classes.ts';
 import { TRANSITIONED } from '../../metadata/records/event-note.ts';
 import { versionName } from '../../metadata/subjects.ts';
-import { nodeFailuresOfCode } from '../../storage/shards/placement.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { TransitionRequest } from '../object-store.ts';
 import { addressOf, lookUpVersion } from '../read/find-record.ts';
+import { wantedLayout } from '../../storage/placement/wanted-layout.ts';
 import { withCaller } from './commit-note.ts';
 import { replaceRecord } from './revise-object.ts';
 
@@ -24,10 +23,9 @@ export async function transitionObject(context: ObjectContext, request: Transiti
   return (await replaceRecord(context, request, found, { record, condition, note })).kind === 'committed';
 }
 
-function isWeaker({ classes, ring }: ObjectContext, name: string, than: string | undefined): boolean {
-  if (classes === undefined) return false;
-  const [after, before] = [classLayoutOf(classes, name), classLayoutOf(classes, than)];
-  const nodeFailures = (layout: typeof after): number =>
-    nodeFailuresOfCode(ring(layout.diskKind).members?.values() ?? [], layout);
-  return after.m < before.m || nodeFailures(after) < nodeFailures(before);
+function isWeaker({ rules, ring }: ObjectContext, name: string, than: string | undefined): boolean {
+  const [after, before] = [wantedLayout(rules, name), wantedLayout(rules, than)];
+  return (
+    after.m < before.m || ring.poolOf(after).nodeFailures(after) < ring.poolOf(before).nodeFailures(before)
+  );
 }

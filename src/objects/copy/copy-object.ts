@@ -17,13 +17,13 @@ import { versionName } from '../../metadata/subjects.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
-import { classLayoutOf } from '../../contracts/storage-classes.ts';
 import type { DigestAlgorithm } from '../../base/core/body.ts';
 import type { CopyOutcome, CopyRequest, CopySource, SourceRefusal } from '../multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import { putObject } from '../write/put-object.ts';
 import type { PutRequest } from '../object-store.ts';
 import { CrcCombination, isCrcAlgorithm } from '../../base/core/crc-combine.ts';
+import { wantedLayout } from '../../storage/placement/wanted-layout.ts';
 
 /** The checksums of the copy, and the source they belong to. */
 interface ComputedChecksums {
@@ -69,10 +69,10 @@ export async function copyObject(
  * A new object must not be acknowledged with the protection of a weaker class. An object that changes its own
  * class keeps its protection until it has moved, as after a transition.
  */
-function needsMoreParity({ classes }: ObjectContext, request: CopyRequest, source: ObjectRecord): boolean {
-  if (classes === undefined || isOntoItself(request)) return false;
-  const { name, m } = classLayoutOf(classes, request.properties?.storageClass);
-  return name !== classLayoutOf(classes, source.storageClass).name && source.blobs.some((blob) => blob.m < m);
+function needsMoreParity({ rules }: ObjectContext, request: CopyRequest, source: ObjectRecord): boolean {
+  if (isOntoItself(request)) return false;
+  const { name, m } = wantedLayout(rules, request.properties?.storageClass);
+  return name !== wantedLayout(rules, source.storageClass).name && source.blobs.some((blob) => blob.m < m);
 }
 
 async function tryToCopy(

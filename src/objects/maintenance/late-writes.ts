@@ -6,14 +6,14 @@
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { BlobChange, RecordWatcher } from '../../metadata/blobs/record-changes.ts';
-import { shardBytes } from '../layout.ts';
+import { shardBytes } from '../stripes.ts';
 import { shapeOf } from '../read/read-plan.ts';
-import type { MoveRing } from '../repair/shard-moves.ts';
+import type { PlacementRing } from '../../storage/placement/pool.ts';
 import type { SweepCoverage } from './repair-coverage.ts';
 
 interface LateWriteParts {
   readonly self: NodeId;
-  readonly ring: Pick<MoveRing, 'epoch' | 'members'>;
+  readonly ring: Pick<PlacementRing, 'epoch' | 'members'>;
   readonly coverage: Pick<SweepCoverage, 'invalidate' | 'notePendingRepair' | 'clearPendingRepair'>;
   readonly onNewBlob?: (blob: BlobRecord) => void;
 }

@@ -6,11 +6,11 @@
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BlobContext } from '../object-context.ts';
-import type { MoveRing } from '../repair/shard-moves.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ShardStore } from '../../storage/segments/shard-store.ts';
 import type { MaintenanceState } from './maintenance-state.ts';
 import type { Throttle } from '../../base/platform/throttle.ts';
+import type { PlacementRing } from '../../storage/placement/pool.ts';
 
 export interface MaintenanceContext extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly self: NodeId;
@@ -30,7 +30,7 @@ export interface MaintenanceContext extends Pick<Runtime, 'clock' | 'logger' | '
   /** Used to rebuild shards: it reads from every node and writes to this one. */
   readonly objects: BlobContext;
   /** The current ring, which determines where each shard belongs. */
-  readonly ring: MoveRing;
+  readonly ring: PlacementRing;
   readonly state: MaintenanceState;
   /** Shared by everything that moves shards. */
   readonly pace: Throttle;

@@ -23,11 +23,11 @@ import { writeTimeMs, type WriteId } from '../../base/core/ids.ts';
 import type { ReferencedBlob, BlobWalk } from '../../metadata/blobs/blob-walk.ts';
 import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
 import { SHARD_KEYS_PER_REQUEST_MAX, SHARDS_MAX } from '../../base/core/limits.ts';
-import { classLayoutsOf } from '../../contracts/storage-classes.ts';
-import { shardBytes } from '../layout.ts';
+import { shardBytes } from '../stripes.ts';
 import { shapeOf } from '../read/read-plan.ts';
 import { decodeEmbeddedRecord } from '../write/embedded-record.ts';
 import { presencesOf } from '../../storage/shards/shard-presence.ts';
+import { classLayoutsOf } from '../../storage/placement/wanted-layout.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { rowStateOf } from './shard-state.ts';
 import { ScanThrottle } from './scan-throttle.ts';
@@ -440,6 +440,5 @@ async function shardsOfLivingBlob(context: MaintenanceContext, key: ShardKey): P
   } catch (error) {
     logger.debug('cannot read the embedded record of a shard', { ...key, reason: messageOf(error) });
   }
-  const codes = objects.classes === undefined ? [objects.coding] : classLayoutsOf(objects.classes);
-  return Math.min(1, ...codes.map(({ m }) => m));
+  return Math.min(1, ...classLayoutsOf(objects.rules).map(({ m }) => m));
 }

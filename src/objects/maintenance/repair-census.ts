@@ -1,19 +1,17 @@
 // Records how well the weakest stored blobs are protected, while a repair sweep walks over all of them.
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { shardBytes } from '../layout.ts';
+import { shardBytes } from '../stripes.ts';
 import { shapeOf } from '../read/read-plan.ts';
-import { isSpreading, type MoveRing, type ShardMove } from '../repair/shard-moves.ts';
-import { nodeFailuresTolerated } from '../../storage/shards/placement.ts';
+import { isSpreading, type ShardMove } from '../../storage/placement/shard-moves.ts';
+import { nodeFailuresTolerated } from '../../storage/placement/spread.ts';
+import { layoutOf, isSameLayout, type BlobLayout } from '../../storage/placement/blob-layout.ts';
+import type { PlacementRing } from '../../storage/placement/pool.ts';
 
-/** The weakest of the blobs that have one kind of disk and one code. */
-export interface GroupProtection {
-  readonly diskKind: DiskKind | undefined;
-  /** Undefined for keys that are stored as full copies, which every class may have. */
-  readonly k: number | undefined;
-  readonly m: number;
+/** The weakest of the blobs that have one layout. */
+export interface StoredProtection {
+  readonly layout: BlobLayout;
   lowestParity: number;
   /** The fewest node failures that any of them tolerates. */
   nodeFailures: number;
@@ -22,7 +20,7 @@ export interface GroupProtection {
 export interface Protection {
   /** The fewest parity shards of any blob, less its unplaced shards; undefined if nothing is stored. */
   readonly lowestParity: number | undefined;
-  readonly groups: readonly Readonly<GroupProtection>[];
+  readonly groups: readonly Readonly<StoredProtection>[];
   /** Shards that await a move to any node. */
   readonly toMove: number;
   /** Those of them that are on a removed node, or in a crowded failure domain or disk. */
@@ -34,7 +32,7 @@ export interface Protection {
 }
 
 export class ProtectionCensus {
-  readonly #groups: GroupProtection[] = [];
+  readonly #groups: StoredProtection[] = [];
   #toMove = 0;
   #toRestore = 0;
   #unplaced = 0;
@@ -54,7 +52,7 @@ export class ProtectionCensus {
   }
 
   /** `moves` are those of this blob under `ring`, towards any node. */
-  add(blob: BlobRecord, ring: MoveRing, moves: readonly ShardMove[]): void {
+  add(blob: BlobRecord, ring: PlacementRing, moves: readonly ShardMove[]): void {
     if (blob.size === 0) return;
     // Small blobs leave some data shards empty, and losing one of those costs nothing.
     const hasBytes = (index: number): boolean => shardBytes(shapeOf(blob), index) > 0;
@@ -90,11 +88,9 @@ export class ProtectionCensus {
       if (domains.filter((other) => other === domain).length > blob.m) this.#criticalDomains.add(domain);
   }
 
-  #groupOf({ diskKind, fullCopy, k: dataShards, m }: BlobRecord): GroupProtection {
-    const k = fullCopy === true ? undefined : dataShards;
-    for (const group of this.#groups)
-      if (group.k === k && group.m === m && group.diskKind === diskKind) return group;
-    const added = { diskKind, k, m, lowestParity: m, nodeFailures: m };
+  #groupOf(blob: BlobRecord): StoredProtection {
+    for (const group of this.#groups) if (isSameLayout(group.layout, blob)) return group;
+    const added = { layout: layoutOf(blob), lowestParity: blob.m, nodeFailures: blob.m };
     this.#groups.push(added);
     return added;
   }

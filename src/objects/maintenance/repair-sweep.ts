@@ -12,9 +12,9 @@
 import type { BlobRecord } from '../../contracts/records.ts';
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
-import { shardBytes } from '../layout.ts';
+import { shardBytes } from '../stripes.ts';
 import { shapeOf } from '../read/read-plan.ts';
-import { isSpreading, movesOf } from '../repair/shard-moves.ts';
+import { isSpreading, movesOf } from '../../storage/placement/shard-moves.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import type { ReferencedBlob } from '../../metadata/metadata-store.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';

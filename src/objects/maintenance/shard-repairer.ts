@@ -15,14 +15,15 @@ import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.
 import type { WriteId } from '../../base/core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import { copyShard, rebuildShard, type ShardRebuild } from '../repair/rebuild-shard.ts';
-import { moved as movedBlob, type ShardMove } from '../repair/shard-moves.ts';
-import { shardBytes } from '../layout.ts';
+import { moved as movedBlob, type ShardMove } from '../../storage/placement/shard-moves.ts';
+import { shardBytes } from '../stripes.ts';
 import { shapeOf } from '../read/read-plan.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { WriteWatch } from '../../metadata/metadata-store.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
 import { presenceOf } from '../../storage/shards/shard-presence.ts';
+import { kindPhrase } from '../../storage/placement/blob-layout.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { rowStateOf } from './shard-state.ts';
 
@@ -155,7 +156,7 @@ export class ShardRepairer {
   #obstacleTo({ adoption, correct }: StagedRepair): string | undefined {
     const { objects, ring, self } = this.#context;
     if (correct === undefined) return undefined;
-    if (adoption === undefined) return objects.ring().hasLeft?.(self) ? 'this node was removed' : undefined;
+    if (adoption === undefined) return objects.ring.hasLeft?.(self) ? 'this node was removed' : undefined;
     if (ring.members.get(self)?.state !== 'active') return 'this node was drained or removed';
     return adoption.watch.isMarkedOrphan() ? 'the copied shard was collected' : undefined;
   }
@@ -316,11 +317,10 @@ export class ShardRepairer {
 
   async #rebuild(blob: BlobRecord, index: number, state: 'absent' | 'damaged'): Promise<void> {
     const { self, ring, logger } = this.#context;
-    const { diskKind } = blob;
-    if (diskKind !== undefined && ring.members.has(self) && !ring.ofKind(diskKind).members.has(self))
+    if (ring.members.has(self) && !ring.poolOf(blob).members.has(self))
       throw new PredastoreError(
         'store-failed',
-        `this node has no disk of the kind ${diskKind}, so the shard waits for a node that has a free one`,
+        `this node has no disk${kindPhrase(blob)}, so the shard waits for a node that has a free one`,
       );
     const rebuiltBytes = await this.#rebuildOrCopy({
       blob,

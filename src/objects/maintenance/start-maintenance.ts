@@ -16,11 +16,11 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { cpuUtilization } from '../../base/platform/process-usage.ts';
 import type { BlobContext } from '../object-context.ts';
-import type { MoveRing } from '../repair/shard-moves.ts';
 import type { ShardStore } from '../../storage/segments/shard-store.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ObjectStore } from '../object-store.ts';
 import type { MultipartStore } from '../multipart-store.ts';
+import type { PlacementRing } from '../../storage/placement/pool.ts';
 
 export interface MaintenanceParts {
   readonly config: Config;
@@ -32,7 +32,7 @@ export interface MaintenanceParts {
   readonly heldDisks: NonNullable<MaintenanceContext['heldDisks']>;
   readonly scrubMirrors?: MaintenanceContext['scrubMirrors'];
   readonly objects: BlobContext;
-  readonly ring: MoveRing;
+  readonly ring: PlacementRing;
   /** What lifecycle rules end things through. */
   readonly stores: { readonly objects: ObjectStore; readonly multipart: MultipartStore };
 }

@@ -19,7 +19,7 @@ import {
   stripesOf,
   type BlobShape,
   type Stripe,
-} from '../layout.ts';
+} from '../stripes.ts';
 import type { ReadPlan, SourcePlan } from './read-plan.ts';
 import { columnsOf, emptyCells, rebuiltCells, storedBytes } from './rebuilt-cells.ts';
 import { ShardChoice } from './shard-choice.ts';

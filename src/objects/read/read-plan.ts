@@ -9,7 +9,7 @@ import { present } from '../../base/core/assert.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { ByteRange } from '../../base/core/body.ts';
 import type { NodeCondition } from '../../storage/shards/shard-client.ts';
-import { dataShardRange, rebuildShardRange, shardBytes, type BlobShape } from '../layout.ts';
+import { dataShardRange, rebuildShardRange, shardBytes, type BlobShape } from '../stripes.ts';
 
 export interface SourcePlan {
   readonly index: number;

@@ -3,7 +3,7 @@
 import { present } from '../../base/core/assert.ts';
 import type { ByteRange } from '../../base/core/body.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
-import { cellColumns, storedCellBytes, type BlobShape, type Stripe } from '../layout.ts';
+import { cellColumns, storedCellBytes, type BlobShape, type Stripe } from '../stripes.ts';
 import type { BlobContext } from '../object-context.ts';
 
 interface GatheredStripe {

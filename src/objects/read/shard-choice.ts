@@ -7,7 +7,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { PeerLatency } from '../../storage/shards/client/peer-latency.ts';
 import type { ShardToRead } from '../../storage/shards/shard-client.ts';
-import type { BlobShape } from '../layout.ts';
+import type { BlobShape } from '../stripes.ts';
 import type { BlobContext } from '../object-context.ts';
 import { planRead, shapeOf, type ReadPlan, type ShardAvailability } from './read-plan.ts';
 
@@ -104,7 +104,7 @@ export class ShardChoice {
   }
 
   paceOf(index: number): PeerLatency {
-    return this.#context.shards.pace(this.nodeOf(index), this.blob.diskKind);
+    return this.#context.shards.pace(this.nodeOf(index), this.blob);
   }
 
   #outlook(index: number): ShardAvailability {

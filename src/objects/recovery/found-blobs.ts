@@ -10,7 +10,7 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { SHARDS_MAX } from '../../base/core/limits.ts';
 import type { EmbeddedRecordTable } from './embedded-record-table.ts';
-import { shardBytes } from '../layout.ts';
+import { shardBytes } from '../stripes.ts';
 import { shapeOf } from '../read/read-plan.ts';
 
 interface WithBlobs {

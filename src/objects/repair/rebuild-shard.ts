@@ -13,7 +13,7 @@ import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { errorOf, PredastoreError } from '../../base/core/errors.ts';
 import { openBlob } from '../read/read-blob.ts';
 import { shapeOf } from '../read/read-plan.ts';
-import { shardBytes } from '../layout.ts';
+import { shardBytes } from '../stripes.ts';
 import { readStripes, type StripeRun } from '../stripe-reader.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { NodeId } from '../../base/core/ids.ts';

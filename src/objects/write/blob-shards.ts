@@ -1,4 +1,4 @@
-// The shards of one blob that is being written: chooses their nodes, waits until enough of them are durable,
+// The shards of one blob that is being written: tracks their nodes, waits until enough of them are durable,
 // and deletes them after a failure. write-blob.ts sends the bytes.
 //
 // Invariant: a node that fails, stalls or is full loses only its shard. The write succeeds as long as it
@@ -13,9 +13,9 @@ import { lagFree, type Timer } from '../../base/platform/clock.ts';
 import { settled } from '../../base/platform/task.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { AppendRequest, CommitReceipt } from '../../base/core/shard-requests.ts';
-import { slotsOf, withRepeats } from '../../storage/shards/placement.ts';
-import { shardBytes, type BlobShape } from '../layout.ts';
-import type { BlobContext, PlacementRing } from '../object-context.ts';
+import { shardBytes, type BlobShape } from '../stripes.ts';
+import type { BlobContext } from '../object-context.ts';
+import type { NewBlob, NodeChoice } from '../../storage/placement/pool.ts';
 
 /** One shard on its way to a node. */
 export interface ShardWrite {
@@ -45,55 +45,52 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   /** Why nodes did not take a shard. */
   readonly failures: Error[] = [];
   readonly #context: BlobContext;
-  /** The erasure code at the start of the write. It may change during the write. */
-  readonly #coding: BlobContext['coding'];
+  /** That of the start of the write. The rules may change during the write. */
+  readonly #layout: NewBlob['layout'];
   /** The epoch of the ring that chose the nodes. A later epoch would hide the blob from rebalancing. */
   readonly #epoch: number;
   /** SHA-256 of `bucket/key`: binds fragments to their object and places it on the ring. */
   readonly #objectHash: Buffer;
   readonly #nodes: NodeId[];
   readonly #spares: NodeId[];
-  readonly #spared: readonly NodeId[];
-  /** Shards for which the class has no disk left. A node with only one disk would not refuse them. */
-  readonly #surplus: readonly number[];
+  readonly #choice: NodeChoice;
   /** Nodes that failed, but may have stored their shard. */
   readonly #replaced: Pick<ShardWrite, 'index' | 'node'>[] = [];
 
-  constructor(context: BlobContext, name: BlobName, shape: BlobShape, coding: BlobContext['coding']) {
-    const ring = context.ring(coding.diskKind);
+  constructor(context: BlobContext, blob: BlobName & NewBlob, shape: BlobShape) {
+    const { layout, isStrict = false, home = context.self } = blob;
+    const pool = context.ring.poolOf(layout);
     this.shape = shape;
     this.writeId =
-      name.writeId ?? composeWriteId(context.clock.nowMs(), context.self, context.random.bytes(8));
+      blob.writeId ?? composeWriteId(context.clock.nowMs(), context.self, context.random.bytes(8));
     this.#context = context;
-    this.#coding = coding;
-    this.#epoch = ring.epoch;
-    this.#objectHash = Buffer.from(hash('sha256', `${name.bucket}/${name.key}`), 'hex');
-    const order = withRepeats(ring.order(this.#objectHash), shape.k + shape.m, ring.members);
-    if (order.length === 0)
-      throw new PredastoreError('store-failed', 'no active node has a working disk of that kind');
-    this.#spared = sparedNodes(context, order);
-    const { nodes, spares } = place(
-      shape,
-      order,
-      (node) => context.shards.condition(node) !== 'down' && !this.#spared.includes(node),
+    this.#layout = layout;
+    this.#epoch = pool.epoch;
+    this.#objectHash = Buffer.from(hash('sha256', `${blob.bucket}/${blob.key}`), 'hex');
+    this.indices = Array.from({ length: shape.k + shape.m }, (_, index) => index).filter(
+      (index) => shardBytes(shape, index) > 0,
     );
-    this.#nodes = [...nodes];
-    this.#spares = [...spares];
-    this.indices = nodes.map((_, index) => index).filter((index) => shardBytes(shape, index) > 0);
-    this.#surplus = coding.diskKind === undefined ? [] : surplusOf(this.indices, nodes, ring.members);
+    const takesCopy = layout.fullCopy === true && context.room?.hasRoom(home, pool) !== false;
+    const wish = { layout, isStrict, home: takesCopy ? home : undefined };
+    const choice = pool.choose(wish, this.#objectHash, this.indices, context.shards);
+    if (choice === undefined)
+      throw new PredastoreError('store-failed', 'no active node has a working disk of that kind');
+    this.#choice = choice;
+    this.#nodes = [...choice.nodes];
+    this.#spares = [...choice.spares];
   }
 
   putOf(index: number): AppendRequest {
     const key = { writeId: this.writeId, index };
-    const { diskKind } = this.#coding;
+    const { diskKind } = this.#layout;
     return { key, objectHash: this.#objectHash, lengthBytes: shardBytes(this.shape, index), diskKind };
   }
 
   /** The first node to try for a shard. Undefined if the write skips that node. */
   firstNode(index: number): NodeId | undefined {
-    if (this.#surplus.includes(index)) return undefined;
+    if (this.#choice.surplus.includes(index)) return undefined;
     const node = present(this.#nodes[index], 'the node of a shard');
-    return this.#spared.includes(node) ? this.spareNode() : node;
+    return this.#choice.skipped.includes(node) ? this.spareNode() : node;
   }
 
   /** A node to try instead of one that has failed. Each is returned once. */
@@ -135,7 +132,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
         if (running === 0) {
           timer?.cancel();
           resolve(nearFull);
-        } else if (durable >= this.#coding.floor)
+        } else if (durable >= this.#layout.floor)
           timer ??= lagFree(this.#context.clock).after(SHARD_WRITE_STALL_MS, dropStragglers);
       };
       const stored = (receipt: CommitReceipt): void => {
@@ -148,7 +145,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   }
 
   dropStalled(write: Write, step: 'receiving' | 'committing'): void {
-    this.#context.shards.stalled(write.node, this.#coding.diskKind);
+    this.#context.shards.stalled(write.node, this.#layout);
     write.fail(new PredastoreError('peer-stalled', `node ${write.node} timed out ${step} its shard`));
   }
 
@@ -164,7 +161,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
 
   /** Throws `store-failed` only if the blob names a kind, and too few such disks work. */
   requireFloor(): void {
-    const { floor, diskKind } = this.#coding;
+    const { floor, diskKind } = this.#layout;
     const safe = this.#nodes.length - this.#missing().length;
     if (safe >= floor) return;
     const failures = [...this.failures, ...this.writes.flatMap((write) => write.failure ?? [])];
@@ -175,7 +172,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
     const [first] = full;
     if (first !== undefined && full.length > toSpare) throw first;
     const detail = `${safe} of ${this.#nodes.length} shards can be written, ${floor} are needed`;
-    const withoutDisk = full.length + withCode('store-failed').length + this.#surplus.length;
+    const withoutDisk = full.length + withCode('store-failed').length + this.#choice.surplus.length;
     if (diskKind !== undefined && withoutDisk > toSpare)
       throw new PredastoreError('store-failed', detail, failures[0]);
     const [busy] = withCode('overloaded');
@@ -197,8 +194,8 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
       epoch: this.#epoch,
       nodes: [...this.#nodes],
       ...(missing.length === 0 ? {} : { missing }),
-      ...(this.#coding.fullCopy && { fullCopy: true }),
-      ...(this.#coding.diskKind && { diskKind: this.#coding.diskKind }),
+      ...(this.#layout.fullCopy && { fullCopy: true }),
+      ...(this.#layout.diskKind && { diskKind: this.#layout.diskKind }),
     };
   }
 
@@ -208,55 +205,4 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
       (index) => !this.writes.some((write) => write.index === index && write.failure === undefined),
     );
   }
-}
-
-/** A node that just lost its connection is probably down. The write skips it if the others suffice. */
-function sparedNodes({ shards, coding }: BlobContext, nodes: readonly NodeId[]): readonly NodeId[] {
-  const doubtful = nodes.filter((node) => shards.isRedialled(node));
-  const sound = nodes.filter((node) => shards.condition(node) === 'up' && !doubtful.includes(node));
-  return sound.length >= coding.floor ? doubtful : [];
-}
-
-/** Those of the shards whose node has been given one for each of its disks already. */
-function surplusOf(
-  indices: readonly number[],
-  nodes: readonly NodeId[],
-  members: PlacementRing['members'],
-): readonly number[] {
-  return indices.filter((index, at) => {
-    const node = present(nodes[index], 'the node of a shard');
-    const earlier = indices.slice(0, at).filter((other) => nodes[other] === node);
-    return earlier.length >= slotsOf(members?.get(node));
-  });
-}
-
-interface Placement {
-  /** Node of shard 0 … K+M-1. */
-  readonly nodes: readonly NodeId[];
-  /** Nodes that are up and were not needed, to replace one that fails at once. */
-  readonly spares: readonly NodeId[];
-}
-
-/**
- * Assigns the shards of a new blob to nodes.
- *
- * The ring gives an order of preference. Nodes that are up come first, in that order, and the others fill the
- * remaining places. Non-empty shards are assigned before empty ones and data before parity, so an unavailable
- * node costs a parity shard rather than a data shard. `order` has at least K+M entries
- * (shards/placement.ts).
- */
-function place(shape: BlobShape, order: readonly NodeId[], isUp: (node: NodeId) => boolean): Placement {
-  const width = shape.k + shape.m;
-  const candidates = [...order.filter(isUp), ...order.filter((node) => !isUp(node))];
-  const indices = Array.from({ length: width }, (_, index) => index);
-  const byNeed = [
-    ...indices.filter((index) => shardBytes(shape, index) > 0),
-    ...indices.filter((index) => shardBytes(shape, index) === 0),
-  ];
-  const nodes = new Array<NodeId>(width);
-  byNeed.forEach((index, position) => {
-    const node = candidates[position];
-    if (node !== undefined) nodes[index] = node;
-  });
-  return { nodes, spares: candidates.slice(width).filter(isUp) };
 }

@@ -5,59 +5,66 @@
 
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import { classLayoutOf, type ClassLayout, type ClassSettings } from '../../contracts/storage-classes.ts';
 import type { BlobContext } from '../object-context.ts';
-import type { ObjectLocator } from '../object-store.ts';
-import { contextForKey } from './full-copy.ts';
+import { kindPhrase } from '../../storage/placement/blob-layout.ts';
+import { wantedLayout, type WantedLayout } from '../../storage/placement/wanted-layout.ts';
 import type { WrittenBlob } from './write-blob.ts';
 
 const RETRY = { headers: { 'Retry-After': '1' } };
 
-export interface ClassWrite {
-  readonly object: ObjectLocator;
-  readonly classes: ClassSettings;
+interface ClassWrite {
   /** As in an object record. */
   readonly storageClass: string | undefined;
-  readonly write: (context: BlobContext) => Promise<WrittenBlob>;
+  readonly fullCopy: boolean;
+  readonly write: (layout: WantedLayout) => Promise<WrittenBlob>;
 }
 
-export interface WrittenInClass extends WrittenBlob {
+interface WrittenInClass extends WrittenBlob {
   /** The class that took the blob, because its own class was full. */
   readonly overflow?: string;
 }
 
-export async function writeInClass(context: BlobContext, work: ClassWrite): Promise<WrittenInClass> {
-  const own = classLayoutOf(work.classes, work.storageClass);
-  const overflow = own.overflow && classLayoutOf(work.classes, own.overflow);
-  const hasRoom = (layout: ClassLayout): boolean => context.freeSpace?.classHasRoom(layout) !== false;
+export function writeInClass(context: BlobContext, work: ClassWrite): Promise<WrittenInClass> {
+  const { rules } = context;
+  // Where no class is defined, nothing overflows, and no error names a class.
+  return rules.storageClasses?.[0] === undefined
+    ? work.write(wantedLayout(rules, work.storageClass, work))
+    : writeOrOverflow(context, work);
+}
+
+async function writeOrOverflow(context: BlobContext, work: ClassWrite): Promise<WrittenInClass> {
+  const { rules, room } = context;
+  const own = wantedLayout(rules, work.storageClass);
+  const overflow = own.overflow && wantedLayout(rules, own.overflow);
+  const hasRoom = (layout: WantedLayout): boolean => room?.classHasRoom(layout) !== false;
   const layout = overflow !== undefined && !hasRoom(own) && hasRoom(overflow) ? overflow : own;
   try {
-    const written = await work.write(contextForKey(context, work.object, layout));
+    const written = await work.write(wantedLayout(rules, layout.name, work));
     if (layout === own) return written;
     context.overflows?.report(own.name, layout.name, written.blob.size);
     return { overflow: layout.name, ...written };
   } catch (error) {
     if (!['store-full', 'store-failed'].includes(errorCodeOf(error))) throw error;
-    context.freeSpace?.noteFull(layout);
+    room?.noteFull(layout);
     if (overflow === undefined || !hasRoom(overflow)) throw refusalOf(own, layout, error);
     const message = `The storage class ${own.name} has just run out of room. Send the request again; its data then goes to ${overflow.name}.`;
     throw new S3Error('ServiceUnavailable', message, RETRY, error);
   }
 }
 
-function refusalOf(own: ClassLayout, tried: ClassLayout, cause: unknown): S3Error {
+function refusalOf(own: WantedLayout, tried: WantedLayout, cause: unknown): S3Error {
   return errorCodeOf(cause) === 'store-full' ? classFull(own, cause) : classLacksDisks(tried, cause);
 }
 
 /** The error is retryable, because a disk may return. */
-function classLacksDisks({ name, diskKind }: ClassLayout, cause: unknown): S3Error {
-  const disks = diskKind === undefined ? 'disks' : `disks of the kind ${diskKind}`;
-  const message = `The storage class ${name} has too few working ${disks}: ${messageOf(cause)}. Use another class, or ask an operator to replace the failed disks, which "predastore status" names.`;
+function classLacksDisks(layout: WantedLayout, cause: unknown): S3Error {
+  const message = `The storage class ${layout.name} has too few working disks${kindPhrase(layout)}: ${messageOf(cause)}. Use another class, or ask an operator to replace the failed disks, which "predastore status" names.`;
   return new S3Error('ServiceUnavailable', message, RETRY, cause);
 }
 
-function classFull({ name, diskKind, overflow }: ClassLayout, cause: unknown): S3Error {
-  const add = diskKind === undefined ? 'add disks' : `add disks of the kind ${diskKind}`;
+function classFull(layout: WantedLayout, cause: unknown): S3Error {
+  const { name, overflow } = layout;
+  const add = `add disks${kindPhrase(layout)}`;
   const message =
     overflow === undefined
       ? `The storage class ${name} has no room on its working disks. Delete data or use another class. An operator can ${add}, or choose an overflow class with "predastore class set".`

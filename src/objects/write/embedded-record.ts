@@ -17,6 +17,7 @@ import { SHARD_RECORD_BYTES_MAX } from '../../base/core/limits.ts';
 import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { decodeBucket, decodeObject, decodePart, decodeUpload } from '../../metadata/records/record-codec.ts';
+import { usesAllDisks } from '../../storage/placement/blob-layout.ts';
 
 /** A bucket without its settings, which may be too large for an embedded record. */
 export type EmbeddedBucket = Omit<BucketRecord, 'settings' | 'state' | 'fork'>;
@@ -117,7 +118,7 @@ export function decodeEmbeddedRecord(bytes: Uint8Array): EmbeddedRecord {
 export function allowsAnyDisk(write: WriteId, bytes: Uint8Array): boolean {
   try {
     const { blobs } = decodeEmbeddedRecord(bytes).record;
-    return blobs.some((blob) => blob.write === write && blob.diskKind === undefined);
+    return blobs.some((blob) => blob.write === write && usesAllDisks(blob));
   } catch (error) {
     if (errorCodeOf(error) !== 'metadata-corrupt') throw error;
     return false;

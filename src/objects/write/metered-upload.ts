@@ -10,6 +10,7 @@ import { lagFree, type TimeoutClock, type Timer } from '../../base/platform/cloc
 import { settled } from '../../base/platform/task.ts';
 import { slowUploadBytes, uploadBytes } from '../transfer-memory.ts';
 import type { BlobContext } from '../object-context.ts';
+import type { BlobLayout } from '../../storage/placement/blob-layout.ts';
 
 /** A client is slow if the upload waits SLOW_MS for this many bytes, and fast again below FAST_MS. */
 const MEASURED_BYTES = 256 * 1024;
@@ -40,13 +41,18 @@ export class MeteredUpload implements AsyncIterableIterator<Uint8Array> {
   /** The client of a slow upload has become fast. */
   #hasResumed = false;
 
-  constructor(context: BlobContext, body: IncomingBody, admission: BodyAdmission, reservation: Reservation) {
+  constructor(
+    context: BlobContext,
+    { body, layout }: { readonly body: IncomingBody; readonly layout: BlobLayout },
+    admission: BodyAdmission,
+    reservation: Reservation,
+  ) {
     this.#source = body.bytes[Symbol.asyncIterator]();
     this.#clock = lagFree(context.clock);
     this.#admission = admission;
     this.#reservation = reservation;
     this.#leftBytes = body.lengthBytes;
-    this.#slowBytes = slowUploadBytes(body.lengthBytes, context.coding.k);
+    this.#slowBytes = slowUploadBytes(body.lengthBytes, layout.k);
   }
 
   [Symbol.asyncIterator](): this {

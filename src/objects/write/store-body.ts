@@ -1,9 +1,8 @@
 // Stores a body as one blob, or as none if it is empty. Its metadata record is embedded in every shard.
 
 import { PredastoreError } from '../../base/core/errors.ts';
-import { writeInClass, type WrittenInClass } from './class-write.ts';
+import { writeInClass } from './class-write.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
-import { contextForKey } from './full-copy.ts';
 import type { PendingWrite } from './pending-write.ts';
 import { writeBlob } from './write-blob.ts';
 import { encodeEmbeddedRecord, embeddedBucketOf, type EmbeddedRecord } from './embedded-record.ts';
@@ -12,6 +11,7 @@ import type { DigestAlgorithm, IncomingBody } from '../../base/core/body.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
 import type { ObjectLocator } from '../object-store.ts';
+import { hasFastReadOption } from '../../contracts/fast-reads.ts';
 
 type Described = ObjectRecord | PartRecord;
 
@@ -50,10 +50,10 @@ export async function storeBody<R extends Described>(
   if (body.lengthBytes === 0) {
     return { record: describe([], await drainEmpty(body, checksum)), nearFull: false };
   }
+  const { bucket, key } = object;
   const seal = (blob: BlobRecord, digests: VerifiedDigests): Uint8Array => {
     work.pending.begin(blob.write);
     const record = describe([blob], digests);
-    const { bucket, key } = object;
     const part = upload && { upload: upload.id, of: upload };
     // The embedded record of a part includes its upload.
     return encodeEmbeddedRecord({
@@ -64,17 +64,11 @@ export async function storeBody<R extends Described>(
       ...part,
     } as EmbeddedRecord);
   };
-  const write = { bucket: object.bucket.name, key: object.key, body, signal, ...keep };
-  const { classes } = context;
-  const { blob, digests, nearFull, overflow }: WrittenInClass = await (classes?.storageClasses?.[0] ===
-  undefined
-    ? writeBlob(contextForKey(context, object), write, seal)
-    : writeInClass(context, {
-        object,
-        classes,
-        storageClass,
-        write: (placed) => writeBlob(placed, write, seal),
-      }));
+  const { blob, digests, nearFull, overflow } = await writeInClass(context, {
+    storageClass,
+    fullCopy: hasFastReadOption(bucket.settings, 'fullCopy', key),
+    write: (layout) => writeBlob(context, { bucket: bucket.name, key, layout, body, signal, ...keep }, seal),
+  });
   return { record: describe([blob], digests), nearFull, overflow };
 }
 

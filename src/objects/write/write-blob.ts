@@ -16,7 +16,7 @@ import { CELL_BYTES, SHARD_COALESCE_BYTES, SHARD_WRITE_STALL_MS } from '../../ba
 import { within } from '../../base/platform/clock.ts';
 import { BlobShards, type BlobName } from './blob-shards.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
-import type { BlobShape } from '../layout.ts';
+import type { BlobShape } from '../stripes.ts';
 import { uploadBytes } from '../transfer-memory.ts';
 import { MeteredUpload } from './metered-upload.ts';
 import { ShardUploadQueue } from './shard-upload-queue.ts';
@@ -26,8 +26,9 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm, IncomingBody } from '../../base/core/body.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
+import type { NewBlob } from '../../storage/placement/pool.ts';
 
-export interface BlobWrite extends BlobName {
+export interface BlobWrite extends BlobName, NewBlob {
   readonly body: IncomingBody;
   readonly signal: AbortSignal;
   /** Computed in addition to the digests that the body announces. */
@@ -54,13 +55,12 @@ export async function writeBlob(
   write: BlobWrite,
   makeRecord: RecordMaker,
 ): Promise<WrittenBlob> {
-  const { body } = write;
-  const { admission, lengthBytes } = body;
+  const { admission, lengthBytes } = write.body;
   const meter =
     admission &&
     new MeteredUpload(
       context,
-      body,
+      write,
       admission,
       await admission.reserveUpload(uploadBytes(lengthBytes), lengthBytes),
     );
@@ -72,7 +72,7 @@ export async function writeBlob(
   }
 }
 
-function shapeOf({ k, m }: BlobContext['coding'], { body }: BlobWrite): BlobShape {
+function shapeOf({ layout: { k, m }, body }: BlobWrite): BlobShape {
   return { sizeBytes: body.lengthBytes, k, m, cellBytes: CELL_BYTES };
 }
 
@@ -83,13 +83,13 @@ async function writeSmall(
   makeRecord: RecordMaker,
   sender: MeteredUpload | undefined,
 ): Promise<WrittenBlob> {
-  const { coding, clock } = context;
-  const shape = shapeOf(coding, write);
+  const { clock } = context;
+  const shape = shapeOf(write);
   const check = await DigestCheck.start(write.body, write.checksum);
   const run = await readOnlyStripe(shape, sender ?? write.body.bytes, { digests: check, clock });
   const digests = await check.finish(write.body.claims());
   write.signal.throwIfAborted();
-  const shards = new BlobShards(context, write, shape, coding);
+  const shards = new BlobShards(context, write, shape);
   const encipher = write.cipher?.stream(shards.writeId, 0);
   if (encipher !== undefined) for (const cell of run.cells) cell.set(encipher.update(cell));
   const stored = withParity(context, shape, run);
@@ -119,8 +119,7 @@ async function writeStreamed(
   makeRecord: RecordMaker,
   sender: MeteredUpload | undefined,
 ): Promise<WrittenBlob> {
-  const { coding } = context;
-  const shards = new BlobShards<ShardUploadQueue>(context, write, shapeOf(coding, write), coding);
+  const shards = new BlobShards<ShardUploadQueue>(context, write, shapeOf(write));
   const queues = await Promise.all(shards.indices.map((index) => openQueue(context, shards, index)));
   shards.writes.push(...queues.filter((queue) => queue !== undefined));
   try {

@@ -183,7 +183,7 @@ export class DiskAdmin {
   }
 
   /**
-   * No node takes a shard at that cost (objects/repair/shard-moves.ts), so the drain may never end. A cluster
+   * No node takes a shard at that cost (placement/shard-moves.ts), so the drain may never end. A cluster
    * without classes only gets a warning, because earlier releases accept such a drain.
    */
   #checkToleranceWithout(disk: Disk): string[] {

@@ -4,7 +4,7 @@
 import { sumOf } from '../../base/core/amounts.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { diskHasRoom } from '../shards/class-room.ts';
+import { diskHasRoom } from '../placement/pool-space.ts';
 import type { Disk } from './disk.ts';
 import { ofKind } from './disk-kinds.ts';
 import { capacityBytes, freeBytes, roomBytes } from './disk-space.ts';

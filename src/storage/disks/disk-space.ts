@@ -1,6 +1,7 @@
 // Adds up the space of disks. Directories on one file system are counted once.
 
 import { sumOf } from '../../base/core/amounts.ts';
+import { roomAbove } from '../placement/pool-space.ts';
 import type { Disk } from './disk.ts';
 
 /** The first readable disk on each file system. */
@@ -24,6 +25,6 @@ export function freeBytes(disks: readonly Disk[]): number {
 /** What the disks can take before they reach the full watermark, which is a fraction of their size. */
 export function roomBytes(disks: readonly Disk[], fullFraction: number): number {
   return sumOf(onePerFileSystem(disks), ({ space }) =>
-    Math.max(0, space.availableBytes - fullFraction * space.totalBytes),
+    roomAbove(fullFraction, { free_bytes: space.availableBytes, capacity_bytes: space.totalBytes }),
   );
 }

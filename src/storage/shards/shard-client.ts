@@ -5,7 +5,7 @@
 // the protocol or crashes.
 
 import type { ByteRange } from '../../base/core/body.ts';
-import type { DiskKind } from '../../base/core/disk-kind.ts';
+import type { DiskChoice } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
@@ -13,7 +13,7 @@ import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../
 import type { PeerLatency } from './client/peer-latency.ts';
 
 /** The kind of disk is not sent with a read. It decides how the latency or a stall of the read is counted. */
-export type ShardToRead = ShardKey & Pick<AppendRequest, 'diskKind'>;
+export type ShardToRead = ShardKey & DiskChoice;
 
 export interface ShardUpload {
   /**
@@ -95,12 +95,12 @@ export interface ShardClient {
    */
   isRedialled(node: NodeId): boolean;
   /** The read latency of one kind of disk of a node. Readers record their samples in it. */
-  pace(node: NodeId, diskKind?: DiskKind): PeerLatency;
+  pace(node: NodeId, disks?: DiskChoice): PeerLatency;
   /**
    * Reports that a write made no progress within the caller's timeout. It counts towards marking the node as
    * down, unless the write was for a hard disk.
    */
-  stalled(node: NodeId, diskKind?: DiskKind): void;
+  stalled(node: NodeId, disks?: DiskChoice): void;
   /** True for the node of this very process: its shards cost no network. */
   isLocal(node: NodeId): boolean;
   close(): Promise<void>;

@@ -2,6 +2,7 @@
 
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
 import { RestoreBench } from '../../support/restore-bench.ts';
+import { rulesWith } from '../../support/placement.ts';
 
 jest.setTimeout(60_000);
 
@@ -17,9 +18,8 @@ afterAll(() => bench.base.stores.close());
 /** Also raises the write floor to all three shards. */
 function removeNodes(removed: readonly number[]): void {
   for (const { context } of bench.base.stores.nodes) {
-    Object.assign(context.ring(), { hasLeft: (node: number) => removed.includes(node) });
-    const value = { ...context.coding, floor: removed.length === 0 ? 2 : 3 };
-    Object.defineProperty(context, 'coding', { value, configurable: true });
+    Object.assign(context.ring, { hasLeft: (node: number) => removed.includes(node) });
+    context.rules = rulesWith({ k: 2, m: 1, floor: removed.length === 0 ? 2 : 3 });
   }
 }
 

@@ -18,17 +18,16 @@ import { writeBlob, type WrittenBlob } from '../../../src/objects/write/write-bl
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { createErasureCode } from '../../../src/storage/shards/erasure/reed-solomon.ts';
-import { createRing } from '../../../src/storage/shards/ring.ts';
 import { TestClock } from '../../support/test-clock.ts';
 import { MemoryShards } from '../../support/memory-shards.ts';
+import { wantedLayout } from '../../../src/storage/placement/wanted-layout.ts';
+import { ringWith, rulesWith } from '../../support/placement.ts';
 
 function contextOf(shards: MemoryShards, k: number, m: number, floor = k): BlobContext {
-  const nodes = [...shards.stored.keys()].map((id) => ({ id, weight: 1 }));
-  const ring = createRing({ epoch: 1, nodes });
   return {
     self: nodeId(1),
-    coding: { k, m, floor },
-    ring: () => ring,
+    rules: rulesWith({ k, m, floor }),
+    ring: ringWith([...shards.stored.keys()]),
     bodyTurns: new BodyScheduler(new TestClock({ speed: 100 })),
     erasureCode: createErasureCode,
     shards,
@@ -40,7 +39,11 @@ function contextOf(shards: MemoryShards, k: number, m: number, floor = k): BlobC
 
 function write(context: BlobContext, body: IncomingBody): Promise<WrittenBlob> {
   const signal = new AbortController().signal;
-  return writeBlob(context, { bucket: 'b', key: 'k', body, signal }, () => Buffer.from('record'));
+  return writeBlob(
+    context,
+    { bucket: 'b', key: 'k', layout: wantedLayout(context.rules), body, signal },
+    () => Buffer.from('record'),
+  );
 }
 
 async function read(context: BlobContext, written: WrittenBlob, range: ByteRange): Promise<Buffer> {
@@ -64,9 +67,8 @@ function rangeOf(size: number, [from, span]: [number, number]): ByteRange {
 describe('a blob', () => {
   test('has the epoch of the ring that placed it, also if the ring changed during the write', async () => {
     const context = contextOf(new MemoryShards(3, 1), 2, 1);
-    let ring = context.ring();
-    const writing = write({ ...context, ring: () => ring }, bodyOf(randomBytes(200_000)));
-    ring = createRing({ epoch: 2, nodes: [1, 2, 4].map((id) => ({ id: nodeId(id), weight: 1 })) });
+    const writing = write(context, bodyOf(randomBytes(200_000)));
+    context.ring = ringWith([1, 2, 4], 2);
     const { blob } = await writing;
     expect([blob.epoch, [...blob.nodes].sort()]).toEqual([1, [1, 2, 3]]);
   });

@@ -5,20 +5,14 @@ import fc from 'fast-check';
 import { expect, test } from '@jest/globals';
 import type { BlobRecord, RingMember } from '../../../src/contracts/records.ts';
 import { composeWriteId, nodeId, type NodeId } from '../../../src/base/core/ids.ts';
-import { isSpreading, moved, movesOf, type MoveRing } from '../../../src/objects/repair/shard-moves.ts';
-import { shardSlots, withRepeats } from '../../../src/storage/shards/placement.ts';
-import { createRing } from '../../../src/storage/shards/ring.ts';
+import { isSpreading, moved, movesOf } from '../../../src/storage/placement/shard-moves.ts';
+import { withRepeats } from '../../../src/storage/placement/spread.ts';
+import { Pool } from '../../../src/storage/placement/pool.ts';
 
 const WIDTH = 3;
 
-function ringOf(epoch: number, members: readonly RingMember[]): MoveRing {
-  const nodes = members.filter(({ state }) => state === 'active');
-  const ring = createRing({ epoch, nodes });
-  return {
-    epoch,
-    members: new Map(members.map((member) => [member.id, member])),
-    order: (hash) => ring.order(hash),
-  };
+function ringOf(epoch: number, nodes: readonly RingMember[]): Pool {
+  return new Pool({ epoch, nodes });
 }
 
 function blobOn(nodes: readonly NodeId[], seed: number, epoch: number): BlobRecord {
@@ -121,7 +115,7 @@ test('moves end with the blob spread as well as nodes, disks and failure domains
   fc.assert(
     fc.property(members, holders, fc.nat(0xffff_ffff), (list, places, seed) => {
       const all = list.map((more, at) => member(at + 1, more));
-      fc.pre(shardSlots(all) >= 6);
+      fc.pre(ringOf(1, all).slots >= 6);
       const ring = ringOf(2, all);
       // Node 9 was removed. No other node holds more shards than it has disks.
       const nodes = places.map((at, index) => {

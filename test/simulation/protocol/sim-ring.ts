@@ -2,17 +2,11 @@
 
 import type { RingMember, RingRecord } from '../../../src/contracts/records.ts';
 import { nodeId, type NodeId } from '../../../src/base/core/ids.ts';
-import type { MoveRing } from '../../../src/objects/repair/shard-moves.ts';
-import { createRing, type Ring } from '../../../src/storage/shards/ring.ts';
+import { Pool, type PlacementRing } from '../../../src/storage/placement/pool.ts';
 import type { SimView } from './sim-metadata.ts';
 
-interface BuiltRing {
-  readonly ring: Ring;
-  readonly members: ReadonlyMap<NodeId, RingMember>;
-}
-
 /** Rings take time to build, and every node asks for the same few. */
-const BUILT = new WeakMap<RingRecord, BuiltRing>();
+const BUILT = new WeakMap<RingRecord, Pool>();
 
 /** The last node is not in the ring at first: it joins, if it does, in the middle of the history. */
 export function firstRing(ids: readonly number[]): RingRecord {
@@ -34,7 +28,7 @@ export function nextRing(ring: RingRecord, node: NodeId): RingRecord {
   return { ...ring, epoch, nodes };
 }
 
-export class SimRing implements MoveRing {
+export class SimRing implements PlacementRing {
   readonly #view: SimView;
 
   constructor(view: SimView) {
@@ -46,23 +40,13 @@ export class SimRing implements MoveRing {
   }
 
   get members(): ReadonlyMap<NodeId, RingMember> {
-    return this.#current.members;
+    return this.poolOf().members;
   }
 
-  order(hash: Uint8Array): readonly NodeId[] {
-    return this.#current.ring.order(hash);
-  }
-
-  get #current(): BuiltRing {
+  poolOf(): Pool {
     const { ring: record } = this.#view;
-    const known = BUILT.get(record);
-    if (known !== undefined) return known;
-    const { nodes, epoch } = record;
-    const built = {
-      ring: createRing({ epoch, nodes: nodes.filter(({ state }) => state === 'active') }),
-      members: new Map(nodes.map((member) => [member.id, member])),
-    };
-    BUILT.set(record, built);
-    return built;
+    const pool = BUILT.get(record) ?? new Pool(record);
+    BUILT.set(record, pool);
+    return pool;
   }
 }

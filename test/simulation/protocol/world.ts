@@ -50,6 +50,7 @@ import { SimNetwork } from './sim-network.ts';
 import { firstRing, SimRing } from './sim-ring.ts';
 import { digestOf, maintenanceStateOn, SimDisk, type HeldShard, type NodeDisk } from './sim-store.ts';
 import { SimTime } from '../sim-time.ts';
+import { rulesWith } from '../../support/placement.ts';
 import { NodeProcess } from './node-process.ts';
 
 /** Long enough for two sweeps, a pass of scrubbing, and two looks at orphans a grace apart, whose clocks were wrong before. */
@@ -338,8 +339,8 @@ export class World implements PlantedWorld, TroubledWorld {
     const context: ObjectContext = {
       ...base,
       self: nodeId(id),
-      coding: { k: K, m: M, floor: plant.floor ?? K },
-      ring: () => ring,
+      rules: rulesWith({ k: K, m: M, floor: plant.floor ?? K }),
+      ring,
       turns: new KeyLocks(),
       bodyTurns: new BodyScheduler(base.clock),
       erasureCode: createErasureCode,

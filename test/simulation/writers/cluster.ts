@@ -25,17 +25,14 @@ import { SimBus } from '../metadata/sim-bus.ts';
 import { SimNode } from '../metadata/sim-node.ts';
 import { SimServers } from '../metadata/sim-servers.ts';
 import { SimTime } from '../sim-time.ts';
+import { ringWith, rulesWith } from '../../support/placement.ts';
 import { addShardPoints } from './pause-points.ts';
 
 const GRACE_MS = 10_000;
 const INTERVAL_MS = 5_000;
 const STORY_LIMIT_MS = 3_600_000;
 /** Node 1 writes and is paused. It holds no shards, so the other two can collect all of them. */
-const RING = {
-  epoch: 1,
-  members: new Map([1, 2, 3].map((id) => [id, { state: 'active' }])),
-  order: () => [nodeId(2), nodeId(3)],
-};
+const RING = Object.assign(ringWith([1, 2, 3]), { order: () => [nodeId(2), nodeId(3)] });
 
 const CONFIG = { ringEpoch: 1, nodes: [1, 2, 3].map((id) => ({ id, storage: { weight: 1 } })) };
 
@@ -109,11 +106,11 @@ export class Cluster {
       metrics: noMetrics,
     };
     const inForce = new ClusterRing(CONFIG, metadata.members);
-    const ring = { ...RING, hasLeft: (node) => inForce.hasLeft(node) };
+    const ring = { ...RING, poolOf: () => RING, hasLeft: (node) => inForce.hasLeft(node) };
     const context = {
       ...common,
-      coding: { k: 1, m: 1, floor: 2 },
-      ring: () => ring,
+      rules: rulesWith({ k: 1, m: 1, floor: 2 }),
+      ring,
       turns: new KeyLocks(),
       bodyTurns: new BodyScheduler(clock),
       erasureCode: createErasureCode,

@@ -2,18 +2,14 @@
 // for, and how many shards a write was promised.
 
 import type { BlobRecord } from '../../../src/contracts/records.ts';
-import {
-  classLayoutOf,
-  STORAGE_CLASSES,
-  type ClassLayout,
-  type ClassSettings,
-} from '../../../src/contracts/storage-classes.ts';
+import { STORAGE_CLASSES, type ClassSettings } from '../../../src/contracts/storage-classes.ts';
+import { wantedLayout, type WantedLayout } from '../../../src/storage/placement/wanted-layout.ts';
 
 /** A node may go on using a definition for this long after it was replaced. */
 const APPLIED_WITHIN_MS = 60_000;
 
 interface Period {
-  readonly layout: ClassLayout;
+  readonly layout: WantedLayout;
   untilMs: number;
 }
 
@@ -26,14 +22,14 @@ export class ClassHistory {
     this.#settings = settings;
     for (const name of STORAGE_CLASSES) {
       const periods = this.#periods.get(name) ?? [];
-      const [layout, last] = [classLayoutOf(settings, name), periods.at(-1)];
+      const [layout, last] = [wantedLayout(settings, name), periods.at(-1)];
       if (JSON.stringify(last?.layout) === JSON.stringify(layout)) continue;
       if (last !== undefined) last.untilMs = nowMs;
       this.#periods.set(name, [...periods, { layout, untilMs: Infinity }]);
     }
   }
 
-  current(storageClass: string | undefined): ClassLayout | undefined {
+  current(storageClass: string | undefined): WantedLayout | undefined {
     return this.#of(storageClass).at(-1)?.layout;
   }
 
@@ -66,6 +62,6 @@ export class ClassHistory {
   }
 }
 
-function hasLayout(blob: BlobRecord, { k, m, diskKind }: ClassLayout): boolean {
+function hasLayout(blob: BlobRecord, { k, m, diskKind }: WantedLayout): boolean {
   return blob.k === (blob.fullCopy === true ? 1 : k) && blob.m === m && blob.diskKind === diskKind;
 }

@@ -10,8 +10,8 @@ import { nextTurn, systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { createErasureCode } from '../../../src/storage/shards/erasure/reed-solomon.ts';
-import { createRing } from '../../../src/storage/shards/ring.ts';
 import { MemoryShards } from '../../support/memory-shards.ts';
+import { ringWith } from '../../support/placement.ts';
 
 const KIB = 1024;
 const LONG = 4096 * KIB;
@@ -77,14 +77,14 @@ test('a blob is written and read with a yield after each chunk', async () => {
       return turn?.then(() => void (isWaiting = false));
     };
   };
-  const ring = createRing({ epoch: 1, nodes: [1, 2, 3].map((id) => ({ id, weight: 1 })) });
   const context = {
-    ...{ self: 1, coding: { k: 2, m: 1, floor: 2 }, ring: () => ring, erasureCode: createErasureCode },
+    ...{ self: 1, ring: ringWith([1, 2, 3]), erasureCode: createErasureCode },
     ...{ shards: new MemoryShards(3), bodyTurns: { begin }, random: systemRandom, logger: silentLogger },
     clock: { monotonicMs: () => 0, nowMs: () => 0, after: (...what) => systemClock.after(...what) },
   };
   const bytes = randomBytes(LONG);
-  const write = { bucket: 'b', key: 'k', body: bodyOf(bytes), signal: new AbortController().signal };
+  const layout = { k: 2, m: 1, floor: 2 };
+  const write = { bucket: 'b', key: 'k', layout, body: bodyOf(bytes), signal: new AbortController().signal };
   const { blob } = await writeBlob(context, write, () => Buffer.from('record'));
   expect(waits).toBe(7);
   const portions = [];

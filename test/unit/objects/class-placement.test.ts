@@ -9,21 +9,21 @@ import { composeWriteId } from '../../../src/base/core/ids.ts';
 import { nextTurn, systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { runInSlices } from '../../../src/base/platform/steps.ts';
-import { moveRingOf } from '../../../src/cluster/cluster-ring.ts';
-import { FreeSpaceSurvey } from '../../../src/cluster/free-space-survey.ts';
+import { WriteRoom } from '../../../src/storage/placement/write-room.ts';
 import { DrainCheck } from '../../../src/cluster/drain-check.ts';
 import { withDraining } from '../../../src/cluster/layout/ring-edits.ts';
-import { membersOfKind, withKinds } from '../../../src/cluster/layout/ring-kinds.ts';
+import { withKinds } from '../../../src/cluster/layout/ring-kinds.ts';
 import { packBlobs, unpackBlobs } from '../../../src/metadata/records/blob-pack.ts';
 import { decodeObject, decodeRing } from '../../../src/metadata/records/record-codec.ts';
 import { packRecord, unpackRecord } from '../../../src/metadata/rows/packed-record.ts';
 import { withoutRemovedNodes } from '../../../src/objects/commit/removed-nodes.ts';
 import { copyShard, rebuildShard } from '../../../src/objects/repair/rebuild-shard.ts';
-import { movesOf } from '../../../src/objects/repair/shard-moves.ts';
+import { movesOf } from '../../../src/storage/placement/shard-moves.ts';
 import { decodeEmbeddedRecord } from '../../../src/objects/write/embedded-record.ts';
-import { classHasRoom } from '../../../src/storage/shards/class-room.ts';
+import { PoolSpace } from '../../../src/storage/placement/pool-space.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { StatusCache } from '../../../src/cluster/health/status-cache.ts';
+import { Pool } from '../../../src/storage/placement/pool.ts';
 
 const HASHES = Array.from({ length: 100 }, (_, n) => createHash('sha256').update(`${n}`).digest());
 const GB = 1e9;
@@ -45,6 +45,7 @@ function ringOf(...sizes: object[]) {
   return withKinds({ v: 1, epoch: 1, nodes, unitBytes: GB, changed: '' }, published(...sizes));
 }
 
+const membersOfKind = (record, diskKind) => [...new Pool(record).poolOf({ diskKind }).members.values()];
 const changed = (ring, ...sizes: object[]) => ({ ...withKinds(ring, published(...sizes)), epoch: 2 });
 
 function blobOf(hash: Buffer, diskKind?: string) {
@@ -85,7 +86,7 @@ describe('the ring of a kind', () => {
   const both = { ssd: 1, hdd: 10 };
   const pairs = (ring, kind?: string) => [
     ...new Set(
-      HASHES.flatMap((hash) => movesOf(blobOf(hash, kind), moveRingOf(ring))).map(
+      HASHES.flatMap((hash) => movesOf(blobOf(hash, kind), new Pool(ring))).map(
         ({ from, to }) => `${from} to ${to}`,
       ),
     ),
@@ -145,12 +146,14 @@ describe('the ring of a kind', () => {
     expect(check.obstacle).toMatch(/needs 2 nodes or disks of the kind ssd/);
   });
 
-  test('refuses a drain whose shards would need the room of another kind', async () => {
+  test.each([
+    ['a class names', { storage_classes: [{ disk_kind: 'ssd', room_bytes: 0 }] }],
+    ['no class names any more', { disks: [diskOf('ssd', 0.05), diskOf('hdd', 0.95)] }],
+  ])('refuses a drain without room on a kind that %s', async (_name, report) => {
     const departure = { id: 1, force: true, erasure: { ...erasure, dataShards: 1 } };
     const check = new DrainCheck(1, withDraining(ringOf(both, both, both), departure));
     check.add(blobOf(HASHES[0], 'ssd'));
-    const classes = [{ disk_kind: 'ssd', room_bytes: 0 }];
-    const ask = async () => ({ free_bytes: GB, capacity_bytes: 2 * GB, storage_classes: classes });
+    const ask = async () => ({ free_bytes: GB, capacity_bytes: 2 * GB, ...report });
     await expect(check.requireFeasible(new StatusCache(ask, systemClock), 0.05)).rejects.toThrow(
       /Add a disk of the kind ssd/,
     );
@@ -164,11 +167,11 @@ function diskOf(kind: string, free: number) {
 /** Three nodes with a hard disk each. By default the first two also have an SSD. */
 function classBench(storageClasses: object[], ssds = [{ ssd: 1 }, { ssd: 1 }, {}]) {
   const bench = new ObjectBench();
-  const ring = moveRingOf(ringOf(...ssds.map((ssd) => ({ ...ssd, hdd: 1 }))));
+  const ring = new Pool(ringOf(...ssds.map((ssd) => ({ ...ssd, hdd: 1 }))));
   const state = { nowMs: 0, free: { ssd: 1, hdd: 1 }, refused: [], failed: [], sent: [], overflows: [] };
   const ask = async () => ({ disks: Object.entries(state.free).map(([kind, free]) => diskOf(kind, free)) });
   const clock = { monotonicMs: () => state.nowMs };
-  const freeSpace = new FreeSpaceSurvey({
+  const room = new WriteRoom({
     ring,
     config: { watermark: { fullFraction: 0.05, nearFullFraction: 0.15 } },
     statuses: new StatusCache(ask, clock),
@@ -177,9 +180,9 @@ function classBench(storageClasses: object[], ssds = [{ ssd: 1 }, { ssd: 1 }, {}
   });
   const overflows = { report: (...report) => state.overflows.push(report) };
   Object.assign(bench.context, {
-    classes: { erasure, storageClasses },
-    ring: ring.ofKind,
-    freeSpace,
+    rules: { erasure, storageClasses },
+    ring,
+    room,
     overflows,
   });
   const store = bench.shards.put.bind(bench.shards);
@@ -282,7 +285,9 @@ test.each([1, 2])(
   (full) => {
     const members = [1, 2].map((id) => ({ id, state: 'active', disks: 2 }));
     const disksOf = (id) => [diskOf('hdd', 1), diskOf('hdd', id === full ? 0.05 : 1)];
-    const hasRoom = (k) => classHasRoom({ k, m: 1, diskKind: 'hdd' }, members, disksOf, 0.05);
+    const reports = new Map(members.map(({ id }) => [id, { disks: disksOf(id) }]));
+    const space = new PoolSpace(new Pool({ epoch: 1, nodes: members }), reports);
+    const hasRoom = (k) => space.takesBlob({ k, m: 1 }, 0.05);
     expect([hasRoom(1), hasRoom(2)]).toEqual([true, false]);
   },
 );
@@ -307,11 +312,10 @@ test('a rebuilt or copied shard goes to the kind of its blob', async () => {
 });
 
 test('the write floor of its class applies to a blob that lost a shard with a removed node', () => {
-  const classes = { erasure, storageClasses: [{ ...FAST, code: { k: 1, m: 2 } }] };
+  const rules = { erasure, storageClasses: [{ ...FAST, code: { k: 1, m: 2 } }] };
   const ringWithout = (...gone: number[]) => ({ hasLeft: (node) => gone.includes(node) });
   const record = { blobs: [{ ...blobOf(HASHES[0], 'ssd'), m: 2, nodes: [1, 2, 3] }] };
-  const commit = (ring) =>
-    withoutRemovedNodes({ coding: { k: 2, m: 1, floor: 2 }, classes, ring: () => ring }, record);
+  const commit = (ring) => withoutRemovedNodes({ rules, ring }, record);
   expect(commit(ringWithout(1)).blobs[0].missing).toEqual([0]);
   expect(() => commit(ringWithout(1, 2))).toThrow(/1 of 3 remain, and 2 are needed/);
 });

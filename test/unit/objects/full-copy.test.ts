@@ -3,37 +3,44 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
-import { moveRingOf } from '../../../src/cluster/cluster-ring.ts';
 import { composeWriteId } from '../../../src/base/core/ids.ts';
-import { FreeSpaceSurvey } from '../../../src/cluster/free-space-survey.ts';
+import { WriteRoom } from '../../../src/storage/placement/write-room.ts';
 import { packBlobs, unpackBlobs } from '../../../src/metadata/records/blob-pack.ts';
 import { decodeBucket, decodeNode, decodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { packRecord, unpackRecord } from '../../../src/metadata/rows/packed-record.ts';
 import { planRead } from '../../../src/objects/read/read-plan.ts';
-import { moved, movesOf } from '../../../src/objects/repair/shard-moves.ts';
-import { contextForKey } from '../../../src/objects/write/full-copy.ts';
+import { moved, movesOf } from '../../../src/storage/placement/shard-moves.ts';
 import { nextTurn, systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { runInSlices } from '../../../src/base/platform/steps.ts';
 import { StatusCache } from '../../../src/cluster/health/status-cache.ts';
+import { BlobShards } from '../../../src/objects/write/blob-shards.ts';
+import { Pool } from '../../../src/storage/placement/pool.ts';
+import { wantedLayout } from '../../../src/storage/placement/wanted-layout.ts';
+import { rulesWith } from '../../support/placement.ts';
 
 const HASHES = Array.from({ length: 100 }, (_, n) => createHash('sha256').update(`${n}`).digest());
-const bucket = { settings: { fastReads: { rules: [{ keys: '*', fullCopy: true }], leaseMs: 100 } } };
 
 function ringOf(...members: object[]) {
   const nodes = members.map((more, at) => ({ id: at + 1, weight: 1, state: 'active', since: 1, ...more }));
-  return moveRingOf({ v: 1, epoch: 2, nodes, changed: '' });
+  return new Pool({ v: 1, epoch: 2, nodes, changed: '' });
 }
 
 function writing(ring, { down = [], ...more } = {}) {
-  const shards = { condition: (node) => (down.includes(node) ? 'down' : 'up') };
-  const context = { self: 1, coding: { k: 2, m: 1, floor: 2 }, ring: () => ring, shards, ...more };
-  return contextForKey(context, { bucket, key: 'key' });
+  const shards = { condition: (node) => (down.includes(node) ? 'down' : 'up'), isRedialled: () => false };
+  return { self: 1, ring, shards, ...more };
 }
 
 /** The nodes that take copy number `index` of some object. */
-const holders = (context, index: number) =>
-  [...new Set(HASHES.map((hash) => context.ring().order(hash)[index]))].sort();
+function holders(context, index: number) {
+  const layout = wantedLayout(rulesWith({ k: 2, m: 1 }), undefined, { fullCopy: true });
+  const shape = { sizeBytes: 1_000, k: 1, m: 1, cellBytes: 65_536 };
+  const nodes = HASHES.map((hash, at) => {
+    const blob = { bucket: 'b', key: `${at}`, writeId: composeWriteId(1, 1, hash), layout };
+    return new BlobShards(context, blob, shape).firstNode(index);
+  });
+  return [...new Set(nodes)].sort();
+}
 
 function blobOf(hash: Buffer) {
   const write = composeWriteId(1, 1, hash);
@@ -46,7 +53,12 @@ test.each([
   [{ k: 4, m: 2, floor: 5 }, 2],
   [{ k: 1, m: 0, floor: 1 }, 1],
 ])('a write under %j survives as many losses with %i copies', (coding, floor) => {
-  expect(writing(ringOf({}), { coding }).coding).toEqual({ k: 1, m: coding.m, floor, fullCopy: true });
+  expect(wantedLayout(rulesWith(coding), undefined, { fullCopy: true })).toMatchObject({
+    k: 1,
+    m: coding.m,
+    floor,
+    fullCopy: true,
+  });
 });
 
 test('the second copy leaves the failure domain of the first, also while a node is down', () => {
@@ -81,8 +93,8 @@ test.each([
     clock: systemClock,
     logger: silentLogger,
   };
-  const more = { freeSpace: new FreeSpaceSurvey(parts) };
-  writing(ringOf({}, {}, {}), more);
+  const more = { room: new WriteRoom(parts) };
+  holders(writing(ringOf({}, {}, {}), more), 0);
   await nextTurn();
   expect(holders(writing(ringOf({}, {}, {}), more), 0)).toEqual(expected);
 });

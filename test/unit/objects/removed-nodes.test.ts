@@ -6,7 +6,7 @@ import { ObjectBench } from '../../support/object-bench.ts';
 
 function benchWithout(...removed: number[]): ObjectBench {
   const bench = new ObjectBench();
-  Object.assign(bench.context.ring(), { hasLeft: (node: number) => removed.includes(node) });
+  Object.assign(bench.context.ring, { hasLeft: (node: number) => removed.includes(node) });
   return bench;
 }
 

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { expect, jest, test } from '@jest/globals';
 import fc from 'fast-check';
 import { readStripes } from '../../../src/objects/stripe-reader.ts';
-import { shardBytes, stripeAt, stripeCount } from '../../../src/objects/layout.ts';
+import { shardBytes, stripeAt, stripeCount } from '../../../src/objects/stripes.ts';
 import { createErasureCodeOn } from '../../../src/storage/shards/erasure/reed-solomon.ts';
 import { TestClock } from '../../support/test-clock.ts';
 

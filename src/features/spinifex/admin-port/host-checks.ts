@@ -4,7 +4,7 @@
 import { storageNodes, type Config } from '../../../contracts/config/config.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
-import { slotsOf } from '../../../storage/shards/placement.ts';
+import { slotsOf } from '../../../storage/placement/spread.ts';
 import type { ShardClient } from '../../../storage/shards/shard-client.ts';
 import { UNUSED_SHARD } from '../../../storage/shards/shard-presence.ts';
 import type { LeaderObserver } from '../node-status/leader-check.ts';

@@ -9,7 +9,7 @@ import type { ByteRange } from '../../../base/core/body.ts';
 import { errorCodeOf, isPredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId, WriteId } from '../../../base/core/ids.ts';
 import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
-import { shardBytes } from '../../layout.ts';
+import { shardBytes } from '../../stripes.ts';
 import { shapeOf } from '../../read/read-plan.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
 import type { ShardClient } from '../../../storage/shards/shard-client.ts';

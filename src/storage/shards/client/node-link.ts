@@ -9,7 +9,7 @@
 //   L3. A connection that cannot open a stream but still transfers data is busy, not down. Opening is retried
 //       until SHARD_IDLE_TIMEOUT_MS has passed, and then fails with `overloaded`.
 
-import type { DiskKind } from '../../../base/core/disk-kind.ts';
+import { isForHardDisks, type DiskChoice } from '../../../base/core/disk-kind.ts';
 import { PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import {
   PEER_OPEN_TIMEOUT_MS,
@@ -141,8 +141,8 @@ export class NodeLink {
    * An operation stalled. The first stall triggers a probe; a second in a row also drops the connection. For
    * a class on hard disks only the probe decides, because the node's SSDs may be serving another class.
    */
-  stalled(diskKind?: DiskKind): void {
-    if (diskKind !== 'hdd' && this.#breaker.stalled()) this.#connection.drop();
+  stalled(disks?: DiskChoice): void {
+    if (!isForHardDisks(disks) && this.#breaker.stalled()) this.#connection.drop();
     this.#probe();
   }
 

@@ -7,7 +7,7 @@ import { NodeLink } from './node-link.ts';
 import { PeerLatency } from './peer-latency.ts';
 import { RemotePeer } from './remote-peer.ts';
 import type { ByteRange } from '../../../base/core/body.ts';
-import type { DiskKind } from '../../../base/core/disk-kind.ts';
+import type { DiskChoice } from '../../../base/core/disk-kind.ts';
 import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { SHARD_IDLE_TIMEOUT_MS } from '../../../base/core/limits.ts';
@@ -104,7 +104,7 @@ class NodeShardClient implements ShardClient {
     range: ByteRange,
     onLate?: () => void,
   ): MaybePromise<Uint8Array | undefined> {
-    const pace = this.pace(node, key.diskKind);
+    const pace = this.pace(node, key);
     let read: MaybePromise<ShortRead | undefined>;
     try {
       read = this.#peer(node).read(key, range);
@@ -156,8 +156,8 @@ class NodeShardClient implements ShardClient {
     return this.#nodes.get(node)?.link.isRedialled ?? false;
   }
 
-  pace(node: NodeId, diskKind?: DiskKind): PeerLatency {
-    const paces = this.#paces[diskKind ?? 'any'];
+  pace(node: NodeId, disks?: DiskChoice): PeerLatency {
+    const paces = this.#paces[disks?.diskKind ?? 'any'];
     let pace = paces.get(node);
     if (pace === undefined) {
       pace = new PeerLatency();
@@ -166,8 +166,8 @@ class NodeShardClient implements ShardClient {
     return pace;
   }
 
-  stalled(node: NodeId, diskKind?: DiskKind): void {
-    if (!this.isLocal(node)) this.#nodes.get(node)?.link.stalled(diskKind);
+  stalled(node: NodeId, disks?: DiskChoice): void {
+    if (!this.isLocal(node)) this.#nodes.get(node)?.link.stalled(disks);
   }
 
   isLocal(node: NodeId): boolean {

@@ -7,7 +7,7 @@
 //   O2. The circuit breaker counts any reply as a success, even an error reply, and a stall as a failure. A
 //       broken stream counts as neither, because the connection reports its own loss.
 
-import type { DiskKind } from '../../../base/core/disk-kind.ts';
+import type { DiskChoice } from '../../../base/core/disk-kind.ts';
 import { PredastoreError, errorCodeOf, isPredastoreError, wrapError } from '../../../base/core/errors.ts';
 import { SHARD_IDLE_TIMEOUT_MS } from '../../../base/core/limits.ts';
 import type { TimeoutClock } from '../../../base/platform/clock.ts';
@@ -48,14 +48,14 @@ export class RemoteOperation {
   readonly #record: OperationRecorder;
   readonly #admission: Admission;
   readonly #startedMs: number;
-  readonly #diskKind: DiskKind | undefined;
+  readonly #disks: DiskChoice | undefined;
   #exchange: Exchange | undefined;
   #ended = false;
 
   /** Gets admission from `link`, or throws if it refuses. */
-  constructor(kind: ShardOperation, link: NodeLink, record: OperationRecorder, diskKind?: DiskKind) {
+  constructor(kind: ShardOperation, link: NodeLink, record: OperationRecorder, disks?: DiskChoice) {
     this.kind = kind;
-    this.#diskKind = diskKind;
+    this.#disks = disks;
     this.#link = link;
     this.#record = record;
     this.#startedMs = link.clock.monotonicMs();
@@ -196,7 +196,7 @@ export class RemoteOperation {
 
   #stalled(stream: TransportStream): void {
     stream.abort(new PredastoreError('peer-stalled', `node ${this.#link.node} makes no progress`));
-    this.#link.stalled(this.#diskKind);
+    this.#link.stalled(this.#disks);
   }
 
   #end(outcome: string, reason: Error): void {

@@ -1,7 +1,7 @@
 // The client side of shard protocol v1. It implements ShardPeer for a remote node, with one stream per
 // request.
 
-import type { DiskKind } from '../../../base/core/disk-kind.ts';
+import type { DiskChoice } from '../../../base/core/disk-kind.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import {
   SHARD_KEYS_PER_REQUEST_MAX,
@@ -65,7 +65,7 @@ export class RemotePeer implements ShardPeer {
   }
 
   async put(put: AppendRequest): Promise<ShardUpload> {
-    const operation = new RemoteOperation('put', this.#link, this.#record, put.diskKind);
+    const operation = new RemoteOperation('put', this.#link, this.#record, put);
     try {
       await operation.ready();
       return new RemoteUpload(operation, put);
@@ -77,7 +77,7 @@ export class RemotePeer implements ShardPeer {
   putSmall(shard: SmallShard): Promise<CommitReceipt> {
     return this.#call('put', {
       request: encodeSmallPut(shard),
-      diskKind: shard.diskKind,
+      disks: shard,
       replyBytesMax: PUT_REPLY_BYTES - 1,
       decode: (reply) => {
         if (reply === undefined) throw absentUpload();
@@ -88,7 +88,7 @@ export class RemotePeer implements ShardPeer {
   }
 
   async get(key: ShardToRead, range: ByteRange): Promise<ShardGetOutcome> {
-    const operation = new RemoteOperation('get', this.#link, this.#record, key.diskKind);
+    const operation = new RemoteOperation('get', this.#link, this.#record, key);
     try {
       const exchange = operation.openAtOnce() ?? (await operation.open());
       await exchange.finish(encodeRequest({ kind: 'get', key, range }));
@@ -112,7 +112,7 @@ export class RemotePeer implements ShardPeer {
     const rangeBytes = range.end - range.start;
     return this.#call('get', {
       request: encodeRequest({ kind: 'get', key, range }),
-      diskKind: key.diskKind,
+      disks: key,
       replyBytesMax: GET_REPLY_BYTES - 1 + rangeBytes,
       decode: (reply) => {
         if (reply === undefined) return undefined;
@@ -187,13 +187,10 @@ export class RemotePeer implements ShardPeer {
     });
   }
 
-  #call<T>(
-    kind: ShardOperation,
-    call: ShortCall<T> & { readonly diskKind?: DiskKind | undefined },
-  ): Promise<T> {
+  #call<T>(kind: ShardOperation, call: ShortCall<T> & { readonly disks?: DiskChoice }): Promise<T> {
     const record = kind === 'query' ? UNRECORDED : this.#record;
     return new Promise((resolve, reject) =>
-      new RemoteOperation(kind, this.#link, record, call.diskKind).call(call, resolve, reject),
+      new RemoteOperation(kind, this.#link, record, call.disks).call(call, resolve, reject),
     );
   }
 }

@@ -42,9 +42,9 @@ export function tracedShards(tracer: Tracer, shards: ShardClient): ShardClient {
     remove: (node, keys) => shards.remove(node, keys),
     query: (node, question) => shards.query(node, question),
     condition: (node) => shards.condition(node),
-    pace: (node, diskKind) => shards.pace(node, diskKind),
+    pace: (node, disks) => shards.pace(node, disks),
     isRedialled: (node) => shards.isRedialled(node),
-    stalled: (node, diskKind) => shards.stalled(node, diskKind),
+    stalled: (node, disks) => shards.stalled(node, disks),
     isLocal: (node) => shards.isLocal(node),
     close: () => shards.close(),
   };

@@ -3,15 +3,14 @@
 
 import { bucketNameProblem } from '../../../base/core/bucket-name.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
-import { BUCKETS_PER_ACCOUNT_MAX } from '../../../base/core/limits.ts';
+import { BUCKETS_PER_ACCOUNT_MAX, SHARDS_MAX } from '../../../base/core/limits.ts';
 import { readSecretFile } from '../../../base/platform/text-file.ts';
 import { dialHost } from '../../../contracts/config/address.ts';
 import type { Check } from '../../../contracts/config/schema.ts';
 import { ACCESS_KEY_ID } from '../../../contracts/config/settings/access.ts';
 import { REGION_NAME } from '../../../contracts/config/settings/config-file.ts';
 import { DOMAIN } from '../../../contracts/config/settings/gateway.ts';
-import { SHARDS_MAX } from '../../../base/core/limits.ts';
-import type { Code } from '../../../cluster/reencoding/codes.ts';
+import type { BlobLayout } from '../../../storage/placement/blob-layout.ts';
 import { misuse, type Flags } from '../command.ts';
 import { firstOf, sourcesOf, type Environment, type Given } from '../s3d-flags.ts';
 import { portOf } from '../setup/run-setup.ts';
@@ -37,7 +36,7 @@ export interface SetupVariables {
   /** The containers that form a cluster with this one. */
   readonly peers: readonly string[] | undefined;
   readonly peerService: string | undefined;
-  readonly erasureCode: Code | undefined;
+  readonly erasureCode: BlobLayout | undefined;
   /** For the log: variables that have no effect. */
   readonly notices: readonly string[];
 }
@@ -125,7 +124,7 @@ function listOf(given: Given | undefined, check: Check): readonly string[] | und
   return [...new Set(items)];
 }
 
-function erasureCodeOf(given: Given | undefined): Code | undefined {
+function erasureCodeOf(given: Given | undefined): BlobLayout | undefined {
   if (given === undefined) return undefined;
   const [k = NaN, m = NaN] = /^([1-9]\d*)\+([1-9]\d*)$/.exec(given.text)?.slice(1).map(Number) ?? [];
   if (k + m <= SHARDS_MAX) return { k, m };

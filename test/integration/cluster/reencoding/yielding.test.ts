@@ -45,8 +45,8 @@ test.each([
     bench.fullKinds.add(full);
     const observe = async () => {
       const observation = await bench.observe();
-      const other = { id: 9, member: undefined, status: { serves_small_requests: isServing } };
-      return { ...observation, nodes: [...observation.nodes, other] };
+      const other = [9, { serves_small_requests: isServing }];
+      return { ...observation, reports: new Map([...observation.reports, other]) };
     };
     const moves = countMovesAtOnce();
     await bench.plane.blobs.catchUp();

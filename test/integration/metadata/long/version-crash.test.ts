@@ -15,6 +15,7 @@ import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { MetadataPlanes, someBucket, someObject, type TestPlane } from '../../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
+import { ringWith, rulesWith } from '../../../support/placement.ts';
 
 const KEYS = 16;
 const KILLS = 4;
@@ -32,7 +33,11 @@ afterAll(() => nats.stop());
 /** What the objects room needs of a node to commit and remove. */
 function contextOf(metadata: MetadataPlane): ObjectContext {
   const parts = { metadata, clock: systemClock, random: systemRandom, turns: new KeyLocks() };
-  return { ...parts, ring: () => ({ hasLeft: () => false }) } as unknown as ObjectContext;
+  return {
+    ...parts,
+    rules: rulesWith({ k: 2, m: 1 }),
+    ring: ringWith([1, 2, 3]),
+  } as unknown as ObjectContext;
 }
 
 async function makeBucket(plane: MetadataPlane, name: string): Promise<BucketRecord> {

@@ -18,6 +18,7 @@ import { ObjectMessage } from '../../../../src/s3/watch/object-message.ts';
 import { NEVER } from '../../../support/reencoding-bench.ts';
 import { RestoreBench } from '../../../support/restore-bench.ts';
 import { until } from '../../../support/until.ts';
+import { ringWith } from '../../../support/placement.ts';
 
 jest.setTimeout(60_000);
 
@@ -166,7 +167,7 @@ test('a shard on another node than its record says is not lost, and repair fetch
     metadata: plane,
     store: { stat: async () => undefined },
     objects: bench.base.stores.nodes[0].context,
-    ring: { members: new Map([...shards.stored.keys()].map((id) => [id, { id, state: 'active' }])) },
+    ring: ringWith([...shards.stored.keys()]),
     pace: { take: async () => undefined },
     logger: silentLogger,
     metrics: noMetrics,

@@ -18,13 +18,13 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { createErasureCode } from '../../../../src/storage/shards/erasure/reed-solomon.ts';
-import { createRing } from '../../../../src/storage/shards/ring.ts';
 import { maintenanceContext, oldWrite } from '../../../support/maintenance-bench.ts';
 import { MetadataPlanes, someBucket, type TestPlane } from '../../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';
 import { ShardNodes } from '../../../support/shard-nodes.ts';
 import { verifiableBytes } from '../../../support/verifiable-bytes.ts';
+import { ringWith, rulesWith } from '../../../support/placement.ts';
 
 const NODES = [1, 2, 3].map(nodeId);
 const KIB = 1024;
@@ -57,11 +57,11 @@ beforeAll(async () => {
   const { plane } = opened[0]!;
   bucket = someBucket('volumes');
   await plane.buckets.put(bucket, 'absent');
-  const ring = createRing({ epoch: 1, nodes: NODES.map((id) => ({ id, weight: 1 })) });
+  const ring = ringWith(NODES);
   objects = createObjectStore({
     self: NODES[0]!,
-    coding: { k: 2, m: 1, floor: 2 },
-    ring: () => ring,
+    rules: rulesWith({ k: 2, m: 1 }),
+    ring,
     turns: new KeyLocks(),
     bodyTurns: new BodyScheduler(systemClock),
     erasureCode: createErasureCode,

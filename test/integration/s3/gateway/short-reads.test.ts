@@ -18,6 +18,7 @@ import { ObjectBench } from '../../../support/object-bench.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';
 import { benchOn } from '../../../support/service-bench.ts';
 import { REGION, signedHead, startGateway } from '../../../support/test-gateway.ts';
+import { rulesWith } from '../../../support/placement.ts';
 
 const KIB = 1024;
 const SIZES = [0, 1, 4 * KIB, 8 * KIB + 1, 40_000, 64 * KIB, 128 * KIB + 5, 300_000];
@@ -47,10 +48,10 @@ let gateways;
 beforeAll(async () => {
   const bench = await benchOn(stores, { region: REGION });
   for (const coding of CODINGS) {
-    stores.context.coding = coding;
+    stores.context.rules = rulesWith(coding);
     for (const size of SIZES) for (const isSecret of [false, true]) await store(bench, size, isSecret);
   }
-  stores.context.coding = CODINGS[0];
+  stores.context.rules = rulesWith(CODINGS[0]);
   await storeInParts(bench);
   answerLocalReadsAtOnce();
   const cache = new FragmentCache({ capacityBytes: 1024 * KIB, metrics: noMetrics, logger: silentLogger });

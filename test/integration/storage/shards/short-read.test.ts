@@ -179,13 +179,13 @@ test('hard disks have their own latency, and their stalls do not mark a node as 
   nodes = await ShardNodes.start();
   const { client } = nodes;
   await client.read(REMOTE, { ...KEY, diskKind: 'hdd' }, RANGE);
-  expect([client.pace(REMOTE, 'hdd').medianMs(0), client.pace(REMOTE, 'ssd').medianMs(0)]).toEqual([
-    expect.any(Number),
-    undefined,
-  ]);
-  for (const kind of ['hdd', 'hdd', 'hdd', 'ssd'] as const) client.stalled(REMOTE, kind);
+  expect([
+    client.pace(REMOTE, { diskKind: 'hdd' }).medianMs(0),
+    client.pace(REMOTE, { diskKind: 'ssd' }).medianMs(0),
+  ]).toEqual([expect.any(Number), undefined]);
+  for (const diskKind of ['hdd', 'hdd', 'hdd', 'ssd'] as const) client.stalled(REMOTE, { diskKind });
   expect(client.condition(REMOTE)).toBe('up');
-  client.stalled(REMOTE, 'ssd');
+  client.stalled(REMOTE, { diskKind: 'ssd' });
   expect(client.condition(REMOTE)).toBe('down');
 });
 

@@ -35,7 +35,7 @@ function verdict({
   for (const blob of blobs) census.add({ size: 1e6, cell: 65_536, ...blob }, { members }, []);
   const seen = { config: { erasure, storageClasses: classes }, ring, protection: census.result };
   const statusOf = (id) => {
-    const reports = classStatusesOf(seen, (kind) => ({
+    const reports = classStatusesOf(seen, ({ kind }) => ({
       ...{ capacity_bytes: SIZES[kind], used_bytes: 100, free_bytes: SIZES[kind] - 100, room_bytes: 400 },
       ...{ active_disks: 1, full_disks: 0, ...space(id, kind) },
     }));
@@ -165,6 +165,12 @@ test('a full class is named with the remedy, and overflows only into one that ha
   expect(verdict({ space: fullOn('ssd') })).toMatchObject({ state: 'degraded', caught_up: true });
   const space = (id, kind) => fullOn(kind)(id, kind);
   expect(figures(verdict({ classes, space }), 'state')).toEqual(['full', 'full']);
+});
+
+test('a full class also overflows into one whose nodes are down, as its writers do', () => {
+  const classes = [{ ...STANDARD, overflow: COLD.name }, COLD];
+  const health = verdict({ classes, space: fullOn('ssd'), down: [5] });
+  expect(figures(health, 'state')).toEqual(['overflowing', 'nodes-down']);
 });
 
 test('a class that lacks disks degrades the cluster', () => {

@@ -3,14 +3,14 @@
 import { describe, expect, test } from '@jest/globals';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
-import { moveRingOf } from '../../../../src/cluster/cluster-ring.ts';
 import { layoutLagOf } from '../../../../src/cluster/health/layout-lag.ts';
 import { healthOf } from '../../../../src/cluster/health/verdict.ts';
 import { CapacityPublisher } from '../../../../src/cluster/layout/capacity-publisher.ts';
 import { RepairSweep } from '../../../../src/objects/maintenance/repair-sweep.ts';
-import { moved } from '../../../../src/objects/repair/shard-moves.ts';
+import { moved } from '../../../../src/storage/placement/shard-moves.ts';
 import { someBlob } from '../../../support/metadata-planes.ts';
 import { TestClock } from '../../../support/test-clock.ts';
+import { Pool } from '../../../../src/storage/placement/pool.ts';
 
 const EPOCH = 5;
 const WHOLE = {
@@ -22,7 +22,7 @@ const WHOLE = {
 function clusterWith(blob, domains) {
   const ids = Object.keys(domains).map(Number);
   const nodes = ids.map((id) => ({ id, weight: 1, state: 'active', since: 0, domain: domains[id] }));
-  const ring = moveRingOf({ v: 1, epoch: EPOCH, nodes, changed: '' });
+  const ring = new Pool({ v: 1, epoch: EPOCH, nodes, changed: '' });
   const record = { blob };
   const pages = () => [[{ write: blob.write, blobs: [record.blob] }]];
   const parts = {

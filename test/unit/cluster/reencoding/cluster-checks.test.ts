@@ -2,11 +2,12 @@
 
 import { expect, test } from '@jest/globals';
 import {
+  mustYield,
   obstacleOf,
-  ofKind,
   refusalOf,
   workersOf,
 } from '../../../../src/cluster/reencoding/cluster-checks.ts';
+import { ringWith } from '../../../support/placement.ts';
 
 const GIB = 2 ** 30;
 const WIDE = { k: 4, m: 2 };
@@ -23,9 +24,12 @@ function node(id: number, status = {}, member = {}) {
 /** `last` and enough healthy nodes to make `count`. */
 function cluster(last, count = 6) {
   const others = Array.from({ length: count - 1 }, (_, at) => node(at + 1));
-  const { member, status } = last;
-  const nodes = [...others, { ...last, member: member ?? undefined, status: status ?? undefined }];
-  return { nodes, watermark: { fullFraction: 0.05, nearFullFraction: 0.15 } };
+  const nodes = [...others, last];
+  return {
+    ring: ringWith(nodes.flatMap(({ member }) => member ?? [])),
+    reports: new Map(nodes.map(({ id, status }) => [id, status ?? undefined])),
+    watermark: { fullFraction: 0.05, nearFullFraction: 0.15 },
+  };
 }
 
 const disks = (...states: string[]) => ({ disks: states.map((state) => ({ state })) });
@@ -67,10 +71,10 @@ test('growth that fits only into the reserve is refused', () => {
 
 test('re-encoding waits for a node that neither further disks nor the nodes of another domain can replace', () => {
   const withMembers = (count, memberOf) => {
-    const { nodes, watermark } = cluster(node(count, null), count);
+    const observation = cluster(node(count, null), count);
     return {
-      nodes: nodes.map((one) => ({ ...one, member: { ...one.member, ...memberOf(one.id) } })),
-      watermark,
+      ...observation,
+      ring: ringWith([...observation.reports.keys()].map((id) => ({ id, ...memberOf(id) }))),
     };
   };
   expect(
@@ -112,13 +116,22 @@ test('a class waits only for the disks of its kind, and for each one that a blob
   const only = node(
     1,
     { disks: [disk('ssd', 90), disk('ssd', 90), disk('hdd', 90), disk('hdd', 1)] },
-    { disks: 2 },
+    { kinds: { ssd: { disks: 2 }, hdd: { disks: 2 } } },
   );
-  const observation = { ...cluster(only, 1), membersOf: () => new Map([[1, only.member]]) };
-  const obstacle = (kind, m) => obstacleOf(ofKind(observation, kind), { k: 1, m });
+  const obstacle = (diskKind, m) => obstacleOf(cluster(only, 1), { k: 1, m, diskKind });
   expect([obstacle('ssd', 1), obstacle('hdd', 1), obstacle('ssd', 2)]).toEqual([
     undefined,
     expect.stringContaining('is free on too many disks of the kind hdd'),
     expect.stringContaining('needs 3 disks of the kind ssd'),
   ]);
+});
+
+test.each([
+  ['active', 'active', false],
+  ['draining', 'active', true],
+  ['active', 'draining', true],
+])('beside a nearly full SSD that is %s, on a node that is %s, moves yield: %s', (state, ofNode, yields) => {
+  const ssd = { kind: 'ssd', state, capacity_bytes: 100, free_bytes: 10 };
+  const last = node(6, { serves_small_requests: true, disks: [ssd] }, { state: ofNode });
+  expect(mustYield(cluster(last))).toBe(yields);
 });

@@ -2,6 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { answerErasure } from '../../../../src/cluster/reencoding/erasure-admin.ts';
+import { ringWith } from '../../../support/placement.ts';
 
 test('a new code is refused while the parity of the stored objects is unknown', async () => {
   const erasure = { dataShards: 2, parityShards: 1, writeFloor: 2, degradedWrites: true };
@@ -9,7 +10,7 @@ test('a new code is refused while the parity of the stored objects is unknown', 
     layout: { config: { erasure, storageClasses: [{ name: 'STANDARD', diskKind: 'ssd' }] } },
     metadata: { blobs: { catchUp: async () => undefined } },
     classCensus: async () => undefined,
-    observe: async () => ({ nodes: [], membersOf: () => new Map() }),
+    observe: async () => ({ ring: ringWith([]), reports: new Map() }),
   };
   const request = { action: 'set', data_shards: 4, parity_shards: 1 };
   await expect(answerErasure(parts, request)).rejects.toThrow('still being counted');

@@ -4,10 +4,11 @@ import { expect, test } from '@jest/globals';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { ClassCensus } from '../../../../src/cluster/reencoding/class-census.ts';
 import { answerClasses } from '../../../../src/features/storage-classes/class-admin.ts';
+import { ringWith } from '../../../support/placement.ts';
 
 const GIB = 2 ** 30;
 const name = 'STANDARD_IA';
-const member = { id: 1, state: 'active', weight: 1, disks: 2 };
+const ring = ringWith([{ id: 1, disks: 3, kinds: { ssd: { disks: 1 }, hdd: { disks: 2 } } }]);
 const disk = (kind, free) => ({
   kind,
   state: 'active',
@@ -40,9 +41,9 @@ function clusterWith({ movesGib = 0, transitionsGib = 0, isCounted = true, isFin
       progress: async () => undefined,
       classCensus: async () => (isCounted ? censusOf(movesGib) : undefined),
       observe: async () => ({
-        nodes: [{ id: 1, member, status }],
+        ring,
+        reports: new Map([[1, status]]),
         watermark: { fullFraction: 0.05, nearFullFraction: 0.15 },
-        membersOf: () => new Map([[1, member]]),
       }),
     },
     transitionsInto: async () => censusOf(transitionsGib),

@@ -2,7 +2,6 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
-import { classLayoutsOf } from '../../../../src/contracts/storage-classes.ts';
 import {
   withApplied,
   withDefinition,
@@ -10,6 +9,7 @@ import {
 } from '../../../../src/features/storage-classes/definitions.ts';
 import { decodeNote } from '../../../../src/metadata/records/event-note.ts';
 import { decodeBucket, decodeCluster } from '../../../../src/metadata/records/record-codec.ts';
+import { classLayoutsOf } from '../../../../src/storage/placement/wanted-layout.ts';
 
 const erasure = { dataShards: 2, parityShards: 1, writeFloor: 2, degradedWrites: true };
 const COLD = { kind: 'hdd', data_shards: 4, parity_shards: 2 };

@@ -8,6 +8,7 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { until } from '../../../support/until.ts';
+import { ringWith } from '../../../support/placement.ts';
 
 const OFF = { enabled: false, intervalMs: 60_000, graceMs: 60_000, periodMs: 60_000, bytesPerSecondMax: 1 };
 const PLAN = {
@@ -40,7 +41,7 @@ test('sweeps go on during an endless count, and a sweep without a missing shard 
     self: 1,
     metrics: noMetrics,
     store: { stat: async () => undefined },
-    ring: { epoch: 1, members: new Map([[1, { id: 1, state: 'active' }]]), order: () => [1] },
+    ring: ringWith([1]),
     state: { notes: { scrub: { after: '', startedMs: 0, completedMs: 0 } } },
   };
   const survey = async () => ({ members: new Set(), damaged: new Set() });

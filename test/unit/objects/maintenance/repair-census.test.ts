@@ -2,9 +2,10 @@
 
 import { expect, test } from '@jest/globals';
 import { ProtectionCensus } from '../../../../src/objects/maintenance/repair-census.ts';
+import { ringWith } from '../../../support/placement.ts';
 
 const blob = (k, m, nodes, size = 1_000_000) => ({ k, m, nodes, size, cell: 65_536 });
-const ringOf = (...domains) => ({ members: new Map(domains.map((domain, at) => [at + 1, { domain }])) });
+const ringOf = (...domains) => ringWith(domains.map((domain, at) => ({ id: at + 1, domain })));
 const PLAIN = ringOf(undefined, undefined, undefined);
 
 function census(blobs, ring = PLAIN, moves = []) {

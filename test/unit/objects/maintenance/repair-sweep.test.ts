@@ -6,6 +6,7 @@ import { RepairSweep } from '../../../../src/objects/maintenance/repair-sweep.ts
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { someBlob } from '../../../support/metadata-planes.ts';
+import { ringWith } from '../../../support/placement.ts';
 
 const PAGE_MS = 2;
 
@@ -23,7 +24,7 @@ function sweepOver(pages, { isLost = () => false, repair = async () => undefined
       }
     },
   };
-  const ring = { epoch: 0, members: new Map(owed.nodes.map((id) => [id, { state: 'active' }])) };
+  const ring = ringWith(owed.nodes, 0);
   const context = {
     self: 1,
     metadata: { blobs },
@@ -82,7 +83,7 @@ test('a move that reached only one of two records of a blob is finished', async 
   const context = {
     self: 4,
     metadata: { blobs: { count: 1, catchUp: async () => undefined, pages: () => [page] } },
-    ring: { epoch: 0, members, order: () => [2, 3, 4] },
+    ring: Object.assign(ringWith([], 0), { members, order: () => [2, 3, 4] }),
     store: { stat: async () => ({}) },
     clock: { nowMs: () => 0, monotonicMs: () => 0, sleep: async () => undefined },
     metrics: noMetrics,
@@ -120,7 +121,7 @@ test('a crowded shard counts as without room for as long as a full disk refuses 
   const context = {
     self: 4,
     metadata: { blobs: { count: 1, catchUp: async () => undefined, pages: () => [page] } },
-    ring: { epoch: 1, members, order: () => [1, 2, 3, 4] },
+    ring: Object.assign(ringWith([]), { members, order: () => [1, 2, 3, 4] }),
     clock: { nowMs: () => 0, monotonicMs: () => 0, sleep: async () => undefined },
     metrics: noMetrics,
     logger: silentLogger,

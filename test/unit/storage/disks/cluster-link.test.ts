@@ -5,12 +5,13 @@ import { clusterLink } from '../../../../src/cluster/disks/cluster-link.ts';
 import { RecordChanges } from '../../../../src/metadata/blobs/record-changes.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { keyOf } from '../../../support/segment-stores.ts';
+import { ringWith } from '../../../support/placement.ts';
 
 /** Node 1 of a cluster with the code 2+1, whose nodes have these numbers of disks. It holds no shards. */
 function linkOf(disks: number[], use = 'unused', storageClasses: object[] = []) {
   const events: string[] = [];
   const changes = new RecordChanges();
-  const members = new Map(disks.map((count, at) => [at + 1, { id: at + 1, state: 'active', disks: count }]));
+  const ring = ringWith(disks.map((count, at) => ({ id: at + 1, disks: count })));
   // All disks of a node but one are hard disks.
   const published = disks.map((count, at) => ({ id: at + 1, diskKinds: { hdd: { disks: count - 1 } } }));
   const parts = {
@@ -20,7 +21,7 @@ function linkOf(disks: number[], use = 'unused', storageClasses: object[] = []) 
       blobs: { changes, usesOf: () => Promise.resolve([use]) },
       members: { list: () => published },
     },
-    ring: { members },
+    ring,
     coverage: { invalidate: (event: string) => events.push(event) },
   };
   const commit = (blob: object) => {

@@ -13,10 +13,10 @@ import { decodeEmbeddedRecord } from '../../../../../src/objects/write/embedded-
 import { systemClock } from '../../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../../../src/base/platform/random.ts';
-import { createRing } from '../../../../../src/storage/shards/ring.ts';
 import { NARROW, NEVER, ReencodingBench, WIDE } from '../../../../support/reencoding-bench.ts';
 import { until } from '../../../../support/until.ts';
 import { verifiableBytes } from '../../../../support/verifiable-bytes.ts';
+import { ringWith } from '../../../../support/placement.ts';
 
 const PART_BYTES = 5 * 2 ** 20;
 const customerKey = { bytes: Buffer.alloc(32, 7) };
@@ -331,11 +331,7 @@ test.each([
 
 test('a failure domain that is down does not make a blob depend on one of the others', async () => {
   const racks = ['a', 'a', 'a', 'b', 'b', 'c', 'c'];
-  const nodes = racks.map((domain, at) => ({ id: at + 1, weight: 1, domain, state: 'active', since: 1 }));
-  const ring = Object.assign(createRing({ epoch: 1, nodes }), {
-    members: new Map(nodes.map((node) => [node.id, node])),
-  });
-  bench.nodes[0].context.ring = () => ring;
+  bench.nodes[0].context.ring = ringWith(racks.map((domain, at) => ({ id: at + 1, domain })));
   await bench.put('key', verifiableBytes(300_000));
   const code = { k: 3, m: 2 };
   for (const node of [6, 7]) bench.shards.fault(node, { down: true });

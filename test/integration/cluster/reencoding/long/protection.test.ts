@@ -5,11 +5,11 @@ import { bodyOf } from '../../../../../src/base/core/body.ts';
 import { progressFields } from '../../../../../src/cluster/reencoding/erasure-admin.ts';
 import { appendToObject } from '../../../../../src/features/append/append-object.ts';
 import { decodeEmbeddedRecord } from '../../../../../src/objects/write/embedded-record.ts';
-import { createRing } from '../../../../../src/storage/shards/ring.ts';
 import { progressLines } from '../../../../../src/tools/cli/commands/class-text.ts';
 import { NARROW, NEVER, ReencodingBench } from '../../../../support/reencoding-bench.ts';
 import { until } from '../../../../support/until.ts';
 import { verifiableBytes } from '../../../../support/verifiable-bytes.ts';
+import { ringWith } from '../../../../support/placement.ts';
 
 const WAIT_MS = 90_000;
 jest.setTimeout(WAIT_MS);
@@ -35,14 +35,11 @@ afterEach(() => bench.close());
 
 /** One node for each entry, which names its failure domain. */
 function useNodes(domains): void {
-  const nodes = domains.map((domain, at) => ({ id: at + 1, weight: 1, state: 'active', domain }));
-  const ring = createRing({ epoch: 1, nodes });
-  const members = new Map(nodes.map((node) => [node.id, node]));
-  context.ring = () => ({ epoch: 1, members, order: (hash) => ring.order(hash) });
+  context.ring = ringWith(domains.map((domain, at) => ({ id: at + 1, domain })));
 }
 
 function define(storageClasses, more = {}): void {
-  context.classes = { erasure, storageClasses };
+  context.rules = { erasure, storageClasses };
   bench.setCode(NARROW, { rules: { erasure, storageClasses, isCodeSet: false }, ...more });
 }
 
@@ -53,7 +50,7 @@ const inClass = ({ name }, more = {}) => ({
 });
 const blobsOf = async (key) => (await bench.record(key)).blobs;
 const spareShardsOf = (blobs) => blobs.map(({ m, missing = [] }) => m - missing.length);
-const fillWarm = () => (context.freeSpace = { classHasRoom: ({ name }) => name !== WARM.name });
+const fillWarm = () => (context.room = { classHasRoom: ({ name }) => name !== WARM.name });
 const stopNode = () => bench.shards.fault(3, { down: true });
 
 /** The class and the layout of every record, including versions and those that snapshots retain. */
@@ -202,7 +199,7 @@ test.each([
   const blobs = await blobsOf('log');
   expect(blobs.slice(0, 8)).toEqual(before);
   expect(blobs.slice(8).map(({ size }) => size / body.length)).toEqual([8, 8, 1]);
-  Object.assign(context, { freeSpace: undefined });
+  Object.assign(context, { room: undefined });
   bench.shards.fault(3, {});
   await settle();
   expect(new Set(await stored())).toEqual(new Set(['STANDARD_IA 2+1 hdd']));
@@ -247,7 +244,7 @@ test.each([
   await expect(rewrite()).rejects.toMatchObject({ code: 'shards-unavailable' });
   expect(await bench.record('key')).toEqual(before);
   await until(async () => bench.storedWrites().length === 1, WAIT_MS);
-  Object.assign(context, { freeSpace: undefined });
+  Object.assign(context, { room: undefined });
   bench.shards.fault(3, {});
   await rewrite();
   expect(await bench.record('key')).toMatchObject({ customerKey: {}, blobs: [{ m: 1, diskKind: 'hdd' }] });

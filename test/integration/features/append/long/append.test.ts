@@ -306,14 +306,14 @@ describe('an append that is due to merge', () => {
 
   test('succeeds although the merged blob does not fit into the storage class', async () => {
     const { shards, nodes } = bench.stores;
-    const erasure = { dataShards: 2, parityShards: 1, writeFloor: 2 };
-    nodes[0].context.classes = { erasure, storageClasses: [{ name: 'STANDARD' }] };
+    const { rules } = nodes[0].context;
+    rules.storageClasses = [{ name: 'STANDARD' }];
     const store = shards.put.bind(shards);
     const refuse = jest.fn(() => Promise.reject(new PredastoreError('store-full', 'no room')));
     jest
       .spyOn(shards, 'put')
       .mockImplementation((node, shard) => (shard.lengthBytes > 6 ? refuse() : store(node, shard)));
-    await append(length, 'newest').finally(() => delete nodes[0].context.classes);
+    await append(length, 'newest').finally(() => delete rules.storageClasses);
     expect(refuse).toHaveBeenCalled();
     expect([(await record()).blobs.length, await read()]).toEqual([9, `${whole}newest`]);
   });

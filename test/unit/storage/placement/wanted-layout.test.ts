@@ -1,8 +1,8 @@
 // Which blobs move, given the definitions of the storage classes and whether `rs set` has run.
 
 import { expect, test } from '@jest/globals';
-import { targetOf } from '../../../../src/cluster/reencoding/codes.ts';
-import { moveOf } from '../../../../src/cluster/reencoding/destinations.ts';
+import { withFullCopies } from '../../../../src/storage/placement/blob-layout.ts';
+import { moveOf } from '../../../../src/storage/placement/wanted-layout.ts';
 
 const erasure = { dataShards: 2, parityShards: 1, writeFloor: 2, degradedWrites: true };
 const HOT = { name: 'STANDARD', diskKind: 'ssd' };
@@ -30,7 +30,7 @@ test.each([
 ])('after rs set, %s', (_name, ...row) => {
   const [storageClasses, storageClass, blob, code] = row;
   const move = (isCodeSet) => moveOf({ erasure, storageClasses, isCodeSet }, storageClass, blob);
-  expect([move(false), move(true)]).toEqual([undefined, code && { name: 'STANDARD', ...code }]);
+  expect([move(false), move(true)]).toEqual([undefined, code && { name: 'STANDARD', floor: 2, ...code }]);
 });
 
 test('a blob that has moved has no further move, and a full copy stays one', () => {
@@ -47,7 +47,7 @@ test('a blob that has moved has no further move, and a full copy stays one', () 
     for (const storageClass of [undefined, 'STANDARD_IA', COLD.name])
       for (const blob of blobs) {
         const destination = moveOf(rules, storageClass, blob);
-        const moved = destination === undefined ? blob : targetOf(destination, blob.fullCopy);
+        const moved = destination === undefined ? blob : withFullCopies(destination, blob.fullCopy);
         expect([moveOf(rules, storageClass, moved), moved.fullCopy]).toEqual([undefined, blob.fullCopy]);
       }
 });

@@ -1,5 +1,5 @@
 // The placement ring, which gives each object an order of preferred nodes. It uses consistent hashing with
-// virtual nodes and spreads shards over failure domains. objects/write/write-blob.ts skips the nodes that
+// virtual nodes and spreads shards over failure domains. pool.ts skips the nodes that
 // are down. Readers find shards through the object record, never through the ring.
 //
 // Invariants:
@@ -13,6 +13,7 @@ import { assert, present } from '../../base/core/assert.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { RING_POINTS_PER_NODE, RING_WEIGHT_MAX } from '../../base/core/limits.ts';
 import type { NodeId } from '../../base/core/ids.ts';
+import { byDomainTurn } from './spread.ts';
 
 export interface RingNode {
   readonly id: NodeId;
@@ -38,6 +39,10 @@ export interface Ring {
 const POSITION_BYTES = 6;
 const POSITIONS_PER_DIGEST = Math.floor(32 / POSITION_BYTES);
 
+const WEIGHT_MIN = 0.01;
+/** File systems on equal disks differ slightly in size. */
+const WEIGHT_DIGITS = 2;
+
 interface Point {
   readonly position: number;
   /** Index into the list of nodes. */
@@ -48,41 +53,29 @@ class HashRing implements Ring {
   readonly epoch: number;
   readonly #nodes: readonly RingNode[];
   readonly #points: readonly Point[];
-  /** Per node: an index of its domain. */
-  readonly #domainOf: readonly number[];
 
   constructor(settings: RingSettings) {
     this.epoch = settings.epoch;
     // Sorted, so that the order of lines in a configuration file does not matter.
     this.#nodes = [...settings.nodes].sort((a, b) => a.id - b.id);
-    this.#domainOf = numberDomains(this.#nodes);
     this.#points = this.#nodes
       .flatMap((node, index) => pointsOf(node).map((position) => ({ position, node: index })))
       .sort((a, b) => a.position - b.position || a.node - b.node);
   }
 
   order(hash: Uint8Array): readonly NodeId[] {
-    const walk = this.#walk(positionAt(hash, 0));
-    const turns = new Uint32Array(this.#nodes.length);
-    const rounds: NodeId[][] = [];
-    for (const index of walk) {
-      const domain = present(this.#domainOf[index], 'domain');
-      const turn = present(turns[domain], 'turn');
-      turns[domain] = turn + 1;
-      (rounds[turn] ??= []).push(present(this.#nodes[index], 'node').id);
-    }
-    return rounds.flat();
+    return byDomainTurn(this.#walk(positionAt(hash, 0)));
   }
 
-  /** Indices of nodes in the order in which a walk around the ring first meets them. */
-  #walk(position: number): number[] {
+  /** The nodes in the order in which a walk around the ring first meets them. */
+  #walk(position: number): RingNode[] {
     const met = new Uint8Array(this.#nodes.length);
-    const walk: number[] = [];
+    const walk: RingNode[] = [];
     for (let at = this.#firstPointAt(position); walk.length < met.length; at += 1) {
       const { node } = present(this.#points[at % this.#points.length], 'point');
       if (met[node] === 1) continue;
       met[node] = 1;
-      walk.push(node);
+      walk.push(present(this.#nodes[node], 'node'));
     }
     return walk;
   }
@@ -118,14 +111,9 @@ function positionAt(bytes: Uint8Array, offset: number): number {
   return position;
 }
 
-function numberDomains(nodes: readonly RingNode[]): number[] {
-  const numbers = new Map<string, number>();
-  return nodes.map((node, index) => {
-    if (node.domain === undefined) return index;
-    const known = numbers.get(node.domain) ?? index;
-    numbers.set(node.domain, known);
-    return known;
-  });
+/** The weight of a capacity, which is given in multiples of the one that has weight 1. */
+export function weightOf(units: number): number {
+  return Math.min(RING_WEIGHT_MAX, Math.max(WEIGHT_MIN, Number(units.toPrecision(WEIGHT_DIGITS))));
 }
 
 /**

@@ -1,4 +1,4 @@
-// Maps the bytes of a blob to stripes, cells and shards. No other module computes this layout.
+// Maps the bytes of a blob to stripes, cells and shards. No other module computes this mapping.
 //
 // A blob consists of stripes of K full cells, then one shorter stripe for the rest. The cells of the last
 // stripe are min(cell, ⌈rest / K⌉ rounded up to a fragment) long and filled in order, so the last ones may be

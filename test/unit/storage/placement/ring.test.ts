@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
 import { nodeId } from '../../../../src/base/core/ids.ts';
-import { createRing, type RingNode } from '../../../../src/storage/shards/ring.ts';
+import { createRing, type RingNode } from '../../../../src/storage/placement/ring.ts';
 
 const OBJECTS = 20_000;
 

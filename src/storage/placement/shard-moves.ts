@@ -11,26 +11,15 @@
 //   V4. All nodes compute the same moves from the same record and ring, so they need no coordination.
 //   V5. Moves end: each one empties a leaving node, relieves a node with more shards than disks, spreads the
 //       blob better, or reaches a preferred node without spreading it worse.
-//   V6. A blob that names a kind of disk moves within the ring of that kind, so its shards leave a node that
+//   V6. A blob that names a kind of disk moves within the pool of that kind, so its shards leave a node that
 //       has no such disk any more. They stay on a node whose kinds are not known.
 
 import { createHash } from 'node:crypto';
-import type { BlobRecord, RingMember } from '../../contracts/records.ts';
-import type { DiskKind } from '../../base/core/disk-kind.ts';
-import type { NodeId } from '../../base/core/ids.ts';
-import { nodeFailuresTolerated, slotsOf } from '../../storage/shards/placement.ts';
-import { homeNodeOf } from '../write/full-copy.ts';
-
-export interface MoveRing {
-  readonly epoch: number;
-  readonly members: ReadonlyMap<NodeId, RingMember>;
-  /** Active nodes that have not reported their kinds of disk, as after a rebuild of the metadata. */
-  readonly unreported?: readonly NodeId[];
-  /** Active nodes in the order of preference for a hash. */
-  order(hash: Uint8Array): readonly NodeId[];
-  /** The ring of the nodes that have such disks, which may be none. Without a kind, that of all nodes. */
-  ofKind(diskKind: DiskKind | undefined): MoveRing;
-}
+import type { BlobRecord } from '../../contracts/records.ts';
+import { writerOf, type NodeId } from '../../base/core/ids.ts';
+import { originOf } from '../../contracts/blob-origin.ts';
+import type { Pool, PlacementRing } from './pool.ts';
+import { nodeFailuresTolerated, slotsOf } from './spread.ts';
 
 export interface ShardMove {
   readonly index: number;
@@ -40,18 +29,19 @@ export interface ShardMove {
   readonly limit?: number;
 }
 
-function ringOf({ diskKind }: BlobRecord, ring: MoveRing): MoveRing {
-  return diskKind === undefined ? ring : ring.ofKind(diskKind);
+/** The node that received the write of these bytes. Its clients are the most likely readers. */
+export function homeNodeOf(blob: BlobRecord): NodeId {
+  return writerOf(originOf(blob));
 }
 
-export function movesOf(blob: BlobRecord, whole: MoveRing): readonly ShardMove[] {
-  const ring = ringOf(blob, whole);
-  const isSettled = blob.epoch >= ring.epoch;
-  const isActive = (node: NodeId): boolean => ring.members.get(node)?.state === 'active';
-  const isCrowded = hasCrowdedDomain(blob, ring);
+export function movesOf(blob: BlobRecord, ring: PlacementRing): readonly ShardMove[] {
+  const pool = ring.poolOf(blob);
+  const isSettled = blob.epoch >= pool.epoch;
+  const isActive = (node: NodeId): boolean => pool.isActive(node);
+  const isCrowded = hasCrowdedDomain(blob, pool);
   if (isSettled && !isCrowded && blob.nodes.every(isActive) && !hasRepeats(blob.nodes)) return [];
-  const plan = new MovePlan(blob, ring);
-  plan.leaveInactiveNodes(ring.unreported ?? []);
+  const plan = new MovePlan(blob, pool);
+  plan.leaveInactiveNodes(pool.unreported);
   plan.spreadOverNodes();
   if (!isSettled || isCrowded) plan.spreadOverDomains();
   if (!isSettled) plan.fillNewNodes();
@@ -62,14 +52,14 @@ export function movesOf(blob: BlobRecord, whole: MoveRing): readonly ShardMove[]
  * Whether the move relieves a crowded failure domain or disk with a node that was a member when the blob was
  * placed. Any other move follows from a change of the ring.
  */
-export function isSpreading(blob: BlobRecord, { from, to }: ShardMove, whole: MoveRing): boolean {
-  const ring = ringOf(blob, whole);
-  const [source, target] = [ring.members.get(from), ring.members.get(to)];
+export function isSpreading(blob: BlobRecord, { from, to }: ShardMove, ring: PlacementRing): boolean {
+  const pool = ring.poolOf(blob);
+  const [source, target] = [pool.members.get(from), pool.members.get(to)];
   if (source?.state !== 'active' || target === undefined || target.since > blob.epoch) return false;
-  const domains = blob.nodes.map((id) => domainOf(id, ring));
+  const domains = blob.nodes.map((id) => pool.domainOf(id));
   return (
     countOf(from, blob.nodes) > slotsOf(source) ||
-    countOf(domainOf(from, ring), domains) - countOf(domainOf(to, ring), domains) > 1
+    countOf(pool.domainOf(from), domains) - countOf(pool.domainOf(to), domains) > 1
   );
 }
 
@@ -77,22 +67,15 @@ export function isSpreading(blob: BlobRecord, { from, to }: ShardMove, whole: Mo
  * A write replaces a node that is away with any other. Every node asks this of every new blob, so it does not
  * walk the ring.
  */
-function hasCrowdedDomain({ nodes }: BlobRecord, ring: MoveRing): boolean {
-  const domains = nodes.map((id) => domainOf(id, ring));
+function hasCrowdedDomain({ nodes }: BlobRecord, pool: Pool): boolean {
+  const domains = nodes.map((id) => pool.domainOf(id));
   if (!hasRepeats(domains)) return false;
   const most = Math.max(...domains.map((domain) => countOf(domain, domains)));
-  return [...ring.members.values()].some(
-    ({ id, state }) =>
-      state === 'active' && !nodes.includes(id) && countOf(domainOf(id, ring), domains) + 1 < most,
-  );
+  return pool.active.some(({ id }) => !nodes.includes(id) && countOf(pool.domainOf(id), domains) + 1 < most);
 }
 
 function countOf<T>(value: T, values: readonly T[]): number {
   return values.filter((other) => other === value).length;
-}
-
-function domainOf(id: NodeId, { members }: MoveRing): string | NodeId {
-  return members.get(id)?.domain ?? id;
 }
 
 function hasRepeats(values: readonly unknown[]): boolean {
@@ -105,17 +88,17 @@ type Load = (id: NodeId, nodes?: readonly NodeId[]) => number;
 /** Applies moves to a copy of the blob's node list, so that each decision sees the earlier ones. */
 class MovePlan {
   readonly #blob: BlobRecord;
-  readonly #members: MoveRing['members'];
+  readonly #pool: Pool;
   readonly #hash: Buffer;
   readonly #order: readonly NodeId[];
   readonly #nodes: NodeId[];
 
-  constructor(blob: BlobRecord, ring: MoveRing) {
+  constructor(blob: BlobRecord, pool: Pool) {
     this.#blob = blob;
-    this.#members = ring.members;
+    this.#pool = pool;
     // The hash is that of the write, not of the key: every record that names the blob must agree.
     this.#hash = createHash('sha256').update(blob.write, 'latin1').digest();
-    this.#order = ring.order(this.#hash);
+    this.#order = pool.order(this.#hash);
     this.#nodes = [...blob.nodes];
   }
 
@@ -129,7 +112,8 @@ class MovePlan {
 
   leaveInactiveNodes(except: readonly NodeId[]): void {
     this.#nodes.forEach((from, index) => {
-      if (!this.#isActive(from) && !except.includes(from)) this.#nodes[index] = this.#bestTarget() ?? from;
+      if (!this.#pool.isActive(from) && !except.includes(from))
+        this.#nodes[index] = this.#bestTarget() ?? from;
     });
   }
 
@@ -137,7 +121,7 @@ class MovePlan {
     for (const [index, from] of this.#unmoved(this.#load)) {
       const to = this.#load(from) > 1 ? this.#bestTarget() : undefined;
       // It has drained a disk, or its only disk took a second shard while that of another node had failed.
-      const lacksDisk = this.#load(from) > slotsOf(this.#members.get(from));
+      const lacksDisk = this.#load(from) > slotsOf(this.#pool.members.get(from));
       if (to === undefined) continue;
       const excess = this.#excess(this.#load, from, to);
       if (excess > 1 || (lacksDisk && (excess > 0 || this.#keepsTolerance(index, to))))
@@ -182,7 +166,7 @@ class MovePlan {
 
   /** A node whose weight has risen counts as new for the share of the blobs that it has gained. */
   #isNew(id: NodeId): boolean {
-    const { since = 0, weight = 1, grown } = this.#members.get(id) ?? {};
+    const { since = 0, weight = 1, grown } = this.#pool.members.get(id) ?? {};
     if (since > this.#blob.epoch) return true;
     if (grown === undefined || grown.epoch <= this.#blob.epoch) return false;
     // The ring uses the first bytes of the hash, so the last ones are independent of the order.
@@ -192,7 +176,7 @@ class MovePlan {
   /** The node with a free disk that holds the fewest shards, then that of the least used domain. */
   #bestTarget(): NodeId | undefined {
     return this.#order
-      .filter((id) => this.#load(id) < slotsOf(this.#members.get(id)))
+      .filter((id) => this.#load(id) < slotsOf(this.#pool.members.get(id)))
       .sort((a, b) => this.#load(a) - this.#load(b) || this.#domainLoad(a) - this.#domainLoad(b))[0];
   }
 
@@ -221,15 +205,10 @@ class MovePlan {
 
   /** Shards on leaving nodes do not count, because they are about to move. */
   readonly #domainLoad: Load = (id, nodes = this.#nodes) =>
-    nodes.filter((node) => this.#isActive(node) && this.#isSameDomain(node, id)).length;
+    nodes.filter((node) => this.#pool.isActive(node) && this.#isSameDomain(node, id)).length;
 
   #isSameDomain(one: NodeId, other: NodeId): boolean {
-    const domain = this.#members.get(one)?.domain;
-    return one === other || (domain !== undefined && domain === this.#members.get(other)?.domain);
-  }
-
-  #isActive(id: NodeId): boolean {
-    return this.#members.get(id)?.state === 'active';
+    return this.#pool.domainOf(one) === this.#pool.domainOf(other);
   }
 }
 
@@ -237,7 +216,7 @@ class MovePlan {
  * Returns the blob after a move, or the same object if the move no longer applies. The blob gets the epoch of
  * the ring with its last move, because that epoch ends its rebalancing.
  */
-export function moved(blob: BlobRecord, move: ShardMove, ring: MoveRing): BlobRecord {
+export function moved(blob: BlobRecord, move: ShardMove, ring: PlacementRing): BlobRecord {
   const { index, from, to, limit = 1 } = move;
   if (blob.nodes[index] !== from || blob.nodes.filter((node) => node === to).length >= limit) return blob;
   const { missing = [], ...rest } = blob;

@@ -1,0 +1,190 @@
+// Decides whether bytes fit into a pool, from what its nodes have reported. Writers, moves, drains and the
+// health verdict share these rules. They differ only in `reserve`, the fraction of a disk that must stay free.
+
+import { sumOf } from '../../base/core/amounts.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { ReplyOf } from '../../contracts/operations.ts';
+import type { RingMember } from '../../contracts/records.ts';
+import type { BlobLayout } from './blob-layout.ts';
+import type { Pool } from './pool.ts';
+import { slotsOf } from './spread.ts';
+
+/** A disk refuses the shard that would take it past the watermark, so a full disk keeps a little room. */
+const LAST_ROOM_FRACTION = 0.01;
+const LAST_ROOM_BYTES_MAX = 1024 ** 3;
+/** A node is much fuller than the others if its free fraction is below this share of their average. */
+const FREE_SHARE_MIN = 0.5;
+
+type Status = ReplyOf<'AdminStatus'>;
+type Space = Pick<Status, 'capacity_bytes' | 'used_bytes' | 'free_bytes' | 'free_fraction'>;
+type ReportedDisk = NonNullable<Status['disks']>[number];
+
+/** The nodes that were asked, each with its status. Undefined: it has not answered. */
+export type Reports = ReadonlyMap<NodeId, Status | undefined>;
+
+/** The disks of one node that a class uses. */
+interface NodeRoom {
+  readonly disks: number;
+  readonly withRoom: number;
+}
+
+interface Shortfall {
+  readonly node: NodeId;
+  /** Absent: the node does not report its space. */
+  readonly bytes?: { readonly needed: number; readonly available: number };
+}
+
+/** The bytes that fit before only the reserve is free. */
+export function roomAbove(
+  reserve: number,
+  { free_bytes: free = 0, capacity_bytes: capacity = 0 }: Space,
+): number {
+  return Math.max(0, free - reserve * capacity);
+}
+
+/** Whether the disk can take further shards. */
+export function diskHasRoom(
+  { free_bytes: free, capacity_bytes: capacity }: ReportedDisk,
+  reserve: number,
+): boolean {
+  return free - reserve * capacity >= Math.min(LAST_ROOM_FRACTION * capacity, LAST_ROOM_BYTES_MAX);
+}
+
+/** Whether each of the `width` shards of a new blob finds a disk, in any order of the nodes. */
+export function roomStateOf(width: number, nodes: readonly NodeRoom[]): 'ok' | 'full' | 'lacks-disks' {
+  const slotsWith = (perNode: number): number => sumOf(nodes, ({ disks }) => Math.min(disks, perNode));
+  if (slotsWith(width) < width) return 'lacks-disks';
+  let perNode = 1;
+  while (slotsWith(perNode) < width) perNode += 1;
+  // Only a cluster in which each node takes one shard has spare nodes (spread.ts).
+  const fits =
+    perNode === 1
+      ? nodes.filter(({ withRoom }) => withRoom > 0).length >= width
+      : nodes.every(({ disks, withRoom }) => withRoom >= Math.min(disks, perNode));
+  return fits ? 'ok' : 'full';
+}
+
+export class PoolSpace {
+  readonly pool: Pool;
+  readonly #reports: Reports;
+
+  constructor(pool: Pool, reports: Reports) {
+    this.pool = pool;
+    this.#reports = reports;
+  }
+
+  /** The active members that were asked. */
+  get nodes(): readonly NodeId[] {
+    return [...this.#reports.keys()].filter((node) => this.pool.isActive(node));
+  }
+
+  get usedBytes(): number {
+    return sumOf([...this.#reports.keys()], (node) => this.#spaceOf(node)?.used_bytes ?? 0);
+  }
+
+  /** A disk counts only if its node reports it as active and the ring lets placement use it. */
+  slotsOn(nodes: readonly NodeId[]): number {
+    return sumOf(nodes, (node) =>
+      Math.min(this.#activeDisksOf(node)?.length ?? Infinity, slotsOf(this.pool.members.get(node))),
+    );
+  }
+
+  /** Whether every shard of a new blob would find a disk. A node without a report is assumed to have room. */
+  takesBlob({ k, m }: BlobLayout, reserve: number): boolean {
+    const nodes = this.pool.active.map((member) => {
+      const disks = slotsOf(member);
+      const withRoom = this.#activeDisksOf(member.id)?.filter((disk) => diskHasRoom(disk, reserve));
+      return { disks, withRoom: withRoom?.length ?? disks };
+    });
+    return roomStateOf(k + m, nodes) === 'ok';
+  }
+
+  /** The bytes that a node can take, with the full watermark as `reserve`. Infinity without a report. */
+  roomBytes(node: NodeId, reserve: number): number {
+    const status = this.#reports.get(node);
+    if (status?.free_bytes === undefined) return Infinity;
+    const disks = this.pool.kind === undefined ? undefined : this.#activeDisksOf(node);
+    // Disks that share a file system each report all of it, so the room of the node limits their sum.
+    const onDisks = disks === undefined ? Infinity : sumOf(disks, (disk) => roomAbove(reserve, disk));
+    return this.#classReportOf(node)?.room_bytes ?? Math.min(onDisks, roomAbove(reserve, status));
+  }
+
+  isBelowReserve(node: NodeId, reserve: number): boolean {
+    return (this.#spaceOf(node)?.free_fraction ?? 1) < reserve;
+  }
+
+  /** Whether an SSD that takes new shards has less than the reserve free. */
+  isShortOfSsd(reserve: number): boolean {
+    return this.nodes
+      .flatMap((node) => this.#activeDisksOf(node) ?? [])
+      .some((disk) => disk.kind === 'ssd' && disk.free_bytes < disk.capacity_bytes * reserve);
+  }
+
+  /** The nodes that are below the reserve, or much fuller than the others. */
+  crowdedNodes(reserve: number): ReadonlySet<NodeId> {
+    const reports = [...this.#reports.keys()].flatMap((node) => {
+      const hasDisks = this.pool.kind === undefined || (this.#classReportOf(node)?.capacity_bytes ?? 0) > 0;
+      const free = hasDisks ? this.#spaceOf(node)?.free_fraction : undefined;
+      return free === undefined ? [] : { node, free };
+    });
+    const total = sumOf(reports, ({ free }) => free);
+    const others = Math.max(1, reports.length - 1);
+    const crowded = reports.filter(
+      ({ free }) => free < Math.max(reserve, (FREE_SHARE_MIN * (total - free)) / others),
+    );
+    return new Set(crowded.map(({ node }) => node));
+  }
+
+  /** The first node that could not hold its share, if the pool held `totalBytes` of shards in this layout. */
+  shortfall({ k, m }: BlobLayout, totalBytes: number, reserve: number): Shortfall | undefined {
+    const shares = this.#sharesOf(k + m);
+    for (const node of this.nodes) {
+      const space = this.#spaceOf(node);
+      if (space?.capacity_bytes === undefined) return { node };
+      const needed = totalBytes * (shares.get(node) ?? 0) - (space.used_bytes ?? 0);
+      const available = roomAbove(reserve, space);
+      if (needed > available) return { node, bytes: { needed, available } };
+    }
+    return undefined;
+  }
+
+  /**
+   * The fraction of all shards that each node holds. It follows the weights, within two limits: a blob puts
+   * at most one shard on each disk, and a code that is as wide as the pool puts one on every node.
+   */
+  #sharesOf(width: number): ReadonlyMap<NodeId, number> {
+    const active = this.nodes.flatMap((node) => this.pool.members.get(node) ?? []);
+    const isSpread = active.length >= width;
+    const limitOf = ({ id }: RingMember): number => (isSpread ? 1 : this.slotsOn([id])) / width;
+    const weightOf = ({ weight }: RingMember): number => (isSpread ? weight : 1);
+    const shares = new Map<NodeId, number>();
+    let left = 1;
+    let weights = sumOf(active, weightOf);
+    // The nodes that reach their limit first pass their surplus on to the others.
+    for (const node of active.sort((a, b) => limitOf(a) / weightOf(a) - limitOf(b) / weightOf(b))) {
+      const share = Math.min(limitOf(node), (left * weightOf(node)) / weights);
+      shares.set(node.id, share);
+      left -= share;
+      weights -= weightOf(node);
+    }
+    return shares;
+  }
+
+  /** A node reports the space of a kind only while a class names it. Otherwise all its space counts. */
+  #spaceOf(node: NodeId): Space | undefined {
+    const report = this.pool.kind === undefined ? undefined : this.#classReportOf(node);
+    if (report === undefined) return this.#reports.get(node);
+    const { capacity_bytes: capacity, free_bytes: free } = report;
+    return { free_fraction: capacity === 0 ? 1 : free / capacity, ...report };
+  }
+
+  #classReportOf(node: NodeId): NonNullable<Status['storage_classes']>[number] | undefined {
+    return this.#reports.get(node)?.storage_classes?.find(({ disk_kind: kind }) => kind === this.pool.kind);
+  }
+
+  #activeDisksOf(node: NodeId): readonly ReportedDisk[] | undefined {
+    const { kind } = this.pool;
+    const disks = this.#reports.get(node)?.disks;
+    return disks?.filter((disk) => disk.state === 'active' && (kind === undefined || disk.kind === kind));
+  }
+}

@@ -1,0 +1,59 @@
+// The rules by which the shards of one blob are spread over failure domains, nodes and disks.
+//
+// A node normally holds one shard, so that its failure costs one. If there are fewer nodes than K + M, nodes
+// with several disks take further shards, one for each disk (the node keeps them apart, see
+// src/storage/disks/). The blob then survives M failed disks, but fewer failed nodes.
+
+import type { RingMember } from '../../contracts/records.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+
+type Member = Pick<RingMember, 'id' | 'domain' | 'disks'>;
+
+export function slotsOf(member: Pick<Member, 'disks'> | undefined): number {
+  return Math.max(1, member?.disks ?? 1);
+}
+
+/** Orders the first node of every failure domain before the second of any, and otherwise keeps the order. */
+export function byDomainTurn(nodes: readonly Member[]): readonly NodeId[] {
+  const turns = new Map<string, number>();
+  const rounds: NodeId[][] = [];
+  for (const { id, domain } of nodes) {
+    const turn = domain === undefined ? 0 : (turns.get(domain) ?? 0);
+    if (domain !== undefined) turns.set(domain, turn + 1);
+    (rounds[turn] ??= []).push(id);
+  }
+  return rounds.flat();
+}
+
+/**
+ * Extends an order of distinct nodes to at least `width` entries by repeating nodes in turn. If the disks do
+ * not suffice either, because some have failed, the surplus shards are assigned anyway. Their nodes refuse
+ * them, and the write is degraded.
+ */
+export function withRepeats(
+  order: readonly NodeId[],
+  width: number,
+  members: ReadonlyMap<NodeId, Member>,
+): readonly NodeId[] {
+  if (order.length >= width) return order;
+  const slots = [...order];
+  for (let round = 1; round < width && slots.length < width; round += 1) {
+    const withFreeDisk = order.filter((id) => slotsOf(members.get(id)) > round);
+    slots.push(...(withFreeDisk.length > 0 ? withFreeDisk : order));
+  }
+  return slots.slice(0, width);
+}
+
+/** How many of the nodes or domains may fail, at worst, without the loss of more than `parity` shards. */
+export function nodeFailuresTolerated(holders: readonly (NodeId | string)[], parity: number): number {
+  const loads = new Map<NodeId | string, number>();
+  for (const node of holders) loads.set(node, (loads.get(node) ?? 0) + 1);
+  let left = parity;
+  let failures = 0;
+  for (const load of [...loads.values()].sort((a, b) => b - a)) {
+    left -= load;
+    if (left < 0) break;
+    failures += 1;
+  }
+  return failures;
+}
