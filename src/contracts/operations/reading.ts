@@ -134,6 +134,15 @@ const read = {
   ...customerKey,
 } as const;
 
+const READ_ERRORS = [
+  'InvalidEncryptionAlgorithmError',
+  'InvalidPartNumber',
+  'InvalidRange',
+  'InvalidRequest',
+  'NotModified',
+  'PreconditionFailed',
+] as const;
+
 export const getObject = operation('GetObject', {
   kind: 'read-object',
   ignoresUnknown: true,
@@ -144,16 +153,7 @@ export const getObject = operation('GetObject', {
   action: 's3:GetObject',
   returnsBody: true,
   replyHeaders: ['X-Spx-Degraded'],
-  errors: [
-    ...VERSION_READ_ERRORS,
-    ...KMS_ERRORS,
-    'InvalidEncryptionAlgorithmError',
-    'InvalidPartNumber',
-    'InvalidRange',
-    'InvalidRequest',
-    'NotModified',
-    'PreconditionFailed',
-  ],
+  errors: [...VERSION_READ_ERRORS, ...KMS_ERRORS, ...READ_ERRORS],
   request: read,
   reply: { ...objectHead, Body: bodyInMessage },
 });
@@ -165,15 +165,7 @@ export const headObject = operation('HeadObject', {
   about: 'Describes an object.',
   http: 'HEAD object',
   action: 's3:GetObject',
-  errors: [
-    ...VERSION_READ_ERRORS,
-    'InvalidEncryptionAlgorithmError',
-    'InvalidPartNumber',
-    'InvalidRange',
-    'InvalidRequest',
-    'NotModified',
-    'PreconditionFailed',
-  ],
+  errors: [...VERSION_READ_ERRORS, ...READ_ERRORS],
   request: read,
   reply: objectHead,
 });

@@ -22,8 +22,10 @@ export const ED25519_SPKI_PREFIX = Buffer.from('302a300506032b6570032100', 'hex'
  * The certificates do not expire (RFC 5280, 4.1.2.5), because a key is valid for as long as its node is a
  * member.
  */
-export const NOT_BEFORE = new Date('2000-01-01T00:00:00Z');
-export const NOT_AFTER = new Date('9999-12-31T23:59:59Z');
+export function certificateFieldsOf(peerId: PeerId) {
+  const [notBefore, notAfter] = [new Date('2000-01-01T00:00:00Z'), new Date('9999-12-31T23:59:59Z')];
+  return { serialNumber: '01', name: `CN=${peerId}`, notBefore, notAfter };
+}
 
 const GROUP_AND_OTHERS = 0o077;
 /** A PKCS#8 ed25519 PEM is 119 bytes; comments may surround it. */

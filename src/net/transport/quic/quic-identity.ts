@@ -8,7 +8,7 @@ import { createPublicKey, sign, verify, webcrypto, X509Certificate } from 'node:
 import * as x509 from '@peculiar/x509';
 import { assert } from '../../../base/core/assert.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
-import { ED25519_SPKI_PREFIX, NOT_AFTER, NOT_BEFORE, type NodeKey } from '../node-key.ts';
+import { ED25519_SPKI_PREFIX, certificateFieldsOf, type NodeKey } from '../node-key.ts';
 import type { PeerId } from '../transport.ts';
 
 const BASE58_ALPHABET = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
@@ -66,10 +66,7 @@ export async function certifyForQuic({ privateKey, peerId }: NodeKey): Promise<Q
   const value = [EXTENSION_START, Buffer.from(peerId, 'hex'), SIGNATURE_START, signature];
   const certificate = await x509.X509CertificateGenerator.createSelfSigned(
     {
-      serialNumber: '01',
-      name: `CN=${peerId}`,
-      notBefore: NOT_BEFORE,
-      notAfter: NOT_AFTER,
+      ...certificateFieldsOf(peerId),
       signingAlgorithm: ALGORITHM,
       keys,
       extensions: [new x509.Extension(EXTENSION, false, Buffer.concat(value))],

@@ -34,7 +34,7 @@ import type {
   TransportListener,
 } from '../transport.ts';
 import type { RawPipe, RawSink } from '../framing/raw-pipe.ts';
-import { ED25519_SPKI_PREFIX, NOT_AFTER, NOT_BEFORE, peerIdOf, type NodeKey } from '../node-key.ts';
+import { ED25519_SPKI_PREFIX, certificateFieldsOf, peerIdOf, type NodeKey } from '../node-key.ts';
 
 const ALPN = 'predastore-shard/1';
 /**
@@ -278,10 +278,7 @@ async function certify(nodeKey: NodeKey): Promise<TlsMaterial> {
   const { subtle } = webcrypto;
   const certificate = await x509.X509CertificateGenerator.createSelfSigned(
     {
-      serialNumber: '01',
-      name: `CN=${peerId}`,
-      notBefore: NOT_BEFORE,
-      notAfter: NOT_AFTER,
+      ...certificateFieldsOf(peerId),
       signingAlgorithm: ALGORITHM,
       keys: {
         privateKey: await subtle.importKey('pkcs8', pkcs8, ALGORITHM, false, ['sign']),

@@ -14,19 +14,14 @@ import type { BucketRecord, UploadRecord } from '../../../contracts/records.ts';
 import { isSnapshotBucket } from '../../../contracts/snapshot-buckets.ts';
 import { MULTIPART_PARTS_MAX } from '../../../base/core/limits.ts';
 import type { ServiceParts } from '../handler.ts';
+import { isUploadId } from '../../../metadata/subjects.ts';
 
-const UPLOAD_ID = /^[0-9a-f]{32}$/;
 const ACTIONS: ReadonlySet<string> = new Set(['s3:AbortMultipartUpload', 's3:ListMultipartUploadParts']);
 const NOT_FORBIDDEN: ReadonlySet<Denial> = new Set(['ungranted', 'identity-silent', 'session-silent']);
 
 interface UploadQuestion {
   readonly bucket: BucketRecord;
   readonly request: Readonly<Record<string, unknown>>;
-}
-
-/** Whether `text` has the format of this store's upload ids. */
-export function isUploadId(text: string): boolean {
-  return UPLOAD_ID.test(text);
 }
 
 export function hasDefaultGrants(action: string): boolean {

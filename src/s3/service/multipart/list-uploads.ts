@@ -13,7 +13,7 @@ import { fitting } from '../listing/listing.ts';
 import { algorithmOf, checksumFieldsOf } from '../objects/checksums.ts';
 import { storageClassOf } from '../objects/object-headers.ts';
 import { quoted } from '../reading/object-reading.ts';
-import { isUploadId } from './default-grants.ts';
+import { isUploadId } from '../../../metadata/subjects.ts';
 import { locateUpload, noSuchUpload, pageLimit, partPagingOf } from './upload-locator.ts';
 
 type Part = NonNullable<ReplyOf<'ListParts'>['Parts']>[number];

@@ -9,7 +9,7 @@ import { authorizeBucket, type BucketRequest } from '../access/access.ts';
 import { kmsPermit } from '../encryption/kms.ts';
 import type { ServiceParts } from '../handler.ts';
 import { requireKey } from '../objects/object-headers.ts';
-import { isUploadId } from './default-grants.ts';
+import { isUploadId } from '../../../metadata/subjects.ts';
 
 type UploadRequest = BucketRequest & { readonly Key: string; readonly UploadId: string };
 
