@@ -29,7 +29,7 @@ import { supervise } from '../base/platform/task.ts';
 import { ACCESS_KEY_PREFIX } from './key-lineage.ts';
 import { RemoteAccessKeys, recordsOfView } from './access-key-records.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
-import { loginOf } from './nats-server/start-bus.ts';
+import { busAuthOf } from './nats-server/start-bus.ts';
 
 /** In addition to the accounts, the bucket has the version of its records. */
 const ACCOUNT_ID = /^\d{12}$/;
@@ -221,7 +221,7 @@ function ownServerOf(
   runtime: Omit<Runtime, 'metrics'>,
 ): BusOptions | undefined {
   if (nats === undefined) return undefined;
-  const auth = loginOf(nats.login, runtime.logger);
+  const auth = busAuthOf(nats.login, runtime.logger);
   return {
     servers: [nats.url],
     name: `${name} iam`,

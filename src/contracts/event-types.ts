@@ -16,7 +16,7 @@ export const EVENT_NAMES = [
   'LifecycleTransition',
 ] as const;
 
-export interface Destination {
+export interface NotificationTarget {
   readonly Id: string;
   readonly Events: readonly string[];
   readonly Filter?: NotificationFilter;
@@ -25,7 +25,9 @@ export interface Destination {
   readonly webhook: string | undefined;
 }
 
-export function queuesAndTopicsOf(notification: NotificationSettings | undefined): readonly Destination[] {
+export function queuesAndTopicsOf(
+  notification: NotificationSettings | undefined,
+): readonly NotificationTarget[] {
   const { TopicConfigurations = [], QueueConfigurations = [] } = notification ?? {};
   return [
     ...TopicConfigurations.map((topic) => ({ arn: topic.TopicArn, ...topic })),
@@ -34,14 +36,14 @@ export function queuesAndTopicsOf(notification: NotificationSettings | undefined
 }
 
 /** Topics and queues such as `arn:predastore:nats:::events` receive events over NATS. */
-export function receivesEvents({ arn, webhook }: Destination): boolean {
+export function receivesEvents({ arn, webhook }: NotificationTarget): boolean {
   return webhook !== undefined || arn.startsWith('arn:predastore:nats:');
 }
 
 /** The destinations that receive nothing. Functions and EventBridge never do. */
 export function unreachableOf(
   notification: NotificationSettings | undefined,
-): readonly Pick<Destination, 'Id' | 'arn'>[] {
+): readonly Pick<NotificationTarget, 'Id' | 'arn'>[] {
   const { LambdaFunctionConfigurations = [], EventBridgeConfiguration } = notification ?? {};
   return [
     ...queuesAndTopicsOf(notification).filter((one) => !receivesEvents(one)),

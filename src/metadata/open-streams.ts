@@ -34,7 +34,7 @@ import {
   canFollow,
   follow,
   isBeingRestored,
-  originOf,
+  viewOriginOf,
   restore,
   type Standing,
   type SuccessionParts,
@@ -138,7 +138,7 @@ function storedDataOf(view: View, holdsShards: boolean, check: RollbackCheck | u
   const { appliedMs } = view;
   const state = view.fence === '' ? check?.state : 'fenced';
   return {
-    ...originOf(view),
+    ...viewOriginOf(view),
     holdsShards,
     isDamaged: view.damage !== undefined,
     ...(appliedMs !== undefined && { appliedMs }),
@@ -325,7 +325,7 @@ async function requireBestView({ connection, peers = [] }: StreamsOptions, view:
 }
 
 function refusalIfIntact(view: View, { id, stored }: PeerAnswer): string | undefined {
-  const { stream, applied } = originOf(view);
+  const { stream, applied } = viewOriginOf(view);
   if (stored?.stream !== stream || stored.applied <= applied) return undefined;
   const remedy = stored.isDamaged
     ? 'That view is damaged and cannot be handed over: run "predastore recover --replace-view --apply" there'
@@ -339,7 +339,7 @@ function refusalIfDamaged(view: View, { id, isRequired, stored }: PeerAnswer): s
     return isRequired
       ? `the view of this node is damaged, and node ${id} may have an intact one: start it`
       : undefined;
-  if (stored.stream !== originOf(view).stream || stored.isDamaged) return undefined;
+  if (stored.stream !== viewOriginOf(view).stream || stored.isDamaged) return undefined;
   return `the view of this node is damaged, and that of node ${id} is intact. Stop every node, run "predastore recover --apply" on each, and start them.`;
 }
 

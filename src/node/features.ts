@@ -36,7 +36,7 @@ import { startWebhooks } from '../features/webhooks/start-webhooks.ts';
 import { startWebsite } from '../features/website/start-website.ts';
 import type { ExtraListener } from '../s3/endpoint/listeners.ts';
 import type { OperationTable, ServiceParts } from '../s3/service/handler.ts';
-import type { Lifecycle } from './lifecycle.ts';
+import type { RunningParts } from './running-parts.ts';
 import { SITES } from '../features/replication/sites/site-table.ts';
 import { SCHEDULES } from '../features/snapshots/schedule-table.ts';
 import { WEBHOOKS } from '../features/webhooks/webhook-records.ts';
@@ -93,13 +93,13 @@ type HandledBy<Result> = Result extends { handlers: (service: ServiceParts) => i
 export type FeatureOperation = HandledBy<ReturnType<EntryPoint>>;
 
 export class Features {
-  readonly #lifecycle: Lifecycle;
+  readonly #parts: RunningParts;
   readonly #node: BusContext;
   readonly #runtime: Runtime;
   readonly #running = new Map<StartFeature<never>, { readonly name: string; readonly feature: Feature }>();
 
-  constructor(lifecycle: Lifecycle, node: Omit<BusContext, 'started'>, runtime: Runtime) {
-    this.#lifecycle = lifecycle;
+  constructor(parts: RunningParts, node: Omit<BusContext, 'started'>, runtime: Runtime) {
+    this.#parts = parts;
     this.#node = { ...node, started: (start) => this.started(start) };
     this.#runtime = runtime;
   }
@@ -108,7 +108,7 @@ export class Features {
     // The type of FEATURES matches the entry points of a phase with its context.
     const context = { ...this.#node, ...parts } as never;
     for (const [name, start] of Object.entries<StartFeature<never>>(FEATURES[phase])) {
-      const feature = await this.#lifecycle.run(name, () => start(context, this.#runtime));
+      const feature = await this.#parts.run(name, () => start(context, this.#runtime));
       this.#running.set(start, { name, feature });
     }
   }
@@ -116,7 +116,7 @@ export class Features {
   async afterServing(service: ServiceParts): Promise<void> {
     for (const { name, feature } of this.#running.values()) {
       const start = feature.afterServing?.bind(feature, service);
-      if (start !== undefined) await this.#lifecycle.run(name, start);
+      if (start !== undefined) await this.#parts.run(name, start);
     }
   }
 

@@ -8,7 +8,7 @@ import { PredastoreError } from '../base/core/errors.ts';
 import { loadNodeKeys, zeroizeKeys, type NodeKeys } from '../storage/data-directory/node-keys.ts';
 import { startAloneReader } from '../storage/data-directory/rollback-evidence.ts';
 import type { ShardStore } from '../storage/segments/shard-store.ts';
-import { DRAIN_LIMIT_MS, Lifecycle } from './lifecycle.ts';
+import { DRAIN_LIMIT_MS, RunningParts } from './running-parts.ts';
 import { NodeParts } from './node-parts.ts';
 import type { ProcessResources } from './node-services.ts';
 import { S3Endpoint } from '../s3/endpoint/s3-endpoint.ts';
@@ -23,7 +23,7 @@ export class NodeComponents implements Components {
   readonly #resources: ProcessResources;
   /** For the first start. The caller zeroes them afterwards, so a restart reads the files again. */
   #keys: NodeKeys | undefined;
-  #parts: Lifecycle | undefined;
+  #parts: RunningParts | undefined;
   #isStopped = false;
 
   constructor(
@@ -48,7 +48,7 @@ export class NodeComponents implements Components {
     this.#keys = undefined;
     try {
       if (this.#isStopped) throw new PredastoreError('store-closed', 'the process is stopping');
-      this.#parts = new Lifecycle(this.#runtime.clock, this.#runtime.logger);
+      this.#parts = new RunningParts(this.#runtime.clock, this.#runtime.logger);
       const settings = { ...this.#settings, node: layout.node };
       const parts = new NodeParts(this.#parts, settings, this.#runtime, this.#resources);
       this.store = await parts.start(keys);

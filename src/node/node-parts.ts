@@ -16,10 +16,10 @@ import { createShardClient } from '../storage/shards/client/node-shard-client.ts
 import type { ShardClient } from '../storage/shards/shard-client.ts';
 import { ShardServer } from '../storage/shard-server.ts';
 import { loadOrCreateNodeKey } from '../net/transport/node-key.ts';
-import type { Membership, Transport } from '../net/transport/transport.ts';
+import type { PeerFilter, Transport } from '../net/transport/transport.ts';
 import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
 import { withClusterKeyCheck } from '../storage/data-directory/cluster-key-check.ts';
-import type { Lifecycle } from './lifecycle.ts';
+import type { RunningParts } from './running-parts.ts';
 import { ShardViewTransport } from '../cluster/members/view-transport.ts';
 import { CapacityPublisher } from '../cluster/layout/capacity-publisher.ts';
 import { startMember } from '../cluster/layout/start-layout.ts';
@@ -66,7 +66,7 @@ interface Base {
 export class NodeParts {
   /** Set by `start`. */
   isFenced = false;
-  readonly #parts: Lifecycle;
+  readonly #parts: RunningParts;
   readonly #settings: NodeSettings;
   readonly #runtime: Runtime;
   readonly #directory: DataDirectory;
@@ -78,7 +78,7 @@ export class NodeParts {
   #members: MetadataMembers | undefined;
   #recovery: FinishedRecovery | undefined;
 
-  constructor(parts: Lifecycle, settings: NodeSettings, runtime: Runtime, resources: ProcessResources) {
+  constructor(parts: RunningParts, settings: NodeSettings, runtime: Runtime, resources: ProcessResources) {
     this.#parts = parts;
     this.#settings = settings;
     this.#runtime = runtime;
@@ -280,7 +280,7 @@ export class NodeParts {
     await withStartupRetry(this.#runtime, 'checking the id', () =>
       requireUnreservedId(metadata, self, nodeKey.peerId),
     );
-    const mayConnect: Membership = (peer) => this.#viewTransport.admits(peer, membership.isMember(peer));
+    const mayConnect: PeerFilter = (peer) => this.#viewTransport.admits(peer, membership.isMember(peer));
     const transport = await this.#parts.start(
       'transport',
       () => startTransport({ config, nodeKey, membership: mayConnect }, this.#runtime),

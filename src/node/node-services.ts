@@ -20,7 +20,7 @@ import { createInitialBuckets } from '../s3/service/buckets/initial-buckets.ts';
 import { withStartupRetry } from '../base/platform/startup-retry.ts';
 import type { ShardClient } from '../storage/shards/shard-client.ts';
 import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
-import type { Lifecycle } from './lifecycle.ts';
+import type { RunningParts } from './running-parts.ts';
 import { ClusterRing } from '../cluster/cluster-ring.ts';
 import { WriteRoom } from '../storage/placement/write-room.ts';
 import type { GatewayLink } from '../cluster/gateways/gateway-link.ts';
@@ -140,7 +140,7 @@ export class NodeServices {
   maintenance: Maintenance | undefined;
   readonly features: Features;
   readonly statuses: StatusCache;
-  readonly #parts: Lifecycle;
+  readonly #parts: RunningParts;
   readonly #settings: NodeSettings;
   readonly #runtime: Runtime;
   readonly #resources: ProcessResources;
@@ -148,7 +148,7 @@ export class NodeServices {
   readonly #traffic: TrafficExchange;
 
   constructor(
-    parts: Lifecycle,
+    parts: RunningParts,
     settings: NodeSettings,
     runtime: Runtime,
     { features, statuses, ...resources }: ProcessResources & Pick<NodeServices, 'features' | 'statuses'>,

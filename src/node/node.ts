@@ -16,7 +16,7 @@ import {
 } from '../storage/data-directory/data-directory.ts';
 import { ClusterLayout, SettingsOutdated } from '../cluster/layout/cluster-layout.ts';
 import { requireFreeAddresses } from '../cluster/free-addresses.ts';
-import { DRAIN_LIMIT_MS, Lifecycle } from './lifecycle.ts';
+import { DRAIN_LIMIT_MS, RunningParts } from './running-parts.ts';
 import {
   zeroizeKeys,
   persistKeyChoice,
@@ -84,7 +84,7 @@ export async function startNode(settings: NodeSettings, runtime: Runtime): Promi
 }
 
 async function startOnce(settings: NodeSettings, runtime: Runtime): Promise<RunningNode> {
-  const parts = new Lifecycle(runtime.clock, runtime.logger);
+  const parts = new RunningParts(runtime.clock, runtime.logger);
   const builder = new NodeBuilder(parts, settings, runtime);
   const node = {
     stop: () => parts.stop(DRAIN_LIMIT_MS),
@@ -103,7 +103,7 @@ async function startOnce(settings: NodeSettings, runtime: Runtime): Promise<Runn
 
 class NodeBuilder {
   isFenced = false;
-  readonly #parts: Lifecycle;
+  readonly #parts: RunningParts;
   readonly #settings: NodeSettings;
   readonly #runtime: Runtime;
   readonly #directory: DataDirectory;
@@ -111,7 +111,7 @@ class NodeBuilder {
   #components: NodeComponents | undefined;
   #certificate: ServedCertificate | undefined;
 
-  constructor(parts: Lifecycle, settings: NodeSettings, runtime: Runtime) {
+  constructor(parts: RunningParts, settings: NodeSettings, runtime: Runtime) {
     this.#parts = parts;
     this.#layout = new ClusterLayout(settings, runtime);
     this.#settings = { ...settings, config: this.#layout.config, node: this.#layout.node };

@@ -29,7 +29,7 @@ export interface S3Request {
   readonly body?: OutgoingBody;
 }
 
-export class S3Client {
+export class RemoteStoreClient {
   readonly endpoint: URL;
   readonly #identity: SigningIdentity;
   readonly #clock: Clock;

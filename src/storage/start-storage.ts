@@ -3,13 +3,13 @@
 import type { Config } from '../contracts/config/config.ts';
 import { createTransport } from '../net/transport/create-transport.ts';
 import type { NodeKey } from '../net/transport/node-key.ts';
-import type { Membership, Transport } from '../net/transport/transport.ts';
+import type { PeerFilter, Transport } from '../net/transport/transport.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 
 export interface TransportPlan {
   readonly config: Config;
   readonly nodeKey: NodeKey;
-  readonly membership: Membership;
+  readonly membership: PeerFilter;
 }
 
 export function startTransport(plan: TransportPlan, runtime: Runtime): Transport {

@@ -2,7 +2,7 @@
 
 import { isPredastoreError } from '../../src/base/core/errors.ts';
 import type { ShardKey } from '../../src/base/core/shard-key.ts';
-import { encodeRecord, encodeRequest } from '../../src/storage/shards/wire-format.ts';
+import { encodeClosingRecord, encodeRequest } from '../../src/storage/shards/wire-format.ts';
 import type { TransportConnection, TransportStream } from '../../src/net/transport/transport.ts';
 import { bytesOf, hashOf, recordOf } from './segment-stores.ts';
 import { readAll } from './transport-pair.ts';
@@ -16,7 +16,7 @@ export function wholePut(key: ShardKey, lengthBytes: number): Buffer {
   return Buffer.concat([
     putRequest(key, lengthBytes),
     bytesOf(key, lengthBytes),
-    encodeRecord(recordOf(key)),
+    encodeClosingRecord(recordOf(key)),
   ]);
 }
 

@@ -7,7 +7,7 @@ import { createTransport } from '../../src/net/transport/create-transport.ts';
 import { generateNodeKey, type NodeKey } from '../../src/net/transport/node-key.ts';
 import { createPipeTransport, PipeNetwork } from './pipe-transport.ts';
 import type {
-  Membership,
+  PeerFilter,
   StreamHandler,
   Transport,
   TransportConnection,
@@ -29,7 +29,7 @@ export interface TransportPair {
 
 export function newTransport(
   kind: TransportKind,
-  membership: Membership,
+  membership: PeerFilter,
   network: PipeNetwork,
   nodeKey: NodeKey = generateNodeKey(),
 ): Transport {

@@ -21,7 +21,7 @@ import { RecordSource, type BucketInspection, type SourceOptions } from './recor
 import {
   KNOWN_VERSION,
   type IamBucket,
-  type RoleRecord,
+  type SpinifexRoleRecord,
   type RoleSession,
   type UserRecord,
   type UserSession,
@@ -209,7 +209,7 @@ export class IamIdentities implements CredentialSource, IdentitySource {
 
   async #ofRole(
     accountId: string,
-    role: RoleRecord,
+    role: SpinifexRoleRecord,
     session: { readonly arn: string; readonly name: string } | undefined,
   ): Promise<Identity> {
     const arns = session === undefined ? [role.arn] : [session.arn, role.arn];
@@ -228,7 +228,7 @@ export class IamIdentities implements CredentialSource, IdentitySource {
     return fits && user?.userName === name ? user : undefined;
   }
 
-  async #roleOf(accountId: string, name: string): Promise<RoleRecord | undefined> {
+  async #roleOf(accountId: string, name: string): Promise<SpinifexRoleRecord | undefined> {
     const role = await this.#roles.get(recordKey(accountId, name));
     const named = role === undefined ? undefined : parsePrincipalArn(role.arn);
     const fits = named?.kind === 'role' && named.accountId === accountId && named.name === name;

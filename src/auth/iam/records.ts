@@ -40,7 +40,7 @@ export interface UserRecord extends GrantSource {
   readonly createdMs: number;
 }
 
-export interface RoleRecord extends GrantSource {
+export interface SpinifexRoleRecord extends GrantSource {
   readonly roleName: string;
   readonly roleId: string;
   readonly arn: string;
@@ -79,7 +79,7 @@ export interface Records {
   readonly accessKeys: AccessKeyRecord;
   readonly users: UserRecord;
   readonly groups: GrantSource;
-  readonly roles: RoleRecord;
+  readonly roles: SpinifexRoleRecord;
   readonly policies: PolicyRecord;
   readonly sessions: SessionRecord;
   readonly accounts: AccountRecord;

@@ -65,6 +65,6 @@ export async function attempt(
 }
 
 /** Quotes a path for a command in a remedy, which an operator may paste into a shell. */
-export function quoted(path: string): string {
+export function shellQuoted(path: string): string {
   return /^[\w./@:+-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
 }

@@ -7,7 +7,7 @@ import type { Stats } from 'node:fs';
 import { access, constants, lstat, opendir, readFile, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { ifExists } from '../../base/platform/if-exists.ts';
-import { failed, ok, quoted, warning, type Check } from './check.ts';
+import { failed, ok, shellQuoted, warning, type Check } from './check.ts';
 import { PROBE_FILE_PREFIX } from './fsync-latency.ts';
 
 /** A store may have millions of files, so the check takes a sample from every directory. */
@@ -54,11 +54,11 @@ export async function checkFile({ path, exposingBits, isKey }: NeededFile, user:
   if (closed !== undefined) return closed;
   const detail = `${path} has mode ${modeOf(found)}`;
   if (!(await permits(path, user, READ))) {
-    const remedy = `Run \`chown ${user.name} ${quoted(path)} && chmod u+r ${quoted(path)}\`.`;
+    const remedy = `Run \`chown ${user.name} ${shellQuoted(path)} && chmod u+r ${shellQuoted(path)}\`.`;
     return failed('files', `${detail} and owner ${found.uid}, so user ${user.name} cannot read it.`, remedy);
   }
   if ((found.mode & exposingBits) === 0) return ok('files', `${detail}, and user ${user.name} can read it.`);
-  const remedy = `Run \`chown ${user.name} ${quoted(path)} && chmod 600 ${quoted(path)}\`.`;
+  const remedy = `Run \`chown ${user.name} ${shellQuoted(path)} && chmod 600 ${shellQuoted(path)}\`.`;
   return (isKey ? failed : warning)('files', `${detail}, so other users have access to the secret.`, remedy);
 }
 
@@ -78,11 +78,11 @@ export async function checkDirectory(path: string, user: Account): Promise<Check
     count += 1;
     const problem = problemOf(found, user);
     if (problem === undefined) continue;
-    const remedy = `Run \`chown -R ${user.name} ${quoted(path)} && chmod -R u+rwX ${quoted(path)}\`.`;
+    const remedy = `Run \`chown -R ${user.name} ${shellQuoted(path)} && chmod -R u+rwX ${shellQuoted(path)}\`.`;
     return failed('files', `${entry} ${problem}.`, remedy);
   }
   if ((top.mode & 0o002) !== 0)
-    return warning('files', `Every user can write to ${path}.`, `Run \`chmod 700 ${quoted(path)}\`.`);
+    return warning('files', `Every user can write to ${path}.`, `Run \`chmod 700 ${shellQuoted(path)}\`.`);
   return ok('files', `User ${user.name} owns the ${count} entries of ${path} that were sampled.`);
 }
 
@@ -123,7 +123,7 @@ async function firstEntries(directory: string): Promise<readonly string[]> {
 async function closedParent(path: string, user: Account): Promise<Check | undefined> {
   for (let parent = dirname(resolve(path)); parent !== '/'; parent = dirname(parent)) {
     if (await permits(parent, user, SEARCH)) continue;
-    const remedy = `Run \`chmod o+x ${quoted(parent)}\`, or give the directory to that user's group.`;
+    const remedy = `Run \`chmod o+x ${shellQuoted(parent)}\`, or give the directory to that user's group.`;
     return failed('files', `User ${user.name} cannot enter ${parent}, which holds ${path}.`, remedy);
   }
   return undefined;

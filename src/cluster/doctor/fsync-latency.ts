@@ -7,7 +7,7 @@ import { messageOf, systemCodeOf } from '../../base/core/errors.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { PAGE_BYTES, type Files, type OpenFile } from '../../base/platform/files.ts';
 import type { Random } from '../../base/platform/random.ts';
-import { failed, ok, quoted, unknown, warning, type Check } from './check.ts';
+import { failed, ok, shellQuoted, unknown, warning, type Check } from './check.ts';
 
 export const PROBE_FILE_PREFIX = '.doctor-';
 const SAMPLES_MAX = 9;
@@ -72,7 +72,7 @@ function writeFailure(directory: string, error: unknown): Check {
       return unknown('fsync', detail, "Run the command as root, and see the node's `files` check.");
     case 'ENOSPC':
     case 'EDQUOT':
-      return failed('fsync', detail, `Free space or add a disk. See \`df -h ${quoted(directory)}\`.`);
+      return failed('fsync', detail, `Free space or add a disk. See \`df -h ${shellQuoted(directory)}\`.`);
     case 'ENOENT':
       return failed('fsync', detail, 'Mount the disk.');
     case 'EROFS':

@@ -17,7 +17,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files } from '../../base/platform/files.ts';
 import { nativeCoreState } from '../../base/platform/native-status.ts';
 import { checkCertificate } from './certificates.ts';
-import { attempt, failed, quoted, unknown, warning, type Check, type CheckName } from './check.ts';
+import { attempt, failed, shellQuoted, unknown, warning, type Check, type CheckName } from './check.ts';
 import { checkConfigFile } from './config-file.ts';
 import { checkDirectory, checkFile, type Account, type NeededFile } from './file-access.ts';
 import { checkFsync, hungDisk } from './fsync-latency.ts';
@@ -142,6 +142,6 @@ function diskProblem({ path, state, problem }: CheckedDisk, node: NodeId): reado
   const detail = `The disk ${path} has a problem and was not measured: ${problem}`;
   if (state === 'metadata') return [failed('disks', `The metadata disk ${path} cannot be used.`, problem)];
   if (state === 'draining') return [warning('disks', detail, 'See `predastore disk list`.')];
-  const remedy = `Mount or repair the disk, or replace it with \`predastore disk replace ${quoted(path)} --node ${node}\` while the node runs.`;
+  const remedy = `Mount or repair the disk, or replace it with \`predastore disk replace ${shellQuoted(path)} --node ${node}\` while the node runs.`;
   return [failed('disks', detail, remedy)];
 }

@@ -9,7 +9,7 @@ import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { quoted } from '../doctor/check.ts';
+import { shellQuoted } from '../doctor/check.ts';
 import { codeText, describeFile, fileDifferences } from './file-differences.ts';
 import type { ClusterLayout } from './cluster-layout.ts';
 import { fileDecidesErasure, machineOf } from './machines.ts';
@@ -126,7 +126,7 @@ function ringConflicts(file: Config, ring: RingRecord): readonly string[] {
     ];
     return differences.map(
       ([name, ours, theirs]) =>
-        `The file gives node ${id} the ${name} ${ours}, but the cluster uses ${theirs}. Change it with "predastore node set ${id} --${name} ${quoted(String(ours))}", or correct the file.`,
+        `The file gives node ${id} the ${name} ${ours}, but the cluster uses ${theirs}. Change it with "predastore node set ${id} --${name} ${shellQuoted(String(ours))}", or correct the file.`,
     );
   });
 }

@@ -13,7 +13,7 @@ import { open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
-import { restoreSnapshot, takeSnapshot } from '../../net/bus/jetstream/stream-snapshot.ts';
+import { restoreStreamSnapshot, takeStreamSnapshot } from '../../net/bus/jetstream/stream-snapshot.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { anyFields, checked, fields } from '../../contracts/stored-fields.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
@@ -47,7 +47,7 @@ export async function saveCarriedStreams(
     const path = join(snapshotsIn(directory), stream);
     const file = await open(`${path}.snapshot`, 'w', PRIVATE_MODE);
     try {
-      const head = await takeSnapshot({ connection, clock }, stream, (chunk) => file.appendFile(chunk));
+      const head = await takeStreamSnapshot({ connection, clock }, stream, (chunk) => file.appendFile(chunk));
       await file.sync();
       await replaceFile(`${path}.json`, JSON.stringify(head), PRIVATE_MODE);
     } catch (error) {
@@ -74,7 +74,7 @@ export async function restoreCarriedStreams(
       'snapshot',
     );
     const head = { config: { ...config, num_replicas: replicas }, state };
-    await restoreSnapshot(connection, stream, head, createReadStream(`${path}.snapshot`));
+    await restoreStreamSnapshot(connection, stream, head, createReadStream(`${path}.snapshot`));
     await rm(`${path}.json`);
   };
   const restore = async (stream: string): Promise<Error | undefined> => {

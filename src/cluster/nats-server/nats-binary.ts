@@ -13,7 +13,7 @@ import { compareVersions, isSuitableServer, SUPPLIED_SERVER } from '../../net/bu
 import type { Logger } from '../../base/platform/log.ts';
 import { PROJECT_DIRECTORY } from '../../base/platform/version.ts';
 import { downloadNatsServer } from './nats-download.ts';
-import { unsuitable, versionOf } from './server-program.ts';
+import { unsuitable, programVersionOf } from './server-program.ts';
 
 const INCLUDED_SERVER = join(PROJECT_DIRECTORY, 'libexec', 'nats-server');
 
@@ -48,7 +48,7 @@ export async function ensureNatsServer(options: NatsBinaryOptions): Promise<stri
 
 /** An old server is not even started, because it cannot be trusted with the store of a newer one. */
 async function requireSuitable(named: string): Promise<string> {
-  const version = await versionOf(named);
+  const version = await programVersionOf(named);
   if (version !== undefined && isSuitableServer(version)) return named;
   const problem =
     version === undefined ? 'cannot be run as a nats-server' : `is nats-server ${version}, too old`;
@@ -56,7 +56,7 @@ async function requireSuitable(named: string): Promise<string> {
 }
 
 async function suitableAt(path: string): Promise<Server | undefined> {
-  const version = await versionOf(path);
+  const version = await programVersionOf(path);
   return version !== undefined && isSuitableServer(version) ? { path, version } : undefined;
 }
 

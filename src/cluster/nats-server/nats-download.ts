@@ -20,7 +20,7 @@ import { promisify } from 'node:util';
 import { isSuitableServer, SUPPLIED_SERVER } from '../../net/bus/server-version.ts';
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { unsuitable, versionOf } from './server-program.ts';
+import { unsuitable, programVersionOf } from './server-program.ts';
 
 const run = promisify(execFile);
 
@@ -223,7 +223,7 @@ async function unpackIntoCache(packageFile: string, home: string, cacheDirectory
   await run('dpkg-deb', ['-x', packageFile, unpacked]);
   const binary = ['bin', 'sbin'].map((name) => join(unpacked, 'usr', name, 'nats-server')).find(existsSync);
   if (binary === undefined) throw failure('the package holds no nats-server binary');
-  const version = await versionOf(binary);
+  const version = await programVersionOf(binary);
   if (version === undefined)
     throw failure('the server does not run on this system (the build needs glibc 2.34 or newer)');
   if (!isSuitableServer(version)) throw failure(`the package holds nats-server ${version}, which is too old`);

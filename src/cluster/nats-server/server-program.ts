@@ -6,7 +6,7 @@ import { OLDEST_SERVER, serverVersionIn } from '../../net/bus/server-version.ts'
 import { PredastoreError } from '../../base/core/errors.ts';
 
 /** Undefined if the program is missing or does not run on this system. */
-export async function versionOf(binary: string): Promise<string | undefined> {
+export async function programVersionOf(binary: string): Promise<string | undefined> {
   try {
     return serverVersionIn((await promisify(execFile)(binary, ['--version'])).stdout);
   } catch {

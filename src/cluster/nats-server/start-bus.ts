@@ -37,7 +37,7 @@ export async function busOptionsOf(plan: BusPlan, runtime: Omit<Runtime, 'metric
   const embedded = config.nats.urls.length === 0;
   const auth: BusAuth | undefined = embedded
     ? { kind: 'nkey', seed: deriveNkey(plan.masterKey, role).seed }
-    : loginOf((role === 'system' ? config.nats.system : undefined) ?? config.nats.login, runtime.logger);
+    : busAuthOf((role === 'system' ? config.nats.system : undefined) ?? config.nats.login, runtime.logger);
   const tls = natsEncrypted(config) ? await embeddedTls(plan.masterKey) : config.nats.tls;
   const ownPrefix = role === 'system' ? undefined : INBOX_PREFIX[role];
   const inboxPrefix = embedded ? ownPrefix : config.nats.inboxPrefix;
@@ -65,7 +65,7 @@ async function embeddedTls(masterKey: Uint8Array): Promise<BusTls> {
 }
 
 /** Reads what the login needs from its files; world-readable secrets cause a warning. */
-export function loginOf(login: NatsLogin, logger: Logger): BusAuth | undefined {
+export function busAuthOf(login: NatsLogin, logger: Logger): BusAuth | undefined {
   const read = (file: string): string => readSecretFile(file, (notice) => logger.warn(notice));
   switch (login.kind) {
     case 'none':

@@ -6,7 +6,7 @@ import { SharedSystem, type SharedSystemOptions } from '../../net/bus/shared/sha
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { SharedNatsInForce } from '../../contracts/config/shared-nats-settings.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import { loginOf } from './start-bus.ts';
+import { busAuthOf } from './start-bus.ts';
 import { Task } from '../../base/platform/task.ts';
 
 interface SharedNatsPlan {
@@ -27,7 +27,7 @@ export function startSharedNats(
 ): Pick<SharedSystem, 'status' | 'stop'> {
   const { urls: servers, login, tls, queueGroup, replyPrefixes, events: relaysEvents } = settings;
   const logger = runtime.logger.child({ part: 'shared nats' });
-  const auth = loginOf(login, logger);
+  const auth = busAuthOf(login, logger);
   const name = `predastore-${service.node} s3`;
   const stopping = new AbortController();
   let failedChecks = 0;

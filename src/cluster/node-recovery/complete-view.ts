@@ -10,7 +10,7 @@ import { makeDirectory } from '../../base/platform/atomic-file.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { encodeRecord } from '../../metadata/records/record-codec.ts';
-import { originOf, rebuiltStreamName } from '../../metadata/recovery/stream-succession.ts';
+import { viewOriginOf, rebuiltStreamName } from '../../metadata/recovery/stream-succession.ts';
 import { CLUSTER_SUBJECT } from '../../metadata/subjects.ts';
 import { VIEW_FILE } from '../../metadata/view/view-file.ts';
 import { View } from '../../metadata/view/view.ts';
@@ -78,7 +78,7 @@ async function completeCopy(
 ): Promise<CompletionReport | undefined> {
   const { node, keys } = plan;
   const { stream } = view;
-  if (originOf(view).stream !== stream || Number.isNaN(Date.parse(stream))) return undefined;
+  if (viewOriginOf(view).stream !== stream || Number.isNaN(Date.parse(stream))) return undefined;
   const seals = await EmbeddedRecordTable.open(working);
   try {
     const scan = await gather({ nodes: [node], keys, recordFiles: await plan.recordFiles() }, seals);

@@ -14,7 +14,7 @@ import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import type { StoreKeys } from '../../storage/data-directory/node-keys.ts';
 import { startAloneMarker } from '../../storage/data-directory/rollback-evidence.ts';
 import { mayHoldShards, storedDisks } from '../../storage/disks/stored-disks.ts';
-import { originOf } from '../../metadata/recovery/stream-succession.ts';
+import { viewOriginOf } from '../../metadata/recovery/stream-succession.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT } from '../../metadata/subjects.ts';
 import { View } from '../../metadata/view/view.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
@@ -178,7 +178,7 @@ class Recovery {
     });
     try {
       return {
-        ...originOf(view),
+        ...viewOriginOf(view),
         ...(view.appliedMs !== undefined && { appliedMs: view.appliedMs }),
         ...{ completesUploads, ...(backup && { backup }) },
         ...(described && { described }),

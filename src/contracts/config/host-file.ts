@@ -7,7 +7,7 @@ import { nearestWord } from '../../base/core/nearest-word.ts';
 import { isTable, type Section, SKIPPED_ENTRY, unknownKeys } from './schema.ts';
 import { AUTH, S3_ACTION } from './settings/access.ts';
 import { KNOWN_VERSIONS, SETTINGS } from './settings/config-file.ts';
-import { ROLES } from './settings/topology.ts';
+import { NODE_ROLES } from './settings/topology.ts';
 
 /**
  * In the Go version, 0 selects the default of these settings. It does for `[compaction] interval_seconds`
@@ -30,7 +30,7 @@ export function adaptHostFile(root: Section): void {
   for (const host of entriesOf(root, 'host')) {
     removeZeros(host, ZERO_IS_DEFAULT.host);
     skipEntries(host, 'node', 'role', (role) =>
-      ROLES.some((known) => known === role) ? undefined : 'is not a role that this version knows',
+      NODE_ROLES.some((known) => known === role) ? undefined : 'is not a role that this version knows',
     );
     for (const node of entriesOf(host, 'node')) removeZeros(node, ZERO_IS_DEFAULT.node);
   }

@@ -3,7 +3,7 @@
 // operators do with the snapshots of a bucket.
 
 import {
-  addressOf,
+  callerAddressOf,
   type OperationCall,
   type OperationHandler,
   type OperationReply,
@@ -123,7 +123,7 @@ function recordOf(
     origin,
     call: { operation, parameters, context, bodyBytes: body?.lengthBytes, reply },
     ...clientOf(origin),
-    remote: addressOf(context) ?? '',
+    remote: callerAddressOf(context) ?? '',
   };
 }
 

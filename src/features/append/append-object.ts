@@ -40,7 +40,7 @@ import {
 } from './appended-record.ts';
 import { countToMerge, tryToMerge, withMerge, type Merge } from './merge-blobs.ts';
 
-export interface AppendRequest extends Pick<
+export interface AppendInput extends Pick<
   CommitTarget,
   'bucket' | 'key' | 'conditions' | 'caller' | 'requestId'
 > {
@@ -77,7 +77,7 @@ interface Stored extends Work {
 }
 
 /** An absent key is `no-such-key` at every offset, and the body is then unread. */
-export async function appendToObject(context: ObjectContext, request: AppendRequest): Promise<AppendOutcome> {
+export async function appendToObject(context: ObjectContext, request: AppendInput): Promise<AppendOutcome> {
   const { metadata } = context;
   if (!metadata.members.isFinalized) return { kind: 'not-finalized' };
   const first = await findTarget(context, request, undefined);
@@ -94,7 +94,7 @@ export async function appendToObject(context: ObjectContext, request: AppendRequ
 /** `first` is what the request found before it stored its body. */
 async function findTarget(
   context: ObjectContext,
-  request: AppendRequest,
+  request: AppendInput,
   first: Target | undefined,
 ): Promise<Target | Refused> {
   const found = await context.metadata.objects.get(addressOf(request));
@@ -109,7 +109,7 @@ async function findTarget(
     : { kind: 'conflict' };
 }
 
-function refusalOf({ conditions, offsetBytes }: AppendRequest, record: ObjectRecord): Refused | undefined {
+function refusalOf({ conditions, offsetBytes }: AppendInput, record: ObjectRecord): Refused | undefined {
   const verdict = evaluateWriteConditions(conditions, record);
   if (verdict !== 'proceed') return { kind: verdict };
   if (record.size !== offsetBytes) return { kind: 'wrong-offset' };
@@ -123,7 +123,7 @@ function haveSameBytes(one: ObjectRecord, other: ObjectRecord): boolean {
   return haveSameOrigins(one.blobs, other.blobs) && one.customerKey?.check === other.customerKey?.check;
 }
 
-async function write(context: ObjectContext, request: AppendRequest, work: Work): Promise<AppendOutcome> {
+async function write(context: ObjectContext, request: AppendInput, work: Work): Promise<AppendOutcome> {
   const { addition, ...warnings } = await storeAddition(context, request, work);
   const written = [addition.blob];
   const merges = countToMerge(context, appendedRecord(work.first.record, addition)) > 0;
@@ -146,7 +146,7 @@ async function write(context: ObjectContext, request: AppendRequest, work: Work)
 
 async function storeAddition(
   context: ObjectContext,
-  request: AppendRequest,
+  request: AppendInput,
   { first: { record: before, cipher }, adding }: Work,
 ) {
   const { body, signal, requestId } = request;
@@ -177,7 +177,7 @@ async function storeAddition(
 
 type Committed = { readonly kind: 'committed'; readonly record: ObjectRecord } | Refused;
 
-function commit(context: ObjectContext, request: AppendRequest, stored: Stored): Promise<Committed> {
+function commit(context: ObjectContext, request: AppendInput, stored: Stored): Promise<Committed> {
   const { first, addition, merges, written, merging, adding, reservation } = stored;
   const { body, signal } = request;
   const condition = (): boolean =>

@@ -6,7 +6,7 @@ import {
   coversEvent,
   queuesAndTopicsOf,
   receivesEvents,
-  type Destination,
+  type NotificationTarget,
 } from '../../contracts/event-types.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { EventName } from './event-document.ts';
@@ -36,7 +36,7 @@ export function deliveriesOf(settings: BucketSettings | undefined, name: EventNa
   return fallsBack ? deliveriesOf(settings, 'ObjectCreated:Put', key) : deliveries;
 }
 
-function targetsOf(settings: BucketSettings | undefined): readonly Destination[] {
+function targetsOf(settings: BucketSettings | undefined): readonly NotificationTarget[] {
   return queuesAndTopicsOf(settings?.notification).filter(receivesEvents);
 }
 

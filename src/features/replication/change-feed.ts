@@ -19,7 +19,7 @@ export interface ChangeListener {
   missed(): void;
 }
 
-export interface ChangeFeed {
+export interface ReplicationFeed {
   /** Settles when the feed has stopped, or when the stream was replaced. */
   readonly ended: Promise<void>;
   /**
@@ -39,7 +39,7 @@ export async function openChangeFeed(
   { connection, metadata, clock, random, logger }: ChangeFeedParts,
   listener: ChangeListener,
   signal: AbortSignal,
-): Promise<ChangeFeed> {
+): Promise<ReplicationFeed> {
   const admin = await StreamAdmin.open(connection);
   const first = await admin.state(METADATA_STREAM);
   if (first === undefined) throw new PredastoreError('metadata-unavailable', 'there is no metadata stream');

@@ -12,7 +12,7 @@ import { decodeSummary } from '../../metadata/records/record-codec.ts';
 import { parseSubject } from '../../metadata/subjects.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
-import type { ChangeFeed, ChangeListener } from './change-feed.ts';
+import type { ReplicationFeed, ChangeListener } from './change-feed.ts';
 import type { Controls, Verification } from './controls.ts';
 import { DestinationWatch, type DestinationWatchParts } from './destination-watch.ts';
 import type { RemoteSite } from './remote-site.ts';
@@ -38,7 +38,7 @@ export interface LeaderTermParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly sites: Pick<ReplicationSites, 'refresh' | 'route'>;
   readonly controls: Pick<Controls, 'read' | 'isPaused' | 'verify'>;
   readonly values: DestinationWatchParts['values'];
-  readonly openFeed: (listener: ChangeListener, signal: AbortSignal) => Promise<ChangeFeed>;
+  readonly openFeed: (listener: ChangeListener, signal: AbortSignal) => Promise<ReplicationFeed>;
   readonly newSiteReplicator: (access: TermAccess, signal: AbortSignal) => SiteReplicator;
 }
 
@@ -64,7 +64,7 @@ export class LeaderTerm {
   #buckets: ReadonlyMap<string, { readonly record: BucketRecord; readonly fingerprint: string }> = new Map();
   /** By site name: why some rule may not use the site. */
   readonly #refusals = new Map<string, string>();
-  #feed: ChangeFeed | undefined;
+  #feed: ReplicationFeed | undefined;
   #hasBuckets = false;
   #isPaused = false;
   #verifyRequest: number;
@@ -185,7 +185,7 @@ export class LeaderTerm {
     if (isIdle) this.#verifiedRequest = verifyRequest;
   }
 
-  async #openFeed(): Promise<ChangeFeed> {
+  async #openFeed(): Promise<ReplicationFeed> {
     const listener: ChangeListener = {
       apply: (messages) => this.#apply(messages),
       missed: () => {

@@ -3,11 +3,11 @@
 
 import type { SiteConfig } from '../../contracts/config/config.ts';
 import { readText, unreachable, type TextResponse } from '../../net/outbound/http.ts';
-import { errorIn, S3Client, type S3Request } from '../../s3/remote-store-client.ts';
+import { errorIn, RemoteStoreClient, type S3Request } from '../../s3/remote-store-client.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { SiteResponseError } from './copy-failure.ts';
-import { SiteTransports, type Transport } from './site-transports.ts';
+import { SiteTransports, type SiteTransport } from './site-transports.ts';
 
 /** A page of ListParts is the longest response. */
 const RESPONSE_BYTES_MAX = 1024 * 1024;
@@ -55,13 +55,13 @@ export interface RemoteBucket {
 export class RemoteSite {
   readonly config: SiteConfig;
   /** The transport of the latest response, if there was one. */
-  transport: Transport['name'] | undefined;
-  readonly #client: S3Client;
+  transport: SiteTransport['name'] | undefined;
+  readonly #client: RemoteStoreClient;
   readonly #transports: SiteTransports;
 
   constructor(site: SiteConfig, clock: Clock, logger: Logger) {
     this.config = site;
-    this.#client = new S3Client(new URL(site.endpoint), site, clock);
+    this.#client = new RemoteStoreClient(new URL(site.endpoint), site, clock);
     this.#transports = new SiteTransports(site, clock, logger);
   }
 

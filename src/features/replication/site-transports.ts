@@ -25,7 +25,7 @@ const HANDSHAKE_TIMEOUT_MS = 10_000;
 const HANDSHAKE_WAIT_MS = 2_000;
 const PROBE_INTERVAL_MS = 300_000;
 
-export interface Transport {
+export interface SiteTransport {
   readonly name: 'quic' | 'https' | 'http';
   readonly agent: HttpAgent;
 }
@@ -35,11 +35,11 @@ export class SiteTransports {
   readonly #endpoint: URL;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #tcp: Transport;
+  readonly #tcp: SiteTransport;
   /** Whether the CA certificates must be read before the next HTTPS request. */
   #isCaStale = true;
   #quicClient: HttpQuicClient | undefined;
-  #quic: Transport | undefined;
+  #quic: SiteTransport | undefined;
   #probe: Promise<void> | undefined;
   #nextProbeMs = -Infinity;
 
@@ -55,7 +55,7 @@ export class SiteTransports {
   }
 
   /** Returns the transport for the next request. */
-  async choose(): Promise<Transport> {
+  async choose(): Promise<SiteTransport> {
     if (this.#quic === undefined && nativeCore !== null && this.#isProbeDue) {
       this.#probe ??= this.#probeQuic(nativeCore).finally(() => (this.#probe = undefined));
       await settledWithin(this.#clock, HANDSHAKE_WAIT_MS, this.#probe);
@@ -66,7 +66,7 @@ export class SiteTransports {
   }
 
   /** Reports that a request got no response. */
-  reportFailure({ name }: Transport): void {
+  reportFailure({ name }: SiteTransport): void {
     if (name === 'quic') return;
     this.#nextProbeMs = -Infinity;
     this.#isCaStale = true;

@@ -5,7 +5,7 @@
 //   2. A flood of refusals does not flood the log. The metric counts all of them, and the next line says how
 //      many were left out.
 
-import { addressOf, type OperationCall } from '../../net/bus/rpc/operation.ts';
+import { callerAddressOf, type OperationCall } from '../../net/bus/rpc/operation.ts';
 import type { OpenedSession } from '../../auth/sessions/session-tokens.ts';
 import { parseRoleArn } from '../../contracts/roles.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
@@ -78,7 +78,7 @@ function fieldsOf({ operation, context, parameters: { RoleArn: arn } }: AuditedC
   return {
     operation,
     requestId: context.requestId,
-    from: addressOf(context),
+    from: callerAddressOf(context),
     caller: context.principalArn ?? context.accountId,
     role: typeof arn === 'string' && parseRoleArn(arn) !== undefined ? arn : undefined,
   };

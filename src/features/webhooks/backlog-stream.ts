@@ -137,7 +137,7 @@ export class BacklogStream {
   /** The number of events of each webhook and account that has any. */
   async counts(filter: BacklogFilter): Promise<readonly BacklogCount[]> {
     const counts = await countBySubject(await this.#admin(), BACKLOG_STREAM, subjectOf(filter));
-    return Object.entries(counts).map(([subject, events]) => ({ ...addressOf(subject), events }));
+    return Object.entries(counts).map(([subject, events]) => ({ ...backlogAddressOf(subject), events }));
   }
 
   async remove(sequence: number): Promise<void> {
@@ -154,7 +154,7 @@ export class BacklogStream {
   }
 }
 
-export function addressOf(subject: string): { readonly webhookId: string; readonly account: string } {
+export function backlogAddressOf(subject: string): { readonly webhookId: string; readonly account: string } {
   const [, , webhookId = '', account = ''] = subject.split('.');
   return { webhookId, account };
 }

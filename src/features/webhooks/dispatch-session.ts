@@ -14,7 +14,7 @@ import { messageOf } from '../../base/core/errors.ts';
 import { Barrier } from '../../metadata/log/barrier.ts';
 import { Task } from '../../base/platform/task.ts';
 import { enforceLimits } from './backlog-limits.ts';
-import { addressOf, BACKLOG_STREAM, BACKLOG_SUBJECTS, queuedEventOf } from './backlog-stream.ts';
+import { backlogAddressOf, BACKLOG_STREAM, BACKLOG_SUBJECTS, queuedEventOf } from './backlog-stream.ts';
 import { WebhookSender, type SenderParts } from './webhook-sender.ts';
 import type { StatusStore, WebhookStatus } from './webhook-status.ts';
 
@@ -100,7 +100,7 @@ export class DispatchSession {
     await this.#addSenders();
     if (this.#ending.signal.aborted) return;
     for (const message of messages) {
-      const { webhookId, account } = addressOf(message.subject);
+      const { webhookId, account } = backlogAddressOf(message.subject);
       const sender = this.#senders.get(webhookId);
       if (sender === undefined) this.#orphans.set(webhookId, message.sequence);
       else sender.add(account, queuedEventOf(message));

@@ -13,7 +13,7 @@ import { OBJECT_KEY_BYTES_MAX } from '../../base/core/limits.ts';
 import { optionsObject } from '../../s3/gateway/cross-origin.ts';
 import { receivedText } from '../../s3/gateway/header-text.ts';
 import { nameOf } from '../../s3/gateway/host-names.ts';
-import type { GatewayReply, GatewayRequest, Operation, Site } from '../../s3/gateway/operation.ts';
+import type { GatewayReply, GatewayRequest, Operation, SiteRouter } from '../../s3/gateway/operation.ts';
 import { getObject, headObject } from '../../s3/gateway/operations/read-object.ts';
 import { checkKey, parseTarget, type RequestTarget } from '../../s3/gateway/request-target.ts';
 import { errorHeadersOf, errorPage } from './error-page.ts';
@@ -42,7 +42,7 @@ const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
   ['OPTIONS', { name: 'OptionsObject', unsigned: true, handle: optionsObject }],
 ]);
 
-export function createWebsite(domains: readonly string[]): Site {
+export function createWebsite(domains: readonly string[]): SiteRouter {
   const longestFirst = [...domains].sort((a, b) => b.length - a.length);
   return {
     targetOf: (url, host) => siteTarget(url, host, longestFirst),

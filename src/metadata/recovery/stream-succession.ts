@@ -62,7 +62,7 @@ export function rebuiltStreamName({ stream, applied }: ViewOrigin): string {
   return `${stream}, rebuilt from a copy at change ${applied}`;
 }
 
-export function originOf({ stream, position }: Pick<View, 'stream' | 'position'>): ViewOrigin {
+export function viewOriginOf({ stream, position }: Pick<View, 'stream' | 'position'>): ViewOrigin {
   const { stream: copied, applied } = REBUILT_FROM_COPY.exec(stream)?.groups ?? {};
   if (copied === undefined) return { stream, applied: position.applied };
   return { stream: copied, applied: Number(applied) };
@@ -76,7 +76,7 @@ export async function follow(parts: SuccessionParts, state: StreamState | undefi
   if (found === undefined) return mayBecomeSuccessor(state, view) ? 'underway' : 'unrelated';
   if (!continuesView(found, view)) return 'unrelated';
   if (found.v === 1 && !found.done) return 'underway';
-  const { stream: lost, applied } = originOf(view);
+  const { stream: lost, applied } = viewOriginOf(view);
   if (applied > found.applied) {
     throw new PredastoreError(
       'server-unsuitable',
@@ -95,7 +95,7 @@ export async function follow(parts: SuccessionParts, state: StreamState | undefi
 export async function canFollow(parts: SuccessionParts): Promise<boolean> {
   const found = await successionIn(parts);
   if (found === undefined || (found.v === 1 && !found.done)) return false;
-  return continuesView(found, parts.view) && originOf(parts.view).applied <= found.applied;
+  return continuesView(found, parts.view) && viewOriginOf(parts.view).applied <= found.applied;
 }
 
 /**
@@ -108,7 +108,7 @@ function mayBecomeSuccessor(state: StreamState, view: View): boolean {
 
 /** A view that was rebuilt from a copy is continued only by the stream that was restored from it. */
 function continuesView(found: SuccessionRecord, view: View): boolean {
-  const { stream, applied } = originOf(view);
+  const { stream, applied } = viewOriginOf(view);
   if (stream === view.stream) return found.from === stream;
   const isSameRebuild = found.v === 2 && found.applied === applied && found.upTo === view.position.applied;
   return found.from === stream && isSameRebuild;
@@ -138,7 +138,7 @@ export async function restore(parts: RestoreParts, existing: StreamState | undef
     );
   }
   const upTo = view.position.applied;
-  const { stream: from, applied } = originOf(view);
+  const { stream: from, applied } = viewOriginOf(view);
   const startSequence = upTo + 1;
   if (existing !== undefined) await clearWay(parts, existing, startSequence);
   logger.warn('restoring the metadata stream from the view', { lost: from, applied });
@@ -175,7 +175,7 @@ async function clearWay(parts: RestoreParts, state: StreamState, startSequence: 
   const found = await successionIn(parts);
   const isUnfinished = found === undefined && isUnfinishedSuccessor(state);
   if (isUnfinished && state.startSequence === startSequence) return;
-  const { stream, applied } = originOf(parts.view);
+  const { stream, applied } = viewOriginOf(parts.view);
   // Version 1 copied the records one by one. An interrupted copy holds nothing that the view lacks.
   const isPartialCopy = found?.v === 1 && !found.done && found.from === stream && found.applied <= applied;
   // The first message of an unfinished restore is its truncation note.

@@ -15,7 +15,7 @@ import {
   rowIn,
   rowsOf,
   spliced,
-  textOf,
+  latin1Of,
   type Group,
   type Row,
 } from './row-group.ts';
@@ -81,23 +81,23 @@ export class RowChanges {
   /** `undefined` removes the row. */
   set(key: Buffer, value: Buffer | undefined): void {
     const slot = this.#slotOf(key);
-    this.#put(slot, value && [slot.key, textOf(value), rowChecksum(this.rows.seed, key, value)]);
+    this.#put(slot, value && [slot.key, latin1Of(value), rowChecksum(this.rows.seed, key, value)]);
   }
 
   /** Stores a value that is known to be corrupt, so that reading it remains an error. */
   setCorrupt(key: Buffer, value: Buffer): void {
     const slot = this.#slotOf(key);
-    this.#put(slot, [slot.key, textOf(value), ~rowChecksum(this.rows.seed, key, value) >>> 0]);
+    this.#put(slot, [slot.key, latin1Of(value), ~rowChecksum(this.rows.seed, key, value) >>> 0]);
   }
 
   /** The keys from `start` up to but excluding `end` that have a row. */
   *keys(start: Buffer, end: Buffer): Steps<readonly Buffer[]> {
     const found: Buffer[] = [];
     for (const { key } of this.rows.getRange({ start, end })) {
-      if (this.#slots.get(textOf(key))?.isChanged !== true) found.push(key);
+      if (this.#slots.get(latin1Of(key))?.isChanged !== true) found.push(key);
       yield;
     }
-    const [from, to] = [textOf(start), textOf(end)];
+    const [from, to] = [latin1Of(start), latin1Of(end)];
     for (const { key, row, isChanged } of this.#slots.values())
       if (isChanged && row !== undefined && key >= from && key < to) found.push(bytesOf(key));
     return found;
@@ -137,7 +137,7 @@ export class RowChanges {
   }
 
   #slotOf(bytes: Buffer): Slot {
-    const key = textOf(bytes);
+    const key = latin1Of(bytes);
     const known = this.#slots.get(key);
     if (known !== undefined) return known;
     const last = this.#lastGroup;

@@ -40,7 +40,7 @@ export interface Group extends Bounds {
   readonly values: string;
 }
 
-export const textOf = (bytes: Buffer): string => bytes.toString('latin1', 0, bytes.length);
+export const latin1Of = (bytes: Buffer): string => bytes.toString('latin1', 0, bytes.length);
 export const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1');
 const numberAt = (text: string, at: number): number => (text.charCodeAt(at) << 8) | text.charCodeAt(at + 1);
 const entryEnd = (index: string, at: number): number => at + ENTRY_HEAD_BYTES + numberAt(index, at + 1);
@@ -63,7 +63,7 @@ export function covers({ first, next }: Bounds, key: string): boolean {
  * read.
  */
 export function decodeGroup(seed: number, first: string, bytes: Buffer): Group {
-  const text = textOf(bytes);
+  const text = latin1Of(bytes);
   const indexAt = NEXT_AT + numberAt(text, NEXT_LENGTH_AT);
   const valuesAt = indexAt + numberAt(text, INDEX_LENGTH_AT);
   if (text.length < NEXT_AT || bytes.readUInt32BE(0) !== groupChecksum(seed, first, bytes, valuesAt))

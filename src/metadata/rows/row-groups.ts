@@ -19,7 +19,7 @@ import {
   rowChecksum,
   rowIn,
   rowsOf,
-  textOf,
+  latin1Of,
   type Group,
   type Row,
 } from './row-group.ts';
@@ -62,7 +62,7 @@ export class RowGroups {
   }
 
   getBinary(key: Buffer): Buffer | undefined {
-    const row = rowIn(this.groupOf(key), textOf(key));
+    const row = rowIn(this.groupOf(key), latin1Of(key));
     return row && this.verified(key, row);
   }
 
@@ -76,7 +76,7 @@ export class RowGroups {
   /** The keys are verified by their group. The caller must `verify` a row before it uses the value. */
   *unverifiedRows({ start, end, limit = Infinity, ...asOf }: RowRange): Generator<Row> {
     const from = lowerBound(start);
-    const to = end && textOf(end);
+    const to = end && latin1Of(end);
     let left = limit;
     for (const group of this.#groupsBetween(from, to, asOf)) {
       for (const row of rowsOf(group)) {
@@ -103,7 +103,7 @@ export class RowGroups {
   /** The group that covers a key. */
   groupOf(key: Buffer): Group {
     const group = this.#groupAt(this.groupKeyOf(key));
-    if (!covers(group, textOf(key))) throw brokenChain();
+    if (!covers(group, latin1Of(key))) throw brokenChain();
     return group;
   }
 
@@ -127,17 +127,17 @@ export class RowGroups {
   }
 
   #groupAt(key: Buffer): Group {
-    const first = textOf(key);
+    const first = latin1Of(key);
     const value = this.groups.getBinaryFast(bytesOf(first));
     if (value === undefined) throw brokenChain();
     return decodeGroup(this.seed, first, value);
   }
 
   *#groupsBetween(from: string, to: string | undefined, asOf: RangeOptions): Generator<Group> {
-    let expected = textOf(this.groupKeyOf(bytesOf(from), asOf));
+    let expected = latin1Of(this.groupKeyOf(bytesOf(from), asOf));
     if (expected > from) throw brokenChain();
     for (const { key, value } of this.groups.getRange({ ...asOf, start: bytesOf(expected) })) {
-      if (textOf(key) !== expected) break;
+      if (latin1Of(key) !== expected) break;
       const group = decodeGroup(this.seed, expected, value);
       yield group;
       if (group.next === NO_NEXT || (to !== undefined && group.next >= to)) return;
@@ -148,7 +148,7 @@ export class RowGroups {
 }
 
 function lowerBound(start: Buffer | undefined): string {
-  return start === undefined || start.length === 0 ? FIRST_KEY : textOf(start);
+  return start === undefined || start.length === 0 ? FIRST_KEY : latin1Of(start);
 }
 
 function brokenChain(): ViewCorruptionError {

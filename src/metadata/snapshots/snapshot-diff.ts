@@ -9,7 +9,7 @@ import type { ReadView } from '../blobs/blob-records.ts';
 import type { Versioned } from '../records/commits.ts';
 import { decodeObject } from '../records/record-codec.ts';
 import { decodedKey } from '../view/listing.ts';
-import { bytesOf, textOf } from '../rows/row-group.ts';
+import { bytesOf, latin1Of } from '../rows/row-group.ts';
 import { decodedRow, ROW_KEY_BYTES_MAX } from '../rows/view-rows.ts';
 import type { ViewTables } from '../rows/view-tables.ts';
 import { retainedRowKey, retainedRowsEnd, splitRetainedKey } from '../rows/retained-rows.ts';
@@ -85,8 +85,8 @@ function compare(
 /** The lowest `limit` + 1 keys that have a row between the snapshots, as latin1 strings. */
 async function firstChangedKeys(view: ReadView, query: ChangesQuery): Promise<readonly string[]> {
   const { bucketId, from, to = LIVE, limit } = query;
-  const prefix = textOf(Buffer.from(query.prefix));
-  const after = query.after === '' ? '' : `${textOf(Buffer.from(query.after))}\0`;
+  const prefix = latin1Of(Buffer.from(query.prefix));
+  const after = query.after === '' ? '' : `${latin1Of(Buffer.from(query.after))}\0`;
   const start = after > prefix ? after : prefix;
   const rowKey = (number: number, key: string): Buffer =>
     retainedRowKey(bucketId, number, bytesOf(key)).subarray(0, ROW_KEY_BYTES_MAX);

@@ -8,7 +8,7 @@ import { TimeSlice } from '../../base/platform/steps.ts';
 import type { ReadView } from '../blobs/blob-records.ts';
 import { listedFieldsOf } from '../view/listed-fields.ts';
 import { decodedKey, type ListEntry, type ListPage, type ListQuery } from '../view/listing.ts';
-import { bytesOf, textOf, type Row } from '../rows/row-group.ts';
+import { bytesOf, latin1Of, type Row } from '../rows/row-group.ts';
 import { revisionIn, ROW_KEY_BYTES_MAX } from '../rows/view-rows.ts';
 import type { ViewTables } from '../rows/view-tables.ts';
 import { entriesIn } from '../rows/retained-rows.ts';
@@ -47,10 +47,10 @@ class SnapshotListing {
   constructor(snapshot: number, query: ListQuery) {
     this.#snapshot = snapshot;
     this.#query = query;
-    this.#prefix = textOf(Buffer.from(query.prefix));
-    this.#delimiter = textOf(Buffer.from(query.delimiter));
+    this.#prefix = latin1Of(Buffer.from(query.prefix));
+    this.#delimiter = latin1Of(Buffer.from(query.delimiter));
     this.#head = `${query.bucketId}\0`;
-    const marker = textOf(Buffer.from(query.after));
+    const marker = latin1Of(Buffer.from(query.after));
     if (marker === '' || marker < this.#prefix) this.#start = this.#prefix;
     else this.#start = marker + (this.#groupOf(marker) === marker ? GROUP_END : '\0');
   }
@@ -76,7 +76,7 @@ class SnapshotListing {
     if (index !== undefined) tables.retainedKeys.verify(index);
     const entry = index && entriesIn(bytesOf(index[1])).find(({ number }) => number >= this.#snapshot);
     if (entry?.isAbsent === true) return undefined;
-    if (entry) return () => textOf(retainedRow(tables, this.#query.bucketId, entry.number, bytesOf(key)));
+    if (entry) return () => latin1Of(retainedRow(tables, this.#query.bucketId, entry.number, bytesOf(key)));
     if (live === undefined) return undefined;
     tables.objects.verify(live);
     return () => live[1];

@@ -12,7 +12,7 @@
 
 import type { StreamPoint, Versioned } from '../records/commits.ts';
 import { listedFieldsOf, type ListedFields } from './listed-fields.ts';
-import { bytesOf, textOf, type Row } from '../rows/row-group.ts';
+import { bytesOf, latin1Of, type Row } from '../rows/row-group.ts';
 import { escapedKey, revisionIn, ROW_KEY_BYTES_MAX, viewKey } from '../rows/view-rows.ts';
 import type { RowGroups } from '../rows/row-groups.ts';
 import { readState } from '../rows/view-state.ts';
@@ -154,7 +154,7 @@ class PageScan<Entry> {
   constructor(scan: Scan<Entry>) {
     this.#scan = scan;
     this.#prefix = Buffer.from(scan.prefix);
-    this.#delimiter = textOf(Buffer.from(scan.delimiter));
+    this.#delimiter = latin1Of(Buffer.from(scan.delimiter));
     const end = Buffer.concat([this.#prefix, GROUP_END]);
     this.#cursors = scan.sources.map((source) => new Cursor(source, source.startOf(end)));
   }
@@ -209,7 +209,7 @@ class PageScan<Entry> {
     const marker = Buffer.from(this.#scan.marker);
     // If the marker sorts before the prefix, the scan starts at the prefix.
     if (marker.length === 0 || marker.compare(this.#prefix) < 0) this.#seek(this.#prefix);
-    else if (this.#groupOf(textOf(marker))?.length === marker.length)
+    else if (this.#groupOf(latin1Of(marker))?.length === marker.length)
       this.#seek(Buffer.concat([marker, GROUP_END]));
     else {
       const starts = this.#scan.behind(marker);
@@ -239,7 +239,7 @@ class Cursor {
   /** Goes forward only. */
   seek(to: Buffer): void {
     const start = bounded(to);
-    if (this.#isEnded || (this.found !== undefined && this.found.rowKey >= textOf(start))) return;
+    if (this.#isEnded || (this.found !== undefined && this.found.rowKey >= latin1Of(start))) return;
     this.close();
     if (start.compare(this.end) < 0)
       this.#iterator = this.source.rows.unverifiedRows({ start, end: this.end });

@@ -12,7 +12,7 @@ import {
   NO_NEXT,
   rowChecksum,
   rowsOf,
-  textOf,
+  latin1Of,
   type Group,
 } from '../rows/row-group.ts';
 import { SUM_MODULUS, type RowGroups, type Totals } from '../rows/row-groups.ts';
@@ -71,7 +71,7 @@ async function checkTable(
     const group = intactGroup(table, key, value);
     if (group === undefined) {
       found.corruptGroups += 1;
-      found.corruptKey = textOf(key);
+      found.corruptKey = latin1Of(key);
     } else if (group.first === (expected ?? group.first)) addRows(found, table, group);
     else return { ...found, isConsistent: false };
     expected = group?.next;
@@ -101,7 +101,7 @@ function addRows(found: Found, { seed }: RowGroups, group: Group): void {
 
 function intactGroup({ seed }: RowGroups, key: Buffer, value: Buffer): Group | undefined {
   try {
-    return decodeGroup(seed, textOf(key), value);
+    return decodeGroup(seed, latin1Of(key), value);
   } catch (error) {
     if (error instanceof ViewCorruptionError) return undefined;
     throw error;

@@ -16,7 +16,7 @@ import { runInSlices } from '../../base/platform/steps.ts';
 import { settled } from '../../base/platform/task.ts';
 import { legacyStateOf } from './legacy-view.ts';
 import { RowChanges } from '../rows/row-changes.ts';
-import { bytesOf, textOf } from '../rows/row-group.ts';
+import { bytesOf, latin1Of } from '../rows/row-group.ts';
 import { checkView } from './view-check.ts';
 import { removeView } from './view-directory.ts';
 import { canBeOpened } from './view-file.ts';
@@ -163,7 +163,7 @@ function* withReplacements(
   groups: Iterable<GroupWrite>,
   replaced: ReadonlyMap<string, Buffer | undefined>,
 ): Generator<GroupWrite> {
-  for (const write of groups) if (!replaced.has(textOf(write[0]))) yield write;
+  for (const write of groups) if (!replaced.has(latin1Of(write[0]))) yield write;
   for (const [key, group] of replaced) yield [bytesOf(key), group];
 }
 

@@ -3,16 +3,16 @@
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { NodeKey } from './node-key.ts';
-import type { Membership, PeerId, TransportListener } from './transport.ts';
+import type { PeerFilter, PeerId, TransportListener } from './transport.ts';
 
 export interface AdapterOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly nodeKey: NodeKey;
   /** Asked for every connection, both ways, right after the handshake. */
-  readonly membership: Membership;
+  readonly membership: PeerFilter;
 }
 
 /** The check of a dialled peer's proven identity; throws `peer-rejected`. */
-export function requireExpected(peer: PeerId, expected: PeerId, membership: Membership): void {
+export function requireExpected(peer: PeerId, expected: PeerId, membership: PeerFilter): void {
   if (peer !== expected) {
     throw new PredastoreError('peer-rejected', `expected node key ${expected}, but ${peer} answered`);
   }

@@ -102,4 +102,4 @@ export interface Transport {
 }
 
 /** Decides whether a proven identity belongs to the cluster; asked for every connection, both ways. */
-export type Membership = (peer: PeerId) => boolean;
+export type PeerFilter = (peer: PeerId) => boolean;

@@ -18,7 +18,7 @@ import { createObjectStore, createRestorer } from '../../objects/stored-objects.
 import { createMultipartStore } from '../../objects/multipart/stored-uploads.ts';
 import { CachedReads } from '../../objects/read/cache/cached-reads.ts';
 import type { ReadContext } from '../../objects/read/get-object.ts';
-import type { Lifecycle } from '../lifecycle.ts';
+import type { RunningParts } from '../running-parts.ts';
 import type { RunningAdmission } from '../../s3/start-admission.ts';
 import type { LocalView } from '../../s3/service/handler.ts';
 import { createErasureCode } from '../../storage/shards/erasure/reed-solomon.ts';
@@ -48,7 +48,7 @@ export interface Stores {
 
 /** Returns what operations on objects are done with; maintenance uses the same. */
 export async function startObjects(
-  parts: Lifecycle,
+  parts: RunningParts,
   plan: ObjectsPlan & { readonly load: RunningAdmission },
   runtime: Runtime,
 ): Promise<ReadContext> {

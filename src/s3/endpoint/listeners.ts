@@ -6,7 +6,7 @@ import { plainListenerOf, type Config, type NodeConfig } from '../../contracts/c
 import { messageOf, PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
 import type { Gateway } from '../gateway/gateway.ts';
 import { CONNECTIONS_MAX, type Listener, type ListenOptions } from '../gateway/listener.ts';
-import type { Site } from '../gateway/operation.ts';
+import type { SiteRouter } from '../gateway/operation.ts';
 import type { WorkerPool } from '../gateway-workers/worker-pool.ts';
 import { nativeCore } from '../../base/native/addon.ts';
 import { descriptorsLimit } from '../../base/platform/process-usage.ts';
@@ -32,7 +32,7 @@ export interface ExtraListener extends Pick<ListenOptions, 'port' | 'openFront'>
   /** Absent: plain HTTP. */
   readonly certificate?: ServedCertificate | undefined;
   /** Default: the S3 API. */
-  readonly site?: Site;
+  readonly site?: SiteRouter;
 }
 
 export interface ListenersPlan {
@@ -139,7 +139,7 @@ async function listen(
   gateway: Gateway,
   setting: string,
   options: ListenOptions,
-  site?: Site,
+  site?: SiteRouter,
 ): Promise<Listener> {
   try {
     return await gateway.listen(options, site);

@@ -39,7 +39,7 @@ import {
   type GatewayReply,
   type GatewayRequestParts,
   type Operation,
-  type Site,
+  type SiteRouter,
 } from './operation.ts';
 import { isAdminCall, adminCall, type OperatorCheck } from './admin-calls.ts';
 import { STS } from './query/actions.ts';
@@ -55,7 +55,7 @@ import { routeOf, UNSUPPORTED } from './routes.ts';
 import type { RequestContext } from './s3-client.ts';
 import type { HttpExchange } from './http-exchange.ts';
 import { sendError, sendReply } from './send-reply.ts';
-import { originOf, senderResolver, type SenderResolver } from './sender.ts';
+import { requestOriginOf, senderResolver, type SenderResolver } from './sender.ts';
 import { isSignInCall, signInCall } from './sign-in-calls.ts';
 import { expectsContinue, SocketBody } from './socket-body.ts';
 import type { TrafficMeter } from './traffic-meter.ts';
@@ -88,7 +88,7 @@ export interface GatewayOptions extends HostNameOptions, NodeRouteOptions {
 
 export interface Gateway {
   /** With `site`, the listener serves that in place of the S3 API. */
-  listen(options: ListenOptions, site?: Site): Promise<Listener>;
+  listen(options: ListenOptions, site?: SiteRouter): Promise<Listener>;
   /** Serves the next requests of the open listeners with these options. */
   replace(options: GatewayOptions): void;
 }
@@ -154,7 +154,7 @@ class RequestHandler {
     request: IncomingMessage,
     response: ServerResponse,
     draining: AbortSignal,
-    site?: Site,
+    site?: SiteRouter,
   ): Promise<void> {
     const hostBucket = this.#hosts.bucketOf(request.headers.host);
     const sender = this.#senderOf(request);
@@ -205,7 +205,11 @@ class RequestHandler {
   }
 
   /** A website has its own port, but under a name of the store only that port tells it from the console. */
-  #couldPassForConsole({ headers }: IncomingMessage, hostBucket: string | undefined, site?: Site): boolean {
+  #couldPassForConsole(
+    { headers }: IncomingMessage,
+    hostBucket: string | undefined,
+    site?: SiteRouter,
+  ): boolean {
     if (this.#options.console === undefined) return false;
     return site === undefined ? hostBucket === undefined : this.#hosts.namesStore(headers.host);
   }
@@ -269,7 +273,12 @@ class RequestHandler {
     await this.#perform(exchange, entry, operation, { target, headers, authentication, context, body });
   }
 
-  async #answerSite(site: Site, exchange: HttpExchange, entry: InFlight, body: SocketBody): Promise<void> {
+  async #answerSite(
+    site: SiteRouter,
+    exchange: HttpExchange,
+    entry: InFlight,
+    body: SocketBody,
+  ): Promise<void> {
     const { url = '/', headers, rawHeaders } = exchange.request;
     this.#refuseUnderPressure(exchange.response);
     requireHeaderSize(rawHeaders);
@@ -509,7 +518,7 @@ function contextOf(
 ): RequestContext {
   return {
     requestId,
-    origin: originOf(request, sender, authentication, nowMs),
+    origin: requestOriginOf(request, sender, authentication, nowMs),
     ...(authentication.kind === 'signed' ? callerFieldsOf(authentication.credential) : {}),
     ...traceOf(request),
     ...(span === undefined ? {} : { traceparent: span.traceparent }),

@@ -6,14 +6,14 @@ import type { Span } from '../../base/platform/tracer.ts';
 import type { CrossOriginHeaders } from './cross-origin.ts';
 import type { QueryProtocol } from './query/protocol.ts';
 import type { Sender } from './sender.ts';
-import type { Site } from './operation.ts';
+import type { SiteRouter } from './operation.ts';
 
 export interface HttpExchange {
   readonly request: IncomingMessage;
   readonly sender: Sender;
   readonly response: ServerResponse;
   /** The handler that the listener serves instead of the S3 API. */
-  readonly site?: Site | undefined;
+  readonly site?: SiteRouter | undefined;
   /** Set if the request is for another AWS service than S3. */
   protocol?: QueryProtocol | undefined;
   /** The reply could pass for the console, so a browser must not run it (object-sandbox.ts). */

@@ -291,7 +291,7 @@ function messageTooLong(limitBytes: number): S3Error {
  *
  * `targetOf` and `operationOf` may throw an S3Error.
  */
-export interface Site {
+export interface SiteRouter {
   targetOf(url: string, host: string | undefined): RequestTarget;
   operationOf(method: string): Operation;
   errorReply(error: S3Error, requestId: string): GatewayReply;

@@ -135,7 +135,7 @@ function addressOf(text: string): string | undefined {
  * Describes how a request arrived, for policy conditions. The store trusts it because it comes from a
  * gateway.
  */
-export function originOf(
+export function requestOriginOf(
   { headers }: IncomingMessage,
   { address, secure, tlsVersion, endpoint }: Sender,
   authentication: Authentication,

@@ -3,7 +3,7 @@
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html.
 
 import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
-import { addressOf, type OperationCall } from '../../net/bus/rpc/operation.ts';
+import { callerAddressOf, type OperationCall } from '../../net/bus/rpc/operation.ts';
 import { serviceCaller, type EventCaller } from '../../contracts/event-caller.ts';
 import { identityOf } from './access/access.ts';
 import type { ServiceParts } from './handler.ts';
@@ -16,7 +16,7 @@ export function eventCallerOf(parts: ServiceParts, { context }: OperationCall): 
     const userId = identity?.userId ?? identity?.caller.accountId;
     return {
       principalId: userId === undefined ? 'Anonymous' : `AWS:${userId}`,
-      address: addressOf(context),
+      address: callerAddressOf(context),
       requestId,
     };
   });

@@ -17,7 +17,7 @@ import type { Logger } from '../../base/platform/log.ts';
 import { BatchDelay } from '../../base/platform/batch-delay.ts';
 import { pageCacheBudget } from './write/page-cache-budget.ts';
 import { Committer, type CommitRequest } from './write/committer.ts';
-import type { Expectation } from './write/publisher.ts';
+import type { RowCondition } from './write/publisher.ts';
 import { Compactor } from './compaction/compactor.ts';
 import { RecentLatency } from './compaction/recent-latency.ts';
 import {
@@ -361,7 +361,7 @@ class SegmentStore implements DiskStore {
       this.#takePageCache(lengthBytes);
     const { segments } = this.#parts;
     const reservation = await segments.reserve(lengthBytes, isCached ? 'new' : 'direct');
-    const expects: Expectation = { kind: request.replaces === true ? 'anything' : 'absent' };
+    const expects: RowCondition = { kind: request.replaces === true ? 'anything' : 'absent' };
     const writer = new SegmentShardWriter({
       identity,
       shardNumber,

@@ -216,7 +216,7 @@ function decodeKeys(header: Buffer): ShardKey[] {
 }
 
 /** Length and bytes of the record that closes a put. */
-export function encodeRecord(record: Uint8Array): Buffer {
+export function encodeClosingRecord(record: Uint8Array): Buffer {
   assert(record.length <= SHARD_RECORD_BYTES_MAX, 'an object record is too large to travel with a shard');
   const bytes = Buffer.allocUnsafe(RECORD_LENGTH_BYTES + record.length);
   bytes.set(record, bytes.writeUInt32BE(record.length, 0));
@@ -226,7 +226,11 @@ export function encodeRecord(record: Uint8Array): Buffer {
 /** A whole upload: the request, the data and the record. */
 export function encodeSmallPut(shard: SmallShard): Buffer {
   assert(shard.bytes.length === shard.lengthBytes, 'a shard has the length that it announces');
-  return Buffer.concat([encodeRequest({ kind: 'put', put: shard }), shard.bytes, encodeRecord(shard.record)]);
+  return Buffer.concat([
+    encodeRequest({ kind: 'put', put: shard }),
+    shard.bytes,
+    encodeClosingRecord(shard.record),
+  ]);
 }
 
 /** Undefined unless `message` is exactly one upload of a small shard. The result refers to its memory. */

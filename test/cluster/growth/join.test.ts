@@ -6,7 +6,7 @@ import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { decodeToken } from '../../../src/cluster/enrollment/tokens/join-token.ts';
+import { decodeJoinToken } from '../../../src/cluster/enrollment/tokens/join-token.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
@@ -158,7 +158,7 @@ describe('a cluster that begins with init', () => {
     expect(logs).toContain('has used a join token');
     for (const secret of [
       token,
-      decodeToken(token).secret,
+      decodeJoinToken(token).secret,
       first.access.secretAccessKey,
       key.toString('base64'),
     ])

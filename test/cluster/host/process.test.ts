@@ -19,7 +19,7 @@ import {
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nativeCore } from '../../../src/base/native/addon.ts';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
-import { DRAIN_LIMIT_MS } from '../../../src/node/lifecycle.ts';
+import { DRAIN_LIMIT_MS } from '../../../src/node/running-parts.ts';
 import { until } from '../../support/until.ts';
 import { PREDASTORE, TestCluster } from '../../support/cluster.ts';
 

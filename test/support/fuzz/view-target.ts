@@ -16,7 +16,7 @@ import {
   groupOf,
   NO_NEXT,
   rowChecksum,
-  textOf,
+  latin1Of,
 } from '../../../src/metadata/rows/row-group.ts';
 import { scanParts, scanUploads } from '../../../src/metadata/view/upload-listing.ts';
 import { scanVersions } from '../../../src/metadata/view/version-listing.ts';
@@ -66,7 +66,7 @@ function putRows(
   rows: readonly (readonly [Buffer, Buffer])[],
 ): void {
   const entries = rows.map(
-    ([key, value]) => [textOf(key), textOf(value), rowChecksum(seed, key, value)] as const,
+    ([key, value]) => [latin1Of(key), latin1Of(value), rowChecksum(seed, key, value)] as const,
   );
   groups.putSync(
     Buffer.from(FIRST_KEY),

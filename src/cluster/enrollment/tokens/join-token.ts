@@ -67,7 +67,7 @@ export function endpointText({ host, port }: Endpoint): string {
   return `${isIPv6(host) ? `[${host}]` : host}:${port}`;
 }
 
-export function encodeToken({ id, secret, caSha256, expiresMs, endpoints }: JoinToken): string {
+export function encodeJoinToken({ id, secret, caSha256, expiresMs, endpoints }: JoinToken): string {
   const expiry = Buffer.alloc(EXPIRY_BYTES);
   expiry.writeUIntBE(expiresMs, 0, EXPIRY_BYTES);
   const addresses = Buffer.from(endpoints.map(endpointText).join(','));
@@ -76,7 +76,7 @@ export function encodeToken({ id, secret, caSha256, expiresMs, endpoints }: Join
 }
 
 /** Decodes the token in `text`, which may be the whole line that `token create` printed. */
-export function decodeToken(text: string): JoinToken {
+export function decodeJoinToken(text: string): JoinToken {
   const [, version, encoded = ''] = TOKEN_IN_TEXT.exec(text) ?? [];
   if (version === undefined)
     throw unusable(

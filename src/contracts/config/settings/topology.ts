@@ -161,13 +161,13 @@ export function isGatewayOnly({ gateway, storage, natsServer }: Node): boolean {
 const absolute: Check = (file) =>
   file.startsWith('/') ? undefined : [`"${file}" is not an absolute path`, 'Start it with "/".'];
 
-export const ROLES = ['gate', 'meta', 'blob'] as const;
+export const NODE_ROLES = ['gate', 'meta', 'blob'] as const;
 
 const ROLE = table(
   'The roles of the host, one entry each.',
   {
     id: integer('Unique ID.', ID),
-    role: choice('"gate" (S3), "meta" (NATS) or "blob" (shards).', ROLES, {
+    role: choice('"gate" (S3), "meta" (NATS) or "blob" (shards).', NODE_ROLES, {
       required: true,
     }),
     port: integer('Listen port.', { ...PORT, required: true }),

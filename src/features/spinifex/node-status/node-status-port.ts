@@ -14,7 +14,7 @@ import { natsServerName } from '../../../cluster/nats-server/nats-conf.ts';
 import { watchCertificateFiles, type ServedCertificate } from '../../../net/pki/served-certificate.ts';
 import { nativeCoreProblem } from '../../../base/platform/native-status.ts';
 import { DONE, Task } from '../../../base/platform/task.ts';
-import { addressOf } from '../../../net/transport/quic/quic-core.ts';
+import { resolveHost } from '../../../net/transport/quic/quic-core.ts';
 import { LeaderCheck, type LeaderObserver } from './leader-check.ts';
 import { StatusServer } from './status-server.ts';
 
@@ -100,7 +100,7 @@ export class NodeStatusPort {
         this.#report('the host has no certificate. Set tls_cert and tls_key');
         return 'done';
       }
-      const place = { ip: await addressOf(host), port, certificate: certificate.current };
+      const place = { ip: await resolveHost(host), port, certificate: certificate.current };
       const server = new StatusServer(nativeCore, {
         ...this.#runtime,
         ...place,

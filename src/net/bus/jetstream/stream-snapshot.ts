@@ -21,7 +21,7 @@ interface ApiReply extends Partial<SnapshotHead> {
 }
 
 /** Passes the bytes to `write`, in order. The server sends more only as chunks are acknowledged. */
-export async function takeSnapshot(
+export async function takeStreamSnapshot(
   { connection, clock }: { readonly connection: BusConnection; readonly clock: Clock },
   stream: string,
   write: (chunk: Uint8Array) => Promise<unknown>,
@@ -52,7 +52,7 @@ export async function takeSnapshot(
 }
 
 /** The stream must not exist. No chunk may exceed the largest message of the server. */
-export async function restoreSnapshot(
+export async function restoreStreamSnapshot(
   connection: BusConnection,
   stream: string,
   head: SnapshotHead,

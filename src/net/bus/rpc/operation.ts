@@ -39,7 +39,7 @@ export interface CallContext {
 }
 
 /** The address of the caller, if it is known. */
-export function addressOf({ origin, natsClient }: CallContext): string | undefined {
+export function callerAddressOf({ origin, natsClient }: CallContext): string | undefined {
   return origin?.sourceIp ?? natsClient?.address;
 }
 

@@ -9,7 +9,7 @@ import { QuicRole, type NativeCore } from '../../../base/native/addon.ts';
 import { within, type Clock, type Timer } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { supervise } from '../../../base/platform/task.ts';
-import { addressOf, CoreEndpoint, numbersOf, type CoreConnection } from './quic-core.ts';
+import { resolveHost, CoreEndpoint, numbersOf, type CoreConnection } from './quic-core.ts';
 import type { QuicLimits } from './quic-library.ts';
 import { openPipeWithin } from '../framing/raw-pipe.ts';
 import { QuicSocket } from './quic-socket.ts';
@@ -70,7 +70,7 @@ export class HttpQuicServer {
   /** Rejects if the address cannot be bound. */
   static async open(core: NativeCore, options: HttpQuicServerOptions): Promise<HttpQuicServer> {
     const { host, port } = options;
-    const ip = await addressOf(host);
+    const ip = await resolveHost(host);
     const at = { ip, port, role: QuicRole.HOST, alpn: ALPN };
     // The endpoint derives its stateless reset tokens from the key.
     const keyOnly = { ...chainOf(options), certificate: NO_CERTIFICATE };
@@ -159,7 +159,7 @@ export class HttpQuicClient {
   }
 
   static async open(core: NativeCore, options: HttpQuicClientOptions): Promise<HttpQuicClient> {
-    const ip = await addressOf(options.host);
+    const ip = await resolveHost(options.host);
     const trust = { certificate: Buffer.from(options.authorities), key: Buffer.alloc(0) };
     const numbers = numbersOf({
       ...LIMITS,

@@ -78,7 +78,7 @@ export class CoreQuic implements QuicLibrary {
 }
 
 /** Resolves a host name, because QUIC endpoints take only IP addresses. */
-export async function addressOf(host: string): Promise<string> {
+export async function resolveHost(host: string): Promise<string> {
   return isIP(host) === 0 ? (await lookup(host)).address : host;
 }
 

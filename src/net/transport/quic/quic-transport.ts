@@ -24,7 +24,7 @@ import { ChannelPool } from '../framing/channel-pool.ts';
 import { nativeCore } from '../../../base/native/addon.ts';
 import { OpenEndpoints, requireExpected, type AdapterOptions } from '../adapter.ts';
 import { AddonQuic } from './quic-addon.ts';
-import { addressOf, CoreQuic } from './quic-core.ts';
+import { resolveHost, CoreQuic } from './quic-core.ts';
 import type { QuicConnection, QuicLibrary, QuicLimits, QuicServer } from './quic-library.ts';
 import { openPipeWithin, type RawPipe } from '../framing/raw-pipe.ts';
 import type {
@@ -85,7 +85,7 @@ class QuicTransport implements Transport {
   }
 
   async listen(address: PeerAddress, onStream: StreamHandler): Promise<TransportListener> {
-    const ip = await addressOf(address.host);
+    const ip = await resolveHost(address.host);
     let server: QuicServer;
     try {
       server = await this.#library.listen(ip, address.port);
@@ -126,7 +126,7 @@ class QuicTransport implements Transport {
   }
 
   async #dial(address: PeerAddress): Promise<QuicConnection> {
-    return await this.#library.dial(await addressOf(address.host), address.port);
+    return await this.#library.dial(await resolveHost(address.host), address.port);
   }
 
   async #prove(raw: QuicConnection, expected: PeerId): Promise<TransportConnection> {

@@ -22,7 +22,7 @@ import { scanSidecar } from '../format/sidecar.ts';
 import type { IndexEntry, ShardIndex } from '../index/shard-index.ts';
 import type { ShardAccess } from '../read/shard-access.ts';
 import type { Committer } from '../write/committer.ts';
-import type { CommitOutcome } from '../write/publisher.ts';
+import type { PublishOutcome } from '../write/publisher.ts';
 import type { SegmentSet } from '../write/segment-set.ts';
 import type { Segment } from '../write/segment.ts';
 import { SegmentShardWriter } from '../write/shard-writer.ts';
@@ -55,7 +55,7 @@ interface Live {
 
 interface Copy extends Live {
   readonly target: Segment;
-  readonly writer: SegmentShardWriter<CommitOutcome>;
+  readonly writer: SegmentShardWriter<PublishOutcome>;
 }
 
 /** The size of a step. Its shards are committed together, and then compaction pauses. */
@@ -193,6 +193,6 @@ export class ShardMover {
   }
 }
 
-function isMoved(end: PromiseSettledResult<CommitOutcome>): boolean {
+function isMoved(end: PromiseSettledResult<PublishOutcome>): boolean {
   return end.status === 'fulfilled' && end.value === 'committed';
 }

@@ -21,9 +21,9 @@ import { diskError } from '../disk-errors.ts';
 import type { Format2Extent, ShardIdentity } from '../format/extent.ts';
 import {
   Publisher,
-  type CommitOutcome,
+  type PublishOutcome,
   type DurableShard,
-  type Expectation,
+  type RowCondition,
   type PublisherParts,
 } from './publisher.ts';
 import type { Segment, SegmentHandles } from './segment.ts';
@@ -41,7 +41,7 @@ export interface CommitRequest {
   /** The offset of an inline extent is set here, when its entry is written. */
   readonly extent: Format2Extent;
   readonly record: Buffer;
-  readonly expects: Expectation;
+  readonly expects: RowCondition;
   /** Resolves when every window has been written to the `.seg` file. */
   readonly written: Promise<void>;
   /** The sealed fragments of an inline shard; they must not change before the commit has ended. */
@@ -55,7 +55,7 @@ interface Waiting<R, V> {
   readonly resolve: (value: V) => void;
   readonly reject: (error: unknown) => void;
 }
-type CommitTask = Waiting<CommitRequest, CommitOutcome>;
+type CommitTask = Waiting<CommitRequest, PublishOutcome>;
 type DeleteTask = Waiting<readonly ShardKey[], number>;
 
 export interface CommitterParts extends PublisherParts {
@@ -87,7 +87,7 @@ export class Committer {
   }
 
   /** Resolves when the shard is durable and visible, or refused. */
-  commit(request: CommitRequest): Promise<CommitOutcome> {
+  commit(request: CommitRequest): Promise<PublishOutcome> {
     return new Promise((resolve, reject) => {
       this.#commits.push({ request, resolve, reject });
       this.#startIfIdle();

@@ -44,23 +44,23 @@ export interface IndexFlushLimits {
 /**
  * The precondition for writing a row: the key is absent, no condition, or the key has exactly this extent.
  */
-export type Expectation =
+export type RowCondition =
   | { readonly kind: 'absent' }
   | { readonly kind: 'anything' }
   | { readonly kind: 'extent'; readonly extent: Extent };
 
 /** `refused`: the precondition did not hold, so the extent is dead space. */
-export type CommitOutcome = 'committed' | 'refused';
+export type PublishOutcome = 'committed' | 'refused';
 
 /** A shard whose fragments and sidecar row are durable. */
 export interface DurableShard {
   readonly entry: IndexEntry;
-  readonly expects: Expectation;
+  readonly expects: RowCondition;
 }
 
 /** The results, in the order of the inputs. */
 export interface Publication {
-  readonly outcomes: readonly CommitOutcome[];
+  readonly outcomes: readonly PublishOutcome[];
   /** For each list of keys, how many of them existed. */
   readonly removed: readonly number[];
 }
@@ -217,13 +217,13 @@ export class Publisher {
   }
 }
 
-function planPut(plan: IndexPlan, { entry, expects }: DurableShard): CommitOutcome {
+function planPut(plan: IndexPlan, { entry, expects }: DurableShard): PublishOutcome {
   if (!isExpected(plan.find(entry.key), expects)) return 'refused';
   plan.put(entry);
   return 'committed';
 }
 
-function isExpected(found: Planned, expects: Expectation): boolean {
+function isExpected(found: Planned, expects: RowCondition): boolean {
   if (expects.kind === 'anything') return true;
   if (expects.kind === 'absent') return found === undefined;
   if (found === undefined || found === 'damaged') return false;

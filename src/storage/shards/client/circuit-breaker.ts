@@ -15,7 +15,7 @@ import type { NodeCondition } from '../shard-client.ts';
 /** A single stall may be one slow disk write; two in a row indicate a node that hangs. */
 const STALLS_MAX = 2;
 
-export type Admission = 'free' | 'trial' | 'refused';
+export type BreakerDecision = 'free' | 'trial' | 'refused';
 
 export class CircuitBreaker {
   readonly #onChange: (condition: NodeCondition) => void;
@@ -35,7 +35,7 @@ export class CircuitBreaker {
    * Asks for permission. A caller that gets `trial` calls `trialEnded` when the operation is over, however it
    * ended.
    */
-  admit(): Admission {
+  admit(): BreakerDecision {
     if (this.#condition === 'up') return 'free';
     if (this.#condition === 'down' || this.#trialRuns) return 'refused';
     this.#trialRuns = true;

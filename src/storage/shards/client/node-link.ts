@@ -20,7 +20,7 @@ import {
 } from '../../../base/core/limits.ts';
 import { backoffMs, type Random } from '../../../base/platform/random.ts';
 import { supervise } from '../../../base/platform/task.ts';
-import { CircuitBreaker, type Admission } from './circuit-breaker.ts';
+import { CircuitBreaker, type BreakerDecision } from './circuit-breaker.ts';
 import { Exchange } from '../exchange.ts';
 import { IdleTimeout, type Activity } from '../idle-timeout.ts';
 import { NodeConnection, type NodeConnectionSettings } from './node-connection.ts';
@@ -77,7 +77,7 @@ export class NodeLink {
   }
 
   /** Admits an operation. The caller must pass the admission to `leave` exactly once. */
-  enter(): Admission {
+  enter(): BreakerDecision {
     if (this.#isClosing()) throw new PredastoreError('cancelled', 'the shard client is closed');
     if (this.#running >= SHARD_OPERATIONS_PER_NODE_MAX) {
       throw new PredastoreError('overloaded', `too many operations on node ${this.node}`);
@@ -90,7 +90,7 @@ export class NodeLink {
     return admission;
   }
 
-  leave(admission: Admission): void {
+  leave(admission: BreakerDecision): void {
     this.#running -= 1;
     if (admission === 'trial') this.#breaker.trialEnded();
   }

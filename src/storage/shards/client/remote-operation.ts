@@ -23,7 +23,7 @@ import {
   type ShardOperation,
 } from '../wire-format.ts';
 import { ACCEPTED, type TransportStream } from '../../../net/transport/transport.ts';
-import type { Admission } from './circuit-breaker.ts';
+import type { BreakerDecision } from './circuit-breaker.ts';
 import type { NodeLink } from './node-link.ts';
 import type { OperationRecorder } from './operation-metrics.ts';
 
@@ -46,7 +46,7 @@ export class RemoteOperation {
   readonly kind: ShardOperation;
   readonly #link: NodeLink;
   readonly #record: OperationRecorder;
-  readonly #admission: Admission;
+  readonly #admission: BreakerDecision;
   readonly #startedMs: number;
   readonly #disks: DiskChoice | undefined;
   #exchange: Exchange | undefined;

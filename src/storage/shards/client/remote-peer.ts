@@ -31,7 +31,7 @@ import {
   decodeHeld,
   decodePutFlags,
   decodeShardLength,
-  encodeRecord,
+  encodeClosingRecord,
   encodeRequest,
   encodeSmallPut,
   expectBytes,
@@ -321,7 +321,7 @@ class RemoteUpload implements ShardUpload {
     assert(this.#takenBytes === this.#lengthBytes, 'fewer bytes than the shard was announced with');
     this.#committing = true;
     try {
-      const tail = encodeRecord(record);
+      const tail = encodeClosingRecord(record);
       const last = this.#held.length === 0 ? tail : Buffer.concat([...this.#held, tail]);
       this.#held = [];
       const exchange = this.#exchange ?? (await this.#open());

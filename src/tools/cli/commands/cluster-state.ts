@@ -14,7 +14,7 @@ import { trustedContext } from '../../../base/platform/trusted-authorities.ts';
 import { endpointOf, probeEndpoint, READY_PATH, type ProbeOutcome } from '../local/endpoint-probe.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { NodeCalls } from './node-calls.ts';
-import { sumOf, trafficIn, type Traffic } from './traffic.ts';
+import { sumOfMetric, trafficIn, type Traffic } from './traffic.ts';
 
 const METRICS_PATH = '/-/metrics';
 const TRAFFIC_TIMEOUT_MS = 2_000;
@@ -162,8 +162,8 @@ export class ClusterWatcher {
       repair: observed?.repair,
       traffic: samples === undefined ? undefined : trafficIn(samples),
       trafficProblem: withTraffic ? trafficProblemOf(metrics, config !== undefined) : undefined,
-      freeFraction: status?.free_fraction ?? sumOf(samples ?? '', 'predastore_segments_free_fraction'),
-      pendingRepairShards: sumOf(samples ?? '', 'predastore_repair_outstanding_shards'),
+      freeFraction: status?.free_fraction ?? sumOfMetric(samples ?? '', 'predastore_segments_free_fraction'),
+      pendingRepairShards: sumOfMetric(samples ?? '', 'predastore_repair_outstanding_shards'),
     };
   }
 

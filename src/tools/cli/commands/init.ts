@@ -15,7 +15,14 @@ import { systemClock } from '../../../base/platform/clock.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse } from '../command.ts';
-import { addressOf, portOf, refuseBeside, runSetup, warn, type Description } from '../setup/run-setup.ts';
+import {
+  checkedAddress,
+  portOf,
+  refuseBeside,
+  runSetup,
+  warn,
+  type Description,
+} from '../setup/run-setup.ts';
 
 const CLUSTER_PORT_OFFSET = 2000;
 
@@ -26,7 +33,7 @@ export async function init(input: Input<'init'>): Promise<number> {
     throw misuse(`--region must be lower-case letters, digits and hyphens, got "${region}".`);
   refuseBeside('no-s3', ['port'], flags);
   const ports = portsOf(flags);
-  const host = addressOf(flags.address) ?? (await machineAddress());
+  const host = checkedAddress(flags.address) ?? (await machineAddress());
   await runSetup(input, {
     command: 'init',
     write: async (setup) => {

@@ -4,7 +4,7 @@
 import { systemClock } from '../../../base/platform/clock.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
 import { draftToken } from '../../../cluster/enrollment/tokens/draft-token.ts';
-import { encodeToken } from '../../../cluster/enrollment/tokens/join-token.ts';
+import { encodeJoinToken } from '../../../cluster/enrollment/tokens/join-token.ts';
 import { supportedVersionOf } from '../../../cluster/upgrade/upgrade-state.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { CommandError, EXIT, misuse } from '../command.ts';
@@ -32,7 +32,7 @@ export function draftFor(access: ClusterAccess, ttlMs: number, uses = 1): Promis
 export async function issueToken(calls: NodeCalls, { token, request }: Draft): Promise<IssuedToken> {
   await requireOneRelease(calls);
   const { endpoints } = await calls.askAny('AdminCreateJoinToken', request);
-  const text = encodeToken({ ...token, endpoints });
+  const text = encodeJoinToken({ ...token, endpoints });
   // `echo` is built into the shell, so the token does not appear in the list of processes.
   return { id: token.id, text, endpoints, command: `echo ${text} | predastore join -` };
 }

@@ -3,12 +3,12 @@
 import { collect } from '../../../base/core/body.ts';
 import { RING_WEIGHT_MAX } from '../../../base/core/limits.ts';
 import { requireSameCluster, setUpJoiningNode } from '../../../cluster/enrollment/setup/joining-node.ts';
-import { decodeToken } from '../../../cluster/enrollment/tokens/join-token.ts';
+import { decodeJoinToken } from '../../../cluster/enrollment/tokens/join-token.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { openTextFile, textIn } from '../../../base/platform/text-file.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse } from '../command.ts';
-import { addressOf, portOf, refuseBeside, runSetup, warn } from '../setup/run-setup.ts';
+import { checkedAddress, portOf, refuseBeside, runSetup, warn } from '../setup/run-setup.ts';
 
 const TOKEN_BYTES_MAX = 4096;
 const WEIGHT_MIN = 0.01;
@@ -18,14 +18,14 @@ const DOMAIN_LENGTH_MAX = 255;
 export async function join(input: Input<'join'>): Promise<number> {
   const { flags } = input;
   const wanted = {
-    host: addressOf(flags.address),
+    host: checkedAddress(flags.address),
     s3Port: portOf('--port', flags.port),
     shardPort: portOf('--shard-port', flags['shard-port']),
     domain: domainOf(flags.domain),
     weight: weightOf(flags.weight),
     onlyRole: onlyRoleOf(flags),
   };
-  const token = decodeToken(await readToken(input.args[0], flags['token-file']));
+  const token = decodeJoinToken(await readToken(input.args[0], flags['token-file']));
   await runSetup(input, {
     command: 'join',
     checkWritten: (setup) => requireSameCluster(setup, token),

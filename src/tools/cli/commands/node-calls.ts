@@ -13,7 +13,7 @@ import type { Membership } from '../../../cluster/health/verdict.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
 import { deriveNkey } from '../../../net/bus/nkey.ts';
 import { INBOX_PREFIX } from '../../../cluster/nats-server/nats-permissions.ts';
-import { loginOf } from '../../../cluster/nats-server/start-bus.ts';
+import { busAuthOf } from '../../../cluster/nats-server/start-bus.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { silentLogger } from '../../../base/platform/log.ts';
 import { readPrivateText } from '../../../base/platform/text-file.ts';
@@ -192,7 +192,7 @@ async function loginFor(access: ClusterAccess): Promise<Login> {
     return nkeyLogin(seed, access.clusterKeyFile);
   }
   const { login, inboxPrefix } = config.nats;
-  const auth = loginOf(login, silentLogger);
+  const auth = busAuthOf(login, silentLogger);
   return {
     source: config.file,
     ...(auth === undefined ? {} : { auth }),

@@ -19,7 +19,7 @@ import { PredastoreError } from '../../../base/core/errors.ts';
 import { readElement } from '../../../s3/gateway/document-codec.ts';
 import { parseXml } from '../../../s3/gateway/xml-parser.ts';
 import { readText, type TextResponse } from '../../../net/outbound/http.ts';
-import { errorIn, S3Client, type S3Request } from '../../../s3/remote-store-client.ts';
+import { errorIn, RemoteStoreClient, type S3Request } from '../../../s3/remote-store-client.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { trustedAuthorities } from '../../../base/platform/trusted-authorities.ts';
 import { misuse } from '../command.ts';
@@ -93,7 +93,7 @@ async function overHttp(environment: Environment): Promise<Connection> {
   const endpoint = new URL(url);
   const region = environment['AWS_REGION'] ?? environment['AWS_DEFAULT_REGION'] ?? 'us-east-1';
   const identity = { region, accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
-  const client = new S3Client(endpoint, identity, systemClock);
+  const client = new RemoteStoreClient(endpoint, identity, systemClock);
   const agent = await agentFor(endpoint, caFile);
   return {
     send: async (name, request) => {

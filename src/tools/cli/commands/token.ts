@@ -4,7 +4,7 @@ import { isLoopback } from '../../../contracts/config/address.ts';
 import { JOIN_TOKEN_TTL_MS_MAX, OPEN_JOIN_TOKENS_MAX } from '../../../contracts/join-tokens.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
-import { decodeToken } from '../../../cluster/enrollment/tokens/join-token.ts';
+import { decodeJoinToken } from '../../../cluster/enrollment/tokens/join-token.ts';
 import { timeText } from '../../../cluster/enrollment/tokens/token-rules.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { periodSeconds } from '../durations.ts';
@@ -66,7 +66,7 @@ async function retryWhileUnavailable(attempt: () => Promise<number>): Promise<nu
 
 function revoke(input: Input<'token'>): Promise<number> {
   const [named = ''] = input.args;
-  const id = named.startsWith('pdjoin') ? decodeToken(named).id : named;
+  const id = named.startsWith('pdjoin') ? decodeJoinToken(named).id : named;
   if (!/^[0-9a-f]{16}$/.test(id))
     throw misuse('a token ID has 16 hex digits. `predastore token list` shows them.');
   return withCalls(input, async (calls) => {

@@ -25,11 +25,11 @@ export interface Rates {
 
 export function trafficIn(samples: string): Traffic {
   return {
-    requests: sumOf(samples, 'predastore_s3_requests_total') ?? 0,
-    errors: sumOf(samples, 'predastore_s3_requests_total', 'status="5') ?? 0,
-    receivedBytes: sumOf(samples, 'predastore_s3_received_bytes_total') ?? 0,
-    sentBytes: sumOf(samples, 'predastore_s3_sent_bytes_total') ?? 0,
-    busySeconds: sumOf(samples, 'predastore_s3_request_seconds_sum') ?? 0,
+    requests: sumOfMetric(samples, 'predastore_s3_requests_total') ?? 0,
+    errors: sumOfMetric(samples, 'predastore_s3_requests_total', 'status="5') ?? 0,
+    receivedBytes: sumOfMetric(samples, 'predastore_s3_received_bytes_total') ?? 0,
+    sentBytes: sumOfMetric(samples, 'predastore_s3_sent_bytes_total') ?? 0,
+    busySeconds: sumOfMetric(samples, 'predastore_s3_request_seconds_sum') ?? 0,
   };
 }
 
@@ -76,7 +76,7 @@ function total(samples: ReplyOf<'AdminTraffic'>['samples'], count: 'requests' | 
  * The sum over all labels of a metric in the Prometheus text format, or over those samples that have `label`;
  * undefined when there is none.
  */
-export function sumOf(samples: string, name: string, label = ''): number | undefined {
+export function sumOfMetric(samples: string, name: string, label = ''): number | undefined {
   const values = samples
     .split('\n')
     .filter((line) => line.startsWith(`${name} `) || line.startsWith(`${name}{`))

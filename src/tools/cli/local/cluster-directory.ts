@@ -15,7 +15,7 @@ import { PredastoreError } from '../../../base/core/errors.ts';
 import { NODE_ID_MAX, nodeId, type NodeId } from '../../../base/core/ids.ts';
 import { dataDirectoryOf, runningNode } from '../../../storage/data-directory/data-directory.ts';
 import { runningProcess, stopRecorded } from '../../../storage/data-directory/process-record.ts';
-import { DRAIN_LIMIT_MS } from '../../../node/lifecycle.ts';
+import { DRAIN_LIMIT_MS } from '../../../node/running-parts.ts';
 import { natsRecordFile, natsStopOptions } from '../../../cluster/nats-server/nats-supervisor.ts';
 import type { Clock } from '../../../base/platform/clock.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';

@@ -148,7 +148,7 @@ export function portOf(option: string, text: string | undefined): number | undef
   throw misuse(`${option} must be a number from ${PORT.min} to ${PORT.max}, got "${text}".`);
 }
 
-export function addressOf(text: string | undefined): string | undefined {
+export function checkedAddress(text: string | undefined): string | undefined {
   const failure = text === undefined ? undefined : dialHost(text);
   if (failure === undefined) return text;
   throw misuse(`--address: ${failure.join('. ')}`);

@@ -3,13 +3,13 @@
 import type { Input } from '../command-table.ts';
 import { folderOf, objectsBelow } from './objects.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
-import { parseLocation, parseObject, show, targetOf, type Location } from './location.ts';
+import { parseLocation, parseObjectLocation, show, targetOf, type Location } from './location.ts';
 import { result } from './output.ts';
 import { withStore, type Session } from './store-command.ts';
 
 export function cp(input: Input<'cp'>): Promise<number> {
   const isRecursive = input.flags.recursive === true;
-  const source = (isRecursive ? parseLocation : parseObject)(input.args[0], 'source');
+  const source = (isRecursive ? parseLocation : parseObjectLocation)(input.args[0], 'source');
   const target = parseLocation(input.args[1], 'target');
   return withStore(input, (session) =>
     isRecursive

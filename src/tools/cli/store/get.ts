@@ -8,7 +8,7 @@ import type { Input } from '../command-table.ts';
 import { misuse } from '../command.ts';
 import { folderOf, objectsBelow } from './objects.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
-import { parseLocation, parseObject, show, type Location } from './location.ts';
+import { parseLocation, parseObjectLocation, show, type Location } from './location.ts';
 import { result } from './output.ts';
 import { Progress } from './progress.ts';
 import { withStore, type Session } from './store-command.ts';
@@ -16,7 +16,7 @@ import { withStore, type Session } from './store-command.ts';
 export function get(input: Input<'get'>): Promise<number> {
   const [source, target] = input.args;
   const isRecursive = input.flags.recursive === true;
-  const location = isRecursive ? parseLocation(source, 'prefix') : parseObject(source, 'object');
+  const location = isRecursive ? parseLocation(source, 'prefix') : parseObjectLocation(source, 'object');
   return withStore(input, async (session) => {
     if (isRecursive) return getFolder(session, location, target ?? '.');
     if (target === '-') return getToOutput(session, location);

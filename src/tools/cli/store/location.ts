@@ -20,7 +20,7 @@ export function parseLocation(text: string | undefined, what: string): Location 
 }
 
 /** A location that must have a key. */
-export function parseObject(text: string | undefined, what: string): Location {
+export function parseObjectLocation(text: string | undefined, what: string): Location {
   const location = parseLocation(text, what);
   if (location.key === '')
     throw misuse(`name the ${what}: "${location.bucket}" is a bucket, the key is missing`);

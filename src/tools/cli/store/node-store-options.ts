@@ -5,7 +5,7 @@ import { deriveNkey } from '../../../net/bus/nkey.ts';
 import { CLIENT_INBOX_PREFIX, type Environment, type FoundOptions } from '../../../net/client/environment.ts';
 import type { Config } from '../../../contracts/config/config.ts';
 import { withoutUndefined } from '../../../contracts/config/schema.ts';
-import { loginOf } from '../../../cluster/nats-server/start-bus.ts';
+import { busAuthOf } from '../../../cluster/nats-server/start-bus.ts';
 import { silentLogger } from '../../../base/platform/log.ts';
 import { accessOfNode, variable, type ClusterAccess } from '../commands/cluster-access.ts';
 import { defaultNode } from '../commands/default-node.ts';
@@ -41,7 +41,7 @@ async function loginFor(
 ): Promise<Pick<FoundOptions, 'auth' | 'tls' | 'inboxPrefix'>> {
   if (nats.urls.length > 0)
     return withoutUndefined({
-      auth: loginOf(nats.login, silentLogger),
+      auth: busAuthOf(nats.login, silentLogger),
       tls: nats.tls,
       inboxPrefix: nats.inboxPrefix,
     });

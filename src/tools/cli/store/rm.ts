@@ -6,7 +6,7 @@ import { S3Error, isS3Error, isS3ErrorCode } from '../../../contracts/s3-errors.
 import type { Input } from '../command-table.ts';
 import { misuse } from '../command.ts';
 import { folderOf, pagesOf, versionPagesOf } from './objects.ts';
-import { parseLocation, parseObject, show, type Location } from './location.ts';
+import { parseLocation, parseObjectLocation, show, type Location } from './location.ts';
 import { result } from './output.ts';
 import { withStore, type Session } from './store-command.ts';
 
@@ -21,7 +21,7 @@ export function rm(input: Input<'rm'>): Promise<number> {
   const { recursive = false, versions = false, 'bypass-governance': bypasses = false } = input.flags;
   const bypass: Bypass = bypasses ? { BypassGovernanceRetention: true } : {};
   if (versions && !recursive) throw misuse('--versions goes with -r; --version-id names one');
-  const location = (recursive ? parseLocation : parseObject)(input.args[0], 'object');
+  const location = (recursive ? parseLocation : parseObjectLocation)(input.args[0], 'object');
   if (!recursive) return withStore(input, (session) => removeOne(session, location, bypass));
   const folder = folderOf(location);
   return withStore(input, async ({ store, output }) => {

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { once } from '../../../../src/base/core/body.ts';
 import { sendableText } from '../../../../src/s3/gateway/header-text.ts';
 import { readText } from '../../../../src/net/outbound/http.ts';
-import { errorIn, S3Client } from '../../../../src/s3/remote-store-client.ts';
+import { errorIn, RemoteStoreClient } from '../../../../src/s3/remote-store-client.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { ACCESS_KEY, REGION, SECRET_KEY, startGateway } from '../../../support/test-gateway.ts';
 
@@ -15,7 +15,7 @@ let gateway;
 async function send(request, secretAccessKey = SECRET_KEY) {
   const endpoint = new URL(gateway.endpoint);
   const identity = { region: REGION, accessKeyId: ACCESS_KEY, secretAccessKey };
-  const client = new S3Client(endpoint, identity, systemClock);
+  const client = new RemoteStoreClient(endpoint, identity, systemClock);
   return readText(endpoint, await client.send({ bucket: 'photos', ...request }, agent), 65536);
 }
 

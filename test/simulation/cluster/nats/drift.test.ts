@@ -17,7 +17,10 @@ import {
 import { StreamClient, type OutgoingMessage } from '../../../../src/net/bus/jetstream/stream-client.ts';
 import { countBySubject, deleteMessage } from '../../../../src/net/bus/jetstream/stream-messages.ts';
 import { StreamSession } from '../../../../src/net/bus/jetstream/stream-session.ts';
-import { restoreSnapshot, takeSnapshot } from '../../../../src/net/bus/jetstream/stream-snapshot.ts';
+import {
+  restoreStreamSnapshot,
+  takeStreamSnapshot,
+} from '../../../../src/net/bus/jetstream/stream-snapshot.ts';
 import { WorkQueue } from '../../../../src/net/bus/jetstream/work-queue.ts';
 import { startNats, SYSTEM_USER } from '../../../support/nats-server.ts';
 import { until, untilValue } from '../../../support/until.ts';
@@ -243,9 +246,11 @@ const HISTORIES: Record<string, (script: Script) => Promise<void>> = {
     (await take()).done();
     await script.state('I', ({ messages }) => messages === 1);
     const chunks: Uint8Array[] = [];
-    const head = await takeSnapshot({ connection, clock }, 'I', async (chunk) => chunks.push(chunk.slice()));
+    const head = await takeStreamSnapshot({ connection, clock }, 'I', async (chunk) =>
+      chunks.push(chunk.slice()),
+    );
     await admin.remove('I');
-    await restoreSnapshot(
+    await restoreStreamSnapshot(
       connection,
       'I',
       head,

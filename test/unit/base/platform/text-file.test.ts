@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { loadConfig } from '../../../../src/contracts/config/load-config.ts';
-import { loginOf } from '../../../../src/cluster/nats-server/start-bus.ts';
+import { busAuthOf } from '../../../../src/cluster/nats-server/start-bus.ts';
 import { readSecretFile } from '../../../../src/base/platform/text-file.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 
@@ -58,8 +58,8 @@ describe('a secret', () => {
 
   test('of NATS is read in the same way', () => {
     writeFileSync(file, utf16('token'), { mode: 0o600 });
-    expect(() => loginOf({ kind: 'token', file }, silentLogger)).toThrow(/this file is UTF-16/);
-    expect(() => loginOf({ kind: 'nkey', seedFile: `${file}.nk` }, silentLogger)).toThrow(/cannot be read/);
+    expect(() => busAuthOf({ kind: 'token', file }, silentLogger)).toThrow(/this file is UTF-16/);
+    expect(() => busAuthOf({ kind: 'nkey', seedFile: `${file}.nk` }, silentLogger)).toThrow(/cannot be read/);
   });
 });
 

@@ -6,9 +6,9 @@ import {
   type JoinTokensRecord,
 } from '../../../../src/contracts/join-tokens.ts';
 import {
-  decodeToken,
+  decodeJoinToken,
   digestOf,
-  encodeToken,
+  encodeJoinToken,
   tokenKeyOf,
 } from '../../../../src/cluster/enrollment/tokens/join-token.ts';
 import {
@@ -44,22 +44,24 @@ const REUSABLE_RECORD =
 
 describe('the text of a token', () => {
   test('has a fixed format, and so has its digest', () => {
-    expect(encodeToken(TOKEN)).toBe(TEXT);
-    expect(decodeToken(TEXT)).toEqual(TOKEN);
+    expect(encodeJoinToken(TOKEN)).toBe(TEXT);
+    expect(decodeJoinToken(TEXT)).toEqual(TOKEN);
     expect(digestOf(TOKEN, tokenKeyOf(Buffer.alloc(32, 7)))).toBe(DIGEST);
     expect(digestOf({ ...TOKEN, uses: 2 }, tokenKeyOf(Buffer.alloc(32, 7)))).toBe(REUSABLE_DIGEST);
   });
 
   test('may be pasted with the rest of its command line', () => {
-    expect(decodeToken(`echo ${TEXT} | predastore join -\r\n`)).toEqual(TOKEN);
+    expect(decodeJoinToken(`echo ${TEXT} | predastore join -\r\n`)).toEqual(TOKEN);
   });
 
   test('is refused if it is cut anywhere or changed', () => {
     for (let length = 'pdjoin1_'.length; length < TEXT.length; length += 1)
-      expect(() => decodeToken(TEXT.slice(0, length))).toThrow(/^the token is truncated or damaged\. Copy/);
-    expect(() => decodeToken(TEXT.replace('ERER', 'ERES'))).toThrow(/truncated or damaged/);
-    expect(() => decodeToken('')).toThrow(/^this is not a join token/);
-    expect(() => decodeToken(TEXT.replace('pdjoin1', 'pdjoin2'))).toThrow(/a later release/);
+      expect(() => decodeJoinToken(TEXT.slice(0, length))).toThrow(
+        /^the token is truncated or damaged\. Copy/,
+      );
+    expect(() => decodeJoinToken(TEXT.replace('ERER', 'ERES'))).toThrow(/truncated or damaged/);
+    expect(() => decodeJoinToken('')).toThrow(/^this is not a join token/);
+    expect(() => decodeJoinToken(TEXT.replace('pdjoin1', 'pdjoin2'))).toThrow(/a later release/);
   });
 });
 

@@ -10,7 +10,7 @@ import { PredastoreError } from '../../../../base/core/errors.ts';
 import { parseXml } from '../../../../s3/gateway/xml-parser.ts';
 import type { XmlElement } from '../../../../s3/gateway/xml.ts';
 import { readText, unreachable } from '../../../../net/outbound/http.ts';
-import { errorIn, pathOf, S3Client, type S3Request } from '../../../../s3/remote-store-client.ts';
+import { errorIn, pathOf, RemoteStoreClient, type S3Request } from '../../../../s3/remote-store-client.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
 import { retrying, SourceError, SourceUnreachableError } from './failures.ts';
 import {
@@ -41,12 +41,12 @@ type ReadRequest = Omit<S3Request, 'method'>;
 type Version = Pick<ListedEntry, 'key' | 'versionId'>;
 
 export class S3Source {
-  readonly #client: S3Client;
+  readonly #client: RemoteStoreClient;
   readonly #agent: HttpAgent;
   #isMinio = false;
 
   constructor({ endpoint, authorities: ca, ...identity }: SourceOptions) {
-    this.#client = new S3Client(endpoint, identity, systemClock);
+    this.#client = new RemoteStoreClient(endpoint, identity, systemClock);
     // The number of workers limits the connections. Each needs a second one for the tags of an open object.
     const sockets = { keepAlive: true };
     this.#agent = endpoint.protocol === 'http:' ? new HttpAgent(sockets) : new Agent({ ...sockets, ca });

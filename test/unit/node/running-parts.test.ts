@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { Lifecycle } from '../../../src/node/lifecycle.ts';
+import { RunningParts } from '../../../src/node/running-parts.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { underLoad } from '../../support/load.ts';
@@ -7,7 +7,7 @@ import { underLoad } from '../../support/load.ts';
 const never = (): Promise<void> => new Promise(() => {});
 
 test('parts stop in the reverse order, each once, however often stop is called', async () => {
-  const parts = new Lifecycle(systemClock, silentLogger);
+  const parts = new RunningParts(systemClock, silentLogger);
   const stopped: string[] = [];
   for (const name of ['first', 'second', 'third']) {
     await parts.start(
@@ -22,7 +22,7 @@ test('parts stop in the reverse order, each once, however often stop is called',
 });
 
 test('a part that fails or hangs takes no longer than the timeout, and the others are still stopped', async () => {
-  const parts = new Lifecycle(systemClock, silentLogger);
+  const parts = new RunningParts(systemClock, silentLogger);
   let stopped = false;
   await parts.start(
     'bottom',
@@ -42,7 +42,7 @@ test('a part that fails or hangs takes no longer than the timeout, and the other
 });
 
 test('a part with a watchdog takes the time it needs, without shortening that of the others', async () => {
-  const parts = new Lifecycle(systemClock, silentLogger);
+  const parts = new RunningParts(systemClock, silentLogger);
   const stopped: string[] = [];
   const stopAfter = (name: string, ms: number) => async () => {
     await systemClock.sleep(ms);
@@ -55,7 +55,7 @@ test('a part with a watchdog takes the time it needs, without shortening that of
 });
 
 test('a complete stop waits for a part that has missed the deadline', async () => {
-  const parts = new Lifecycle(systemClock, silentLogger);
+  const parts = new RunningParts(systemClock, silentLogger);
   let isClosed = false;
   await parts.start(
     'late',
@@ -76,7 +76,7 @@ test('a complete stop waits for a part that has missed the deadline', async () =
 });
 
 test('nothing is started once stopping has begun', async () => {
-  const parts = new Lifecycle(systemClock, silentLogger);
+  const parts = new RunningParts(systemClock, silentLogger);
   await parts.stop(100);
   await expect(parts.start('late', () => {})).rejects.toMatchObject({ code: 'store-closed' });
 });

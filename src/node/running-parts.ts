@@ -19,7 +19,7 @@ interface Part {
   readonly hasWatchdog: boolean;
 }
 
-export class Lifecycle {
+export class RunningParts {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #parts: Part[] = [];
