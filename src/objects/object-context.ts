@@ -11,7 +11,7 @@ import type { ShardClient } from '../storage/shards/shard-client.ts';
 import type { PlacementRing } from '../storage/placement/pool.ts';
 import type { PlacementRules } from '../storage/placement/wanted-layout.ts';
 import type { WriteRoom } from '../storage/placement/write-room.ts';
-import type { BodyScheduler } from './body-scheduler.ts';
+import type { BodyTurns } from './body-turns.ts';
 import type { DamageReports } from './repair/damage-reports.ts';
 import type { OverflowReports } from './write/overflow-reports.ts';
 
@@ -20,7 +20,7 @@ export interface ObjectContext extends BlobContext {
   /** Absent: no node has read leases. */
   readonly holds?: Pick<ChangeHolds, 'wait'>;
   readonly turns: KeyLocks;
-  readonly bodyTurns: BodyScheduler;
+  readonly bodyTurns: BodyTurns;
   readonly kmsSecrets: KmsSecrets;
 }
 
@@ -35,7 +35,7 @@ export interface BlobContext extends Pick<Runtime, 'clock' | 'logger' | 'random'
   readonly erasureCode: (k: number, m: number) => ErasureCode;
   readonly shards: ShardClient;
   /** Shared by the whole process. */
-  readonly bodyTurns: Pick<BodyScheduler, 'begin'>;
+  readonly bodyTurns: Pick<BodyTurns, 'begin'>;
   /** Receives reports of shards that are missing or unreadable on their node. */
   readonly damage?: Pick<DamageReports, 'report'>;
 }

@@ -7,7 +7,7 @@ import type { MaintenanceContext } from '../../src/objects/maintenance/maintenan
 import { MaintenanceState } from '../../src/objects/maintenance/maintenance-state.ts';
 import { Throttle } from '../../src/base/platform/throttle.ts';
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
-import { BodyScheduler } from '../../src/objects/body-scheduler.ts';
+import { BodyTurns } from '../../src/objects/body-turns.ts';
 import { systemClock, type Clock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { noMetrics } from '../../src/base/platform/metrics.ts';
@@ -41,7 +41,7 @@ export async function maintenanceContext(parts: BenchParts): Promise<Maintenance
       self: SELF,
       rules: rulesWith({ k: 2, m: 1 }),
       ring,
-      bodyTurns: new BodyScheduler(clock),
+      bodyTurns: new BodyTurns(clock),
       erasureCode: createErasureCode,
       shards: new MemoryShards(3),
       clock,

@@ -1,6 +1,6 @@
 // The objects room on memory peers: real object and multipart stores over MemoryMetadata and MemoryShards.
 
-import { BodyScheduler } from '../../src/objects/body-scheduler.ts';
+import { BodyTurns } from '../../src/objects/body-turns.ts';
 import { KeyLocks } from '../../src/base/platform/key-locks.ts';
 import type { BucketRecord, ObjectRecord } from '../../src/contracts/records.ts';
 import { bodyOf, collect, type IncomingBody } from '../../src/base/core/body.ts';
@@ -37,7 +37,7 @@ export class ObjectBench {
       rules: rulesWith({ k: 2, m: 1 }),
       ring,
       turns: new KeyLocks(),
-      bodyTurns: new BodyScheduler(clock),
+      bodyTurns: new BodyTurns(clock),
       erasureCode: createErasureCode,
       shards: this.shards,
       metadata: this.metadata,

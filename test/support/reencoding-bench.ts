@@ -5,7 +5,7 @@ import type { BucketRecord } from '../../src/contracts/records.ts';
 import { bodyOf, collect } from '../../src/base/core/body.ts';
 import { nodeId } from '../../src/base/core/ids.ts';
 import { shardKeyText } from '../../src/base/core/shard-key.ts';
-import { BodyScheduler } from '../../src/objects/body-scheduler.ts';
+import { BodyTurns } from '../../src/objects/body-turns.ts';
 import { KeyLocks } from '../../src/base/platform/key-locks.ts';
 import { createMultipartStore } from '../../src/objects/multipart/stored-uploads.ts';
 import { createObjectStore } from '../../src/objects/stored-objects.ts';
@@ -69,7 +69,7 @@ export class ReencodingBench {
       ring: this.ring,
       turns: new KeyLocks(),
       kmsSecrets: { secretOf: (use) => this.kmsSecrets.secretOf(use) },
-      bodyTurns: new BodyScheduler(systemClock),
+      bodyTurns: new BodyTurns(systemClock),
       erasureCode: createErasureCode,
       shards: this.shards,
       metadata: plane,

@@ -10,7 +10,7 @@ import { systemClock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { noMetrics } from '../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
-import { SnapshotScheduler } from '../../src/features/snapshots/scheduler.ts';
+import { ScheduleRunner } from '../../src/features/snapshots/schedule-runner.ts';
 import { LOCK_DAYS_MAX } from '../../src/contracts/snapshot-schedules.ts';
 import { MetadataPlanes, someObject } from './metadata-planes.ts';
 import { startNats } from './nats-server.ts';
@@ -86,7 +86,7 @@ export class SnapshotService {
     };
     node.bench = new ServiceBench(parts);
     node.parts = node.bench.parts;
-    node.scheduler = new SnapshotScheduler(node.parts, {
+    node.scheduler = new ScheduleRunner(node.parts, {
       clock: { sleep, nowMs: () => this.nowMs },
       logger: silentLogger,
       metrics,

@@ -35,7 +35,7 @@ export function startLostObjects(plan: LostObjectsPlan, { clock, random, logger 
     const known = [...ring.record.nodes, ...storageNodes(layout.config), ...metadata.members.list()];
     return new Set(known.map(({ id }) => id).filter((id) => !layout.record?.removed.includes(id)));
   };
-  const survey: LostParts['survey'] = async () => {
+  const probe: LostParts['probe'] = async () => {
     const reports = await Promise.all([...membersNow()].map((id) => ask(id, 'AdminMaintenance')));
     const damaged = new Set(reports.flatMap((report) => report?.repair.damaged_writes ?? []));
     return {
@@ -47,7 +47,7 @@ export function startLostObjects(plan: LostObjectsPlan, { clock, random, logger 
       },
     };
   };
-  const parts = { metadata, survey, clock, random, logger: logger.child({ part: 'lost objects' }) };
+  const parts = { metadata, probe, clock, random, logger: logger.child({ part: 'lost objects' }) };
   const count = new LossCount(parts, () => maintenance.ask('repair'));
   maintenance.losses = count;
   return {

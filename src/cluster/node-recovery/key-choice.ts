@@ -19,14 +19,14 @@ export async function withKeyChoice(settings: NodeSettings, disks: readonly stri
   const directory = dataDirectoryOf(basePath, node.id);
   const mounted = existsSync(directory.diskListFile) ? [] : await disksOfEncryptionKey(settings);
   for (const path of [directory.segments, disks, configuredPathOf(node) ?? [], mounted].flat()) {
-    // The survey of the disks reports a description that cannot be read.
+    // The review of the disks reports a description that cannot be read.
     const description = await readDescription(path).catch(() => undefined);
     if (description?.node === node.id) return { ...settings, usesIamKey: description.usesIamKey };
   }
   return { ...settings, usesIamKey: takesIamKey(settings, directory) };
 }
 
-/** An empty data directory takes the key of `[iam]`, with which the survey would not find these disks. */
+/** An empty data directory takes the key of `[iam]`, with which the review would not find these disks. */
 async function disksOfEncryptionKey({ encryptionKeyFile, node }: NodeSettings): Promise<readonly string[]> {
   const key = await loadMasterKey(encryptionKeyFile).catch((error: unknown) => {
     // The command loads this key again, and refuses then.

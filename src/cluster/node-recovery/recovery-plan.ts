@@ -21,26 +21,26 @@ import type { VerifiedBackup } from '../../objects/recovery/backup-loader.ts';
 import { discardStream, holdsStream } from './discard-stream.ts';
 import { recoveryFile, writeRecoveryRequest, type RecoveryRequest } from './recovery-request.ts';
 import { nodesNamedByShards, type StoppedNode } from './shard-metadata.ts';
-import { bestBackup, namedBackups } from './survey-backups.ts';
+import { bestBackup, namedBackups } from './review-backups.ts';
 import {
   assumedLayout,
   newestLayout,
   ownLayout,
   planLayout,
   planNodeKey,
-  surveyMetadataPlace,
-} from './survey-directory.ts';
-import { surveyDisks, surveyIndexes, type SurveyedDisks } from './survey-disks.ts';
-import { configOf, surveyPeers, type SurveyedPeers } from './survey-peers.ts';
-import { exportShards, surveyShards } from './survey-shards.ts';
-import { surveyView, type SurveyedView } from './survey-view.ts';
-import { refusal, type Step, type Survey } from './survey.ts';
+  reviewMetadataPlace,
+} from './review-directory.ts';
+import { reviewDisks, reviewIndexes, type ReviewedDisks } from './review-disks.ts';
+import { configOf, reviewPeers, type ReviewedPeers } from './review-peers.ts';
+import { exportShards, reviewShards } from './review-shards.ts';
+import { reviewView, type ReviewedView } from './review-view.ts';
+import { refusal, type Step, type Review } from './review.ts';
 
 /** Where the metadata comes from. `undecided`: the nodes compare what they have when they start. */
 export type MetadataSource = 'peers' | 'view' | 'mirror' | 'rebuild' | 'undecided';
 
 export interface RecoveryPlan {
-  readonly survey: Survey;
+  readonly review: Review;
   readonly source: MetadataSource;
   /** The other storage nodes, and those of them that the start waits for because they did not answer. */
   readonly peers: readonly NodeId[];
@@ -51,69 +51,69 @@ export interface RecoveryPlan {
   readonly firstStep?: Step | undefined;
 }
 
-export async function planRecovery(given: Survey): Promise<RecoveryPlan> {
+export async function planRecovery(given: Review): Promise<RecoveryPlan> {
   await requireUnused(given.directory);
   if (given.settings.node.storage === undefined) return planWithoutStorage(given);
   const own = ownLayout(given);
-  const disks = await surveyDisks(given);
-  const { directory, step: firstStep } = surveyMetadataPlace(given, disks.descriptions[0]);
-  const survey = { ...given, directory };
+  const disks = await reviewDisks(given);
+  const { directory, step: firstStep } = reviewMetadataPlace(given, disks.descriptions[0]);
+  const review = { ...given, directory };
   const local = newestLayout([own, ...disks.descriptions.map(({ layout }) => layout)]);
-  const named = await namedBackups(survey, survey.settings.config.clusterId ?? local?.id);
-  const answered = await surveyPeers(survey, newestLayout([local, ...named.map(({ layout }) => layout)]));
-  notePeers(survey, answered);
-  return { ...(await planMetadata(survey, { own, local, disks, named, answered })), firstStep };
+  const named = await namedBackups(review, review.settings.config.clusterId ?? local?.id);
+  const answered = await reviewPeers(review, newestLayout([local, ...named.map(({ layout }) => layout)]));
+  notePeers(review, answered);
+  return { ...(await planMetadata(review, { own, local, disks, named, answered })), firstStep };
 }
 
 interface Sources {
   /** The layout in the data directory, and the newest one on this machine. */
   readonly own: ClusterRecord | undefined;
   readonly local: ClusterRecord | undefined;
-  readonly disks: SurveyedDisks;
+  readonly disks: ReviewedDisks;
   readonly named: readonly VerifiedBackup[];
-  readonly answered: SurveyedPeers;
+  readonly answered: ReviewedPeers;
 }
 
-function sourceOf({ served }: SurveyedPeers, { source }: SurveyedView, isAlone: boolean): MetadataSource {
+function sourceOf({ served }: ReviewedPeers, { source }: ReviewedView, isAlone: boolean): MetadataSource {
   if (served !== undefined) return 'peers';
   return isAlone ? (source ?? 'rebuild') : 'undecided';
 }
 
 async function planMetadata(
-  survey: Survey,
+  review: Review,
   { own, local, disks, named, answered }: Sources,
 ): Promise<RecoveryPlan> {
-  const { directory } = survey;
-  const hasPeers = await hasOtherNodes(survey);
-  const mayBeAlone = !hasPeers && storageNodes(configOf(survey, answered.layout)).length === 1;
-  const view = await surveyView(survey, disks, { served: answered.served, isAlone: mayBeAlone });
+  const { directory } = review;
+  const hasPeers = await hasOtherNodes(review);
+  const mayBeAlone = !hasPeers && storageNodes(configOf(review, answered.layout)).length === 1;
+  const view = await reviewView(review, disks, { served: answered.served, isAlone: mayBeAlone });
   const needsRebuild = view.source === undefined && answered.served === undefined;
-  const backup = needsRebuild ? await bestBackup(survey, named) : undefined;
-  const layout = newestLayout([answered.layout, backup?.layout]) ?? assumedLayout(survey, hasPeers);
-  planLayout(survey, own, layout);
-  planNodeKey(survey, disks.descriptions);
-  const { node } = survey.settings;
-  const stopped = { id: node.id, directory, disks: await surveyIndexes(survey, disks) };
-  const peers = storageNodes(configOf(survey, layout)).flatMap(({ id }) => (id === node.id ? [] : [id]));
+  const backup = needsRebuild ? await bestBackup(review, named) : undefined;
+  const layout = newestLayout([answered.layout, backup?.layout]) ?? assumedLayout(review, hasPeers);
+  planLayout(review, own, layout);
+  planNodeKey(review, disks.descriptions);
+  const { node } = review.settings;
+  const stopped = { id: node.id, directory, disks: await reviewIndexes(review, disks) };
+  const peers = storageNodes(configOf(review, layout)).flatMap(({ id }) => (id === node.id ? [] : [id]));
   const isAlone = peers.length === 0 && !hasPeers;
   if (needsRebuild) {
-    if (isAlone && local === undefined) await requireNoOtherNodes(survey, stopped);
-    planRebuild(survey, { disks, backup, isAlone });
+    if (isAlone && local === undefined) await requireNoOtherNodes(review, stopped);
+    planRebuild(review, { disks, backup, isAlone });
   }
   const source = sourceOf(answered, view, isAlone);
-  const shards = await surveyShards(survey, { node: stopped, disks, view, isServed: source === 'peers' });
-  if (source === 'undecided') planExport(survey, disks, view);
+  const shards = await reviewShards(review, { node: stopped, disks, view, isServed: source === 'peers' });
+  if (source === 'undecided') planExport(review, disks, view);
   const isAwaited = (id: NodeId): boolean =>
-    !survey.options.without.includes(id) && !answered.reports.some((report) => report.id === id);
+    !review.options.without.includes(id) && !answered.reports.some((report) => report.id === id);
   return {
-    ...{ survey, source, peers, silent: peers.filter(isAwaited) },
-    request: { ...requestOf(survey, { view, backup, hasPeers }), ...shards },
+    ...{ review, source, peers, silent: peers.filter(isAwaited) },
+    request: { ...requestOf(review, { view, backup, hasPeers }), ...shards },
     ...(needsRebuild && { forRebuild: { node: stopped, backup } }),
   };
 }
 
-export async function applyRecovery({ survey, request, firstStep }: RecoveryPlan): Promise<void> {
-  const { directory, settings, steps } = survey;
+export async function applyRecovery({ review, request, firstStep }: RecoveryPlan): Promise<void> {
+  const { directory, settings, steps } = review;
   await ensurePrivateDirectory(directory.path);
   await firstStep?.run();
   await whileClaimed(directory, async () => {
@@ -127,19 +127,19 @@ export async function applyRecovery({ survey, request, firstStep }: RecoveryPlan
 }
 
 /** Such a node has at most a replica of the stream. */
-function planWithoutStorage(given: Survey): RecoveryPlan {
-  const place = existsSync(given.directory.nats) ? undefined : surveyMetadataPlace(given, undefined);
-  const survey = { ...given, directory: place?.directory ?? given.directory };
-  if (survey.options.rebuilds) planDiscard(survey);
-  return { survey, source: 'peers', peers: [], silent: [], firstStep: place?.step };
+function planWithoutStorage(given: Review): RecoveryPlan {
+  const place = existsSync(given.directory.nats) ? undefined : reviewMetadataPlace(given, undefined);
+  const review = { ...given, directory: place?.directory ?? given.directory };
+  if (review.options.rebuilds) planDiscard(review);
+  return { review, source: 'peers', peers: [], silent: [], firstStep: place?.step };
 }
 
-function planDiscard({ directory, runtime, steps }: Survey): void {
+function planDiscard({ directory, runtime, steps }: Review): void {
   if (existsSync(directory.nats))
     steps.push({ text: `move ${directory.nats} aside`, run: () => discardStream(directory, runtime) });
 }
 
-function notePeers({ found, options }: Survey, { reports, served }: SurveyedPeers): void {
+function notePeers({ found, options }: Review, { reports, served }: ReviewedPeers): void {
   if (served !== undefined && options.rebuilds)
     throw refusal(
       '--rebuild replaces the metadata of the whole cluster, but other nodes serve',
@@ -150,7 +150,7 @@ function notePeers({ found, options }: Survey, { reports, served }: SurveyedPeer
 }
 
 /** Whether there is evidence of other machines besides the layout, which may be outdated. */
-async function hasOtherNodes({ directory, options }: Survey): Promise<boolean> {
+async function hasOtherNodes({ directory, options }: Review): Promise<boolean> {
   const noted = await notedPeers(directory);
   return options.peers.length > 0 || noted.some((id) => !options.without.includes(id));
 }
@@ -158,7 +158,7 @@ async function hasOtherNodes({ directory, options }: Survey): Promise<boolean> {
 /**
  * Without a layout, only the shards show that a machine was not alone, and that a better source may exist.
  */
-async function requireNoOtherNodes({ keys, options }: Survey, node: StoppedNode): Promise<void> {
+async function requireNoOtherNodes({ keys, options }: Review, node: StoppedNode): Promise<void> {
   const others = (await nodesNamedByShards(node, keys)).filter((id) => !options.without.includes(id));
   if (others.length === 0) return;
   throw refusal(
@@ -168,8 +168,8 @@ async function requireNoOtherNodes({ keys, options }: Survey, node: StoppedNode)
 }
 
 function requestOf(
-  { options, runtime }: Survey,
-  { view, backup, hasPeers }: { view: SurveyedView; backup: VerifiedBackup | undefined; hasPeers: boolean },
+  { options, runtime }: Review,
+  { view, backup, hasPeers }: { view: ReviewedView; backup: VerifiedBackup | undefined; hasPeers: boolean },
 ): RecoveryRequest {
   const { rebuilds: isRebuild, completesUploads, without, backups } = options;
   const isChosen = isRebuild && backups.length > 0;
@@ -182,19 +182,19 @@ function requestOf(
 }
 
 function planRebuild(
-  survey: Survey,
-  { disks, backup, isAlone }: { disks: SurveyedDisks; backup: VerifiedBackup | undefined; isAlone: boolean },
+  review: Review,
+  { disks, backup, isAlone }: { disks: ReviewedDisks; backup: VerifiedBackup | undefined; isAlone: boolean },
 ): void {
-  const { directory, options, steps } = survey;
+  const { directory, options, steps } = review;
   const hasDisk = disks.all.some(({ problem }) => problem === undefined);
   if (isAlone && !hasDisk && !holdsStream(directory))
     throw refusal(
       `no disk, view or stream of this node was found in ${directory.path}, and no other node is known`,
       'Name a surviving disk with --disk, or another machine of the cluster with --peer',
     );
-  if (options.rebuilds) planDiscard(survey);
+  if (options.rebuilds) planDiscard(review);
   else if (holdsStream(directory))
-    survey.found.push('a metadata stream, which is used if it still has every record');
+    review.found.push('a metadata stream, which is used if it still has every record');
   if (backup !== undefined)
     steps.push({
       text: 'keep a copy of the backup for the rebuild',
@@ -202,12 +202,12 @@ function planRebuild(
     });
 }
 
-function planExport(survey: Survey, { all }: SurveyedDisks, view: SurveyedView): void {
-  const { directory, settings, steps } = survey;
+function planExport(review: Review, { all }: ReviewedDisks, view: ReviewedView): void {
+  const { directory, settings, steps } = review;
   const node = { id: settings.node.id, directory, disks: all };
   steps.push({
     text: 'export the records beside the shards, in case another node restores the metadata',
-    run: () => produce(recoveryFile(directory, 'records'), (path) => exportShards(survey, node, view, path)),
+    run: () => produce(recoveryFile(directory, 'records'), (path) => exportShards(review, node, view, path)),
   });
 }
 

@@ -10,7 +10,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { backoffMs } from '../../base/platform/random.ts';
 import type { QueuedKey } from './backlog.ts';
 import type { CopyFailure } from './copy-failure.ts';
-import { earlierKey, type ScanScope } from './scan-scheduler.ts';
+import { earlierKey, type ScanScope } from './site-scans.ts';
 import type { VersionToCopy } from './version-to-copy.ts';
 
 const TICK_MS = 1_000;

@@ -18,7 +18,7 @@ import { ownerHeadersOf } from './copy-headers.ts';
 import { copyVersion, type CopyEnding } from './copy-version.ts';
 import { travelsInParts } from './part-plan.ts';
 import { RetrySchedule, type ScheduledVersion } from './retry-schedule.ts';
-import { ScanScheduler, type ScanScope } from './scan-scheduler.ts';
+import { SiteScans, type ScanScope } from './site-scans.ts';
 import type { ReplicationSites } from './sites/replication-sites.ts';
 import type { ScanOptions, VersionReader } from './version-reader.ts';
 import type { CopyParts, VersionToCopy } from './version-to-copy.ts';
@@ -50,7 +50,7 @@ export class SiteReplicator {
   readonly #parts: SiteReplicatorParts;
   readonly #signal: AbortSignal;
   readonly #backlog = new Backlog();
-  readonly #scans: ScanScheduler;
+  readonly #scans: SiteScans;
   readonly #retries: RetrySchedule;
   /** Present from a failure of the connection until the next answer of the site, which fires `ended`. */
   #outage: { reason: string; readonly ended: AbortController } | undefined;
@@ -62,7 +62,7 @@ export class SiteReplicator {
     const { clock, random, logger } = parts;
     this.#parts = parts;
     this.#signal = signal;
-    this.#scans = new ScanScheduler({
+    this.#scans = new SiteScans({
       scan: (bucketId, scope) => this.#scan(bucketId, scope),
       clock,
       logger,

@@ -1,5 +1,5 @@
 // Handles the operations that create, list and delete snapshot schedules.
-// features/snapshots/scheduler.ts runs them.
+// features/snapshots/schedule-runner.ts runs them.
 //
 // Invariant: a caller needs every permission that the runs will use, and needs s3:SnapshotSchedule on the
 // buckets of a schedule that it replaces or deletes.

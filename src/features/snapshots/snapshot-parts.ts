@@ -1,4 +1,4 @@
-// Declares what the snapshot operations and the scheduler need.
+// Declares what the snapshot operations and the schedule runner need.
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { SourceRecord } from '../../contracts/snapshot-buckets.ts';

@@ -7,7 +7,7 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
 import { snapshotOperations } from './operations.ts';
-import { SnapshotScheduler } from './scheduler.ts';
+import { ScheduleRunner } from './schedule-runner.ts';
 import type { SnapshotParts, SnapshotService } from './snapshot-parts.ts';
 import { scheduleTable } from './schedule-table.ts';
 
@@ -18,7 +18,7 @@ export function startSnapshots({ config, metadata, restorer }: FeatureContext, r
   const logger = runtime.logger.child({ part: 'schedules' });
   const feature = {
     handlers: (service) => snapshotOperations(partsOf(service)),
-    afterServing: (service) => new SnapshotScheduler(partsOf(service), { ...runtime, logger }),
+    afterServing: (service) => new ScheduleRunner(partsOf(service), { ...runtime, logger }),
   } satisfies Feature;
   return { ...feature, partsOf };
 }

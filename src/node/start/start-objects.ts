@@ -1,6 +1,6 @@
 // Builds the object, multipart and bucket stores on top of this node's metadata plane and shard client.
 
-import { BodyScheduler } from '../../objects/body-scheduler.ts';
+import { BodyTurns } from '../../objects/body-turns.ts';
 import { KeyLocks } from '../../base/platform/key-locks.ts';
 import { createBucketStore } from '../../objects/buckets/stored-buckets.ts';
 import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
@@ -77,7 +77,7 @@ function createObjectContext(
     kmsSecrets,
     room,
     overflows: new OverflowReports({ clock, logger, metrics: runtime.metrics }),
-    bodyTurns: new BodyScheduler(clock),
+    bodyTurns: new BodyTurns(clock),
     erasureCode: createErasureCode,
     shards,
     metadata,

@@ -24,7 +24,7 @@ import type { ReadPlan, SourcePlan } from './read-plan.ts';
 import { columnsOf, emptyCells, rebuiltCells, storedBytes } from './rebuilt-cells.ts';
 import { ShardChoice } from './shard-choice.ts';
 import type { BlobContext } from '../object-context.ts';
-import type { Progress } from '../body-scheduler.ts';
+import type { Progress } from '../body-turns.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { ByteRange } from '../../base/core/body.ts';
 import type { PeerLatency } from '../../storage/shards/client/peer-latency.ts';

@@ -6,7 +6,7 @@ import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { untilNamesAreCurrent } from '../../../src/tools/cli/container/peers/current-names.ts';
 import { foundOrJoin } from '../../../src/tools/cli/container/peers/found-or-join.ts';
-import { openPeerSurvey } from '../../../src/tools/cli/container/peers/peer-survey.ts';
+import { openPeerPoll } from '../../../src/tools/cli/container/peers/peer-poll.ts';
 import { reserveNetwork } from '../../support/reservations.ts';
 
 const KEY = randomBytes(32);
@@ -16,11 +16,11 @@ const [FIRST, SECOND, THIRD] = peers as [string, string, string];
 const closers: (() => Promise<void>)[] = [];
 
 const groupOf = (address: string) => ({ address, peers, port: 18_443 });
-const surveyOf = (address: string, key = KEY) =>
-  openPeerSurvey(groupOf(address), key, { clock: systemClock, random: systemRandom });
+const pollOf = (address: string, key = KEY) =>
+  openPeerPoll(groupOf(address), key, { clock: systemClock, random: systemRandom });
 
 async function emptyPeer(address: string, key = KEY) {
-  closers.push(await (await surveyOf(address, key)).answer(() => 'waiting'));
+  closers.push(await (await pollOf(address, key)).answer(() => 'waiting'));
 }
 
 /** Each pause takes a minute of its time, and the third one ends the wait. */
@@ -41,7 +41,7 @@ async function decide(address: string, failures = 0) {
         ? Promise.reject(new PredastoreError('peer-unreachable', 'no leader'))
         : Promise.resolve(void events.push(`join ${hosts.join()}`)),
   };
-  await foundOrJoin(groupOf(address), await surveyOf(address), actions, impatientRuntime(events)).catch(
+  await foundOrJoin(groupOf(address), await pollOf(address), actions, impatientRuntime(events)).catch(
     (error: Error) => events.push(error.message),
   );
   return events;

@@ -11,7 +11,7 @@ import {
 } from '../../../src/base/core/body.ts';
 import { errorCodeOf } from '../../../src/base/core/errors.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
-import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';
+import { BodyTurns } from '../../../src/objects/body-turns.ts';
 import type { BlobContext } from '../../../src/objects/object-context.ts';
 import { openBlob } from '../../../src/objects/read/read-blob.ts';
 import { writeBlob, type WrittenBlob } from '../../../src/objects/write/write-blob.ts';
@@ -28,7 +28,7 @@ function contextOf(shards: MemoryShards, k: number, m: number, floor = k): BlobC
     self: nodeId(1),
     rules: rulesWith({ k, m, floor }),
     ring: ringWith([...shards.stored.keys()]),
-    bodyTurns: new BodyScheduler(new TestClock({ speed: 100 })),
+    bodyTurns: new BodyTurns(new TestClock({ speed: 100 })),
     erasureCode: createErasureCode,
     shards,
     clock: new TestClock({ speed: 100 }),

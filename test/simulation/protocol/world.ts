@@ -10,7 +10,7 @@
 //   I7  every operation ends within a bound of simulated time.
 //   and every key is a linearizable register.
 
-import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';
+import { BodyTurns } from '../../../src/objects/body-turns.ts';
 import { KeyLocks } from '../../../src/base/platform/key-locks.ts';
 import { bodyOf, collect } from '../../../src/base/core/body.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
@@ -342,7 +342,7 @@ export class World implements PlantedWorld, TroubledWorld {
       rules: rulesWith({ k: K, m: M, floor: plant.floor ?? K }),
       ring,
       turns: new KeyLocks(),
-      bodyTurns: new BodyScheduler(base.clock),
+      bodyTurns: new BodyTurns(base.clock),
       erasureCode: createErasureCode,
       shards: plant.shards?.(client, this) ?? client,
       metadata,

@@ -13,7 +13,7 @@ import { Throttle } from '../../../src/base/platform/throttle.ts';
 import { startReclaimer } from '../../../src/objects/maintenance/reclaimer.ts';
 import { ShardRepairer } from '../../../src/objects/maintenance/shard-repairer.ts';
 import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
-import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';
+import { BodyTurns } from '../../../src/objects/body-turns.ts';
 import { KeyLocks } from '../../../src/base/platform/key-locks.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
@@ -112,7 +112,7 @@ export class Cluster {
       rules: rulesWith({ k: 1, m: 1, floor: 2 }),
       ring,
       turns: new KeyLocks(),
-      bodyTurns: new BodyScheduler(clock),
+      bodyTurns: new BodyTurns(clock),
       erasureCode: createErasureCode,
       holds: metadata.leases.holds,
       kmsSecrets: { secretOf: () => SECRET },

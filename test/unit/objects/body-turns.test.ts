@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { expect, test } from '@jest/globals';
 import { bodyOf } from '../../../src/base/core/body.ts';
-import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';
+import { BodyTurns } from '../../../src/objects/body-turns.ts';
 import { openBlob } from '../../../src/objects/read/read-blob.ts';
 import { writeBlob } from '../../../src/objects/write/write-blob.ts';
 import { nextTurn, systemClock } from '../../../src/base/platform/clock.ts';
@@ -19,7 +19,7 @@ const PORTION = 512 * KIB;
 
 function turnsAfter(lengthBytes) {
   const clock = { ms: 0, monotonicMs: () => clock.ms };
-  const turns = new BodyScheduler(clock);
+  const turns = new BodyTurns(clock);
   turns.begin(lengthBytes);
   return { clock, turns };
 }

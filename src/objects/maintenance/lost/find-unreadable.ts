@@ -9,7 +9,7 @@ import { sumOf } from '../../../base/core/amounts.ts';
 import type { BlobHolder, HolderQuery } from '../../../metadata/ledger/blob-holders.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { versionName } from '../../../metadata/subjects.ts';
-import { surveyBlobs, type BlobFault, type SurveyParts } from './shard-survey.ts';
+import { probeBlobs, type BlobFault, type ProbeParts } from './shard-probe.ts';
 
 /** The limits of the reply's schema. */
 const PAGE_RECORDS = 100;
@@ -32,12 +32,12 @@ export interface FindingsPage {
 
 export async function findUnreadable(
   metadata: MetadataPlane,
-  survey: SurveyParts,
+  probe: ProbeParts,
   query: Omit<HolderQuery, 'limit'>,
 ): Promise<FindingsPage> {
   const { rows, next } = metadata.blobs.holderPage({ ...query, limit: PAGE_RECORDS });
-  const faults = await surveyBlobs(
-    survey,
+  const faults = await probeBlobs(
+    probe,
     rows.flatMap(({ blobs }) => blobs),
   );
   if (faults.size === 0) return { findings: [], next };

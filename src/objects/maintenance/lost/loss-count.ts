@@ -81,8 +81,8 @@ export class LossCount {
     writes: Map<WriteId, boolean>,
     stopping: AbortSignal,
   ): Promise<{ readonly lost: number; readonly unavailable: number }> {
-    const { metadata, survey, clock, logger } = this.#parts;
-    const nodes = await survey();
+    const { metadata, probe, clock, logger } = this.#parts;
+    const nodes = await probe();
     const cycle = new DutyCycle(clock, STEP_MS_MAX);
     const totals = { lost: 0, unavailable: 0 };
     cycle.begin();

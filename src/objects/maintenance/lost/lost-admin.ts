@@ -10,7 +10,7 @@ import { inParallel } from '../../../base/platform/parallel.ts';
 import { TimeSlice } from '../../../base/platform/steps.ts';
 import { discardRecord } from './discard-record.ts';
 import { findUnreadable, type Finding } from './find-unreadable.ts';
-import type { SurveyParts } from './shard-survey.ts';
+import type { ProbeParts } from './shard-probe.ts';
 
 /** A request that finds nothing ends after this time, and the caller continues with the next one. */
 const REQUEST_MS = 2_000;
@@ -21,7 +21,7 @@ const WITH_CHECK_MS = 30 * 60_000;
 
 export interface LostParts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly metadata: MetadataPlane;
-  readonly survey: () => Promise<SurveyParts>;
+  readonly probe: () => Promise<ProbeParts>;
 }
 
 type Selection = RequestOf<'AdminListLost'>;
@@ -72,13 +72,13 @@ function reasonToKeep(object: Finding['object'], request: RequestOf<'AdminDiscar
 }
 
 async function nextFindings(
-  { metadata, survey, clock }: LostParts,
+  { metadata, probe, clock }: LostParts,
   { bucket, key, after = '' }: Selection,
 ): Promise<{ readonly findings: readonly Finding[]; readonly next: string }> {
   if (key !== undefined && bucket === undefined) throw new S3Error('InvalidRequest', 'A key needs a bucket.');
   await metadata.blobs.catchUp();
   const bucketIds = bucket === undefined ? undefined : idsOf(metadata, bucket);
-  const nodes = await survey();
+  const nodes = await probe();
   const endMs = clock.monotonicMs() + REQUEST_MS;
   const slice = new TimeSlice();
   for (let from: Buffer = Buffer.from(after, 'base64url'); ;) {

@@ -38,7 +38,7 @@ const CONNECT_TIMEOUT_MS = 3_000;
 /** Without `node`, the check concerns the cluster or the machine of this command. */
 export type Row = { readonly node?: NodeId } & Check;
 
-interface Survey {
+interface Answers {
   readonly connection: Check;
   readonly reports: readonly NodeReport[];
 }
@@ -46,8 +46,7 @@ interface Survey {
 export async function doctor(input: Input<'doctor'>): Promise<number> {
   const { access, installed, problem } = locate(input);
   const { nodes: local, problems } = localNodes(access, installed, input.flags);
-  const { connection, reports } =
-    access === undefined ? notAsked(problem) : await surveyCluster(access, local);
+  const { connection, reports } = access === undefined ? notAsked(problem) : await askCluster(access, local);
   const selfChecked = reports.filter(({ isSelfChecked }) => isSelfChecked).map(({ node }) => node);
   const unchecked = local.filter(({ settings }) => !selfChecked.includes(settings.node.id));
   const direct = await Promise.all(
@@ -85,7 +84,7 @@ function locate(input: Input<'doctor'>): {
   }
 }
 
-function notAsked(error: unknown): Survey {
+function notAsked(error: unknown): Answers {
   const remedy = 'Correct the other failures, and start the nodes that are stopped.';
   return {
     connection: failed('cluster', `This command cannot reach the cluster: ${messageOf(error)}`, remedy),
@@ -93,7 +92,7 @@ function notAsked(error: unknown): Survey {
   };
 }
 
-async function surveyCluster(access: ClusterAccess, local: readonly LocalNode[]): Promise<Survey> {
+async function askCluster(access: ClusterAccess, local: readonly LocalNode[]): Promise<Answers> {
   const isLocal = (id: NodeId): boolean => local.some(({ settings }) => settings.node.id === id);
   const config: Config | undefined = local[0]?.settings.config ?? access.config;
   const uncheckedOf = (asked: readonly NodeId[]): NodeReport[] =>

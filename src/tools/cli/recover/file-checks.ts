@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { isResourceError } from '../../../storage/disks/disk-probe.ts';
-import type { FileChecks, FoundView } from '../../../cluster/node-recovery/survey.ts';
+import type { FileChecks, FoundView } from '../../../cluster/node-recovery/review.ts';
 import { openLmdbTablesReadOnly } from '../../../storage/segments/index/lmdb-tables.ts';
 import { ShardIndex } from '../../../storage/segments/index/shard-index.ts';
 import { INDEX_DIRECTORY } from '../../../storage/segments/store-directory.ts';

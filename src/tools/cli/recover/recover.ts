@@ -19,8 +19,8 @@ import {
 } from '../../../cluster/node-recovery/recovery-plan.ts';
 import { REPORT_FILE } from '../../../cluster/node-recovery/recovery-request.ts';
 import { rebuildView, type ShardMetadataReport } from '../../../cluster/node-recovery/shard-metadata.ts';
-import { NATS_PORT_DEFAULT } from '../../../cluster/node-recovery/survey-directory.ts';
-import { refusal, type RecoverOptions, type Survey } from '../../../cluster/node-recovery/survey.ts';
+import { NATS_PORT_DEFAULT } from '../../../cluster/node-recovery/review-directory.ts';
+import { refusal, type RecoverOptions, type Review } from '../../../cluster/node-recovery/review.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { silentLogger } from '../../../base/platform/log.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
@@ -59,7 +59,7 @@ async function recoverNodes(nodes: readonly NodeSettings[], flags: Flags): Promi
   if (nodes.length > 1 && (options.disks.length > 0 || options.replacesView))
     throw misuse('--disk and --replace-view apply to one node. Name it with --node.');
   const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger };
-  const loaded: Pick<Survey, 'settings' | 'directory' | 'keys'>[] = [];
+  const loaded: Pick<Review, 'settings' | 'directory' | 'keys'>[] = [];
   try {
     for (const settings of nodes) {
       const directory = dataDirectoryOf(settings.basePath, settings.node.id);
@@ -68,8 +68,8 @@ async function recoverNodes(nodes: readonly NodeSettings[], flags: Flags): Promi
     await becomeNodeUser(nodes, options.disks, applied);
     const plans: RecoveryPlan[] = [];
     for (const node of loaded) {
-      const survey = { ...node, options, runtime, checks: childChecks };
-      plans.push(await planRecovery({ ...survey, found: [], steps: [], losses: [] }));
+      const review = { ...node, options, runtime, checks: childChecks };
+      plans.push(await planRecovery({ ...review, found: [], steps: [], losses: [] }));
     }
     const rebuilt = await previewRebuild(plans);
     if (applied) for (const plan of plans) await applyRecovery(plan);
@@ -122,7 +122,7 @@ async function previewRebuild(plans: readonly RecoveryPlan[]): Promise<ShardMeta
   const sources = stored.flatMap(({ forRebuild }) => forRebuild ?? []);
   const [first] = stored;
   if (first?.forRebuild === undefined || sources.length < stored.length) return undefined;
-  const { keys, options, directory } = first.survey;
+  const { keys, options, directory } = first.review;
   const nodes = sources.map(({ node }) => node);
   const isHere = (id: number): boolean =>
     options.without.includes(id) || nodes.some((node) => node.id === id);
@@ -148,28 +148,28 @@ async function previewRebuild(plans: readonly RecoveryPlan[]): Promise<ShardMeta
   });
 }
 
-function stepsOf({ survey, firstStep }: RecoveryPlan): readonly string[] {
-  return [...(firstStep ? [firstStep] : []), ...survey.steps].map(({ text }) => text);
+function stepsOf({ review, firstStep }: RecoveryPlan): readonly string[] {
+  return [...(firstStep ? [firstStep] : []), ...review.steps].map(({ text }) => text);
 }
 
 function documentOf(plan: RecoveryPlan): object {
-  const { survey, source, silent } = plan;
-  const { settings, found, losses } = survey;
+  const { review, source, silent } = plan;
+  const { settings, found, losses } = review;
   return { node: settings.node.id, source, found, steps: stepsOf(plan), losses, silent };
 }
 
 function linesOf(plan: RecoveryPlan, applied: boolean): readonly string[] {
-  const { survey, source, silent } = plan;
+  const { review, source, silent } = plan;
   const section = (title: string, lines: readonly string[]): readonly string[] =>
     lines.map((line, at) => `  ${(at === 0 ? title : '').padEnd(10)}${line}`);
   const waits = source === 'peers' ? '' : ': the start waits for it, unless you add --without ID';
   return [
-    `Node ${survey.settings.node.id} in ${survey.directory.path}`,
-    ...section('found', survey.found),
+    `Node ${review.settings.node.id} in ${review.directory.path}`,
+    ...section('found', review.found),
     ...section('silent', silent.length === 0 ? [] : [`node ${silent.join(', ')} did not answer${waits}`]),
     ...section('metadata', [SOURCES[source]]),
     ...section(applied ? 'done' : 'to do', stepsOf(plan)),
-    ...section('lost', survey.losses),
+    ...section('lost', review.losses),
     '',
   ];
 }

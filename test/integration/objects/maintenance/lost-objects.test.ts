@@ -35,9 +35,9 @@ beforeAll(async () => {
 afterEach(() => shards.faults.clear());
 afterAll(() => bench.base.stores.close());
 
-function partsWith({ clock = systemClock, metadata = plane, ...survey } = {}) {
-  const nodes = { shards, members: new Set(shards.stored.keys()), damaged: new Set(), ...survey };
-  return { metadata, survey: async () => nodes, clock, random: systemRandom, logger: silentLogger };
+function partsWith({ clock = systemClock, metadata = plane, ...probe } = {}) {
+  const nodes = { shards, members: new Set(shards.stored.keys()), damaged: new Set(), ...probe };
+  return { metadata, probe: async () => nodes, clock, random: systemRandom, logger: silentLogger };
 }
 
 async function allPages(answer, operation, request, parts) {

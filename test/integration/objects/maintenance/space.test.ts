@@ -9,7 +9,7 @@ import { bodyOf, collect } from '../../../../src/base/core/body.ts';
 import { nodeId, type NodeId } from '../../../../src/base/core/ids.ts';
 import { Orphans } from '../../../../src/objects/maintenance/orphans.ts';
 import { startReclaimer, type Reclaimer } from '../../../../src/objects/maintenance/reclaimer.ts';
-import { BodyScheduler } from '../../../../src/objects/body-scheduler.ts';
+import { BodyTurns } from '../../../../src/objects/body-turns.ts';
 import { KeyLocks } from '../../../../src/base/platform/key-locks.ts';
 import type { ObjectStore } from '../../../../src/objects/object-store.ts';
 import { createObjectStore } from '../../../../src/objects/stored-objects.ts';
@@ -63,7 +63,7 @@ beforeAll(async () => {
     rules: rulesWith({ k: 2, m: 1 }),
     ring,
     turns: new KeyLocks(),
-    bodyTurns: new BodyScheduler(systemClock),
+    bodyTurns: new BodyTurns(systemClock),
     erasureCode: createErasureCode,
     shards: nodes.client,
     metadata: plane,

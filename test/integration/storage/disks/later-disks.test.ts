@@ -13,7 +13,7 @@ jest.unstable_mockModule('node:fs/promises', () => ({
 }));
 const { clusterFingerprint, readDiskList } = await import('../../../../src/storage/disks/disk-records.ts');
 const { readDescription } = await import('../../../../src/cluster/disks/history/disk-description.ts');
-const { surveyDisks } = await import('../../../../src/cluster/node-recovery/survey-disks.ts');
+const { reviewDisks } = await import('../../../../src/cluster/node-recovery/review-disks.ts');
 const { CLUSTER_KEY: clusterKey, DescribedNode } = await import('../../../support/described-node.ts');
 const { MASTER_KEY: masterKey } = await import('../../../support/segment-stores.ts');
 const { systemClock } = await import('../../../../src/base/platform/clock.ts');
@@ -36,7 +36,7 @@ test('a disk that was added after the backup is found at its mount point, with i
   await fs.rm(`${directory.segments}/description.json`, { force: true });
   mounts = `/dev/sdb ${node.path(2)} ext4 rw 0 0\n`;
   const steps = [];
-  const { all } = await surveyDisks({
+  const { all } = await reviewDisks({
     directory,
     settings: { config: {}, node: { id: 1, locations: {} } },
     options: { disks: [] },

@@ -76,7 +76,7 @@ const RECOVERY: Bugs = {
   ],
   // The plan of a recovery does not say that the mirror is damaged.
   'plan-hides-damaged-mirror': [
-    ['src/cluster/node-recovery/survey-view.ts', 'return flaws.length === 0 ?', 'return true ?'],
+    ['src/cluster/node-recovery/review-view.ts', 'return flaws.length === 0 ?', 'return true ?'],
   ],
   // Scrubbing does not read the mirrors, so the verdict counts a damaged one.
   'mirrors-not-scrubbed': [[SCRUB, 'if (!this.#isOver) await this.#scrubMirrors();', '']],

@@ -44,9 +44,9 @@ test('sweeps go on during an endless count, and a sweep without a missing shard 
     ring: ringWith([1]),
     state: { notes: { scrub: { after: '', startedMs: 0, completedMs: 0 } } },
   };
-  const survey = async () => ({ members: new Set(), damaged: new Set() });
+  const probe = async () => ({ members: new Set(), damaged: new Set() });
   maintenance = new Maintenance(context, common, PLAN);
-  const losses = new LossCount({ ...common, survey }, () => undefined);
+  const losses = new LossCount({ ...common, probe }, () => undefined);
   let isCounting = false;
   const update = losses.update.bind(losses);
   losses.update = (...args) => {

@@ -7,7 +7,7 @@
 import { RepeatedNotice } from '../../../../base/platform/repeated-notice.ts';
 import type { Runtime } from '../../../../base/platform/runtime.ts';
 import { findAddressProblem } from '../../../../cluster/free-addresses.ts';
-import { addressesOf, type PeerGroup } from './peer-survey.ts';
+import { addressesOf, type PeerGroup } from './peer-poll.ts';
 
 const POLL_MS = 1_000;
 const NOTICE_INTERVAL_MS = 30_000;

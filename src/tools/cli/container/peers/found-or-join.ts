@@ -7,7 +7,7 @@ import { messageOf, PredastoreError } from '../../../../base/core/errors.ts';
 import { RepeatedNotice } from '../../../../base/platform/repeated-notice.ts';
 import type { Runtime } from '../../../../base/platform/runtime.ts';
 import { CommandError } from '../../command.ts';
-import type { PeerGroup, PeerReport, PeerSurvey } from './peer-survey.ts';
+import type { PeerGroup, PeerReport, PeerPoll } from './peer-poll.ts';
 
 const ROUND_PAUSE_MS = 2_000;
 const NOTICE_INTERVAL_MS = 30_000;
@@ -22,7 +22,7 @@ export interface SetupActions {
 
 export async function foundOrJoin(
   { address, peers }: PeerGroup,
-  survey: PeerSurvey,
+  poll: PeerPoll,
   actions: SetupActions,
   { clock, logger }: Pick<Runtime, 'clock' | 'logger'>,
 ): Promise<void> {
@@ -39,7 +39,7 @@ export async function foundOrJoin(
   /** Resolves with the hosts to join through, or with none if this container creates the cluster. */
   const untilTurn = async (): Promise<readonly string[]> => {
     for (;;) {
-      const reports = await survey.ask();
+      const reports = await poll.ask();
       if (peers[0] === address && reports.every(({ state }) => state === 'empty')) return [];
       const hosts = hostsIn(reports, 'occupied');
       if (hosts.length === 0) {
@@ -54,7 +54,7 @@ export async function foundOrJoin(
   };
 
   for (;;) {
-    const close = await survey.answer(() => reason);
+    const close = await poll.answer(() => reason);
     // Both actions check that the S3 port is free.
     const hosts = await untilTurn().finally(close);
     if (hosts.length === 0) return actions.found();

@@ -5,11 +5,11 @@ import { setUpJoiningNode } from '../../../../cluster/enrollment/setup/joining-n
 import type { NodeSetup } from '../../../../cluster/enrollment/setup/node-setup.ts';
 import { draftToken, type TokenDraft } from '../../../../cluster/enrollment/tokens/draft-token.ts';
 import { endpointText } from '../../../../cluster/enrollment/tokens/join-token.ts';
-import { NATS_PORT_DEFAULT } from '../../../../cluster/node-recovery/survey-directory.ts';
+import { NATS_PORT_DEFAULT } from '../../../../cluster/node-recovery/review-directory.ts';
 import { ClusterAccess } from '../../commands/cluster-access.ts';
 import { NodeCalls } from '../../commands/node-calls.ts';
 import type { SetupActions } from './found-or-join.ts';
-import type { PeerGroup } from './peer-survey.ts';
+import type { PeerGroup } from './peer-poll.ts';
 
 const TOKEN_TTL_MS = 10 * 60_000;
 

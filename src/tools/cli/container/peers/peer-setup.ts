@@ -12,7 +12,7 @@ import type { SetupVariables } from '../variables.ts';
 import { untilNamesAreCurrent } from './current-names.ts';
 import { foundOrJoin } from './found-or-join.ts';
 import { joinAction } from './join-peers.ts';
-import { openPeerSurvey, type PeerGroup } from './peer-survey.ts';
+import { openPeerPoll, type PeerGroup } from './peer-poll.ts';
 
 export interface PeerSetup {
   untilNamesAreCurrent(): Promise<void>;
@@ -43,9 +43,9 @@ export function peerSetupOf(variables: SetupVariables): PeerSetup | undefined {
     untilNamesAreCurrent: () => untilNamesAreCurrent(group, runtime),
     writeNode: async (setup, found) => {
       const key = await loadMasterKey(encryptionKeyFile);
-      const survey = await openPeerSurvey(group, key, runtime).finally(() => key.fill(0));
+      const poll = await openPeerPoll(group, key, runtime).finally(() => key.fill(0));
       const join = joinAction(setup, group, encryptionKeyFile, runtime);
-      await foundOrJoin(group, survey, { found, join }, runtime);
+      await foundOrJoin(group, poll, { found, join }, runtime);
     },
   };
 }

@@ -12,45 +12,45 @@ import { greetingAt } from '../nats-server/port-probes.ts';
 import { busOptionsOf } from '../nats-server/start-bus.ts';
 import { askReport, askStream } from './recovery-peers.ts';
 import { isServed, type NodeReport, type StreamFacts } from './recovery-rules.ts';
-import { refusal, type Survey } from './survey.ts';
+import { refusal, type Review } from './review.ts';
 import type { PeerAddress } from '../../net/transport/transport.ts';
 
-export interface SurveyedPeers {
+export interface ReviewedPeers {
   readonly layout: ClusterRecord | undefined;
   readonly reports: readonly NodeReport[];
   /** The stream, if another node serves from it. */
   readonly served: StreamFacts | undefined;
 }
 
-export async function surveyPeers(survey: Survey, known: ClusterRecord | undefined): Promise<SurveyedPeers> {
-  const self = survey.settings.node.id;
+export async function reviewPeers(review: Review, known: ClusterRecord | undefined): Promise<ReviewedPeers> {
+  const self = review.settings.node.id;
   let layout = known;
-  const connected = await connect(survey, configOf(survey, layout));
+  const connected = await connect(review, configOf(review, layout));
   try {
     const connection = connected?.bus.control;
     if (connection !== undefined && connected?.owner !== undefined) {
-      layout = newerLayout(survey, known, await askLayout(connection, connected.owner));
+      layout = newerLayout(review, known, await askLayout(connection, connected.owner));
     }
-    const ids = storageNodes(configOf(survey, layout)).map(({ id }) => id);
+    const ids = storageNodes(configOf(review, layout)).map(({ id }) => id);
     const answers =
       connection === undefined ? [] : await Promise.all(ids.map((id) => askReport(connection, id)));
     const reports = answers.filter((report) => report !== undefined);
     if (reports.some(({ id }) => id === self))
       throw refusal(`node ${self} is running, here or on another machine`, 'Stop it first');
-    const stream = connection && (await streamOf(survey, connection));
+    const stream = connection && (await streamOf(review, connection));
     return { layout, reports, served: stream && isServed(stream, reports) ? stream : undefined };
   } finally {
     await connected?.bus.close();
   }
 }
 
-export function configOf({ settings: { config, node } }: Survey, layout: ClusterRecord | undefined): Config {
+export function configOf({ settings: { config, node } }: Review, layout: ClusterRecord | undefined): Config {
   return layout === undefined ? config : overlay(config, layout, node.id);
 }
 
 /** `owner` is the node whose embedded server answered. */
-async function connect(survey: Survey, config: Config): Promise<{ bus: Bus; owner?: NodeId } | undefined> {
-  const { keys, options, runtime, settings, found } = survey;
+async function connect(review: Review, config: Config): Promise<{ bus: Bus; owner?: NodeId } | undefined> {
+  const { keys, options, runtime, settings, found } = review;
   const name = `predastore-${settings.node.id} recover`;
   const loginFor = (inForce: Config): ReturnType<typeof busOptionsOf> =>
     busOptionsOf(
@@ -93,7 +93,7 @@ async function askLayout(connection: BusConnection, member: NodeId): Promise<Clu
 }
 
 function newerLayout(
-  { settings }: Survey,
+  { settings }: Review,
   known: ClusterRecord | undefined,
   theirs: ClusterRecord | undefined,
 ): ClusterRecord | undefined {
@@ -106,7 +106,7 @@ function newerLayout(
   );
 }
 
-function streamOf({ found }: Survey, connection: BusConnection): Promise<StreamFacts | undefined> {
+function streamOf({ found }: Review, connection: BusConnection): Promise<StreamFacts | undefined> {
   return askStream(connection).catch((error: unknown) => {
     found.push(`no answer from JetStream (${messageOf(error)})`);
     return undefined;

@@ -44,7 +44,7 @@ class RunSuperseded extends Error {
   override readonly name = 'RunSuperseded';
 }
 
-export class SnapshotScheduler {
+export class ScheduleRunner {
   readonly #parts: SnapshotService;
   readonly #runtime: Pick<Runtime, 'clock' | 'logger' | 'metrics'>;
   readonly #failures: CounterMetric;

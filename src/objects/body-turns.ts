@@ -12,7 +12,7 @@ import { afterTurn, type Clock } from '../base/platform/clock.ts';
 const SHORT_BYTES_MAX = 256 * 1024;
 /** The size of one run of stripes and of one reply window. */
 const PORTION_BYTES = 512 * 1024;
-/** After a short body begins, the scheduler expects further short bodies for this long. */
+/** After a short body begins, further short bodies are expected for this long. */
 const EXPECTED_MS = 1_000;
 /** Moves between storage classes expect them for longer, because a guest's disk is idle between bursts. */
 const RECENT_MS = 30_000;
@@ -22,7 +22,7 @@ const WAIT_MS_MAX = 250;
 /** Reports the bytes transferred since the last call. The transfer awaits the result before it continues. */
 export type Progress = (bytes: number) => Promise<void> | undefined;
 
-export class BodyScheduler {
+export class BodyTurns {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   /** `#endTurn` is scheduled whenever this queue is not empty. */
   readonly #waiting: { readonly sinceMs: number; readonly go: () => void }[] = [];

@@ -12,10 +12,10 @@ import { MIRROR_FILE } from '../disks/mirror/mirror-format.ts';
 import { inspectMirror, restoreMirror, type MirrorSummary } from '../disks/mirror/restore-mirror.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import type { StreamFacts } from './recovery-rules.ts';
-import type { SurveyedDisks } from './survey-disks.ts';
-import type { FoundView, Survey } from './survey.ts';
+import type { ReviewedDisks } from './review-disks.ts';
+import type { FoundView, Review } from './review.ts';
 
-export interface SurveyedView {
+export interface ReviewedView {
   readonly source: 'view' | 'mirror' | undefined;
   readonly isDamaged: boolean;
   /** The view has the history of a held disk, because it was restored from the mirror of that disk. */
@@ -31,17 +31,17 @@ interface FoundMirror extends MirrorSummary {
 const NONE = { source: undefined, isDamaged: false } as const;
 
 /** `served`: the stream, if another node serves from it. */
-export async function surveyView(
-  survey: Survey,
-  disks: SurveyedDisks,
+export async function reviewView(
+  review: Review,
+  disks: ReviewedDisks,
   { served, isAlone }: { readonly served: StreamFacts | undefined; readonly isAlone: boolean },
-): Promise<SurveyedView> {
-  const view = await ownView(survey);
-  if (served !== undefined) return besideServingNodes(survey, view, served);
+): Promise<ReviewedView> {
+  const view = await ownView(review);
+  if (served !== undefined) return besideServingNodes(review, view, served);
   // A mirror has the history of the view, so it is given up with it if other nodes have another one.
-  const { rebuilds, replacesView } = survey.options;
-  const mirror = rebuilds || (replacesView && !isAlone) ? undefined : await bestMirror(survey, disks);
-  const chosen = chooseLocally(survey, view, mirror);
+  const { rebuilds, replacesView } = review.options;
+  const mirror = rebuilds || (replacesView && !isAlone) ? undefined : await bestMirror(review, disks);
+  const chosen = chooseLocally(review, view, mirror);
   // An earlier run may have restored the view from this mirror.
   const isOfHeldDisk = mirror?.isHeld === true && (chosen.source === 'mirror' || isAt(view, mirror));
   return { ...chosen, isOfHeldDisk };
@@ -52,28 +52,28 @@ function isAt(view: FoundView | undefined, { stream, applied }: MirrorSummary): 
 }
 
 function chooseLocally(
-  survey: Survey,
+  review: Review,
   view: FoundView | undefined,
   mirror: FoundMirror | undefined,
-): SurveyedView {
+): ReviewedView {
   const isUsable = view !== undefined && view.unusable === undefined;
   if (mirror !== undefined && (!isUsable || (!mirror.isHeld && isBetter(mirror, view)))) {
-    planMirror(survey, mirror);
+    planMirror(review, mirror);
     return { source: 'mirror', isDamaged: false };
   }
   if (!isUsable) {
-    if (view !== undefined) planAside(survey);
+    if (view !== undefined) planAside(review);
     return NONE;
   }
-  if (mirror !== undefined) planUnusedMirror(survey, view, mirror);
+  if (mirror !== undefined) planUnusedMirror(review, view, mirror);
   if (view.damage !== undefined)
-    survey.losses.push(
+    review.losses.push(
       'the corrupt records of the view, unless another node has an intact one that goes as far. --rebuild uses a backup and the shards instead',
     );
   return { source: 'view', isDamaged: view.damage !== undefined };
 }
 
-async function ownView({ directory, options, checks, found }: Survey): Promise<FoundView | undefined> {
+async function ownView({ directory, options, checks, found }: Review): Promise<FoundView | undefined> {
   if (!existsSync(directory.view)) return undefined;
   if (options.rebuilds || options.replacesView)
     return { stream: '', applied: 0, fence: '', unusable: 'it is given up' };
@@ -87,27 +87,27 @@ async function ownView({ directory, options, checks, found }: Survey): Promise<F
   return view;
 }
 
-function besideServingNodes(survey: Survey, view: FoundView | undefined, stream: StreamFacts): SurveyedView {
+function besideServingNodes(review: Review, view: FoundView | undefined, stream: StreamFacts): ReviewedView {
   if (view === undefined) return NONE;
   const isOtherHistory =
     view.fence !== '' || view.stream !== stream.created || view.applied > stream.lastSequence;
   if (!isOtherHistory && (view.damage ?? view.unusable) === undefined)
     return { source: 'view', isDamaged: false };
   if (isOtherHistory && view.applied > 0)
-    survey.losses.push(
+    review.losses.push(
       'the changes that only this view has, if any. To keep them, stop every node and recover all of them instead',
     );
-  planAside(survey);
+  planAside(review);
   return NONE;
 }
 
-function planAside({ directory, runtime, steps }: Survey): void {
+function planAside({ directory, runtime, steps }: Review): void {
   steps.push({ text: `move ${directory.view} aside`, run: () => moveAside(directory.view, runtime.clock) });
 }
 
 async function bestMirror(
-  { keys, found }: Survey,
-  { all, descriptions }: SurveyedDisks,
+  { keys, found }: Review,
+  { all, descriptions }: ReviewedDisks,
 ): Promise<FoundMirror | undefined> {
   let best: FoundMirror | undefined;
   for (const { id, path } of all.filter(({ problem }) => problem === undefined)) {
@@ -126,7 +126,7 @@ async function bestMirror(
   return best;
 }
 
-function flawsOf(mirror: MirrorSummary, descriptions: SurveyedDisks['descriptions']): string {
+function flawsOf(mirror: MirrorSummary, descriptions: ReviewedDisks['descriptions']): string {
   const { stream, applied, unreadBytes } = mirror;
   const seen = Math.max(...descriptions.flatMap((one) => (one.stream === stream ? one.position : [])));
   const flaws = [
@@ -143,7 +143,7 @@ function isBetter(mirror: MirrorSummary, other: Pick<FoundView, 'stream' | 'appl
 }
 
 /** The node writes a new mirror once the hold of the disk has ended. */
-function planUnusedMirror({ losses, steps }: Survey, view: FoundView, mirror: FoundMirror): void {
+function planUnusedMirror({ losses, steps }: Review, view: FoundView, mirror: FoundMirror): void {
   if (isAt(view, mirror) || (!mirror.isHeld && mirror.stream === view.stream)) return;
   losses.push(
     `the renames, deletions, snapshots and settings that only the mirror on ${mirror.path} has, because it is of another history. A single machine uses it instead of the view with --replace-view`,
@@ -154,9 +154,9 @@ function planUnusedMirror({ losses, steps }: Survey, view: FoundView, mirror: Fo
   steps.push({ text: `keep a copy of that mirror as ${aside}`, run: () => copyFile(file, aside) });
 }
 
-function planMirror(survey: Survey, mirror: FoundMirror): void {
-  const { directory, keys, runtime } = survey;
-  survey.losses.push(
+function planMirror(review: Review, mirror: FoundMirror): void {
+  const { directory, keys, runtime } = review;
+  review.losses.push(
     `the changes after ${new Date(mirror.writtenMs).toISOString()} other than uploads and appends, unless the stream or another node has them. Multipart uploads that were completed since then are open again, unless you add --complete-uploads`,
   );
   const run = async (): Promise<void> => {
@@ -168,7 +168,7 @@ function planMirror(survey: Survey, mirror: FoundMirror): void {
     await rename(made, directory.view);
     await systemFiles.syncDirectory(directory.metadata);
   };
-  survey.steps.push({
+  review.steps.push({
     text: `restore the view from the mirror on ${mirror.path}, and move any other aside`,
     run,
   });

@@ -19,7 +19,7 @@ import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import { clusterFingerprint } from '../../storage/disks/disk-records.ts';
 import { nodeKeyIn, type DiskDescription } from '../disks/history/disk-description.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
-import { refusal, type Step, type Survey } from './survey.ts';
+import { refusal, type Step, type Review } from './review.ts';
 
 export const NATS_PORT_DEFAULT = 4222;
 const ROUTE_PORT_OFFSET = 2000;
@@ -33,10 +33,10 @@ export interface MetadataPlace {
 }
 
 /** Finds `nats` and `view` if they are on a disk of their own, and that disk or the pointer to it is new. */
-export function surveyMetadataPlace(survey: Survey, description: DiskDescription | undefined): MetadataPlace {
-  const { directory, settings, runtime } = survey;
+export function reviewMetadataPlace(review: Review, description: DiskDescription | undefined): MetadataPlace {
+  const { directory, settings, runtime } = review;
   const node = settings.node.id;
-  const path = missingPlace(survey, description?.metadataPath);
+  const path = missingPlace(review, description?.metadataPath);
   if (path === undefined || path === directory.path) return { directory };
   const label = readMetadataLabel(path);
   if (label !== undefined && label.node !== node)
@@ -47,7 +47,7 @@ export function surveyMetadataPlace(survey: Survey, description: DiskDescription
       'Mount its disk, or create the directory on a new one',
     );
   if (label === undefined)
-    survey.losses.push(`${path} holds no metadata. If its disk is only unmounted, mount it instead`);
+    review.losses.push(`${path} holds no metadata. If its disk is only unmounted, mount it instead`);
   const id = label?.id ?? runtime.random.bytes(16).toString('hex');
   const run = async (): Promise<void> => {
     for (const one of [directory.path, path]) await ensurePrivateDirectory(one);
@@ -61,7 +61,7 @@ export function surveyMetadataPlace(survey: Survey, description: DiskDescription
 }
 
 /** Where the metadata belongs; undefined if the data directory leads to it. */
-function missingPlace({ directory, settings }: Survey, described: string | undefined): string | undefined {
+function missingPlace({ directory, settings }: Review, described: string | undefined): string | undefined {
   const pointer = readPointer(directory.path);
   const isInPlace = pointer ? readMetadataLabel(pointer.path)?.id === pointer.id : existsSync(directory.view);
   const named = settings.metadataPath && join(resolve(settings.metadataPath), `node-${settings.node.id}`);
@@ -69,7 +69,7 @@ function missingPlace({ directory, settings }: Survey, described: string | undef
 }
 
 /** Undefined if the copy is missing or damaged, or only stands in for that of the other nodes. */
-export function ownLayout({ directory, settings: { config }, found }: Survey): ClusterRecord | undefined {
+export function ownLayout({ directory, settings: { config }, found }: Review): ClusterRecord | undefined {
   let record: ClusterRecord | undefined;
   try {
     record = readLayoutCopy(directory, { file: config.file });
@@ -99,7 +99,7 @@ export function newestLayout(records: readonly (ClusterRecord | undefined)[]): C
  * pass on the real one. A single machine keeps it.
  */
 export function assumedLayout(
-  { settings, options, losses }: Survey,
+  { settings, options, losses }: Review,
   hasPeers: boolean,
 ): ClusterRecord | undefined {
   const { config, node } = settings;
@@ -129,14 +129,14 @@ export function assumedLayout(
 }
 
 export function planLayout(
-  survey: Survey,
+  review: Review,
   own: ClusterRecord | undefined,
   layout: ClusterRecord | undefined,
 ): void {
-  const { directory, settings, runtime } = survey;
+  const { directory, settings, runtime } = review;
   if (layout?.removed.includes(settings.node.id) === true) throw new RemovedNodeError(settings.node.id);
   if (layout === undefined || isDeepStrictEqual(layout, own)) return;
-  survey.steps.push({
+  review.steps.push({
     text:
       layout.changed === NEVER_CHANGED
         ? 'write a layout of this machine alone, which that of any other node replaces'
@@ -149,7 +149,7 @@ export function planLayout(
 }
 
 export function planNodeKey(
-  { directory, keys, steps, found }: Survey,
+  { directory, keys, steps, found }: Review,
   descriptions: readonly DiskDescription[],
 ): void {
   if (existsSync(directory.nodeKeyFile)) return;

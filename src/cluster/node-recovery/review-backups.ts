@@ -9,15 +9,15 @@ import { BackupDirectory } from '../../objects/recovery/backup-directory.ts';
 import { verifyBackup, type VerifiedBackup } from '../../objects/recovery/backup-loader.ts';
 import { recoveryFile } from './recovery-request.ts';
 import { copiesOf } from './shard-metadata.ts';
-import { refusal, type Survey } from './survey.ts';
+import { refusal, type Review } from './review.ts';
 
 /** The newest whole backup of each place that the operator names. `clusterId` is that of this node. */
 export async function namedBackups(
-  survey: Survey,
+  review: Review,
   clusterId: string | undefined,
 ): Promise<readonly VerifiedBackup[]> {
   const backups: VerifiedBackup[] = [];
-  for (const place of survey.options.backups) {
+  for (const place of review.options.backups) {
     const found = await ifExists(stat(place));
     if (found === undefined) throw refusal(`${place} does not exist`, 'Check --backup');
     const files = found.isDirectory()
@@ -30,8 +30,8 @@ export async function namedBackups(
         `${place} holds no usable metadata backup${problems.length === 0 ? '' : ` (${problems.join('; ')})`}`,
         'Name a file metadata-*.copy that the user of the node can read, or its directory',
       );
-    requireOwn(survey, backup, clusterId);
-    survey.found.push(...problems);
+    requireOwn(review, backup, clusterId);
+    review.found.push(...problems);
     backups.push(backup);
   }
   return backups;
@@ -39,10 +39,10 @@ export async function namedBackups(
 
 /** With --rebuild, a named backup is the operator's choice. Otherwise the newest one is used. */
 export async function bestBackup(
-  survey: Survey,
+  review: Review,
   named: readonly VerifiedBackup[],
 ): Promise<VerifiedBackup | undefined> {
-  const { directory, settings, options, found } = survey;
+  const { directory, settings, options, found } = review;
   const candidates: (VerifiedBackup | undefined)[] = [...named];
   if (!options.rebuilds || named.length === 0) {
     const earlier = recoveryFile(directory, 'backup');
@@ -79,7 +79,7 @@ async function firstWhole(
  * A cluster without a record is recognized by the digests of its settings, which depend on the cluster key.
  */
 function requireOwn(
-  { settings, keys, directory }: Survey,
+  { settings, keys, directory }: Review,
   backup: VerifiedBackup,
   clusterId: string | undefined,
 ): void {

@@ -1,5 +1,5 @@
 // The types that the parts of `predastore recover` share. Each part looks at one kind of source, changes
-// nothing, and adds what it found and what it would do to the survey.
+// nothing, and adds what it found and what it would do to the review.
 
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -40,7 +40,7 @@ export interface Step {
   run(): Promise<unknown>;
 }
 
-export interface Survey {
+export interface Review {
   readonly settings: NodeSettings;
   readonly options: RecoverOptions;
   readonly keys: NodeKeys;

@@ -24,7 +24,7 @@ import { systemFiles } from '../../base/platform/files.ts';
 import { openLmdbTables } from '../../storage/segments/index/lmdb-tables.ts';
 import { rebuildIndex } from '../../storage/segments/index/rebuild-index.ts';
 import { requireMatchingMasterKey } from '../../storage/segments/master-key-rotation.ts';
-import { refusal, type Survey } from './survey.ts';
+import { refusal, type Review } from './review.ts';
 
 interface FoundDisk {
   readonly id: number;
@@ -33,27 +33,27 @@ interface FoundDisk {
   readonly description: DiskDescription | undefined;
 }
 
-export interface SurveyedDisks {
+export interface ReviewedDisks {
   /** Every disk of the node. One that is missing has a `problem`. */
   readonly all: readonly StoredDisk[];
   /** The newest first. */
   readonly descriptions: readonly DiskDescription[];
 }
 
-export async function surveyDisks(survey: Survey): Promise<SurveyedDisks> {
-  const { directory, found, steps, losses } = survey;
-  const own = await ownList(survey);
-  const disks = await findDisks(survey, own);
+export async function reviewDisks(review: Review): Promise<ReviewedDisks> {
+  const { directory, found, steps, losses } = review;
+  const own = await ownList(review);
+  const disks = await findDisks(review, own);
   const descriptions = disks
     .flatMap(({ description }) => description ?? [])
     .sort((a, b) => b.writtenMs - a.writtenMs);
   const described = descriptions[0]?.disks;
-  const list = mergedList(survey, described && isNewer(described, own) ? described : own, disks);
+  const list = mergedList(review, described && isNewer(described, own) ? described : own, disks);
   if (disks.length > 0 && !isDeepStrictEqual(list.disks, own?.disks))
     steps.push({
       text: `write the list of disks: ${list.disks.map((entry) => pathOf(entry, directory)).join(', ')}`,
       run: async () => {
-        if (existsSync(directory.diskListFile)) await moveAside(directory.diskListFile, survey.runtime.clock);
+        if (existsSync(directory.diskListFile)) await moveAside(directory.diskListFile, review.runtime.clock);
         await writeDiskList(directory, list);
       },
     });
@@ -74,22 +74,22 @@ export async function surveyDisks(survey: Survey): Promise<SurveyedDisks> {
 }
 
 /** Returns the disks as they can be read before the steps have run. */
-export async function surveyIndexes(survey: Survey, { all }: SurveyedDisks): Promise<readonly StoredDisk[]> {
+export async function reviewIndexes(review: Review, { all }: ReviewedDisks): Promise<readonly StoredDisk[]> {
   const readable: StoredDisk[] = [];
   for (const disk of all) {
-    const problem = disk.problem === undefined ? await survey.checks.index(disk.path) : undefined;
+    const problem = disk.problem === undefined ? await review.checks.index(disk.path) : undefined;
     readable.push(problem === undefined ? disk : { ...disk, problem });
     if (problem === undefined) continue;
-    const options = { files: systemFiles, openIndexTables: openLmdbTables, logger: survey.runtime.logger };
-    survey.steps.push({
+    const options = { files: systemFiles, openIndexTables: openLmdbTables, logger: review.runtime.logger };
+    review.steps.push({
       text: `rebuild the index of disk ${disk.id} from its sidecars, and keep the old one (${problem})`,
-      run: () => rebuildIndex({ ...survey.keys, ...options, directory: disk.path }),
+      run: () => rebuildIndex({ ...review.keys, ...options, directory: disk.path }),
     });
   }
   return readable;
 }
 
-async function ownList({ directory, settings, found }: Survey): Promise<DiskList | undefined> {
+async function ownList({ directory, settings, found }: Review): Promise<DiskList | undefined> {
   const list = await readDiskList(directory).catch((error: unknown) => {
     if (errorCodeOf(error) !== 'store-damaged') throw error;
     found.push(`a damaged ${directory.diskListFile}`);
@@ -100,8 +100,8 @@ async function ownList({ directory, settings, found }: Survey): Promise<DiskList
   throw refusal(cause, 'Move it away, or choose that node');
 }
 
-async function placesOf(survey: Survey, own: DiskList | undefined): Promise<Set<string>> {
-  const { directory, options, settings, keys } = survey;
+async function placesOf(review: Review, own: DiskList | undefined): Promise<Set<string>> {
+  const { directory, options, settings, keys } = review;
   const { id: node, locations } = settings.node;
   const owner = { cluster: clusterFingerprint(keys.clusterKey), node };
   return new Set([
@@ -114,12 +114,12 @@ async function placesOf(survey: Survey, own: DiskList | undefined): Promise<Set<
 }
 
 /** A disk that the operator names has to be right. Any other place that holds no store is passed over. */
-async function findDisks(survey: Survey, own: DiskList | undefined): Promise<readonly FoundDisk[]> {
-  const { directory } = survey;
-  const places = await placesOf(survey, own);
+async function findDisks(review: Review, own: DiskList | undefined): Promise<readonly FoundDisk[]> {
+  const { directory } = review;
+  const places = await placesOf(review, own);
   const disks: FoundDisk[] = [];
   for (const path of places) {
-    const disk = await inspectDisk(survey, path, own);
+    const disk = await inspectDisk(review, path, own);
     if (disk === undefined) continue;
     const duplicate = disks.find(({ id }) => id === disk.id);
     if (duplicate === undefined) disks.push(disk);
@@ -138,14 +138,14 @@ function isNewer(described: DiskList, own: DiskList | undefined): boolean {
 }
 
 async function inspectDisk(
-  survey: Survey,
+  review: Review,
   path: string,
   own: DiskList | undefined,
 ): Promise<FoundDisk | undefined> {
-  const isNamed = survey.options.disks.includes(path);
+  const isNamed = review.options.disks.includes(path);
   const store = await storeIdAt(systemFiles, path).catch((error: unknown) => {
     if (isNamed) throw refusal(`${path} cannot be read: ${messageOf(error)}`, 'Check the disk and its owner');
-    survey.found.push(`an unreadable disk at ${path}: ${messageOf(error)}`);
+    review.found.push(`an unreadable disk at ${path}: ${messageOf(error)}`);
     return undefined;
   });
   if (store === undefined) {
@@ -156,18 +156,18 @@ async function inspectDisk(
     );
   }
   const listed = own?.disks.find((entry) => entry.store === store);
-  const id = listed?.id ?? (await labelledId(survey, path));
-  await requireMatchingMasterKey({ ...survey.keys, files: systemFiles, directory: path }).catch(
+  const id = listed?.id ?? (await labelledId(review, path));
+  await requireMatchingMasterKey({ ...review.keys, files: systemFiles, directory: path }).catch(
     (error: unknown) => {
       if (errorCodeOf(error) !== 'invalid-key-file') throw error;
       const remedy = 'Use the key that it was written with, or add that with --previous-encryption-key-file';
-      throw refusal(`${survey.settings.encryptionKeyFile} does not open the disk at ${path}`, remedy);
+      throw refusal(`${review.settings.encryptionKeyFile} does not open the disk at ${path}`, remedy);
     },
   );
-  return { id, path, store, description: await descriptionOf(survey, path) };
+  return { id, path, store, description: await descriptionOf(review, path) };
 }
 
-async function labelledId({ directory, settings, keys }: Survey, path: string): Promise<number> {
+async function labelledId({ directory, settings, keys }: Review, path: string): Promise<number> {
   const label = await readLabel(path);
   // Earlier releases wrote no label, and had one disk.
   if (label === undefined && path === directory.segments) return 1;
@@ -186,7 +186,7 @@ async function labelledId({ directory, settings, keys }: Survey, path: string): 
 }
 
 async function descriptionOf(
-  { settings, found }: Survey,
+  { settings, found }: Review,
   path: string,
 ): Promise<DiskDescription | undefined> {
   const description = await readDescription(path).catch((error: unknown) => {
@@ -204,7 +204,7 @@ async function descriptionOf(
 
 /** A missing disk stays in the list, because it may only be unmounted. */
 function mergedList(
-  { directory, settings }: Survey,
+  { directory, settings }: Review,
   known: DiskList | undefined,
   disks: readonly FoundDisk[],
 ): DiskList {

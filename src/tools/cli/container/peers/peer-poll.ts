@@ -36,18 +36,18 @@ export interface PeerReport {
   readonly state: 'empty' | 'occupied' | 'unknown';
 }
 
-export interface PeerSurvey {
+export interface PeerPoll {
   /** Asks every peer but this container. */
   ask(): Promise<readonly PeerReport[]>;
   /** Answers the peers until the returned function is called. */
   answer(reason: () => string): Promise<() => Promise<void>>;
 }
 
-export async function openPeerSurvey(
+export async function openPeerPoll(
   group: PeerGroup,
   clusterKey: Uint8Array,
   runtime: Pick<Runtime, 'clock' | 'random'>,
-): Promise<PeerSurvey> {
+): Promise<PeerPoll> {
   const { address, port, peers, service } = group;
   const authority = await openS3Authority(clusterKey);
   const ca = [pemOf(authority.certificate)];

@@ -12,39 +12,39 @@ import { DESCRIPTION_FILE } from '../disks/history/disk-description.ts';
 import { writeRecordFile } from './record-file.ts';
 import { type RecoveryRequest } from './recovery-request.ts';
 import { lacksDisk, shardsOf, type StoppedNode } from './shard-metadata.ts';
-import type { SurveyedDisks } from './survey-disks.ts';
-import type { SurveyedView } from './survey-view.ts';
-import type { Survey } from './survey.ts';
+import type { ReviewedDisks } from './review-disks.ts';
+import type { ReviewedView } from './review-view.ts';
+import type { Review } from './review.ts';
 
 /** A description is written within this time of a change. */
 const DESCRIPTION_DELAY_MS = 5_000;
 
 interface ShardSources {
   readonly node: StoppedNode;
-  readonly disks: SurveyedDisks;
-  readonly view: SurveyedView;
+  readonly disks: ReviewedDisks;
+  readonly view: ReviewedView;
   /** Another node serves, so nothing is restored. */
   readonly isServed: boolean;
 }
 
-export async function surveyShards(
-  survey: Survey,
+export async function reviewShards(
+  review: Review,
   sources: ShardSources,
 ): Promise<Pick<RecoveryRequest, 'described' | 'foreignUntilMs'>> {
   const { disks, isServed } = sources;
-  const foreignUntilMs = await foreignUntil(survey, sources);
-  if (foreignUntilMs > 0) survey.found.push('shards that may be of objects which the metadata has forgotten');
+  const foreignUntilMs = await foreignUntil(review, sources);
+  if (foreignUntilMs > 0) review.found.push('shards that may be of objects which the metadata has forgotten');
   if (isServed && foreignUntilMs > 0)
-    survey.losses.push(
+    review.losses.push(
       'those objects, because other nodes serve. To restore them, stop every node and recover all of them instead',
     );
-  if (isServed || survey.options.rebuilds) return {};
+  if (isServed || review.options.rebuilds) return {};
   if (foreignUntilMs > 0)
-    survey.losses.push(
+    review.losses.push(
       'sessions and undelivered events, because the start replaces the stream to add those objects',
     );
   // The operator gives up the history of the disks together with the view.
-  const last = survey.options.replacesView
+  const last = review.options.replacesView
     ? undefined
     : disks.descriptions.find(({ held }) => held === undefined);
   return {
@@ -54,8 +54,8 @@ export async function surveyShards(
 }
 
 /** The time before which the shards may have been written under other metadata; zero if none were. */
-async function foreignUntil(survey: Survey, { node, disks, view }: ShardSources): Promise<number> {
-  const { directory, runtime } = survey;
+async function foreignUntil(review: Review, { node, disks, view }: ShardSources): Promise<number> {
+  const { directory, runtime } = review;
   if (view.source !== 'view' || view.isDamaged || view.isOfHeldDisk === true) return 0;
   const held = disks.descriptions.filter((description) => description.held !== undefined);
   if (held.length > 0)
@@ -66,9 +66,9 @@ async function foreignUntil(survey: Survey, { node, disks, view }: ShardSources)
   );
   const { notes } = await MaintenanceState.open(directory.maintenanceFile, runtime.logger);
   if (notes.stream !== '' && !hasDamagedDescription) return 0;
-  return withView(survey, async (own) => {
+  return withView(review, async (own) => {
     const untilMs = hasDamagedDescription ? Math.ceil(runtime.clock.nowMs()) : Date.parse(own.stream);
-    for await (const { write, isKnown } of markedShards(survey, node, own))
+    for await (const { write, isKnown } of markedShards(review, node, own))
       if (isKnown !== true && writeTimeMs(write) < untilMs) return untilMs;
     return 0;
   });
@@ -76,24 +76,24 @@ async function foreignUntil(survey: Survey, { node, disks, view }: ShardSources)
 
 /** Call it when the view that the node starts with is in place. */
 export async function exportShards(
-  survey: Survey,
+  review: Review,
   node: StoppedNode,
-  view: SurveyedView,
+  view: ReviewedView,
   path: string,
 ): Promise<unknown> {
   const isPartial = await lacksDisk(node);
   const write = (own?: View): Promise<number> =>
     writeRecordFile(
       node.id,
-      markedShards(survey, node, own),
+      markedShards(review, node, own),
       createWriteStream(path, { mode: PRIVATE_MODE }),
       isPartial,
     );
-  return view.source === undefined || view.isDamaged ? write() : withView(survey, write);
+  return view.source === undefined || view.isDamaged ? write() : withView(review, write);
 }
 
 async function* markedShards(
-  { keys, runtime }: Survey,
+  { keys, runtime }: Review,
   node: StoppedNode,
   view: View | undefined,
 ): AsyncGenerator<FoundShard> {
@@ -103,7 +103,7 @@ async function* markedShards(
 }
 
 /** The view has passed its check in another process. */
-async function withView<T>({ directory, runtime }: Survey, work: (view: View) => Promise<T>): Promise<T> {
+async function withView<T>({ directory, runtime }: Review, work: (view: View) => Promise<T>): Promise<T> {
   const view = await View.open({ directory: directory.view, clock: runtime.clock, logger: runtime.logger });
   return work(view).finally(() => view.close());
 }

@@ -15,7 +15,7 @@ import { inParallel } from '../../../base/platform/parallel.ts';
 import type { ShardClient } from '../../../storage/shards/shard-client.ts';
 import { presenceOf, presencesOf, type ShardPresence } from '../../../storage/shards/shard-presence.ts';
 
-export interface SurveyParts {
+export interface ProbeParts {
   readonly shards: ShardClient;
   /** The nodes of the cluster, whether they run or not. Any other node has left permanently. */
   readonly members: ReadonlySet<NodeId>;
@@ -41,16 +41,16 @@ interface Shard {
 }
 
 /** The blobs that are readable have no entry. */
-export async function surveyBlobs(
-  parts: SurveyParts,
+export async function probeBlobs(
+  parts: ProbeParts,
   blobs: readonly BlobRecord[],
 ): Promise<ReadonlyMap<BlobRecord, BlobFault>> {
-  const surveyed = blobs.map((blob) => ({ blob, shards: shardsOf(blob) }));
+  const probed = blobs.map((blob) => ({ blob, shards: shardsOf(blob) }));
   await askHolders(
     parts,
-    surveyed.flatMap(({ shards }) => shards),
+    probed.flatMap(({ shards }) => shards),
   );
-  const suspects = surveyed.filter(
+  const suspects = probed.filter(
     ({ blob, shards }) => spareOf(blob, shards, isStored) < 0 || parts.damaged.has(blob.write),
   );
   await findCopies(
@@ -82,7 +82,7 @@ function spareOf(blob: BlobRecord, shards: readonly Shard[], isUsable: (shard: S
   return blob.m - shards.filter((shard) => !isUsable(shard)).length;
 }
 
-async function askHolders({ shards: client, members }: SurveyParts, shards: readonly Shard[]): Promise<void> {
+async function askHolders({ shards: client, members }: ProbeParts, shards: readonly Shard[]): Promise<void> {
   await inParallel(members, async (node) => {
     const own = shards.filter((shard) => shard.node === node);
     const presences = own.length === 0 ? [] : await presencesOf(client, node, own);
@@ -91,7 +91,7 @@ async function askHolders({ shards: client, members }: SurveyParts, shards: read
 }
 
 /** After an interrupted move or a restore, a shard may be on another node than its record says. */
-async function findCopies({ shards: client, members }: SurveyParts, shards: readonly Shard[]): Promise<void> {
+async function findCopies({ shards: client, members }: ProbeParts, shards: readonly Shard[]): Promise<void> {
   if (shards.length === 0) return;
   await inParallel(members, async (node) => {
     const presences = await presencesOf(client, node, shards);
@@ -103,7 +103,7 @@ async function findCopies({ shards: client, members }: SurveyParts, shards: read
 }
 
 async function faultOf(
-  parts: SurveyParts,
+  parts: ProbeParts,
   blob: BlobRecord,
   shards: readonly Shard[],
 ): Promise<BlobFault | undefined> {
@@ -132,7 +132,7 @@ async function faultOf(
  * in different places can stand in for each other, so a range that fails is halved.
  */
 async function hasCorruptColumns(
-  parts: SurveyParts,
+  parts: ProbeParts,
   { blob, shards }: { readonly blob: BlobRecord; readonly shards: readonly Shard[] },
   { start, end }: ByteRange,
 ): Promise<boolean> {

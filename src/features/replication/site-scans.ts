@@ -13,7 +13,7 @@ export interface ScanScope {
   readonly after?: string;
 }
 
-export interface ScanSchedulerParts extends Pick<Runtime, 'clock' | 'logger'> {
+export interface SiteScansParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly scan: (bucketId: string, scope: ScanScope) => Promise<void>;
 }
 
@@ -30,12 +30,12 @@ interface BucketScans {
   done: Promise<void>;
 }
 
-export class ScanScheduler {
-  readonly #parts: ScanSchedulerParts;
+export class SiteScans {
+  readonly #parts: SiteScansParts;
   readonly #buckets = new Map<string, BucketScans>();
   #isClosed = false;
 
-  constructor(parts: ScanSchedulerParts) {
+  constructor(parts: SiteScansParts) {
     this.#parts = parts;
   }
 
