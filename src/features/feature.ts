@@ -1,5 +1,5 @@
-// Defines what a feature receives from a node, and what it returns. src/node/features.ts lists the features by
-// the phase of the start that has what they need.
+// Defines what a feature receives from a node, and what it returns. src/node/features.ts lists the features
+// by the phase of the start that has what they need.
 
 import type { NodeId } from '../base/core/ids.ts';
 import type { ClusterRing } from '../cluster/cluster-ring.ts';

@@ -142,7 +142,7 @@ export interface PlaneParts extends Runtime {
 }
 
 export class StreamMetadata {
-  /** Returns the table of a record kind. `catchUp` resolves with a sequence that `get` and `list` have reached. */
+  /** Returns the table of a record kind. `catchUp` resolves with a sequence that the table has reached. */
   readonly records: <Kept extends object>(
     kind: RecordKind<Kept>,
   ) => RecordTable<Kept> & { readonly catchUp: () => Promise<number> };
