@@ -3,6 +3,7 @@
 import { rm } from 'node:fs/promises';
 import * as zlib from 'node:zlib';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
+import { ringWith } from '../../../support/placement.ts';
 
 /** Each large record that is decoded is inflated once. */
 let decoded = 0;
@@ -95,8 +96,7 @@ async function contextOf(self, nodes) {
     monotonicMs: () => 0,
     sleep: (_ms, signal) => systemClock.sleep(1, signal),
   };
-  const members = new Map(nodes.map((id) => [id, { state: 'active' }]));
-  const ring = { epoch: 1, members, order: () => nodes };
+  const ring = Object.assign(ringWith(nodes), { order: () => nodes });
   return { ...(await maintenanceContext({ directory, plane, store, clock })), self, ring };
 }
 
