@@ -1,5 +1,5 @@
 // Decides whether bytes fit into a pool, from what its nodes have reported. Writers, moves, drains and the
-// health verdict share these rules. They differ only in `reserve`, the fraction of a disk that must stay free.
+// health verdict share these rules. They differ in `reserve`, the free fraction that a disk keeps.
 
 import { sumOf } from '../../base/core/amounts.ts';
 import type { NodeId } from '../../base/core/ids.ts';

@@ -26,7 +26,7 @@ interface WriteRoomParts {
   readonly logger: Logger;
 }
 
-/** It answers from the last reports, without waiting. A node that has not reported is assumed to have room. */
+/** It answers from the last reports, without waiting. A node without a report is assumed to have room. */
 export class WriteRoom {
   readonly #parts: WriteRoomParts;
   #reports: Reports = new Map();
