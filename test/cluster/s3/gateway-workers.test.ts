@@ -166,6 +166,10 @@ test('metrics and the access log count the requests of all threads', async () =>
   await until(() => Promise.resolve(readFileSync(accessLog, 'utf8').match(/HeadObject/g)?.length === 20));
 });
 
+test('the node answers s3.admin.traffic', async () => {
+  expect(await cluster.ask(1, 'AdminTraffic')).toMatchObject({ seconds: 15, samples: expect.any(Array) });
+});
+
 test('a revoked key is refused at once on every connection', async () => {
   const made = JSON.parse((await cluster.predastore('key', 'create', '--json')).text);
   const s3 = cluster.s3(1, 1, { accessKeyId: made.access_key_id, secretAccessKey: made.secret_access_key });
