@@ -20,7 +20,7 @@ import { BucketWalk } from '../../src/objects/maintenance/lifecycle-bucket.ts';
 import type { MaintenanceContext } from '../../src/objects/maintenance/maintenance-context.ts';
 import { MaintenanceState } from '../../src/objects/maintenance/maintenance-state.ts';
 import { Orphans } from '../../src/objects/maintenance/orphans.ts';
-import { Throttle } from '../../src/base/platform/throttle.ts';
+import { Scheduler } from '../../src/base/scheduler/scheduler.ts';
 import { startReclaimer } from '../../src/objects/maintenance/reclaimer.ts';
 import { RepairSweep } from '../../src/objects/maintenance/repair-sweep.ts';
 import { Scrub } from '../../src/objects/maintenance/scrub.ts';
@@ -188,7 +188,7 @@ async function contextOf(
     objects: { self: nodeId(self) } as BlobContext,
     ring,
     state: await MaintenanceState.open(join(directory, `maintenance-${self}.json`), logger),
-    pace: new Throttle(clock, UNLIMITED),
+    scheduler: new Scheduler({ clock, bytesPerSecond: () => UNLIMITED }),
     clock,
     logger,
     metrics,
@@ -223,7 +223,7 @@ function lifecycle({ metadata }: Bench): Promise<boolean> {
       current: () => ({ record: BUCKET, revision: 1 }),
       targets: () => [],
       calendar: AWS_CALENDAR,
-      pace: new Throttle(clock, UNLIMITED),
+      scheduler: new Scheduler({ clock, bytesPerSecond: () => UNLIMITED }),
       clock,
       stopping,
       requestId: () => 'bench',

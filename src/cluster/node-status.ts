@@ -54,6 +54,8 @@ export interface StatusSources {
   readonly layoutLag?: (position: ViewPosition) => Promise<string | undefined>;
   /** Absent on a fenced node. */
   readonly reencoding?: () => StatusFields;
+  /** What the schedulers of the other nodes yield to. Absent on a fenced node. */
+  readonly load?: () => StatusFields;
   /** Absent on a fenced node. */
   readonly members?: { readonly isAboutToGrow: boolean };
   /** Absent on a fenced node. */
@@ -106,6 +108,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     supports_reencoding: true,
     full_copy_buckets: status.fullCopyBuckets,
     ...sources.reencoding?.(),
+    ...sources.load?.(),
     ...sources.features?.status(),
     ...statusPortOf(sources),
     ...conflictsOf(sources),

@@ -24,6 +24,7 @@ import { Barrier } from '../metadata/log/barrier.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import type { StatusCache } from './health/status-cache.ts';
+import type { Scheduler } from '../base/scheduler/scheduler.ts';
 import type { ClusterRing } from './cluster-ring.ts';
 import type { ClusterLayout } from './layout/cluster-layout.ts';
 import { describeMembers } from './layout/describe-members.ts';
@@ -41,7 +42,6 @@ import {
 import { updateRing } from './layout/update-ring.ts';
 import type { MetadataMembers } from './members/metadata-members.ts';
 
-const PAUSE_MS = 1;
 const CHANGED_MEANWHILE = 'the ring was changed by a concurrent request; check the nodes and try again';
 /** What to do about a node that still holds shards, by its state. */
 const REMEDIES = {
@@ -51,6 +51,7 @@ const REMEDIES = {
 };
 
 export interface RingChangeParts extends Pick<Runtime, 'clock' | 'logger'> {
+  readonly scheduler: Scheduler;
   readonly metadata: MetadataPlane;
   readonly ring: ClusterRing;
   readonly layout: ClusterLayout;
@@ -286,7 +287,7 @@ export class RingChanges {
   }
 
   async #walk(): Promise<Counts> {
-    const { metadata, clock } = this.#parts;
+    const { metadata, scheduler } = this.#parts;
     const checks = this.#checks.splice(0);
     try {
       await metadata.blobs.catchUp();
@@ -298,9 +299,10 @@ export class RingChanges {
       for (const node of holdersOf(blobs)) counts.set(node, (counts.get(node) ?? 0) + 1);
       for (const check of checks) for (const blob of blobs) check.add(blob);
     };
+    const throttle = scheduler.beginFastScan(new AbortController().signal);
     for (const page of metadata.blobs.pages()) {
       for (const { blobs } of page) take(blobs);
-      await clock.sleep(PAUSE_MS);
+      await throttle.rest();
     }
     return counts;
   }

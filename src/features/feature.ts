@@ -9,6 +9,7 @@ import type { StatusFields } from '../cluster/node-status.ts';
 import type { Identities } from '../cluster/start-identities.ts';
 import type { NodeSettings } from '../contracts/config/node-settings.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
+import type { Scheduler } from '../base/scheduler/scheduler.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
 import type { Bus } from '../net/bus/connection.ts';
 import type { BucketStore } from '../objects/buckets/bucket-store.ts';
@@ -45,6 +46,8 @@ export interface FeatureContext extends MetadataContext {
   readonly ring: ClusterRing;
   readonly layout: ClusterLayout;
   readonly reencoding: Reencoding;
+  /** Admits background work that moves stored bytes, and paces scans. */
+  readonly scheduler: Scheduler;
   readonly objects: ObjectStore;
   /** For a feature that commits object records itself. */
   readonly objectContext: ObjectContext;

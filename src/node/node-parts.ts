@@ -40,6 +40,7 @@ import { keepRollbackEvidence, rollbackPlanOf } from '../cluster/disks/history/s
 import { startMetadata } from './start/start-metadata.ts';
 import { natsServers } from '../cluster/nats-server/stream-replicas.ts';
 import { startTransport } from '../storage/start-storage.ts';
+import { createScheduler } from '../cluster/background-load.ts';
 import { earlierDataSearch, startDisks } from '../cluster/disks/start-disks.ts';
 import { mayHoldShards } from '../storage/disks/stored-disks.ts';
 import { startUsageGauges } from '../metadata/quota/usage-gauges.ts';
@@ -286,6 +287,7 @@ export class NodeParts {
       () => startTransport({ config, nodeKey, membership: mayConnect }, this.#runtime),
       (started) => started.close(),
     );
+    const scheduler = createScheduler(config, this.#runtime);
     const disks = await this.#parts.run('segments', () =>
       startDisks(
         {
@@ -293,6 +295,7 @@ export class NodeParts {
           directory: this.#directory,
           keys,
           weights: this.#weights,
+          scheduler,
           metadata,
           layout: this.#layout,
           scannedDisks: this.#recovery?.scannedDisks ?? [],
@@ -327,7 +330,7 @@ export class NodeParts {
     if (member.isRecovered) await endRecovery(this.#directory);
     metadata.peers.query = (peer, question) => shards.query(peer, question);
     await withStartupRetry(this.#runtime, 'joining', () => metadata.members.offerPositions(record));
-    return { bus, metadata, membership, shards, disks };
+    return { bus, metadata, membership, shards, disks, scheduler };
   }
 
   #startShardClient(

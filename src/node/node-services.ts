@@ -21,6 +21,7 @@ import { withStartupRetry } from '../base/platform/startup-retry.ts';
 import type { ShardClient } from '../storage/shards/shard-client.ts';
 import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
 import type { RunningParts } from './running-parts.ts';
+import { observeLoad } from '../cluster/background-load.ts';
 import { ClusterRing } from '../cluster/cluster-ring.ts';
 import { WriteRoom } from '../storage/placement/write-room.ts';
 import type { GatewayLink } from '../cluster/gateways/gateway-link.ts';
@@ -95,6 +96,7 @@ export interface StorageParts {
   readonly membership: ClusterMembership;
   readonly shards: ShardClient;
   readonly disks: RunningDisks;
+  readonly scheduler: MaintenanceParts['scheduler'];
   readonly members: MetadataMembers;
   readonly gateways: Pick<GatewayRegistry, 'describe'>;
 }
@@ -200,7 +202,7 @@ export class NodeServices {
 
   /** Starts everything that a storage node serves. */
   async start(storageParts: StorageParts, authorities: Authorities): Promise<void> {
-    const { bus, metadata, shards } = storageParts;
+    const { bus, metadata, shards, scheduler } = storageParts;
     const { identities, opened, enrollment } = authorities;
     const { features } = this;
     const { config, node } = this.#settings;
@@ -224,7 +226,15 @@ export class NodeServices {
         stores: expiring,
       },
     );
-    await features.start('objects', { ...opened, ...stores, identities, ring, layout, reencoding });
+    await features.start('objects', {
+      ...opened,
+      ...stores,
+      identities,
+      ring,
+      layout,
+      reencoding,
+      scheduler,
+    });
     const positionTokens = new PositionTokens(deriveSecret(opened.clusterKey, 'watch positions v1'));
     const changeFeed = new ChangeFeed({ ...this.#runtime, metadata, tokens: positionTokens });
     const limits = { admission: load.admission, rateLimits: await this.#startRateLimits({ bus, metadata }) };
@@ -249,7 +259,7 @@ export class NodeServices {
 
   /** Starts the background tasks, and returns the handlers of the operations that report and control them. */
   async #startAdministration(
-    { bus, metadata, membership, disks, members, shards, gateways }: StorageParts,
+    { bus, metadata, membership, disks, members, shards, gateways, scheduler }: StorageParts,
     { enrollment, identities }: Authorities,
     data: { readonly objects: Stores['objectContext']; readonly stores: Stores; readonly ring: ClusterRing },
   ): Promise<Administration> {
@@ -260,7 +270,7 @@ export class NodeServices {
     const { features, statuses } = this;
     const self = node.id;
     const { store, held: heldDisks, scrubMirrors } = disks;
-    const stored = { ...data, metadata, store, heldDisks, scrubMirrors };
+    const stored = { ...data, metadata, store, heldDisks, scrubMirrors, scheduler };
     const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, stored);
     const lost = await this.#parts.start(
       'lost objects',
@@ -272,11 +282,12 @@ export class NodeServices {
     const { mayHaveBlobsOn } = reencoding;
     disks.connect({ config, self, metadata, ring, maintenance, coverage: sweeps.coverage, mayHaveBlobsOn });
     const layoutLag = (position: ViewPosition) => layoutLagOf(position, { metadata, disks, clock });
-    const reported = { ...sources, layoutLag, members, features, reencoding: reencoding.status };
+    const load = observeLoad({ ...stored, statuses });
+    const reported = { ...sources, layoutLag, load, members, features, reencoding: reencoding.status };
     const reports = await this.#startReports(ring, reported);
     const reach = await this.#startPeerWatch({ layout, ring, membership, shards });
     const logger = this.#runtime.logger.child({ part: 'ring' });
-    const changes = new RingChanges({ members, metadata, ring, layout, statuses, clock, logger });
+    const changes = new RingChanges({ ...stored, members, layout, statuses, clock, logger });
     this.maintenance = maintenance;
     this.#traffic.repairs = () => maintenance.report.repair;
     const examined = { settings: this.#settings, members: metadata.members, bus, ...reports };
@@ -287,7 +298,7 @@ export class NodeServices {
     const nodeHandlers = resultHandlers<keyof Administration['nodeHandlers']>({
       AdminStatus: () => statusWithReach(reach, reports.adminStatus()),
       AdminHealth: reports.adminHealth,
-      AdminMaintenance: maintenanceHandler(self, maintenance, this.#runtime.clock),
+      AdminMaintenance: maintenanceHandler(self, maintenance, { clock, scheduler }),
       AdminMembership: changeRing,
       ...enrollment.admin,
       ...lost.admin,

@@ -14,8 +14,6 @@ const SHORT_BYTES_MAX = 256 * 1024;
 const PORTION_BYTES = 512 * 1024;
 /** After a short body begins, further short bodies are expected for this long. */
 const EXPECTED_MS = 1_000;
-/** Moves between storage classes expect them for longer, because a guest's disk is idle between bursts. */
-const RECENT_MS = 30_000;
 /** The longest wait of a large transfer, so that none starves when the event loop is busy. */
 const WAIT_MS_MAX = 250;
 
@@ -35,8 +33,9 @@ export class BodyTurns {
   /** For background work. Its large bodies wait like all others, but nothing waits for its short ones. */
   readonly background = { begin: (lengthBytes: number): Progress => this.#progress(lengthBytes) };
 
-  get hasRecentShortBodies(): boolean {
-    return this.#clock.monotonicMs() - this.#shortMs <= RECENT_MS;
+  /** The time since the last short body of a client began. */
+  get shortBodyAgeMs(): number {
+    return this.#clock.monotonicMs() - this.#shortMs;
   }
 
   begin(lengthBytes: number): Progress {

@@ -7,6 +7,7 @@ import type { DiskKind } from '../../src/base/core/disk-kind.ts';
 import { nodeId } from '../../src/base/core/ids.ts';
 import type { ShardKey } from '../../src/base/core/shard-key.ts';
 import { dataDirectoryOf } from '../../src/storage/data-directory/data-directory.ts';
+import { Scheduler } from '../../src/base/scheduler/scheduler.ts';
 import { DiskAdmin } from '../../src/storage/disks/disk-admin.ts';
 import { disksStatus } from '../../src/storage/disks/disk-report.ts';
 import { NodeDisks, type ClusterLink, type NodeDisksPlan } from '../../src/storage/disks/node-disks.ts';
@@ -82,13 +83,16 @@ export class DiskNode {
   }
 
   /** Starts the node, and adds disks until it has `count`. */
+  /** The byte budget of the node. */
+  bytesPerSecond = Infinity;
+
   async start(count = 0): Promise<void> {
     const plan = {
       directory: this.directory,
       owner: { cluster: 'ours', node: 1 },
       keys: { masterKey: MASTER_KEY },
       storeOptions: { watermarks: { nearFull: 0.15, full: 0 } },
-      bytesPerSecondMax: 1e12,
+      scheduler: new Scheduler({ clock: RUNTIME.clock, bytesPerSecond: () => this.bytesPerSecond }),
       publish: (offer: DiskNode['offers'][number]) => this.offers.push(offer),
       isFinalized: () => this.isFinalized,
       classKinds: () => this.classKinds,

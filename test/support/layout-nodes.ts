@@ -17,6 +17,7 @@ import { silentLogger } from '../../src/base/platform/log.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import { MetadataPlanes } from './metadata-planes.ts';
 import { startNats } from './nats-server.ts';
+import { unlimitedScheduler } from './scheduler.ts';
 
 export const RUNTIME = { clock: systemClock, random: systemRandom, logger: silentLogger };
 
@@ -71,6 +72,7 @@ export class LayoutNodes {
     const ring = new ClusterRing(layout.config, members);
     const ask = async (node) => this.statuses[node];
     const changes = new RingChanges({
+      scheduler: unlimitedScheduler(),
       // No test removes a metadata member.
       members: { release: async () => undefined },
       metadata,

@@ -5,7 +5,6 @@ import { composeWriteId, nodeId, type WriteId } from '../../src/base/core/ids.ts
 import type { ShardKey } from '../../src/base/core/shard-key.ts';
 import type { MaintenanceContext } from '../../src/objects/maintenance/maintenance-context.ts';
 import { MaintenanceState } from '../../src/objects/maintenance/maintenance-state.ts';
-import { Throttle } from '../../src/base/platform/throttle.ts';
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { BodyTurns } from '../../src/objects/body-turns.ts';
 import { systemClock, type Clock } from '../../src/base/platform/clock.ts';
@@ -17,6 +16,7 @@ import { createErasureCode } from '../../src/storage/shards/erasure/reed-solomon
 import { ringWith, rulesWith } from './placement.ts';
 import { MemoryShards } from './memory-shards.ts';
 import { store as append } from './segment-stores.ts';
+import { unlimitedScheduler } from './scheduler.ts';
 
 export const SELF = nodeId(1);
 const HOUR_MS = 3_600_000;
@@ -50,7 +50,7 @@ export async function maintenanceContext(parts: BenchParts): Promise<Maintenance
     },
     ring: Object.assign(ringWith([]), { order: (hash) => ring.order(hash) }),
     state,
-    pace: new Throttle(clock, 1e12),
+    scheduler: unlimitedScheduler(clock),
     clock,
     logger: silentLogger,
     metrics: noMetrics,

@@ -20,6 +20,7 @@ import { ringWith, rulesWith } from './placement.ts';
 import { MemoryShards } from './memory-shards.ts';
 import { MetadataPlanes, someBucket } from './metadata-planes.ts';
 import { startNats } from './nats-server.ts';
+import { unlimitedScheduler } from './scheduler.ts';
 
 export const NARROW = { k: 2, m: 1 };
 export const WIDE = { k: 4, m: 2 };
@@ -143,11 +144,11 @@ export class ReencodingBench {
     const failures: unknown[] = [];
     await node.plane.blobs.catchUp();
     await new ReencodingPass(
-      { objects: { ...node.context, shards }, metadata: node.plane },
+      { objects: { ...node.context, shards }, metadata: node.plane, scheduler: unlimitedScheduler() },
       {
         code,
         workers: [node.context.self],
-        bytesPerSecond: UNLIMITED,
+        work: () => ({ kind: 're-encoding' }),
         mustWait: () => false,
         signal: NEVER,
         stopping: NEVER,
@@ -220,6 +221,7 @@ export class ReencodingBench {
       observe: this.observe,
       sweptParity: () => undefined,
       requestSweep: () => void (this.sweepRequests += 1),
+      scheduler: unlimitedScheduler(),
       clock: systemClock,
       metrics: noMetrics,
       ...more,

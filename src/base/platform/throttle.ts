@@ -1,45 +1,54 @@
-// Throttles for background work: `Throttle` limits a rate, and `DutyCycle` limits a share of time.
+// Throttles for background work: `TimeBudget` hands out time, `Throttle` limits a rate with it, and
+// `DutyCycle` limits the share of time of a single task.
 
 import type { Clock } from './clock.ts';
 
-/** Bytes that were not used are saved up for this long. */
+/** Time that was not used is saved up for this long. */
 const BURST_MS = 250;
 const MS_PER_SECOND = 1000;
 
-/** A rate that may change while it is in use is a function. */
-export type Rate = number | (() => number);
-
 /**
- * Any number of workers can share one rate, in bytes (or other units) per second. In any period, they are
- * granted at most what the rate allows, plus BURST_MS of unused allowance and one request. A request is
- * granted first and delays the next one, so it may be of any size.
+ * Any number of workers can share one budget. In any period, they spend at most its length, plus BURST_MS of
+ * unused time and one request. A request is granted first and delays the next one, so it may be of any size.
  */
-export class Throttle {
+export class TimeBudget {
   readonly #clock: Clock;
-  #rate: Rate;
-  /** The time at which the rate covers all bytes granted so far. */
+  /** The time that covers everything spent so far. */
   #paidUntilMs: number;
 
-  constructor(clock: Clock, bytesPerSecond: Rate) {
+  constructor(clock: Clock) {
     this.#clock = clock;
-    this.#rate = bytesPerSecond;
     this.#paidUntilMs = clock.monotonicMs();
   }
 
-  get bytesPerSecond(): number {
-    return typeof this.#rate === 'number' ? this.#rate : this.#rate();
+  /** Positive while the next request must wait. */
+  get waitMs(): number {
+    return this.#paidUntilMs - this.#clock.monotonicMs();
   }
 
-  set bytesPerSecond(rate: number) {
-    this.#rate = rate;
+  /** `elapsedMs` of `costMs` have already passed. */
+  spend(costMs: number, elapsedMs = 0): void {
+    const earliestMs = this.#clock.monotonicMs() - Math.max(BURST_MS, elapsedMs);
+    this.#paidUntilMs = Math.max(this.#paidUntilMs, earliestMs) + costMs;
+  }
+}
+
+/** A rate in bytes, or other units, per second. */
+export class Throttle {
+  bytesPerSecond: number;
+  readonly #clock: Clock;
+  readonly #budget: TimeBudget;
+
+  constructor(clock: Clock, bytesPerSecond: number) {
+    this.bytesPerSecond = bytesPerSecond;
+    this.#clock = clock;
+    this.#budget = new TimeBudget(clock);
   }
 
   /** Resolves when the rate allows these bytes, or when `signal` fires. */
   async take(bytes: number, signal?: AbortSignal): Promise<void> {
-    const nowMs = this.#clock.monotonicMs();
-    const startMs = Math.max(this.#paidUntilMs, nowMs - BURST_MS);
-    this.#paidUntilMs = startMs + (bytes / this.bytesPerSecond) * MS_PER_SECOND;
-    const waitMs = startMs - nowMs;
+    const { waitMs } = this.#budget;
+    this.#budget.spend((bytes / this.bytesPerSecond) * MS_PER_SECOND);
     if (waitMs > 0) await this.#clock.sleep(waitMs, signal);
   }
 }
@@ -47,18 +56,15 @@ export class Throttle {
 /** Pauses a task after each of its steps. Steps take longer under load, so the pauses grow with the load. */
 export class DutyCycle {
   readonly #clock: Clock;
-  readonly #stepMsMax: number;
   #startMs = 0;
 
-  /** A step counts as at most `stepMsMax`. */
-  constructor(clock: Clock, stepMsMax = Infinity) {
+  constructor(clock: Clock) {
     this.#clock = clock;
-    this.#stepMsMax = stepMsMax;
   }
 
   /** The duration of the current step so far. */
   get stepMs(): number {
-    return Math.min(this.#stepMsMax, this.#clock.monotonicMs() - this.#startMs);
+    return this.#clock.monotonicMs() - this.#startMs;
   }
 
   /** Starts the first step. Later steps start when `pause` resolves. */

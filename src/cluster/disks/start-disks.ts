@@ -4,6 +4,7 @@ import type { CapacityPublisher } from '../layout/capacity-publisher.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import type { Scheduler } from '../../base/scheduler/scheduler.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { DISK_KINDS, type DiskKind, type DiskChoice } from '../../base/core/disk-kind.ts';
 import { wrapError } from '../../base/core/errors.ts';
@@ -44,6 +45,7 @@ export interface DisksPlan
   readonly weights: CapacityPublisher;
   readonly metadata: MetadataPlane;
   readonly layout: ClusterLayout;
+  readonly scheduler: Scheduler;
 }
 
 interface ConnectedParts extends ClusterLinkParts {
@@ -78,7 +80,7 @@ export function earlierDataSearch(
 }
 
 export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<RunningDisks> {
-  const { config, node, directory, keys } = plan;
+  const { config, node, directory, keys, scheduler } = plan;
   const { members } = plan.metadata;
   const own = { ...runtime, logger: runtime.logger.child({ part: 'segments' }) };
   const storeOptions = {
@@ -90,13 +92,12 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     watermarks: { nearFull: config.watermark.nearFullFraction, full: config.watermark.fullFraction },
   };
   const owner = { cluster: clusterFingerprint(keys.clusterKey), node: node.id };
-  const bytesPerSecondMax = (): number => config.maintenance.bytesPerSecondMax;
   const publish = (capacity: Capacity): void => void plan.weights.publishCapacity(capacity);
   const configuredPath = await configuredDiskPath(node, directory);
   let connected: ConnectedParts | undefined;
   const disks = await NodeDisks.open(
     {
-      ...{ directory, owner, keys, storeOptions, bytesPerSecondMax, publish, configuredPath },
+      ...{ directory, owner, keys, storeOptions, scheduler, publish, configuredPath },
       checksHistory: true,
       allowsAnyDisk,
       isFinalized: () => members.isFinalized,

@@ -20,6 +20,7 @@ export interface LostObjectsPlan {
   readonly metadata: MetadataPlane;
   readonly ring: ClusterRing;
   readonly objects: Pick<BlobContext, 'shards'>;
+  readonly scheduler: LostParts['scheduler'];
   readonly maintenance: Maintenance;
 }
 
@@ -29,7 +30,7 @@ export interface LostObjects {
 }
 
 export function startLostObjects(plan: LostObjectsPlan, { clock, random, logger }: Runtime): LostObjects {
-  const { bus, layout, metadata, ring, objects, maintenance } = plan;
+  const { bus, layout, metadata, ring, objects, maintenance, scheduler } = plan;
   const ask = askOverBus(bus);
   const membersNow = (): ReadonlySet<NodeId> => {
     const known = [...ring.record.nodes, ...storageNodes(layout.config), ...metadata.members.list()];
@@ -47,7 +48,14 @@ export function startLostObjects(plan: LostObjectsPlan, { clock, random, logger 
       },
     };
   };
-  const parts = { metadata, probe, clock, random, logger: logger.child({ part: 'lost objects' }) };
+  const parts = {
+    metadata,
+    probe,
+    scheduler,
+    clock,
+    random,
+    logger: logger.child({ part: 'lost objects' }),
+  };
   const count = new LossCount(parts, () => maintenance.ask('repair'));
   maintenance.losses = count;
   return {

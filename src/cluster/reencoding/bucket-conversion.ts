@@ -31,6 +31,7 @@ type Reply = ReplyOf<'AdminConvertBucket'>;
 export interface ConversionParts {
   readonly objects: PassParts['objects'];
   readonly metadata: MetadataPlane;
+  readonly scheduler: PassParts['scheduler'];
   readonly observe: () => Promise<Observation>;
   readonly bytesPerSecond: () => number;
 }
@@ -118,7 +119,7 @@ class Conversion {
       layoutOf: (storageClass, blob) => this.#layoutOf(storageClass, blob),
       mayCopy: (storageClass, blob) => this.#untilOpen(storageClass, blob, signal),
       workers: [objects.self],
-      bytesPerSecond: bytesPerSecond(),
+      work: () => ({ kind: 'conversion', bytesPerSecond: bytesPerSecond() }),
       mustWait: () => false,
       signal,
       stopping,

@@ -9,7 +9,6 @@ import { CELL_BYTES } from '../../base/core/limits.ts';
 import { runInSlices, type Steps } from '../../base/platform/steps.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
-import { ScanThrottle } from '../../objects/maintenance/scan-throttle.ts';
 import { shardBytesOf, type Amount, type Tally } from './code-census.ts';
 import type { CounterParts } from './code-counter.ts';
 import { withFullCopies, layoutOf, layoutKey } from '../../storage/placement/blob-layout.ts';
@@ -96,9 +95,7 @@ export async function countClasses(parts: CounterParts, stopping: AbortSignal): 
   const ledger = parts.metadata.blobs;
   const census = new ClassCensus();
   await ledger.catchUp();
-  const throttle = new ScanThrottle(parts, stopping);
-  throttle.expedite();
-  throttle.beginScan();
+  const throttle = parts.scheduler.beginFastScan(stopping);
   for (const page of ledger.records()) {
     for (const record of page)
       for (const blob of await runInSlices(countedBlobs(ledger, record, record.blobs)))

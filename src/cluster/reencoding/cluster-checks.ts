@@ -35,14 +35,9 @@ export function workersOf({ ring, reports }: Observation): readonly NodeId[] {
   return [...reports.keys()].filter((node) => ring.members.has(node) && isUp(reports, node));
 }
 
-/**
- * Whether moves between classes must yield to clients. A move uses the CPU of every node that holds one of
- * its shards, so the requests of all nodes count. Free space on the SSDs has priority over latency.
- */
-export function mustYield(observation: Observation): boolean {
-  const { reports, watermark } = observation;
-  if (spaceFor(observation).isShortOfSsd(watermark.nearFullFraction)) return false;
-  return [...reports.values()].some((status) => status?.serves_small_requests === true);
+/** Free space on the SSDs has priority over latency, so moves between classes then do not yield to clients. */
+export function isShortOfSsd(observation: Observation): boolean {
+  return spaceFor(observation).isShortOfSsd(observation.watermark.nearFullFraction);
 }
 
 /** Why `rs set` or `class` must refuse the layout. */

@@ -1,12 +1,12 @@
 // Keeps this node's census of erasure codes: scans the view on request, and passes the view's changes on.
 
 import type { MaintenanceContext } from '../../objects/maintenance/maintenance-context.ts';
-import { ScanThrottle } from '../../objects/maintenance/scan-throttle.ts';
+import type { ScanThrottle } from '../../base/scheduler/scan-throttle.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { CodeCensus } from './code-census.ts';
 import { SlowCount } from './slow-count.ts';
 
-export interface CounterParts extends Pick<MaintenanceContext, 'clock' | 'cpuUtilization'> {
+export interface CounterParts extends Pick<MaintenanceContext, 'clock' | 'scheduler'> {
   readonly metadata: Pick<MetadataPlane, 'blobs'>;
 }
 
@@ -24,7 +24,7 @@ export class CodeCounter {
   constructor(parts: CounterParts, stopping: AbortSignal) {
     this.#parts = parts;
     this.#stopping = stopping;
-    this.#throttle = new ScanThrottle(parts, stopping);
+    this.#throttle = parts.scheduler.scanThrottle(stopping);
     this.scans = new SlowCount(parts.clock, () => this.#scan().finally(() => (this.#running = undefined)));
     this.close = parts.metadata.blobs.changes.watch({
       onChange: (_subject, change) => {
@@ -49,7 +49,7 @@ export class CodeCounter {
     return this.#completed ?? this.#running;
   }
 
-  /** Lets the running scan, or the next one, take half of the event loop. */
+  /** Lets the running scan, or the next one, run fast. */
   expedite(): void {
     this.#throttle.expedite();
   }

@@ -19,8 +19,8 @@ import type { BlobChange } from '../../metadata/blobs/record-changes.ts';
 import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { uploadIdOfPart } from '../../metadata/subjects.ts';
-import { ScanThrottle } from '../../objects/maintenance/scan-throttle.ts';
 import { nodeFailuresTolerated } from '../../storage/placement/spread.ts';
+import type { ScanThrottle } from '../../base/scheduler/scan-throttle.ts';
 import { countedBlobs } from './class-census.ts';
 import type { Amount } from './code-census.ts';
 import type { CounterParts } from './code-counter.ts';
@@ -80,7 +80,7 @@ export class MoveBacklog {
     this.#ledger = parts.metadata.blobs;
     this.#clock = parts.clock;
     this.#recordsMax = parts.backlogRecordsMax ?? RECORDS_MAX;
-    this.#throttle = new ScanThrottle(parts, this.#closed.signal);
+    this.#throttle = parts.scheduler.scanThrottle(this.#closed.signal);
     this.#scans = new SlowCount(parts.clock, () => this.#scan().finally(() => (this.#isScanning = false)));
     this.#endWatch = this.#ledger.changes.watch({
       onChange: (subject, change) => void this.#unsettled.push([subject, change]),

@@ -32,6 +32,7 @@ import { writeBlob } from '../../objects/write/write-blob.ts';
 import { createDigest } from '../../base/platform/digests.ts';
 import type { BlobLayout } from '../../storage/placement/blob-layout.ts';
 import { homeNodeOf } from '../../storage/placement/shard-moves.ts';
+import type { TakeBytes } from '../../base/scheduler/work.ts';
 
 export interface BlobReencoding {
   readonly source: BlobRecord;
@@ -40,8 +41,7 @@ export interface BlobReencoding {
   readonly storageClass?: string | undefined;
   /** The id of the new blob. */
   readonly writeId: WriteId;
-  /** Called before `bytes` are copied; resolves when the rate limit allows them. */
-  readonly pace: (bytes: number) => Promise<void>;
+  readonly pace: TakeBytes;
   readonly signal: AbortSignal;
 }
 
@@ -69,7 +69,7 @@ export async function reencodeBlob(context: BlobContext, work: BlobReencoding): 
   const write = { ...name, ...placed, body, signal, writeId, checksum: 'crc32' } as const;
   const { blob, digests } = await writeBlob(context, write, embed).finally(opened.close);
   try {
-    if ((await crcThroughParity(context, blob, signal)) !== digests.checksums.crc32)
+    if ((await crcThroughParity(context, blob, work)) !== digests.checksums.crc32)
       throw new PredastoreError('shard-corrupt', 'the re-encoded blob differs from its source');
   } catch (error) {
     dropBlobs(context, [blob]);
@@ -138,12 +138,13 @@ async function* paced(bytes: AsyncIterable<Uint8Array>, work: BlobReencoding): A
 async function crcThroughParity(
   context: BlobContext,
   blob: BlobRecord,
-  signal: AbortSignal,
+  { pace, signal }: BlobReencoding,
 ): Promise<string> {
   const missing = Array.from({ length: Math.min(blob.k, blob.m) }, (_, index) => index);
   const crc = await createDigest('crc32');
   const opened = await openWhole(context, { ...blob, missing });
   for await (const chunk of opened.bytes) {
+    await pace(0);
     signal.throwIfAborted();
     crc.update(chunk);
   }

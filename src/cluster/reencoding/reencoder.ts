@@ -21,7 +21,7 @@ import type { NodeId, WriteId } from '../../base/core/ids.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Metrics } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
-import { mustYield, obstacleOf, workersOf, type Observation } from './cluster-checks.ts';
+import { isShortOfSsd, obstacleOf, workersOf, type Observation } from './cluster-checks.ts';
 import type { Amount, CodeCensus } from './code-census.ts';
 import { CodeCounter } from './code-counter.ts';
 import { codeName, type BlobLayout } from '../../storage/placement/blob-layout.ts';
@@ -132,6 +132,13 @@ export class Reencoder {
       progress: () => this.progress?.state,
     });
     this.#ticks.start(parts.objects.logger);
+    parts.scheduler.reportRemaining('re-encoding', () => {
+      const { state = 'done', remaining, remainingMs, problem } = this.progress ?? {};
+      const obstacle = state === 'paused' ? 'It is paused. Run predastore rs resume.' : problem;
+      return state === 'done' || remaining === undefined
+        ? undefined
+        : { ...remaining, remainingMs, obstacle };
+    });
   }
 
   /** Undefined without a job. */
@@ -419,9 +426,12 @@ export class Reencoder {
   async #reencode({ job, workers }: Plan, signal: AbortSignal, scope: 'all' | 'untried'): Promise<void> {
     const backlog = this.#backlog;
     await this.#parts.metadata.blobs.catchUp();
+    const isUrgent = (): boolean =>
+      job.rules !== undefined && this.#observed !== undefined && isShortOfSsd(this.#observed.observation);
     const plan: PassPlan = {
-      ...job,
+      code: job.code,
       workers,
+      work: () => ({ kind: 're-encoding', bytesPerSecond: job.bytesPerSecond, isUrgent: isUrgent() }),
       layoutOf: (storageClass, blob) => layoutIn(this.#parts.job(), storageClass, blob),
       mustWait: () => this.#obstacle(job) !== undefined,
       signal,
@@ -436,10 +446,9 @@ export class Reencoder {
       const destination = moveOf(backlog.rules, storageClass, blob);
       return destination !== undefined && isOpen(destination);
     };
-    const yields = (): boolean => this.#observed !== undefined && mustYield(this.#observed.observation);
     const records = backlog.records(isOpen, scope === 'all');
     const groups = groupsOf(records, (blob, { storageClass }) => mayCopy(storageClass, blob));
-    return new ReencodingPass(this.#parts, { ...plan, mayCopy, mustYield: yields }).run(groups);
+    return new ReencodingPass(this.#parts, { ...plan, mayCopy }).run(groups);
   }
 
   #noteFailure(write: WriteId, error: unknown): void {

@@ -19,7 +19,6 @@ import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { STORAGE_CLASS_DEFAULT } from '../../contracts/storage-classes.ts';
 import { composeWriteId, type NodeId, type WriteId } from '../../base/core/ids.ts';
-import { ScanThrottle } from '../../objects/maintenance/scan-throttle.ts';
 import type { Replacement } from '../../metadata/ledger/blob-replacement.ts';
 import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
 import type { MetadataPlane, WriteWatch } from '../../metadata/metadata-store.ts';
@@ -29,11 +28,12 @@ import type { BlobContext, ObjectContext } from '../../objects/object-context.ts
 import { dropBlobs } from '../../objects/write/after-write.ts';
 import { KeyLocks } from '../../base/platform/key-locks.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
-import { Throttle } from '../../base/platform/throttle.ts';
 import { isOnTarget, withFullCopies, type BlobLayout } from '../../storage/placement/blob-layout.ts';
-import { reencodeBlob, requireAllShards } from './reencode-blob.ts';
+import type { Scheduler } from '../../base/scheduler/scheduler.ts';
+import type { Job, Work } from '../../base/scheduler/work.ts';
+import { reencodeBlob, requireAllShards, type BlobReencoding } from './reencode-blob.ts';
 
-const MIB = 1024 * 1024;
+/** It bounds the memory. The scheduler decides how many of them copy. */
 const GROUPS_AT_ONCE = 16;
 /** Blobs of one group, and large blobs of all groups, that are copied at once. */
 const STREAMS_AT_ONCE = 4;
@@ -53,6 +53,7 @@ const WAIT_POLL_MS = 500;
 export interface PassParts {
   readonly objects: BlobContext & Pick<ObjectContext, 'bodyTurns'>;
   readonly metadata: Pick<MetadataPlane, 'blobs' | 'objects' | 'room' | 'viewProblem'>;
+  readonly scheduler: Scheduler;
 }
 
 export interface PassPlan {
@@ -66,11 +67,10 @@ export interface PassPlan {
   readonly mayCopy?: (storageClass: string | undefined, source: BlobRecord) => boolean | Promise<boolean>;
   /** The nodes that share the work. */
   readonly workers: readonly NodeId[];
-  readonly bytesPerSecond: number;
+  /** Describes the copy of a blob to the scheduler. It is asked for each blob. */
+  readonly work: () => Pick<Work, 'kind' | 'bytesPerSecond' | 'isUrgent'>;
   /** While this is true, the pass starts no further batch. */
   readonly mustWait: () => boolean;
-  /** While this is true, the pass copies one blob at a time, so that a request waits behind at most one. */
-  readonly mustYield?: () => boolean;
   /** Ends the pass. Blobs that are already copied are still committed. */
   readonly signal: AbortSignal;
   /** The node is shutting down, so nothing more is committed. */
@@ -100,32 +100,22 @@ function ownerOf(name: string, workers: readonly NodeId[]): NodeId | undefined {
 export class ReencodingPass {
   readonly #parts: PassParts;
   readonly #plan: PassPlan;
-  readonly #rate: Throttle;
-  readonly #groups: Limiter;
-  readonly #streams: Limiter;
-  readonly #single = new Limiter(1, GROUPS_AT_ONCE);
+  readonly #groups = new Limiter(GROUPS_AT_ONCE, 1);
+  readonly #streams = new Limiter(STREAMS_AT_ONCE, GROUPS_AT_ONCE * STREAMS_AT_ONCE);
   readonly #turns = new KeyLocks();
   readonly #running = new Map<string, Promise<void>>();
 
   constructor(parts: PassParts, plan: PassPlan) {
     this.#parts = parts;
     this.#plan = plan;
-    this.#rate = new Throttle(parts.objects.clock, plan.bytesPerSecond);
-    // At a low rate, many streams would each be so slow that their nodes give up on them.
-    const atOnce = (max: number, mibEach: number): number =>
-      Math.max(1, Math.min(max, Math.floor(plan.bytesPerSecond / MIB / mibEach)));
-    this.#groups = new Limiter(atOnce(GROUPS_AT_ONCE, 1), 1);
-    this.#streams = new Limiter(atOnce(STREAMS_AT_ONCE, 4), GROUPS_AT_ONCE * STREAMS_AT_ONCE);
   }
 
   /** `chosen` are the pages of groups to re-encode. By default, those of all blobs with another code. */
   async run(chosen?: AsyncIterable<readonly Group[]> | Iterable<readonly Group[]>): Promise<void> {
-    const { metadata, objects } = this.#parts;
+    const { metadata, objects, scheduler } = this.#parts;
     const { signal, code } = this.#plan;
     const hasOtherCode = (blob: BlobRecord): boolean => !isOnTarget(blob, code);
-    const throttle = new ScanThrottle(objects, signal);
-    throttle.expedite();
-    throttle.beginScan();
+    const throttle = scheduler.beginFastScan(signal);
     try {
       for await (const groups of chosen ?? groupsOf(metadata.blobs.records(), hasOtherCode)) {
         const own = groups.filter(({ name }) => ownerOf(name, this.#plan.workers) === objects.self);
@@ -176,15 +166,13 @@ export class ReencodingPass {
         await clock.sleep(WAIT_POLL_MS, signal);
         continue;
       }
-      const release = this.#plan.mustYield?.() === true ? await this.#single.acquire() : undefined;
       const watches: WriteWatch[] = [];
-      const batch = await this.#copyBatch(group, watches, nextWriteId, release ? 1 : STREAMS_AT_ONCE);
+      const batch = await this.#copyBatch(group, watches, nextWriteId);
       const waitMs = committedMs + COMMIT_SPACING_MS - clock.monotonicMs();
       if (waitMs > 0 && batch.length > 0) await clock.sleep(waitMs, signal);
       await this.#commit(batch);
       if (batch.length > 0) committedMs = clock.monotonicMs();
       for (const watch of watches) watch.end();
-      release?.();
     }
   }
 
@@ -193,7 +181,6 @@ export class ReencodingPass {
     { blobs, batchBlobs, fullCopy, storageClass }: Group,
     watches: WriteWatch[],
     nextWriteId: () => WriteId,
-    streams: number,
   ): Promise<readonly Replacement[]> {
     const { metadata, objects } = this.#parts;
     const { clock } = objects;
@@ -205,30 +192,51 @@ export class ReencodingPass {
     const copyAll = async (): Promise<void> => {
       for (let source; isOpen() && (source = blobs.shift()) !== undefined;) {
         const replaces = source.write;
+        let job: Job | undefined;
         taken += 1;
         try {
           if (metadata.blobs.stateOf(replaces) !== 'named') continue;
           if ((await this.#plan.mayCopy?.(storageClass, source)) === false) continue;
+          const wanted = this.#layoutOf(storageClass, source);
+          if (wanted === undefined) continue;
+          job = await this.#admit(source, wanted, endMs);
+          if (job === undefined) return void blobs.unshift(source);
+          // The job may have waited for seconds.
           const layout = this.#layoutOf(storageClass, source);
-          if (layout === undefined) continue;
+          if (layout === undefined || metadata.blobs.stateOf(replaces) !== 'named') continue;
           const writeId = nextWriteId();
           const watch = metadata.objects.watchWrite(writeId);
           watches.push(watch);
-          const blob = await this.#copy(
-            source,
-            writeId,
-            withFullCopies(layout, fullCopy ?? source.fullCopy),
-            storageClass,
-          );
+          const code = withFullCopies(layout, fullCopy ?? source.fullCopy);
+          const blob = await this.#copy({ source, writeId, code, pace: job.take }, storageClass);
           const isIntact = (): boolean => !watch.isMarkedOrphan() && !countsRemovedNode(objects, [blob]);
           batch.push({ replaces, blob, isIntact, isAllowed: (...holder) => this.#mayTake(blob, ...holder) });
         } catch (error) {
           await this.#noteFailure(replaces, error);
+        } finally {
+          job?.end();
         }
       }
     };
-    await Promise.all(Array.from({ length: streams }, copyAll));
+    await Promise.all(Array.from({ length: STREAMS_AT_ONCE }, copyAll));
     return batch;
+  }
+
+  /** Undefined if the batch ends first, so that the blobs which it has copied get their record. */
+  async #admit(source: BlobRecord, layout: BlobLayout, endMs: number): Promise<Job | undefined> {
+    const { objects, scheduler } = this.#parts;
+    const { work, signal } = this.#plan;
+    const release = source.size >= SMALL_BLOB_BYTES ? await this.#streams.acquire() : undefined;
+    // Copies that raise the parity go first.
+    const rank = layout.m > source.m ? 0 : 1;
+    const waitMs = endMs - objects.clock.monotonicMs();
+    const job = await scheduler.admit({ ...work(), rank, bytesMin: SMALL_BLOB_BYTES, signal }, waitMs);
+    if (job === undefined) return void release?.();
+    const end = (): void => {
+      job.end();
+      release?.();
+    };
+    return { take: job.take, end };
   }
 
   #layoutOf(storageClass: string | undefined, source: BlobRecord): BlobLayout | undefined {
@@ -244,31 +252,16 @@ export class ReencodingPass {
   }
 
   /** If the shards have moved since the scan, the copy may fail. The next pass then has their new places. */
-  async #copy(
-    source: BlobRecord,
-    writeId: WriteId,
-    code: BlobLayout,
+  #copy(
+    work: Pick<BlobReencoding, 'source' | 'writeId' | 'code' | 'pace'>,
     storageClass = STORAGE_CLASS_DEFAULT,
   ): Promise<BlobRecord> {
+    const { source, code } = work;
     // The shards embed the record of the first upload, which must not get the weaker class of its copy.
     const namesClass = code.m >= source.m || this.#parts.metadata.blobs.holderCount(source.write) === 1;
     const objects = { ...this.#parts.objects, bodyTurns: this.#parts.objects.bodyTurns.background };
     const { signal } = this.#plan;
-    const pace = (bytes: number): Promise<void> => this.#rate.take(bytes, signal);
-    const copy = (): Promise<BlobRecord> => {
-      signal.throwIfAborted();
-      return reencodeBlob(objects, {
-        source,
-        code,
-        storageClass: namesClass ? storageClass : undefined,
-        writeId,
-        pace,
-        signal,
-      });
-    };
-    if (source.size >= SMALL_BLOB_BYTES) return this.#streams.run(copy);
-    await pace(SMALL_BLOB_BYTES - source.size);
-    return copy();
+    return reencodeBlob(objects, { ...work, storageClass: namesClass ? storageClass : undefined, signal });
   }
 
   /** Never rejects. If the outcome of a commit is unknown, the orphan collector decides about the shards. */

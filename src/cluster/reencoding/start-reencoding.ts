@@ -8,8 +8,8 @@ import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
-import { cpuUtilization } from '../../base/platform/process-usage.ts';
 import type { StatusCache } from '../health/status-cache.ts';
+import type { Scheduler } from '../../base/scheduler/scheduler.ts';
 import { BucketConverter } from './bucket-conversion.ts';
 import { countClasses, type ClassCensus } from './class-census.ts';
 import type { Observation } from './cluster-checks.ts';
@@ -29,6 +29,7 @@ export interface ReencodingPlan {
   readonly objects: ObjectContext;
   readonly ring: ClusterRing;
   readonly maintenance: Maintenance;
+  readonly scheduler: Scheduler;
   /** The code to set once the cluster has enough machines, unless one was set before. */
   readonly firstCode?: BlobLayout | undefined;
 }
@@ -37,7 +38,7 @@ export interface Reencoding {
   readonly answer: (request: RequestOf<'AdminErasure'>) => Promise<ReplyOf<'AdminErasure'>>;
   readonly convert: BucketConverter['answer'];
   /** Its fields of `s3.admin.status`. */
-  readonly status: () => Pick<ReplyOf<'AdminStatus'>, 'reencoding' | 'serves_small_requests'>;
+  readonly status: () => Pick<ReplyOf<'AdminStatus'>, 'reencoding'>;
   /** The same progress, after every change that was acknowledged before the call. */
   readonly progress: () => Promise<ReplyOf<'AdminStatus'>['reencoding']>;
   /** Undefined while the records are being counted. */
@@ -49,7 +50,7 @@ export interface Reencoding {
 }
 
 export function startReencoding(plan: ReencodingPlan, { clock, logger: root, metrics }: Runtime): Reencoding {
-  const { layout, metadata, ring, maintenance } = plan;
+  const { layout, metadata, ring, maintenance, scheduler } = plan;
   const logger = root.child({ part: 'reencoding' });
   const observe = async (ageMsMax = 0): Promise<Observation> => {
     const ids = new Set([...ring.members.keys(), ...metadata.members.list().map(({ id }) => id)]);
@@ -72,17 +73,21 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
     requestSweep: () => {
       if (layout.config.maintenance.repair.enabled) maintenance.ask('repair');
     },
-    cpuUtilization,
+    scheduler,
     clock,
     metrics,
   });
   const unsubscribe = layout.onChange(() => reencoder.wake());
   const bytesPerSecond = (): number => bytesPerSecondOf(layout);
-  const converter = new BucketConverter({ objects: plan.objects, metadata, observe, bytesPerSecond });
+  const converter = new BucketConverter({
+    objects: plan.objects,
+    metadata,
+    scheduler,
+    observe,
+    bytesPerSecond,
+  });
   const stopping = new AbortController();
-  const classes = new SlowCount(clock, () =>
-    countClasses({ metadata, clock, cpuUtilization }, stopping.signal),
-  );
+  const classes = new SlowCount(clock, () => countClasses({ metadata, clock, scheduler }, stopping.signal));
   const classCensus = (): Promise<ClassCensus | undefined> => classes.result();
   const admin = { layout, reencoder, classCensus, metadata, ring, observe, clock, logger };
   const answer: Reencoding['answer'] = (request) => answerErasure(admin, request);
@@ -91,10 +96,7 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
   return {
     convert: (request) => converter.answer(request),
     answer,
-    status: () => ({
-      ...progressFields(reencoder.progress),
-      ...(plan.objects.bodyTurns.hasRecentShortBodies && { serves_small_requests: true }),
-    }),
+    status: () => progressFields(reencoder.progress),
     progress: async () => {
       await metadata.blobs.catchUp();
       await reencoder.refresh(COUNT_WAIT_MS);

@@ -12,6 +12,7 @@ import { capacityFields, classHealths, classStatuses } from '../class-status.ts'
 import { diskStatus, mirrorsStatus } from '../disk-status.ts';
 import { blockedPorts, unreachableNodes, unreachablePorts } from '../peer-ports.ts';
 import { reencodingStatus } from '../reencoding-status.ts';
+import { workQueue } from '../work-queue-status.ts';
 import { counter, flag, integer, list, number, object, oneOf, text } from '../shape.ts';
 
 const lifecycle = object(
@@ -158,6 +159,8 @@ export const adminStatus = operation('AdminStatus', {
     serves_small_requests: flag(
       'It has read or written at most 256 KiB for a request in the last 30 seconds; absent if it has not.',
     ).optional(),
+    small_request_age_ms: counter('With `serves_small_requests`: the time since the last one.').optional(),
+    rebuilds_shards: flag('It is rebuilding shards at this moment; absent if it is not.').optional(),
     metadata_replicas: integer(65_535, 'Configured replicas of the metadata stream.').optional(),
     metadata_replicas_following: integer(65_535, 'Replicas that are up to date.').optional(),
     metadata_replica_problem: text(
@@ -388,6 +391,7 @@ export const adminMaintenance = operation('AdminMaintenance', {
       'Metadata backups on this node.',
     ).optional(),
     tasks: list(TASKS_LISTED_MAX, task, 'Every background task of this node, by name.').optional(),
+    queue: workQueue.optional(),
   },
 });
 

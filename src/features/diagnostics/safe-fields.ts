@@ -11,6 +11,7 @@ const NODE_STATUS = fields(
   native_core native_core_problem ready not_ready free_fraction capacity_bytes used_bytes
   metadata_limit_reached full_disks free_bytes room_bytes foreign_shards certificate_expires data_shards parity_shards
   supports_reencoding cluster_lease_ms full_copy_buckets serves_small_requests metadata_replicas
+  small_request_age_ms rebuilds_shards
   metadata_replicas_following metadata_replica_problem commit_problem repairs_owed caught_up
   metadata_servers metadata_nodes metadata_members metadata_changing view_problem config_conflicts
   vault_up vault_problem shared_nats_up shared_nats_problem webhooks removes_accounts
@@ -81,6 +82,12 @@ export const DOCTOR = fields('', { checks: fields('node check result detail reme
 export const TASKS = fields('', {
   nodes: fields('node problem', {
     tasks: fields('name state runs failures progress', { last_error: fields('time reason') }),
+    queue: fields('limit_bytes_per_second', {
+      work: fields(
+        `kind priority running waiting limited_by obstacle moved_bytes remaining_shards remaining_objects
+        remaining_bytes eta_seconds`,
+      ),
+    }),
   }),
 });
 

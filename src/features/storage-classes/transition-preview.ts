@@ -6,7 +6,6 @@
 import { LRUCache } from 'lru-cache';
 import type { WriteId } from '../../base/core/ids.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { Throttle } from '../../base/platform/throttle.ts';
 import { ClassCensus } from '../../cluster/reencoding/class-census.ts';
 import { objectSubject, versionName, versionSubject } from '../../metadata/subjects.ts';
 import { calendarOf } from '../../objects/expiry.ts';
@@ -16,7 +15,8 @@ import type { FeatureContext } from '../feature.ts';
 
 const SHARED_BLOBS_MAX = 100_000;
 
-interface Parts extends Pick<FeatureContext, 'config' | 'metadata' | 'objects'>, Pick<Runtime, 'clock'> {
+interface Parts
+  extends Pick<FeatureContext, 'config' | 'metadata' | 'objects' | 'scheduler'>, Pick<Runtime, 'clock'> {
   readonly stopping: AbortSignal;
 }
 
@@ -46,7 +46,7 @@ export async function countTransitions(parts: Parts, name: string): Promise<Clas
 }
 
 function walkPartsOf(
-  { config, metadata, objects, clock, stopping }: Parts,
+  { config, metadata, objects, scheduler, clock, stopping }: Parts,
   name: string,
   transition: WalkParts['objects']['transition'],
 ): WalkParts {
@@ -61,7 +61,7 @@ function walkPartsOf(
     current: (bucket) => metadata.viewedBucket(bucket),
     targets: () => [...transitionTargets(config.storageClasses), name],
     calendar: calendarOf(config.maintenance.lifecycle),
-    pace: new Throttle(clock, Infinity),
+    scheduler,
     clock,
     stopping,
     requestId: () => '',

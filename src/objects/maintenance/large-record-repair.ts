@@ -100,6 +100,11 @@ export class LargeRecordRepair {
     const pending = blobs.flatMap(({ nodes, missing = [] }) =>
       missing.filter((index) => nodes[index] === self),
     );
-    return [...new Set(pending)].map((index) => ({ write, index, isOfLargeRecord }));
+    return [...new Set(pending)].map((index) => ({
+      write,
+      index,
+      order: { kind: 'rebuild' },
+      isOfLargeRecord,
+    }));
   }
 }

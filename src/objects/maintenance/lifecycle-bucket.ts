@@ -33,13 +33,13 @@ import { dueTransition, hasTransitionTo, type AgedVersion } from '../transitions
 import type { Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { Throttle } from '../../base/platform/throttle.ts';
+import type { ScanThrottle } from '../../base/scheduler/scan-throttle.ts';
+import type { Scheduler } from '../../base/scheduler/scheduler.ts';
 
 /** Reading a page of this many rows takes one or two milliseconds. */
 const PAGE_ROWS = 500;
 /** One record of 10,000 parts takes as long to read as a whole page of plain ones. */
 const PAGE_BYTES = 512 * 1024;
-/** The pause between pages, which lets requests use the event loop. */
-const PAGE_PAUSE_MS = 5;
 /** The maximum number of concurrent deletions. They wait for disks and use little CPU. */
 const AT_ONCE = 8;
 
@@ -54,8 +54,9 @@ export interface WalkParts {
   /** The storage classes to which transitions take effect. */
   readonly targets: () => readonly string[];
   readonly calendar: Calendar;
-  /** Limits deletions and transitions per second, not bytes. */
-  readonly pace: Throttle;
+  /** Limits deletions and transitions per second, not bytes. Absent if they are only counted. */
+  readonly pace?: Throttle;
+  readonly scheduler: Scheduler;
   readonly clock: Clock;
   readonly stopping: AbortSignal;
   readonly requestId: () => string;
@@ -86,6 +87,7 @@ interface KeyState {
 export class BucketWalk {
   readonly #parts: WalkParts;
   readonly #bucket: BucketRecord;
+  readonly #throttle: ScanThrottle;
   #rules: readonly LifecycleRule[];
   /** The revision of the bucket record from which `#rules` were read. */
   #rulesRevision: number | undefined;
@@ -99,6 +101,7 @@ export class BucketWalk {
     this.#bucket = bucket;
     this.#rules = bucket.settings?.lifecycle?.Rules ?? [];
     this.#targets = parts.targets();
+    this.#throttle = parts.scheduler.beginFastScan(parts.stopping);
   }
 
   /**
@@ -307,7 +310,7 @@ export class BucketWalk {
   #begin<T>(work: () => Promise<T>): Promise<T> {
     const { pace, stopping } = this.#parts;
     const running = this.#line.run(async () => {
-      await pace.take(1, stopping);
+      await pace?.take(1, stopping);
       stopping.throwIfAborted();
       return work();
     });
@@ -322,6 +325,7 @@ export class BucketWalk {
   /** Waits for all work of the page, then throws the first failure, if any. */
   async #settle(rows: number): Promise<void> {
     this.#parts.examined(rows);
+    const waitsForWork = this.#work.length > 0 && this.#parts.pace !== undefined;
     while (this.#work.length > 0) {
       const work = this.#work;
       this.#work = [];
@@ -333,7 +337,7 @@ export class BucketWalk {
       if ((await Promise.all(keyState.removals)).includes(false)) keyState.isBare = false;
       keyState.removals = [];
     }
-    await this.#parts.clock.sleep(PAGE_PAUSE_MS, this.#parts.stopping);
+    await (waitsForWork ? this.#throttle.found() : this.#throttle.rest());
   }
 
   async #mayGoOn(table: LifecyclePosition['table'], after: string, keep: Keep): Promise<boolean> {

@@ -33,6 +33,7 @@ export interface LifecycleSources extends Runtime {
     readonly members: Pick<MetadataPlane['members'], 'cluster'>;
   };
   readonly objects: WalkParts['objects'];
+  readonly scheduler: WalkParts['scheduler'];
   readonly multipart: Pick<MultipartStore, 'listUploads' | 'abort'>;
 }
 
@@ -199,7 +200,7 @@ export class Lifecycle {
   }
 
   #partsOfWalk(): WalkParts {
-    const { objects, multipart, metadata, clock, random, logger } = this.#sources;
+    const { objects, multipart, metadata, scheduler, clock, random, logger } = this.#sources;
     const { calendar, deletionsPerSecondMax, stopping } = this.#limits;
     return {
       objects,
@@ -208,6 +209,7 @@ export class Lifecycle {
       targets: () => transitionTargets(metadata.members.cluster?.record.storageClasses),
       calendar,
       pace: new Throttle(clock, deletionsPerSecondMax),
+      scheduler,
       clock,
       stopping,
       requestId: () => `lifecycle-${random.bytes(8).toString('hex')}`,

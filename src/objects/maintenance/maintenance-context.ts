@@ -1,4 +1,4 @@
-// The dependencies that the maintenance tasks share: the local shard store, the metadata and a rate limiter.
+// The dependencies that the maintenance tasks share: the local shard store, the metadata and the scheduler.
 //
 // Each node maintains only its own shards. Only the process that has the shard index open can declare a shard
 // lost, so a node that is down, starting or slow is never mistaken for one that lost data.
@@ -9,8 +9,8 @@ import type { BlobContext } from '../object-context.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ShardStore } from '../../storage/segments/shard-store.ts';
 import type { MaintenanceState } from './maintenance-state.ts';
-import type { Throttle } from '../../base/platform/throttle.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
+import type { Scheduler } from '../../base/scheduler/scheduler.ts';
 
 export interface MaintenanceContext extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly self: NodeId;
@@ -32,8 +32,5 @@ export interface MaintenanceContext extends Pick<Runtime, 'clock' | 'logger' | '
   /** The current ring, which determines where each shard belongs. */
   readonly ring: PlacementRing;
   readonly state: MaintenanceState;
-  /** Shared by everything that moves shards. */
-  readonly pace: Throttle;
-  /** How busy the processors are, from 0 to 1. Default: not at all. */
-  readonly cpuUtilization?: () => number;
+  readonly scheduler: Scheduler;
 }

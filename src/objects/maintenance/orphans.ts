@@ -30,7 +30,7 @@ import { presencesOf } from '../../storage/shards/shard-presence.ts';
 import { classLayoutsOf } from '../../storage/placement/wanted-layout.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { rowStateOf } from './shard-state.ts';
-import { ScanThrottle } from './scan-throttle.ts';
+import type { ScanThrottle } from '../../base/scheduler/scan-throttle.ts';
 import { NEXT_STREAM } from './maintenance-state.ts';
 
 /** Processing a page takes one or two milliseconds. */
@@ -102,7 +102,7 @@ export class Orphans {
     this.#context = context;
     this.#graceMs = options.graceMs;
     this.#stopping = options.stopping;
-    this.#throttle = new ScanThrottle(context, options.stopping);
+    this.#throttle = context.scheduler.scanThrottle(options.stopping);
     this.#collected = metrics.counter('predastore_orphans_collected_total', 'Orphaned shards deleted');
     this.#suspectGauge = metrics.gauge(
       'predastore_orphans_suspects',

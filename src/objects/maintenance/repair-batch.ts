@@ -2,10 +2,15 @@
 //
 // A record is rewritten as a whole, so one commit for each shard of an object with many parts would be
 // quadratic. The repairs of such objects are staged, and recorded together every few seconds.
+//
+// A scan finds repairs in the order of their ids, so less urgent ones must not hold it up. Each priority has
+// its own workers. While more urgent repairs succeed, the batch leaves the others to the next scan. A repair
+// that hangs or fails defers nothing.
 
 import type { Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
+import { compareOrder, PRIORITIES, type WorkOrder } from '../../base/scheduler/work.ts';
 import type { Repair, ShardRepairer, StagedRepair } from './shard-repairer.ts';
 
 /** Repairs that may wait for a worker; `add` waits before it takes more. */
@@ -15,8 +20,11 @@ const RECORD_AFTER_MS = 5_000;
 /** Where recording is slow, because an object has many copies, it waits this many times its own duration. */
 const RECORD_REST_FACTOR = 5;
 const STAGED_MAX = 10_000;
+/** So many less urgent repairs are deferred after each success. */
+const DEFERRED_MAX = 10_000;
 
 export interface BatchedRepair extends Repair {
+  readonly order: WorkOrder;
   readonly isOfLargeRecord: boolean;
 }
 
@@ -30,8 +38,12 @@ interface BatchOptions<Item> {
 }
 
 export class RepairBatch<Item extends BatchedRepair> {
+  /** Some repairs were left to the next scan. */
+  hasDeferred = false;
   readonly #options: BatchOptions<Item>;
-  readonly #workers: Limiter;
+  readonly #workers = new Map<number, Limiter>();
+  /** The most urgent order that has lately succeeded, and how many repairs it may still defer. */
+  #leading: { readonly order: WorkOrder; deferrals: number } | undefined;
   readonly #running = new Set<Promise<void>>();
   #staged = new Map<Item, StagedRepair>();
   #firstStagedMs = 0;
@@ -39,13 +51,19 @@ export class RepairBatch<Item extends BatchedRepair> {
 
   constructor(options: BatchOptions<Item>) {
     this.#options = options;
-    this.#workers = new Limiter(options.workers, QUEUED_MAX);
   }
 
   /** Resolves when the repair has been queued. */
   async add(repair: Item): Promise<void> {
-    while (this.#workers.waiting >= QUEUED_MAX - 1) await Promise.race(this.#running);
-    const work = this.#workers.run(() => this.#run(repair)).finally(() => this.#running.delete(work));
+    const priority = PRIORITIES[repair.order.kind];
+    const workers = this.#workers.get(priority) ?? new Limiter(this.#options.workers, QUEUED_MAX);
+    this.#workers.set(priority, workers);
+    for (;;) {
+      if (this.#defers(repair)) return;
+      if (workers.waiting < QUEUED_MAX - 1) break;
+      await Promise.race(this.#running);
+    }
+    const work = workers.run(() => this.#run(repair)).finally(() => this.#running.delete(work));
     this.#running.add(work);
     await this.recordIfDue();
   }
@@ -68,9 +86,23 @@ export class RepairBatch<Item extends BatchedRepair> {
     await this.#record();
   }
 
+  #defers({ order }: Item): boolean {
+    const leading = this.#leading;
+    if (leading === undefined || compareOrder(leading.order, order) >= 0) return false;
+    leading.deferrals -= 1;
+    if (leading.deferrals === 0) this.#leading = undefined;
+    this.hasDeferred = true;
+    return true;
+  }
+
+  #noteSuccess({ order }: Item): void {
+    if (compareOrder(order, this.#leading?.order ?? order) <= 0)
+      this.#leading = { order, deferrals: DEFERRED_MAX };
+  }
+
   async #run(repair: Item): Promise<void> {
     const { repairer, clock, stopping, onDone, onFailure } = this.#options;
-    if (stopping.aborted) return;
+    if (stopping.aborted || this.#defers(repair)) return;
     const { write, index, move } = repair;
     try {
       if (repair.isOfLargeRecord) {
@@ -79,9 +111,10 @@ export class RepairBatch<Item extends BatchedRepair> {
         this.#staged.set(repair, staged);
         return;
       }
-      await (move === undefined
+      const outcome = await (move === undefined
         ? repairer.repair({ write, index, suspect: false })
         : repairer.adopt(write, move));
+      if (outcome === 'rebuilt') this.#noteSuccess(repair);
       onDone(repair);
     } catch (error) {
       onFailure(repair, error);
@@ -100,6 +133,7 @@ export class RepairBatch<Item extends BatchedRepair> {
     for (const [repair, one] of staged) {
       if (failures.has(one)) onFailure(repair, failures.get(one));
       else onDone(repair);
+      if (!failures.has(one) && one.outcome === 'rebuilt') this.#noteSuccess(repair);
       if (slice.isOver) await slice.pause();
     }
   }

@@ -18,11 +18,13 @@ import { isSpreading, movesOf } from '../../storage/placement/shard-moves.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import type { ReferencedBlob } from '../../metadata/metadata-store.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
-import { RepairBatch, type BatchedRepair } from './repair-batch.ts';
+import { RepairBatch, type BatchedRepair as Finding } from './repair-batch.ts';
 import { ProtectionCensus, type Protection } from './repair-census.ts';
+import { moveOrder, rebuildOrder } from './repair-order.ts';
 import type { ShardRepairer } from './shard-repairer.ts';
 import { rowStateOf } from './shard-state.ts';
-import { ScanThrottle } from './scan-throttle.ts';
+import type { ScanThrottle } from '../../base/scheduler/scan-throttle.ts';
+import { isProtective, type Remaining, type WorkKind } from '../../base/scheduler/work.ts';
 
 export interface SweepReport {
   readonly running: boolean;
@@ -54,11 +56,7 @@ export interface SweepReport {
   readonly protection: Protection | undefined;
 }
 
-interface Finding extends BatchedRepair {
-  /** No member has the shard. False for one that only moves between members. */
-  readonly isMissing: boolean;
-  readonly isCrowded?: boolean;
-}
+const SWEPT_KINDS = ['rebuild', 'spreading', 'node-drain', 'rebalancing'] as const;
 
 /** Crowded writes beyond this number are counted but not remembered. */
 const CROWDED_WRITES_MAX = 10_000;
@@ -84,14 +82,12 @@ export class RepairSweep {
   /** The census of the current sweep, and that of the last completed one. */
   #census = new ProtectionCensus();
   #completedCensus: ProtectionCensus | undefined;
-  /** Missing shards that the current sweep has found and not rebuilt. */
-  #missingNow = 0;
-  /** Missing shards at the end of the last completed sweep. */
+  /** The shards that the current sweep has found, and those of them that it has not stored yet. */
+  #found = new Map<WorkKind, { all: number; left: number }>();
+  /** Missing and crowded shards at the end of the last completed sweep. */
   #missingBefore = 0;
-  /** The same two counts for crowded shards. */
-  #crowdedNow = 0;
   #crowdedBefore = 0;
-  /** The same two counts for shards that a full disk refused. */
+  /** Shards that a full disk refused in the current sweep, and in the last completed one. */
   #withoutRoomNow = 0;
   #withoutRoomBefore = 0;
   /** New blobs with a crowded shard for this node that no sweep has reached yet. */
@@ -105,7 +101,8 @@ export class RepairSweep {
     this.#context = context;
     this.#repairer = repairer;
     this.#stopping = limits.stopping;
-    this.#throttle = new ScanThrottle(context, limits.stopping);
+    this.#throttle = context.scheduler.scanThrottle(limits.stopping);
+    for (const kind of SWEPT_KINDS) context.scheduler.reportRemaining(kind, () => this.#remaining(kind));
     this.#workers = limits.workers;
     this.#unhealthy = context.metrics.gauge(
       'predastore_repair_outstanding_shards',
@@ -114,8 +111,8 @@ export class RepairSweep {
   }
 
   get report(): SweepReport {
-    const missing = Math.max(this.#missingBefore, this.#missingNow);
-    const crowded = Math.max(this.#crowdedBefore, this.#crowdedNow + this.#crowdedWrites.size);
+    const missing = Math.max(this.#missingBefore, this.#tally('rebuild').left);
+    const crowded = Math.max(this.#crowdedBefore, this.#tally('spreading').left + this.#crowdedWrites.size);
     const withoutRoom = Math.max(this.#withoutRoomBefore, this.#withoutRoomNow);
     return { ...this.#report, missing, crowded, withoutRoom, protection: this.#completedCensus?.result };
   }
@@ -130,7 +127,7 @@ export class RepairSweep {
     for (const census of new Set([this.#census, this.#completedCensus])) census?.add(blob, ring, moves);
     if (!moves.some((move) => move.to === self && isSpreading(blob, move, ring))) return;
     if (this.#crowdedWrites.size < CROWDED_WRITES_MAX) this.#crowdedWrites.add(blob.write);
-    else this.#crowdedNow += 1;
+    else this.#tally('spreading').left += 1;
   }
 
   /** A caller is waiting for the next pass. */
@@ -138,15 +135,19 @@ export class RepairSweep {
     this.#throttle.expedite();
   }
 
+  /** Sweeps again at once as long as a sweep has deferred work in favour of more urgent work. */
   async pass(): Promise<void> {
+    while (await this.#passOnce()) this.expedite();
+  }
+
+  async #passOnce(): Promise<boolean> {
     const { metadata, clock } = this.#context;
     const startedPass = this.#report.startedPass + 1;
     const total = metadata.blobs.count;
     this.#report = { ...this.#report, ...NOTHING_FOUND, running: true, startedPass, total, walkMs: 0 };
     this.#missingBefore = this.report.missing;
-    this.#missingNow = 0;
     this.#crowdedBefore = this.report.crowded;
-    this.#crowdedNow = 0;
+    this.#found = new Map();
     this.#crowdedWrites.clear();
     this.#withoutRoomNow = 0;
     this.#startedMs = clock.monotonicMs();
@@ -154,41 +155,42 @@ export class RepairSweep {
     this.#throttle.beginScan();
     try {
       await metadata.blobs.catchUp();
-      await this.#sweep();
-      if (this.#stopping.aborted) return;
-      this.#missingBefore = this.#missingNow;
-      this.#crowdedBefore = this.#crowdedNow;
+      const hasDeferred = await this.#sweep();
+      if (this.#stopping.aborted) return false;
+      this.#missingBefore = this.#tally('rebuild').left;
+      this.#crowdedBefore = this.#tally('spreading').left;
       this.#withoutRoomBefore = this.#withoutRoomNow;
       this.#unhealthy.set(this.#report.failed);
       this.#completedCensus = this.#census;
       this.#report = { ...this.#report, completedMs: clock.nowMs(), completedPass: startedPass };
+      return hasDeferred;
     } finally {
       this.#report = { ...this.#report, running: false, etaMs: 0 };
     }
   }
 
-  async #sweep(): Promise<void> {
+  /** Resolves with whether it has deferred any work. */
+  async #sweep(): Promise<boolean> {
     const { metadata, clock } = this.#context;
     const census = new ProtectionCensus();
     this.#census = census;
     let waitedMs = 0;
-    const batch = new RepairBatch<Finding>({
+    const batch = new RepairBatch({
       repairer: this.#repairer,
       workers: this.#workers,
       clock,
       stopping: this.#stopping,
-      onDone: ({ isMissing, isCrowded = false }) => {
-        this.#missingNow -= Number(isMissing);
-        this.#crowdedNow -= Number(isCrowded);
-      },
+      onDone: ({ order }) => (this.#tally(order.kind).left -= 1),
       onFailure: (finding, error) => this.#noteFailure(finding, error),
     });
     try {
       for (const page of metadata.blobs.pages()) {
         const findings = await this.#findingsOf(page, census);
         const foundMs = clock.monotonicMs();
-        this.#missingNow += findings.filter(({ isMissing }) => isMissing).length;
-        this.#crowdedNow += findings.filter(({ isCrowded }) => isCrowded).length;
+        for (const tally of findings.map(({ order }) => this.#tally(order.kind))) {
+          tally.all += 1;
+          tally.left += 1;
+        }
         for (const { write } of page) this.#crowdedWrites.delete(write);
         for (const finding of findings) await batch.add(finding);
         const hasRecorded = await batch.recordIfDue();
@@ -200,6 +202,24 @@ export class RepairSweep {
     } finally {
       await batch.finish();
     }
+    return batch.hasDeferred;
+  }
+
+  #tally(kind: WorkKind): { all: number; left: number } {
+    const tally = this.#found.get(kind) ?? { all: 0, left: 0 };
+    this.#found.set(kind, tally);
+    return tally;
+  }
+
+  /** Assumes that the blobs ahead need as much work as those behind, and that it goes on as fast. */
+  #remaining(kind: WorkKind): Remaining | undefined {
+    const { running, blobs, total } = this.#report;
+    const { all, left } = this.#tally(kind);
+    if (!running) return left === 0 ? undefined : { shards: left, obstacle: 'The next sweep tries again.' };
+    const shards = left + Math.round((all * Math.max(0, total - blobs)) / Math.max(1, blobs, all));
+    const tookMs = this.#context.clock.monotonicMs() - this.#startedMs;
+    if (shards === 0) return undefined;
+    return { shards, remainingMs: all > left ? (shards * tookMs) / (all - left) : undefined };
   }
 
   #progress(blobs: number, waitedMs: number): void {
@@ -224,10 +244,8 @@ export class RepairSweep {
       census.add(blob, ring, moves);
       for (const move of moves.filter(({ to }) => to === self)) {
         const { index, from } = move;
-        const isGone = !ring.members.has(from) || blob.missing?.includes(index) === true;
-        const isMissing = isGone && shardBytes(shapeOf(blob), index) > 0;
-        const isCrowded = !isMissing && isSpreading(blob, move, ring);
-        findings.set(`${index} from ${from}`, { write, index, move, isMissing, isCrowded, isOfLargeRecord });
+        const order = moveOrder(blob, move, ring);
+        findings.set(`${index} from ${from}`, { write, index, move, order, isOfLargeRecord });
       }
     }
     if (findings.size > 0) this.#report = { ...this.#report, moving: this.#report.moving + findings.size };
@@ -235,37 +253,37 @@ export class RepairSweep {
   }
 
   async #findingsOf(page: readonly ReferencedBlob[], census: ProtectionCensus): Promise<readonly Finding[]> {
-    const { self, store } = this.#context;
+    const { ring, self, store } = this.#context;
     const findings: Finding[] = [];
     for (const names of page) {
       const { write, blobs, isOfLargeRecord } = names;
       findings.push(...this.#movesTo(names, census));
-      const indices = new Set<number>();
+      const indices = new Map<number, BlobRecord>();
       const pending = new Set<number>();
       for (const blob of blobs) {
         blob.nodes.forEach((node, index) => {
           if (node !== self || shardBytes(shapeOf(blob), index) === 0) return;
-          indices.add(index);
+          indices.set(index, blob);
           if (blob.missing?.includes(index) === true) pending.add(index);
         });
       }
-      for (const index of indices) {
+      for (const [index, blob] of indices) {
         if (pending.has(index)) {
           this.#report = { ...this.#report, pending: this.#report.pending + 1 };
-          findings.push({ write, index, isMissing: true, isOfLargeRecord });
+          findings.push({ write, index, order: rebuildOrder(blob, index, ring), isOfLargeRecord });
         } else if ((await rowStateOf(store, { writeId: write, index })) !== 'stored') {
           this.#report = { ...this.#report, lost: this.#report.lost + 1 };
-          findings.push({ write, index, isMissing: true, isOfLargeRecord });
+          findings.push({ write, index, order: rebuildOrder(blob, index, ring), isOfLargeRecord });
         }
       }
     }
     return findings;
   }
 
-  #noteFailure({ write, index, isMissing, isCrowded = false }: Finding, error: unknown): void {
+  #noteFailure({ write, index, order }: Finding, error: unknown): void {
     this.#report = { ...this.#report, failed: this.#report.failed + 1 };
     const fields = { write, index, code: errorCodeOf(error), reason: messageOf(error) };
-    if (fields.code === 'store-full' && (isMissing || isCrowded)) this.#withoutRoomNow += 1;
+    if (fields.code === 'store-full' && isProtective(order.kind)) this.#withoutRoomNow += 1;
     this.#context.logger.warn('a shard cannot be rebuilt yet; the next sweep tries again', fields);
   }
 }

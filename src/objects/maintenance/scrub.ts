@@ -176,7 +176,11 @@ export class Scrub {
 
   async #look(key: ShardKey): Promise<void> {
     if (this.#isOver) return;
-    const verdict = await this.#context.store.verify(key);
+    const { scheduler, store } = this.#context;
+    // It moves nothing, so it takes turns with the other work but none of its bytes.
+    const job = await scheduler.admit({ kind: 'scrubbing', signal: this.#stopping });
+    if (job === undefined) return;
+    const verdict = await store.verify(key).finally(() => job.end());
     await this.#judge(key, verdict);
     const damaged = this.#note.damaged + (verdict.kind === 'damaged' ? 1 : 0);
     this.#note = { ...this.#note, after: shardKeyText(key), shards: this.#note.shards + 1, damaged };

@@ -22,9 +22,11 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import type { WriteWatch } from '../../metadata/metadata-store.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
+import type { WorkOrder } from '../../base/scheduler/work.ts';
 import { presenceOf } from '../../storage/shards/shard-presence.ts';
 import { kindPhrase } from '../../storage/placement/blob-layout.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
+import { moveOrder, rebuildOrder } from './repair-order.ts';
 import { rowStateOf } from './shard-state.ts';
 
 /** `void`: no record names this shard as ours. */
@@ -71,7 +73,6 @@ export class ShardRepairer {
   readonly #outcomes: CounterMetric;
   readonly #bytes: CounterMetric;
   readonly #movedBytes: CounterMetric;
-  readonly #pace = (bytes: number): Promise<void> => this.#context.pace.take(bytes, this.#stopping);
   #totals: ShardRepairTotals = { rebuilt: 0, rebuiltBytes: 0, failures: 0, moved: 0, movedBytes: 0 };
 
   constructor(context: MaintenanceContext, stopping: AbortSignal) {
@@ -222,16 +223,29 @@ export class ShardRepairer {
     const key = { writeId: blob.write, index: move.index };
     return this.#exclusively(key, async () => {
       if ((await rowStateOf(this.#context.store, key)) === 'stored') return;
-      const movedBytes = await this.#take(blob, move);
+      const order = moveOrder(blob, move, this.#context.ring);
+      const movedBytes = await this.#asJob(order, blob, move.index, (work) => this.#take(work, move.from));
       const { moved, movedBytes: before } = this.#totals;
       this.#totals = { ...this.#totals, moved: moved + 1, movedBytes: before + movedBytes };
       this.#movedBytes.add(movedBytes);
     });
   }
 
-  async #take(blob: BlobRecord, { index, from }: ShardMove): Promise<number> {
-    const { objects, self, logger } = this.#context;
-    const work = { blob, index, target: self, pace: this.#pace, signal: this.#stopping };
+  /** Runs `transfer` when the scheduler admits it. */
+  #asJob<T>(
+    order: WorkOrder,
+    blob: BlobRecord,
+    index: number,
+    transfer: (work: ShardRebuild) => Promise<T>,
+  ): Promise<T> {
+    const { scheduler, self: target } = this.#context;
+    const signal = this.#stopping;
+    return scheduler.run({ ...order, signal }, (pace) => transfer({ blob, index, target, pace, signal }));
+  }
+
+  async #take(work: ShardRebuild, from: ShardMove['from']): Promise<number> {
+    const { objects, logger } = this.#context;
+    const { blob, index } = work;
     if (blob.missing?.includes(index) !== true) {
       try {
         const copied = await copyShard(objects, { ...work, from });
@@ -305,14 +319,16 @@ export class ShardRepairer {
     key: { readonly writeId: WriteId; readonly index: number },
     suspect: boolean,
   ): Promise<'absent' | 'damaged' | 'whole'> {
-    const { store, pace } = this.#context;
+    const { store, scheduler } = this.#context;
     if (!suspect) {
       const state = await rowStateOf(store, key);
       return state === 'stored' ? 'whole' : state;
     }
-    const verdict = await store.verify(key);
-    if (verdict.kind === 'whole') await pace.take(verdict.stat.lengthBytes, this.#stopping);
-    return verdict.kind;
+    return scheduler.run({ kind: 'rebuild', signal: this.#stopping }, async (take) => {
+      const verdict = await store.verify(key);
+      if (verdict.kind === 'whole') await take(verdict.stat.lengthBytes);
+      return verdict.kind;
+    });
   }
 
   async #rebuild(blob: BlobRecord, index: number, state: 'absent' | 'damaged'): Promise<void> {
@@ -322,13 +338,8 @@ export class ShardRepairer {
         'store-failed',
         `this node has no disk${kindPhrase(blob)}, so the shard waits for a node that has a free one`,
       );
-    const rebuiltBytes = await this.#rebuildOrCopy({
-      blob,
-      index,
-      target: self,
-      pace: this.#pace,
-      signal: this.#stopping,
-    });
+    const order = rebuildOrder(blob, index, ring);
+    const rebuiltBytes = await this.#asJob(order, blob, index, (work) => this.#rebuildOrCopy(work));
     logger.info('a shard was rebuilt', { write: blob.write, index, bytes: rebuiltBytes, was: state });
     this.#bytes.add(rebuiltBytes);
     const { rebuilt, rebuiltBytes: before } = this.#totals;

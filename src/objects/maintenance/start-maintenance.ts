@@ -11,11 +11,11 @@ import type { MaintenanceContext } from './maintenance-context.ts';
 import { MaintenanceState } from './maintenance-state.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { tasksOf } from '../../base/platform/task.ts';
-import { Throttle } from '../../base/platform/throttle.ts';
+import type { Scheduler } from '../../base/scheduler/scheduler.ts';
+import { PRIORITIES } from '../../base/scheduler/work.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { systemFiles } from '../../base/platform/files.ts';
-import { cpuUtilization } from '../../base/platform/process-usage.ts';
-import type { BlobContext } from '../object-context.ts';
+import type { ObjectContext } from '../object-context.ts';
 import type { ShardStore } from '../../storage/segments/shard-store.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ObjectStore } from '../object-store.ts';
@@ -31,7 +31,8 @@ export interface MaintenanceParts {
   readonly store: ShardStore;
   readonly heldDisks: NonNullable<MaintenanceContext['heldDisks']>;
   readonly scrubMirrors?: MaintenanceContext['scrubMirrors'];
-  readonly objects: BlobContext;
+  readonly objects: ObjectContext;
+  readonly scheduler: Scheduler;
   readonly ring: PlacementRing;
   /** What lifecycle rules end things through. */
   readonly stores: { readonly objects: ObjectStore; readonly multipart: MultipartStore };
@@ -47,11 +48,11 @@ export async function startMaintenance(parts: MaintenanceParts, runtime: Runtime
     store,
     heldDisks: parts.heldDisks,
     scrubMirrors: parts.scrubMirrors,
-    objects,
+    // Otherwise the rebuild of a small blob would count as a client's request.
+    objects: { ...objects, bodyTurns: objects.bodyTurns.background },
     ring,
     state: await MaintenanceState.open(parts.stateFile, logger),
-    pace: new Throttle(clock, () => config.maintenance.bytesPerSecondMax),
-    cpuUtilization,
+    scheduler: parts.scheduler,
     clock,
     logger,
     metrics,
@@ -87,13 +88,14 @@ function shareOf(config: Config, self: NodeId): number {
 export function maintenanceHandler(
   self: NodeId,
   maintenance: Maintenance,
-  clock: Clock,
+  { clock, scheduler }: Pick<MaintenanceContext, 'clock' | 'scheduler'>,
 ): (request: RequestOf<'AdminMaintenance'>) => Promise<ReplyOf<'AdminMaintenance'>> {
   return ({ start, accept }) => {
     if (start !== undefined) maintenance.ask(start, accept === true);
     return Promise.resolve({
       ...replyOf(self, maintenance.report, maintenance.damagedWrites),
       tasks: listTasks(clock),
+      queue: queueOf(scheduler),
     });
   };
 }
@@ -115,6 +117,25 @@ function listTasks(clock: Clock): NonNullable<ReplyOf<'AdminMaintenance'>['tasks
         },
       }),
     }));
+}
+
+function queueOf({ bytesPerSecond, entries }: Scheduler): NonNullable<ReplyOf<'AdminMaintenance'>['queue']> {
+  return {
+    limit_bytes_per_second: Math.round(bytesPerSecond),
+    work: entries.map(({ kind, running, waiting, limitedBy, movedBytes, obstacle, ...left }) => ({
+      kind,
+      priority: PRIORITIES[kind],
+      running,
+      waiting,
+      moved_bytes: movedBytes,
+      ...(limitedBy !== undefined && { limited_by: limitedBy }),
+      ...(obstacle !== undefined && { obstacle: obstacle.slice(0, TASK_TEXT_MAX) }),
+      ...(left.shards !== undefined && { remaining_shards: left.shards }),
+      ...(left.objects !== undefined && { remaining_objects: Math.ceil(left.objects) }),
+      ...(left.bytes !== undefined && { remaining_bytes: left.bytes }),
+      ...(left.remainingMs !== undefined && { eta_seconds: Math.ceil(left.remainingMs / 1000) }),
+    })),
+  };
 }
 
 function replyOf(

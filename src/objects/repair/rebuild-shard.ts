@@ -17,6 +17,7 @@ import { shardBytes } from '../stripes.ts';
 import { readStripes, type StripeRun } from '../stripe-reader.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { NodeId } from '../../base/core/ids.ts';
+import type { TakeBytes } from '../../base/scheduler/work.ts';
 import type { ShardDescription, ShardUpload } from '../../storage/shards/shard-client.ts';
 import type { BlobContext } from '../object-context.ts';
 
@@ -28,8 +29,7 @@ export interface ShardRebuild {
   readonly target: NodeId;
   /** Shards other than `index` that are known to be unusable. */
   readonly unusable?: readonly number[];
-  /** Throttles the transfer. It resolves when `bytes` may be transferred. */
-  readonly pace: (bytes: number) => Promise<void>;
+  readonly pace: TakeBytes;
   readonly signal: AbortSignal;
 }
 
@@ -153,7 +153,7 @@ function cellsOf(context: BlobContext, { k, m }: BlobRecord, index: number, run:
 /** Proves that the node gives the shard back: every fragment is authenticated on the way. */
 async function readBack(
   context: BlobContext,
-  { blob, index, target }: ShardRebuild,
+  { blob, index, target, pace }: ShardRebuild,
   lengthBytes: number,
 ): Promise<void> {
   const key = { writeId: blob.write, index };
@@ -162,7 +162,10 @@ async function readBack(
     throw new PredastoreError('shards-unavailable', `node ${target} does not have the rebuilt shard`);
   try {
     let left = lengthBytes;
-    for await (const chunk of outcome.download.bytes) left -= chunk.length;
+    for await (const chunk of outcome.download.bytes) {
+      left -= chunk.length;
+      if (left > 0) await pace(0);
+    }
     if (left !== 0) throw new PredastoreError('shard-corrupt', 'the rebuilt shard has the wrong length');
   } finally {
     outcome.download.cancel();

@@ -59,7 +59,7 @@ export class DiskAdmin {
       node_id: String(self),
       ...outcome,
       ...disksStatus(this.#node),
-      moves: movesOf(this.#node, this.#clock.monotonicMs()),
+      moves: movesOf(this.#node),
     };
   }
 

@@ -9,21 +9,22 @@
 //      completely.
 //   2. A copy is committed only under the lock, and only if the original still exists and no other copy has
 //      appeared. A shard that was deleted or replaced meanwhile does not come back.
-//   3. One disk is worked on at a time.
+//   3. One disk is worked on at a time, and read-only disks come first.
 //   4. A disk is durably marked as having duplicates before its shards are copied for balance, so the first
 //      pass after a crash removes the second copy.
 //   5. A shard stays on its kind of disk if a storage class names that kind, unless its embedded record shows
 //      that it belongs to no class. With any class, only disks of one kind are balanced against each other.
 
 import type { DiskKind } from '../../base/core/disk-kind.ts';
+import { sumOf } from '../../base/core/amounts.ts';
 import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
-import { nextTurn } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
-import { Throttle, type Rate } from '../../base/platform/throttle.ts';
+import type { Scheduler } from '../../base/scheduler/scheduler.ts';
+import { PRIORITIES, type Remaining, type TakeBytes, type WorkKind } from '../../base/scheduler/work.ts';
 import { compareKeys } from '../segments/index/shard-index.ts';
 import type { Disk } from './disk.ts';
 import type { DiskAllocator } from './disk-allocator.ts';
@@ -36,8 +37,8 @@ import type { KeyLocks } from '../../base/platform/key-locks.ts';
 const PAGE_KEYS = 128;
 /** Shards that are moved at once, so that they share their fsyncs. */
 const WORKERS = 8;
-/** What a shard costs in the throttle beside its bytes. */
-const SHARD_COST_BYTES = 4096;
+/** Smaller shards count as this much against the byte budget. */
+const SHARD_BYTES_MIN = 4096;
 /** The pause before another pass over shards that could not be moved. */
 const RETRY_TICKS = 30;
 /** A read-only disk with more shards that cannot be copied gets another whole pass. */
@@ -52,7 +53,7 @@ export interface MoverParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'
   readonly allowsAnyDisk: (write: WriteId, record: Uint8Array) => boolean;
   readonly allocator: DiskAllocator;
   readonly locks: KeyLocks;
-  readonly bytesPerSecondMax: Rate;
+  readonly scheduler: Scheduler;
   readonly fullFraction: number;
   readonly tickMs: number;
   /** Resolves when the list of disks says that this one may have duplicates. */
@@ -73,7 +74,8 @@ export interface MoveProgress {
   isComplete: boolean;
 }
 
-type Visit = (key: ShardKey) => Promise<void>;
+/** Resolves with whether the shard needed any work. */
+type Visit = (key: ShardKey) => Promise<boolean>;
 
 interface Pass {
   readonly disk: Disk;
@@ -84,7 +86,6 @@ interface Pass {
 
 export class DiskMover {
   readonly #parts: MoverParts;
-  readonly #throttle: Throttle;
   readonly #movedBytes: CounterMetric;
   readonly #task: Task;
   readonly #progress = new WeakMap<Disk, MoveProgress>();
@@ -96,7 +97,8 @@ export class DiskMover {
 
   constructor(parts: MoverParts) {
     this.#parts = parts;
-    this.#throttle = new Throttle(parts.clock, parts.bytesPerSecondMax);
+    for (const kind of ['disk-rescue', 'disk-drain'] as const)
+      parts.scheduler.reportRemaining(kind, () => this.#remaining(kind));
     this.#movedBytes = parts.metrics.counter(
       'predastore_disk_moved_bytes_total',
       'Bytes of shards copied between the disks of the node',
@@ -112,6 +114,15 @@ export class DiskMover {
   /** Undefined unless the disk is being emptied. The counts begin with this process. */
   progressOf(disk: Disk): Readonly<MoveProgress> | undefined {
     return isLeaving(disk) ? this.#progress.get(disk) : undefined;
+  }
+
+  /** What is left on a disk that is being emptied. */
+  remainingOn(disk: Disk): { readonly bytes: number; readonly remainingMs: number | undefined } {
+    const { startedMs = 0, bytes: moved = 0, stuck } = this.progressOf(disk) ?? {};
+    // Nothing is deleted from a read-only disk.
+    const bytes = Math.max(0, (disk.totals?.liveBytes ?? 0) - (disk.condition === 'read-only' ? moved : 0));
+    const tookMs = this.#parts.clock.monotonicMs() - startedMs;
+    return { bytes, remainingMs: moved > 0 && stuck?.count === 0 ? (bytes * tookMs) / moved : undefined };
   }
 
   /** The disks have changed. The current pass ends and a new one begins, because its result is outdated. */
@@ -130,12 +141,26 @@ export class DiskMover {
     return this.#task.stop();
   }
 
+  #remaining(kind: WorkKind): Remaining | undefined {
+    const disks = this.#parts.disks().filter((disk) => kindOfWork(disk) === kind && this.#hasWork(disk));
+    if (disks.length === 0) return undefined;
+    const left = disks.map((disk) => this.remainingOn(disk));
+    const bytes = sumOf(left, (one) => one.bytes);
+    // The disks that wait for their turn have no rate of their own.
+    const timed = left.find((one) => one.remainingMs !== undefined && one.bytes > 0);
+    return {
+      bytes,
+      remainingMs: timed && ((timed.remainingMs ?? 0) * bytes) / timed.bytes,
+      obstacle: disks.map((disk) => this.progressOf(disk)?.stuck.reason).find(Boolean),
+    };
+  }
+
   /** Resolves with the pause before the next step. */
   async #step(): Promise<number> {
     const { disks, tickMs, logger } = this.#parts;
     const signal = this.#task.interrupted;
     const forEachDisk = async (work: (disk: Disk) => Promise<void> | undefined): Promise<void> => {
-      for (const disk of disks()) {
+      for (const disk of disks().toSorted((a, b) => PRIORITIES[kindOfWork(a)] - PRIORITIES[kindOfWork(b)])) {
         if (signal.aborted) return;
         await work(disk)?.catch((error: unknown) => {
           this.#task.noteFailure(messageOf(error));
@@ -189,6 +214,7 @@ export class DiskMover {
         if (stuckKeys.length < RETRY_KEYS_MAX) stuckKeys.push(key);
         stuck.reason ||= messageOf(error);
         if (errorCodeOf(error) === 'shard-corrupt') await this.#parts.reportDamage(key);
+        return true;
       }),
     );
     if (signal.aborted) return;
@@ -207,33 +233,41 @@ export class DiskMover {
     const isRescue = disk.condition === 'read-only';
     const start = isRescue ? this.#resumeAfter.get(disk) : undefined;
     const uncopied = this.#uncopied.get(disk);
+    const throttle = this.#parts.scheduler.beginFastScan(signal);
     for await (const page of uncopied ? [uncopied] : pagesOf(disk, start, signal)) {
-      const reached = (await visitAll(page, signal, visit)) ?? page.at(-1);
+      const { cutShort, hadWork } = await visitAll(page, signal, visit);
+      const reached = cutShort ?? page.at(-1);
       if (isRescue && reached !== undefined) this.#resumeAfter.set(disk, reached);
-      await this.#throttle.take(page.length * SHARD_COST_BYTES, signal);
-      await nextTurn();
+      await (hadWork ? throttle.found() : throttle.rest());
     }
   }
 
-  async #settle({ disk, plan, progress, signal }: Pass, key: ShardKey): Promise<void> {
-    await whileAnyStalled(this.#parts.disks());
+  async #settle(pass: Pass, key: ShardKey): Promise<boolean> {
+    const { disk, plan, progress, signal } = pass;
+    const { disks, locks, scheduler } = this.#parts;
+    await whileAnyStalled(disks());
     const hadCopy = this.#otherHolder(disk, key) !== undefined;
-    if (!hadCopy) {
-      const mustMove = isLeaving(disk) || this.#canSeparate(disk, key);
-      const targets = mustMove ? undefined : ((await plan?.reserve(key)) ?? []);
-      if (targets?.length === 0) return;
-      const bytes = await this.#copy(disk, key, signal, targets);
-      progress.shards += 1;
-      progress.bytes += bytes;
-      this.#movedBytes.add(bytes);
-    }
-    await whileAnyStalled(this.#parts.disks());
-    const verifiedBytes = await this.#parts.locks.run([shardKeyText(key)], () =>
-      this.#dropOneCopy(this.#worseHolder(disk, key), key),
-    );
-    // A read-only disk keeps its shards, so a pass that begins again verifies every earlier copy.
-    const isRepeated = hadCopy && disk.condition === 'read-only';
-    if (isRepeated || !isLeaving(disk)) await this.#throttle.take(verifiedBytes, signal);
+    const isCrowded = !hadCopy && !isLeaving(disk) && this.#canSeparate(disk, key);
+    const targets = hadCopy || isCrowded || isLeaving(disk) ? undefined : ((await plan?.reserve(key)) ?? []);
+    if (targets?.length === 0) return false;
+    const kind = isCrowded ? 'spreading' : kindOfWork(disk);
+    await scheduler.run({ kind, bytesMin: SHARD_BYTES_MIN, signal }, async (take) => {
+      if (!hadCopy) {
+        const bytes = await this.#copy(pass, key, take, targets);
+        progress.shards += 1;
+        progress.bytes += bytes;
+        this.#movedBytes.add(bytes);
+        await take(0);
+      }
+      await whileAnyStalled(disks());
+      const verifiedBytes = await locks.run([shardKeyText(key)], () =>
+        this.#dropOneCopy(this.#worseHolder(disk, key), key),
+      );
+      // A read-only disk keeps its shards, so a pass that begins again verifies every earlier copy.
+      const isRepeated = hadCopy && disk.condition === 'read-only';
+      if (isRepeated || !isLeaving(disk)) await take(verifiedBytes);
+    });
+    return true;
   }
 
   /** Whether the shard shares its disk with another one of its write, and some disk has none of them. */
@@ -257,7 +291,12 @@ export class DiskMover {
   }
 
   /** Resolves with the bytes copied. Without `targets`, any disk of the required kind may take the copy. */
-  async #copy(disk: Disk, key: ShardKey, signal: AbortSignal, targets?: readonly Disk[]): Promise<number> {
+  async #copy(
+    { disk, signal }: Pass,
+    key: ShardKey,
+    take: TakeBytes,
+    targets?: readonly Disk[],
+  ): Promise<number> {
     const { allocator, allowsAnyDisk, classKinds, locks, logger } = this.#parts;
     const record = await disk.use((store) => store.record(key));
     const reader = record && (await disk.use((store) => store.read(key)));
@@ -271,7 +310,7 @@ export class DiskMover {
         ? allocator.openAmong(targets, request)
         : allocator.open(request)));
       for await (const chunk of guardedReader(disk, reader, logger).bytes()) {
-        await this.#throttle.take(chunk.length, signal);
+        await take(chunk.length);
         signal.throwIfAborted();
         await target.write(chunk);
       }
@@ -327,30 +366,36 @@ async function* pagesOf(
   }
 }
 
-/** Resolves with the first key that `signal` has cut short, if any. */
+/** `cutShort` is the first key that `signal` has interrupted, if any. */
 async function visitAll(
   keys: readonly ShardKey[],
   signal: AbortSignal,
   visit: Visit,
-): Promise<ShardKey | undefined> {
+): Promise<{ readonly cutShort: ShardKey | undefined; readonly hadWork: boolean }> {
+  let hadWork = false;
   const queue = [...keys].reverse();
   const finished = new Set<ShardKey>();
   const isAborted = (): boolean => signal.aborted;
   const work = async (): Promise<void> => {
     for (let key = queue.pop(); key !== undefined && !isAborted(); key = queue.pop()) {
-      await visit(key);
+      if (await visit(key)) hadWork = true;
       if (!isAborted()) finished.add(key);
     }
   };
   const workers = Array.from({ length: WORKERS }, work);
   await Promise.allSettled(workers);
   await Promise.all(workers);
-  return keys.find((key) => !finished.has(key));
+  return { cutShort: keys.find((key) => !finished.has(key)), hadWork };
 }
 
 /** The indices of the other shards of the same write. */
 function neighborsOn(disk: Disk, { writeId, index }: ShardKey): readonly number[] {
   return (disk.lookUp((store) => store.indicesOf(writeId)) ?? []).filter((other) => other !== index);
+}
+
+function kindOfWork(disk: Disk): WorkKind {
+  if (disk.condition === 'read-only') return 'disk-rescue';
+  return disk.entry.state === 'draining' ? 'disk-drain' : 'disk-balancing';
 }
 
 function isLeaving(disk: Disk): boolean {

@@ -93,24 +93,20 @@ function problemOf(disk: Disk, node: NodeDisks): string | undefined {
 }
 
 /** The progress of every disk that is being emptied. */
-export function movesOf(node: NodeDisks, nowMs: number): ReplyOf<'AdminDisks'>['moves'] {
+export function movesOf(node: NodeDisks): ReplyOf<'AdminDisks'>['moves'] {
   return node.all.flatMap((disk) => {
     const progress = node.mover.progressOf(disk);
     if (progress === undefined) return [];
     const complete = isEmptied(disk, node);
-    // Nothing is deleted from a read-only disk.
-    const keptBytes = disk.condition === 'read-only' ? progress.bytes : 0;
-    const leftBytes = complete ? 0 : Math.max(0, (disk.totals?.liveBytes ?? 0) - keptBytes);
-    const seconds = (nowMs - progress.startedMs) / MS_PER_SECOND;
-    const hasEstimate = !complete && progress.bytes > 0 && progress.stuck.count === 0;
+    const { bytes, remainingMs } = node.mover.remainingOn(disk);
     return {
       disk: disk.id,
       complete,
       moved_shards: progress.shards,
       moved_bytes: progress.bytes,
-      left_bytes: leftBytes,
+      left_bytes: complete ? 0 : bytes,
       stuck_shards: progress.stuck.count,
-      ...(hasEstimate && { eta_seconds: Math.ceil((leftBytes * seconds) / progress.bytes) }),
+      ...(!complete && remainingMs !== undefined && { eta_seconds: Math.ceil(remainingMs / MS_PER_SECOND) }),
     };
   });
 }

@@ -6,7 +6,6 @@
 //      without it is durable.
 //   2. A failed disk stays in the list until an operator removes or replaces it.
 
-import type { Rate } from '../../base/platform/throttle.ts';
 import { isDeepStrictEqual } from 'node:util';
 import { sumOf } from '../../base/core/amounts.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
@@ -39,8 +38,7 @@ export interface Capacity extends Pick<NodeRecord, 'diskKinds'> {
 export interface NodeDisksPlan extends InitialPlan {
   readonly keys: MasterKeys;
   readonly storeOptions: DiskParts['storeOptions'] & { readonly watermarks: Watermarks };
-  /** The rate at which shards move between disks. */
-  readonly bytesPerSecondMax: Rate;
+  readonly scheduler: MoverParts['scheduler'];
   /** Tells the cluster what the node offers. Failed disks count, so that a failure moves no shards. */
   readonly publish: (offer: Capacity) => void;
   /** Whether the list may store the kinds of the disks. */
@@ -107,13 +105,7 @@ export class NodeDisks {
     homeDevice: string,
   ) {
     const { clock, logger, metrics, random } = runtime;
-    const {
-      storeOptions,
-      owner,
-      bytesPerSecondMax,
-      tickMs = TICK_MS,
-      createFiles = createSystemFiles,
-    } = plan;
+    const { storeOptions, owner, scheduler, tickMs = TICK_MS, createFiles = createSystemFiles } = plan;
     const { watermarks } = storeOptions;
     const { masterKey, previousMasterKey } = keys;
     this.plan = plan;
@@ -145,7 +137,7 @@ export class NodeDisks {
       close: () => this.#close(),
     });
     this.mover = new DiskMover({
-      ...{ ...shared, bytesPerSecondMax, tickMs, clock, metrics },
+      ...{ ...shared, scheduler, tickMs, clock, metrics },
       classKinds: plan.classKinds,
       allowsAnyDisk: plan.allowsAnyDisk,
       reportDamage: async (key) => this.#cluster?.reportDamage(key),

@@ -270,7 +270,7 @@ Without --requests, --bytes and --lift the command lists the limits.`,
   },
   tasks: {
     ...OPERATOR,
-    summary: 'list the background tasks of every node, with their progress and last error',
+    summary: 'show the queue of background work and the tasks of every node',
     options: JSON_OPTION,
     load: async () => (await import('./commands/tasks.ts')).tasks,
   },

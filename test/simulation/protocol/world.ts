@@ -18,7 +18,6 @@ import type { BucketRecord } from '../../../src/contracts/records.ts';
 import { shardKeyText } from '../../../src/base/core/shard-key.ts';
 import { Maintenance, type MaintenancePlan } from '../../../src/objects/maintenance/maintenance.ts';
 import type { MaintenanceState } from '../../../src/objects/maintenance/maintenance-state.ts';
-import { Throttle } from '../../../src/base/platform/throttle.ts';
 import { startReclaimer } from '../../../src/objects/maintenance/reclaimer.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { DamageReports } from '../../../src/objects/repair/damage-reports.ts';
@@ -52,6 +51,7 @@ import { digestOf, maintenanceStateOn, SimDisk, type HeldShard, type NodeDisk } 
 import { SimTime } from '../sim-time.ts';
 import { rulesWith } from '../../support/placement.ts';
 import { NodeProcess } from './node-process.ts';
+import { unlimitedScheduler } from '../../support/scheduler.ts';
 
 /** Long enough for two sweeps, a pass of scrubbing, and two looks at orphans a grace apart, whose clocks were wrong before. */
 const SETTLE_MS = 220_000;
@@ -296,7 +296,7 @@ export class World implements PlantedWorld, TroubledWorld {
         objects: plant.repair?.(context, this) ?? context,
         ring: this.#rings.get(context.self)!,
         state,
-        pace: new Throttle(clock, 1e9),
+        scheduler: unlimitedScheduler(clock),
         clock,
         logger,
         metrics: noMetrics,

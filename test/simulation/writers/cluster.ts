@@ -9,7 +9,6 @@ import { nodeId } from '../../../src/base/core/ids.ts';
 import { shardKeyText } from '../../../src/base/core/shard-key.ts';
 import { createStores } from '../../../src/node/start/start-objects.ts';
 import { Orphans } from '../../../src/objects/maintenance/orphans.ts';
-import { Throttle } from '../../../src/base/platform/throttle.ts';
 import { startReclaimer } from '../../../src/objects/maintenance/reclaimer.ts';
 import { ShardRepairer } from '../../../src/objects/maintenance/shard-repairer.ts';
 import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
@@ -27,6 +26,7 @@ import { SimServers } from '../metadata/sim-servers.ts';
 import { SimTime } from '../sim-time.ts';
 import { ringWith, rulesWith } from '../../support/placement.ts';
 import { addShardPoints } from './pause-points.ts';
+import { unlimitedScheduler } from '../../support/scheduler.ts';
 
 const GRACE_MS = 10_000;
 const INTERVAL_MS = 5_000;
@@ -118,8 +118,15 @@ export class Cluster {
       kmsSecrets: { secretOf: () => SECRET },
     };
     const state = { notes: { stream: metadata.blobs.stream } };
-    const pace = new Throttle(clock, 1e12);
-    const maintenance = { ...common, store: this.#storeOf(self), objects: context, ring: RING, state, pace };
+    const scheduler = unlimitedScheduler(clock);
+    const maintenance = {
+      ...common,
+      store: this.#storeOf(self),
+      objects: context,
+      ring: RING,
+      state,
+      scheduler,
+    };
     const stopping = new AbortController().signal;
     startReclaimer({ ...common, graceMs: GRACE_MS, intervalMs: INTERVAL_MS });
     void collectForever(new Orphans(maintenance, { graceMs: GRACE_MS, stopping }), clock);

@@ -7,13 +7,13 @@ import { bodyOf } from '../../../src/base/core/body.ts';
 import { composeVersionId } from '../../../src/base/core/ids.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
-import { Throttle } from '../../../src/base/platform/throttle.ts';
 import { createBucketStore } from '../../../src/objects/buckets/stored-buckets.ts';
 import { AWS_CALENDAR } from '../../../src/objects/expiry.ts';
 import { BucketWalk } from '../../../src/objects/maintenance/lifecycle-bucket.ts';
 import { ObjectBench } from '../object-bench.ts';
 import { ACCOUNT, ServiceBench } from '../service-bench.ts';
 import { TestClock } from '../test-clock.ts';
+import { unlimitedScheduler } from '../scheduler.ts';
 
 export const DAY_MS = 86_400_000;
 export const PERIOD_DAYS = { retention: 30, noncurrent: 90, current: 200 };
@@ -127,7 +127,7 @@ export class DestroyingBench {
       current: (name) => metadata.viewedBucket(name),
       targets: () => [],
       calendar: AWS_CALENDAR,
-      pace: new Throttle(systemClock, Infinity),
+      scheduler: unlimitedScheduler(),
       clock: { nowMs: () => this.clock.nowMs(), sleep: async () => undefined },
       stopping: new AbortController().signal,
       requestId: () => this.#stores.requestId(),

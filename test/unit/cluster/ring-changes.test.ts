@@ -5,6 +5,7 @@ import { RingChanges } from '../../../src/cluster/ring-changes.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { TestClock } from '../../support/test-clock.ts';
 import { someBlob } from '../../support/metadata-planes.ts';
+import { unlimitedScheduler } from '../../support/scheduler.ts';
 
 const PAGES = 20;
 let clock;
@@ -44,7 +45,14 @@ beforeEach(() => {
   const config = { nodes, nats: { urls: [] }, erasure: { dataShards: 1, parityShards: 0 } };
   const layout = { config, change: async () => undefined };
   const parts = { metadata: { blobs, members }, members: { release: async () => undefined } };
-  changes = new RingChanges({ ...parts, ring, layout, clock, logger: silentLogger });
+  changes = new RingChanges({
+    ...parts,
+    ring,
+    layout,
+    scheduler: unlimitedScheduler(clock),
+    clock,
+    logger: silentLogger,
+  });
 });
 
 test('a removal does not undo what was changed while it counted', async () => {

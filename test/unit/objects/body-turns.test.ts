@@ -94,12 +94,10 @@ test('a blob is written and read with a yield after each chunk', async () => {
   expect(Buffer.concat(portions).equals(bytes)).toBe(true);
 });
 
-test('short bodies of requests count as recent for 30 seconds, and those of background work never', () => {
+test('only the short bodies of requests count, not those of background work', () => {
   const { clock, turns } = turnsAfter(4 * KIB);
   expect(turns.background.begin(LONG)(PORTION)).toBeInstanceOf(Promise);
   clock.ms = 30_000;
-  expect(turns.hasRecentShortBodies).toBe(true);
-  clock.ms += 1;
   turns.background.begin(4 * KIB);
-  expect(turns.hasRecentShortBodies).toBe(false);
+  expect(turns.shortBodyAgeMs).toBe(30_000);
 });

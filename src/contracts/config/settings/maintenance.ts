@@ -88,10 +88,13 @@ export const MAINTENANCE = {
     workers: integer('Blobs repaired concurrently.', { min: 1, max: 64, default: 2 }),
     interval_seconds: integer("Time between sweeps over the node's shards.", { ...INTERVAL, default: 600 }),
     // The default leaves most of a gigabit link, and of a disk, to clients.
-    max_mib_per_second: number('Write throughput limit, shared with rebalancing.', {
-      ...THROUGHPUT,
-      default: 64,
-    }),
+    max_mib_per_second: number(
+      'Limit for all data that a node moves in the background: repair, drains, rebalancing and re-encoding.',
+      {
+        ...THROUGHPUT,
+        default: 64,
+      },
+    ),
     page_size: integer(GO_ONLY, { ...UNBOUNDED, min: 1, ignored: 'only the Go version reads it' }),
   }),
   scrub: table('Scrubbing reads every shard and metadata mirror to detect corruption (bit rot).', {

@@ -5,7 +5,6 @@
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { WriteId } from '../../../base/core/ids.ts';
-import { DutyCycle } from '../../../base/platform/throttle.ts';
 import { findUnreadable } from './find-unreadable.ts';
 import type { LostParts } from './lost-admin.ts';
 
@@ -13,9 +12,6 @@ import type { LostParts } from './lost-admin.ts';
 const WATCHED_MAX = 100_000;
 /** The maximum number of lost objects that one count logs. */
 const LOGGED_MAX = 1_000;
-const EVENT_LOOP_SHARE = 0.25;
-/** A longer step waited for a node. */
-const STEP_MS_MAX = 250;
 
 type Counts = Pick<ReplyOf<'AdminStatus'>, 'lost_objects' | 'unavailable_objects'>;
 
@@ -81,11 +77,10 @@ export class LossCount {
     writes: Map<WriteId, boolean>,
     stopping: AbortSignal,
   ): Promise<{ readonly lost: number; readonly unavailable: number }> {
-    const { metadata, probe, clock, logger } = this.#parts;
+    const { metadata, probe, scheduler, logger } = this.#parts;
     const nodes = await probe();
-    const cycle = new DutyCycle(clock, STEP_MS_MAX);
+    const throttle = scheduler.beginFastScan(stopping);
     const totals = { lost: 0, unavailable: 0 };
-    cycle.begin();
     for (let from: Buffer | undefined = Buffer.alloc(0); from !== undefined && this.#counting === writes;) {
       stopping.throwIfAborted();
       const { findings, next } = await findUnreadable(metadata, nodes, { from });
@@ -99,7 +94,7 @@ export class LossCount {
         for (const { write } of writes.size < WATCHED_MAX ? blobs : []) writes.set(write, isLost);
       }
       from = next;
-      await cycle.pause(EVENT_LOOP_SHARE, 1, stopping);
+      await throttle.rest();
     }
     return totals;
   }

@@ -6,6 +6,7 @@ import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import type { Clock } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
+import type { Scheduler } from '../../../base/scheduler/scheduler.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
 import { TimeSlice } from '../../../base/platform/steps.ts';
 import { discardRecord } from './discard-record.ts';
@@ -21,6 +22,7 @@ const WITH_CHECK_MS = 30 * 60_000;
 
 export interface LostParts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly metadata: MetadataPlane;
+  readonly scheduler: Scheduler;
   readonly probe: () => Promise<ProbeParts>;
 }
 

@@ -5,7 +5,7 @@ import type { ObservedNode } from './cluster-overview.ts';
 import type { ClusterWatch } from './cluster-watch.ts';
 import { actionLink, attempt, note } from '../dialog.ts';
 import { arrange, h, update, type Child } from '../dom.ts';
-import { clockText, countText, nameText, timeText } from '../format.ts';
+import { bytesText, clockText, countText, nameText, spanText, timeText } from '../format.ts';
 import { stackedTable } from '../table.ts';
 
 type Report = ReplyOf<'AdminMaintenance'>;
@@ -95,7 +95,8 @@ export function tasksView(watch: ClusterWatch): HTMLElement {
       byNode.set(node.id, details);
       const [summary, table] = details.children;
       if (summary !== undefined) update(summary, `Node ${node.id}: ${tasksText(node)}`);
-      if (table !== undefined) update(table, taskTable(node.maintenance?.tasks));
+      if (table !== undefined)
+        update(table, [queueTable(node.maintenance?.queue), taskTable(node.maintenance?.tasks)]);
       return details;
     });
     arrange(lists, shown);
@@ -144,6 +145,25 @@ function tasksText({ maintenance }: ObservedNode): string {
   if (tasks === undefined) return 'its release does not list its tasks';
   const failing = tasks.filter(({ failures }) => failures > 0).length;
   return `${countText(tasks.length, 'task')}, ${failing === 0 ? 'none' : String(failing)} with failures`;
+}
+
+function queueTable(queue: Report['queue']): Child {
+  if (queue === undefined || queue.work.length === 0) return undefined;
+  const rows = queue.work.map((work): readonly Child[] => {
+    const { remaining_shards: shards, remaining_bytes: bytes, eta_seconds: seconds } = work;
+    return [
+      nameText(work.kind),
+      `${work.running} running, ${work.waiting} waiting`,
+      bytes === undefined
+        ? shards === undefined
+          ? undefined
+          : countText(shards, 'shard')
+        : bytesText(bytes),
+      seconds === undefined ? undefined : spanText(seconds),
+      nameText(work.obstacle ?? work.limited_by ?? ''),
+    ];
+  });
+  return stackedTable(['Work', 'State', 'Remaining', 'Time left', 'Slowed by'], rows);
 }
 
 /** Tasks that have had failures come first. */

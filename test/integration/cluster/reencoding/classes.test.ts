@@ -7,6 +7,7 @@ import { decodeEmbeddedRecord } from '../../../../src/objects/write/embedded-rec
 import { NARROW, NEVER, ReencodingBench, WIDE } from '../../../support/reencoding-bench.ts';
 import { until } from '../../../support/until.ts';
 import { verifiableBytes } from '../../../support/verifiable-bytes.ts';
+import { unlimitedScheduler } from '../../../support/scheduler.ts';
 
 const WAIT_MS = 90_000;
 const erasure = { dataShards: 2, parityShards: 1, writeFloor: 2, degradedWrites: true };
@@ -83,7 +84,7 @@ test(
     await bench.put('cold', body, inClass(COLD));
     await bench.copy('cold', 'copy', inClass(COLD));
     await bench.upload('open', [body], inClass(COLD));
-    const census = await countClasses({ metadata: bench.plane, clock: systemClock }, NEVER);
+    const census = await countClasses({ metadata: bench.plane, scheduler: unlimitedScheduler() }, NEVER);
     const preview = census.movesTo(rulesOf([COLD]), COLD.name);
     expect([preview.objects, preview.bytes, preview.growthBytes(0)]).toEqual([2, 2_000, 6_000]);
     const reencoder = bench.startReencoder();

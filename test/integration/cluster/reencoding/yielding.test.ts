@@ -1,7 +1,9 @@
-// Moves between storage classes yield to small requests, unless the SSDs need their space back.
+// Re-encoding yields to small requests, unless the SSDs of a cluster with classes need their space back.
 
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { NARROW, ReencodingBench, WIDE } from '../../../support/reencoding-bench.ts';
+import { unlimitedScheduler } from '../../../support/scheduler.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { until } from '../../../support/until.ts';
 import { verifiableBytes } from '../../../support/verifiable-bytes.ts';
 
@@ -15,43 +17,44 @@ beforeEach(async () => {
 }, WAIT_MS);
 afterEach(() => bench.close());
 
-/** A blob is watched from its first new shard until its commit. */
-function countMovesAtOnce() {
-  const moves = { running: 0, highest: 0 };
-  const { objects } = bench.plane;
-  const watchWrite = objects.watchWrite.bind(objects);
-  jest.spyOn(objects, 'watchWrite').mockImplementation((writeId) => {
-    const watch = watchWrite(writeId);
-    moves.running += 1;
-    moves.highest = Math.max(moves.highest, moves.running);
-    const end = () => {
-      moves.running -= 1;
-      watch.end();
-    };
-    return { isMarkedOrphan: () => watch.isMarkedOrphan(), end };
+/** Counts the copies that have been admitted and have not ended. */
+function countMovesAtOnce(scheduler) {
+  const moves = { highest: 0 };
+  const admit = scheduler.admit.bind(scheduler);
+  jest.spyOn(scheduler, 'admit').mockImplementation(async (...request) => {
+    const job = await admit(...request);
+    moves.highest = Math.max(moves.highest, ...scheduler.entries.map(({ running }) => running));
+    return job;
   });
   return moves;
 }
 
 test.each([
   ['one blob at a time while a node serves small requests', { isServing: true, isSingle: true }],
+  ['one blob at a time after rs set, too', { isServing: true, hasClasses: false, isSingle: true }],
   ['many at once in an idle cluster', { isServing: false, isSingle: false }],
   ['many at once while an SSD is nearly full', { isServing: true, full: 'ssd', isSingle: false }],
 ])(
   'a node moves %s',
-  async (_name, { isServing, full, isSingle }) => {
+  async (_name, { isServing, full, hasClasses = true, isSingle }) => {
     const inClass = { properties: { storageClass: COLD.name } };
     for (const key of 'abcdef') await bench.put(key, verifiableBytes(1_000), inClass);
     bench.fullKinds.add(full);
-    const observe = async () => {
-      const observation = await bench.observe();
-      const other = [9, { serves_small_requests: isServing }];
-      return { ...observation, reports: new Map([...observation.reports, other]) };
-    };
-    const moves = countMovesAtOnce();
+    // Its time stands still, so no copy loses its turn on a slow machine.
+    const scheduler = unlimitedScheduler(new TestClock({ hasRealTimers: true }));
+    scheduler.load = () => ({
+      smallRequestAgeMs: isServing ? 20_000 : Infinity,
+      isRebuildingElsewhere: false,
+    });
+    const moves = countMovesAtOnce(scheduler);
     await bench.plane.blobs.catchUp();
-    bench.setCode(NARROW, { rules: { erasure, storageClasses: [COLD], isCodeSet: false } });
-    const reencoder = bench.startReencoder(undefined, { observe });
+    if (hasClasses)
+      bench.setCode(NARROW, {
+        rules: { erasure, storageClasses: [COLD], isCodeSet: false },
+        bytesPerSecond: Infinity,
+      });
+    else bench.setCode(WIDE, { bytesPerSecond: Infinity });
+    const reencoder = bench.startReencoder(undefined, { scheduler });
     await until(async () => reencoder.totals.blobs === 6, WAIT_MS);
     expect(moves.highest === 1).toBe(isSingle);
   },

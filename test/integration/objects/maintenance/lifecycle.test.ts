@@ -17,6 +17,7 @@ import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import { MetadataPlanes, someBucket, someObject } from '../../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
+import { unlimitedScheduler } from '../../../support/scheduler.ts';
 
 const DAY_MS = 86_400_000;
 const planes = new MetadataPlanes();
@@ -129,6 +130,7 @@ function node(
     random: systemRandom,
     logger: silentLogger,
     metrics: noMetrics,
+    scheduler: unlimitedScheduler(clock),
     ...changes,
   };
   const limits = { calendar: AWS_CALENDAR, deletionsPerSecondMax: 1e6, stopping: stop.signal };

@@ -143,13 +143,13 @@ test('a disk with shards stays listed until the pending writes have been refused
 });
 
 test('a drain keeps every shard readable and apart from its neighbors, and resumes after a restart', async () => {
-  node.plan.bytesPerSecondMax = 50_000;
+  node.bytesPerSecond = 50_000;
   await fill(3);
   await node.ask({ action: 'drain', disk: node.path(1) });
   expect(node.offers.at(-1)!.disks).toBe(2);
   await until(async () => (await node.ask({})).moves[0]!.moved_shards > 0);
   expect(validateReply('AdminDisks', await node.ask({}))).toBeUndefined();
-  node.plan.bytesPerSecondMax = 1e12;
+  node.bytesPerSecond = 1e12;
   await node.restart();
   do await expectReadable();
   while (node.states[0] !== 'drained');

@@ -11,6 +11,7 @@ import { moved } from '../../../../src/storage/placement/shard-moves.ts';
 import { someBlob } from '../../../support/metadata-planes.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import { Pool } from '../../../../src/storage/placement/pool.ts';
+import { unlimitedScheduler } from '../../../support/scheduler.ts';
 
 const EPOCH = 5;
 const WHOLE = {
@@ -29,6 +30,7 @@ function clusterWith(blob, domains) {
     ...{ ring, metrics: noMetrics, logger: silentLogger, store: { stat: async () => ({}) } },
     metadata: { blobs: { count: 1, catchUp: async () => undefined, pages } },
     clock: { nowMs: () => 0, monotonicMs: () => 0, sleep: async () => undefined },
+    scheduler: unlimitedScheduler(),
   };
   const commit = (move) => void (record.blob = moved(record.blob, move, ring));
   const repairer = { adopt: async (_write, move) => commit(move) };

@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import {
-  mustYield,
+  isShortOfSsd,
   obstacleOf,
   refusalOf,
   workersOf,
@@ -132,6 +132,6 @@ test.each([
   ['active', 'draining', true],
 ])('beside a nearly full SSD that is %s, on a node that is %s, moves yield: %s', (state, ofNode, yields) => {
   const ssd = { kind: 'ssd', state, capacity_bytes: 100, free_bytes: 10 };
-  const last = node(6, { serves_small_requests: true, disks: [ssd] }, { state: ofNode });
-  expect(mustYield(cluster(last))).toBe(yields);
+  const last = node(6, { disks: [ssd] }, { state: ofNode });
+  expect(isShortOfSsd(cluster(last))).toBe(!yields);
 });

@@ -9,6 +9,7 @@ import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { until } from '../../../support/until.ts';
 import { ringWith } from '../../../support/placement.ts';
+import { unlimitedScheduler } from '../../../support/scheduler.ts';
 
 const OFF = { enabled: false, intervalMs: 60_000, graceMs: 60_000, periodMs: 60_000, bytesPerSecondMax: 1 };
 const PLAN = {
@@ -35,7 +36,13 @@ test('sweeps go on during an endless count, and a sweep without a missing shard 
       holderPage: () => ({ rows: [], next: Buffer.from(String(++pages)) }),
     },
   };
-  const common = { metadata, clock: systemClock, random: systemRandom, logger: silentLogger };
+  const common = {
+    metadata,
+    scheduler: unlimitedScheduler(),
+    clock: systemClock,
+    random: systemRandom,
+    logger: silentLogger,
+  };
   const context = {
     ...common,
     self: 1,

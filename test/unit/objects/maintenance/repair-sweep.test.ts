@@ -7,6 +7,7 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { someBlob } from '../../../support/metadata-planes.ts';
 import { ringWith } from '../../../support/placement.ts';
+import { unlimitedScheduler } from '../../../support/scheduler.ts';
 
 const PAGE_MS = 2;
 
@@ -30,15 +31,16 @@ function sweepOver(pages, { isLost = () => false, repair = async () => undefined
     metadata: { blobs },
     ring,
     clock,
+    scheduler: unlimitedScheduler(clock),
     metrics: noMetrics,
     logger: silentLogger,
   };
   const limits = { stopping: new AbortController().signal, workers: 1 };
   const sweep = new RepairSweep(context, { repair }, limits);
   const share = async () => {
-    nowMs = 0;
+    const startMs = nowMs;
     await sweep.pass();
-    return (pages * PAGE_MS) / nowMs;
+    return (pages * PAGE_MS) / (nowMs - startMs);
   };
   return { sweep, share };
 }
@@ -86,6 +88,7 @@ test('a move that reached only one of two records of a blob is finished', async 
     ring: Object.assign(ringWith([], 0), { members, order: () => [2, 3, 4] }),
     store: { stat: async () => ({}) },
     clock: { nowMs: () => 0, monotonicMs: () => 0, sleep: async () => undefined },
+    scheduler: unlimitedScheduler(),
     metrics: noMetrics,
   };
   const adopted = [];
@@ -123,6 +126,7 @@ test('a crowded shard counts as without room for as long as a full disk refuses 
     metadata: { blobs: { count: 1, catchUp: async () => undefined, pages: () => [page] } },
     ring: Object.assign(ringWith([]), { members, order: () => [1, 2, 3, 4] }),
     clock: { nowMs: () => 0, monotonicMs: () => 0, sleep: async () => undefined },
+    scheduler: unlimitedScheduler(),
     metrics: noMetrics,
     logger: silentLogger,
   };
@@ -135,4 +139,52 @@ test('a crowded shard counts as without room for as long as a full disk refuses 
     counts.push(sweep.report.withoutRoom);
   }
   expect([sweep.report.crowded, counts]).toEqual([1, [1, 1, 0]]);
+});
+
+/** Node 4 lacks its shard of the blobs with parity 1 and 2, and takes over a shard of node 1, which drains. */
+function mixedSweep(fails = (_kind) => false) {
+  const kinds = ['drain', 'parity 2', 'parity 1'];
+  const nodesOf = { drain: [1, 2, 3], 'parity 2': [4, 2, 3, 5], 'parity 1': [4, 2, 3] };
+  const left = new Map(
+    Array.from({ length: 900 }, (_none, at) => {
+      const [write, kind] = [String(at).padStart(32, '0'), kinds[at % 3]];
+      const blob = someBlob({ write, k: 2, m: nodesOf[kind].length - 2, nodes: nodesOf[kind], size: 1e6 });
+      return [write, { kind, blob }];
+    }),
+  );
+  const members = new Map([1, 2, 3, 4, 5].map((id) => [id, { id, state: id === 1 ? 'draining' : 'active' }]));
+  const pages = () => [...left].map(([write, { blob }]) => [{ write, blobs: [blob] }]);
+  const clock = { nowMs: () => 0, monotonicMs: () => 0, sleep: async () => undefined };
+  const context = {
+    ...{ self: 4, clock, scheduler: unlimitedScheduler(clock), metrics: noMetrics, logger: silentLogger },
+    metadata: { blobs: { count: left.size, catchUp: async () => undefined, pages } },
+    ring: Object.assign(ringWith([], 0), { members, order: () => [4, 2, 3, 5] }),
+    store: { stat: async () => undefined },
+  };
+  const done = [];
+  const finish = async (write) => {
+    const { kind } = left.get(write);
+    if (fails(kind)) throw new PredastoreError('shards-unavailable', 'refused');
+    done.push(kind);
+    left.delete(write);
+    return 'rebuilt';
+  };
+  const repairer = { repair: ({ write }) => finish(write), adopt: finish };
+  const sweep = new RepairSweep(context, repairer, { stopping: new AbortController().signal, workers: 2 });
+  return { sweep, done, scheduler: context.scheduler };
+}
+
+test('the least protected blobs are rebuilt first, and a drain comes after all rebuilds', async () => {
+  const { sweep, done } = mixedSweep();
+  await sweep.pass();
+  // Each sweep starts a few repairs before its first success.
+  const thirds = [0, 300, 600].map((start) => [...new Set(done.slice(start + 10, start + 290))]);
+  expect([done.length, thirds]).toEqual([900, [['parity 1'], ['parity 2'], ['drain']]]);
+});
+
+test('rebuilds that fail hold up neither the other rebuilds nor a drain', async () => {
+  const { sweep, done, scheduler } = mixedSweep((kind) => kind === 'parity 1');
+  await sweep.pass();
+  expect([done.length, sweep.report.missing]).toEqual([600, 300]);
+  expect(scheduler.entries).toMatchObject([{ kind: 'rebuild', shards: 300, obstacle: expect.any(String) }]);
 });

@@ -27,6 +27,7 @@ import { EmbeddedRecordTable } from '../../../../src/objects/recovery/embedded-r
 import { rebuildMetadata } from '../../../../src/objects/recovery/metadata-rebuild.ts';
 import { ViewFiller } from '../../../../src/objects/recovery/view-filler.ts';
 import { someBlob, someBucket, someObject } from '../../../support/metadata-planes.ts';
+import { unlimitedScheduler } from '../../../support/scheduler.ts';
 
 const NODES = [1, 2, 3].map(nodeId);
 const BUCKET = someBucket('kept', { id: 'b1', created: new Date(0).toISOString() });
@@ -244,7 +245,7 @@ test('an orphan sweep after a rebuild deletes no shard that a snapshot holds', a
   const keys = [...held, replaced].map(keyOf).sort((a, b) => (a.writeId < b.writeId ? -1 : 1));
   const context = {
     ...{ self: NODES[0], clock: systemClock, logger: silentLogger, metrics: noMetrics },
-    cpuUtilization: () => 0,
+    scheduler: unlimitedScheduler(),
     metadata: { blobs, confirmUnused: async (unused) => unused },
     state: { notes: { stream: 's' } },
     store: { keys: async (after) => (after ? [] : keys), delete: async (some) => deleted.push(...some) },
