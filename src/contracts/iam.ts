@@ -50,16 +50,8 @@ export type KeyUse = TypeOf<typeof keyUseFields>;
 
 /** The last uses of the access keys of one group, by their ids. */
 export const keyUsesFields = fields({ uses: mapOf(keyUseFields) }, {});
-type KeyUsesRecord = TypeOf<typeof keyUsesFields> & { readonly v: 1 };
 
 /** One of 256 groups. Their number limits both the size of a record and the writes of a node. */
 export function keyUseGroupOf(accessKeyId: string): string {
   return hash('sha256', accessKeyId, 'hex').slice(0, 2);
-}
-
-export interface KeyUseTable {
-  /** With every change that was acknowledged before the call. */
-  read(group: string): Promise<KeyUsesRecord | undefined>;
-  /** Compare-and-set; `changed` may be called more than once. */
-  change(group: string, changed: (before: KeyUsesRecord | undefined) => KeyUsesRecord): Promise<void>;
 }

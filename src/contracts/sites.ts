@@ -1,6 +1,5 @@
 // Sites that are stored in the metadata, and the limits on them.
 
-import type { BucketRecord } from './records.ts';
 import { count, fields, list, oneOf, text, type TypeOf } from './stored-fields.ts';
 
 /** Stored sites of one cluster. Each has its own connections and workers. */
@@ -41,18 +40,3 @@ export const siteFields = fields(
   },
 );
 export type SiteRecord = TypeOf<typeof siteFields> & { readonly v: 1 };
-
-/** Reads answer from the local view, without a barrier. */
-export interface SiteTable {
-  get(name: string): SiteRecord | undefined;
-  /** In name order. */
-  list(): readonly SiteRecord[];
-  buckets(): readonly BucketRecord[];
-  /** Resolves when the view has every change that was acknowledged before the call. */
-  catchUp(): Promise<void>;
-  /**
-   * Creates, replaces or removes a record by compare-and-set; `changed` may be called more than once. The
-   * change is in the view when this resolves.
-   */
-  change(name: string, changed: (before: SiteRecord | undefined) => SiteRecord | undefined): Promise<void>;
-}

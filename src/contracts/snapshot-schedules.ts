@@ -76,15 +76,3 @@ export const scheduleFields = fields(
     lastRun: fields({ at: text }, { snapshot: count, error: fields({ code: text, message: text }, {}) }),
   },
 );
-
-export interface ScheduleTable {
-  /** From the local view, in any order. */
-  viewedAll(): readonly ScheduleRecord[];
-  viewed(account: string, name: string): ScheduleRecord | undefined;
-  /** A compare-and-set. `changed` may be called again, and returns undefined to delete the schedule. */
-  change(
-    account: string,
-    name: string,
-    changed: (before: ScheduleRecord | undefined) => ScheduleRecord | undefined,
-  ): Promise<void>;
-}

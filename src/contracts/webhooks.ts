@@ -38,27 +38,6 @@ export const webhookFields = fields(
 );
 export type WebhookRecord = TypeOf<typeof webhookFields> & { readonly v: 1 };
 
-/** `get` and `list` answer from the local view, without a barrier. */
-export interface WebhookTable {
-  /** Returns the same object until the record changes. */
-  get(name: string): WebhookRecord | undefined;
-  /** In name order. */
-  list(): readonly WebhookRecord[];
-  /**
-   * Resolves when `get` and `list` have every change that was acknowledged before the call, with a sequence
-   * of the metadata stream that they have reached.
-   */
-  catchUp(): Promise<number>;
-  /**
-   * Creates, replaces or removes a record by compare-and-set; `changed` may be called more than once. The
-   * change is in the view when this resolves.
-   */
-  change(
-    name: string,
-    changed: (before: WebhookRecord | undefined) => WebhookRecord | undefined,
-  ): Promise<void>;
-}
-
 export function webhookArn(name: string): string {
   return `${ARN_PREFIX}${name}`;
 }

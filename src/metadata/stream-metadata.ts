@@ -142,10 +142,8 @@ export interface PlaneParts extends Runtime {
 }
 
 export class StreamMetadata {
-  /** Returns the table of a record kind. `catchUp` resolves with a sequence that the table has reached. */
-  readonly records: <Kept extends object>(
-    kind: RecordKind<Kept>,
-  ) => RecordTable<Kept> & { readonly catchUp: () => Promise<number> };
+  /** Returns the table of a record kind. */
+  readonly records: <Kept extends object>(kind: RecordKind<Kept>) => RecordTable<Kept>;
   readonly objects: ObjectTable;
   readonly versions: VersionTable;
   readonly buckets: BucketTable;

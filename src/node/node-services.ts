@@ -32,7 +32,7 @@ import { finalizeUpgrade } from '../cluster/upgrade/finalize-upgrade.ts';
 import { settingsHandlers } from '../cluster/settings/settings-admin.ts';
 import { ClusterMembership } from '../cluster/membership.ts';
 import { adminStatusOf, gatewayReadiness, readinessOf, type StatusSources } from '../cluster/node-status.ts';
-import { readinessWithReach, statusWithReach, type ReachSources } from '../cluster/peer-reach.ts';
+import { readinessWithReach, statusWithReach } from '../cluster/peer-reach.ts';
 import type { NodeSettings } from '../contracts/config/node-settings.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import type { ServedCertificate } from '../net/pki/served-certificate.ts';
@@ -45,7 +45,6 @@ import {
   startHealthMonitor,
   startPeerWatch,
   startSweepCoverage,
-  type PeerWatchPlan,
 } from '../cluster/health/start-health.ts';
 import type { Identities } from '../cluster/start-identities.ts';
 import { startLostObjects } from '../cluster/health/start-lost-objects.ts';
@@ -237,7 +236,9 @@ export class NodeServices {
     });
     const positionTokens = new PositionTokens(deriveSecret(opened.clusterKey, 'watch positions v1'));
     const changeFeed = new ChangeFeed({ ...this.#runtime, metadata, tokens: positionTokens });
-    const limits = { admission: load.admission, rateLimits: await this.#startRateLimits({ bus, metadata }) };
+    const limited = { self, bus, table: metadata.rateLimits, refusals: this.#refusals };
+    const { limiter } = await this.#parts.run('rate limits', () => startRateLimits(limited, this.#runtime));
+    const limits = { admission: load.admission, rateLimits: limiter };
     const handled = { features, nodeHandlers, stores, changeFeed, positionTokens };
     const plan = { ...this.#settings, self, bus, metadata, identities, layout, ...limits, ...handled };
     const service = await this.#parts.start(
@@ -285,7 +286,9 @@ export class NodeServices {
     const load = observeLoad({ ...stored, statuses });
     const reported = { ...sources, layoutLag, load, members, features, reencoding: reencoding.status };
     const reports = await this.#startReports(ring, reported);
-    const reach = await this.#startPeerWatch({ layout, ring, membership, shards });
+    const watched = { layout, ring, membership, shards };
+    const peers = await this.#parts.run('peer watch', () => startPeerWatch(watched, this.#runtime));
+    const reach = { config, ring, peers };
     const logger = this.#runtime.logger.child({ part: 'ring' });
     const changes = new RingChanges({ ...stored, members, layout, statuses, clock, logger });
     this.maintenance = maintenance;
@@ -321,20 +324,6 @@ export class NodeServices {
       return lacks === undefined ? own : { ...own, lacks };
     };
     return { nodeHandlers, changeRing, readiness, reencoding };
-  }
-
-  async #startPeerWatch(plan: PeerWatchPlan): Promise<ReachSources> {
-    const peers = await this.#parts.run('peer watch', () => startPeerWatch(plan, this.#runtime));
-    return { config: this.#settings.config, ring: plan.ring, peers };
-  }
-
-  async #startRateLimits({
-    bus,
-    metadata,
-  }: Pick<StorageParts, 'bus' | 'metadata'>): Promise<ServicePlan['rateLimits']> {
-    const plan = { self: this.#settings.node.id, bus, table: metadata.rateLimits, refusals: this.#refusals };
-    const { limiter } = await this.#parts.run('rate limits', () => startRateLimits(plan, this.#runtime));
-    return limiter;
   }
 
   async #startReclaimer({ metadata, shards, disks }: StorageParts): Promise<void> {

@@ -8,13 +8,7 @@ import { keyIdOfArn } from '../../auth/access-keys.ts';
 import { principalArnOf } from '../../auth/credentials.ts';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { jsonOrNull, PeerEndpoint, plainText, type Subscription } from '../../net/bus/peer-endpoint.ts';
-import {
-  keyUsesFields,
-  keyUseFields,
-  keyUseGroupOf,
-  type KeyUse,
-  type KeyUseTable,
-} from '../../contracts/iam.ts';
+import { keyUsesFields, keyUseFields, keyUseGroupOf, type KeyUse } from '../../contracts/iam.ts';
 import { operations } from '../../contracts/operations.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { ACCESS_KEYS_MAX } from '../../base/core/limits.ts';
@@ -23,6 +17,7 @@ import { DONE, Task, warnOfFailure } from '../../base/platform/task.ts';
 import { isAuthenticated } from '../../s3/service/access/bus-callers.ts';
 import { mapHandlers, type OperationTable } from '../../s3/service/handler.ts';
 import { recordKind } from '../../metadata/records/record-kind.ts';
+import type { RecordTable } from '../../metadata/tables/record-table.ts';
 
 const STORE_DELAY_MS = 10 * 60_000;
 /** The request is the ARN of the key. */
@@ -43,7 +38,7 @@ export const KEY_USES = recordKind({
 });
 
 interface KeyUsesParts extends Pick<Runtime, 'clock' | 'logger'> {
-  readonly table: KeyUseTable;
+  readonly table: Pick<RecordTable<ReturnType<typeof KEY_USES.decode>>, 'read' | 'change'>;
   /** The ARN under which a key of this store signs; undefined if there is no such key. */
   readonly arnOfKey: (id: string) => string | undefined;
   readonly isFinalized: () => boolean;

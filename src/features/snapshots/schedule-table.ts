@@ -4,7 +4,9 @@ import { scheduleFields, type ScheduleRecord } from '../../contracts/snapshot-sc
 import type { Check } from '../../contracts/stored-fields.ts';
 import { recordKind } from '../../metadata/records/record-kind.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import type { ScheduleTable } from '../../contracts/snapshot-schedules.ts';
+
+/** It may be called again, and returns undefined to delete the schedule. */
+type Edit = (before: ScheduleRecord | undefined) => ScheduleRecord | undefined;
 
 const storedSchedule = scheduleFields as Check<Omit<ScheduleRecord, 'v'>>;
 
@@ -17,12 +19,14 @@ export const SCHEDULES = recordKind({
   onDamage: 'drop',
 });
 
-export function scheduleTable({ records, room }: Pick<MetadataPlane, 'records' | 'room'>): ScheduleTable {
+export type ScheduleTable = ReturnType<typeof scheduleTable>;
+
+export function scheduleTable({ records, room }: Pick<MetadataPlane, 'records' | 'room'>) {
   const schedules = records(SCHEDULES);
   return {
     viewedAll: schedules.values,
-    viewed: (account, name) => schedules.get(`${account}/${name}`),
-    change: (account, name, changed) =>
+    viewed: (account: string, name: string) => schedules.get(`${account}/${name}`),
+    change: (account: string, name: string, changed: Edit) =>
       schedules.change(`${account}/${name}`, (before) => {
         const after = changed(before);
         // Commits of notes skip the capacity check, but tenants create these.

@@ -2,11 +2,11 @@
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { SourceRecord } from '../../contracts/snapshot-buckets.ts';
-import type { ScheduleTable } from '../../contracts/snapshot-schedules.ts';
 import type { SnapshotBucket } from '../../contracts/snapshots.ts';
 import type { Restorer } from '../../objects/restore/restorer.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
 import type { SnapshotTable } from '../../metadata/snapshots/snapshot-table.ts';
+import type { ScheduleTable } from './schedule-table.ts';
 
 export interface SnapshotParts {
   readonly catalog: Pick<SnapshotTable, 'viewedAll' | 'get' | 'list' | 'create' | 'change' | 'changes'>;

@@ -13,10 +13,10 @@ import { StreamAdmin, type LateStreamSettings } from '../../net/bus/jetstream/st
 import { StreamClient, type LastMessage, type LastOutcome } from '../../net/bus/jetstream/stream-client.ts';
 import { countBySubject, deleteMessage } from '../../net/bus/jetstream/stream-messages.ts';
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
-import type { WebhookTable } from '../../contracts/webhooks.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS as TIMEOUT_MS } from '../../base/core/limits.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
+import type { WebhookTable } from './webhook-records.ts';
 
 export const BACKLOG_STREAM = 'S3_WEBHOOKS';
 const SUBJECT_ROOT = 's3.webhooks';

@@ -9,7 +9,6 @@ import { isDeepStrictEqual } from 'node:util';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { StreamAdmin, type StreamState } from '../../net/bus/jetstream/stream-admin.ts';
 import { StreamTail, type TailBatch, type TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
-import type { WebhookTable } from '../../contracts/webhooks.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import { Barrier } from '../../metadata/log/barrier.ts';
 import { Task } from '../../base/platform/task.ts';
@@ -17,6 +16,7 @@ import { enforceLimits } from './backlog-limits.ts';
 import { backlogAddressOf, BACKLOG_STREAM, BACKLOG_SUBJECTS, queuedEventOf } from './backlog-stream.ts';
 import { WebhookSender, type SenderParts } from './webhook-sender.ts';
 import type { StatusStore, WebhookStatus } from './webhook-status.ts';
+import type { WebhookTable } from './webhook-records.ts';
 
 const UPKEEP_INTERVAL_MS = 1_000;
 /** The rest of the stream takes the events that arrive while no node enforces the limits. */

@@ -6,13 +6,7 @@
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
-import {
-  allowsAccount,
-  webhookArn,
-  WEBHOOKS_MAX,
-  type WebhookRecord,
-  type WebhookTable,
-} from '../../contracts/webhooks.ts';
+import { allowsAccount, webhookArn, WEBHOOKS_MAX, type WebhookRecord } from '../../contracts/webhooks.ts';
 import { sumOf } from '../../base/core/amounts.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -26,6 +20,7 @@ import { Endpoint } from './endpoint.ts';
 import { generateSecret } from './signature.ts';
 import { withSettings } from './webhook-settings.ts';
 import { droppedByAccount, type StatusStore } from './webhook-status.ts';
+import type { WebhookTable } from './webhook-records.ts';
 
 type Changed = ReplyOf<'AdminAddWebhook'>;
 type Report = ReplyOf<'AdminListWebhooks'>['webhooks'][number];

@@ -1,7 +1,8 @@
 // Declares the records of the webhooks that operators manage at run time.
 
-import { webhookFields } from '../../contracts/webhooks.ts';
+import { webhookFields, type WebhookRecord } from '../../contracts/webhooks.ts';
 import { recordKind } from '../../metadata/records/record-kind.ts';
+import type { RecordTable } from '../../metadata/tables/record-table.ts';
 
 export const WEBHOOKS = recordKind({
   what: 'webhook',
@@ -10,3 +11,5 @@ export const WEBHOOKS = recordKind({
   inBackups: true,
   onDamage: 'keep-last',
 });
+
+export type WebhookTable = RecordTable<WebhookRecord>;

@@ -15,7 +15,7 @@
 
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { LastMessage } from '../../net/bus/jetstream/stream-client.ts';
-import { allowsAccount, type WebhookRecord, type WebhookTable } from '../../contracts/webhooks.ts';
+import { allowsAccount, type WebhookRecord } from '../../contracts/webhooks.ts';
 import { sumOf } from '../../base/core/amounts.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { Timer } from '../../base/platform/clock.ts';
@@ -26,6 +26,7 @@ import type { BacklogStream, QueuedEvent } from './backlog-stream.ts';
 import { Endpoint, type Failure } from './endpoint.ts';
 import type { WebhookMetrics } from './webhook-metrics.ts';
 import { withDrop, type DropReason, type WebhookStatus } from './webhook-status.ts';
+import type { WebhookTable } from './webhook-records.ts';
 
 /** An attempt also spends three NATS round trips, so fewer requests than this are usually open. */
 const IN_FLIGHT_MAX = 32;

@@ -71,6 +71,11 @@ export function storedAt<Kept extends object>(
 }
 
 export interface RecordTable<Kept> {
+  /**
+   * Resolves when `get` and `list` have every change that was acknowledged before the call, with a sequence
+   * of the stream that they have reached.
+   */
+  readonly catchUp: () => Promise<number>;
   /** From the local view, without waiting. Returns the same object until the record changes. */
   readonly get: (name: string) => Kept | undefined;
   /** From the local view, in name order. */
@@ -91,7 +96,7 @@ export interface RecordTable<Kept> {
 export function recordTable<Kept extends object>(
   parts: TableParts,
   kind: RecordKind<Kept>,
-): RecordTable<Kept> {
+): Omit<RecordTable<Kept>, 'catchUp'> {
   const at = (name: string) => storedAt(parts, kind.subject(name), kind.decode);
   return {
     get: (name) => parts.view.decoded.of(kind).get(name)?.record,

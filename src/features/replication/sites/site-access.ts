@@ -13,10 +13,10 @@ import type { ReplicationRule } from '../../../contracts/bucket-settings.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
 import { destinationOf } from '../../../contracts/replica.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
-import type { SiteTable } from '../../../contracts/sites.ts';
 import { present } from '../../../base/core/assert.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { Site, SiteCatalog } from './site-catalog.ts';
+import type { SiteTable } from './site-table.ts';
 
 export type Route =
   /** `bucket` is the name of the destination bucket at the site. */

@@ -6,11 +6,12 @@ import type { SecretCipher } from '../../../auth/secret-cipher.ts';
 import type { DailyHours } from '../../../contracts/config/config.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
-import { SITES_MAX, type SiteConnection, type SiteRecord, type SiteTable } from '../../../contracts/sites.ts';
+import { SITES_MAX, type SiteConnection, type SiteRecord } from '../../../contracts/sites.ts';
 import { present } from '../../../base/core/assert.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { SiteAccess } from './site-access.ts';
 import type { Site, SiteCatalog } from './site-catalog.ts';
+import type { SiteTable } from './site-table.ts';
 
 type SiteEntry = ReplyOf<'AdminAddSite'>;
 type ConnectionChange = Omit<RequestOf<'AdminSetSite'>, 'name' | 'accounts' | 'buckets'>;

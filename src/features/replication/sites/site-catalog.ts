@@ -8,8 +8,9 @@ import type { SecretCipher } from '../../../auth/secret-cipher.ts';
 import type { SiteConfig } from '../../../contracts/config/config.ts';
 import { parseSiteSettings } from '../../../contracts/config/load-config.ts';
 import { destinationOf } from '../../../contracts/replica.ts';
-import type { SiteConnection, SiteRecord, SiteTable } from '../../../contracts/sites.ts';
+import type { SiteConnection, SiteRecord } from '../../../contracts/sites.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
+import type { SiteTable } from './site-table.ts';
 
 export interface Site {
   readonly name: string;

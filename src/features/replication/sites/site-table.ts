@@ -4,7 +4,6 @@
 import { siteFields } from '../../../contracts/sites.ts';
 import { recordKind } from '../../../metadata/records/record-kind.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
-import type { SiteTable } from '../../../contracts/sites.ts';
 
 export const SITES = recordKind({
   what: 'site',
@@ -14,6 +13,8 @@ export const SITES = recordKind({
   onDamage: 'keep-last',
 });
 
-export function siteTable({ records, usage }: MetadataPlane): SiteTable {
+export type SiteTable = ReturnType<typeof siteTable>;
+
+export function siteTable({ records, usage }: MetadataPlane) {
   return { ...records(SITES), buckets: () => usage.buckets(), catchUp: () => usage.catchUp() };
 }
