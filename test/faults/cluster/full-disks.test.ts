@@ -2,13 +2,14 @@
 // reads and deletions go on, and everything recovers when there is room.
 
 import { randomBytes } from 'node:crypto';
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
-import { ClusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts';
-import { NodeCalls } from '../../../src/tools/cli/commands/node-calls.ts';
 import { FaultCluster } from '../../support/faults/fault-cluster.ts';
 import type { S3Wire, WireReply } from '../../support/faults/s3-wire.ts';
+import { followRemedy } from '../../support/remedies.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
 import { untilValue } from '../../support/until.ts';
 
@@ -65,6 +66,14 @@ async function untilPut(isWanted: (reply: WireReply) => boolean): Promise<WireRe
   }
 }
 
+const statusText = async (): Promise<string> => (await cluster!.predastore('status')).text;
+const terminal = {
+  run: async (command: readonly string[]) => {
+    const { isOk, text } = await cluster!.predastore(...command.at(-1)!.trim().split(' ').slice(1));
+    return { code: Number(!isOk), stdout: text, stderr: '' };
+  },
+};
+
 const isDegraded = ({ status, headers }: WireReply): boolean =>
   status === 200 && headers['x-spx-degraded-write'] !== undefined;
 const isWhole = ({ status, headers }: WireReply): boolean =>
@@ -84,11 +93,7 @@ const isFull = ({ status }: WireReply): boolean => status === 507;
     const refused = await untilPut(isFull);
     expect(refused.body.toString()).toContain('<Code>InsufficientStorage</Code>');
     expect((await put()).status).toBe(507);
-    const calls = await NodeCalls.connect(new ClusterAccess(cluster!.cluster));
-    await untilValue(
-      () => calls.askAny('AdminHealth', {}),
-      ({ reasons }) => reasons.join().includes('Disks of nodes 2, 3 are full'),
-    ).finally(() => calls.close());
+    await untilValue(statusText, (text) => text.includes('Disks of nodes 2, 3 are full'));
     await expectAll();
     const [gone] = bodies.keys();
     const removed = await wires[0]!.send({ method: 'DELETE', path: `/disks/${gone}` });
@@ -103,8 +108,13 @@ const isFull = ({ status }: WireReply): boolean => status === 507;
     await cluster!.bringUp([3]);
     await expectAll();
 
-    await cluster!.emptyDisk(2);
     await cluster!.emptyDisk(3);
+    await untilValue(statusText, (text) => text.includes('Disks of node 2 are full'));
+    const spareDisk = join(cluster!.cluster.directory, 'spare-disk');
+    mkdirSync(spareDisk, { mode: 0o700 });
+    await followRemedy(terminal, statusText, 'are full, so new objects are refused', async ({ run }) => {
+      await run('predastore disk add', { values: { PATH: spareDisk } });
+    });
     await untilPut(isWhole);
     await expectAll();
   },
