@@ -23,14 +23,19 @@ import { ClusterAccess } from '../../src/tools/cli/commands/cluster-access.ts';
 import { NodeCalls } from '../../src/tools/cli/commands/node-calls.ts';
 import type { LocalCluster } from '../../src/tools/cli/local/local-cluster.ts';
 import { LoadConnection } from './load/connection.ts';
-import { clusterIn, IDENTITY } from './load/one-node.ts';
-import { signedHead } from './load/signer.ts';
+import { clusterIn } from './load/one-node.ts';
+import {
+  clientOf,
+  reportLatencies,
+  sendSmallRequests,
+  type Latencies,
+  type Send,
+} from './load/small-requests.ts';
 
 const NODE = nodeId(1);
 const READY_LIMIT_MS = 60_000;
 const SETTLE_MS = 500;
 const CLIENTS = 8;
-const SMALL = randomBytes(4096);
 const SLOW_CLASS = { 'x-amz-storage-class': 'STANDARD_IA' };
 
 const { values } = parseArgs({
@@ -49,22 +54,8 @@ if (!['transitions', 'clients'].includes(values.load))
   throw new Error('--load must be transitions or clients');
 const LARGE = randomBytes(Number(values['object-kib']) * 1024);
 
-type Send = (method: 'GET' | 'PUT', path: string, body?: Buffer, headers?: object) => Promise<number>;
 /** Starts the load, and resolves with the function that stops it. */
 type Load = () => Promise<() => Promise<unknown>>;
-type Latencies = Record<'GET' | 'PUT', number[]>;
-
-/** A client with one connection. A request resolves with its duration in milliseconds. */
-function clientOf(endpoint: URL, connection: LoadConnection): Send {
-  return async (method, path, body, extra = {}) => {
-    const headers = { host: endpoint.host, 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD', ...extra };
-    const head = await signedHead(IDENTITY, { method, path, headers });
-    const startedMs = performance.now();
-    const answer = await connection.request(`${head}Content-Length: ${body?.length ?? 0}\r\n\r\n`, body);
-    if (answer.status !== 200) throw new Error(`${method} ${path}: ${answer.status} ${answer.errorText}`);
-    return performance.now() - startedMs;
-  };
-}
 
 async function defineClasses(calls: NodeCalls, directory: string): Promise<void> {
   await calls.askAny('AdminDisks', { node: NODE, action: 'set', disk: '1', kind: 'ssd' });
@@ -114,29 +105,10 @@ function slowClients(clients: readonly Send[]): Load {
   };
 }
 
-async function takeTurn(send: Send, into: Latencies): Promise<void> {
+async function takeTurn(send: Send): Promise<Latencies> {
   await sleep(SETTLE_MS);
   const endMs = performance.now() + Number(values.seconds) * 1000;
-  for (let number = 0; performance.now() < endMs; number += 1) {
-    into.PUT.push(await send('PUT', `/bench/small/${number}`, SMALL));
-    into.GET.push(await send('GET', `/bench/small/${number >> 1}`));
-  }
-}
-
-function percentile(samples: readonly number[], fraction: number): number {
-  return [...samples].sort((a, b) => a - b)[Math.floor(samples.length * fraction)] ?? NaN;
-}
-
-function report(idle: Latencies, loaded: Latencies): void {
-  const describe = (samples: number[]): string =>
-    `p50 ${percentile(samples, 0.5).toFixed(1)} ms, p99 ${percentile(samples, 0.99).toFixed(1)} ms of ${samples.length}`;
-  for (const method of ['GET', 'PUT'] as const) {
-    const ratio = percentile(loaded[method], 0.99) / percentile(idle[method], 0.99);
-    console.log(
-      `${method}  idle: ${describe(idle[method])}  loaded: ${describe(loaded[method])}  p99 ratio ${ratio.toFixed(2)}`,
-    );
-    if (!(ratio <= 2)) process.exitCode = 1;
-  }
+  return sendSmallRequests(send, () => performance.now() < endMs);
 }
 
 async function measure(cluster: LocalCluster, calls: NodeCalls): Promise<void> {
@@ -149,23 +121,20 @@ async function measure(cluster: LocalCluster, calls: NodeCalls): Promise<void> {
     sumOf((await calls.askAny('AdminDisks', {})).disks, ({ kind, shards }) => (kind === 'hdd' ? shards : 0));
   await send('PUT', '/bench');
   const load = values.load === 'clients' ? slowClients(clients) : await transitions(calls, clients);
-  const [idle, loaded]: [Latencies, Latencies] = [
-    { GET: [], PUT: [] },
-    { GET: [], PUT: [] },
-  ];
-  await takeTurn(send, { GET: [], PUT: [] });
+  const [idle, loaded]: [Latencies[], Latencies[]] = [[], []];
+  await takeTurn(send);
   for (let round = 1; round <= Number(values.rounds); round += 1) {
-    await takeTurn(send, idle);
+    idle.push(await takeTurn(send));
     const before = await slowShards();
     const stop = await load();
-    await takeTurn(send, loaded);
+    loaded.push(await takeTurn(send));
     await stop();
     const arrived = (await slowShards()) - before;
     console.log(`Round ${round}: ${arrived} shards arrived on the slow disks.`);
     if (arrived <= 0) process.exitCode = 1;
   }
   for (const connection of [own, ...others]) connection.close();
-  report(idle, loaded);
+  if (!reportLatencies(idle, loaded)) process.exitCode = 1;
 }
 
 const directory = await mkdtemp(join(tmpdir(), 'predastore-delay-'));
