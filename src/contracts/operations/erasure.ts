@@ -26,7 +26,7 @@ export const adminErasure = operation('AdminErasure', {
     ).optional(),
     force: flag('With `set`: accepts a code that survives fewer failures. Default false.').optional(),
     limit_mib_per_second: limit(
-      'With any action: the MiB of objects that each node re-encodes in a second. Absent: unchanged, at first the limit of repair.',
+      'With any action: the MiB of objects that each node re-encodes in a second. For this work it replaces the limit of the node. Absent: unchanged, at first that limit.',
     ).optional(),
   },
   reply: {
