@@ -4,7 +4,7 @@
 // hour of CPU time. A scan therefore does its first second of work fast, and continues at the routine share.
 // It stays fast while it finds work or a caller waits for it.
 //
-// Invariant: all scans of a node together take at most the fast share, and the routine ones the routine share.
+// Invariant: the shares apply to all scans of a node together.
 
 import type { Clock } from '../platform/clock.ts';
 import { TimeBudget } from '../platform/throttle.ts';

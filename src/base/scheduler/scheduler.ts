@@ -3,7 +3,7 @@
 // A job asks before it starts, and again before each piece that it moves. Every request waits in one queue
 // for the byte budget and for the pace of its job (tuning.ts). The pace follows from the job's priority
 // (work.ts), from the other work in progress, and from the small requests that the cluster serves. It is
-// chosen anew for each request, so a job that is already copying steps back as soon as a rebuild begins.
+// chosen again for each request, so a job that is already copying steps back as soon as a rebuild begins.
 //
 // Invariants:
 //   1. All jobs together get at most the byte budget, plus a short burst and one piece.
@@ -27,7 +27,7 @@ const PIECE_BYTES = 1024 * 1024;
 /** Waiting requests are judged again at least this often, because the load changes without an event. */
 const POLL_MS = 250;
 
-export interface SchedulerParts {
+interface SchedulerParts {
   readonly clock: Clock;
   readonly bytesPerSecond: () => number;
   /** How busy the processors are, from 0 to 1. Default: not at all. */
@@ -43,13 +43,14 @@ export interface Load {
 }
 
 /** `node`: without the other nodes, which work that runs all the time must not keep asking. */
-export type LoadSource = (scope: 'node' | 'cluster') => Load;
+type LoadSource = (scope: 'node' | 'cluster') => Load;
 
 type PaceName = keyof typeof PACES;
-export type WaitReason = 'byte-limit' | 'own-limit' | 'clients' | 'higher-priority';
+type WaitReason = 'byte-limit' | 'own-limit' | 'clients' | 'higher-priority';
+type Wait = readonly [reason: WaitReason, waitMs: number];
 
 /** The state of one kind of work. */
-export interface QueueEntry extends Remaining {
+interface QueueEntry extends Remaining {
   readonly kind: WorkKind;
   /** Jobs that have started, and jobs that wait to start. */
   readonly running: number;
@@ -158,21 +159,29 @@ export class Scheduler {
     let endStep = await this.#request({ work, bytes: prepaidBytes, hasStarted: false, untilMs });
     if (endStep === undefined) return undefined;
     state.running += 1;
+    let hasEnded = false;
+    const finishStep = (): void => {
+      endStep?.();
+      endStep = undefined;
+    };
     const take: TakeBytes = async (bytes) => {
       let dueBytes = Math.max(0, bytes - prepaidBytes);
       prepaidBytes -= bytes - dueBytes;
       do {
         const piece = Math.min(dueBytes, PIECE_BYTES);
         dueBytes -= piece;
-        endStep?.();
+        finishStep();
         endStep = await this.#request({ work, bytes: piece, hasStarted: true, untilMs: Infinity });
+        // A stream that reads ahead may still be asking after its job has failed.
+        if (hasEnded) finishStep();
         if (endStep === undefined) return;
         state.progressMs = clock.monotonicMs();
       } while (dueBytes > 0);
       state.movedBytes += bytes;
     };
     const end = (): void => {
-      endStep?.();
+      hasEnded = true;
+      finishStep();
       state.running -= 1;
       this.#dispatch();
     };
@@ -227,23 +236,33 @@ export class Scheduler {
   #grant({ work, bytes, resolve }: Request, pace: PaceName | undefined): number {
     const { clock } = this.#parts;
     const lane = pace && entryOf(this.#lanes, pace, () => new Lane(clock, PACES[pace]));
-    const ownLimit = entryOf(this.#ownLimits, PRIORITIES[work.kind], () => new TimeBudget(clock));
     const { bytesPerSecond: ownRate = 0 } = work;
-    const waits: readonly (readonly [WaitReason, number])[] = [
+    const waits: readonly Wait[] = [
       [pace === 'outranked' ? 'higher-priority' : 'clients', lane?.waitMs ?? 0],
-      ['byte-limit', bytes > 0 ? this.#budget.waitMs : 0],
-      ['own-limit', bytes > 0 && ownRate > 0 ? ownLimit.waitMs : 0],
+      ...(bytes > 0 ? this.#byteWaits(work) : []),
     ];
-    const [by, waitMs = 0] = waits.find(([, ms]) => ms > 0) ?? [];
-    if (by !== undefined) {
+    const wait = waits.find(([, ms]) => ms > 0);
+    if (wait !== undefined) {
+      const [by, waitMs] = wait;
       this.#stateOf(work.kind).limited = { by, atMs: clock.monotonicMs() };
       return waitMs;
     }
     const rate = Math.max(this.bytesPerSecond, ownRate);
     this.#budget.spend(msFor(bytes, rate));
-    if (ownRate > 0) ownLimit.spend(msFor(bytes, ownRate));
+    if (ownRate > 0) this.#ownLimitOf(work).spend(msFor(bytes, ownRate));
     resolve(lane?.begin(msFor(bytes, stepRateOf(pace, rate))) ?? ((): void => undefined));
     return 0;
+  }
+
+  #byteWaits(work: Work): readonly Wait[] {
+    return [
+      ['byte-limit', this.#budget.waitMs],
+      ['own-limit', work.bytesPerSecond === undefined ? 0 : this.#ownLimitOf(work).waitMs],
+    ];
+  }
+
+  #ownLimitOf({ kind }: Work): TimeBudget {
+    return entryOf(this.#ownLimits, PRIORITIES[kind], () => new TimeBudget(this.#parts.clock));
   }
 
   /** The highest priority that waits here or has just made progress. */

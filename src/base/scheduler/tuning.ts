@@ -31,7 +31,7 @@ export const CLIENTS_RECENT_MS = 30_000;
  * for the time that its bytes need at this rate, or at the node's limit if that is higher.
  */
 export const COPY_BYTES_PER_SECOND = 64 * MIB;
-/** A longer step waits for something else, such as a frozen node. It counts as this long, and loses its turn. */
+/** A longer step waits for something, such as a frozen node. It counts as this long, and loses its turn. */
 export const STEP_MS_MAX = 1_000;
 /** A priority stays ahead of the lower ones for this long after its last progress. */
 export const PROGRESS_MS = 2_000;

@@ -35,7 +35,7 @@ export function workersOf({ ring, reports }: Observation): readonly NodeId[] {
   return [...reports.keys()].filter((node) => ring.members.has(node) && isUp(reports, node));
 }
 
-/** Free space on the SSDs has priority over latency, so moves between classes then do not yield to clients. */
+/** Free space on the SSDs has priority over latency, so moves between classes then ignore clients. */
 export function isShortOfSsd(observation: Observation): boolean {
   return spaceFor(observation).isShortOfSsd(observation.watermark.nearFullFraction);
 }

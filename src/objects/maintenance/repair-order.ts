@@ -1,4 +1,4 @@
-// Decides how urgent it is to bring a shard to this node. The scheduler and the repair sweep go by this order.
+// Decides how urgent it is to bring a shard to this node. The scheduler and the sweep go by this order.
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { WorkOrder } from '../../base/scheduler/work.ts';

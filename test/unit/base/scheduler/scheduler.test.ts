@@ -234,3 +234,17 @@ test('the queue says by priority what runs, what slows it down and what remains'
     { kind: 're-encoding', running: 1, waiting: 2, limitedBy: 'higher-priority' },
   ]);
 });
+
+test('a job that ends while its stream still waits for bytes keeps no turn', async () => {
+  const { clock, scheduler, state, signal } = nodeWith(MIB);
+  state.smallRequestAgeMs = 20_000;
+  const job = await scheduler.admit({ kind: 're-encoding', signal });
+  const reading = job.take(2 * MIB);
+  await clock.advance(1);
+  job.end();
+  await clock.advance(1_000);
+  await reading;
+  const next = scheduler.admit({ kind: 're-encoding', signal }, 1);
+  await clock.advance(500);
+  expect(await next).toBeDefined();
+});
