@@ -68,6 +68,9 @@ test(
       reencoded_blobs: 0,
     });
     expect(paused.started).toBeUndefined();
+    expect((await site.cluster.predastore('tasks')).text).toMatch(
+      /queue, at most 64.0 MiB\/s:.* 4 +re-encoding +0 +0 +19 objects, .*re-encoding: It is paused/s,
+    );
     await erasure({ action: 'resume' });
     await until(async () => (await erasure()).reencoded_blobs > 0, WAIT_MS);
     await site.cluster.killProcess(1);

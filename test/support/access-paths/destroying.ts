@@ -5,7 +5,6 @@ import { createHash } from 'node:crypto';
 import { parseIdentityPolicy } from '../../../src/auth/policy/document.ts';
 import { bodyOf } from '../../../src/base/core/body.ts';
 import { composeVersionId } from '../../../src/base/core/ids.ts';
-import { systemClock } from '../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { createBucketStore } from '../../../src/objects/buckets/stored-buckets.ts';
 import { AWS_CALENDAR } from '../../../src/objects/expiry.ts';

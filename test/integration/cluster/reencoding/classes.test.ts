@@ -2,7 +2,6 @@
 
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { countClasses } from '../../../../src/cluster/reencoding/class-census.ts';
-import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { decodeEmbeddedRecord } from '../../../../src/objects/write/embedded-record.ts';
 import { NARROW, NEVER, ReencodingBench, WIDE } from '../../../support/reencoding-bench.ts';
 import { until } from '../../../support/until.ts';

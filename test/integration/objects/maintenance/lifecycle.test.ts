@@ -17,6 +17,7 @@ import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import { MetadataPlanes, someBucket, someObject } from '../../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
+import { ringWith, rulesWith } from '../../../support/placement.ts';
 import { unlimitedScheduler } from '../../../support/scheduler.ts';
 
 const DAY_MS = 86_400_000;
@@ -38,7 +39,11 @@ afterAll(async () => {
 beforeEach(async () => {
   clock = new TestClock({ startMs: 1_000_000, hasRealTimers: true });
   const parts = { metadata: plane, clock, random: systemRandom, turns: new KeyLocks(), self: 1 };
-  context = parts as unknown as ObjectContext;
+  context = {
+    ...parts,
+    rules: rulesWith({ k: 2, m: 1 }),
+    ring: ringWith([1, 2, 3]),
+  } as unknown as ObjectContext;
   // Every test begins with buckets of its own and without a history of passes.
   for (const { record, revision } of await plane.buckets.list())
     await plane.buckets.remove(record.name, { revision });

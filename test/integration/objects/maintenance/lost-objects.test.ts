@@ -19,6 +19,7 @@ import { NEVER } from '../../../support/reencoding-bench.ts';
 import { RestoreBench } from '../../../support/restore-bench.ts';
 import { until } from '../../../support/until.ts';
 import { ringWith } from '../../../support/placement.ts';
+import { unlimitedScheduler } from '../../../support/scheduler.ts';
 
 jest.setTimeout(60_000);
 
@@ -168,7 +169,7 @@ test('a shard on another node than its record says is not lost, and repair fetch
     store: { stat: async () => undefined },
     objects: bench.base.stores.nodes[0].context,
     ring: ringWith([...shards.stored.keys()]),
-    pace: { take: async () => undefined },
+    scheduler: unlimitedScheduler(),
     logger: silentLogger,
     metrics: noMetrics,
   };

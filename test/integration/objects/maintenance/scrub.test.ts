@@ -126,7 +126,7 @@ test('a corrupt shard that cannot be repaired yet is queued as corrupt, because 
   const corrupt = new Proxy(store, {
     get: (target, name: keyof ShardStore) =>
       name === 'verify'
-        ? (asked: typeof key) =>
+        ? async (asked: typeof key) =>
             asked!.writeId === blob.write ? { kind: 'damaged', reason: 'a flipped bit' } : verify(asked!)
         : target[name],
   });
