@@ -195,15 +195,13 @@ export class ReencodingPass {
         let job: Job | undefined;
         taken += 1;
         try {
-          if (metadata.blobs.stateOf(replaces) !== 'named') continue;
-          if ((await this.#plan.mayCopy?.(storageClass, source)) === false) continue;
-          const wanted = this.#layoutOf(storageClass, source);
+          const wanted = await this.#dueLayout(storageClass, source);
           if (wanted === undefined) continue;
           job = await this.#admit(source, wanted, endMs);
           if (job === undefined) return void blobs.unshift(source);
           // The job may have waited for seconds.
           const layout = this.#layoutOf(storageClass, source);
-          if (layout === undefined || metadata.blobs.stateOf(replaces) !== 'named') continue;
+          if (layout === undefined) continue;
           const writeId = nextWriteId();
           const watch = metadata.objects.watchWrite(writeId);
           watches.push(watch);
@@ -222,6 +220,13 @@ export class ReencodingPass {
     return batch;
   }
 
+  /** Undefined if the pass leaves the blob out. */
+  async #dueLayout(storageClass: string | undefined, source: BlobRecord): Promise<BlobLayout | undefined> {
+    if (this.#parts.metadata.blobs.stateOf(source.write) !== 'named') return undefined;
+    if ((await this.#plan.mayCopy?.(storageClass, source)) === false) return undefined;
+    return this.#layoutOf(storageClass, source);
+  }
+
   /** Undefined if the batch ends first, so that the blobs which it has copied get their record. */
   async #admit(source: BlobRecord, layout: BlobLayout, endMs: number): Promise<Job | undefined> {
     const { objects, scheduler } = this.#parts;
@@ -231,12 +236,12 @@ export class ReencodingPass {
     const rank = layout.m > source.m ? 0 : 1;
     const waitMs = endMs - objects.clock.monotonicMs();
     const job = await scheduler.admit({ ...work(), rank, bytesMin: SMALL_BLOB_BYTES, signal }, waitMs);
-    if (job === undefined) return void release?.();
     const end = (): void => {
-      job.end();
+      job?.end();
       release?.();
     };
-    return { take: job.take, end };
+    if (job === undefined) end();
+    return job && { take: job.take, end };
   }
 
   #layoutOf(storageClass: string | undefined, source: BlobRecord): BlobLayout | undefined {
