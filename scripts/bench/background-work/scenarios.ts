@@ -51,7 +51,9 @@ export async function measureLatency(
 export async function measureRate(site: Site, work: readonly Work[], seconds: number): Promise<Window> {
   await prepare(site, work);
   await start(site, work);
-  return watch(site, work, seconds);
+  // The counters rise by whole shards, and idle time is saved up for a short burst at the start.
+  await sleep(2 * CHECK_MS);
+  return watch(site, work, 2 * seconds);
 }
 
 /** The first node gives up its second disk, and rebuilds the shards on its first. */
