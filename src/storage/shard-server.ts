@@ -113,6 +113,7 @@ export class ShardServer {
     this.#metrics = createStorageMetrics(options.metrics);
     this.local = new StoredShards({
       store,
+      clock: options.clock,
       logger,
       uploads: new Limiter(uploadsMax, uploadsMax),
       hardDiskUploads: new Limiter(uploadsMax, uploadsMax),
@@ -286,6 +287,8 @@ function replyTo(request: ShortRequest, { shards, answerQuery }: Services): Mayb
       return shards
         .describe(request.key)
         .then((description) => (description === undefined ? ABSENT_REPLY : encodeDescription(description)));
+    case 'keep':
+      return shards.keep(request.key, request.diskKind).then((isKept) => encodeStatReply([isKept]));
     case 'ping':
       return OK_REPLY;
     case 'query':

@@ -8,8 +8,9 @@
 //   P2. The writer of a failed upload is always aborted, so its extent is never leaked.
 
 import { PredastoreError, wrapError } from '../base/core/errors.ts';
-import { SHARD_COALESCE_BYTES, SHORT_READ_BYTES_MAX } from '../base/core/limits.ts';
+import { SHARD_COALESCE_BYTES, SHARD_IDLE_TIMEOUT_MS, SHORT_READ_BYTES_MAX } from '../base/core/limits.ts';
 import type { MaybePromise } from '../base/core/maybe-promise.ts';
+import { within, type Clock } from '../base/platform/clock.ts';
 import { supervise } from '../base/platform/task.ts';
 import type { ByteRange } from '../base/core/body.ts';
 import type { ShardKey } from '../base/core/shard-key.ts';
@@ -23,7 +24,7 @@ import {
   type SmallShard,
   shardTooShort,
 } from '../base/core/shard-requests.ts';
-import { isForHardDisks } from '../base/core/disk-kind.ts';
+import { isForHardDisks, type DiskKind } from '../base/core/disk-kind.ts';
 import type { ShardReader, ShardStore, ShardWriter } from './segments/shard-store.ts';
 import { NO_MORE_BYTES, pulledBytes } from './shards/pulled-bytes.ts';
 import type {
@@ -36,6 +37,7 @@ import type {
 
 export interface StoredShardsSettings {
   readonly store: ShardStore;
+  readonly clock: Clock;
   readonly uploads: Limiter;
   readonly hardDiskUploads: Limiter;
   readonly reads: Limiter;
@@ -132,6 +134,14 @@ export class StoredShards implements ShardPeer {
       if (stat === undefined || record === undefined) return undefined;
       return { lengthBytes: stat.lengthBytes, objectHash: stat.objectHash, record };
     });
+  }
+
+  /** A large shard takes longer to verify than a peer waits. The work goes on, and a later call succeeds. */
+  keep(key: ShardKey, diskKind: DiskKind): Promise<boolean> {
+    const { reads, clock } = this.#settings;
+    const keeping = reads.run(async () => (await this.#store.keep?.(key, diskKind)) ?? false);
+    const busy = (): Error => new PredastoreError('overloaded', 'the shard is still being verified');
+    return within(clock, SHARD_IDLE_TIMEOUT_MS / 2, keeping, busy);
   }
 
   remove(keys: readonly ShardKey[]): Promise<number> {

@@ -159,6 +159,12 @@ export class MemoryShards implements ShardClient {
     return this.#shards(node).has(name) ? this.#descriptions.get(name) : undefined;
   }
 
+  /** These nodes know no kinds of disk. */
+  async keep(node: NodeId): Promise<boolean> {
+    this.#reach(node);
+    return false;
+  }
+
   async remove(node: NodeId, keys: readonly ShardKey[]): Promise<number> {
     this.#reach(node);
     return keys.filter((key) => this.#shards(node).delete(shardKeyText(key))).length;

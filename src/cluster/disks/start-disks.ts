@@ -8,6 +8,7 @@ import type { Scheduler } from '../../base/scheduler/scheduler.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { DISK_KINDS, type DiskKind, type DiskChoice } from '../../base/core/disk-kind.ts';
 import { wrapError } from '../../base/core/errors.ts';
+import type { WriteId } from '../../base/core/ids.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
 import { clusterLink, type ClusterLinkParts } from './cluster-link.ts';
@@ -32,6 +33,7 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { startStoreGauges } from '../../storage/disks/store-gauges.ts';
 import { cpuUtilization, memoryLimitBytes } from '../../base/platform/process-usage.ts';
 import type { ShardStore } from '../../storage/segments/shard-store.ts';
+import { usesAllDisks } from '../../storage/placement/blob-layout.ts';
 import type { Pool } from '../../storage/placement/pool.ts';
 import { highestParity } from '../../storage/placement/wanted-layout.ts';
 
@@ -99,7 +101,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     {
       ...{ directory, owner, keys, storeOptions, scheduler, publish, configuredPath },
       checksHistory: true,
-      allowsAnyDisk,
+      allowsAnyDisk: (write, record) => namesNoKind(plan.metadata, write, record),
       isFinalized: () => members.isFinalized,
       classKinds: () => classKindsOf(plan.layout, connected),
     },
@@ -146,6 +148,12 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
       await disks.store.close();
     },
   };
+}
+
+/** A blob can get or lose its kind after its shards were written, so its records take precedence. */
+async function namesNoKind({ blobs }: MetadataPlane, write: WriteId, embedded: Uint8Array): Promise<boolean> {
+  if (blobs.stateOf(write) !== 'named') return allowsAnyDisk(write, embedded);
+  return (await blobs.find(write, (blob) => !usesAllDisks(blob))) === undefined;
 }
 
 /** Blobs keep the kind of a removed or changed definition until they have moved. */

@@ -13,12 +13,14 @@
 //   1. A pass decodes each record once to find its work, and rewrites a large record once for each batch.
 //   2. Memory use is bounded by the number of running groups, whatever the number of objects.
 //   3. A blob that fails does not keep the pass from the others.
+//   4. A blob that keeps its write id (relabel-blob.ts) keeps its shards too, whatever happens to its commit.
 
 import { hash } from 'node:crypto';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { STORAGE_CLASS_DEFAULT } from '../../contracts/storage-classes.ts';
 import { composeWriteId, type NodeId, type WriteId } from '../../base/core/ids.ts';
+import { isSameLayout } from '../../metadata/records/blob-pack.ts';
 import type { Replacement } from '../../metadata/ledger/blob-replacement.ts';
 import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
 import type { MetadataPlane, WriteWatch } from '../../metadata/metadata-store.ts';
@@ -32,6 +34,7 @@ import { isOnTarget, withFullCopies, type BlobLayout } from '../../storage/place
 import type { Scheduler } from '../../base/scheduler/scheduler.ts';
 import type { Job, Work } from '../../base/scheduler/work.ts';
 import { reencodeBlob, requireAllShards, type BlobReencoding } from './reencode-blob.ts';
+import { Relabeller } from './relabel-blob.ts';
 
 /** It bounds the memory. The scheduler decides how many of them copy. */
 const GROUPS_AT_ONCE = 16;
@@ -150,8 +153,8 @@ export class ReencodingPass {
     const record = this.#parts.metadata.blobs.recordAt(group.subject);
     // After a rename or an overwrite, another record may name the blobs.
     if (record === undefined || objectGroup(record, group.blobs)[0]?.name !== group.name) return;
-    const named = new Set(record.blobs.map(({ write }) => write));
-    group.blobs = group.blobs.filter(({ write }) => named.has(write));
+    const named = new Set(record.blobs.map(({ write, diskKind }) => `${write} ${diskKind}`));
+    group.blobs = group.blobs.filter(({ write, diskKind }) => named.has(`${write} ${diskKind}`));
   }
 
   /** Never rejects. */
@@ -186,6 +189,18 @@ export class ReencodingPass {
     const { clock } = objects;
     const endMs = clock.monotonicMs() + BATCH_MS;
     const batch: Replacement[] = [];
+    const layoutOf = this.#layoutOf.bind(this);
+    const relabeller = new Relabeller({
+      objects,
+      ledger: metadata.blobs,
+      layoutOf,
+      signal: this.#plan.signal,
+    });
+    const watched = (write: WriteId): WriteWatch => {
+      const watch = metadata.objects.watchWrite(write);
+      watches.push(watch);
+      return watch;
+    };
     let taken = 0;
     const isOpen = (): boolean =>
       taken < batchBlobs && clock.monotonicMs() < endMs && !this.#plan.signal.aborted;
@@ -202,13 +217,15 @@ export class ReencodingPass {
           // The job may have waited for seconds.
           const layout = this.#layoutOf(storageClass, source);
           if (layout === undefined) continue;
-          const writeId = nextWriteId();
-          const watch = metadata.objects.watchWrite(writeId);
-          watches.push(watch);
           const code = withFullCopies(layout, fullCopy ?? source.fullCopy);
-          const blob = await this.#copy({ source, writeId, code, pace: job.take }, storageClass);
-          const isIntact = (): boolean => !watch.isMarkedOrphan() && !countsRemovedNode(objects, [blob]);
-          batch.push({ replaces, blob, isIntact, isAllowed: (...holder) => this.#mayTake(blob, ...holder) });
+          let watch = watched(replaces);
+          let blob = await relabeller.place(source, code, job.take);
+          if (blob === undefined) {
+            const writeId = nextWriteId();
+            watch = watched(writeId);
+            blob = await this.#copy({ source, writeId, code, pace: job.take }, storageClass);
+          }
+          batch.push(this.#replacement(source, blob, watch));
         } catch (error) {
           await this.#noteFailure(replaces, error);
         } finally {
@@ -249,6 +266,17 @@ export class ReencodingPass {
     return layoutOf === undefined ? code : layoutOf(storageClass, source);
   }
 
+  #replacement(source: BlobRecord, blob: BlobRecord, watch: WriteWatch): Replacement {
+    return {
+      replaces: source.write,
+      blob,
+      isIntact: () => !watch.isMarkedOrphan() && !countsRemovedNode(this.#parts.objects, [blob]),
+      // The places of a relabelled blob derive from `source`, so they would undo a later move of a shard.
+      isAllowed: (storageClass, old) =>
+        (blob.write !== source.write || isSameLayout(old, source)) && this.#mayTake(blob, storageClass, old),
+    };
+  }
+
   /** A record whose class asks for another layout keeps the old blob, even if the new one is stronger. */
   #mayTake(blob: BlobRecord, storageClass: string | undefined, old: BlobRecord): boolean {
     const layout = this.#layoutOf(storageClass, old);
@@ -277,11 +305,8 @@ export class ReencodingPass {
     if (first === undefined) return;
     try {
       const { committed, unused, failure } = await metadata.blobs.replace(complete, this.#plan.stopping);
-      dropBlobs(
-        objects,
-        unused.map(({ blob }) => blob),
-      );
-      for (const { blob } of committed) this.#plan.onReencoded(blob);
+      dropBlobs(objects, newBlobsOf(unused));
+      for (const blob of newBlobsOf([...committed])) this.#plan.onReencoded(blob);
       if (failure !== undefined) throw failure;
       // The view must show the change before the pass reaches a copy of this object.
       if (committed.size > 0) await metadata.blobs.catchUp();
@@ -300,7 +325,7 @@ export class ReencodingPass {
         await requireAllShards(objects, replacement.blob);
         complete.push(replacement);
       } catch (error) {
-        dropBlobs(objects, [replacement.blob]);
+        dropBlobs(objects, newBlobsOf([replacement]));
         await this.#noteFailure(replacement.replaces, error);
       }
     }
@@ -313,6 +338,10 @@ export class ReencodingPass {
     onFailure(write, error);
     await this.#parts.objects.clock.sleep(FAILURE_PAUSE_MS, signal);
   }
+}
+
+function newBlobsOf(replacements: readonly Replacement[]): readonly BlobRecord[] {
+  return replacements.flatMap(({ replaces, blob }) => (blob.write === replaces ? [] : blob));
 }
 
 /** The group that re-encodes `chosen` of the blobs of an object, or none if nothing is chosen. */

@@ -206,7 +206,9 @@ function classOf(naming: Naming): string | undefined {
 
 /** A change of tags or a repair keeps all of up to 10,000 blobs, and an append all but the last few. */
 function commonPrefix(were: readonly BlobRecord[], are: readonly BlobRecord[]): number {
-  const differsAt = were.findIndex(({ write }, at) => write !== are[at]?.write);
+  const differsAt = were.findIndex(
+    ({ write, diskKind }, at) => write !== are[at]?.write || diskKind !== are[at].diskKind,
+  );
   return differsAt < 0 ? were.length : differsAt;
 }
 

@@ -11,7 +11,7 @@ export interface BlobChange {
   /** The storage class of the record. Undefined for STANDARD, and for a part. */
   readonly classBefore: string | undefined;
   readonly classAfter: string | undefined;
-  /** The record names the same writes as before, as after a change of tags or a repair. */
+  /** The record names the same writes and kinds of disk as before, as after a change of tags or a repair. */
   readonly keepsWrites: boolean;
   /** Blobs that no record named before. */
   readonly added: readonly BlobRecord[];

@@ -205,7 +205,9 @@ export class ShardRepairer {
       watch.end();
       throw error;
     }
-    const correct = (named: BlobRecord): BlobRecord => movedBlob(named, move, ring);
+    // The copy is on the kind of disk that the record named when the move began.
+    const correct = (named: BlobRecord): BlobRecord =>
+      named.diskKind === blob.diskKind ? movedBlob(named, move, ring) : named;
     return { write, outcome: 'rebuilt', isMove: true, correct, adoption: { blob, move, watch } };
   }
 

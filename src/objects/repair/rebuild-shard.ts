@@ -25,7 +25,7 @@ export interface ShardRebuild {
   /** The blob as recorded, which locates the other shards. */
   readonly blob: BlobRecord;
   readonly index: number;
-  /** Where the new shard goes: this node, which may hold a corrupt copy of it. */
+  /** Where the new shard goes. If that is this node, it may hold a corrupt copy. */
   readonly target: NodeId;
   /** Shards other than `index` that are known to be unusable. */
   readonly unusable?: readonly number[];
@@ -78,8 +78,8 @@ export async function rebuildShard(context: BlobContext, work: ShardRebuild): Pr
 }
 
 /**
- * Copies a shard unchanged from another node. Returns the bytes transferred, or undefined if that node lacks
- * it.
+ * Copies a shard unchanged from another node, or from another kind of disk of the target, which then has it
+ * twice. Returns the bytes transferred, or undefined if `from` lacks the shard.
  */
 export async function copyShard(
   context: BlobContext,
@@ -100,7 +100,7 @@ export async function copyShard(
       objectHash,
       lengthBytes,
       diskKind: blob.diskKind,
-      replaces: true,
+      ...(from !== target && { replaces: true }),
     });
     for await (const chunk of found.download.bytes) {
       signal.throwIfAborted();

@@ -12,8 +12,8 @@
 //   3. One disk is worked on at a time, and read-only disks come first.
 //   4. A disk is durably marked as having duplicates before its shards are copied for balance, so the first
 //      pass after a crash removes the second copy.
-//   5. A shard stays on its kind of disk if a storage class names that kind, unless its embedded record shows
-//      that it belongs to no class. With any class, only disks of one kind are balanced against each other.
+//   5. A shard stays on its kind of disk if a storage class names that kind, unless its blob is known to
+//      name no kind. With any class, only disks of one kind are balanced against each other.
 
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { sumOf } from '../../base/core/amounts.ts';
@@ -49,8 +49,8 @@ const BALANCE_PAUSE_TICKS = 10_800;
 export interface MoverParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly disks: () => readonly Disk[];
   readonly classKinds: () => readonly DiskKind[];
-  /** Whether the embedded record of a shard shows that its blob names no kind of disk. */
-  readonly allowsAnyDisk: (write: WriteId, record: Uint8Array) => boolean;
+  /** Whether the blob is known to name no kind of disk. `record` is the embedded record of its shard. */
+  readonly allowsAnyDisk: (write: WriteId, record: Uint8Array) => Promise<boolean>;
   readonly allocator: DiskAllocator;
   readonly locks: KeyLocks;
   readonly scheduler: Scheduler;
@@ -304,7 +304,7 @@ export class DiskMover {
     let writer: GuardedWriter | undefined;
     try {
       const kind = requiredKind(disk.entry, classKinds());
-      const diskKind = kind === undefined || allowsAnyDisk(key.writeId, record) ? undefined : kind;
+      const diskKind = kind === undefined || (await allowsAnyDisk(key.writeId, record)) ? undefined : kind;
       const request = { ...reader.stat, diskKind, replaces: true } as const;
       const target = (writer = await (targets
         ? allocator.openAmong(targets, request)

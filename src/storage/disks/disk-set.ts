@@ -157,6 +157,19 @@ export class DiskSet implements ShardStore {
     return (await this.#onHolder(key, (store) => store.verify(key))) ?? { kind: 'absent' };
   }
 
+  async keep(key: ShardKey, diskKind: DiskKind): Promise<boolean> {
+    await whileAnyStalled(this.#disks());
+    return this.#parts.locks.run([shardKeyText(key)], async () => {
+      const holders = this.#disks().filter((disk) => holds(disk, key));
+      const kept = ofKind(holders, diskKind).find(({ takesShards }) => takesShards);
+      const others = holders.filter((disk) => disk.entry.kind !== diskKind && allowsDeletion(disk));
+      if (kept === undefined || others.length === 0) return kept !== undefined;
+      if ((await kept.use((store) => store.verify(key))).kind !== 'whole') return false;
+      for (const disk of others) await disk.use((store) => store.delete([key]));
+      return true;
+    });
+  }
+
   /** Shards on a disk that is held or cannot be written are left to the orphan collector. */
   async delete(keys: readonly ShardKey[]): Promise<number> {
     const disks = this.#disks();

@@ -27,6 +27,12 @@ export function isOnTarget(stored: BlobLayout, wanted: BlobLayout): boolean {
   return stored.k === k && stored.m === wanted.m && stored.diskKind === wanted.diskKind;
 }
 
+/** Whether shards may stay where they are. Between two kinds of disk, all of them have to move. */
+export function differsOnlyInKind(stored: BlobLayout, wanted: BlobLayout): boolean {
+  const isSameForm = isSameCode(stored, wanted) && stored.fullCopy === wanted.fullCopy;
+  return isSameForm && usesAllDisks(stored) !== usesAllDisks(wanted);
+}
+
 /**
  * The layout with the same parity and disks, as full copies or not (decision 0034). With K = 1 every parity
  * shard equals the data shard, so a full copy is an ordinary blob to repair, scrubbing and earlier releases.

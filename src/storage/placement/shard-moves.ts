@@ -18,6 +18,7 @@ import { createHash } from 'node:crypto';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { writerOf, type NodeId } from '../../base/core/ids.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
+import { differsOnlyInKind, type BlobLayout } from './blob-layout.ts';
 import type { Pool, PlacementRing } from './pool.ts';
 import { nodeFailuresTolerated, slotsOf } from './spread.ts';
 
@@ -210,6 +211,25 @@ class MovePlan {
   #isSameDomain(one: NodeId, other: NodeId): boolean {
     return this.#pool.domainOf(one) === this.#pool.domainOf(other);
   }
+}
+
+/**
+ * The blob in a layout that differs only in the kind of disk, after the fewest moves between nodes. Undefined
+ * if it lacks a shard, would tolerate fewer failures, or cannot be spread over the pool in one round of moves.
+ */
+export function relabelled(source: BlobRecord, to: BlobLayout, ring: PlacementRing): BlobRecord | undefined {
+  if (!differsOnlyInKind(source, to) || source.missing !== undefined) return undefined;
+  const { diskKind: _before, ...rest } = source;
+  // With the current epoch, no shard moves merely because the other pool prefers other nodes.
+  const labelled = { ...rest, ...(to.diskKind && { diskKind: to.diskKind }), epoch: ring.epoch };
+  const blob = movesOf(labelled, ring).reduce<BlobRecord>((one, move) => moved(one, move, ring), labelled);
+  const [pool, all] = [ring.poolOf(to), ring.poolOf()];
+  const fits = (id: NodeId): boolean =>
+    pool.isActive(id) && countOf(id, blob.nodes) <= slotsOf(pool.members.get(id));
+  const before = all.failuresToleratedBy(source);
+  const isWeaker = all.failuresToleratedBy(blob).some((failures, at) => failures < (before[at] ?? 0));
+  if (isWeaker || !blob.nodes.every(fits) || movesOf(blob, ring).length > 0) return undefined;
+  return movesOf(source, ring).length > 0 ? { ...blob, epoch: source.epoch } : blob;
 }
 
 /**

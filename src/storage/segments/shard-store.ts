@@ -12,6 +12,7 @@
 
 import type { ByteRange } from '../../base/core/body.ts';
 import type { WriteId } from '../../base/core/ids.ts';
+import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
@@ -94,6 +95,8 @@ export interface ShardStore {
   stat(key: ShardKey): Promise<ShardStat | undefined>;
   /** The object record that was committed with the shard. */
   record(key: ShardKey): Promise<Uint8Array | undefined>;
+  /** See `ShardClient.keep`. Absent: the store knows no kinds of disk. */
+  keep?(key: ShardKey, diskKind: DiskKind): Promise<boolean>;
   /** Makes shards invisible and their space reclaimable. Resolves when durable, with how many existed. */
   delete(keys: readonly ShardKey[]): Promise<number>;
   /**

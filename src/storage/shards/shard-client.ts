@@ -5,7 +5,7 @@
 // the protocol or crashes.
 
 import type { ByteRange } from '../../base/core/body.ts';
-import type { DiskChoice } from '../../base/core/disk-kind.ts';
+import type { DiskChoice, DiskKind } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
@@ -81,6 +81,11 @@ export interface ShardClient {
   stat(node: NodeId, keys: readonly ShardKey[]): Promise<readonly boolean[]>;
   /** Length, object hash and sealed record of a shard; `undefined` when the node does not have it. */
   describe(node: NodeId, key: ShardKey): Promise<ShardDescription | undefined>;
+  /**
+   * Whether the node has the shard on a working disk of this kind. If so, it verifies that copy and deletes
+   * any on other kinds of disk. Earlier releases refuse with `peer-protocol`.
+   */
+  keep(node: NodeId, key: ShardKey, diskKind: DiskKind): Promise<boolean>;
   /** Deletes; absent shards do not matter. Resolves with how many existed. */
   remove(node: NodeId, keys: readonly ShardKey[]): Promise<number>;
   /**
@@ -119,5 +124,6 @@ export interface ShardPeer {
   read(key: ShardToRead, range: ByteRange): MaybePromise<ShortRead | undefined>;
   stat(keys: readonly ShardKey[]): Promise<readonly boolean[]>;
   describe(key: ShardKey): Promise<ShardDescription | undefined>;
+  keep(key: ShardKey, diskKind: DiskKind): Promise<boolean>;
   remove(keys: readonly ShardKey[]): Promise<number>;
 }

@@ -6,7 +6,7 @@
 //   W2. Decoding allocates memory in proportion to the bytes received, never to a length that they claim.
 
 import { assert } from '../../base/core/assert.ts';
-import { DISK_KINDS } from '../../base/core/disk-kind.ts';
+import { DISK_KINDS, type DiskKind } from '../../base/core/disk-kind.ts';
 import { ERROR_CATALOGUE, PredastoreError, type ErrorCode } from '../../base/core/errors.ts';
 import {
   PUT_BYTES_MAX,
@@ -28,6 +28,7 @@ export type ShardRequest =
   | { readonly kind: 'get'; readonly key: ShardKey; readonly range: ByteRange }
   | { readonly kind: 'stat' | 'remove'; readonly keys: readonly ShardKey[] }
   | { readonly kind: 'describe'; readonly key: ShardKey }
+  | { readonly kind: 'keep'; readonly key: ShardKey; readonly diskKind: DiskKind }
   | { readonly kind: 'ping' }
   | { readonly kind: 'query'; readonly question: Uint8Array };
 
@@ -45,6 +46,7 @@ const OPERATIONS = [
   'ping',
   'describe',
   'query',
+  'keep',
 ] as const satisfies readonly ShardOperation[];
 /** Operation codes on the wire start at 1, so that a stream of zeros is no request. */
 const CODE_OF: Readonly<Record<ShardOperation, number>> = {
@@ -55,6 +57,7 @@ const CODE_OF: Readonly<Record<ShardOperation, number>> = {
   ping: 5,
   describe: 6,
   query: 7,
+  keep: 8,
 };
 
 const WRITE_ID_BYTES = 16;
@@ -129,6 +132,11 @@ export function encodeRequest(request: ShardRequest): Buffer {
       writeKey(bytes, PREAMBLE_BYTES, request.key);
       return bytes;
     }
+    case 'keep': {
+      const bytes = startRequest('keep', KEY_BYTES + 1);
+      bytes[writeKey(bytes, PREAMBLE_BYTES, request.key)] = DISK_KINDS.indexOf(request.diskKind);
+      return bytes;
+    }
     case 'ping':
       return startRequest('ping', 0);
     case 'query': {
@@ -176,6 +184,9 @@ export function decodeHeader(operation: ShardOperation, bytes: Uint8Array): Shar
     case 'describe':
       expectLength(header, KEY_BYTES);
       return { kind: 'describe', key: readKey(header, 0) };
+    case 'keep':
+      expectLength(header, KEY_BYTES + 1);
+      return { kind: 'keep', key: readKey(header, 0), diskKind: decodeKind(header.readUInt8(KEY_BYTES)) };
     case 'ping':
       expectLength(header, 0);
       return { kind: 'ping' };
@@ -194,9 +205,13 @@ function decodePut(header: Buffer): AppendRequest {
   const lengthBytes = readU64(header, KEY_BYTES + HASH_BYTES);
   if (lengthBytes > PUT_BYTES_MAX) throw violation('a shard is larger than any object');
   if (kindCode === undefined) return { key, objectHash, lengthBytes };
-  const diskKind = DISK_KINDS[kindCode];
-  if (diskKind === undefined) throw violation(`kind ${kindCode} of disk is not known`);
-  return { key, objectHash, lengthBytes, diskKind };
+  return { key, objectHash, lengthBytes, diskKind: decodeKind(kindCode) };
+}
+
+function decodeKind(code: number): DiskKind {
+  const diskKind = DISK_KINDS[code];
+  if (diskKind === undefined) throw violation(`kind ${code} of disk is not known`);
+  return diskKind;
 }
 
 function decodeGet(header: Buffer): ShardRequest {

@@ -40,6 +40,13 @@ const CHANGES_OF_CODE: Readonly<Record<string, Command>> = {
 /** Each returns undefined if it does not apply to the cluster. */
 export const COMMANDS: Readonly<Record<string, Command>> = {
   ...CHANGES_OF_CODE,
+  // The blobs of STANDARD lose their kind of disk and get it again, while new ones spread over all disks.
+  'class remove': ({ type, shape: { classLayouts, furtherDisks }, chance, site }) =>
+    classLayouts &&
+    type('class', 'remove', 'STANDARD', '--apply')
+      .then(() => site.time.sleep(chance.integer(1_000, 20_000)))
+      .then(() => type('class', 'set', 'STANDARD', '--kind', furtherDisks > 0 ? 'ssd' : 'hdd'))
+      .then(() => type('class', 'apply', 'STANDARD', ...sometimes(chance, '--wait'))),
   'rs pause': (context) => {
     const { type, shape, chance, operator } = context;
     if (shape.codes.length === 1) return undefined;

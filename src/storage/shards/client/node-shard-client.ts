@@ -7,7 +7,7 @@ import { NodeLink } from './node-link.ts';
 import { PeerLatency } from './peer-latency.ts';
 import { RemotePeer } from './remote-peer.ts';
 import type { ByteRange } from '../../../base/core/body.ts';
-import type { DiskChoice } from '../../../base/core/disk-kind.ts';
+import type { DiskChoice, DiskKind } from '../../../base/core/disk-kind.ts';
 import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { SHARD_IDLE_TIMEOUT_MS } from '../../../base/core/limits.ts';
@@ -137,6 +137,10 @@ class NodeShardClient implements ShardClient {
 
   describe(node: NodeId, key: ShardKey): Promise<ShardDescription | undefined> {
     return this.#peer(node).describe(key);
+  }
+
+  keep(node: NodeId, key: ShardKey, diskKind: DiskKind): Promise<boolean> {
+    return this.#peer(node).keep(key, diskKind);
   }
 
   remove(node: NodeId, keys: readonly ShardKey[]): Promise<number> {

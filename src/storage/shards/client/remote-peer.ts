@@ -1,7 +1,7 @@
 // The client side of shard protocol v1. It implements ShardPeer for a remote node, with one stream per
 // request.
 
-import type { DiskChoice } from '../../../base/core/disk-kind.ts';
+import type { DiskChoice, DiskKind } from '../../../base/core/disk-kind.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import {
   SHARD_KEYS_PER_REQUEST_MAX,
@@ -142,6 +142,10 @@ export class RemotePeer implements ShardPeer {
         return { ...head, record: Buffer.from(record) };
       },
     });
+  }
+
+  keep(key: ShardKey, diskKind: DiskKind): Promise<boolean> {
+    return this.#ask({ kind: 'keep', key, diskKind }, 1, (reply) => decodeHeld(reply).includes(true));
   }
 
   async remove(keys: readonly ShardKey[]): Promise<number> {

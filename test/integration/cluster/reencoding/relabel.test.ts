@@ -1,0 +1,66 @@
+// A blob that differs from its wanted layout only in the kind of disk keeps its write id and its shards.
+
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { PredastoreError } from '../../../../src/base/core/errors.ts';
+import { ringWith } from '../../../support/placement.ts';
+import { NARROW, ReencodingBench } from '../../../support/reencoding-bench.ts';
+import { verifiableBytes } from '../../../support/verifiable-bytes.ts';
+
+const ON_SSD = { ...NARROW, diskKind: 'ssd' };
+const body = verifiableBytes(3_000_000);
+let bench: ReencodingBench;
+let keep;
+let source;
+
+beforeEach(async () => {
+  bench = await ReencodingBench.start();
+  keep = jest.spyOn(bench.shards, 'keep').mockResolvedValue(true);
+  await bench.put('key', body);
+  [source] = await bench.blobs();
+}, 60_000);
+afterEach(() => bench.close());
+
+test('only the shard on a node without the kind moves, and the copies of the object follow', async () => {
+  await bench.copy('key', 'copy');
+  const hardDisks = { id: source.nodes[1], kinds: { hdd: { disks: 1, capacityBytes: 1, since: 1 } } };
+  bench.nodes[0].context.ring = ringWith(
+    [1, 2, 3, 4, 5, 6, 7].map((id) => (id === hardDisks.id ? hardDisks : id)),
+  );
+  expect(await bench.pass(ON_SSD)).toEqual([]);
+  const [blob, copy] = await bench.blobs();
+  expect([blob, copy]).toEqual(Array(2).fill({ ...source, diskKind: 'ssd', nodes: blob.nodes }));
+  expect(blob.nodes.map((node, at) => node === source.nodes[at])).toEqual([true, false, true]);
+  expect(bench.shards.shardCount()).toBe(4);
+  bench.shards.fault(source.nodes[0], { down: true });
+  bench.shards.fault(hardDisks.id, { down: true });
+  expect(body.equals(await bench.read('copy'))).toBe(true);
+});
+
+test('a record that changes its nodes meanwhile keeps them and its shards', async () => {
+  const repaired = { ...source, nodes: source.nodes.toReversed() };
+  const revise = () => bench.plane.blobs.revise(new Set([source.write]), () => repaired);
+  expect(await bench.pass(ON_SSD, { shards: bench.intercept('stat', revise) })).toEqual([]);
+  expect([await bench.blobs(), bench.shards.shardCount()]).toEqual([[repaired], 3]);
+});
+
+test.each(['keep', 'stat'])(
+  'a node that does not answer a %s costs no shard and no rewrite',
+  async (call) => {
+    const shards = bench.intercept(call, () => Promise.reject(new PredastoreError('peer-stalled', 'frozen')));
+    expect(await bench.pass(ON_SSD, { shards })).toMatchObject([{ code: 'peer-stalled' }]);
+    expect([await bench.blobs(), bench.shards.shardCount()]).toEqual([[source], 3]);
+  },
+);
+
+test('a node of an earlier release causes a rewrite', async () => {
+  keep.mockRejectedValue(new PredastoreError('peer-protocol', 'operation 8 is not known'));
+  expect(await bench.pass(ON_SSD)).toEqual([]);
+  expect(await bench.blobs()).toMatchObject([{ diskKind: 'ssd', origin: source.write }]);
+});
+
+test('a copy whose class asks for another layout keeps its shards to itself', async () => {
+  await bench.copy('key', 'copy', { properties: { storageClass: 'GLACIER_IR' }, namesStorage: true });
+  const layoutOf = (storageClass) => (storageClass === undefined ? ON_SSD : undefined);
+  expect(await bench.pass(ON_SSD, { layoutOf })).toEqual([]);
+  expect(await bench.blobs()).toMatchObject([source, { diskKind: 'ssd', origin: source.write }]);
+});
