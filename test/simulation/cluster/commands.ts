@@ -88,7 +88,8 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
     site.hosts.length === 4
       ? type('metadata', 'move', String(host.id), String(chance.pick(site.hosts).id))
       : undefined,
-  restart: ({ type, host }) => type('restart', '--node', String(host.id)),
+  // The machine may be lost meanwhile, and by default the command waits longer than an episode may last.
+  restart: ({ type, host }) => type('restart', '--node', String(host.id), '--timeout', '60s'),
   'start a task': ({ type, chance }) => type(chance.pick(['repair', 'scrub', 'orphans', 'backups']), 'start'),
 };
 
