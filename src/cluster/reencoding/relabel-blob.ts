@@ -1,5 +1,5 @@
-// Brings a blob that already has its wanted erasure code onto the wanted kind of disk. Only the shards on other
-// disks are copied, and the blob keeps its write id. No record names the result yet.
+// Brings a blob that already has its wanted erasure code onto the wanted kind of disk. Only the shards on
+// other disks are copied, and the blob keeps its write id. No record names the result yet.
 //
 // Invariants:
 //   1. A record gets a kind only after every shard has been seen on a working disk of that kind.

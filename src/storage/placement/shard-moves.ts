@@ -215,7 +215,7 @@ class MovePlan {
 
 /**
  * The blob in a layout that differs only in the kind of disk, after the fewest moves between nodes. Undefined
- * if it lacks a shard, would tolerate fewer failures, or cannot be spread over the pool in one round of moves.
+ * if it lacks a shard, would tolerate fewer failures, or cannot be spread in one round of moves.
  */
 export function relabelled(source: BlobRecord, to: BlobLayout, ring: PlacementRing): BlobRecord | undefined {
   if (!differsOnlyInKind(source, to) || source.missing !== undefined) return undefined;

@@ -94,3 +94,16 @@ test(
   },
   WAIT_MS,
 );
+
+test(
+  'a drain keeps those shards on their kind of disk, although their embedded records name none',
+  async () => {
+    const path = site.diskPath(2, 3);
+    await mkdir(path);
+    await site.cluster.ask(2, 'AdminDisks', { node: 2, action: 'add', path, kind: 'ssd' });
+    await site.cluster.ask(2, 'AdminDisks', { node: 2, action: 'drain', disk: '1' });
+    await until(async () => (await site.cluster.ask(2, 'AdminDisks')).disks[0].state === 'drained', WAIT_MS);
+    expect(await site.shardsByKind([2])).toEqual({ ssd: keys.length - 1, hdd: 0 });
+  },
+  WAIT_MS,
+);

@@ -176,6 +176,17 @@ test('the last disk of a kind turns read-only, and only the shards of no class g
   expect([1, 2, 3].map((write) => node.holders(keyOf(write)))).toEqual([[1, 2], [1], [1]]);
 });
 
+test('a shard leaves the other kind of disk only once a working disk of its own kind has it', async () => {
+  await start('hdd', 'ssd');
+  await put(1, 'hdd');
+  expect([await node.store.keep(keyOf(1), 'ssd'), node.holders(keyOf(1))]).toEqual([false, [1]]);
+  await put(1, 'ssd');
+  const [, copy] = node.holders(keyOf(1));
+  jest.spyOn(node.disks.all[copy - 1].store, 'verify').mockResolvedValueOnce({ kind: 'damaged' });
+  expect([await node.store.keep(keyOf(1), 'ssd'), node.holders(keyOf(1))]).toEqual([false, [1, copy]]);
+  expect([await node.store.keep(keyOf(1), 'ssd'), node.holders(keyOf(1))]).toEqual([true, [copy]]);
+});
+
 test('a disk is full when it refuses shards, which it does before it reaches the watermark', async () => {
   node.plan.storeOptions = { watermarks: { nearFull: 0.15, full: 0.05 } };
   node.spaces.set(node.path(1), { totalBytes: 1e8, availableBytes: 5e6 + BYTES / 2 });
