@@ -1,6 +1,7 @@
 // Measures the CPU time and the longest step of every background task at N and 10 N: one table for each kind of data.
 //
 //   npm run build && node dist/scripts/bench/sweeps.js [objects|versions|parts|uploads|copies ...]
+//   npm run build && node --expose-gc dist/scripts/bench/sweeps.js survey     # only the survey, with the heap it keeps
 //
 // One metadata plane, one nats-server and one store. Times are CPU of the main thread (Linux), so that other load on the
 // machine matters little. The shards that repair and rebalancing ask for are already stored: what is measured is finding
@@ -12,6 +13,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
+import { present } from '../../src/base/core/assert.ts';
 import { connectBus } from '../../src/net/bus/connection.ts';
 import type { BlobRecord, BucketRecord, ObjectRecord } from '../../src/contracts/records.ts';
 import { composeVersionId, composeWriteId, nodeId } from '../../src/base/core/ids.ts';
@@ -25,6 +27,7 @@ import { startReclaimer } from '../../src/objects/maintenance/reclaimer.ts';
 import { RepairSweep } from '../../src/objects/maintenance/repair-sweep.ts';
 import { Scrub } from '../../src/objects/maintenance/scrub.ts';
 import { ShardRepairer } from '../../src/objects/maintenance/shard-repairer.ts';
+import { Survey } from '../../src/objects/survey/survey.ts';
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { openMetadata } from '../../src/metadata/open-metadata.ts';
 import { decodeObject, encodeObject } from '../../src/metadata/records/record-codec.ts';
@@ -72,6 +75,8 @@ interface Shape {
   /** Records that name the blobs of each object. */
   readonly copies?: number;
   readonly isVersioned?: true;
+  /** Only the survey is measured, which needs no shards. Such a shape runs only if it is named. */
+  readonly isSurveyed?: true;
 }
 
 const SHAPES: Readonly<Record<string, (scale: number) => Shape>> = {
@@ -80,6 +85,7 @@ const SHAPES: Readonly<Record<string, (scale: number) => Shape>> = {
   parts: (scale) => ({ objects: 2, parts: 1_000 * scale }),
   uploads: (scale) => ({ objects: 5 * scale, parts: 250 }),
   copies: (scale) => ({ objects: 1, parts: 10_000, copies: 2 * scale }),
+  survey: (scale) => ({ objects: 30_000 * scale, parts: 1, isSurveyed: true }),
 };
 
 interface Bench {
@@ -90,7 +96,7 @@ interface Bench {
 }
 
 type Messages = readonly (readonly [subject: string, payload: Buffer])[];
-type Results = Map<string, { readonly cpuMs: number; readonly stepMs: number }>;
+type Results = Map<string, { readonly cpuMs: number; readonly stepMs: number; readonly heapKib?: number }>;
 
 function threadCpuMs(): number {
   return Number.parseInt(readFileSync('/proc/thread-self/schedstat', 'latin1'), 10) / 1e6;
@@ -180,6 +186,7 @@ async function contextOf(
 ): Promise<MaintenanceContext> {
   const ids = nodes.map(nodeId);
   const ring = new Pool({ epoch: 1, nodes: ids.map((id) => ({ id, weight: 1, state: 'active', since: 1 })) });
+  const scheduler = new Scheduler({ clock, bytesPerSecond: () => UNLIMITED });
   return {
     self: nodeId(self),
     metadata,
@@ -188,7 +195,8 @@ async function contextOf(
     objects: { self: nodeId(self) } as BlobContext,
     ring,
     state: await MaintenanceState.open(join(directory, `maintenance-${self}.json`), logger),
-    scheduler: new Scheduler({ clock, bytesPerSecond: () => UNLIMITED }),
+    scheduler,
+    survey: new Survey({ metadata, ring, scheduler, clock, logger }),
     clock,
     logger,
     metrics,
@@ -281,6 +289,33 @@ async function tasks(bench: Bench, shape: Shape): Promise<Results> {
   return results;
 }
 
+function heapBytes(): number {
+  globalThis.gc?.();
+  return process.memoryUsage().heapUsed;
+}
+
+/** The objects have RS 2+1, so the second code misplaces them all. */
+async function surveys(bench: Bench, shape: Shape): Promise<Results> {
+  const results: Results = new Map();
+  await commit(bench, messagesOf(shape, objectsOf(shape)));
+  for (const [name, parityShards] of [
+    ['survey, nothing misplaced', 1],
+    ['survey, all misplaced', 2],
+  ] as const) {
+    const { survey } = await contextOf(bench, 1, [1, 2, 3]);
+    const erasure = { dataShards: 2, parityShards, writeFloor: 2, degradedWrites: true };
+    survey.backlogFor({ erasure, storageClasses: undefined, isCodeSet: true });
+    const heapBefore = heapBytes();
+    await measured(results, name, () => survey.updateBacklog(true));
+    results.set(name, {
+      ...present(results.get(name), 'a result'),
+      heapKib: (heapBytes() - heapBefore) / 1024,
+    });
+    await survey.stop();
+  }
+  return results;
+}
+
 async function run(shape: Shape): Promise<Results> {
   const directory = await mkdtemp(join(tmpdir(), 'predastore-bench-sweeps-'));
   const servers = await startServers(1, directory, '2m');
@@ -303,7 +338,10 @@ async function run(shape: Shape): Promise<Results> {
     });
     const publish: Bench['publish'] = (subject, payload) =>
       bus.control.nats.request(subject, payload, { timeout: HOUR_MS });
-    const results = await tasks({ directory, metadata, store, publish }, shape);
+    const results = await (shape.isSurveyed ? surveys : tasks)(
+      { directory, metadata, store, publish },
+      shape,
+    );
     await Promise.all([store.close(), metadata.close()]);
     await bus.close();
     return results;
@@ -315,14 +353,18 @@ async function run(shape: Shape): Promise<Results> {
 
 const asked = process.argv.slice(2);
 for (const [name, shapeAt] of Object.entries(SHAPES)) {
-  if (asked.length > 0 && !asked.includes(name)) continue;
+  if (asked.length > 0 ? !asked.includes(name) : shapeAt(1).isSurveyed) continue;
   const [small, large] = [await run(shapeAt(1)), await run(shapeAt(10))];
-  const rows = Array.from(large, ([task, { cpuMs, stepMs }]) => {
+  const rows = Array.from(large, ([task, { cpuMs, stepMs, heapKib }]) => {
     const before = small.get(task) ?? { cpuMs: NaN, stepMs: NaN };
     const figures = [before.cpuMs, cpuMs, Math.max(before.stepMs, stepMs)];
+    if (heapKib !== undefined) figures.push(small.get(task)?.heapKib ?? NaN, heapKib);
     return `${task.padEnd(28)}${figures.map((ms) => ms.toFixed(0).padStart(14)).join('')}\n`;
   });
-  const head = ['CPU ms at N', 'at 10 N', 'longest step'].map((title) => title.padStart(14)).join('');
+  const heap = shapeAt(1).isSurveyed ? ['heap KiB at N', 'at 10 N'] : [];
+  const head = ['CPU ms at N', 'at 10 N', 'longest step', ...heap]
+    .map((title) => title.padStart(14))
+    .join('');
   process.stdout.write(
     `\n${name}, 10 N = ${JSON.stringify(shapeAt(10))}\n${''.padEnd(28)}${head}\n${rows.join('')}`,
   );

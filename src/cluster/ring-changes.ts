@@ -19,12 +19,11 @@ import { messageOf } from '../base/core/errors.ts';
 import { nodeId, type NodeId } from '../base/core/ids.ts';
 import { invalidRequest, S3Error } from '../contracts/s3-errors.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
-import type { BlobRecord, NodeRecord, RingMember, RingRecord } from '../contracts/records.ts';
-import { Barrier } from '../metadata/log/barrier.ts';
+import type { NodeRecord, RingMember, RingRecord } from '../contracts/records.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import type { StatusCache } from './health/status-cache.ts';
-import type { Scheduler } from '../base/scheduler/scheduler.ts';
+import type { Survey } from '../objects/survey/survey.ts';
 import type { ClusterRing } from './cluster-ring.ts';
 import type { ClusterLayout } from './layout/cluster-layout.ts';
 import { describeMembers } from './layout/describe-members.ts';
@@ -51,7 +50,7 @@ const REMEDIES = {
 };
 
 export interface RingChangeParts extends Pick<Runtime, 'clock' | 'logger'> {
-  readonly scheduler: Scheduler;
+  readonly survey: Pick<Survey, 'recount'>;
   readonly metadata: MetadataPlane;
   readonly ring: ClusterRing;
   readonly layout: ClusterLayout;
@@ -65,10 +64,6 @@ type Counts = ReadonlyMap<NodeId, number>;
 
 export class RingChanges {
   readonly #parts: RingChangeParts;
-  /** A scan takes a minute for a million objects and most of the event loop, so only one runs at a time. */
-  readonly #walks = new Barrier(() => this.#walk());
-  /** The drain checks that the next walk feeds. */
-  readonly #checks: DrainCheck[] = [];
 
   constructor(parts: RingChangeParts) {
     this.#parts = parts;
@@ -81,7 +76,7 @@ export class RingChanges {
   async answer(request: Request): Promise<ReplyOf<'AdminMembership'>> {
     const { action, node } = request;
     if (action === undefined)
-      return describeMembers(this.#parts, request.count === true ? await this.#walks.pass() : undefined);
+      return describeMembers(this.#parts, request.count === true ? await this.#count() : undefined);
     if (node === undefined) throw invalidRequest('name the node');
     requireCoherent(request);
     const { metadata, ring, logger } = this.#parts;
@@ -216,7 +211,7 @@ export class RingChanges {
   /** Takes a node that has just left the ring back if it received shards, so that its drain continues. */
   async #requireStillEmpty(member: RingMember): Promise<void> {
     const { id } = member;
-    const named = (await this.#count(undefined)).get(id) ?? 0;
+    const named = (await this.#count()).get(id) ?? 0;
     if (named === 0) return;
     await this.#update((record) => {
       const isSettled = this.#parts.layout.record?.removed.includes(id) === true;
@@ -280,39 +275,16 @@ export class RingChanges {
     });
   }
 
-  /** Counts in a walk that begins after this call, and shows every blob of that walk to `check`. */
-  #count(check: DrainCheck | undefined): Promise<Counts> {
-    if (check !== undefined) this.#checks.push(check);
-    return this.#walks.pass();
-  }
-
-  async #walk(): Promise<Counts> {
-    const { metadata, scheduler } = this.#parts;
-    const checks = this.#checks.splice(0);
+  /** Counts in a scan that begins after this call, and shows every blob of that scan to `check`. */
+  async #count(check?: DrainCheck): Promise<Counts> {
     try {
-      await metadata.blobs.catchUp();
+      const { shards, isOutdated } = await this.#parts.survey.recount(check?.add.bind(check));
+      if (isOutdated) throw new Error('this node has just replaced its copy of it. Try again');
+      return shards;
     } catch (error) {
       throw new S3Error('ServiceUnavailable', `the metadata cannot be counted: ${messageOf(error)}`);
     }
-    const counts = new Map<NodeId, number>();
-    const take = (blobs: readonly BlobRecord[]): void => {
-      for (const node of holdersOf(blobs)) counts.set(node, (counts.get(node) ?? 0) + 1);
-      for (const check of checks) for (const blob of blobs) check.add(blob);
-    };
-    const throttle = scheduler.beginFastScan(new AbortController().signal);
-    for (const page of metadata.blobs.pages()) {
-      for (const { blobs } of page) take(blobs);
-      await throttle.rest();
-    }
-    return counts;
   }
-}
-
-/** Lists a node once for each of its shards. The records that share a blob may place a shard differently. */
-function holdersOf(variants: readonly BlobRecord[]): readonly NodeId[] {
-  return variants.flatMap(({ nodes }, at) =>
-    nodes.filter((node, index) => variants.findIndex((other) => other.nodes[index] === node) === at),
-  );
 }
 
 function requireCoherent(request: Request): void {

@@ -55,6 +55,8 @@ import {
 } from '../objects/maintenance/start-maintenance.ts';
 import { RingChanges } from '../cluster/ring-changes.ts';
 import { createStores, declareBuckets, startObjects, type Stores } from './start/start-objects.ts';
+import { jobOf } from '../cluster/reencoding/erasure-admin.ts';
+import { Survey } from '../objects/survey/survey.ts';
 import {
   startReencoding,
   type Reencoding,
@@ -271,7 +273,9 @@ export class NodeServices {
     const { features, statuses } = this;
     const self = node.id;
     const { store, held: heldDisks, scrubMirrors } = disks;
-    const stored = { ...data, metadata, store, heldDisks, scrubMirrors, scheduler };
+    const surveyed = { ...this.#runtime, metadata, ring, scheduler, rules: jobOf(layout)?.rules };
+    const survey = await this.#parts.run('survey', () => new Survey(surveyed));
+    const stored = { ...data, metadata, store, heldDisks, scrubMirrors, scheduler, survey };
     const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, stored);
     const lost = await this.#parts.start(
       'lost objects',
@@ -279,7 +283,7 @@ export class NodeServices {
       ({ count }) => count.stop(),
     );
     const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
-    const reencoding = await this.#startReencoding({ statuses, maintenance, firstCode, ...stored });
+    const reencoding = await this.#startReencoding({ statuses, firstCode, ...stored });
     const { mayHaveBlobsOn } = reencoding;
     disks.connect({ config, self, metadata, ring, maintenance, coverage: sweeps.coverage, mayHaveBlobsOn });
     const layoutLag = (position: ViewPosition) => layoutLagOf(position, { metadata, disks, clock });

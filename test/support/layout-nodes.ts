@@ -18,6 +18,7 @@ import { systemRandom } from '../../src/base/platform/random.ts';
 import { MetadataPlanes } from './metadata-planes.ts';
 import { startNats } from './nats-server.ts';
 import { unlimitedScheduler } from './scheduler.ts';
+import { surveyOf } from './survey.ts';
 
 export const RUNTIME = { clock: systemClock, random: systemRandom, logger: silentLogger };
 
@@ -72,7 +73,7 @@ export class LayoutNodes {
     const ring = new ClusterRing(layout.config, members);
     const ask = async (node) => this.statuses[node];
     const changes = new RingChanges({
-      scheduler: unlimitedScheduler(),
+      survey: surveyOf({ metadata, ring, scheduler: unlimitedScheduler() }),
       // No test removes a metadata member.
       members: { release: async () => undefined },
       metadata,

@@ -14,13 +14,15 @@ import { silentLogger } from '../../src/base/platform/log.ts';
 import { noMetrics } from '../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import { Reencoder } from '../../src/cluster/reencoding/reencoder.ts';
-import { ReencodingPass } from '../../src/cluster/reencoding/reencoding-pass.ts';
+import { groupsOf, ReencodingPass } from '../../src/cluster/reencoding/reencoding-pass.ts';
+import { isOnTarget } from '../../src/storage/placement/blob-layout.ts';
 import { createErasureCode } from '../../src/storage/shards/erasure/reed-solomon.ts';
 import { ringWith, rulesWith } from './placement.ts';
 import { MemoryShards } from './memory-shards.ts';
 import { MetadataPlanes, someBucket } from './metadata-planes.ts';
 import { startNats } from './nats-server.ts';
 import { unlimitedScheduler } from './scheduler.ts';
+import { surveyOf } from './survey.ts';
 
 export const NARROW = { k: 2, m: 1 };
 export const WIDE = { k: 4, m: 2 };
@@ -33,6 +35,8 @@ export class ReencodingBench {
   readonly ring = ringWith(SHARD_NODES);
   readonly #planes = new MetadataPlanes();
   readonly #reencoders = [];
+  /** That of each re-encoder. */
+  readonly surveys = [];
   /** The nodes that have a view, and so can re-encode. */
   readonly nodes = [];
   /** Those of them that do not answer. */
@@ -42,7 +46,6 @@ export class ReencodingBench {
   nats;
   code = NARROW;
   job;
-  sweepRequests = 0;
   kmsSecrets = { secretOf: () => ({ bytes: Buffer.alloc(32, 9) }) };
   plain: BucketRecord = someBucket('plain');
   versioned: BucketRecord = someBucket('versioned', { versioning: 'Enabled' });
@@ -146,7 +149,7 @@ export class ReencodingBench {
     await new ReencodingPass(
       { objects: { ...node.context, shards }, metadata: node.plane, scheduler: unlimitedScheduler() },
       {
-        code,
+        layoutOf: () => code,
         workers: [node.context.self],
         work: () => ({ kind: 're-encoding' }),
         mustWait: () => false,
@@ -156,7 +159,7 @@ export class ReencodingBench {
         onFailure: (_write, error) => failures.push(error),
         ...plan,
       },
-    ).run();
+    ).run(groupsOf(node.plane.blobs.records(), (blob) => !isOnTarget(blob, code)));
     return failures;
   }
 
@@ -192,7 +195,8 @@ export class ReencodingBench {
 
   setCode(code, more = {}): void {
     this.code = code;
-    this.job = { code, isPaused: false, bytesPerSecond: UNLIMITED, ...more };
+    const rules = { ...rulesWith(code), isCodeSet: true };
+    this.job = { rules, isPaused: false, bytesPerSecond: UNLIMITED, ...more };
     for (const reencoder of this.#reencoders) reencoder.wake();
   }
 
@@ -214,13 +218,15 @@ export class ReencodingBench {
   };
 
   startReencoder({ context, plane } = this.nodes[0], more = {}): Reencoder {
+    const parts = { metadata: plane, ring: context.ring, scheduler: unlimitedScheduler(), ...more };
+    const survey = surveyOf({ rules: this.job?.rules, ...parts });
+    this.surveys.push(survey);
     const reencoder = new Reencoder({
       objects: context,
       metadata: plane,
       job: () => this.job,
       observe: this.observe,
-      sweptParity: () => undefined,
-      requestSweep: () => void (this.sweepRequests += 1),
+      survey,
       scheduler: unlimitedScheduler(),
       clock: systemClock,
       metrics: noMetrics,
@@ -232,6 +238,7 @@ export class ReencodingBench {
 
   async close(): Promise<void> {
     await Promise.all(this.#reencoders.map((reencoder) => reencoder.stop()));
+    await Promise.all(this.surveys.map((survey) => survey.stop()));
     await this.#planes.closeAll();
     await this.nats.stop();
   }

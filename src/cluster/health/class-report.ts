@@ -1,14 +1,14 @@
 // Reports each storage class as one node sees it: the space of its own disks of that kind, and the failures
 // that stored and new objects tolerate.
 //
-// The repair sweep sees blobs, not classes. A blob counts for the classes that have its kind of disk and its
+// Protection is known by layout, not by class. A blob counts for the classes that have its kind of disk and its
 // code. One that fits no class, because it has yet to move, counts for every class. Every blob counts for a
 // pending class, whose objects may have any layout.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { RingRecord } from '../../contracts/records.ts';
 import type { ClassSettings } from '../../contracts/storage-classes.ts';
-import type { StoredProtection, Protection } from '../../objects/maintenance/repair-census.ts';
+import type { StoredProtection, Protection } from '../../objects/survey/census.ts';
 import type { KindSpace } from '../../storage/disks/disk-report.ts';
 import { isOnTarget } from '../../storage/placement/blob-layout.ts';
 import { Pool } from '../../storage/placement/pool.ts';

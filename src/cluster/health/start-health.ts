@@ -115,7 +115,6 @@ export function startSweepCoverage(
   ring.onEpoch(() => coverage.invalidate('the last membership change'));
   // A node that stopped may have committed degraded writes without adding them to the repair journal.
   membership.onReturn((id) => coverage.invalidate(`node ${id} started`));
-  const onNewBlob = maintenance.noteNewBlob.bind(maintenance);
-  metadata.blobs.changes.watch(lateWriteWatcher({ self: objects.self, ring, coverage, onNewBlob }));
+  metadata.blobs.changes.watch(lateWriteWatcher({ self: objects.self, ring, coverage }));
   return coverage;
 }

@@ -115,7 +115,6 @@ class Conversion {
     const code = codeOf(objects.rules.erasure);
     const signal = AbortSignal.any([this.#closed.signal, stopping]);
     const pass = new ReencodingPass(this.#parts, {
-      code,
       layoutOf: (storageClass, blob) => this.#layoutOf(storageClass, blob),
       mayCopy: (storageClass, blob) => this.#untilOpen(storageClass, blob, signal),
       workers: [objects.self],

@@ -91,8 +91,7 @@ function missingRoom(
 }
 
 function grown(bytes: number, growth: Growth): number {
-  if (typeof growth === 'number') return growth * bytes;
-  return growth.addedBytes > 0 ? bytes + growth.addedBytes : 0;
+  return typeof growth === 'number' ? growth * bytes : bytes + growth.addedBytes;
 }
 
 /** The free fraction that re-encoding leaves to clients: halfway between the two watermarks. */

@@ -14,13 +14,12 @@ import type { ClassSettings } from '../../contracts/storage-classes.ts';
 import { SHARDS_MAX } from '../../base/core/limits.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import type { ClassCensus } from './class-census.ts';
+import type { Survey } from '../../objects/survey/survey.ts';
 import { refusalOf, type Growth, type Observation } from './cluster-checks.ts';
 import { codeName, codeOf, isSameCode, type BlobLayout } from '../../storage/placement/blob-layout.ts';
-import { wantedLayout, type PlacementRules } from '../../storage/placement/wanted-layout.ts';
+import { knowsClasses, wantedLayout, type PlacementRules } from '../../storage/placement/wanted-layout.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
-import type { ClassProgress, Job, Progress, Reencoder } from './reencoder.ts';
-import { COUNT_WAIT_MS } from './slow-count.ts';
+import type { Job, Reencoder } from './reencoder.ts';
 
 const MIB = 1024 * 1024;
 
@@ -33,7 +32,7 @@ export interface ErasureAdminParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly layout: Layout;
   readonly reencoder: Reencoder;
   readonly metadata: Pick<MetadataPlane, 'blobs'>;
-  readonly classCensus: () => Promise<ClassCensus | undefined>;
+  readonly survey: Survey;
   readonly ring: PlacementRing;
   readonly observe: () => Promise<Observation>;
 }
@@ -43,12 +42,7 @@ export function jobOf(layout: Layout): Job | undefined {
   const { record, config } = layout;
   if (record === undefined || !hasJob(record)) return undefined;
   const { paused = false, bytesPerSecond = config.maintenance.bytesPerSecondMax } = record.reencoding ?? {};
-  return {
-    code: codeOf(record.erasure),
-    isPaused: paused,
-    bytesPerSecond: Math.max(MIB, bytesPerSecond),
-    ...(record.storageClasses && { rules: rulesOf(layout, record) }),
-  };
+  return { rules: rulesOf(layout, record), isPaused: paused, bytesPerSecond: Math.max(MIB, bytesPerSecond) };
 }
 
 /** The rules by which stored data would move if `settings` were in force. */
@@ -63,40 +57,6 @@ function hasJob({ reencoding, storageClasses }: ClusterRecord): boolean {
 /** The rate limit of the job, or without one that of repair. */
 export function bytesPerSecondOf(layout: Layout): number {
   return jobOf(layout)?.bytesPerSecond ?? Math.max(MIB, layout.config.maintenance.bytesPerSecondMax);
-}
-
-/** The progress as `s3.admin.status` and `s3.admin.erasure` report it. */
-export function progressFields(progress: Progress | undefined): Pick<Reply, 'reencoding'> {
-  if (progress === undefined) return {};
-  const { state, remaining, remainingMs, problem, classes } = progress;
-  return {
-    reencoding: {
-      state,
-      ...(remaining && { remaining_objects: remaining.objects, remaining_bytes: remaining.bytes }),
-      ...(remainingMs !== undefined && { eta_seconds: Math.min(2 ** 31, Math.ceil(remainingMs / 1000)) }),
-      ...(problem !== undefined && { problem: problem.slice(0, 1024) }),
-      ...(classes && { classes: classes.map(classFields) }),
-    },
-  };
-}
-
-function classFields({
-  storageClass,
-  state,
-  remaining,
-  underprotected,
-  nodeFailures,
-  problem,
-}: ClassProgress) {
-  return {
-    storage_class: storageClass,
-    state,
-    remaining_objects: remaining.objects,
-    remaining_bytes: remaining.bytes,
-    ...(underprotected.objects > 0 && { underprotected_objects: underprotected.objects }),
-    node_failures_tolerated: nodeFailures,
-    ...(problem !== undefined && { problem: problem.slice(0, 1024) }),
-  };
 }
 
 export async function answerErasure(parts: ErasureAdminParts, request: Request): Promise<Reply> {
@@ -148,25 +108,20 @@ async function setCode(parts: ErasureAdminParts, request: Request): Promise<void
 
 /** How the stored shards would grow, if that is known, and the highest parity that would be replaced. */
 async function effectOf(
-  { layout, reencoder, classCensus }: ErasureAdminParts,
+  { layout, survey }: ErasureAdminParts,
   erasure: Config['erasure'],
   { force }: Request,
 ): Promise<{ readonly growth: Growth | undefined; readonly parity: number }> {
-  const { storageClasses } = layout.config;
-  if (storageClasses !== undefined) {
-    const moves = (await classCensus())?.movesTo({ erasure, storageClasses, isCodeSet: true }, undefined);
-    if (moves !== undefined) return { growth: { addedBytes: moves.growthBytes(0) }, parity: moves.parity };
-    if (force === true) return { growth: undefined, parity: 0 };
-    throw invalidRequest(
-      'The stored objects are still being counted, so it is not known whether some would lose parity. Repeat the command later, or add --force.',
-    );
-  }
-  const code = codeOf(erasure);
-  const census = await reencoder.census(COUNT_WAIT_MS);
-  if (census === undefined) return { growth: undefined, parity: 0 };
+  const rules = { erasure, storageClasses: layout.config.storageClasses, isCodeSet: true };
+  const census = await survey.recent('decision');
+  const moves = census?.movesTo(rules, undefined);
   // If no object has to be re-encoded, no room is needed.
-  const growth = census.hasOnly(code) ? 0 : census.growth(code);
-  return { growth, parity: Math.max(...census.codes.map(({ m }) => m)) };
+  if (moves !== undefined && census?.isComplete === true)
+    return { growth: moves.objects === 0 ? 0 : { addedBytes: moves.growthBytes(0) }, parity: moves.parity };
+  if (force === true || !knowsClasses(rules)) return { growth: undefined, parity: moves?.parity ?? 0 };
+  throw invalidRequest(
+    'The stored objects are still being counted, so it is not known whether some would lose parity. Repeat the command later, or add --force.',
+  );
 }
 
 /** A busy node can miss one request, which is no reason to refuse the operator. */
@@ -248,8 +203,9 @@ function withJobChange(
 }
 
 async function reportOf(parts: ErasureAdminParts): Promise<Reply> {
-  const { layout, reencoder } = parts;
-  const [census] = await Promise.all([reencoder.census(COUNT_WAIT_MS), reencoder.refresh(COUNT_WAIT_MS)]);
+  const { layout, reencoder, survey } = parts;
+  await Promise.all([survey.recent('report'), reencoder.refresh()]);
+  const { census } = survey;
   const standard = wantedLayout(layout.config);
   const job = jobOf(layout);
   const started = layout.record?.reencoding?.started;
@@ -269,7 +225,7 @@ async function reportOf(parts: ErasureAdminParts): Promise<Reply> {
         ...amount,
       })),
     }),
-    ...progressFields(reencoder.progress),
+    ...reencoder.status(),
     ...(started !== undefined && { started }),
     ...(job && { limit_mib_per_second: job.bytesPerSecond / MIB }),
     reencoded_blobs: blobs,

@@ -1,7 +1,7 @@
 // Estimates the time that re-encoding still needs, from how fast the remaining work of the whole cluster fell
 // in the last minutes.
 
-import type { Amount } from './code-census.ts';
+import type { Amount } from '../../objects/survey/census.ts';
 
 const WINDOW_MS = 10 * 60_000;
 const SAMPLE_INTERVAL_MS = 1_000;

@@ -2,7 +2,7 @@
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { CounterMetric, GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
-import type { Amount } from './code-census.ts';
+import type { Amount } from '../../objects/survey/census.ts';
 
 export class ReencodingMetrics {
   readonly totals = { blobs: 0, bytes: 0, failures: 0 };
@@ -46,10 +46,9 @@ export class ReencodingMetrics {
     this.#failures.add(1);
   }
 
-  publish(progress: { readonly state: string; readonly remaining: Amount | undefined } | undefined): void {
-    if (progress?.remaining === undefined) return;
-    this.#remainingObjects.set(progress.remaining.objects);
-    this.#remainingBytes.set(progress.remaining.bytes);
-    this.#waiting.set(Number(progress.state === 'waiting'));
+  publish(remaining: Amount, isWaiting: boolean): void {
+    this.#remainingObjects.set(remaining.objects);
+    this.#remainingBytes.set(remaining.bytes);
+    this.#waiting.set(Number(isWaiting));
   }
 }

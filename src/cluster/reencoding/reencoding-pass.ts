@@ -1,4 +1,4 @@
-// Makes one pass over the view, and re-encodes the blobs that fall to this node.
+// Makes one pass over the records that it is given, and re-encodes the blobs that fall to this node.
 //
 // The unit of work is a group: the blobs of one object, or those of all parts of one upload. Every node
 // computes the same owner for a group by rendezvous hashing over the nodes that are up, so the nodes need no
@@ -60,12 +60,11 @@ export interface PassParts {
 }
 
 export interface PassPlan {
-  readonly code: BlobLayout;
   /**
-   * Replaces `code`: the layout that a record of this class asks for now. It is asked before a blob is
-   * copied, and again for each record that names the blob. Undefined: the blob stays as it is.
+   * The layout that a record of this class asks for now. It is asked before a blob is copied, and again for
+   * each record that names the blob. Undefined: the blob stays as it is.
    */
-  readonly layoutOf?: (storageClass: string | undefined, source: BlobRecord) => BlobLayout | undefined;
+  readonly layoutOf: (storageClass: string | undefined, source: BlobRecord) => BlobLayout | undefined;
   /** Is asked first, and may wait. False: the pass leaves the blob out. */
   readonly mayCopy?: (storageClass: string | undefined, source: BlobRecord) => boolean | Promise<boolean>;
   /** The nodes that share the work. */
@@ -113,14 +112,13 @@ export class ReencodingPass {
     this.#plan = plan;
   }
 
-  /** `chosen` are the pages of groups to re-encode. By default, those of all blobs with another code. */
-  async run(chosen?: AsyncIterable<readonly Group[]> | Iterable<readonly Group[]>): Promise<void> {
-    const { metadata, objects, scheduler } = this.#parts;
-    const { signal, code } = this.#plan;
-    const hasOtherCode = (blob: BlobRecord): boolean => !isOnTarget(blob, code);
+  /** `chosen` are the pages of groups to re-encode. */
+  async run(chosen: AsyncIterable<readonly Group[]> | Iterable<readonly Group[]>): Promise<void> {
+    const { objects, scheduler } = this.#parts;
+    const { signal } = this.#plan;
     const throttle = scheduler.beginFastScan(signal);
     try {
-      for await (const groups of chosen ?? groupsOf(metadata.blobs.records(), hasOtherCode)) {
+      for await (const groups of chosen) {
         const own = groups.filter(({ name }) => ownerOf(name, this.#plan.workers) === objects.self);
         await throttle.rest();
         for (const group of own) await this.#start(group);
@@ -189,7 +187,7 @@ export class ReencodingPass {
     const { clock } = objects;
     const endMs = clock.monotonicMs() + BATCH_MS;
     const batch: Replacement[] = [];
-    const layoutOf = this.#layoutOf.bind(this);
+    const { layoutOf } = this.#plan;
     const relabeller = new Relabeller({
       objects,
       ledger: metadata.blobs,
@@ -215,7 +213,7 @@ export class ReencodingPass {
           job = await this.#admit(source, wanted, endMs);
           if (job === undefined) return void blobs.unshift(source);
           // The job may have waited for seconds.
-          const layout = this.#layoutOf(storageClass, source);
+          const layout = this.#plan.layoutOf(storageClass, source);
           if (layout === undefined) continue;
           const code = withFullCopies(layout, fullCopy ?? source.fullCopy);
           let watch = watched(replaces);
@@ -241,7 +239,7 @@ export class ReencodingPass {
   async #dueLayout(storageClass: string | undefined, source: BlobRecord): Promise<BlobLayout | undefined> {
     if (this.#parts.metadata.blobs.stateOf(source.write) !== 'named') return undefined;
     if ((await this.#plan.mayCopy?.(storageClass, source)) === false) return undefined;
-    return this.#layoutOf(storageClass, source);
+    return this.#plan.layoutOf(storageClass, source);
   }
 
   /** Undefined if the batch ends first, so that the blobs which it has copied get their record. */
@@ -261,11 +259,6 @@ export class ReencodingPass {
     return job && { take: job.take, end };
   }
 
-  #layoutOf(storageClass: string | undefined, source: BlobRecord): BlobLayout | undefined {
-    const { code, layoutOf } = this.#plan;
-    return layoutOf === undefined ? code : layoutOf(storageClass, source);
-  }
-
   #replacement(source: BlobRecord, blob: BlobRecord, watch: WriteWatch): Replacement {
     return {
       replaces: source.write,
@@ -279,7 +272,7 @@ export class ReencodingPass {
 
   /** A record whose class asks for another layout keeps the old blob, even if the new one is stronger. */
   #mayTake(blob: BlobRecord, storageClass: string | undefined, old: BlobRecord): boolean {
-    const layout = this.#layoutOf(storageClass, old);
+    const layout = this.#plan.layoutOf(storageClass, old);
     if (layout === undefined || !isOnTarget(blob, layout)) return false;
     return mayExchange([old], blob, { layout, ring: this.#parts.objects.ring });
   }

@@ -5,19 +5,18 @@ import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
-import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
+import type { Census } from '../../objects/survey/census.ts';
+import type { Survey } from '../../objects/survey/survey.ts';
 import type { StatusCache } from '../health/status-cache.ts';
 import type { Scheduler } from '../../base/scheduler/scheduler.ts';
 import { BucketConverter } from './bucket-conversion.ts';
-import { countClasses, type ClassCensus } from './class-census.ts';
 import type { Observation } from './cluster-checks.ts';
-import { answerErasure, bytesPerSecondOf, jobOf, progressFields } from './erasure-admin.ts';
+import { answerErasure, bytesPerSecondOf, jobOf } from './erasure-admin.ts';
 import type { BlobLayout } from '../../storage/placement/blob-layout.ts';
 import { startFirstCode } from './first-code.ts';
 import { Reencoder } from './reencoder.ts';
-import { COUNT_WAIT_MS, SlowCount } from './slow-count.ts';
 
 /** The background work may use the reports that another caller has just asked for. */
 const REPORT_AGE_MS_MAX = 1_000;
@@ -28,7 +27,7 @@ export interface ReencodingPlan {
   readonly metadata: MetadataPlane;
   readonly objects: ObjectContext;
   readonly ring: ClusterRing;
-  readonly maintenance: Maintenance;
+  readonly survey: Survey;
   readonly scheduler: Scheduler;
   /** The code to set once the cluster has enough machines, unless one was set before. */
   readonly firstCode?: BlobLayout | undefined;
@@ -42,7 +41,7 @@ export interface Reencoding {
   /** The same progress, after every change that was acknowledged before the call. */
   readonly progress: () => Promise<ReplyOf<'AdminStatus'>['reencoding']>;
   /** Undefined while the records are being counted. */
-  readonly classCensus: () => Promise<ClassCensus | undefined>;
+  readonly census: () => Promise<Census | undefined>;
   readonly mayHaveBlobsOn: Reencoder['mayHaveBlobsOn'];
   /** Asks every node for its status. */
   readonly observe: () => Promise<Observation>;
@@ -50,7 +49,7 @@ export interface Reencoding {
 }
 
 export function startReencoding(plan: ReencodingPlan, { clock, logger: root, metrics }: Runtime): Reencoding {
-  const { layout, metadata, ring, maintenance, scheduler } = plan;
+  const { layout, metadata, ring, survey, scheduler } = plan;
   const logger = root.child({ part: 'reencoding' });
   const observe = async (ageMsMax = 0): Promise<Observation> => {
     const ids = new Set([...ring.members.keys(), ...metadata.members.list().map(({ id }) => id)]);
@@ -69,10 +68,7 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
     metadata,
     job: () => jobOf(layout),
     observe: () => observe(REPORT_AGE_MS_MAX),
-    sweptParity: () => maintenance.report.repair.protection?.lowestParity,
-    requestSweep: () => {
-      if (layout.config.maintenance.repair.enabled) maintenance.ask('repair');
-    },
+    survey,
     scheduler,
     clock,
     metrics,
@@ -86,29 +82,28 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
     observe,
     bytesPerSecond,
   });
-  const stopping = new AbortController();
-  const classes = new SlowCount(clock, () => countClasses({ metadata, clock, scheduler }, stopping.signal));
-  const classCensus = (): Promise<ClassCensus | undefined> => classes.result();
-  const admin = { layout, reencoder, classCensus, metadata, ring, observe, clock, logger };
+  const admin = { layout, reencoder, survey, metadata, ring, observe, clock, logger };
   const answer: Reencoding['answer'] = (request) => answerErasure(admin, request);
   const firstCode =
     plan.firstCode && startFirstCode({ code: plan.firstCode, layout, ring, set: answer }, { clock, logger });
   return {
     convert: (request) => converter.answer(request),
     answer,
-    status: () => progressFields(reencoder.progress),
+    status: () => reencoder.status(),
     progress: async () => {
       await metadata.blobs.catchUp();
-      await reencoder.refresh(COUNT_WAIT_MS);
-      return progressFields(reencoder.progress).reencoding;
+      await reencoder.refresh();
+      return reencoder.progress;
     },
-    classCensus,
+    census: async () => {
+      const census = await survey.recent('decision');
+      return census?.isComplete === true ? census : undefined;
+    },
     mayHaveBlobsOn: (disks) => reencoder.mayHaveBlobsOn(disks),
     observe,
     stop: async () => {
       unsubscribe();
-      stopping.abort();
-      await Promise.all([reencoder.stop(), converter.stop(), classes.idle(), firstCode?.stop()]);
+      await Promise.all([reencoder.stop(), converter.stop(), firstCode?.stop()]);
     },
   };
 }

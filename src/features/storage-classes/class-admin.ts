@@ -8,9 +8,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { sumOf } from '../../base/core/amounts.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import type { ClassCensus, ClassMoves } from '../../cluster/reencoding/class-census.ts';
 import { refusalOf, spaceFor } from '../../cluster/reencoding/cluster-checks.ts';
-import type { Amount } from '../../cluster/reencoding/code-census.ts';
 import {
   observeWithRetry,
   requireForce,
@@ -26,6 +24,7 @@ import {
   type ClassSettings,
   type StorageClassName,
 } from '../../contracts/storage-classes.ts';
+import type { Amount, Census, ClassMoves } from '../../objects/survey/census.ts';
 import { currentBucket, storeSetting } from '../../s3/service/bucket-settings.ts';
 import type { FeatureContext } from '../feature.ts';
 import { wantedLayout, classLayoutsOf, type WantedLayout } from '../../storage/placement/wanted-layout.ts';
@@ -40,7 +39,7 @@ export interface ClassAdminParts extends Pick<
   'layout' | 'reencoding' | 'metadata' | 'ring' | 'buckets'
 > {
   /** Undefined while it is counted. */
-  readonly transitionsInto: (name: StorageClassName) => Promise<ClassCensus | undefined>;
+  readonly transitionsInto: (name: StorageClassName) => Promise<Census | undefined>;
   readonly logger: Logger;
 }
 
@@ -116,7 +115,7 @@ async function remove(
     const remedy = `Change that first with predastore class default ${user.record.name} STANDARD`;
     throw invalidRequest(`${name} is the default class of the bucket ${user.record.name}. ${remedy}.`);
   }
-  const moves = (await parts.reencoding.classCensus())?.movesTo(rulesOf(parts.layout, after), name);
+  const moves = (await parts.reencoding.census())?.movesTo(rulesOf(parts.layout, after), name);
   if (moves === undefined) return { done: false };
   if (moves.objects > 0) {
     if (request.apply !== true) return { done: false, moves: amountOf(moves) };
@@ -179,7 +178,7 @@ async function requireRoom(
   const unplacedShare =
     spaceFor(observation, target).usedBytes / Math.max(1, spaceFor(observation).usedBytes);
   const addedBytes = sumOf(arriving, ({ growthBytes }) => growthBytes(unplacedShare));
-  const refusal = refusalOf(observation, target, { addedBytes });
+  const refusal = refusalOf(observation, target, addedBytes > 0 ? { addedBytes } : 0);
   if (refusal !== undefined) throw invalidRequest(refusal);
 }
 
@@ -189,7 +188,7 @@ async function effectOfApplying(
   name: StorageClassName,
 ): Promise<readonly (ClassMoves | undefined)[]> {
   const rules = rulesOf(parts.layout, withApplied(settingsOf(parts), name));
-  const counts = await Promise.all([parts.reencoding.classCensus(), parts.transitionsInto(name)]);
+  const counts = await Promise.all([parts.reencoding.census(), parts.transitionsInto(name)]);
   return counts.map((census) => census?.movesTo(rules, name));
 }
 

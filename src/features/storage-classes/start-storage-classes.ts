@@ -1,7 +1,7 @@
 // Wires the admin operation for storage classes.
 
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { SlowCount } from '../../cluster/reencoding/slow-count.ts';
+import { SlowCount } from '../../objects/survey/slow-count.ts';
 import { STORAGE_CLASSES } from '../../contracts/storage-classes.ts';
 import { resultHandlers } from '../../s3/service/handler.ts';
 import type { Feature, FeatureContext } from '../feature.ts';

@@ -6,10 +6,10 @@
 import { LRUCache } from 'lru-cache';
 import type { WriteId } from '../../base/core/ids.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { ClassCensus } from '../../cluster/reencoding/class-census.ts';
 import { objectSubject, versionName, versionSubject } from '../../metadata/subjects.ts';
 import { calendarOf } from '../../objects/expiry.ts';
 import { BucketWalk, type WalkParts } from '../../objects/maintenance/lifecycle-bucket.ts';
+import { Census } from '../../objects/survey/census.ts';
 import { hasTransitionTo, transitionTargets } from '../../objects/transitions.ts';
 import type { FeatureContext } from '../feature.ts';
 
@@ -20,9 +20,9 @@ interface Parts
   readonly stopping: AbortSignal;
 }
 
-export async function countTransitions(parts: Parts, name: string): Promise<ClassCensus> {
+export async function countTransitions(parts: Parts, name: string): Promise<Census> {
   const { config, metadata, stopping } = parts;
-  const census = new ClassCensus();
+  const census = new Census();
   if (!config.maintenance.lifecycle.enabled) return census;
   const shared = new LRUCache<WriteId, true>({ max: SHARED_BLOBS_MAX });
   const walkParts = walkPartsOf(parts, name, ({ bucket, key, version, storageClass }) => {
@@ -32,7 +32,7 @@ export async function countTransitions(parts: Parts, name: string): Promise<Clas
       : versionSubject(bucket.id, versionName(version.record), key);
     const { blobs = [] } = metadata.blobs.recordAt(subject) ?? {};
     for (const blob of blobs) {
-      if (!shared.has(blob.write)) census.add(name, blob, blobs.length);
+      if (!shared.has(blob.write)) census.addUse({ blob, storageClass, objects: 1 / blobs.length });
       if (metadata.blobs.holderCount(blob.write) > 1) shared.set(blob.write, true);
     }
     return Promise.resolve(true);

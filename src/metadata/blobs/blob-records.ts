@@ -1,14 +1,15 @@
 // Reads from the view which records reference a blob, and which blobs a record references. Each call does a
 // bounded amount of work.
 
-import type { BlobRecord } from '../../contracts/records.ts';
-import { messageOf } from '../../base/core/errors.ts';
+import type { BlobRecord, UploadRecord } from '../../contracts/records.ts';
+import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import { parseWriteId, writeIdBytes, type WriteId } from '../../base/core/ids.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { namingRecord } from '../records/record-codec.ts';
+import { decodeUpload, namingRecord } from '../records/record-codec.ts';
 import { storedRow } from '../rows/stored-row.ts';
-import { storedRecord } from '../rows/view-rows.ts';
+import { openUploadKey, storedRecord } from '../rows/view-rows.ts';
 import type { ViewTables } from '../rows/view-tables.ts';
+import { parseSubject } from '../subjects.ts';
 import { holdersOf, readReference, referenceIn, UNREADABLE, type Reference } from './blob-references.ts';
 import type { RecordChanges } from './record-changes.ts';
 
@@ -19,6 +20,13 @@ const HOLDERS_PER_READ = 256;
 export interface ReadView {
   readonly changes: RecordChanges;
   read<T>(look: (tables: ViewTables) => T): T;
+}
+
+export interface NamedBlobs {
+  readonly subject: string;
+  readonly blobs: readonly BlobRecord[];
+  /** Undefined for STANDARD. A part has the class of its upload. */
+  readonly storageClass?: string | undefined;
 }
 
 export function isLarge(blobs: readonly BlobRecord[]): boolean {
@@ -67,16 +75,37 @@ export class BlobRecords {
     }
   }
 
-  /** The blobs of a record: none if there is no such record, and undefined if it cannot be read. */
-  read(subject: string): readonly BlobRecord[] | undefined {
+  /** Has no blobs if there is no such record. Undefined if it cannot be read. */
+  read(subject: string): NamedBlobs | undefined {
     try {
       return this.#view.read((tables) => {
         const row = storedRow(tables, subject);
-        return row === undefined ? [] : namingRecord(subject, storedRecord(row)).blobs;
+        if (row === undefined) return { subject, blobs: [] };
+        const record = namingRecord(subject, storedRecord(row));
+        const owner = 'headers' in record ? record : readable(() => uploadOfPart(tables, subject));
+        return { subject, blobs: record.blobs, storageClass: owner?.storageClass };
       });
     } catch (error) {
       this.#logger.error('an unreadable record in the metadata view', { subject, reason: messageOf(error) });
       return undefined;
     }
+  }
+}
+
+/** Undefined if the upload has ended. */
+export function uploadOfPart(tables: ViewTables, subject: string): UploadRecord | undefined {
+  const name = parseSubject(subject);
+  if (name.kind !== 'part') return undefined;
+  const uploadKey = tables.openUploads.getBinary(openUploadKey(name.bucketId, name.uploadId));
+  const row = uploadKey && tables.uploads.getBinary(uploadKey);
+  return row && decodeUpload(storedRecord(row));
+}
+
+export function readable<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (errorCodeOf(error) === 'metadata-corrupt') return undefined;
+    throw error;
   }
 }

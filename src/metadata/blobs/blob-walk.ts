@@ -12,7 +12,7 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
 import { isSameLayout } from '../records/blob-pack.ts';
-import { isLarge, type BlobRecords } from './blob-records.ts';
+import { isLarge, type BlobRecords, type NamedBlobs } from './blob-records.ts';
 
 /** Bounds the work that the caller does for one page. */
 const PAGE_BLOBS = 50;
@@ -22,20 +22,40 @@ const MERGED_BLOBS_MAX = 20_000;
 const REPORTED_MAX = 200_000;
 const VISITS_MAX = 3;
 
+/** A blob in a record of one storage class. */
+export interface BlobUse {
+  readonly blob: BlobRecord;
+  readonly storageClass: string | undefined;
+  /** Its share of that record. */
+  readonly objects: number;
+}
+
 /** A blob, as the records that reference it describe it. */
 export interface ReferencedBlob {
   readonly write: WriteId;
   /** The distinct descriptions of the blob in those records; usually there is one. */
   readonly blobs: readonly BlobRecord[];
+  /** One for each of those descriptions and each storage class of its records. */
+  readonly uses: readonly BlobUse[];
   /** It was reported together with all other blobs of a large record, out of order. */
   readonly isOfLargeRecord: boolean;
 }
+
+export interface WalkObserver {
+  /** The walk has reached this write. Undefined: it has passed the last one. */
+  onPosition(write: WriteId | undefined): void;
+  /** A record names a blob of the walk. A small record is visited once for each of its blobs. */
+  onHolder(record: NamedBlobs, isFirstVisit: boolean): void;
+}
+
+type Found = Map<WriteId, { readonly blobs: BlobRecord[]; readonly uses: BlobUse[] }>;
 
 /** Yields `undefined` wherever the walk may be interrupted. */
 type Visit<Result = void> = Generator<ReferencedBlob | undefined, Result, void>;
 
 export class BlobWalk {
   readonly #records: BlobRecords;
+  readonly #observer: WalkObserver | undefined;
   /** Subjects of the large records that were reported, with the highest write of each. */
   readonly #reported = new Map<string, WriteId>();
   /** The number of pages so far. The view may change between two pages. */
@@ -43,7 +63,8 @@ export class BlobWalk {
   /** Must be called when the walk is over. */
   readonly close: () => void;
 
-  constructor(records: BlobRecords) {
+  constructor(records: BlobRecords, observer?: WalkObserver) {
+    this.#observer = observer;
     this.#records = records;
     this.close = records.changes.watch({
       onChange: (subject, { keepsWrites }) => {
@@ -87,10 +108,11 @@ export class BlobWalk {
   *#visitAll(): Visit {
     for (let after: WriteId | undefined; ;) {
       const references = this.#records.references(after, PAGE_BLOBS);
-      if (references.length === 0) return;
+      if (references.length === 0) return this.#observer?.onPosition(undefined);
       const readAt = this.#pages;
       for (const { write, count, holder } of references) {
         after = write;
+        this.#observer?.onPosition(write);
         if (count > 0) yield* this.#visit(write, holder);
         else yield;
         if (this.#pages !== readAt) break;
@@ -109,19 +131,21 @@ export class BlobWalk {
 
   /** Returns false if a holder no longer names the write, which may have moved to another record. */
   *#visitHolders(write: WriteId, holders: Iterable<string>): Visit<boolean> {
-    const found = new Map<WriteId, BlobRecord[]>();
-    let large: readonly BlobRecord[] | undefined;
+    const found: Found = new Map();
+    let large: NamedBlobs | undefined;
     let last = write;
     let isSettled = true;
     for (const subject of holders) {
-      const blobs = this.#reported.has(subject) ? undefined : this.#records.read(subject);
-      const own = blobs?.find((blob) => blob.write === write);
-      if (own === undefined) isSettled &&= blobs === undefined;
-      else if (blobs === undefined || !isLarge(blobs)) merge(found, own);
-      else {
-        // Copies decode to the very same list.
-        if (blobs !== large) last = mergeAll(found, blobs);
-        large = blobs;
+      const record = this.#reported.has(subject) ? undefined : this.#records.read(subject);
+      const own = record?.blobs.find((blob) => blob.write === write);
+      if (record === undefined || own === undefined) isSettled &&= record === undefined;
+      else if (!isLarge(record.blobs)) {
+        this.#observer?.onHolder(record, own === record.blobs[0]);
+        merge(found, own, record);
+      } else {
+        this.#observer?.onHolder(record, true);
+        if (!isCopy(record, large)) last = mergeAll(found, record);
+        large = record;
         this.#remember(subject, last, write);
       }
       if (found.size >= MERGED_BLOBS_MAX) yield* drain(found, true);
@@ -141,19 +165,26 @@ export class BlobWalk {
   }
 }
 
-function* drain(found: Map<WriteId, BlobRecord[]>, isOfLargeRecord: boolean): Visit {
-  for (const [write, blobs] of found) yield { write, blobs, isOfLargeRecord };
+function* drain(found: Found, isOfLargeRecord: boolean): Visit {
+  for (const [write, { blobs, uses }] of found) yield { write, blobs, uses, isOfLargeRecord };
   found.clear();
 }
 
-/** Returns the highest write of `blobs`. */
-function mergeAll(found: Map<WriteId, BlobRecord[]>, blobs: readonly BlobRecord[]): WriteId {
-  for (const blob of blobs) merge(found, blob);
-  return blobs.reduce((last, blob) => (blob.write > last.write ? blob : last)).write;
+/** Copies decode to the very same list. */
+function isCopy(record: NamedBlobs, other: NamedBlobs | undefined): boolean {
+  return record.blobs === other?.blobs && record.storageClass === other.storageClass;
 }
 
-function merge(found: Map<WriteId, BlobRecord[]>, blob: BlobRecord): void {
-  const known = found.get(blob.write);
-  if (known === undefined) found.set(blob.write, [blob]);
-  else if (!known.some((other) => isSameLayout(other, blob))) known.push(blob);
+/** Returns the highest write of the record. */
+function mergeAll(found: Found, record: NamedBlobs): WriteId {
+  for (const blob of record.blobs) merge(found, blob, record);
+  return record.blobs.reduce((last, blob) => (blob.write > last.write ? blob : last)).write;
+}
+
+function merge(found: Found, blob: BlobRecord, { storageClass, blobs: all }: NamedBlobs): void {
+  const known = found.get(blob.write) ?? { blobs: [], uses: [] };
+  found.set(blob.write, known);
+  if (!known.blobs.some((other) => isSameLayout(other, blob))) known.blobs.push(blob);
+  if (!known.uses.some((use) => use.storageClass === storageClass && isSameLayout(use.blob, blob)))
+    known.uses.push({ blob, storageClass, objects: 1 / all.length });
 }

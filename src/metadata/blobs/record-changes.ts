@@ -8,7 +8,7 @@ import type { BlobRecord } from '../../contracts/records.ts';
 export interface BlobChange {
   readonly before: readonly BlobRecord[];
   readonly after: readonly BlobRecord[];
-  /** The storage class of the record. Undefined for STANDARD, and for a part. */
+  /** The storage class of the record. Undefined for STANDARD. A part has that of its upload. */
   readonly classBefore: string | undefined;
   readonly classAfter: string | undefined;
   /** The record names the same writes and kinds of disk as before, as after a change of tags or a repair. */
@@ -20,9 +20,9 @@ export interface BlobChange {
 }
 
 export interface RecordWatcher {
-  onChange(subject: string, change: BlobChange): void;
+  onChange?(subject: string, change: BlobChange): void;
   /** The transaction that changed this record has ended. */
-  onSettled?(subject: string): void;
+  onSettled?(subject: string, change: BlobChange): void;
   /** The whole view was replaced by another one. */
   onReplaced?(): void;
 }
@@ -35,7 +35,7 @@ export class RecordChanges {
   /** Returns the function that ends the watch. */
   watch(watcher: RecordWatcher): () => void {
     this.#watchers.add(watcher);
-    for (const [subject, change] of this.#pending) watcher.onChange(subject, change);
+    for (const [subject, change] of this.#pending) watcher.onChange?.(subject, change);
     return () => void this.#watchers.delete(watcher);
   }
 
@@ -46,12 +46,13 @@ export class RecordChanges {
 
   announce(subject: string, change: BlobChange): void {
     this.#pending.push([subject, change]);
-    for (const watcher of this.#watchers) watcher.onChange(subject, change);
+    for (const watcher of this.#watchers) watcher.onChange?.(subject, change);
   }
 
   /** The transaction has been committed, or has failed. */
   settle(): void {
-    for (const watcher of this.#watchers) for (const [subject] of this.#pending) watcher.onSettled?.(subject);
+    for (const watcher of this.#watchers)
+      for (const [subject, change] of this.#pending) watcher.onSettled?.(subject, change);
     this.#pending = [];
   }
 

@@ -4,16 +4,14 @@
 // not miss a blob also watches the changes (record-changes.ts). Unreadable records are skipped; the view
 // counts them (`hasUnreadable`).
 
-import type { BlobRecord } from '../../contracts/records.ts';
-import { errorCodeOf } from '../../base/core/errors.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
-import { decodeObject, decodePart, decodeUpload } from '../records/record-codec.ts';
+import { decodeObject, decodePart } from '../records/record-codec.ts';
 import { markIn } from '../rows/retained-rows.ts';
-import { parseSubject, uploadIdOfPart } from '../subjects.ts';
+import { uploadIdOfPart } from '../subjects.ts';
 import { storedRow, subjectOfRow } from '../rows/stored-row.ts';
-import { openUploadKey, storedRecord } from '../rows/view-rows.ts';
+import { storedRecord } from '../rows/view-rows.ts';
 import type { ViewTables } from '../rows/view-tables.ts';
-import type { ReadView } from './blob-records.ts';
+import { readable, uploadOfPart, type NamedBlobs, type ReadView } from './blob-records.ts';
 
 /** In the direction in which blobs usually move. */
 export const BLOB_TABLES = ['parts', 'objects', 'versions', 'retained'] as const;
@@ -22,11 +20,7 @@ const ZERO = Buffer.from([0]);
 
 type Table = (typeof BLOB_TABLES)[number];
 
-export interface ScannedRecord {
-  readonly subject: string;
-  readonly blobs: readonly BlobRecord[];
-  /** Undefined for STANDARD. A part has the class of its upload. */
-  readonly storageClass?: string | undefined;
+export interface ScannedRecord extends NamedBlobs {
   /** Of a part: the id of its upload. The parts of one upload are reported one after the other. */
   readonly upload?: string;
 }
@@ -112,23 +106,11 @@ function recordIn(tables: ViewTables, table: Table, rowKey: Buffer, row: Buffer)
 
 function decoded(tables: ViewTables, subject: string, payload: Buffer): ScannedRecord | undefined {
   if (markIn(payload) !== undefined) return undefined;
-  const name = uploadIdOfPart(subject) === undefined ? undefined : parseSubject(subject);
-  if (name?.kind !== 'part') {
+  const upload = uploadIdOfPart(subject);
+  if (upload === undefined) {
     const { blobs, storageClass } = decodeObject(payload);
     return { subject, blobs, storageClass };
   }
-  const uploadKey = tables.openUploads.getBinary(openUploadKey(name.bucketId, name.uploadId));
-  const upload = uploadKey && tables.uploads.getBinary(uploadKey);
-  if (upload === undefined) return undefined;
-  const { storageClass } = decodeUpload(storedRecord(upload));
-  return { subject, blobs: decodePart(payload).blobs, storageClass, upload: name.uploadId };
-}
-
-function readable<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (errorCodeOf(error) === 'metadata-corrupt') return undefined;
-    throw error;
-  }
+  const owner = uploadOfPart(tables, subject);
+  return owner && { subject, blobs: decodePart(payload).blobs, storageClass: owner.storageClass, upload };
 }

@@ -15,7 +15,7 @@ import type { Logger } from '../../base/platform/log.ts';
 import { runInSlices, type Steps } from '../../base/platform/steps.ts';
 import { BlobRecords, isLarge, type ReadView } from './blob-records.ts';
 import { hasUnreadable, readReference } from './blob-references.ts';
-import { BlobWalk, type ReferencedBlob } from './blob-walk.ts';
+import { BlobWalk, type ReferencedBlob, type WalkObserver } from './blob-walk.ts';
 import type { RecordChanges } from './record-changes.ts';
 
 const LOOKUPS_MAX = 3;
@@ -120,8 +120,8 @@ export class ViewBlobs {
    * Every referenced blob, in pages that may be empty. The walk misses blobs that are written behind its
    * position.
    */
-  *pages(): Generator<readonly ReferencedBlob[], void> {
-    const walk = this.walk();
+  *pages(observer?: WalkObserver): Generator<readonly ReferencedBlob[], void> {
+    const walk = new BlobWalk(this.#records, observer);
     try {
       yield* walk.all();
     } finally {
@@ -154,7 +154,7 @@ export class ViewBlobs {
       yield;
     }
     for (const [subject, named] of yield* this.holdings(referenced)) {
-      const blobs = indexOf(this.#records.read(subject) ?? []);
+      const blobs = indexOf(this.#records.read(subject)?.blobs ?? []);
       for (const write of named) placed.set(write, withShardsOf(placed.get(write), blobs.get(write), node));
       yield;
     }
@@ -173,7 +173,7 @@ export class ViewBlobs {
   }
 
   #readAndKeep(subject: string): BlobIndex {
-    const blobs = this.#records.read(subject) ?? [];
+    const blobs = this.#records.read(subject)?.blobs ?? [];
     const index = indexOf(blobs);
     if (!isLarge(blobs)) return index;
     this.#recent.set(subject, index);

@@ -14,7 +14,13 @@ import type { Logger } from '../../base/platform/log.ts';
 import type { Steps } from '../../base/platform/steps.ts';
 import { ReferenceChanges } from '../blobs/blob-references.ts';
 import type { RecordChanges } from '../blobs/record-changes.ts';
-import { decodeSummary, isDeleteMarker, type Naming, namingRecord } from '../records/record-codec.ts';
+import {
+  decodeSummary,
+  decodeUpload,
+  isDeleteMarker,
+  type Naming,
+  namingRecord,
+} from '../records/record-codec.ts';
 import { CopyOnWrite, type RetainedChange } from './copy-on-write.ts';
 import { markIn } from '../rows/retained-rows.ts';
 import {
@@ -131,11 +137,12 @@ export class ViewBatch {
     yield* this.#rename(name, before, message);
   }
 
-  /** Replaces the row `before` of a record by the content of the message. */
+  /** Replaces the row `before` of a record by the content of the message. `partClass` is that of its upload. */
   *#rename(
     at: Counted,
     before: Buffer | undefined,
     { subject, payload, sequence }: Pick<TailMessage, 'subject' | 'payload' | 'sequence'>,
+    partClass?: string,
   ): Steps {
     yield;
     const after = payload.length === 0 ? undefined : this.#naming(subject, () => payload);
@@ -143,7 +150,8 @@ export class ViewBatch {
     const replaced = before && this.#naming(subject, () => storedRecord(before));
     const change = yield* this.#references.replace(subject, replaced, after, sequence);
     this.#blobs += Math.max(change.before.length, change.after.length);
-    this.#changes?.announce(subject, change);
+    const classes = partClass !== undefined && { classBefore: partClass, classAfter: partClass };
+    this.#changes?.announce(subject, classes === false ? change : { ...change, ...classes });
     countRecord(this.tables.usage, at, replaced, after);
   }
 
@@ -185,28 +193,28 @@ export class ViewBatch {
       return;
     }
     const isEnd = message.payload.length === 0;
-    const wasOpen = uploads.getReplaced(rowKey) !== undefined;
-    if (wasOpen === isEnd) addUsage(usage, bucketId, 'uploads', isEnd ? -1 : 1);
+    const before = uploads.getReplaced(rowKey);
+    if ((before !== undefined) === isEnd) addUsage(usage, bucketId, 'uploads', isEnd ? -1 : 1);
     uploads.set(rowKey, rowOf(message));
     openUploads.set(openUploadKey(bucketId, uploadId), isEnd ? undefined : rowKey);
     if (!isEnd) return;
+    const partClass = classOfUpload(before);
     for (const part of yield* parts.keys(partRowKey(bucketId, uploadId, 0), partsEnd(bucketId, uploadId))) {
       const subject = partSubject(bucketId, uploadId, partNumberOf(part));
-      yield* this.#rename({ bucketId, kind: 'part' }, parts.get(part), {
-        ...message,
-        subject,
-        payload: NO_PAYLOAD,
-      });
+      const removal = { subject, payload: NO_PAYLOAD, sequence: message.sequence };
+      yield* this.#rename({ bucketId, kind: 'part' }, parts.get(part), removal, partClass);
       parts.set(part, undefined);
     }
   }
 
   *#gatherPart(name: NameOf<'part'>, message: TailMessage): Steps {
-    const { openUploads, parts } = this.tables;
+    const { openUploads, uploads, parts } = this.tables;
     const { bucketId, uploadId, number } = name;
-    if (openUploads.get(openUploadKey(bucketId, uploadId)) !== undefined) {
+    const uploadKey = openUploads.get(openUploadKey(bucketId, uploadId));
+    if (uploadKey !== undefined) {
       const rowKey = partRowKey(bucketId, uploadId, number);
-      yield* this.#rename(name, parts.getReplaced(rowKey), message);
+      const partClass = classOfUpload(uploads.getReplaced(uploadKey));
+      yield* this.#rename(name, parts.getReplaced(rowKey), message, partClass);
       parts.set(rowKey, rowOf(message));
       return;
     }
@@ -237,6 +245,15 @@ export class ViewBatch {
 /** The row of a record; `undefined` for a tombstone. */
 export function rowOf(message: TailMessage): Buffer | undefined {
   return message.payload.length === 0 ? undefined : stored(message.sequence, message.payload);
+}
+
+/** An unreadable upload must not block the view. It is reported when a request reads it. */
+function classOfUpload(row: Buffer | undefined): string | undefined {
+  try {
+    return row && decodeUpload(storedRecord(row)).storageClass;
+  } catch {
+    return undefined;
+  }
 }
 
 /** An unreadable record sorts as the oldest version. It is reported when its blobs are read. */

@@ -15,10 +15,9 @@ interface LateWriteParts {
   readonly self: NodeId;
   readonly ring: Pick<PlacementRing, 'epoch' | 'members'>;
   readonly coverage: Pick<SweepCoverage, 'invalidate' | 'notePendingRepair' | 'clearPendingRepair'>;
-  readonly onNewBlob?: (blob: BlobRecord) => void;
 }
 
-export function lateWriteWatcher({ self, ring, coverage, onNewBlob }: LateWriteParts): RecordWatcher {
+export function lateWriteWatcher({ self, ring, coverage }: LateWriteParts): RecordWatcher {
   const isPending = (blob: BlobRecord): boolean =>
     blob.missing?.some((index) => blob.nodes[index] === self && hasBytes(blob, index)) === true;
   /** `before` is the blob as the record named it until this commit. */
@@ -43,10 +42,11 @@ export function lateWriteWatcher({ self, ring, coverage, onNewBlob }: LateWriteP
         if (isPending(blob)) coverage.notePendingRepair(blob.write);
         else coverage.clearPendingRepair(blob.write);
       }
-      for (const blob of added) onNewBlob?.(blob);
       if (added.some((blob) => isOnRemovedNode(blob)) || movesToRemovedNode(change))
         coverage.invalidate('a write placed a shard on a removed node');
     },
+    // The commits that the new view has in addition were never announced.
+    onReplaced: () => coverage.invalidate('its copy of the metadata was replaced'),
   };
 }
 

@@ -11,6 +11,7 @@ import type { ShardStore } from '../../storage/segments/shard-store.ts';
 import type { MaintenanceState } from './maintenance-state.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
 import type { Scheduler } from '../../base/scheduler/scheduler.ts';
+import type { Survey } from '../survey/survey.ts';
 
 export interface MaintenanceContext extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly self: NodeId;
@@ -33,4 +34,5 @@ export interface MaintenanceContext extends Pick<Runtime, 'clock' | 'logger' | '
   readonly ring: PlacementRing;
   readonly state: MaintenanceState;
   readonly scheduler: Scheduler;
+  readonly survey: Survey;
 }

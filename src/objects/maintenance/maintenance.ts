@@ -1,7 +1,6 @@
 // Starts and stops the background tasks of a node: repair, scrubbing, orphan collection, lifecycle rules and
 // metadata backups.
 
-import type { BlobRecord } from '../../contracts/records.ts';
 import { calendarOf } from '../expiry.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
 import { supervise, Task, warnOfFailure, type TaskOptions } from '../../base/platform/task.ts';
@@ -144,10 +143,6 @@ export class Maintenance {
   async whileAddingShards(add: () => Promise<void>): Promise<void> {
     await this.#orphans.whileAddingShards(add);
     this.ask('orphans');
-  }
-
-  noteNewBlob(blob: BlobRecord): void {
-    this.#sweep.noteNewBlob(blob);
   }
 
   /** Stops every task after its current step. */

@@ -1,5 +1,5 @@
-// Scans every blob of the cluster for shards that this node should have but lacks, and rebuilds or fetches
-// them.
+// Checks every blob of the cluster for shards that this node should have but lacks, and rebuilds or fetches
+// them. It drives a scan of the survey, so each sweep also renews the census.
 //
 // The sweep finds what the repair journal misses: entries dropped by a full journal, records that share a
 // blob with a repaired one, and a disk that was replaced by an empty one. It also rebalances shards after the
@@ -14,12 +14,12 @@ import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { shardBytes } from '../stripes.ts';
 import { shapeOf } from '../read/read-plan.ts';
-import { isSpreading, movesOf } from '../../storage/placement/shard-moves.ts';
+import { isSpreading, type ShardMove } from '../../storage/placement/shard-moves.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
-import type { ReferencedBlob } from '../../metadata/metadata-store.ts';
+import type { Protection } from '../survey/census.ts';
+import type { SurveyedBlob } from '../survey/survey.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { RepairBatch, type BatchedRepair as Finding } from './repair-batch.ts';
-import { ProtectionCensus, type Protection } from './repair-census.ts';
 import { moveOrder, rebuildOrder } from './repair-order.ts';
 import type { ShardRepairer } from './shard-repairer.ts';
 import { rowStateOf } from './shard-state.ts';
@@ -52,7 +52,7 @@ export interface SweepReport {
   readonly withoutRoom: number;
   /** How long the last sweep took without the time it waited for repairs. */
   readonly walkMs: number;
-  /** As of the last completed sweep; undefined before the first. */
+  /** As of the last completed sweep, or of a later scan. Undefined before the first sweep. */
   readonly protection: Protection | undefined;
 }
 
@@ -79,9 +79,6 @@ export class RepairSweep {
     completedPass: 0,
     walkMs: 0,
   };
-  /** The census of the current sweep, and that of the last completed one. */
-  #census = new ProtectionCensus();
-  #completedCensus: ProtectionCensus | undefined;
   /** The shards that the current sweep has found, and those of them that it has not stored yet. */
   #found = new Map<WorkKind, { all: number; left: number }>();
   /** Missing and crowded shards at the end of the last completed sweep. */
@@ -104,6 +101,7 @@ export class RepairSweep {
     this.#throttle = context.scheduler.scanThrottle(limits.stopping);
     for (const kind of SWEPT_KINDS) context.scheduler.reportRemaining(kind, () => this.#remaining(kind));
     this.#workers = limits.workers;
+    context.survey.onNewBlob = (blob, moves) => this.#noteNewBlob(blob, moves);
     this.#unhealthy = context.metrics.gauge(
       'predastore_repair_outstanding_shards',
       'Shards that this node should have and did not have at the end of the last sweep',
@@ -114,17 +112,12 @@ export class RepairSweep {
     const missing = Math.max(this.#missingBefore, this.#tally('rebuild').left);
     const crowded = Math.max(this.#crowdedBefore, this.#tally('spreading').left + this.#crowdedWrites.size);
     const withoutRoom = Math.max(this.#withoutRoomBefore, this.#withoutRoomNow);
-    return { ...this.#report, missing, crowded, withoutRoom, protection: this.#completedCensus?.result };
+    const protection = this.#report.completedPass > 0 ? this.#context.survey.protection : undefined;
+    return { ...this.#report, missing, crowded, withoutRoom, protection };
   }
 
-  /**
-   * Counts a blob that no sweep has seen. The erasure code or the ring may change before the next sweep, or
-   * may have changed since the write began.
-   */
-  noteNewBlob(blob: BlobRecord): void {
+  #noteNewBlob(blob: BlobRecord, moves: readonly ShardMove[]): void {
     const { ring, self } = this.#context;
-    const moves = movesOf(blob, ring);
-    for (const census of new Set([this.#census, this.#completedCensus])) census?.add(blob, ring, moves);
     if (!moves.some((move) => move.to === self && isSpreading(blob, move, ring))) return;
     if (this.#crowdedWrites.size < CROWDED_WRITES_MAX) this.#crowdedWrites.add(blob.write);
     else this.#tally('spreading').left += 1;
@@ -154,14 +147,12 @@ export class RepairSweep {
     // A request that arrives during the catch-up concerns the next pass, so the throttle is reset before it.
     this.#throttle.beginScan();
     try {
-      await metadata.blobs.catchUp();
       const hasDeferred = await this.#sweep();
       if (this.#stopping.aborted) return false;
       this.#missingBefore = this.#tally('rebuild').left;
       this.#crowdedBefore = this.#tally('spreading').left;
       this.#withoutRoomBefore = this.#withoutRoomNow;
       this.#unhealthy.set(this.#report.failed);
-      this.#completedCensus = this.#census;
       this.#report = { ...this.#report, completedMs: clock.nowMs(), completedPass: startedPass };
       return hasDeferred;
     } finally {
@@ -171,9 +162,7 @@ export class RepairSweep {
 
   /** Resolves with whether it has deferred any work. */
   async #sweep(): Promise<boolean> {
-    const { metadata, clock } = this.#context;
-    const census = new ProtectionCensus();
-    this.#census = census;
+    const { survey, clock } = this.#context;
     let waitedMs = 0;
     const batch = new RepairBatch({
       repairer: this.#repairer,
@@ -184,8 +173,8 @@ export class RepairSweep {
       onFailure: (finding, error) => this.#noteFailure(finding, error),
     });
     try {
-      for (const page of metadata.blobs.pages()) {
-        const findings = await this.#findingsOf(page, census);
+      for await (const page of survey.scan()) {
+        const findings = await this.#findingsOf(page);
         const foundMs = clock.monotonicMs();
         for (const tally of findings.map(({ order }) => this.#tally(order.kind))) {
           tally.all += 1;
@@ -235,13 +224,10 @@ export class RepairSweep {
   }
 
   /** Returns the moves to this node. Every node computes the same moves and performs its own. */
-  #movesTo({ blobs, write, isOfLargeRecord }: ReferencedBlob, census: ProtectionCensus): readonly Finding[] {
+  #movesTo({ variants, write, isOfLargeRecord }: SurveyedBlob): readonly Finding[] {
     const { ring, self } = this.#context;
     const findings = new Map<string, Finding>();
-    // Records that share a blob disagree after a move that was interrupted, so each variant is checked.
-    for (const blob of blobs) {
-      const moves = movesOf(blob, ring);
-      census.add(blob, ring, moves);
+    for (const { blob, moves } of variants) {
       for (const move of moves.filter(({ to }) => to === self)) {
         const { index, from } = move;
         const order = moveOrder(blob, move, ring);
@@ -252,15 +238,15 @@ export class RepairSweep {
     return [...findings.values()];
   }
 
-  async #findingsOf(page: readonly ReferencedBlob[], census: ProtectionCensus): Promise<readonly Finding[]> {
+  async #findingsOf(page: readonly SurveyedBlob[]): Promise<readonly Finding[]> {
     const { ring, self, store } = this.#context;
     const findings: Finding[] = [];
     for (const names of page) {
-      const { write, blobs, isOfLargeRecord } = names;
-      findings.push(...this.#movesTo(names, census));
+      const { write, variants, isOfLargeRecord } = names;
+      findings.push(...this.#movesTo(names));
       const indices = new Map<number, BlobRecord>();
       const pending = new Set<number>();
-      for (const blob of blobs) {
+      for (const { blob } of variants) {
         blob.nodes.forEach((node, index) => {
           if (node !== self || shardBytes(shapeOf(blob), index) === 0) return;
           indices.set(index, blob);

@@ -33,6 +33,7 @@ export interface MaintenanceParts {
   readonly scrubMirrors?: MaintenanceContext['scrubMirrors'];
   readonly objects: ObjectContext;
   readonly scheduler: Scheduler;
+  readonly survey: MaintenanceContext['survey'];
   readonly ring: PlacementRing;
   /** What lifecycle rules end things through. */
   readonly stores: { readonly objects: ObjectStore; readonly multipart: MultipartStore };
@@ -53,6 +54,7 @@ export async function startMaintenance(parts: MaintenanceParts, runtime: Runtime
     ring,
     state: await MaintenanceState.open(parts.stateFile, logger),
     scheduler: parts.scheduler,
+    survey: parts.survey,
     clock,
     logger,
     metrics,

@@ -74,6 +74,11 @@ export function classLayoutsOf(rules: PlacementRules): readonly WantedLayout[] {
   return all.filter(({ name }, at) => name === STORAGE_CLASSES[at]);
 }
 
+/** A cluster in which no class was ever defined keeps the replies and refusals of the releases without them. */
+export function knowsClasses({ storageClasses }: ClassSettings): boolean {
+  return storageClasses !== undefined;
+}
+
 /** The metadata has to survive as many failures as the class with the most parity. */
 export function highestParity(rules: PlacementRules): number {
   return Math.max(...classLayoutsOf(rules).map(({ m }) => m));

@@ -51,6 +51,7 @@ import { digestOf, maintenanceStateOn, SimDisk, type HeldShard, type NodeDisk } 
 import { SimTime } from '../sim-time.ts';
 import { rulesWith } from '../../support/placement.ts';
 import { NodeProcess } from './node-process.ts';
+import { withSurvey } from '../../support/survey.ts';
 import { unlimitedScheduler } from '../../support/scheduler.ts';
 
 /** Long enough for two sweeps, a pass of scrubbing, and two looks at orphans a grace apart, whose clocks were wrong before. */
@@ -289,7 +290,7 @@ export class World implements PlantedWorld, TroubledWorld {
       intervalMs: plant.reclaimIntervalMs ?? RECLAIM_INTERVAL_MS,
     });
     new Maintenance(
-      {
+      withSurvey({
         self: context.self,
         metadata: plane,
         store,
@@ -300,7 +301,7 @@ export class World implements PlantedWorld, TroubledWorld {
         clock,
         logger,
         metrics: noMetrics,
-      },
+      }),
       { objects: createObjectStore(context), multipart: createMultipartStore(context), random },
       plant.maintenance?.(MAINTENANCE) ?? MAINTENANCE,
     );

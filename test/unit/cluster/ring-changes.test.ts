@@ -2,16 +2,20 @@
 
 import { beforeEach, expect, test } from '@jest/globals';
 import { RingChanges } from '../../../src/cluster/ring-changes.ts';
+import { RecordChanges } from '../../../src/metadata/blobs/record-changes.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { TestClock } from '../../support/test-clock.ts';
 import { someBlob } from '../../support/metadata-planes.ts';
 import { unlimitedScheduler } from '../../support/scheduler.ts';
+import { ringWith } from '../../support/placement.ts';
+import { surveyOf } from '../../support/survey.ts';
 
 const PAGES = 20;
 let clock;
 let ring;
 let changes;
 let pagesRead;
+let viewChanges;
 /** The nodes that records name, and those that they name once delayed moves are committed or refused. */
 let named;
 let namedAfterRevocation;
@@ -26,7 +30,9 @@ beforeEach(() => {
   const nodes = [1, 2, 3].map((id) => ({ id, weight: 1, state: id === 3 ? 'draining' : 'active' }));
   ring = { epoch: 1, record: { epoch: 1, nodes }, members: new Map(nodes.map((node) => [node.id, node])) };
   Object.defineProperty(ring, 'recordWithKinds', { get: () => ring.record });
+  viewChanges = new RecordChanges();
   const blobs = {
+    changes: viewChanges,
     catchUp: async () => undefined,
     *pages() {
       for (let page = 0; page < PAGES; page += 1, pagesRead += 1)
@@ -49,7 +55,7 @@ beforeEach(() => {
     ...parts,
     ring,
     layout,
-    scheduler: unlimitedScheduler(clock),
+    survey: surveyOf({ ...parts, ring: ringWith([1, 2, 3]), scheduler: unlimitedScheduler(clock), clock }),
     clock,
     logger: silentLogger,
   });
@@ -90,6 +96,14 @@ test('a node keeps draining if an upload commits between its count and its remov
   await clock.advance(3 * PAGES);
   expect((await removal).message).toContain('shards arrived on node 3 during its removal');
   expect(ring.members.get(3).state).toBe('draining');
+});
+
+test('a removal does not rely on a count during which the view was replaced', async () => {
+  const removal = ask({ action: 'remove', node: 3 });
+  await clock.advance(5);
+  viewChanges.announceReplacement();
+  await clock.advance(3 * PAGES);
+  expect([(await removal).code, ring.members.has(3)]).toEqual(['ServiceUnavailable', true]);
 });
 
 test('a forced removal refuses the commits that were decided before it', async () => {

@@ -1,12 +1,10 @@
 // The re-encoder moves the blobs of each record to its own class, once, and without a scan for each change.
 
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { countClasses } from '../../../../src/cluster/reencoding/class-census.ts';
 import { decodeEmbeddedRecord } from '../../../../src/objects/write/embedded-record.ts';
-import { NARROW, NEVER, ReencodingBench, WIDE } from '../../../support/reencoding-bench.ts';
+import { NARROW, ReencodingBench, WIDE } from '../../../support/reencoding-bench.ts';
 import { until } from '../../../support/until.ts';
 import { verifiableBytes } from '../../../support/verifiable-bytes.ts';
-import { unlimitedScheduler } from '../../../support/scheduler.ts';
 
 const WAIT_MS = 90_000;
 const erasure = { dataShards: 2, parityShards: 1, writeFloor: 2, degradedWrites: true };
@@ -46,8 +44,9 @@ test(
     define([HOT, WARM, COLD]);
     const reencoder = bench.startReencoder();
     await untilProgress(reencoder);
-    await until(async () => bench.sweepRequests === 1, WAIT_MS);
-    const scans = jest.spyOn(bench.plane.blobs, 'records');
+    // The last scan lets the census forget the first layout.
+    await reencoder.refresh(WAIT_MS);
+    const scans = [jest.spyOn(bench.plane.blobs, 'records'), jest.spyOn(bench.plane.blobs, 'pages')];
     const [hot, warm, cold] = ['2+1 ssd', '3+1 hdd', '4+2 hdd'];
     for (const [change, expected, moves] of [
       // The noncurrent version stays STANDARD.
@@ -65,12 +64,12 @@ test(
       await change();
       await untilProgress(reencoder);
       await until(async () => reencoder.totals.blobs >= moves, WAIT_MS);
-      expect([scans.mock.calls.length, reencoder.totals.blobs]).toEqual([0, moves]);
+      expect([scans.flatMap(({ mock }) => mock.calls), reencoder.totals.blobs]).toEqual([[], moves]);
       expect((await layouts()).sort()).toEqual(expected);
-      scans.mockClear();
+      for (const scan of scans) scan.mockClear();
     }
     await bench.reclaim();
-    expect([bench.storedWrites().length, bench.sweepRequests]).toEqual([2, 1]);
+    expect(bench.storedWrites()).toHaveLength(2);
   },
   WAIT_MS,
 );
@@ -83,10 +82,9 @@ test(
     await bench.put('cold', body, inClass(COLD));
     await bench.copy('cold', 'copy', inClass(COLD));
     await bench.upload('open', [body], inClass(COLD));
-    const census = await countClasses({ metadata: bench.plane, scheduler: unlimitedScheduler() }, NEVER);
-    const preview = census.movesTo(rulesOf([COLD]), COLD.name);
-    expect([preview.objects, preview.bytes, preview.growthBytes(0)]).toEqual([2, 2_000, 6_000]);
     const reencoder = bench.startReencoder();
+    const preview = (await bench.surveys[0].recount()).movesTo(rulesOf([COLD]), COLD.name);
+    expect([preview.objects, preview.bytes, preview.growthBytes(0)]).toEqual([2, 2_000, 6_000]);
     for (const [classes, layout, moves] of [
       [[{ ...COLD, pending: true }], '1+0 any', 0],
       [[COLD], '4+2 hdd', 2],
@@ -136,14 +134,14 @@ test(
     await untilProgress(reencoder);
     // The bench writes to disks of any kind, so these are misplaced like writes that overflowed.
     await Promise.all([putMany('hot'), putMany('cold', inClass(COLD))]);
-    await untilProgress(reencoder, ({ remaining }) => remaining?.objects >= 18);
+    await untilProgress(reencoder, ({ remaining_objects: objects }) => objects >= 18);
     expect([reencoder.progress.state, reencoder.totals.blobs]).toEqual(['paused', 0]);
     define([HOT, COLD]);
     await untilProgress(reencoder, ({ classes }) => classes.length === 1);
     expect(reencoder.progress).toMatchObject({
       state: 'waiting',
       problem: expect.stringMatching(/^Moves to STANDARD wait\. .* free on the ssd disks of node 1/),
-      classes: [{ storageClass: 'STANDARD', state: 'waiting' }],
+      classes: [{ storage_class: 'STANDARD', state: 'waiting' }],
     });
     expect(await layouts()).toEqual([...Array(9).fill('4+2 hdd'), ...Array(9).fill('2+1 any')]);
     bench.fullKinds.clear();

@@ -14,6 +14,7 @@ const { composeWriteId } = await import('../../../../src/base/core/ids.ts');
 const { shardKeyText } = await import('../../../../src/base/core/shard-key.ts');
 const { Orphans } = await import('../../../../src/objects/maintenance/orphans.ts');
 const { RepairQueue } = await import('../../../../src/objects/maintenance/repair-queue.ts');
+const { withSurvey } = await import('../../../support/survey.ts');
 const { RepairSweep } = await import('../../../../src/objects/maintenance/repair-sweep.ts');
 const { ShardRepairer } = await import('../../../../src/objects/maintenance/shard-repairer.ts');
 const { encodeObject } = await import('../../../../src/metadata/records/record-codec.ts');
@@ -101,7 +102,10 @@ async function contextOf(self, nodes) {
 }
 
 async function sweep(context) {
-  const repair = new RepairSweep(context, new ShardRepairer(context, stopping), { stopping, workers: 4 });
+  const repair = new RepairSweep(withSurvey(context), new ShardRepairer(context, stopping), {
+    stopping,
+    workers: 4,
+  });
   await repair.pass();
   return repair.report;
 }

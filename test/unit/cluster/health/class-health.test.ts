@@ -6,7 +6,8 @@ import { healthOf } from '../../../../src/cluster/health/verdict.ts';
 import { streamReplicas } from '../../../../src/cluster/nats-server/stream-replicas.ts';
 import { readinessWithReach } from '../../../../src/cluster/peer-reach.ts';
 import { validateReply } from '../../../../src/contracts/validators.ts';
-import { ProtectionCensus } from '../../../../src/objects/maintenance/repair-census.ts';
+import { protectionOf } from '../../../../src/objects/survey/blob-protection.ts';
+import { Census } from '../../../../src/objects/survey/census.ts';
 import { classCapacityLines } from '../../../../src/tools/cli/commands/class-capacity-text.ts';
 
 const IDS = [1, 2, 3, 4, 5];
@@ -30,10 +31,11 @@ function verdict({
   unreachable = [],
   reencoding = undefined,
 } = {}) {
-  const census = new ProtectionCensus();
+  const census = new Census();
   const members = new Map(ring.nodes.map((node) => [node.id, node]));
-  for (const blob of blobs) census.add({ size: 1e6, cell: 65_536, ...blob }, { members }, []);
-  const seen = { config: { erasure, storageClasses: classes }, ring, protection: census.result };
+  for (const blob of blobs.map((fields) => ({ size: 1e6, cell: 65_536, ...fields })))
+    census.addProtection(blob, protectionOf(blob, { members }, []));
+  const seen = { config: { erasure, storageClasses: classes }, ring, protection: census.protection };
   const statusOf = (id) => {
     const reports = classStatusesOf(seen, ({ kind }) => ({
       ...{ capacity_bytes: SIZES[kind], used_bytes: 100, free_bytes: SIZES[kind] - 100, room_bytes: 400 },

@@ -12,6 +12,7 @@ import { someBlob } from '../../../support/metadata-planes.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import { Pool } from '../../../../src/storage/placement/pool.ts';
 import { unlimitedScheduler } from '../../../support/scheduler.ts';
+import { withSurvey } from '../../../support/survey.ts';
 
 const EPOCH = 5;
 const WHOLE = {
@@ -35,7 +36,9 @@ function clusterWith(blob, domains) {
   const commit = (move) => void (record.blob = moved(record.blob, move, ring));
   const repairer = { adopt: async (_write, move) => commit(move) };
   const limits = { stopping: new AbortController().signal, workers: 1 };
-  const sweeps = new Map(ids.map((self) => [self, new RepairSweep({ ...parts, self }, repairer, limits)]));
+  const sweeps = new Map(
+    ids.map((self) => [self, new RepairSweep(withSurvey({ ...parts, self }), repairer, limits)]),
+  );
   const observe = (id) => {
     const { missing, crowded, protection } = sweeps.get(id).report;
     const found = { shards_missing: missing, shards_to_spread: crowded };

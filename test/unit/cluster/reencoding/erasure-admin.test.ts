@@ -9,7 +9,7 @@ test('a new code is refused while the parity of the stored objects is unknown', 
   const parts = {
     layout: { config: { erasure, storageClasses: [{ name: 'STANDARD', diskKind: 'ssd' }] } },
     metadata: { blobs: { catchUp: async () => undefined } },
-    classCensus: async () => undefined,
+    survey: { recent: async () => undefined },
     observe: async () => ({ ring: ringWith([]), reports: new Map() }),
   };
   const request = { action: 'set', data_shards: 4, parity_shards: 1 };

@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { ClassCensus } from '../../../../src/cluster/reencoding/class-census.ts';
+import { Census } from '../../../../src/objects/survey/census.ts';
 import { answerClasses } from '../../../../src/features/storage-classes/class-admin.ts';
 import { ringWith } from '../../../support/placement.ts';
 
@@ -17,9 +17,9 @@ const disk = (kind, free) => ({
   used_bytes: 0,
 });
 
-function censusOf(gib: number): ClassCensus {
-  const census = new ClassCensus();
-  census.add(name, { k: 1, m: 0, diskKind: 'ssd', size: gib * GIB }, 1, 1);
+function censusOf(gib: number): Census {
+  const census = new Census();
+  census.addUse({ storageClass: name, blob: { k: 1, m: 0, diskKind: 'ssd', size: gib * GIB }, objects: 1 });
   return census;
 }
 
@@ -39,7 +39,7 @@ function clusterWith({ movesGib = 0, transitionsGib = 0, isCounted = true, isFin
     metadata: { blobs: { catchUp: async () => undefined }, members: { isFinalized } },
     reencoding: {
       progress: async () => undefined,
-      classCensus: async () => (isCounted ? censusOf(movesGib) : undefined),
+      census: async () => (isCounted ? censusOf(movesGib) : undefined),
       observe: async () => ({
         ring,
         reports: new Map([[1, status]]),

@@ -7,6 +7,7 @@ import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
+import { withSurvey } from '../../../support/survey.ts';
 import { until } from '../../../support/until.ts';
 import { ringWith } from '../../../support/placement.ts';
 import { unlimitedScheduler } from '../../../support/scheduler.ts';
@@ -52,7 +53,7 @@ test('sweeps go on during an endless count, and a sweep without a missing shard 
     state: { notes: { scrub: { after: '', startedMs: 0, completedMs: 0 } } },
   };
   const probe = async () => ({ members: new Set(), damaged: new Set() });
-  maintenance = new Maintenance(context, common, PLAN);
+  maintenance = new Maintenance(withSurvey(context), common, PLAN);
   const losses = new LossCount({ ...common, probe }, () => undefined);
   let isCounting = false;
   const update = losses.update.bind(losses);

@@ -128,8 +128,16 @@ const afterSweep = (run) => () =>
       const messages = [{ subject: objectSubject('b', key), payload, sequence }];
       return view.apply({ messages, applied: sequence, safe: sequence });
     };
-    await run(node, put).finally(() => view.close());
+    await run(node, put, view).finally(() => view.close());
   });
+
+test(
+  'a sweep of a view that was replaced does not count',
+  afterSweep(async (node, _put, view) => {
+    await view.reset();
+    expect([coverage.gap, node.requests]).toEqual([expect.stringMatching(/was replaced/), 2]);
+  }),
+);
 
 test(
   'a degraded write is unknown until it is repaired or replaced, and needs no sweep while the journal has it',

@@ -2,12 +2,14 @@
 
 import { expect, test } from '@jest/globals';
 import { PredastoreError } from '../../../../src/base/core/errors.ts';
+import { RecordChanges } from '../../../../src/metadata/blobs/record-changes.ts';
 import { RepairSweep } from '../../../../src/objects/maintenance/repair-sweep.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { someBlob } from '../../../support/metadata-planes.ts';
 import { ringWith } from '../../../support/placement.ts';
 import { unlimitedScheduler } from '../../../support/scheduler.ts';
+import { withSurvey } from '../../../support/survey.ts';
 
 const PAGE_MS = 2;
 
@@ -17,6 +19,7 @@ function sweepOver(pages, { isLost = () => false, repair = async () => undefined
   const owed = someBlob({ nodes: [1, 2, 3], missing: [0] });
   const blobs = {
     count: pages,
+    changes: new RecordChanges(),
     catchUp: async () => undefined,
     *pages() {
       for (let page = 0; page < pages; page += 1) {
@@ -36,13 +39,17 @@ function sweepOver(pages, { isLost = () => false, repair = async () => undefined
     logger: silentLogger,
   };
   const limits = { stopping: new AbortController().signal, workers: 1 };
-  const sweep = new RepairSweep(context, { repair }, limits);
+  const sweep = new RepairSweep(withSurvey(context), { repair }, limits);
   const share = async () => {
     const startMs = nowMs;
     await sweep.pass();
     return (pages * PAGE_MS) / (nowMs - startMs);
   };
-  return { sweep, share };
+  const commit = (blob) => {
+    blobs.changes.announce('key', { before: [], after: [blob], added: [blob], released: [] });
+    blobs.changes.settle();
+  };
+  return { sweep, share, commit };
 }
 
 test('a small store is swept at once, and a large one slowly enough not to affect requests', async () => {
@@ -93,7 +100,10 @@ test('a move that reached only one of two records of a blob is finished', async 
   };
   const adopted = [];
   const repairer = { adopt: async (_write, move) => adopted.push(move) };
-  await new RepairSweep(context, repairer, { stopping: new AbortController().signal, workers: 1 }).pass();
+  await new RepairSweep(withSurvey(context), repairer, {
+    stopping: new AbortController().signal,
+    workers: 1,
+  }).pass();
   expect(adopted).toEqual([{ index: 0, from: 1, to: 4 }]);
 });
 
@@ -106,13 +116,12 @@ test('a request that arrives while a pass starts makes the next pass run at full
 });
 
 test('a blob of an earlier erasure code counts even if it is committed after the sweep', async () => {
-  const { sweep } = sweepOver(1);
+  const { sweep, commit } = sweepOver(1);
   await sweep.pass();
-  sweep.noteNewBlob(someBlob({ nodes: [1, 2, 3] }));
-  expect(sweep.report.protection.lowestParity).toBe(1);
-  sweep.noteNewBlob(someBlob({ k: 1, m: 0, nodes: [1] }));
-  expect(sweep.report.protection).toMatchObject({ lowestParity: 0 });
-  expect(sweep.report.protection.groups.at(-1).nodeFailures).toBe(0);
+  commit(someBlob({ nodes: [1, 2, 3] }));
+  expect(sweep.report.protection.groups).toMatchObject([{ lowestParity: 1 }]);
+  commit(someBlob({ k: 1, m: 0, nodes: [1] }));
+  expect(sweep.report.protection.groups.at(-1)).toMatchObject({ lowestParity: 0, nodeFailures: 0 });
 });
 
 test('a crowded shard counts as without room for as long as a full disk refuses it', async () => {
@@ -132,7 +141,11 @@ test('a crowded shard counts as without room for as long as a full disk refuses 
   };
   let code;
   const adopt = () => Promise.reject(new PredastoreError(code, 'refused'));
-  const sweep = new RepairSweep(context, { adopt }, { stopping: new AbortController().signal, workers: 1 });
+  const sweep = new RepairSweep(
+    withSurvey(context),
+    { adopt },
+    { stopping: new AbortController().signal, workers: 1 },
+  );
   const counts = [];
   for (code of ['store-full', 'store-full', 'shards-unavailable']) {
     await sweep.pass();
@@ -170,7 +183,10 @@ function mixedSweep(fails = (_kind) => false) {
     return 'rebuilt';
   };
   const repairer = { repair: ({ write }) => finish(write), adopt: finish };
-  const sweep = new RepairSweep(context, repairer, { stopping: new AbortController().signal, workers: 2 });
+  const sweep = new RepairSweep(withSurvey(context), repairer, {
+    stopping: new AbortController().signal,
+    workers: 2,
+  });
   return { sweep, done, scheduler: context.scheduler };
 }
 

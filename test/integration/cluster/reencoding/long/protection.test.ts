@@ -2,7 +2,6 @@
 
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { bodyOf } from '../../../../../src/base/core/body.ts';
-import { progressFields } from '../../../../../src/cluster/reencoding/erasure-admin.ts';
 import { appendToObject } from '../../../../../src/features/append/append-object.ts';
 import { decodeEmbeddedRecord } from '../../../../../src/objects/write/embedded-record.ts';
 import { progressLines } from '../../../../../src/tools/cli/commands/class-text.ts';
@@ -175,7 +174,7 @@ test('objects, versions and snapshots that share the blob of a weaker copy are r
   define(CLASSES, { isPaused: true });
   const reencoder = bench.startReencoder();
   await reencoder.refresh(WAIT_MS);
-  const report = progressFields(reencoder.progress);
+  const report = reencoder.status();
   expect(report.reencoding.classes).toMatchObject([{ storage_class: WARM.name, node_failures_tolerated: 0 }]);
   expect(progressLines(report).join()).toMatch(/[1-3] of them with less parity than the class/);
   define(CLASSES);

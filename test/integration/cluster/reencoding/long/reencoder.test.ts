@@ -22,14 +22,14 @@ test('without a job, objects of another code are counted and left alone', async 
   bench.code = WIDE;
   await bench.put('new', verifiableBytes(10));
   const reencoder = bench.startReencoder();
-  expect((await reencoder.census(30_000)).codes).toEqual([
+  expect((await bench.surveys[0].recount()).codes).toEqual([
     { ...NARROW, objects: 3, bytes: 3_000 },
     { ...WIDE, objects: 1, bytes: 10 },
   ]);
   expect([reencoder.progress, reencoder.totals.blobs]).toEqual([undefined, 0]);
 });
 
-test('the nodes divide the objects, copy each once, and ask for a sweep when all are done', async () => {
+test('the nodes divide the objects, copy each once, and then forget the earlier code', async () => {
   await startWith(3, 90);
   bench.setCode(WIDE);
   const reencoders = bench.nodes.map((node) => bench.startReencoder(node));
@@ -38,7 +38,11 @@ test('the nodes divide the objects, copy each once, and ask for a sweep when all
   const counts = reencoders.map(({ totals }) => totals.blobs);
   expect(Math.min(...counts)).toBeGreaterThan(0);
   expect(counts[0] + counts[1] + counts[2]).toBe(90);
-  await until(async () => bench.sweepRequests === 3);
+  await until(async () =>
+    bench.surveys.every(({ protection }) =>
+      protection.groups.every(({ lowestParity }) => lowestParity === 2),
+    ),
+  );
 }, 90_000);
 
 test('the share of a node is taken over once it stops answering', async () => {
@@ -68,10 +72,14 @@ test('a paused job changes nothing and reports what is left; a running one has a
   await startWith(1, 60);
   bench.setCode(WIDE, { isPaused: true });
   const reencoder = bench.startReencoder();
-  await until(async () => reencoder.progress.remaining !== undefined);
-  expect(reencoder.progress).toMatchObject({ state: 'paused', remaining: { objects: 60, bytes: 60_000 } });
+  await until(async () => reencoder.progress.remaining_objects !== undefined);
+  expect(reencoder.progress).toMatchObject({
+    state: 'paused',
+    remaining_objects: 60,
+    remaining_bytes: 60_000,
+  });
   bench.setCode(WIDE, { bytesPerSecond: 2 ** 20 });
-  await until(async () => reencoder.progress.remainingMs > 0);
+  await until(async () => reencoder.progress.eta_seconds > 0);
   expect(await bench.codes()).toEqual(['2+1', '4+2']);
   bench.setCode(WIDE);
   await untilState([reencoder], 'done');
@@ -92,7 +100,7 @@ test('a write that began under the old code and commits after the end starts the
     NARROW,
   ]);
   await bench.plane.blobs.catchUp();
-  expect(reencoder.progress).toMatchObject({ state: 'paused', remaining: { objects: 1 } });
+  expect(reencoder.progress).toMatchObject({ state: 'paused', remaining_objects: 1 });
   bench.setCode(WIDE);
   await untilState([reencoder], 'done');
   expect(await bench.codes()).toEqual(['4+2']);

@@ -27,12 +27,11 @@ export class SlowCount<Result> {
   }
 
   get isOld(): boolean {
-    return this.#ageMs > Math.max(AGE_MAX_MS, AGE_FACTOR * this.tookMs);
+    return this.#clock.monotonicMs() - this.#endedMs > Math.max(AGE_MAX_MS, AGE_FACTOR * this.tookMs);
   }
 
-  /** The last count ended at least as long ago as it took. */
-  get hasRested(): boolean {
-    return this.#ageMs >= this.tookMs;
+  get isQuick(): boolean {
+    return this.tookMs <= QUICK_MS;
   }
 
   /**
@@ -40,7 +39,7 @@ export class SlowCount<Result> {
    * while no request waits, the next one gets the error.
    */
   async result(): Promise<Result | undefined> {
-    if (this.#failure === undefined && (this.tookMs <= QUICK_MS || this.isOld)) {
+    if (this.#failure === undefined && (this.isQuick || this.isOld)) {
       const counting = this.run().catch((error: unknown) => (this.#failure = errorOf(error)));
       await settledWithin(this.#clock, COUNT_WAIT_MS, counting);
     }
@@ -61,15 +60,16 @@ export class SlowCount<Result> {
     await Promise.allSettled([this.#running]);
   }
 
-  get #ageMs(): number {
-    return this.#clock.monotonicMs() - this.#endedMs;
+  /** A count has just ended, here or elsewhere. */
+  noteCount(tookMs: number): void {
+    this.#endedMs = this.#clock.monotonicMs();
+    this.tookMs = tookMs;
   }
 
   async #measure(): Promise<void> {
     const startedMs = this.#clock.monotonicMs();
     this.#result = undefined;
     this.#result = await this.#count();
-    this.#endedMs = this.#clock.monotonicMs();
-    this.tookMs = this.#endedMs - startedMs;
+    this.noteCount(this.#clock.monotonicMs() - startedMs);
   }
 }

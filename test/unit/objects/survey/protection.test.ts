@@ -1,7 +1,8 @@
-// The sweep reports the protection of what is stored, whatever the configuration says.
+// The census reports the protection of what is stored, whatever the configuration says.
 
 import { expect, test } from '@jest/globals';
-import { ProtectionCensus } from '../../../../src/objects/maintenance/repair-census.ts';
+import { protectionOf } from '../../../../src/objects/survey/blob-protection.ts';
+import { Census } from '../../../../src/objects/survey/census.ts';
 import { ringWith } from '../../../support/placement.ts';
 
 const blob = (k, m, nodes, size = 1_000_000) => ({ k, m, nodes, size, cell: 65_536 });
@@ -9,9 +10,11 @@ const ringOf = (...domains) => ringWith(domains.map((domain, at) => ({ id: at + 
 const PLAIN = ringOf(undefined, undefined, undefined);
 
 function census(blobs, ring = PLAIN, moves = []) {
-  const counted = new ProtectionCensus();
-  for (const one of blobs) counted.add(one, ring, moves);
-  return counted.result;
+  const counted = new Census();
+  for (const one of blobs) counted.addProtection(one, protectionOf(one, ring, moves));
+  const { protection } = counted;
+  const [lowestParity] = protection.groups.map((group) => group.lowestParity).sort();
+  return { lowestParity, ...protection };
 }
 
 test('the weakest blob gives the lowest parity, and empty ones do not count', () => {
@@ -23,7 +26,10 @@ test('the weakest blob gives the lowest parity, and empty ones do not count', ()
 test('a shard of a removed node costs parity unless another node takes it', () => {
   const blobs = [blob(2, 2, [1, 2, 3, 9])];
   expect(census(blobs)).toMatchObject({ lowestParity: 1, unplaced: 1 });
-  expect(census(blobs, PLAIN, [{ index: 3 }])).toMatchObject({ lowestParity: 2, unplaced: 0 });
+  expect(census(blobs, PLAIN, [{ index: 3, from: 9, to: 4 }])).toMatchObject({
+    lowestParity: 2,
+    unplaced: 0,
+  });
 });
 
 test('a failure domain is critical if it holds more non-empty shards of a blob than the parity', () => {

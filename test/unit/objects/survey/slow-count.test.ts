@@ -1,7 +1,7 @@
 // When a count of the records is reused, and when it is repeated.
 
 import { expect, test } from '@jest/globals';
-import { SlowCount } from '../../../../src/cluster/reencoding/slow-count.ts';
+import { SlowCount } from '../../../../src/objects/survey/slow-count.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 
 /** Each count returns its number, and the first `failures` of them fail. */
