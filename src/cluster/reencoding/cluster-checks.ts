@@ -56,7 +56,11 @@ export function refusalOf(observation: Observation, layout: BlobLayout, growth: 
 }
 
 /** Why no blob should be re-encoded to the layout right now. */
-export function obstacleOf(observation: Observation, layout: BlobLayout): string | undefined {
+export function obstacleOf(
+  observation: Observation,
+  layout: BlobLayout,
+  needsRoom = true,
+): string | undefined {
   const space = spaceFor(observation, layout);
   const up = space.nodes.filter((node) => isUp(observation.reports, node));
   const down = space.nodes.filter((node) => !up.includes(node));
@@ -67,6 +71,7 @@ export function obstacleOf(observation: Observation, layout: BlobLayout): string
   // Further disks of a machine cannot stand in for a node, nor can any node if failure domains are shared.
   if (down.length > 0 && (up.length < width || space.pool.hasSharedDomain))
     return `The new shards cannot be spread safely without ${nodeList(down)}. ${START_OR_REMOVE}`;
+  if (!needsRoom) return observation.missingSupport;
   const reserve = reserveOf(observation);
   const full = up.filter((node) => space.isBelowReserve(node, reserve));
   // A node can have room on a kind of disk, and yet too few such disks with room for its shards of a blob.

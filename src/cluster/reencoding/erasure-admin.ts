@@ -117,7 +117,7 @@ async function effectOf(
   const moves = census?.movesTo(rules, undefined);
   // If no object has to be re-encoded, no room is needed.
   if (moves !== undefined && census?.isComplete === true)
-    return { growth: moves.objects === 0 ? 0 : { addedBytes: moves.growthBytes(0) }, parity: moves.parity };
+    return { growth: moves.objects === 0 ? 0 : { addedBytes: moves.growthBytes }, parity: moves.parity };
   if (force === true || !knowsClasses(rules)) return { growth: undefined, parity: moves?.parity ?? 0 };
   throw invalidRequest(
     'The stored objects are still being counted, so it is not known whether some would lose parity. Repeat the command later, or add --force.',

@@ -193,6 +193,7 @@ export class Reencoder {
         storage_class: storageClass,
         state: isPaused ? 'paused' : active,
         ...remainingFields(own),
+        ...(!this.#copiesTo(storageClass) && { remaining_bytes: 0 }),
         ...(weaker > 0 && { underprotected_objects: weaker }),
         node_failures_tolerated: Math.min(...own.map(({ nodeFailures }) => nodeFailures)),
         ...(obstacle !== undefined && { problem: (subject + obstacle).slice(0, PROBLEM_LENGTH_MAX) }),
@@ -221,9 +222,19 @@ export class Reencoder {
   #obstacleAt(destination: WantedLayout): string | undefined {
     if (this.#observed === undefined) return undefined;
     const { observation, obstacles } = this.#observed;
-    const key = layoutKey(destination);
-    if (!obstacles.has(key)) obstacles.set(key, obstacleOf(observation, destination));
+    const key = `${destination.name} ${layoutKey(destination)}`;
+    if (!obstacles.has(key))
+      obstacles.set(key, obstacleOf(observation, destination, this.#copiesTo(destination.name)));
     return obstacles.get(key);
+  }
+
+  /** False if every shard of the class is known to be in place, so that only records change. */
+  #copiesTo(name: WantedLayout['name']): boolean {
+    const { census } = this.#parts.survey;
+    const rules = this.#parts.job()?.rules;
+    if (census?.isComplete !== true || rules === undefined || this.#observed === undefined) return true;
+    const share = census.shareOn(wantedLayout(rules, name), this.#observed.observation.reports);
+    return census.movesTo(rules, name, share).objects > 0;
   }
 
   #isOpen(destination: WantedLayout): boolean {

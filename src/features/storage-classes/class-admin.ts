@@ -8,7 +8,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { sumOf } from '../../base/core/amounts.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { refusalOf, spaceFor } from '../../cluster/reencoding/cluster-checks.ts';
+import { refusalOf } from '../../cluster/reencoding/cluster-checks.ts';
 import {
   observeWithRetry,
   requireForce,
@@ -115,7 +115,7 @@ async function remove(
     const remedy = `Change that first with predastore class default ${user.record.name} STANDARD`;
     throw invalidRequest(`${name} is the default class of the bucket ${user.record.name}. ${remedy}.`);
   }
-  const moves = (await parts.reencoding.census())?.movesTo(rulesOf(parts.layout, after), name);
+  const [moves] = await effectOf(parts, after, name, [await parts.reencoding.census()]);
   if (moves === undefined) return { done: false };
   if (moves.objects > 0) {
     if (request.apply !== true) return { done: false, moves: amountOf(moves) };
@@ -175,9 +175,7 @@ async function requireRoom(
   arriving: readonly ClassMoves[],
 ): Promise<void> {
   const observation = await observeWithRetry(reencoding.observe);
-  const unplacedShare =
-    spaceFor(observation, target).usedBytes / Math.max(1, spaceFor(observation).usedBytes);
-  const addedBytes = sumOf(arriving, ({ growthBytes }) => growthBytes(unplacedShare));
+  const addedBytes = sumOf(arriving, ({ growthBytes }) => growthBytes);
   const refusal = refusalOf(observation, target, addedBytes > 0 ? { addedBytes } : 0);
   if (refusal !== undefined) throw invalidRequest(refusal);
 }
@@ -187,9 +185,20 @@ async function effectOfApplying(
   parts: ClassAdminParts,
   name: StorageClassName,
 ): Promise<readonly (ClassMoves | undefined)[]> {
-  const rules = rulesOf(parts.layout, withApplied(settingsOf(parts), name));
   const counts = await Promise.all([parts.reencoding.census(), parts.transitionsInto(name)]);
-  return counts.map((census) => census?.movesTo(rules, name));
+  return effectOf(parts, withApplied(settingsOf(parts), name), name, counts);
+}
+
+/** The first of `counts` is the census of all stored data. */
+async function effectOf(
+  { layout, reencoding }: ClassAdminParts,
+  settings: ClassSettings,
+  name: StorageClassName,
+  counts: readonly (Census | undefined)[],
+): Promise<readonly (ClassMoves | undefined)[]> {
+  const rules = rulesOf(layout, settings);
+  const share = counts[0]?.shareOn(wantedLayout(rules, name), (await reencoding.observe()).reports);
+  return counts.map((census) => census?.movesTo(rules, name, share));
 }
 
 function amountOf({ objects, bytes }: Amount): Amount {

@@ -12,11 +12,13 @@
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import { sumOf } from '../../base/core/amounts.ts';
+import { DISK_KINDS, type DiskChoice, type DiskKind } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { CELL_BYTES } from '../../base/core/limits.ts';
 import type { BlobUse } from '../../metadata/blobs/blob-walk.ts';
 import type { BlobChange } from '../../metadata/blobs/record-changes.ts';
 import {
+  differsOnlyInKind,
   isSameCode,
   isSameLayout,
   layoutOf,
@@ -24,6 +26,7 @@ import {
   withFullCopies,
   type BlobLayout,
 } from '../../storage/placement/blob-layout.ts';
+import type { Reports } from '../../storage/placement/pool-space.ts';
 import {
   classLayoutsOf,
   moveOf,
@@ -81,11 +84,8 @@ interface Misplaced extends Readonly<ClassTally> {
 export interface ClassMoves extends Amount {
   /** The highest parity that would be replaced; -Infinity if nothing moves. */
   readonly parity: number;
-  /**
-   * By how many bytes the shards on the class's kind of disk would grow. Blobs without a kind are assumed to
-   * have `unplacedShare` of their shards there already.
-   */
-  readonly growthBytes: (unplacedShare: number) => number;
+  /** By how many bytes the shards on the class's kind of disk would grow. */
+  readonly growthBytes: number;
 }
 
 export class Census {
@@ -136,20 +136,40 @@ export class Census {
     );
   }
 
-  /** What would move to the layout that `rules` give this class. */
-  movesTo(rules: PlacementRules, storageClass: string | undefined): ClassMoves {
+  /**
+   * What would be copied to the layout that `rules` give this class. Blobs without a kind are assumed to have
+   * `shareInPlace` of their shards on its kind of disk already.
+   */
+  movesTo(rules: PlacementRules, storageClass: string | undefined, shareInPlace = 0): ClassMoves {
     const { name } = wantedLayout(rules, storageClass);
-    const moving = this.misplaced(rules).filter(({ to }) => to.name === name);
+    const moving = this.misplaced(rules).flatMap(({ from, to, ...tally }) => {
+      const isThere = usesAllDisks(to) || from.diskKind === to.diskKind;
+      const there = isThere ? 1 : Number(usesAllDisks(from)) * shareInPlace;
+      const form = withFullCopies(to, from.fullCopy);
+      const share = differsOnlyInKind(from, form) ? 1 - there : 1;
+      if (to.name !== name || share === 0) return [];
+      const growth = shardBytesOf(tally, form) - there * shardBytesOf(tally, from);
+      return { objects: share * tally.objects, bytes: share * tally.bytes, parity: from.m, growth };
+    });
     return {
       ...totalOf(moving),
-      parity: Math.max(...moving.map(({ from }) => from.m)),
-      growthBytes: (unplacedShare) =>
-        sumOf(moving, ({ from, to, ...tally }) => {
-          const isThere = usesAllDisks(to) || from.diskKind === to.diskKind;
-          const there = isThere ? 1 : Number(usesAllDisks(from)) * unplacedShare;
-          return shardBytesOf(tally, withFullCopies(to, from.fullCopy)) - there * shardBytesOf(tally, from);
-        }),
+      parity: Math.max(...moving.map(({ parity }) => parity)),
+      growthBytes: sumOf(moving, ({ growth }) => growth),
     };
+  }
+
+  /** Estimates `shareInPlace` for these disks, from the used space that blobs with a kind do not explain. */
+  shareOn({ diskKind }: DiskChoice, reports: Reports): number {
+    const disks = [...reports.values()].flatMap((status) => status?.disks ?? []);
+    const unexplainedOn = (kind: DiskKind | undefined): number => {
+      const named = this.#groups.filter(({ layout }) => kind !== undefined && layout.diskKind === kind);
+      const shards = named.flatMap(({ layout, classes }) =>
+        [...classes.values()].map((tally) => shardBytesOf(tally, layout)),
+      );
+      const used = sumOf(disks, (disk) => (disk.kind === kind ? disk.used_bytes : 0));
+      return Math.max(0, used - sumOf(shards, (bytes) => bytes));
+    };
+    return unexplainedOn(diskKind) / Math.max(1, sumOf([...DISK_KINDS, undefined], unexplainedOn));
   }
 
   addRecord(blobs: readonly BlobRecord[], sign = 1): void {

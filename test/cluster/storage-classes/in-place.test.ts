@@ -69,6 +69,7 @@ test(
     expect([await writes(), await usedBytesOnSsds()]).toEqual(before);
     announced.push(await change('remove', undefined));
     expect([await writes(), await usedBytesOnSsds()]).toEqual(before);
+    expect(announced).toEqual(Array(2).fill({ objects: 0, bytes: 0 }));
   },
   WAIT_MS,
 );
@@ -91,6 +92,7 @@ test(
     expect(await writes()).toEqual(writesBefore);
     expect(await site.shardsByKind()).toEqual({ ssd: shards, hdd: 0 });
     expect(((await usedBytesOnSsds()) / bytesBefore) * ssd).toBeCloseTo(shards, 0);
+    expect(announced.bytes / Body.length).toBeCloseTo(hdd / 2, 0);
   },
   WAIT_MS,
 );

@@ -84,7 +84,7 @@ test(
     await bench.upload('open', [body], inClass(COLD));
     const reencoder = bench.startReencoder();
     const preview = (await bench.surveys[0].recount()).movesTo(rulesOf([COLD]), COLD.name);
-    expect([preview.objects, preview.bytes, preview.growthBytes(0)]).toEqual([2, 2_000, 6_000]);
+    expect([preview.objects, preview.bytes, preview.growthBytes]).toEqual([2, 2_000, 6_000]);
     for (const [classes, layout, moves] of [
       [[{ ...COLD, pending: true }], '1+0 any', 0],
       [[COLD], '4+2 hdd', 2],

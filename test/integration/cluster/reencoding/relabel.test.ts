@@ -2,8 +2,9 @@
 
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { PredastoreError } from '../../../../src/base/core/errors.ts';
-import { ringWith } from '../../../support/placement.ts';
+import { ringWith, rulesWith } from '../../../support/placement.ts';
 import { NARROW, ReencodingBench } from '../../../support/reencoding-bench.ts';
+import { until } from '../../../support/until.ts';
 import { verifiableBytes } from '../../../support/verifiable-bytes.ts';
 
 const ON_SSD = { ...NARROW, diskKind: 'ssd' };
@@ -64,3 +65,14 @@ test('a copy whose class asks for another layout keeps its shards to itself', as
   expect(await bench.pass(ON_SSD, { layoutOf })).toEqual([]);
   expect(await bench.blobs()).toMatchObject([source, { diskKind: 'ssd', origin: source.write }]);
 });
+
+test('full SSDs that hold all the data do not hold up the new definition', async () => {
+  bench.fullKinds.add('ssd');
+  const observation = await bench.observe();
+  observation.reports.get(1).disks[0].used_bytes = 99;
+  const rules = { ...rulesWith(NARROW), storageClasses: [{ name: 'STANDARD', diskKind: 'ssd' }] };
+  bench.setCode(NARROW, { rules });
+  const reencoder = bench.startReencoder(undefined, { observe: async () => observation });
+  await until(async () => reencoder.progress.state === 'done', 30_000);
+  expect(await bench.blobs()).toEqual([{ ...source, diskKind: 'ssd' }]);
+}, 60_000);
