@@ -1,9 +1,9 @@
 // Reports each storage class as one node sees it: the space of its own disks of that kind, and the failures
 // that stored and new objects tolerate.
 //
-// Protection is known by layout, not by class. A blob counts for the classes that have its kind of disk and its
-// code. One that fits no class, because it has yet to move, counts for every class. Every blob counts for a
-// pending class, whose objects may have any layout.
+// Protection is known by layout, not by class. A blob counts for the classes that have its kind of disk and
+// its code. One that fits no class, because it has yet to move, counts for every class. Every blob counts for
+// a pending class, whose objects may have any layout.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { RingRecord } from '../../contracts/records.ts';

@@ -82,7 +82,7 @@ export class Reencoder {
   readonly #metrics: ReencodingMetrics;
   readonly #ticks: Task;
   #observed: Observed | undefined;
-  #updating: Promise<void> | undefined;
+  #isUpdating = false;
   #running: { readonly ended: Promise<void>; readonly abort: AbortController; readonly job: Job } | undefined;
   #lastPass: { readonly plan: Plan; readonly endedMs: number } | undefined;
   #lastProgress = { bytes: 0, atMs: -Infinity };
@@ -231,8 +231,9 @@ export class Reencoder {
   /** False if every shard of the class is known to be in place, so that only records change. */
   #copiesTo(name: WantedLayout['name']): boolean {
     const { census } = this.#parts.survey;
-    const rules = this.#parts.job()?.rules;
-    if (census?.isComplete !== true || rules === undefined || this.#observed === undefined) return true;
+    const job = this.#parts.job();
+    if (census?.isComplete !== true || job === undefined || this.#observed === undefined) return true;
+    const { rules } = job;
     const share = census.shareOn(wantedLayout(rules, name), this.#observed.observation.reports);
     return census.movesTo(rules, name, share).objects > 0;
   }
@@ -275,22 +276,31 @@ export class Reencoder {
 
   async #tick(job: Job): Promise<void> {
     const backlog = this.#backlogOf(job);
-    this.#updating ??= this.#parts.survey
-      .updateBacklog(false)
-      .catch((error: unknown) => this.#noteScanFailure(error))
-      .finally(() => (this.#updating = undefined));
-    const before = this.#stateOf(job);
-    const isIdle = before === 'done' || job.isPaused;
-    // A pass keeps the workers that it began with. The next pass takes over what an absent node has left.
-    if (isIdle || !isDeepStrictEqual(job, this.#running?.job)) this.#running?.abort.abort();
-    // The first count after a start can take hours, and needs no report from the other nodes. A pass goes on
-    // when the view is replaced, although the count is lost.
-    if (isIdle || (before === 'counting' && this.#observed === undefined)) this.#observed = undefined;
-    else await this.#observe();
+    if (!this.#isUpdating) void this.#updateBacklog();
+    await this.#follow(job);
     if (!isDeepStrictEqual(job, this.#parts.job()) || backlog !== this.#backlogOf(job)) return;
     this.#trackProgress(job, backlog);
     if (this.#state !== 'running') this.#lastPass = undefined;
     else if (this.#running === undefined) this.#beginPassIfDue(job, backlog);
+  }
+
+  /** Never rejects. A scan can take hours, so the ticks do not wait for it. */
+  async #updateBacklog(): Promise<void> {
+    this.#isUpdating = true;
+    await this.#parts.survey.updateBacklog(false).catch((error: unknown) => this.#noteScanFailure(error));
+    this.#isUpdating = false;
+  }
+
+  /** Ends a pass that the job no longer asks for, and observes the nodes while there is work. */
+  async #follow(job: Job): Promise<void> {
+    const state = this.#stateOf(job);
+    const isIdle = state === 'done' || job.isPaused;
+    // A pass keeps the workers that it began with. The next pass takes over what an absent node has left.
+    if (isIdle || !isDeepStrictEqual(job, this.#running?.job)) this.#running?.abort.abort();
+    // The first count after a start can take hours, and needs no report from the other nodes. A pass goes on
+    // when the view is replaced, although the count is lost.
+    if (isIdle || (state === 'counting' && this.#observed === undefined)) this.#observed = undefined;
+    else await this.#observe();
   }
 
   #beginPassIfDue(job: Job, backlog: Backlog): void {

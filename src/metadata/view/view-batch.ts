@@ -137,7 +137,7 @@ export class ViewBatch {
     yield* this.#rename(name, before, message);
   }
 
-  /** Replaces the row `before` of a record by the content of the message. `partClass` is that of its upload. */
+  /** Replaces the row `before` of a record by the content of the message. A part needs its class. */
   *#rename(
     at: Counted,
     before: Buffer | undefined,

@@ -40,7 +40,7 @@ export interface Moves extends Readonly<Pick<MoveQueue, 'destination' | 'raisesP
   /** Data that records of one class share counts once. */
   readonly remaining: Amount;
   readonly hasUntried: boolean;
-  /** Who finds the records that the queue lacks: a scan if they will fit, and otherwise the walk of a pass. */
+  /** What finds the records that the queue lacks: a scan if they will fit, or else the walk of a pass. */
   readonly needs: 'scan' | 'walk' | undefined;
 }
 
@@ -60,7 +60,7 @@ export class Backlog {
   /** The subjects of those records. Each gets a new mark whenever it changes. */
   readonly #unchecked = new Map<string, symbol>();
   #scansBegun = 0;
-  /** The number of scans that had begun when a misplaced record last changed, unless a later one has ended. */
+  /** The scans that had begun when a misplaced record last changed, unless a later one has ended. */
   #movedAt: number | undefined;
 
   constructor(parts: BacklogParts, rules: PlacementRules) {
@@ -73,7 +73,7 @@ export class Backlog {
     return [...this.#queues.values()].filter(({ hasWork }) => hasWork).map((queue) => this.#movesOf(queue));
   }
 
-  /** Only a scan ends an overflow, and only a scan lets the verdict forget a layout that has been replaced. */
+  /** Only a scan ends an overflow, or lets the verdict forget a layout that has been replaced. */
   get isScanDue(): boolean {
     const { work, rules } = this;
     if (!this.isComplete || this.walks >= WALKS_PER_SCAN) return true;

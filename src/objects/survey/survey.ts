@@ -1,8 +1,8 @@
 // The survey of the stored data: scans the view, and passes the view's changes on to the census and the
 // backlog. It holds no lasting state.
 //
-// Every scan yields a whole census, whoever drives it. Usually that is the repair sweep. The survey scans on
-// its own only for a caller or a backlog that cannot wait for a sweep, which can take days if it finds work.
+// Every scan yields a whole census, and usually the repair sweep drives the scan. The survey scans on its
+// own only for a caller or a backlog that cannot wait for a sweep, which can take days if it finds work.
 //
 // Invariants:
 //   1. A scan reads a view that has every commit acknowledged before the scan began. It sees every blob that
@@ -101,7 +101,7 @@ export class Survey {
     return this.#backlog;
   }
 
-  /** One scan, in pages that may be empty. The caller paces it. If the caller stops early, it has no result. */
+  /** One scan, in pages that may be empty. The caller paces it, and may abandon it. */
   async *scan(census = new Census()): AsyncGenerator<readonly SurveyedBlob[], void> {
     const { metadata, clock } = this.#parts;
     const backlog = this.#backlog;
@@ -118,10 +118,7 @@ export class Survey {
         workMs -= clock.monotonicMs();
       }
       this.#scans.noteCount((workMs + clock.monotonicMs()) / SCAN_SHARES.fast);
-      if (number > (this.#ended?.number ?? 0)) {
-        if (this.#ended !== undefined) this.#censuses.delete(this.#ended.census);
-        this.#ended = { census, number };
-      }
+      this.#install(census, number);
       if (backlog !== this.#backlog) this.#backlog?.adopt(census);
       else if (census.isComplete) endScan?.();
     } finally {
@@ -199,6 +196,12 @@ export class Survey {
       signal.throwIfAborted();
     }
     return census;
+  }
+
+  #install(census: Census, number: number): void {
+    if (number < (this.#ended?.number ?? 0)) return;
+    if (this.#ended !== undefined) this.#censuses.delete(this.#ended.census);
+    this.#ended = { census, number };
   }
 
   #observerFor(census: Census): WalkObserver {

@@ -74,7 +74,7 @@ export function classLayoutsOf(rules: PlacementRules): readonly WantedLayout[] {
   return all.filter(({ name }, at) => name === STORAGE_CLASSES[at]);
 }
 
-/** A cluster in which no class was ever defined keeps the replies and refusals of the releases without them. */
+/** A cluster that never defined a class keeps the replies and refusals of the releases without classes. */
 export function knowsClasses({ storageClasses }: ClassSettings): boolean {
   return storageClasses !== undefined;
 }
