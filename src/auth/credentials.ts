@@ -13,7 +13,7 @@ import {
   type ResolvedIdentity,
 } from './identity.ts';
 import { accountCaller } from './policy/principal.ts';
-import { PredastoreError } from '../base/core/errors.ts';
+import { invalidConfig } from '../base/core/errors.ts';
 
 /** An access key, and the identity of the requests that it signs. */
 export interface Credential {
@@ -68,7 +68,7 @@ export class ConfiguredCredentials implements CredentialSource, IdentitySource, 
     for (const entry of entries) {
       const credential = credentialOf(entry);
       if (this.#byAccessKey.has(credential.accessKeyId)) {
-        throw new PredastoreError('invalid-config', `access key ${credential.accessKeyId} is given twice`);
+        throw invalidConfig(`access key ${credential.accessKeyId} is given twice`);
       }
       this.#byAccessKey.set(credential.accessKeyId, credential);
       this.#identities.set(credential.principalArn, identityOf(credential, entry));
@@ -112,16 +112,13 @@ export function principalArnOf(accountId: string, accessKeyId: string): string {
 
 function credentialOf(entry: CredentialEntry): Credential {
   if (!ACCESS_KEY_ID_PATTERN.test(entry.accessKeyId)) {
-    throw new PredastoreError(
-      'invalid-config',
-      `access key id ${JSON.stringify(entry.accessKeyId)} is malformed`,
-    );
+    throw invalidConfig(`access key id ${JSON.stringify(entry.accessKeyId)} is malformed`);
   }
   if (!ACCOUNT_ID_PATTERN.test(entry.accountId)) {
-    throw new PredastoreError('invalid-config', `account of ${entry.accessKeyId} must be twelve digits`);
+    throw invalidConfig(`account of ${entry.accessKeyId} must be twelve digits`);
   }
   if (entry.secretAccessKey === '') {
-    throw new PredastoreError('invalid-config', `secret of ${entry.accessKeyId} is empty`);
+    throw invalidConfig(`secret of ${entry.accessKeyId} is empty`);
   }
   return {
     accessKeyId: entry.accessKeyId,

@@ -3,7 +3,7 @@
 // The caller first verifies the signature of the policy (sigv4.ts). A condition must cover every field of the
 // form, so that an uploader cannot add a field that the signer did not allow.
 
-import { S3Error } from '../contracts/s3-errors.ts';
+import { deniedBecause, S3Error } from '../contracts/s3-errors.ts';
 import { decodeText, lowerCased, trimmed } from '../base/core/text.ts';
 import { isObject } from '../contracts/stored-fields.ts';
 
@@ -168,5 +168,5 @@ function invalid(what: string): S3Error {
 }
 
 function denied(what: string): S3Error {
-  return new S3Error('AccessDenied', `Invalid according to Policy: ${what}`);
+  return deniedBecause(`Invalid according to Policy: ${what}`);
 }

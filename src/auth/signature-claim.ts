@@ -1,7 +1,7 @@
 // Strictly parses the signature fields of a request: the Authorization header, the X-Amz-* query of a
 // presigned URL, or the fields of a form. sigv4.ts verifies them.
 
-import { invalidArgument, S3Error } from '../contracts/s3-errors.ts';
+import { deniedBecause, invalidArgument, invalidRequest, S3Error } from '../contracts/s3-errors.ts';
 import { lowerCased, trimmed } from '../base/core/text.ts';
 
 /** A request as it came over the wire. */
@@ -153,7 +153,7 @@ export function signingTimeMs(text: string): number {
 }
 
 function withoutTime(): S3Error {
-  return new S3Error('AccessDenied', 'AWS authentication requires a valid Date or x-amz-date header.');
+  return deniedBecause('AWS authentication requires a valid Date or x-amz-date header.');
 }
 
 function basicTimestamp(timeMs: number): string {
@@ -369,8 +369,7 @@ function malformedQuery(what: string, fields: Readonly<Record<string, string>> =
 
 /** The error for a version 2 signature where that is not accepted. */
 export function versionTwoRefused(): S3Error {
-  return new S3Error(
-    'InvalidRequest',
+  return invalidRequest(
     'The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.',
   );
 }

@@ -8,7 +8,7 @@
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/RESTAuthentication.html
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import { S3Error } from '../contracts/s3-errors.ts';
+import { deniedBecause, invalidRequest, S3Error } from '../contracts/s3-errors.ts';
 import { bytesOfText, decodedForm, lowerCased, textOfBytes, trimmed } from '../base/core/text.ts';
 import type { ReceivedRequest } from './signature-claim.ts';
 import { explained, unknownDomain } from './signature-mistakes.ts';
@@ -67,12 +67,11 @@ function presignedClaim(query: ReadonlyMap<string, string>): VersionTwoClaim | u
   if (accessKeyId === undefined && given === undefined) return undefined;
   const expires = query.get('Expires');
   if (accessKeyId === undefined || given === undefined || expires === undefined)
-    throw new S3Error(
-      'AccessDenied',
+    throw deniedBecause(
       'Query-string authentication requires the Signature, Expires and AWSAccessKeyId parameters',
     );
   if (!/^\d{1,12}$/.test(expires))
-    throw new S3Error('AccessDenied', `Invalid date (should be seconds since epoch): ${expires}`);
+    throw deniedBecause(`Invalid date (should be seconds since epoch): ${expires}`);
   // A plus that was not encoded has become a space.
   const signature = given.replaceAll(' ', '+');
   const token = query.get('x-amz-security-token') ?? query.get('X-Amz-Security-Token');
@@ -246,8 +245,7 @@ function refuseAmbiguous(named: readonly Parameter[]): void {
   if (!named.some(isOverride)) return;
   const other = named.find((parameter) => !isOverride(parameter) && !READ_WITH_OVERRIDES.has(parameter.name));
   if (other === undefined) return;
-  throw new S3Error(
-    'InvalidRequest',
+  throw invalidRequest(
     `With this signature the headers of a reply cannot be overridden together with ?${other.name}.`,
   );
 }

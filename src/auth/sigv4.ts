@@ -13,7 +13,7 @@
 //      until its expiry (at most a week).
 
 import { createHmac, hash, timingSafeEqual } from 'node:crypto';
-import { invalidArgument, S3Error } from '../contracts/s3-errors.ts';
+import { invalidArgument, invalidRequest, S3Error } from '../contracts/s3-errors.ts';
 import type { Clock } from '../base/platform/clock.ts';
 import { whenResolved, type MaybePromise } from '../base/core/maybe-promise.ts';
 import {
@@ -184,10 +184,7 @@ export class SignatureVerifier {
     const payload = request.headers.get('x-amz-content-sha256') ?? UNSIGNED_PAYLOAD;
     requirePayloadName(payload);
     if (payload.startsWith('STREAMING-AWS4-'))
-      throw new S3Error(
-        'InvalidRequest',
-        'Signed chunks need a request that is signed with AWS4-HMAC-SHA256.',
-      );
+      throw invalidRequest('Signed chunks need a request that is signed with AWS4-HMAC-SHA256.');
     const credential = await this.#ownerOf(claim);
     checkVersionTwo(request, claim, credential.secretAccessKey);
     return {
@@ -297,7 +294,7 @@ function payloadOf(
     return query.get('X-Amz-Content-Sha256') ?? header ?? UNSIGNED_PAYLOAD;
   }
   if (header === undefined)
-    throw new S3Error('InvalidRequest', 'Missing required header for this request: x-amz-content-sha256');
+    throw invalidRequest('Missing required header for this request: x-amz-content-sha256');
   requirePayloadName(header);
   return header;
 }

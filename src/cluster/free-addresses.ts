@@ -3,7 +3,7 @@
 import { createSocket } from 'node:dgram';
 import { createServer, isIPv6 } from 'node:net';
 import { natsNodes, plainListenerOf, type Config, type NodeConfig } from '../contracts/config/config.ts';
-import { PredastoreError, messageOf, systemCodeOf } from '../base/core/errors.ts';
+import { invalidConfig, messageOf, systemCodeOf } from '../base/core/errors.ts';
 import { requireUnused, type DataDirectory } from '../storage/data-directory/data-directory.ts';
 import { natsRecordFile } from './nats-server/nats-supervisor.ts';
 import { runningProcess } from '../storage/data-directory/process-record.ts';
@@ -36,7 +36,7 @@ export async function requireFreeAddresses(
   await requireUnused(directory);
   const obstacle = await findListenProblem(listening, directory);
   if (obstacle === undefined) return;
-  throw new PredastoreError('invalid-config', `${obstacle.problem}. ${obstacle.remedy}`);
+  throw invalidConfig(`${obstacle.problem}. ${obstacle.remedy}`);
 }
 
 /** Finds the first address that the node cannot bind. */

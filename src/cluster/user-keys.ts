@@ -17,7 +17,7 @@ import { assumedRecord, roleKeyExpiryMs, type RoleTables } from '../auth/session
 import { SECRET_REPEAT_MINUTES } from '../contracts/accounts.ts';
 import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
-import { S3Error } from '../contracts/s3-errors.ts';
+import { deniedBecause, invalidRequest, S3Error } from '../contracts/s3-errors.ts';
 import { SESSION_ID_PREFIX, type AssumedRole } from '../contracts/sessions.ts';
 import { ACCESS_KEYS_MAX } from '../base/core/limits.ts';
 import type { AccessKeyTable } from '../metadata/metadata-store.ts';
@@ -121,7 +121,7 @@ export class UserKeys implements UserKeyStore {
   expiryFor(caller: KeyCaller): string {
     const created = new Date(this.#parts.clock.nowMs()).toISOString();
     const expires = this.#expiryOf({ ...this.#userOf(caller), created }, NEW_KEY);
-    if (expires === undefined) throw new S3Error('AccessDenied', 'The session has ended.');
+    if (expires === undefined) throw deniedBecause('The session has ended.');
     return expires;
   }
 
@@ -180,8 +180,7 @@ export class UserKeys implements UserKeyStore {
       const derived = this.#derivedFromKey(caller.keyId, account);
       if (derived !== undefined) return { account, derived };
     }
-    throw new S3Error(
-      'AccessDenied',
+    throw deniedBecause(
       "Only an access key of this store that no session created, or a role session that a user's valid key or a web identity assumed directly, can manage access keys.",
     );
   }
@@ -334,7 +333,7 @@ export class UserKeys implements UserKeyStore {
 
   #requireSupport(): void {
     const problem = this.#parts.missingSupport();
-    if (problem !== undefined) throw new S3Error('InvalidRequest', problem);
+    if (problem !== undefined) throw invalidRequest(problem);
   }
 }
 

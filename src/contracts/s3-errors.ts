@@ -313,6 +313,10 @@ export function invalidRequest(message: string): S3Error {
   return new S3Error('InvalidRequest', message);
 }
 
+export function deniedBecause(message: string): S3Error {
+  return new S3Error('AccessDenied', message);
+}
+
 export function isS3Error(error: unknown): error is S3Error {
   return error instanceof Error && error.name === 'S3Error';
 }

@@ -14,7 +14,7 @@ import {
   type StreamState,
 } from '../net/bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../net/bus/jetstream/stream-client.ts';
-import { isPredastoreError, PredastoreError, wrapError } from '../base/core/errors.ts';
+import { invalidConfig, isPredastoreError, PredastoreError, wrapError } from '../base/core/errors.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import { METADATA_CONSUMERS_MAX, METADATA_HISTORY, METADATA_RECORD_BYTES_MAX } from '../base/core/limits.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
@@ -282,7 +282,7 @@ async function requireNoEarlierData({ earlierData, peers = [] }: StreamsOptions)
   if (peers.length > 0) throw new MetadataLoss(cause);
   const remedy =
     'Mount the disk with the metadata, or run "predastore recover" if it is lost (docs/recovery.md)';
-  throw new PredastoreError('invalid-config', `${cause}. It does not start as an empty store. ${remedy}.`);
+  throw invalidConfig(`${cause}. It does not start as an empty store. ${remedy}.`);
 }
 
 /**

@@ -10,7 +10,7 @@ import { execFile } from 'node:child_process';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { present } from '../base/core/assert.ts';
-import { messageOf, PredastoreError } from '../base/core/errors.ts';
+import { invalidConfig, messageOf, PredastoreError } from '../base/core/errors.ts';
 import type { ProcessControl } from '../base/platform/process-control.ts';
 import type { RecentLines } from '../base/platform/recent-lines.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
@@ -183,10 +183,10 @@ async function requireInstalledProgram(): Promise<void> {
     });
   } catch (error) {
     const message = `${installed}, but it does not run: ${messageOf(error)}. Install it again.`;
-    throw new PredastoreError('invalid-config', message, error);
+    throw invalidConfig(message, error);
   }
 }
 
 function refusal(problem: string): PredastoreError {
-  return new PredastoreError('invalid-config', `${problem}. ${FROM_OUTSIDE}.`);
+  return invalidConfig(`${problem}. ${FROM_OUTSIDE}.`);
 }

@@ -5,7 +5,7 @@ import { budgetBytesFor, readCacheBytesFor } from '../net/admission/memory-budge
 import { MemoryRelease } from '../net/admission/memory-release.ts';
 import type { Config } from '../contracts/config/config.ts';
 import { bodyBuffers } from '../base/core/buffer-pool.ts';
-import { PredastoreError } from '../base/core/errors.ts';
+import { invalidConfig } from '../base/core/errors.ts';
 import { SHARD_OPERATIONS_PER_NODE_MAX, TRANSPORT_SOCKETS_MAX } from '../base/core/limits.ts';
 import type { Readiness } from './gateway/node-routes.ts';
 import { nativeCore } from '../base/native/addon.ts';
@@ -84,8 +84,7 @@ function readCacheBytesOf({ s3 }: Config): number {
   const bytes = s3.readCacheBytes ?? readCacheBytesFor(limitBytes);
   if (bytes <= limitBytes / 2) return bytes;
   const halfMib = Math.floor(limitBytes / 2 / 1024 ** 2);
-  throw new PredastoreError(
-    'invalid-config',
+  throw invalidConfig(
     `[s3] read_cache_mib is more than half of this node's memory limit. Set it to ${halfMib} or less.`,
   );
 }

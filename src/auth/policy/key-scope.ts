@@ -1,7 +1,7 @@
 // The scope of an access key: which buckets it may use, and what it may do there. This file turns a
 // scope into a policy and back. Only the policy is stored.
 
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
 import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
 
 /** Named as in the admin operations. */
@@ -30,8 +30,7 @@ export function policyWithScope(before: string, change: Partial<KeyScope>): stri
   const buckets = change.buckets ?? kept?.buckets;
   const readOnly = change.read_only ?? kept?.read_only;
   if (buckets === undefined || readOnly === undefined) {
-    throw new S3Error(
-      'InvalidRequest',
+    throw invalidRequest(
       'The key has a custom policy, and replacing it may grant more. Send a new policy, or name both the buckets and whether the key is read-only or read-write.',
     );
   }
@@ -44,15 +43,14 @@ export function policyWithScope(before: string, change: Partial<KeyScope>): stri
 function refuseSnapshotNames(buckets: readonly string[]): void {
   const snapshot = buckets.find(isSnapshotBucketName);
   if (snapshot === undefined) return;
-  throw new S3Error(
-    'InvalidRequest',
+  throw invalidRequest(
     `${snapshot} is the name of a snapshot. Name its source bucket instead: a key that may read a bucket may also read its snapshots.`,
   );
 }
 
 function replicationAfter(kept: KeyScope | undefined, change: Partial<KeyScope>, readOnly: boolean): boolean {
   if (readOnly && change.replication === true)
-    throw new S3Error('InvalidRequest', 'A read-only key cannot write replicas. Make it read-write.');
+    throw invalidRequest('A read-only key cannot write replicas. Make it read-write.');
   return !readOnly && (change.replication ?? kept?.replication ?? false);
 }
 

@@ -15,7 +15,7 @@ import {
   type RoleRecord,
   type RoleTable,
 } from '../../contracts/roles.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { deniedBecause, S3Error } from '../../contracts/s3-errors.ts';
 import {
   federatedUserArn,
   SESSION_ID_PREFIX,
@@ -186,10 +186,7 @@ export class Sessions {
   ): Promise<Pick<SessionClaims, 'key'>> {
     const credential = await this.#options.keys.find(id);
     if (credential?.accountId !== account)
-      throw new S3Error(
-        'AccessDenied',
-        'Only a long-lived access key of this store can get a session token.',
-      );
+      throw deniedBecause('Only a long-lived access key of this store can get a session token.');
     const limits = { ...(policy !== undefined && { policy }), ...(federatedUser && { federatedUser }) };
     return { key: { id, secretDigest: secretDigestOf(credential), ...limits } };
   }
@@ -272,7 +269,7 @@ function newSessionId(random: Random): string {
 }
 
 function sessionEnded(reason: string): S3Error {
-  return new S3Error('AccessDenied', `The session is not valid: ${reason}. Get new credentials.`);
+  return deniedBecause(`The session is not valid: ${reason}. Get new credentials.`);
 }
 
 function secretDigestOf({ secretAccessKey }: Credential): string {

@@ -88,6 +88,15 @@ export class DigestMismatchError extends PredastoreError {
   }
 }
 
+export function invalidConfig(message: string, cause?: unknown): PredastoreError {
+  return new PredastoreError('invalid-config', message, cause);
+}
+
+/** An `invalid-config` error of two sentences, which are given without their full stops. */
+export function configRefusal(problem: string, remedy: string, cause?: unknown): PredastoreError {
+  return invalidConfig(`${problem}. ${remedy}.`, cause);
+}
+
 /** Recognises our error also across realms (inside jest, `instanceof` fails for foreign errors). */
 export function isPredastoreError(error: unknown): error is PredastoreError {
   return error instanceof Error && error.name === 'PredastoreError' && 'code' in error;

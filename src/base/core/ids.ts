@@ -1,7 +1,7 @@
 // Node ids, write ids and version ids, with the functions that create, validate and compare them. NodeId and
 // WriteId are branded types, so the compiler rejects a plain number or string in their place.
 
-import { PredastoreError } from './errors.ts';
+import { invalidConfig, PredastoreError } from './errors.ts';
 
 declare const brand: unique symbol;
 type Branded<T, B extends string> = T & { readonly [brand]: B };
@@ -20,10 +20,7 @@ const TIME_MS_MAX = 2 ** 48;
 
 export function nodeId(value: number): NodeId {
   if (!Number.isInteger(value) || value < 1 || value > NODE_ID_MAX) {
-    throw new PredastoreError(
-      'invalid-config',
-      `node id must be a whole number from 1 to ${NODE_ID_MAX}, got ${value}`,
-    );
+    throw invalidConfig(`node id must be a whole number from 1 to ${NODE_ID_MAX}, got ${value}`);
   }
   return value as NodeId;
 }

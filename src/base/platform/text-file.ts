@@ -2,7 +2,7 @@
 // encoding and permissions.
 
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs';
-import { PredastoreError, isPredastoreError, messageOf } from '../core/errors.ts';
+import { invalidConfig, PredastoreError, isPredastoreError, messageOf } from '../core/errors.ts';
 import { decodeText, type DecodedText } from '../core/text.ts';
 
 /** Permission bits of others. The group may read: services of one machine may share it. */
@@ -74,5 +74,5 @@ export function readPrivateText(path: string): string {
 }
 
 function unusable(path: string, problem: string, remedy: string): PredastoreError {
-  return new PredastoreError('invalid-config', `${path}: ${problem}. ${remedy}`);
+  return invalidConfig(`${path}: ${problem}. ${remedy}`);
 }

@@ -8,7 +8,7 @@
 import { accessSync, constants, readFileSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { isAbsolute, join, resolve } from 'node:path';
-import { messageOf, PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
+import { invalidConfig, messageOf, PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
 
 export const SYSTEM_DIRECTORIES = { config: '/etc/predastore', data: '/var/lib/predastore' } as const;
 
@@ -76,7 +76,7 @@ export function findInstalledNode(
   const directory = candidateDirectories(flag, environment).find(hasConfig);
   if (directory === undefined && flag !== undefined) {
     const remedy = 'Check --config-dir, or set up a node with `predastore init` or `predastore join`';
-    throw new PredastoreError('invalid-config', `${flag} has no ${NODE_FILES.config}. ${remedy}.`);
+    throw invalidConfig(`${flag} has no ${NODE_FILES.config}. ${remedy}.`);
   }
   return directory === undefined ? undefined : readInstalledNode(directory);
 }
@@ -162,5 +162,5 @@ function isVisible(path: string): boolean {
 function unreadable(file: string, error: unknown): PredastoreError {
   if (systemCodeOf(error) === 'EACCES') return new NodeAccessError(file, error);
   const message = `${file} cannot be read: ${messageOf(error)}. Check its path and permissions.`;
-  return new PredastoreError('invalid-config', message, error);
+  return invalidConfig(message, error);
 }

@@ -16,7 +16,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { withoutUndefined } from '../../contracts/config/schema.ts';
 import { clusterFields, type ClusterRecord, type Machine } from '../../contracts/cluster-record.ts';
 import { assert, present } from '../../base/core/assert.ts';
-import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig, messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { dataDirectoryOf, type DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
@@ -168,8 +168,7 @@ export class ClusterLayout {
   async follow(members: MemberTable): Promise<void> {
     const [ours, theirs] = [this.#record?.id, members.cluster?.record.id];
     if (ours !== undefined && theirs !== undefined && ours !== theirs) {
-      throw new PredastoreError(
-        'invalid-config',
+      throw invalidConfig(
         `${layoutCopyFile(this.#directory)} belongs to cluster ${ours}, but the NATS servers hold the metadata of cluster ${theirs}. Check the data directory and the addresses in ${this.file.file}.`,
       );
     }

@@ -12,7 +12,7 @@ import { dirname, join } from 'node:path';
 import type { Config } from '../../contracts/config/config.ts';
 import { clusterFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
 import { anyFields, checked, fields, text } from '../../contracts/stored-fields.ts';
-import { messageOf, PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
+import { invalidConfig, messageOf, PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 
@@ -39,8 +39,7 @@ export function readLayoutCopy(
   const path = layoutCopyFile(directory);
   const record = recordIn(path);
   if (clusterId === undefined || clusterId === record?.id) return record;
-  throw new PredastoreError(
-    'invalid-config',
+  throw invalidConfig(
     record === undefined
       ? `${file} names cluster ${clusterId}, but ${path} is missing. Check that the data directory is mounted. If its disk was lost, run \`predastore recover\`.`
       : `${file} names cluster ${clusterId}, but ${directory.path} belongs to cluster ${record.id}. Use the data directory of this cluster.`,
@@ -54,11 +53,7 @@ function recordIn(path: string): ClusterRecord | undefined {
     const code = systemCodeOf(error);
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
     const remedy = code === 'EACCES' ? accessRemedy(path) : 'Run `predastore recover`';
-    throw new PredastoreError(
-      'invalid-config',
-      `${path} cannot be read: ${messageOf(error)}. ${remedy}.`,
-      error,
-    );
+    throw invalidConfig(`${path} cannot be read: ${messageOf(error)}. ${remedy}.`, error);
   }
 }
 

@@ -11,7 +11,7 @@ import { readdir, rename, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { withoutUndefined } from '../../contracts/config/schema.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
@@ -64,8 +64,7 @@ async function requireFinalized(directory: DataDirectory, clock: Clock): Promise
   } finally {
     await view.close();
   }
-  throw new PredastoreError(
-    'invalid-config',
+  throw invalidConfig(
     'the step to three metadata members cannot be cancelled, because the upgrade is not finalized and the earlier release would not find the metadata afterwards. ' +
       'Start one of the new members and this node, so that the step finishes.',
   );
@@ -77,8 +76,7 @@ async function putSingleStoreBack({ nats }: DataDirectory, clock: Clock): Promis
   const aside = (await readdir(nats)).filter((name) => name.startsWith(`${basename(store)}.aside-`)).sort();
   const single = aside.map((name) => join(nats, name)).findLast(isSingleServerStore);
   if (single === undefined) {
-    throw new PredastoreError(
-      'invalid-config',
+    throw invalidConfig(
       `the step to three metadata members cannot be cancelled, because ${store}.aside-* is gone. Start one of the new members.`,
     );
   }

@@ -14,7 +14,7 @@ import { deriveNkey } from '../../net/bus/nkey.ts';
 import { natsNodes, type NatsNode } from '../../contracts/config/config.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig, PredastoreError } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import { loadClusterKey, type NodeKeys } from '../../storage/data-directory/node-keys.ts';
@@ -106,8 +106,7 @@ export class ServerKeeper {
   prepare(ports: Required<ServerPorts>, check: () => Promise<void>): Promise<void> {
     return this.#inTurn(async () => {
       const { settings, layout, runtime } = this.#parts;
-      if (layout.node.natsServer !== undefined)
-        throw new PredastoreError('invalid-config', 'it has a NATS server already');
+      if (layout.node.natsServer !== undefined) throw invalidConfig('it has a NATS server already');
       await this.withClusterKey(() => natsBinaryFor(settings, runtime.logger));
       await this.#retire();
       const listeners: Server[] = [];

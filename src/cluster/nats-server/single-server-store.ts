@@ -11,7 +11,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { natsNodes, natsEncrypted, type Config, type NatsNode } from '../../contracts/config/config.ts';
 import { assert } from '../../base/core/assert.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig, PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
@@ -126,8 +126,7 @@ async function unusedPort(host: string): Promise<number> {
 }
 
 function refusal(cause: string): PredastoreError {
-  return new PredastoreError(
-    'invalid-config',
+  return invalidConfig(
     `the metadata of this single NATS server cannot be carried over into a cluster: ${cause}. ` +
       'Go back to one [[db]] entry, and run "predastore recover" (docs/recovery.md).',
   );

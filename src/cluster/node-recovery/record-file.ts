@@ -13,7 +13,7 @@ import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip, createGzip } from 'node:zlib';
-import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig, messageOf } from '../../base/core/errors.ts';
 import { nodeId, parseWriteId, type NodeId } from '../../base/core/ids.ts';
 import type { FoundShard } from '../../objects/recovery/embedded-record-table.ts';
 
@@ -65,9 +65,9 @@ export async function readRecordFile(path: string, handlers: RecordFileHandlers)
       }
     }
   } catch (error) {
-    throw new PredastoreError('invalid-config', `${path} cannot be read: ${messageOf(error)}`, error);
+    throw invalidConfig(`${path} cannot be read: ${messageOf(error)}`, error);
   }
-  if (!isWhole) throw new PredastoreError('invalid-config', `${path} was cut off: export it again`);
+  if (!isWhole) throw invalidConfig(`${path} was cut off: export it again`);
 }
 
 function shardOf(node: NodeId, { write, index, seal, known }: Readonly<Record<string, unknown>>): FoundShard {

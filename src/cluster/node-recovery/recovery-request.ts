@@ -7,7 +7,7 @@
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { checked, count, fields, flag, is, list, text, type TypeOf } from '../../contracts/stored-fields.ts';
-import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig, messageOf } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { systemFiles } from '../../base/platform/files.ts';
@@ -74,7 +74,7 @@ export async function readRecoveryRequest(directory: DataDirectory): Promise<Rec
     return content === undefined ? undefined : checked(requestFields, JSON.parse(content), 'its content');
   } catch (error) {
     const remedy = 'Run `predastore recover --apply` again';
-    throw new PredastoreError('invalid-config', `${file} cannot be used: ${messageOf(error)}. ${remedy}.`);
+    throw invalidConfig(`${file} cannot be used: ${messageOf(error)}. ${remedy}.`);
   }
 }
 
@@ -99,5 +99,5 @@ export async function endRecovery(directory: DataDirectory): Promise<void> {
 export async function requirePreparedRecovery(directory: DataDirectory): Promise<void> {
   if ((await readRecoveryRequest(directory))?.isPrepared !== false) return;
   const cause = `\`predastore recover --apply\` was interrupted in ${directory.path}`;
-  throw new PredastoreError('invalid-config', `${cause}. Run it again with the same options.`);
+  throw invalidConfig(`${cause}. Run it again with the same options.`);
 }

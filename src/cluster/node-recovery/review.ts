@@ -3,7 +3,7 @@
 
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig, PredastoreError } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
 import type { PeerAddress } from '../../net/transport/transport.ts';
@@ -53,5 +53,5 @@ export interface Review {
 }
 
 export function refusal(cause: string, remedy: string): PredastoreError {
-  return new PredastoreError('invalid-config', `${cause}. ${remedy}. Nothing was changed.`);
+  return invalidConfig(`${cause}. ${remedy}. Nothing was changed.`);
 }

@@ -9,7 +9,7 @@ import { existsSync } from 'node:fs';
 import { readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
-import { isPredastoreError, messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig, isPredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import {
   claimDataDirectory,
@@ -231,8 +231,7 @@ async function chooseCopy(
     }
   }
   const passedOver = refused.map(({ path, reason }) => `${path}: ${reason}`).join('; ');
-  throw new PredastoreError(
-    'invalid-config',
+  throw invalidConfig(
     `no copy of the metadata can be used${passedOver === '' ? '' : ` (${passedOver})`}: use --from-shards instead`,
   );
 }
@@ -265,8 +264,7 @@ export async function gather(
   }
   for (const file of recordFiles) {
     const isNew = (id: NodeId, isPartial: boolean): void => {
-      if (found.nodes.includes(id))
-        throw new PredastoreError('invalid-config', `${file} is of node ${id}, which was read already`);
+      if (found.nodes.includes(id)) throw invalidConfig(`${file} is of node ${id}, which was read already`);
       found.nodes.push(id);
       if (isPartial) partialNodes.push(id);
     };
@@ -292,8 +290,7 @@ async function refuseKnownView({ id, directory }: StoppedNode): Promise<void> {
   const { stream, position } = view;
   await view.close();
   if (stream === '' && position.applied === 0) return;
-  throw new PredastoreError(
-    'invalid-config',
+  throw invalidConfig(
     `node ${id} has a view of the metadata, which knows more than shards and copies: restore from it (without --from-shards, --from-copies), or move ${directory.view} aside`,
   );
 }

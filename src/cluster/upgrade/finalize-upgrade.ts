@@ -4,7 +4,7 @@
 import { storageNodes, type Config } from '../../contracts/config/config.ts';
 import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Logger } from '../../base/platform/log.ts';
@@ -36,7 +36,7 @@ async function requireUpgradedNodes(parts: FinalizeParts, starts: Starts): Promi
   await parts.traffic.untilAllAreHeard();
   const nodes = [...starts.keys()].map(async (id) => ({ id, status: await parts.statuses.of(id) }));
   const refusal = refusalToFinalize(upgradeStateOf(await Promise.all(nodes)));
-  if (refusal !== undefined) throw new S3Error('InvalidRequest', refusal);
+  if (refusal !== undefined) throw invalidRequest(refusal);
   // A node that has started since it answered may run another release.
   for (const [id, startedAt] of await currentStarts(parts))
     if (!starts.has(id) || starts.get(id) !== startedAt)

@@ -3,7 +3,7 @@
 // The types derive from the declarations in settings/, and load-config.ts reads the file. One file describes
 // the whole cluster; the flags of a process select which node it runs.
 
-import { PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig } from '../../base/core/errors.ts';
 import type { ClassDefinition } from '../storage-classes.ts';
 import { isLoopback } from './address.ts';
 import type { ConfigSource, TomlTable, ValueOf } from './schema.ts';
@@ -43,10 +43,7 @@ export function nodeOf(config: Config, id: number): NodeConfig {
   const found = config.nodes.find((node) => node.id === id);
   if (found !== undefined) return found;
   const known = config.nodes.map((node) => node.id).join(', ');
-  throw new PredastoreError(
-    'invalid-config',
-    `${config.file}: there is no node ${id}. Use --node with one of: ${known}.`,
-  );
+  throw invalidConfig(`${config.file}: there is no node ${id}. Use --node with one of: ${known}.`);
 }
 
 /** The address of a node's additional S3 listener without TLS, if it has one. */

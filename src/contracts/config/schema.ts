@@ -5,7 +5,7 @@
 // Every error names the file, the key, the problem and the remedy.
 
 import { isAbsolute, join } from 'node:path';
-import { PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig } from '../../base/core/errors.ts';
 import { nearestWord } from '../../base/core/nearest-word.ts';
 
 export type TomlTable = Readonly<Record<string, unknown>>;
@@ -147,7 +147,7 @@ export class Section {
 
 /** Refuses the configuration: `problem` ends without a full stop, `remedy` is a sentence. */
 export function refuseConfig(place: string, problem: string, remedy: string): never {
-  throw new PredastoreError('invalid-config', `${place}: ${problem}. ${remedy}`);
+  throw invalidConfig(`${place}: ${problem}. ${remedy}`);
 }
 
 export function withoutUndefined<T extends object>(fields: T): Defined<T> {

@@ -1,6 +1,6 @@
 // Decides on which other NATS system a node serves, from `s3d --shared-nats`, `[shared_nats]` and `[iam]`.
 
-import { PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig } from '../../base/core/errors.ts';
 import { natsUrls, type Config, type NatsConfig, type NodeConfig } from './config.ts';
 import { Section, type ValueOf } from './schema.ts';
 import { NATS_URL } from './settings/nats.ts';
@@ -63,11 +63,11 @@ function connectionOf({ iam, file }: Config, table: Table, given: Given | undefi
   const urls = given === undefined ? table.urls : urlsOf(given);
   if (urls.length > 0) return { ...table, urls };
   if (table.urls.length === 0 && (table.login.kind !== 'none' || table.tls !== undefined))
-    throw misuse(
+    throw invalidConfig(
       '[shared_nats] has a login or TLS settings, but no urls. Add them, or pass --shared-nats URL.',
     );
   if (iam !== undefined) return iam.nats && { ...iam.nats, urls: [iam.nats.url] };
-  throw misuse(
+  throw invalidConfig(
     `${given?.from ?? TABLE} needs the NATS server of [iam], which ${file} does not have. Name its URL instead.`,
   );
 }
@@ -87,15 +87,11 @@ function urlsOf({ text, from }: Given): readonly string[] {
   const urls = text.split(',').map((url) => url.trim());
   if (urls.every((url) => NATS_URL.test(url))) return urls;
   // The value is left out, because it may contain a password.
-  throw misuse(
+  throw invalidConfig(
     `${from} must be iam, off, or addresses like nats://10.0.0.1:4222 with commas between them. Credentials belong in [shared_nats].`,
   );
 }
 
 function addressOf(url: string): string {
   return url.slice(url.indexOf('//')).toLowerCase();
-}
-
-function misuse(message: string): PredastoreError {
-  return new PredastoreError('invalid-config', message);
 }

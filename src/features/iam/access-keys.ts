@@ -12,7 +12,7 @@ import { evaluate } from '../../auth/policy/document.ts';
 import { isNamedByRole } from '../../auth/sessions/role-identity.ts';
 import type { OperationCall } from '../../net/bus/rpc/operation.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { deniedBecause, S3Error } from '../../contracts/s3-errors.ts';
 import { accountOf, identityOf } from '../../s3/service/access/access.ts';
 import { isAuthenticated } from '../../s3/service/access/bus-callers.ts';
 import { requestValuesOf } from '../../s3/service/access/request-values.ts';
@@ -73,8 +73,10 @@ export async function authorizedKeys(
   userName: string | undefined,
 ): Promise<KeysOfUser> {
   const { context } = call;
-  if (context.origin?.endpoint !== undefined) throw denied('IAM is not available through a VPC endpoint.');
-  if (!isAuthenticated(context)) throw denied('Sign the request with an access key to manage access keys.');
+  if (context.origin?.endpoint !== undefined)
+    throw deniedBecause('IAM is not available through a VPC endpoint.');
+  if (!isAuthenticated(context))
+    throw deniedBecause('Sign the request with an access key to manage access keys.');
   const [account, identity] = [accountOf(context), await identityOf(parts, context)];
   if (account === undefined || identity === undefined) throw new S3Error('AccessDenied');
   const caller = callerOf(call, account, identity);
@@ -92,7 +94,7 @@ async function otherUser(parts: ServiceParts, call: OperationCall, name: string)
   const administrator = await administratorOf(parts, call);
   const slot = userSlot(administrator, name);
   if (slot.get() === undefined && (await isNameOfOtherUser(administrator, name)))
-    throw denied(
+    throw deniedBecause(
       'A caller manages only its own access keys and those of users from CreateUser. Omit UserName.',
     );
   return existing(slot);
@@ -102,7 +104,7 @@ function callerOf({ context }: OperationCall, account: string, { session }: Iden
   if (context.sessionToken === undefined) return { account, keyId: keyIdOfArn(context.principalArn) ?? '' };
   if (session?.role !== undefined)
     return { account, sessionId: session.id, issuedMs: session.issuedMs, role: session.role };
-  throw denied('The session of an access key cannot manage access keys. Sign with the key itself.');
+  throw deniedBecause('The session of an access key cannot manage access keys. Sign with the key itself.');
 }
 
 function requireAllowed(
@@ -121,14 +123,10 @@ function requireAllowed(
   const question = { action: action.toLowerCase(), resource, caller, values };
   const verdicts = policies.map((policy) => evaluate(policy, question));
   const refusal = `User: ${caller.arns[0] ?? ''} is not authorized to perform: ${action} on resource: ${resource}`;
-  if (!verdicts.includes('allow') || verdicts.includes('deny')) throw denied(refusal);
+  if (!verdicts.includes('allow') || verdicts.includes('deny')) throw deniedBecause(refusal);
   if (operation !== 'CreateAccessKey' || identity.assumedRole === undefined) return;
   if (identity.session === undefined)
-    throw denied('The access key of a role cannot create keys. Sign in again, and use that session.');
+    throw deniedBecause('The access key of a role cannot create keys. Sign in again, and use that session.');
   if (!isNamedByRole(policies, question))
-    throw denied(`${refusal}. The policy of the role must name this action; "*" does not include it.`);
-}
-
-function denied(message: string): S3Error {
-  return new S3Error('AccessDenied', message);
+    throw deniedBecause(`${refusal}. The policy of the role must name this action; "*" does not include it.`);
 }

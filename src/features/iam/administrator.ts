@@ -9,7 +9,7 @@ import { keyIdOfArn } from '../../auth/access-keys.ts';
 import { expiryOf } from '../../auth/identity.ts';
 import type { OperationCall, OperationHandler } from '../../net/bus/rpc/operation.ts';
 import { operations, type OperationName, type RequestOf } from '../../contracts/operations.ts';
-import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
+import { deniedBecause, invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { identityOf } from '../../s3/service/access/access.ts';
 import { isAuthenticated } from '../../s3/service/access/bus-callers.ts';
 import { mapHandlers, untyped, type Result, type ServiceParts } from '../../s3/service/handler.ts';
@@ -57,7 +57,7 @@ export async function administratorOf(
   const { readOnly } = operations[call.operation as OperationName];
   const [account, keyId] = [context.accountId, keyIdOfArn(context.principalArn)];
   if (context.origin?.endpoint !== undefined)
-    throw new S3Error('AccessDenied', 'IAM is not available through a VPC endpoint.');
+    throw deniedBecause('IAM is not available through a VPC endpoint.');
   if (iam === undefined || account === undefined || keyId === undefined) throw denied(call);
   const confirm = async (): Promise<void> => {
     if (!(await hasAllRights(parts, iam, call, keyId))) throw denied(call);
@@ -85,8 +85,7 @@ async function hasAllRights(
 }
 
 function denied({ context, operation }: OperationCall): S3Error {
-  return new S3Error(
-    'AccessDenied',
+  return deniedBecause(
     `User: ${context.principalArn ?? 'anonymous'} is not authorized to perform: iam:${operation}. Sign with a long-lived access key of the account that has no policy and no expiry.`,
   );
 }

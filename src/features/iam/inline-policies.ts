@@ -23,7 +23,7 @@ import { refuseDerivedNames } from '../../auth/policy/snapshot-names.ts';
 import type { TextMatcher } from '../../auth/policy/statement.ts';
 import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
 import type { IamIdentity } from '../../contracts/iam.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { deniedBecause, S3Error } from '../../contracts/s3-errors.ts';
 import { POLICY_STATEMENTS_MAX } from '../../base/core/limits.ts';
 import type { Administrator } from './administrator.ts';
 import {
@@ -155,7 +155,7 @@ function requireGrantable(document: string): void {
       ({ effect, actions }) => effect === 'Allow' && !actions.inverted && actions.entries.some(namesAdmin),
     )
   )
-    throw new S3Error('AccessDenied', 'Only an operator can grant predastore:Admin. Remove the action.');
+    throw deniedBecause('Only an operator can grant predastore:Admin. Remove the action.');
 }
 
 function changePolicies<Stored extends PolicyHolder>(

@@ -5,7 +5,7 @@ import { trustStatementsOf } from '../../auth/policy/trust.ts';
 import { CLIENT_IDS_MAX } from '../../contracts/iam.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { parseProviderArn, providerArn, PROVIDERS_MAX, type ProviderRecord } from '../../contracts/roles.ts';
-import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
+import { deniedBecause, isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import type { Result, ServiceParts } from '../../s3/service/handler.ts';
 import { administratorHandlers, type Administrator } from './administrator.ts';
 import {
@@ -115,8 +115,7 @@ function refuseTrustOfOperators({ iam, account }: Administrator, provider: Provi
     .filter((role) => role.account === account && role.iam === undefined)
     .find((role) => trustStatementsOf(role).some((statement) => namesProvider(statement, provider)));
   if (trusting === undefined) return;
-  throw new S3Error(
-    'AccessDenied',
+  throw deniedBecause(
     `The operator's role ${trusting.name} trusts this provider, so only an operator can add it.`,
   );
 }
@@ -140,7 +139,7 @@ function slotOf(
       'InvalidInput',
       'The ARN must have the form arn:aws:iam::ACCOUNT:oidc-provider/HOST/PATH.',
     );
-  if (named.account !== account) throw new S3Error('AccessDenied', 'The ARN belongs to another account.');
+  if (named.account !== account) throw deniedBecause('The ARN belongs to another account.');
   return {
     title: `OIDC provider ${arn}`,
     get: () => providers.get(account, named.name),

@@ -12,7 +12,7 @@
 //      wrong, or the record comes from a backup and the deletion may have been cancelled since.
 
 import type { KmsKeyRecord } from '../../contracts/records.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
 import type { KmsKeyTable } from '../../metadata/metadata-store.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
@@ -116,8 +116,7 @@ export class KeyDeletion {
 
 function requireSmallDifference(differenceMs: number, other: string): void {
   if (differenceMs <= CLOCK_DIFFERENCE_MAX_MS) return;
-  throw new S3Error(
-    'InvalidRequest',
+  throw invalidRequest(
     `the clocks of this node and of ${other} differ by ${Math.round(differenceMs / 60_000)} minutes: correct them before a key is deleted`,
   );
 }

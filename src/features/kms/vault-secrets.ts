@@ -1,6 +1,6 @@
 // Wraps and unwraps the secrets of KMS keys that Vault protects, and turns its failures into S3 errors.
 
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { CustomerKey } from '../../objects/customer-key.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -87,6 +87,6 @@ export class VaultSecrets {
   #vaultFor(vaultKey: string): KeyWrapper {
     const { vault } = this.#parts;
     if (vault !== undefined) return vault;
-    throw new S3Error('InvalidRequest', `Vault key ${vaultKey} needs a [vault] table in the configuration`);
+    throw invalidRequest(`Vault key ${vaultKey} needs a [vault] table in the configuration`);
   }
 }

@@ -11,7 +11,7 @@ import { claimsAt } from '../../auth/policy/claims.ts';
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { providerArn, type ProviderTable } from '../../contracts/roles.ts';
-import { invalidRequest, isS3Error, S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, isS3Error } from '../../contracts/s3-errors.ts';
 import type { SignedInUser, WebIdentity } from '../../contracts/web-identity.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { providerUnavailable } from './cached-document.ts';
@@ -146,7 +146,7 @@ function redirectUriOf({ console }: SignInProvider, origin = ''): string {
 function callbackOf({ callback, state }: RequestOf<'FinishSignIn'>, redirectUri: string): URL {
   const url = URL.canParse(callback, redirectUri) ? new URL(callback, redirectUri) : undefined;
   if (url?.href.split(/[?#]/, 1)[0] === redirectUri && url.searchParams.get('state') === state) return url;
-  throw new S3Error('InvalidRequest', 'The response belongs to another sign-in or provider. Sign in again.');
+  throw invalidRequest('The response belongs to another sign-in or provider. Sign in again.');
 }
 
 function digestOf(secret: string): string {

@@ -6,7 +6,7 @@
 import { present } from '../../base/core/assert.ts';
 import { leaseStore, type KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { fields, flag } from '../../contracts/stored-fields.ts';
 import type { Expectation, MetadataPlane, Versioned } from '../../metadata/metadata-store.ts';
 import { recordKind, SINGLE } from '../../metadata/records/record-kind.ts';
@@ -91,7 +91,7 @@ export class Controls {
 
   async request({ action, refill }: RequestOf<'AdminReplication'>): Promise<void> {
     if (refill !== undefined && action !== 'verify')
-      throw new S3Error('InvalidRequest', '`refill` needs the action `verify`.');
+      throw invalidRequest('`refill` needs the action `verify`.');
     if (action === 'verify') await this.#write(VERIFY_KEY, 'requested');
     else if (action !== undefined) {
       await this.#write(PAUSED_KEY, action === 'pause' ? 'paused' : '');
@@ -100,8 +100,7 @@ export class Controls {
     // Written last: a leader of an earlier release records the revision of VERIFY_KEY as done, but does not
     // refill.
     if (refill !== undefined && !(await this.#addScope({ ...refill, refill: true })))
-      throw new S3Error(
-        'InvalidRequest',
+      throw invalidRequest(
         `${SCOPES_MAX} refills or verifications are unfinished. Wait for them, then refill a whole site at once.`,
       );
   }

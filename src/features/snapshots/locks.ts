@@ -6,7 +6,7 @@
 //   2. The end of a lock only moves later, also for an operator.
 //   3. A lock has expired when both this node's clock and that of the metadata stream's leader say so.
 
-import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { deniedBecause, invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { LOCK_DAYS_MAX } from '../../contracts/snapshot-schedules.ts';
 import type { SnapshotRecord } from '../../contracts/snapshots.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
@@ -92,7 +92,7 @@ async function requireControl(
   action: string,
 ): Promise<void> {
   if (!controls(caller, account))
-    throw new S3Error('AccessDenied', 'An operator took this snapshot. Ask an operator to change it.');
+    throw deniedBecause('An operator took this snapshot. Ask an operator to change it.');
   await requireOnAll(caller, action, buckets.map(parts.snapshots.sourceOf));
 }
 

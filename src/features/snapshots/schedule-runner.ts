@@ -7,7 +7,7 @@
 //   2. A run has the permissions that the schedule's creator has at that time.
 //   3. A refusal is recorded in the schedule and ends the run of that interval. Any other failure is retried.
 
-import { invalidRequest, isS3Error, S3Error } from '../../contracts/s3-errors.ts';
+import { deniedBecause, invalidRequest, isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import type { ScheduleRecord, ScheduleRun } from '../../contracts/snapshot-schedules.ts';
 import type { SnapshotBucket } from '../../contracts/snapshots.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
@@ -111,10 +111,7 @@ export class ScheduleRunner {
   async #run(schedule: ScheduleRecord): Promise<void> {
     if (!this.#isDue(schedule)) return;
     if (this.#current(schedule)?.creator?.revoked === true) {
-      const problem = new S3Error(
-        'AccessDenied',
-        'The creator of the schedule was revoked. Create it again.',
-      );
+      const problem = deniedBecause('The creator of the schedule was revoked. Create it again.');
       await this.#record(schedule, runOf({ at: new Date(this.#parts.nowMs()).toISOString(), problem }), true);
       throw problem;
     }

@@ -6,7 +6,7 @@
 
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
-import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
+import { deniedBecause, invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { absentBucket } from '../../contracts/snapshot-buckets.ts';
 import {
   SCHEDULES_MAX,
@@ -130,10 +130,7 @@ async function creatorOf(
   const session =
     context.sessionToken === undefined ? undefined : (await identityOf(parts, context))?.session;
   if (session?.key?.policy !== undefined)
-    throw new S3Error(
-      'AccessDenied',
-      'A schedule would not keep this session policy. Use the key or a role.',
-    );
+    throw deniedBecause('A schedule would not keep this session policy. Use the key or a role.');
   return definedFields<ScheduleCreator>({
     principalArn: context.principalArn,
     role: session?.role,

@@ -31,7 +31,7 @@ import {
   type NameInAccount,
   type RoleRecord,
 } from '../../contracts/roles.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { deniedBecause, S3Error } from '../../contracts/s3-errors.ts';
 import { federatedUserArn, type AssumedRole } from '../../contracts/sessions.ts';
 import type { WebIdentity } from '../../contracts/web-identity.ts';
 import { identityOf } from '../../s3/service/access/access.ts';
@@ -235,7 +235,7 @@ async function keyCaller(parts: Parts, call: OperationCall): Promise<OwnCaller> 
   const { identity } = caller;
   if (identity.session !== undefined || identity.assumedRole !== undefined) {
     const what = call.operation === 'AssumeRole' ? 'AssumeRole without a RoleArn' : call.operation;
-    throw new S3Error('AccessDenied', `Cannot call ${what} with session credentials`);
+    throw deniedBecause(`Cannot call ${what} with session credentials`);
   }
   return caller;
 }
@@ -252,18 +252,12 @@ async function ownCaller(parts: Parts, call: OperationCall): Promise<OwnCaller> 
   const { accountId: account, principalArn } = context;
   const identity = isAuthenticated(context) ? await identityOf(parts, context) : undefined;
   if (identity === undefined || account === undefined || principalArn === undefined)
-    throw new S3Error(
-      'AccessDenied',
-      `Sign the request: ${call.operation} needs an access key or a session.`,
-    );
+    throw deniedBecause(`Sign the request: ${call.operation} needs an access key or a session.`);
   const sts = requireSts(parts);
   if (context.sessionToken === undefined) {
     const key = await sts.ownKeys.find(accessKeyIdOf(call));
     if (key?.principalArn !== principalArn)
-      throw new S3Error(
-        'AccessDenied',
-        "Only this store's own access keys get sessions. Spinifex has its own STS.",
-      );
+      throw deniedBecause("Only this store's own access keys get sessions. Spinifex has its own STS.");
   }
   return { sts, identity, account, principalArn };
 }

@@ -8,7 +8,7 @@
 
 import type { OperationCall } from '../../net/bus/rpc/operation.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
+import { deniedBecause, isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import type { SignedInUser, WebIdentity } from '../../contracts/web-identity.ts';
 import { resultHandlers, type ServiceParts } from '../../s3/service/handler.ts';
 import { assumeRoleAsWebIdentity } from './issue.ts';
@@ -35,7 +35,7 @@ export const signInOperations = (parts: Parts) =>
 
 function signInOf(parts: Parts, { context }: OperationCall): ConsoleSignIn {
   if (context.origin === undefined)
-    throw new S3Error('AccessDenied', 'Only the console signs in this way. Use AssumeRoleWithWebIdentity.');
+    throw deniedBecause('Only the console signs in this way. Use AssumeRoleWithWebIdentity.');
   return parts.signIn;
 }
 

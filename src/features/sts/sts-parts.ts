@@ -3,7 +3,7 @@
 import type { CredentialSource } from '../../auth/credentials.ts';
 import type { Sessions } from '../../auth/sessions/sessions.ts';
 import type { RoleTable } from '../../contracts/roles.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
 import type { VerifyWebIdentity } from '../../contracts/web-identity.ts';
 import type { SessionAudit } from './session-audit.ts';
 
@@ -27,12 +27,12 @@ export interface StsSource {
 
 export function requireFinalized({ isFinalized }: StsParts, feature: string): void {
   if (isFinalized()) return;
-  throw new S3Error('InvalidRequest', `${feature} is available after "predastore upgrade finalize".`);
+  throw invalidRequest(`${feature} is available after "predastore upgrade finalize".`);
 }
 
 /** Throws unless every node enforces the limits of sessions. */
 export function requireSts({ sts }: StsSource): StsParts {
   const problem = sts.missingSupport();
-  if (problem !== undefined) throw new S3Error('InvalidRequest', problem);
+  if (problem !== undefined) throw invalidRequest(problem);
   return sts;
 }

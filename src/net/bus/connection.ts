@@ -26,7 +26,13 @@ import {
   type Subscription,
 } from '@nats-io/transport-node';
 
-import { PredastoreError, isPredastoreError, messageOf, systemCodeOf } from '../../base/core/errors.ts';
+import {
+  invalidConfig,
+  PredastoreError,
+  isPredastoreError,
+  messageOf,
+  systemCodeOf,
+} from '../../base/core/errors.ts';
 import { within, type Clock } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Logger } from '../../base/platform/log.ts';
@@ -467,11 +473,7 @@ async function openConnection(options: BusOptions, wire?: ChunkWire): Promise<Bu
       if (isPredastoreError(error) && error.code === 'invalid-config') throw error;
       if (isRefusal(error)) {
         const causes = accessKeyOf(options) === undefined ? '' : `. ${REFUSAL_CAUSES}`;
-        throw new PredastoreError(
-          'invalid-config',
-          `NATS rejected the credentials: ${reason}${causes}`,
-          error,
-        );
+        throw invalidConfig(`NATS rejected the credentials: ${reason}${causes}`, error);
       }
       const waitMs = RECONNECT_WAIT_MS / 2 + backoffMs(random, attempt, RECONNECT_WAIT_MS, RETRY_MAX_MS);
       if (clock.monotonicMs() + waitMs > deadlineMs) {

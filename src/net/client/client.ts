@@ -40,7 +40,7 @@ import type { CallContext } from '../bus/rpc/operation.ts';
 import { ReplyInbox, type BusHeaders } from '../bus/rpc/reply-inbox.ts';
 import { operations, subjectAtNode, type OperationName } from '../../contracts/operations.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { deniedBecause, S3Error } from '../../contracts/s3-errors.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { CallOptions, CallReply, ClientParts } from './call.ts';
 import { Failover, type Route, type RoutedCall } from './failover.ts';
@@ -273,7 +273,7 @@ export class Client {
     if (node !== undefined || isAdminOperation({ description })) {
       const message =
         'On NATS, an access key cannot call admin operations or a chosen node. Use an operator key.';
-      throw new S3Error('AccessDenied', message);
+      throw deniedBecause(message);
     }
     const login = loginOf(this.#login.accessKeyId);
     const address = this.#sendsAddress ? this.#parts.bus.control.nats.info?.client_ip : undefined;

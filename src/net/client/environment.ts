@@ -4,7 +4,7 @@
 
 import type { BusAuth } from '../bus/connection.ts';
 import type { AccessKeyLogin } from '../bus/logins/access-key-login.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig } from '../../base/core/errors.ts';
 import { readPrivateText } from '../../base/platform/text-file.ts';
 import type { ConnectOptions } from './connect-client.ts';
 import type { SigningOptions } from './request-signer.ts';
@@ -29,7 +29,7 @@ export function optionsFrom(environment: Environment): FoundOptions {
   };
   const servers = given('NATS_URL');
   if (servers === undefined)
-    throw misuse('NATS_URL is not set. `predastore client-key FILE` prints the variables to set');
+    throw invalidConfig('NATS_URL is not set. `predastore client-key FILE` prints the variables to set');
   const accountId = accountOf(given);
   const auth = authOf(given);
   const signing = given('PREDASTORE_SIGN') === '1' ? signingOf(given) : undefined;
@@ -52,7 +52,7 @@ type Given = (variable: string) => string | undefined;
 function accountOf(given: Given): string | undefined {
   const accountId = given('PREDASTORE_ACCOUNT');
   if (accountId === undefined || ACCOUNT_PATTERN.test(accountId)) return accountId;
-  throw misuse('an account has 12 digits');
+  throw invalidConfig('an account has 12 digits');
 }
 
 function authOf(given: Given): BusAuth | undefined {
@@ -87,12 +87,8 @@ function signingOf(given: Given): SigningOptions {
   const credentials = accessKeyOf(given);
   const region = given('AWS_REGION') ?? given('AWS_DEFAULT_REGION');
   if (credentials === undefined || region === undefined)
-    throw misuse(
+    throw invalidConfig(
       'PREDASTORE_SIGN=1 or --sign needs AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION in the environment',
     );
   return { region, credentials };
-}
-
-function misuse(message: string): PredastoreError {
-  return new PredastoreError('invalid-config', message);
 }

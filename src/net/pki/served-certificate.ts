@@ -10,7 +10,7 @@
 import { X509Certificate } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
-import { PredastoreError, messageOf } from '../../base/core/errors.ts';
+import { invalidConfig, messageOf } from '../../base/core/errors.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
 import type { CertificateFiles } from './certificate-files.ts';
@@ -184,7 +184,7 @@ async function load(source: CertificateSource): Promise<TlsMaterial> {
     const remedy =
       'Pass a certificate and its key with --tls-cert and --tls-key, or omit both to have them generated';
     const problem = `TLS: ${certFile} and ${keyFile} cannot be used: ${messageOf(error)}. ${remedy}.`;
-    throw new PredastoreError('invalid-config', problem, error);
+    throw invalidConfig(problem, error);
   }
 }
 
@@ -192,7 +192,7 @@ async function readLimited(path: string): Promise<Buffer> {
   const file = await open(path, 'r');
   try {
     const { size } = await file.stat();
-    if (size > FILE_BYTES_MAX) throw new PredastoreError('invalid-config', `${path} is too large`);
+    if (size > FILE_BYTES_MAX) throw invalidConfig(`${path} is too large`);
     return await file.readFile();
   } finally {
     await file.close();

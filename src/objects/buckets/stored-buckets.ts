@@ -5,7 +5,7 @@
 
 import { assert, present } from '../../base/core/assert.ts';
 import { whenResolved } from '../../base/core/maybe-promise.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig, PredastoreError } from '../../base/core/errors.ts';
 import {
   BUCKET_SETTINGS_BYTES_MAX,
   BUCKETS_PER_ACCOUNT_MAX,
@@ -49,8 +49,7 @@ export function createBucketStore(context: BucketContext): BucketStore {
     list: (request) => listBuckets(context, request),
     declare: async ({ public: isPublic, ...request }) => {
       const outcome = await createBucket(context, request, { public: isPublic, declared: true });
-      if (outcome.kind === 'too-many')
-        throw new PredastoreError('invalid-config', 'too many buckets are declared');
+      if (outcome.kind === 'too-many') throw invalidConfig('too many buckets are declared');
       return outcome.record;
     },
   };

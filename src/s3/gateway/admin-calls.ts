@@ -8,7 +8,7 @@
 
 import { documentLimitsOf, jsonExcessOf } from '../../contracts/document-limits.ts';
 import { isOperationName, operations, type OperationName } from '../../contracts/operations.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { deniedBecause, invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { bodyOf } from '../../base/core/body.ts';
 import { nodeId, NODE_ID_MAX, type NodeId } from '../../base/core/ids.ts';
 import type { GatewayReply, GatewayRequest, Operation } from './operation.ts';
@@ -31,7 +31,7 @@ export function adminCall(method: string, url: string, mayOperate: OperatorCheck
     handle: async (request) => {
       requireProof(request);
       if ((await mayOperate?.(request.context, name)) !== true)
-        throw new S3Error('AccessDenied', 'This access key does not operate the cluster.');
+        throw deniedBecause('This access key does not operate the cluster.');
       if (!isKnown) throw new S3Error('MethodNotAllowed', `There is no POST ${OPERATORS_PREFIX}${name}.`);
       return answer(request, name);
     },
@@ -45,12 +45,11 @@ export function isAdminCall(url: string, hostBucket: string | undefined): boolea
 
 function requireProof({ authentication, isSecure, allowsPlainKeys }: GatewayRequest): void {
   if (authentication.kind !== 'signed' || authentication.presigned || authentication.version === 2)
-    throw new S3Error('AccessDenied', 'Operators sign the headers of their requests, with Signature V4.');
+    throw deniedBecause('Operators sign the headers of their requests, with Signature V4.');
   if (!SIGNED_BODY.test(authentication.payload))
-    throw new S3Error('AccessDenied', 'The signature has to cover the body: x-amz-content-sha256.');
+    throw deniedBecause('The signature has to cover the body: x-amz-content-sha256.');
   // Replies may contain secrets, so the rule for SSE-C requests applies.
-  if (!isSecure && !allowsPlainKeys)
-    throw new S3Error('AccessDenied', 'The admin API is served over HTTPS only.');
+  if (!isSecure && !allowsPlainKeys) throw deniedBecause('The admin API is served over HTTPS only.');
 }
 
 async function answer(request: GatewayRequest, name: OperationName): Promise<GatewayReply> {
@@ -59,7 +58,7 @@ async function answer(request: GatewayRequest, name: OperationName): Promise<Gat
   const { queueGroup, readOnly } = operations[name];
   // A gateway without storage sends the call to all nodes, and each of them would apply the change.
   if (node === undefined && queueGroup === undefined && !readOnly && Object.keys(parameters).length > 0)
-    throw new S3Error('InvalidRequest', 'This operation applies to one node: name one with ?node=ID.');
+    throw invalidRequest('This operation applies to one node: name one with ?node=ID.');
   return jsonReply((await request.callAt(node, name, parameters)).result);
 }
 
@@ -76,22 +75,22 @@ export function jsonReply(result: unknown): GatewayReply {
 export function jsonParameters(document: string, name: OperationName): object {
   if (document === '') return {};
   const excess = jsonExcessOf(Buffer.from(document), documentLimitsOf(name));
-  if (excess !== undefined) throw new S3Error('InvalidRequest', `The body ${excess}.`);
+  if (excess !== undefined) throw invalidRequest(`The body ${excess}.`);
   try {
     const parameters: unknown = JSON.parse(document);
     if (typeof parameters === 'object' && parameters !== null && !Array.isArray(parameters))
       return parameters;
   } catch {
     // The error of the parser quotes the body, which may contain a secret.
-    throw new S3Error('InvalidRequest', 'The body is not JSON.');
+    throw invalidRequest('The body is not JSON.');
   }
-  throw new S3Error('InvalidRequest', 'The body has to be a JSON object.');
+  throw invalidRequest('The body has to be a JSON object.');
 }
 
 function nodeIn(query: ReadonlyMap<string, string>): NodeId | undefined {
   const text = query.get('node');
   if (text === undefined) return undefined;
   if (!/^[1-9]\d{0,4}$/.test(text) || Number(text) > NODE_ID_MAX)
-    throw new S3Error('InvalidRequest', 'The node parameter must be a node id.');
+    throw invalidRequest('The node parameter must be a node id.');
   return nodeId(Number(text));
 }

@@ -1,7 +1,7 @@
 // Parses the checksum headers and trailers of S3 requests.
 
 import type { CHECKSUM_ALGORITHMS } from '../../contracts/members.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import type { DigestAlgorithm, DigestClaim } from '../../base/core/body.ts';
 import { lowerCased, trimmed } from '../../base/core/text.ts';
 
@@ -51,16 +51,15 @@ export function announcedChecksum(headers: Headers): AnnouncedChecksum | undefin
   const wanted = headers['x-amz-sdk-checksum-algorithm'];
   if (typeof wanted !== 'string') return found;
   if (!CHECKSUM_KINDS.some((kind) => kind.name === wanted.toUpperCase())) {
-    throw new S3Error('InvalidRequest', 'Value for x-amz-sdk-checksum-algorithm header is invalid.');
+    throw invalidRequest('Value for x-amz-sdk-checksum-algorithm header is invalid.');
   }
   if (found === undefined) {
-    throw new S3Error(
-      'InvalidRequest',
+    throw invalidRequest(
       'x-amz-sdk-checksum-algorithm specified, but no corresponding x-amz-checksum-* or x-amz-trailer headers were found.',
     );
   }
   if (found.kind.name !== wanted.toUpperCase()) {
-    throw new S3Error('InvalidRequest', 'Value for x-amz-sdk-checksum-algorithm header is invalid.');
+    throw invalidRequest('Value for x-amz-sdk-checksum-algorithm header is invalid.');
   }
   return found;
 }
@@ -71,10 +70,7 @@ function checksumInHeader(headers: Headers): AnnouncedChecksum | undefined {
     if (!name.startsWith(HEADER_PREFIX) || NOT_A_CHECKSUM.has(name)) continue;
     const kind = KIND_OF_HEADER.get(name);
     if (kind === undefined)
-      throw new S3Error(
-        'InvalidRequest',
-        'The algorithm type you specified in x-amz-checksum- header is invalid.',
-      );
+      throw invalidRequest('The algorithm type you specified in x-amz-checksum- header is invalid.');
     if (found !== undefined) throw severalChecksums();
     found = { kind, name };
   }
@@ -84,8 +80,7 @@ function checksumInHeader(headers: Headers): AnnouncedChecksum | undefined {
 }
 
 function severalChecksums(): S3Error {
-  return new S3Error(
-    'InvalidRequest',
+  return invalidRequest(
     'Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.',
   );
 }
@@ -96,7 +91,7 @@ function checksumInTrailer(headers: Headers): AnnouncedChecksum | undefined {
   const names = trailerNames(trailer);
   const kind = names.length === 1 ? KIND_OF_HEADER.get(names[0] ?? '') : undefined;
   if (kind === undefined) {
-    throw new S3Error('InvalidRequest', 'The value specified in the x-amz-trailer header is not supported');
+    throw invalidRequest('The value specified in the x-amz-trailer header is not supported');
   }
   return { kind, trailer: HEADER_PREFIX + kind.algorithm };
 }
@@ -120,7 +115,7 @@ export function trailerClaim(kind: ChecksumKind, name: string, value: string): D
 function parseDigest(kind: ChecksumKind, header: string, value: string): Uint8Array {
   const digest = strictBase64(value);
   if (digest?.length === kind.digestBytes) return digest;
-  throw new S3Error('InvalidRequest', `Value for ${header} header is invalid.`);
+  throw invalidRequest(`Value for ${header} header is invalid.`);
 }
 
 const MD5_BASE64 = /^[A-Za-z0-9+/]{22}==$/;

@@ -10,7 +10,7 @@ import {
   type OperationName,
   type RequestOf,
 } from '../../contracts/operations.ts';
-import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { invalidArgument, invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { INT32_MAX, type AnyShape } from '../../contracts/shape.ts';
 import { present } from '../../base/core/assert.ts';
 import { trimmed } from '../../base/core/text.ts';
@@ -179,8 +179,7 @@ export function notImplemented(where: 'Element' | 'Header', name: string): S3Err
 /** SSE-C keys require TLS, unless the operator allows them without it. */
 function requireSecure(request: GatewayRequest): void {
   if (request.isSecure || request.allowsPlainKeys) return;
-  throw new S3Error(
-    'InvalidRequest',
+  throw invalidRequest(
     'Requests specifying Server Side Encryption with Customer provided keys must be made over a secure connection.',
   );
 }

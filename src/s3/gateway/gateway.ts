@@ -16,7 +16,7 @@ import type { ReceivedRequest } from '../../auth/signature-claim.ts';
 import type { SignatureV2Use } from '../../auth/sigv2.ts';
 import { SignatureVerifier, UNSIGNED_PAYLOAD, type Authentication } from '../../auth/sigv4.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
-import { isS3Error, S3Error, type S3ErrorDetail } from '../../contracts/s3-errors.ts';
+import { deniedBecause, isS3Error, S3Error, type S3ErrorDetail } from '../../contracts/s3-errors.ts';
 import { isReadableBucketName } from '../../contracts/snapshot-buckets.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
@@ -505,7 +505,7 @@ function checkAccess(operation: Operation, target: RequestTarget, authentication
   }
   // A bucket that does not exist yet has no policy that could allow this.
   if (authentication.kind === 'anonymous' && operation.name === 'CreateBucket')
-    throw new S3Error('AccessDenied', 'Anonymous users cannot invoke this API. Please authenticate.');
+    throw deniedBecause('Anonymous users cannot invoke this API. Please authenticate.');
   if (!isReadableBucketName(target.bucket)) {
     throw new S3Error('InvalidBucketName', undefined, { fields: { BucketName: target.bucket } });
   }

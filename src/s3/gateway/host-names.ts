@@ -11,7 +11,7 @@ import { isIP } from 'node:net';
 import { LRUCache } from 'lru-cache';
 import type { Authentication } from '../../auth/sigv4.ts';
 import { isOperationName, operations, type ReplyOf } from '../../contracts/operations.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
 import { isBucketName } from '../../base/core/bucket-name.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -188,8 +188,7 @@ function refusal(name: string, bucket?: string): S3Error {
     bucket === undefined
       ? `This request seems to name its bucket in the host name ${name}`
       : `The host name ${name} begins with the name of the bucket ${bucket}`;
-  return new S3Error(
-    'InvalidRequest',
+  return invalidRequest(
     `${problem}, but virtual-hosted style is not configured for it. The operator must add "${domain}" to [s3] domains, or "${name}" to [s3] path_style_hosts if clients use that name with the bucket in the path.`,
   );
 }

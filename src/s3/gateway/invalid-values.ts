@@ -4,7 +4,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { CHECKSUM_ALGORITHMS } from '../../contracts/members.ts';
 import type { OperationName } from '../../contracts/operations.ts';
 import { WATCH_CHANGES_MAX, WATCH_WAIT_MAX_MS } from '../../contracts/operations/shared.ts';
-import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { invalidArgument, invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { INT32_MAX } from '../../contracts/shape.ts';
 import { BUCKETS_PER_ACCOUNT_MAX, MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
 
@@ -47,7 +47,7 @@ export function missingValue(name: string): S3Error | undefined {
     return invalidArgument('A rename needs the header x-amz-rename-source: bucket/key', name, '');
   if (name !== 'x-amz-object-attributes') return undefined;
   const words = `The ${name} header specifying the attributes to be retrieved is either missing or empty`;
-  return new S3Error('InvalidRequest', words);
+  return invalidRequest(words);
 }
 
 /** Whether an empty value of this parameter is an error instead of counting as absent. */

@@ -6,7 +6,7 @@ import { isLegacyForm } from '../../auth/signature-claim.ts';
 import type { Authentication, SignatureVerifier } from '../../auth/sigv4.ts';
 import type { OperationName, ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { documentLimitsOf } from '../../contracts/document-limits.ts';
-import { isS3Error, S3Error, type S3ErrorCode } from '../../contracts/s3-errors.ts';
+import { invalidRequest, isS3Error, S3Error, type S3ErrorCode } from '../../contracts/s3-errors.ts';
 import type { IncomingBody, OutgoingBody } from '../../base/core/body.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { Clock } from '../../base/platform/clock.ts';
@@ -276,7 +276,7 @@ export class GatewayRequest {
 /** AWS accepts chunked payloads for objects, but not for configuration documents. */
 function refuseChunks({ payload }: Authentication): void {
   if (payload.startsWith('STREAMING-'))
-    throw new S3Error('InvalidRequest', 'The value of x-amz-content-sha256 header is invalid.');
+    throw invalidRequest('The value of x-amz-content-sha256 header is invalid.');
 }
 
 function messageTooLong(limitBytes: number): S3Error {

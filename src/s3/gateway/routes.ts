@@ -2,7 +2,7 @@
 // an unsupported sub-resource is rejected by name, so it is never treated as a listing or as CreateBucket.
 
 import { operationNames, operations, type OperationName } from '../../contracts/operations.ts';
-import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { invalidArgument, invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { optionsObject, optionsOfSts } from './cross-origin.ts';
 import { declaredHandler } from './declared-operation.ts';
 import type { Handler, Operation } from './operation.ts';
@@ -213,9 +213,9 @@ function misplacedOf(
 
 function misplacedInRead(query: ReadonlyMap<string, string>): S3Error | undefined {
   if (query.has('versions'))
-    return new S3Error('InvalidRequest', 'There is no such thing as the ?versions sub-resource for a key');
+    return invalidRequest('There is no such thing as the ?versions sub-resource for a key');
   if (query.has('uploads'))
-    return new S3Error('InvalidRequest', 'Key is not expected for the GET method ?uploads subresource');
+    return invalidRequest('Key is not expected for the GET method ?uploads subresource');
   return undefined;
 }
 

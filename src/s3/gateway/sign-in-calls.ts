@@ -7,7 +7,7 @@
 
 import { documentLimitsOf } from '../../contracts/document-limits.ts';
 import type { OperationName } from '../../contracts/operations.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { deniedBecause, S3Error } from '../../contracts/s3-errors.ts';
 import { jsonParameters, jsonReply } from './admin-calls.ts';
 import type { GatewayReply, GatewayRequest, Operation } from './operation.ts';
 import { readText } from './request-document.ts';
@@ -28,9 +28,9 @@ export function signInCall(method: string, url: string, hasConsole: boolean): Op
     ofOperators: true,
     handle: async (request) => {
       if (!hasConsole || request.context.origin?.endpoint !== undefined)
-        throw new S3Error('AccessDenied', 'This endpoint does not serve the console.');
+        throw deniedBecause('This endpoint does not serve the console.');
       if (!request.isSecure && !request.allowsPlainKeys)
-        throw new S3Error('AccessDenied', 'Single sign-on is served over HTTPS only.');
+        throw deniedBecause('Single sign-on is served over HTTPS only.');
       if (name === undefined)
         throw new S3Error('MethodNotAllowed', `POST to ${PREFIX} and one of ${NAMES.join(', ')}.`);
       return answer(request, name);

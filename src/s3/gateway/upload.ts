@@ -5,7 +5,7 @@
 import { AwsChunkedDecoder, decodeChunked, type ChunkedFraming } from '../../auth/chunked-body.ts';
 import { invalidPayloadName, UNSIGNED_PAYLOAD, type Authentication } from '../../auth/sigv4.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import type { DigestAlgorithm, DigestClaim, IncomingBody, OutgoingBody } from '../../base/core/body.ts';
 import { PUT_BYTES_MAX } from '../../base/core/limits.ts';
 import {
@@ -53,7 +53,7 @@ export function describeUpload(
   const common = { lengthBytes, announced, ...(checksum === undefined ? {} : { checksum }) };
   if (!framing.chunked) {
     if (checksum?.trailer !== undefined) {
-      throw new S3Error('InvalidRequest', 'x-amz-trailer needs a streaming x-amz-content-sha256.');
+      throw invalidRequest('x-amz-trailer needs a streaming x-amz-content-sha256.');
     }
     return { bytes, claims: () => claims, ...common };
   }
@@ -109,8 +109,7 @@ export function requestLength(headers: Headers): number {
 }
 
 function anonymousSigned(): S3Error {
-  return new S3Error(
-    'InvalidRequest',
+  return invalidRequest(
     "Anonymous requests don't support this x-amz-content-sha256 value. Please use UNSIGNED-PAYLOAD or STREAMING-UNSIGNED-PAYLOAD-TRAILER.",
   );
 }

@@ -8,7 +8,7 @@ import { existsSync } from 'node:fs';
 import { lstat, readFile, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { makeDirectory } from '../../base/platform/atomic-file.ts';
-import { PredastoreError, messageOf } from '../../base/core/errors.ts';
+import { invalidConfig, messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { readPointer, requireMetadataMounted } from './metadata-location.ts';
@@ -85,10 +85,7 @@ export async function requireUnused(directory: DataDirectory): Promise<void> {
   const other = await runningNode(directory);
   if (other === undefined || other.pid === process.pid) return;
   const remedy = 'Stop it first, or use another --base-path or --node';
-  throw new PredastoreError(
-    'invalid-config',
-    `${directory.path} is in use by process ${other.pid}. ${remedy}.`,
-  );
+  throw invalidConfig(`${directory.path} is in use by process ${other.pid}. ${remedy}.`);
 }
 
 /** The process that uses the directory, if one does. */
@@ -105,13 +102,12 @@ export async function ensurePrivateDirectory(path: string): Promise<void> {
   try {
     await makeDirectory(path, DIRECTORY_MODE);
   } catch (error) {
-    throw new PredastoreError('invalid-config', `${path} cannot be created: ${messageOf(error)}`, error);
+    throw invalidConfig(`${path} cannot be created: ${messageOf(error)}`, error);
   }
   const stat = await lstat(path);
-  if (!stat.isDirectory())
-    throw new PredastoreError('invalid-config', `${path} is not a directory. Choose another one.`);
+  if (!stat.isDirectory()) throw invalidConfig(`${path} is not a directory. Choose another one.`);
   if (process.getuid !== undefined && stat.uid !== process.getuid())
-    throw new PredastoreError('invalid-config', await runAsOwnerText(path, stat.uid));
+    throw invalidConfig(await runAsOwnerText(path, stat.uid));
 }
 
 /** Runs `work` while no node can start in the directory. Refuses a directory that is in use. */

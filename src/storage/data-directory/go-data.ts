@@ -5,7 +5,7 @@
 
 import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig } from '../../base/core/errors.ts';
 import { isUsed, type DataDirectory } from './data-directory.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 
@@ -28,10 +28,7 @@ export async function rejectGoData(
   }
   if (found.length === 0) return;
   const what = `${resolve(basePath)} holds data of the Go Predastore (${found.join(', ')}), which cannot be used here`;
-  throw new PredastoreError(
-    'invalid-config',
-    `${what}. ${MOVING} says how to move it; --beside-go-data starts empty next to it.`,
-  );
+  throw invalidConfig(`${what}. ${MOVING} says how to move it; --beside-go-data starts empty next to it.`);
 }
 
 /** Directories of its nodes, relative to `basePath`. */

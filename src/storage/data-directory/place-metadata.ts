@@ -4,7 +4,7 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
+import { configRefusal, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import type { Random } from '../../base/platform/random.ts';
@@ -37,7 +37,10 @@ export async function placeMetadata(
     const pointer = readPointer(directory.path);
     const label = readMetadataLabel(target);
     if (label !== undefined && label.node !== node)
-      throw refusal(`${target} holds the metadata of node ${label.node}`, 'Choose another --metadata-path');
+      throw configRefusal(
+        `${target} holds the metadata of node ${label.node}`,
+        'Choose another --metadata-path',
+      );
     if (pointer === undefined) checkFirstUse(directory, target);
     else if (label?.id !== pointer.id) throw notMoved(directory, target);
     else await rejectCopy(directory, target, pointer.id);
@@ -55,13 +58,13 @@ function checkFirstUse(directory: DataDirectory, target: string): void {
     if (['nats', 'view'].some((name) => existsSync(join(target, name))))
       throw inBothPlaces(directory, target);
     const remedy = `Run \`mkdir ${target} && mv ${left.join(' ')} ${target}\` as the user of the node`;
-    throw refusal(`the metadata of this node is still in ${directory.path}`, remedy);
+    throw configRefusal(`the metadata of this node is still in ${directory.path}`, remedy);
   }
   // A node that has run before had metadata, so a missing directory is more likely a missing disk.
   const hasRun = [directory.segments, directory.diskListFile].some((path) => existsSync(path));
   const needed = hasRun ? target : join(target, '..');
   if (!existsSync(needed))
-    throw refusal(`${needed} does not exist`, 'Mount the disk, or create the directory');
+    throw configRefusal(`${needed} does not exist`, 'Mount the disk, or create the directory');
 }
 
 /**
@@ -76,7 +79,7 @@ async function rejectCopy(directory: DataDirectory, target: string, id: string):
 }
 
 function inBothPlaces({ metadata }: DataDirectory, target: string): PredastoreError {
-  return refusal(
+  return configRefusal(
     `both ${metadata} and ${target} hold metadata of this node, and one may be incomplete or out of date`,
     'Finish the move, or move the outdated copy aside. Delete neither until the node runs again',
   );
@@ -87,9 +90,5 @@ function notMoved(directory: DataDirectory, target: string): PredastoreError {
     target === directory.path
       ? `Move its nats and view there, and delete ${join(directory.path, POINTER_FILE)}`
       : `Move that directory to ${target}, or omit --metadata-path`;
-  return refusal(`the metadata of this node is in ${directory.metadata}, not in ${target}`, remedy);
-}
-
-function refusal(cause: string, remedy: string): PredastoreError {
-  return new PredastoreError('invalid-config', `${cause}. ${remedy}.`);
+  return configRefusal(`the metadata of this node is in ${directory.metadata}, not in ${target}`, remedy);
 }

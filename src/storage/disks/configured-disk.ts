@@ -4,7 +4,7 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { NodeConfig } from '../../contracts/config/config.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { readDiskList } from './disk-records.ts';
@@ -25,7 +25,7 @@ export async function configuredDiskPath(node: Node, directory: DataDirectory): 
   if (list?.configuredPath === path || list?.disks.some((disk) => disk.path === path) === true) return path;
   if (!existsSync(shardDirectory)) {
     const cause = `${shardDirectory}, the data_dir of a blob node, does not exist`;
-    throw new PredastoreError('invalid-config', `${cause}. Mount the disk, or create the directory.`);
+    throw invalidConfig(`${cause}. Mount the disk, or create the directory.`);
   }
   await systemFiles.mkdir(path);
   await systemFiles.syncDirectory(shardDirectory);

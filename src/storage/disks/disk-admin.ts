@@ -11,7 +11,7 @@ import { resolve } from 'node:path';
 import { bytesText, sumOf } from '../../base/core/amounts.ts';
 import { HOLD_REMEDY } from '../../contracts/disk-status.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { present } from '../../base/core/assert.ts';
 import { errorCodeOf } from '../../base/core/errors.ts';
@@ -342,7 +342,7 @@ export class DiskAdmin {
     try {
       await added.start(candidate.store === undefined);
       if (added.condition !== 'ok')
-        throw new S3Error('InvalidRequest', `${added.path} cannot be used: ${added.problem ?? ''}`);
+        throw invalidRequest(`${added.path} cannot be used: ${added.problem ?? ''}`);
       if (added.totals?.shards !== 0) this.#requireSameKind(formerKind, entry.kind, 'Add it without --kind');
       await this.#enlist(added, candidate, removed);
     } catch (error) {

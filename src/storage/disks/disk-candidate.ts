@@ -5,7 +5,7 @@ import { constants, statSync } from 'node:fs';
 import { access, realpath, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, join, sep } from 'node:path';
 import { userInfo } from 'node:os';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { systemCodeOf } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
 import { systemFiles } from '../../base/platform/files.ts';
@@ -33,7 +33,7 @@ export interface CandidateContext {
 }
 
 export function refusal(cause: string, remedy: string): S3Error {
-  return new S3Error('InvalidRequest', `${cause}. ${remedy}.`);
+  return invalidRequest(`${cause}. ${remedy}.`);
 }
 
 export async function checkCandidate(path: string, context: CandidateContext): Promise<Candidate> {

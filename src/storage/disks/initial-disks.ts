@@ -4,7 +4,7 @@
 // operator has deleted. In every other case an empty directory is a disk that is not mounted.
 
 import { existsSync } from 'node:fs';
-import { PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
@@ -31,7 +31,7 @@ export async function initialDisks(plan: InitialPlan): Promise<InitialDisks> {
   if (list === undefined) return firstList(plan);
   if (list.node !== owner.node) {
     const cause = `${directory.diskListFile} lists the disks of node ${list.node}, but this is node ${owner.node}`;
-    throw new PredastoreError('invalid-config', `${cause}. Restore the data directory of this node.`);
+    throw invalidConfig(`${cause}. Restore the data directory of this node.`);
   }
   const first = list.disks.find(({ path }) => path === undefined);
   if (first === undefined || !(await wasDeleted(directory, directory.segments))) return { list };

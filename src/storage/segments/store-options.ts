@@ -1,7 +1,7 @@
 // The options of the storage engine, with their defaults and validation.
 
 import { assert } from '../../base/core/assert.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
+import { invalidConfig, PredastoreError } from '../../base/core/errors.ts';
 import { SEGMENT_BYTES_MAX } from '../../base/core/limits.ts';
 import { systemClock, type Clock } from '../../base/platform/clock.ts';
 import { systemFiles, type Files } from '../../base/platform/files.ts';
@@ -105,10 +105,7 @@ export function checkOptions(options: SegmentStoreOptions): CheckedOptions {
   }
   const { nearFull, full } = checked.watermarks;
   if (!(full >= 0 && full <= nearFull && nearFull < 1)) {
-    throw new PredastoreError(
-      'invalid-config',
-      `watermarks must satisfy 0 ≤ full ≤ near full < 1, got ${full} and ${nearFull}`,
-    );
+    throw invalidConfig(`watermarks must satisfy 0 ≤ full ≤ near full < 1, got ${full} and ${nearFull}`);
   }
   assert(checked.segmentBytesMax > FILE_HEADER_BYTES, 'a segment holds more than its header');
   assert(checked.inlineBytesMax <= INLINE_BYTES_MAX, 'an inline shard fits a sidecar entry');

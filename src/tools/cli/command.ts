@@ -3,7 +3,7 @@
 // `--help` loads this module, so it must not import the server or any third-party package.
 
 import { parseArgs } from 'node:util';
-import { PredastoreError, messageOf, systemCodeOf } from '../../base/core/errors.ts';
+import { invalidConfig, PredastoreError, messageOf, systemCodeOf } from '../../base/core/errors.ts';
 import { nearestWord } from '../../base/core/nearest-word.ts';
 import { jsonText } from './json-output.ts';
 import { printLines } from './terminal.ts';
@@ -96,7 +96,7 @@ export function suggest(word: string, known: readonly string[]): string {
 
 /** A usage error. The program prints the message and exits with 2. */
 export function misuse(message: string, cause?: unknown): PredastoreError {
-  return new PredastoreError('invalid-config', message, cause);
+  return invalidConfig(message, cause);
 }
 
 /** A failure that has an exit code of its own. The program prints the message and exits with that code. */

@@ -5,7 +5,7 @@ import { newClusterRecord } from '../../layout/machines.ts';
 import { nodeConfigText } from '../../../contracts/config/node-config-file.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { withoutUndefined } from '../../../contracts/config/schema.ts';
-import { PredastoreError } from '../../../base/core/errors.ts';
+import { invalidConfig } from '../../../base/core/errors.ts';
 import { nodeId } from '../../../base/core/ids.ts';
 import { s3AuthorityPem } from '../../../net/pki/s3-authority.ts';
 import { MASTER_KEY_BYTES } from '../../../base/platform/master-key.ts';
@@ -81,5 +81,5 @@ export async function requireFreeListeners(listeners: readonly ListenerAddress[]
   if (found === undefined) return;
   const isAddress = found.problem.endsWith('is not an address of this machine');
   const remedy = isAddress ? 'Pass one that is with --address.' : found.remedy;
-  throw new PredastoreError('invalid-config', `${found.problem}. ${remedy}`);
+  throw invalidConfig(`${found.problem}. ${remedy}`);
 }

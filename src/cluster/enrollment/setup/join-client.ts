@@ -9,7 +9,7 @@ import { connect, type TLSSocket } from 'node:tls';
 import { isLoopback } from '../../../contracts/config/address.ts';
 import { CLUSTER_VERSION } from '../../../contracts/cluster-version.ts';
 import { fields, text, type Check } from '../../../contracts/stored-fields.ts';
-import { isPredastoreError, messageOf, PredastoreError } from '../../../base/core/errors.ts';
+import { invalidConfig, isPredastoreError, messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { plainAddress } from '../../../base/core/ip-range.ts';
 import { fetchText, type TextResponse } from '../../../net/outbound/http.ts';
 import type { Clock } from '../../../base/platform/clock.ts';
@@ -104,7 +104,7 @@ export class JoinClient {
 
   #explain(failures: readonly PredastoreError[]): PredastoreError {
     const rejection = failures.find(({ code }) => code === 'peer-rejected');
-    if (rejection !== undefined) return new PredastoreError('invalid-config', rejection.message);
+    if (rejection !== undefined) return invalidConfig(rejection.message);
     const remedy = this.#token.endpoints.every(({ host }) => isLoopback(host))
       ? 'The cluster has loopback addresses, which only its own machine reaches. Check that it runs here'
       : 'Check that the nodes run and that the firewall allows their S3 port, then repeat the command';
@@ -156,10 +156,7 @@ export class JoinClient {
       JSON.stringify({ v: 1, clusterVersion: CLUSTER_VERSION, secret: this.#token.secret, ...request }),
     );
     if (response.status !== 403) return documentOf(name, response, check);
-    throw new PredastoreError(
-      'invalid-config',
-      documentOf(name, { ...response, status: 200 }, messageFields).message,
-    );
+    throw invalidConfig(documentOf(name, { ...response, status: 200 }, messageFields).message);
   }
 
   async #send(socket: TLSSocket, endpoint: Endpoint, body?: string): Promise<TextResponse> {

@@ -8,7 +8,7 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { withoutUndefined } from '../../../contracts/config/schema.ts';
-import { PredastoreError } from '../../../base/core/errors.ts';
+import { invalidConfig, PredastoreError } from '../../../base/core/errors.ts';
 import { PRIVATE_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { probePort } from '../../../base/platform/port-probe.ts';
@@ -50,7 +50,7 @@ export async function setUpJoiningNode(
   const host = wanted.host ?? (await client.localAddress());
   const machine = { ...withoutUndefined(wanted), host, peerId, retrySecret };
   const { listeners, natsServers, ports, onlyRole } = await client.check(machine);
-  if (onlyRole !== wanted.onlyRole) throw new PredastoreError('invalid-config', ROLES_NEED_FINALIZE);
+  if (onlyRole !== wanted.onlyRole) throw invalidConfig(ROLES_NEED_FINALIZE);
   await requireFreeListeners(listeners);
   const untested = await requireOpenPorts(client, machine, ports);
   await requireNats(natsServers);
@@ -73,8 +73,7 @@ export async function setUpJoiningNode(
 /** Throws `invalid-config` if an interrupted run has written a node of another cluster than the token's. */
 export async function requireSameCluster(setup: NodeSetup, { caSha256 }: JoinToken): Promise<void> {
   if (fingerprintOf(await readFile(setup.path(NODE_FILES.ca))) === caSha256) return;
-  throw new PredastoreError(
-    'invalid-config',
+  throw invalidConfig(
     `${setup.plan.configDirectory} holds a node of another cluster than the token's. Use other directories, with --config-dir and --data-dir.`,
   );
 }

@@ -15,7 +15,7 @@ import { writeRecoveryRequest, type RecoveryRequest } from '../../node-recovery/
 import type { ClusterRecord } from '../../../contracts/cluster-record.ts';
 import { fields, flag, mapOf, text, type TypeOf } from '../../../contracts/stored-fields.ts';
 import { present } from '../../../base/core/assert.ts';
-import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
+import { configRefusal, messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { dataDirectoryOf } from '../../../storage/data-directory/data-directory.ts';
 import { recordOf, runningProcess } from '../../../storage/data-directory/process-record.ts';
@@ -92,7 +92,7 @@ export class NodeSetup {
   static async open(plan: SetupPlan): Promise<NodeSetup> {
     const { configDirectory, dataDirectory } = plan;
     if (configDirectory === dataDirectory)
-      throw refusal(`--config-dir and --data-dir are both ${dataDirectory}`, 'Choose two directories');
+      throw configRefusal(`--config-dir and --data-dir are both ${dataDirectory}`, 'Choose two directories');
     const entries = await entriesOf(configDirectory, dataDirectory, '--config-dir');
     const earlier = await readState(join(configDirectory, NODE_FILES.setup));
     if (entries.includes(NODE_FILES.config)) {
@@ -207,13 +207,13 @@ async function readState(file: string): Promise<SetupState | undefined> {
   if (!existsSync(file)) return undefined;
   const other = await runningProcess(file);
   if (other !== undefined && other.pid !== process.pid)
-    throw refusal(`process ${other.pid} is setting up ${dirname(file)}`, 'Wait until it has ended');
+    throw configRefusal(`process ${other.pid} is setting up ${dirname(file)}`, 'Wait until it has ended');
   const content = await readFile(file, 'utf8');
   // Only the first write is not atomic, and nothing was written before it.
   if (!content.endsWith('\n')) return { command: '', options: {}, isWritten: false };
   const state: unknown = JSON.parse(content);
   if (stateFields(state) === undefined) return state as SetupState;
-  throw refusal(`${file} is damaged`, 'Remove it');
+  throw configRefusal(`${file} is damaged`, 'Remove it');
 }
 
 function requireSameRequest(
@@ -225,7 +225,7 @@ function requireSameRequest(
   if (isSame && earlier.command === command) return;
   const flags = Object.entries(earlier.options).map(([name, value]) => ` --${name} ${value}`);
   const problem = `an interrupted \`predastore ${earlier.command}${flags.join('')}\` has written a node to ${configDirectory}`;
-  throw refusal(problem, 'Repeat that command to start it');
+  throw configRefusal(problem, 'Repeat that command to start it');
 }
 
 /**
@@ -240,7 +240,7 @@ function requireNoOtherLocations({ configDirectory, dataDirectory }: SetupPlan):
   };
   for (const [name, value] of Object.entries(parseEnvironment(readEnvironment(configDirectory)))) {
     if (!LOCATION_VARIABLE.test(name) || value === own[name]) continue;
-    throw refusal(
+    throw configRefusal(
       `${join(configDirectory, NODE_FILES.environment)} sets ${name}, so it may belong to another node`,
       'Remove that line if it does not, or choose another directory with --config-dir',
     );
@@ -274,22 +274,18 @@ async function createDirectory(path: string, mode: number, option: string): Prom
 
 function unusable(path: string, option: string, error: unknown): PredastoreError {
   const remedy = `Check its permissions, or choose another directory with ${option}`;
-  return refusal(`${path} cannot be used (${messageOf(error)})`, remedy, error);
+  return configRefusal(`${path} cannot be used (${messageOf(error)})`, remedy, error);
 }
 
 function hasNode(configDirectory: string): PredastoreError {
   const remedy =
     'If it was removed from its cluster, run `predastore reset` first. For a second node, use --config-dir and --data-dir';
-  return refusal(`this machine already has a node, in ${configDirectory}`, remedy);
+  return configRefusal(`this machine already has a node, in ${configDirectory}`, remedy);
 }
 
 function notEmpty(directory: string, entry: string, option: string): PredastoreError {
-  return refusal(
+  return configRefusal(
     `${directory} is not empty: it holds ${entry}`,
     `Move that away, or choose another directory with ${option}`,
   );
-}
-
-function refusal(problem: string, remedy: string, cause?: unknown): PredastoreError {
-  return new PredastoreError('invalid-config', `${problem}. ${remedy}.`, cause);
 }

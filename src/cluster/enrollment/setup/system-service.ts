@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { PredastoreError } from '../../../base/core/errors.ts';
+import { invalidConfig, PredastoreError } from '../../../base/core/errors.ts';
 import { makeDirectory, PUBLIC_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
 import { SYSTEM_DIRECTORIES } from '../installed-node.ts';
 import type { Owner } from './node-setup.ts';
@@ -59,14 +59,11 @@ export async function findSystemService(system: System, dataDirectory: string): 
   if (!hasUnit) return { owner, unit: undefined };
   if (owner === undefined) {
     const remedy = `Create it with \`useradd --system --home-dir ${SYSTEM_DIRECTORIES.data} ${USER}\``;
-    throw new PredastoreError(
-      'invalid-config',
-      `${UNIT} runs as user ${USER}, which does not exist. ${remedy}.`,
-    );
+    throw invalidConfig(`${UNIT} runs as user ${USER}, which does not exist. ${remedy}.`);
   }
   if (HIDDEN_DIRECTORY.test(dataDirectory)) {
     const remedy = 'Choose a --data-dir outside of home and temporary directories';
-    throw new PredastoreError('invalid-config', `${UNIT} has no access to ${dataDirectory}. ${remedy}.`);
+    throw invalidConfig(`${UNIT} has no access to ${dataDirectory}. ${remedy}.`);
   }
   return { owner, unit: new SystemdUnit(system) };
 }

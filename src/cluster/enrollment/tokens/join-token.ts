@@ -9,7 +9,7 @@
 
 import { createHash, createHmac } from 'node:crypto';
 import { isIPv6 } from 'node:net';
-import { PredastoreError } from '../../../base/core/errors.ts';
+import { configRefusal, PredastoreError } from '../../../base/core/errors.ts';
 import { deriveSecret } from '../../../base/platform/master-key.ts';
 import type { Random } from '../../../base/platform/random.ts';
 
@@ -79,12 +79,12 @@ export function encodeJoinToken({ id, secret, caSha256, expiresMs, endpoints }: 
 export function decodeJoinToken(text: string): JoinToken {
   const [, version, encoded = ''] = TOKEN_IN_TEXT.exec(text) ?? [];
   if (version === undefined)
-    throw unusable(
+    throw configRefusal(
       `this is not a join token, which begins with ${PREFIX}`,
       'Run `predastore token create` on a node',
     );
   if (version !== '1')
-    throw unusable('a later release has created this token', 'Install that release on this machine');
+    throw configRefusal('a later release has created this token', 'Install that release on this machine');
   const bytes = Buffer.from(encoded, 'base64url');
   const content = bytes.subarray(0, -CHECKSUM_BYTES);
   if (content.length <= FIXED_BYTES || !checksumOf(content).equals(bytes.subarray(content.length)))
@@ -110,9 +110,5 @@ function checksumOf(content: Uint8Array): Buffer {
 }
 
 function damaged(): PredastoreError {
-  return unusable('the token is truncated or damaged', 'Copy the whole line again, without line breaks');
-}
-
-function unusable(problem: string, remedy: string): PredastoreError {
-  return new PredastoreError('invalid-config', `${problem}. ${remedy}.`);
+  return configRefusal('the token is truncated or damaged', 'Copy the whole line again, without line breaks');
 }

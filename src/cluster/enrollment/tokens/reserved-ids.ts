@@ -1,7 +1,7 @@
 // Refuses to start a node from a configuration file under an id that a token has allocated to another machine
 // that has not started yet. Afterwards the member record protects the id.
 
-import { PredastoreError } from '../../../base/core/errors.ts';
+import { invalidConfig } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { claimsOf } from './token-rules.ts';
@@ -16,8 +16,7 @@ export async function requireUnreservedId(
   const { tokens } = await joinTokens.read();
   const claim = tokens.flatMap(claimsOf).find(({ node }) => node === id);
   if (claim === undefined || claim.peerId === peerId) return;
-  throw new PredastoreError(
-    'invalid-config',
+  throw invalidConfig(
     `node id ${id} was given to the machine that joined from ${claim.host}. Give this node another id, or add it with \`predastore join\`.`,
   );
 }

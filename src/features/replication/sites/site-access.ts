@@ -12,7 +12,7 @@ import { matchesWildcard } from '../../../base/core/wildcard.ts';
 import type { ReplicationRule } from '../../../contracts/bucket-settings.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
 import { destinationOf } from '../../../contracts/replica.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, invalidRequest } from '../../../contracts/s3-errors.ts';
 import { present } from '../../../base/core/assert.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { Site, SiteCatalog } from './site-catalog.ts';
@@ -152,17 +152,15 @@ function choose(arn: string, sites: readonly Site[], refusal: (site: Site) => st
   const [site, another] = candidates;
   if (site !== undefined && another === undefined) {
     const reason = refusal(site);
-    if (reason !== undefined) throw new S3Error('AccessDenied', reason);
+    if (reason !== undefined) throw deniedBecause(reason);
     return site.name;
   }
   if (named === '' && usable.length === 0 && sites.length > 0)
-    throw new S3Error(
-      'AccessDenied',
+    throw deniedBecause(
       'No site serves this account and bucket. An operator grants access with `predastore site set`.',
     );
   const names = usable.length === 0 ? 'none' : usable.map(({ name }) => name).join(', ');
-  throw new S3Error(
-    'InvalidRequest',
+  throw invalidRequest(
     `The destination must be at one site: write arn:aws:s3:SITE::BUCKET. Sites that this bucket may use: ${names}.`,
   );
 }

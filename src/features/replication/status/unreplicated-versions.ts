@@ -3,7 +3,7 @@
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import { isVersionId, NULL_VERSION } from '../../../base/core/ids.ts';
 import { REPLICATION_LIST_VERSIONS_MAX } from '../../../base/core/limits.ts';
 import type { ListedVersion, MetadataStore } from '../../../metadata/metadata-store.ts';
@@ -85,7 +85,7 @@ export class UnreplicatedVersions {
       (bucket) => bucket.settings?.replication !== undefined && (name ?? bucket.name) === bucket.name,
     );
     if (name !== undefined && buckets.length === 0)
-      throw new S3Error('InvalidRequest', `There is no bucket ${name} with replication rules.`);
+      throw invalidRequest(`There is no bucket ${name} with replication rules.`);
     return buckets;
   }
 
@@ -178,6 +178,6 @@ function parseToken(token: string): { readonly bucket: string; readonly position
   const [, bucket, version = '', key] =
     /^([^/]+)\/([^/]+)\/(.{1,1024})$/s.exec(Buffer.from(token, 'base64url').toString()) ?? [];
   if (bucket === undefined || key === undefined || (version !== NULL_VERSION && !isVersionId(version)))
-    throw new S3Error('InvalidRequest', '`after` must be the `next` of an earlier page.');
+    throw invalidRequest('`after` must be the `next` of an earlier page.');
   return { bucket, position: { key, version } };
 }

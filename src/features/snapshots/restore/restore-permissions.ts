@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { isPublicAcl } from '../../../auth/acl.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { AclRecord, BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, S3Error } from '../../../contracts/s3-errors.ts';
 import { versionName, type ObjectLocator } from '../../../objects/object-store.ts';
 import type { RestoreKeyRequest } from '../../../objects/restore/restorer.ts';
 import { accessOf, isAllowedOnKey, requireKmsKey } from '../../../s3/service/access/access.ts';
@@ -54,7 +54,7 @@ export function restorePermissions(
 }
 
 function denied(operation: string): S3Error {
-  return new S3Error('AccessDenied', `The caller's policies do not allow this ${operation} request.`);
+  return deniedBecause(`The caller's policies do not allow this ${operation} request.`);
 }
 
 /** Throws unless the caller may write the object to the fork. It gets no ACL there. */
@@ -66,8 +66,7 @@ export async function requireForkWrite(
 ): Promise<void> {
   const upload = { Key: key, IfNoneMatch: '*' };
   if ((await refusalOfUpload(parts, call, { bucket, record }, upload)) === undefined) return;
-  throw new S3Error(
-    'AccessDenied',
+  throw deniedBecause(
     `A fork needs s3:PutObject in the new bucket, and s3:PutObjectTagging for objects with tags. That is denied for ${JSON.stringify(key)}. Repeat the fork with that permission, or delete the unfinished bucket.`,
   );
 }
@@ -92,8 +91,7 @@ async function requireRetagging(
   const VersionId = isCurrent ? undefined : versionName(live);
   const request = { action: `s3:${operation}`, Key: key, VersionId, Tagging: { TagSet } };
   if (await isAllowedOnKey(parts, { ...call, operation }, bucket, request)) return;
-  throw new S3Error(
-    'AccessDenied',
+  throw deniedBecause(
     `The object's tags have changed since the snapshot, and the caller's policies do not allow ${operation}.`,
   );
 }

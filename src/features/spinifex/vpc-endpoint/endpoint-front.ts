@@ -14,7 +14,7 @@ import { readFile } from 'node:fs/promises';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls';
 import { endpointPolicyOf } from '../../../auth/policy/endpoint-policy.ts';
-import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
+import { invalidConfig, messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { ListenerFront } from '../../../s3/gateway/listener.ts';
 import { recordEndpoint } from '../../../s3/gateway/sender.ts';
 import { lagFree, type Timer } from '../../../base/platform/clock.ts';
@@ -277,7 +277,7 @@ async function readAuthority(file: string): Promise<Buffer> {
     return pem;
   } catch (error) {
     const problem = `tls_ca: ${file} cannot be used: ${messageOf(error)}`;
-    throw new PredastoreError('invalid-config', `${problem}. Name the PEM file of Spinifex's CA.`, error);
+    throw invalidConfig(`${problem}. Name the PEM file of Spinifex's CA.`, error);
   }
 }
 

@@ -14,7 +14,7 @@ import type { DigestClaim } from '../../../base/core/body.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { BODY_IDLE_TIMEOUT_MS, STREAM_PROGRESS_TIMEOUT_MS } from '../../../base/core/limits.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import type { Timer } from '../../../base/platform/clock.ts';
 import type { ReceiverLink } from './bulk-link.ts';
 import type { ChunkPiece } from './chunk-filter.ts';
@@ -319,7 +319,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
 }
 
 function protocolError(message: string): S3Error {
-  return new S3Error('InvalidRequest', `Body stream: ${message}.`);
+  return invalidRequest(`Body stream: ${message}.`);
 }
 
 function lostChunk(expected: number): S3Error {

@@ -3,7 +3,7 @@
 // Invariant: the secret is sent only to an embedded server of Predastore, and only over TLS or loopback.
 
 import type { Authenticator, ServerInfo } from '@nats-io/transport-node';
-import { PredastoreError } from '../../../base/core/errors.ts';
+import { invalidConfig } from '../../../base/core/errors.ts';
 import type { DialedServer } from '../body/chunk-wire.ts';
 import { LOGIN_ID } from './login-subjects.ts';
 
@@ -40,19 +40,15 @@ export function loginOptions(
       isEmbedded = isEmbeddedServer(info);
       if (!isEmbedded && isOptional) return;
       if (!isEmbedded)
-        throw misuse(
+        throw invalidConfig(
           `${address} is an external NATS server, and only embedded ones accept access keys. Use its own credentials, and sign the requests`,
         );
-      if (!LOGIN_ID.test(user)) throw misuse('the access key id is malformed');
+      if (!LOGIN_ID.test(user)) throw invalidConfig('the access key id is malformed');
       if (!isEncrypted && !LOOPBACK.test(address))
-        throw misuse(
+        throw invalidConfig(
           `the NATS server at ${address} does not use TLS, so the secret access key was not sent. Ask the operator to turn on TLS for NATS`,
         );
     },
     authenticator: () => (isEmbedded ? { user, pass } : undefined),
   };
-}
-
-function misuse(message: string): PredastoreError {
-  return new PredastoreError('invalid-config', message);
 }

@@ -14,7 +14,7 @@ import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
 import { INLINE_BODY_BYTES_MAX, RESULT_BYTES_MAX } from '../../../base/core/limits.ts';
 import { operations } from '../../../contracts/operations.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import { withoutAbsent } from '../../../contracts/validators.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import { BodyReceiver } from '../body/body-receiver.ts';
@@ -96,7 +96,7 @@ export class OperationExchange {
       const { operators, callerChecks } = this.#parts;
       await (isAdminOperation(this.#operation) ? operators : callerChecks).run(() => this.#checkCaller());
       if (requiresEndpoint(this.#headers) && this.#context.origin?.endpoint === undefined)
-        throw new S3Error('AccessDenied', 'The VPC endpoint of the request cannot be verified.');
+        throw deniedBecause('The VPC endpoint of the request cannot be verified.');
       const permit = await permitFor(this.#parts, this.#operation, this.#context);
       try {
         const reply = await this.#operation.handler(await this.#readCall(permit));
@@ -285,8 +285,7 @@ export class OperationExchange {
     const room = this.#roomBytes() - Buffer.byteLength(result);
     if (body.lengthBytes > INLINE_BODY_BYTES_MAX || encodedBytes > room) {
       await releaseBody(body);
-      throw new S3Error(
-        'InvalidRequest',
+      throw invalidRequest(
         `A body of ${body.lengthBytes} bytes does not fit a message: ask for a Range, or for a stream with the header ${HEADER.accept}.`,
       );
     }
@@ -298,10 +297,7 @@ export class OperationExchange {
   /** Sends a result that exceeds max_payload as a body stream, if the caller supports streams. */
   async #replyLargeResult(result: Buffer, headers: MsgHdrs): Promise<void> {
     if (result.length > RESULT_BYTES_MAX || this.#accept.stream !== true) {
-      throw new S3Error(
-        'InvalidRequest',
-        `A reply of ${result.length} bytes does not fit a message: ask for less.`,
-      );
+      throw invalidRequest(`A reply of ${result.length} bytes does not fit a message: ask for less.`);
     }
     await this.#offerStream('', headers, bodyOf(result));
   }

@@ -9,7 +9,7 @@
 
 import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
 
-import { PredastoreError, wrapError } from '../../../base/core/errors.ts';
+import { invalidConfig, PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import { CALLS_PENDING_MAX } from '../../../base/core/limits.ts';
 import { lagFree, type Clock, type TimeoutClock } from '../../../base/platform/clock.ts';
 import type { Random } from '../../../base/platform/random.ts';
@@ -121,7 +121,7 @@ export class ReplyInbox {
     const remedy =
       'Set inboxPrefix (NATS_INBOX_PREFIX) to the one that `predastore client-key` printed with this login';
     const message = `NATS does not let this login read replies below ${inboxPrefix}. ${remedy}`;
-    this.#refusal = new PredastoreError('invalid-config', message, error);
+    this.#refusal = invalidConfig(message, error);
     this.#failAll(this.#refusal);
   }
 

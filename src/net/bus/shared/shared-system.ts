@@ -10,7 +10,7 @@
 import type { Admission } from '../../admission/admission.ts';
 import { SHARED_NATS_CLAIMANT } from '../../admission/shares.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
-import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
+import { invalidConfig, messageOf } from '../../../base/core/errors.ts';
 import type { GaugeMetric, Metrics } from '../../../base/platform/metrics.ts';
 import { DONE, Task } from '../../../base/platform/task.ts';
 import type { DialedServer } from '../body/chunk-wire.ts';
@@ -188,7 +188,7 @@ export class SharedSystem {
 /** It runs before any credentials are sent. */
 function checkServer({ info, address }: DialedServer): void {
   const refuse = (problem: string): never => {
-    throw new PredastoreError('invalid-config', `the NATS server at ${address} ${problem}`);
+    throw invalidConfig(`the NATS server at ${address} ${problem}`);
   };
   if (isEmbeddedServer(info))
     refuse('is an embedded server of Predastore, where nodes serve already. Name another NATS system');

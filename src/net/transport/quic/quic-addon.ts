@@ -12,7 +12,7 @@
 
 import { createRequire } from 'node:module';
 import { isIPv6 } from 'node:net';
-import { messageOf, PredastoreError, systemCodeOf } from '../../../base/core/errors.ts';
+import { invalidConfig, messageOf, systemCodeOf } from '../../../base/core/errors.ts';
 import { assert } from '../../../base/core/assert.ts';
 import { settled } from '../../../base/platform/task.ts';
 import { platformName } from '../../../base/native/addon.ts';
@@ -92,7 +92,7 @@ export function loadQuicAddon(): QuicAddon {
     const isMissing = systemCodeOf(error) === 'MODULE_NOT_FOUND';
     const reason = isMissing ? `the package ${name} is not installed` : `${name}: ${messageOf(error)}`;
     const remedy = `${isMissing ? 'Install it, or set' : 'Set'} transport = "tls" on every node, which works everywhere.`;
-    throw new PredastoreError('invalid-config', `QUIC does not run here: ${reason}. ${remedy}`, error);
+    throw invalidConfig(`QUIC does not run here: ${reason}. ${remedy}`, error);
   }
 }
 

@@ -7,7 +7,13 @@
 
 import { readFile } from 'node:fs/promises';
 import { assert } from '../../../base/core/assert.ts';
-import { isPredastoreError, messageOf, PredastoreError, wrapError } from '../../../base/core/errors.ts';
+import {
+  invalidConfig,
+  isPredastoreError,
+  messageOf,
+  PredastoreError,
+  wrapError,
+} from '../../../base/core/errors.ts';
 import {
   PEER_OPEN_TIMEOUT_MS,
   TRANSPORT_CREDIT_BYTES,
@@ -91,11 +97,7 @@ class QuicTransport implements Transport {
       server = await this.#library.listen(ip, address.port);
     } catch (error) {
       const where = `${address.host}:${address.port}`;
-      throw new PredastoreError(
-        'invalid-config',
-        `cannot listen on UDP ${where}: ${messageOf(error)}`,
-        error,
-      );
+      throw invalidConfig(`cannot listen on UDP ${where}: ${messageOf(error)}`, error);
     }
     const acceptor = new ChannelAcceptor({ ...this.#options, onStream });
     const listener = new QuicListener(server, acceptor, this.#options);

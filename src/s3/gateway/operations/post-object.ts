@@ -7,7 +7,7 @@ import {
   type PostPolicy,
 } from '../../../auth/post-policy.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
-import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidArgument, invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import { CHECKSUM_KINDS } from '../checksum-headers.ts';
 import { readDeclared } from '../document-codec.ts';
 import { readFields, replyHeaders } from '../field-codec.ts';
@@ -32,7 +32,7 @@ export async function postObject(request: GatewayRequest): Promise<GatewayReply>
   const boundary = boundaryOf(request.headers['content-type']);
   const lengthBytes = requestLength(request.headers);
   if (!request.isAnonymous) {
-    throw new S3Error('InvalidRequest', 'The signature of a POST must be in its form.');
+    throw invalidRequest('The signature of a POST must be in its form.');
   }
   const source = request.bytes[Symbol.asyncIterator]();
   const form = await readFormHead(source, boundary);

@@ -5,7 +5,7 @@
 // mention it. If it were ignored, a client could join the bytes of two different objects.
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import { invalidArgument, isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidArgument, invalidRequest, isS3Error } from '../../../contracts/s3-errors.ts';
 import { assert } from '../../../base/core/assert.ts';
 import { abandon, once } from '../../../base/core/body.ts';
 import { readFields, replyHeaders } from '../field-codec.ts';
@@ -80,7 +80,7 @@ function parametersOf(request: GatewayRequest): Parameters {
     );
   const parameters = readFields(request, 'HeadObject');
   if (parameters.PartNumber !== undefined && parameters.Range !== undefined)
-    throw new S3Error('InvalidRequest', 'Cannot specify both Range header and partNumber query parameter');
+    throw invalidRequest('Cannot specify both Range header and partNumber query parameter');
   return parameters;
 }
 
@@ -127,10 +127,7 @@ function applyOverrides(request: GatewayRequest, headers: Record<string, string>
     const value = request.query.get(parameter);
     if (value === undefined) continue;
     if (request.isAnonymous) {
-      throw new S3Error(
-        'InvalidRequest',
-        'Request specific response headers cannot be used for anonymous GET requests.',
-      );
+      throw invalidRequest('Request specific response headers cannot be used for anonymous GET requests.');
     }
     headers[header] = sendableText(value);
   }

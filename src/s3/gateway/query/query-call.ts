@@ -11,7 +11,7 @@ import { hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { UNSIGNED_PAYLOAD, type Authentication, type SignatureVerifier } from '../../../auth/sigv4.ts';
 import { isOperationName, operations, type OperationName } from '../../../contracts/operations.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, S3Error } from '../../../contracts/s3-errors.ts';
 import { present } from '../../../base/core/assert.ts';
 import { collect } from '../../../base/core/body.ts';
 import type { HttpExchange } from '../http-exchange.ts';
@@ -48,7 +48,7 @@ export async function readQueryCall(
   verifier: SignatureVerifier,
 ): Promise<QueryCall> {
   entry.operation = UNSUPPORTED;
-  if (sender.endpoint !== undefined) throw new S3Error('AccessDenied', 'A VPC endpoint serves only S3.');
+  if (sender.endpoint !== undefined) throw deniedBecause('A VPC endpoint serves only S3.');
   const form = await readForm(request, body);
   entry.receivedBytes = form.length;
   const { format, service: signedFor } = present(protocol, 'the protocol of a query call');
@@ -133,7 +133,7 @@ function operationOf({ service, name }: Action, parameters: ReadonlyMap<string, 
     name,
     handle: async (request) => {
       if (operations[name].returnsSecret === true && !request.isSecure && !request.allowsPlainKeys)
-        throw new S3Error('AccessDenied', `${name} returns a secret, so it is served over HTTPS only.`);
+        throw deniedBecause(`${name} returns a secret, so it is served over HTTPS only.`);
       const { result } = await request.callAt(undefined, name, requestOf(name, parameters));
       return queryReply(service, name, result, request.context.requestId);
     },

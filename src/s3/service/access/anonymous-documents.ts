@@ -5,7 +5,7 @@ import { aclGrants, bucketPermissionFor, objectPermissionFor } from '../../../au
 import type { BucketAccess } from '../../../auth/bucket-access.ts';
 import { mayAllowAnonymous } from '../../../auth/policy/statement.ts';
 import { operations, type OperationName } from '../../../contracts/operations.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, S3Error } from '../../../contracts/s3-errors.ts';
 import { isSnapshotBucketName } from '../../../contracts/snapshot-buckets.ts';
 import type { ServiceParts } from '../handler.ts';
 import { currentBucket } from '../bucket-settings.ts';
@@ -18,7 +18,7 @@ export async function admitAnonymousDocument(
   bucketName: string,
 ): Promise<void> {
   const message = operations[operation].needsAccount;
-  if (message !== false) throw new S3Error('AccessDenied', message);
+  if (message !== false) throw deniedBecause(message);
   if (isSnapshotBucketName(bucketName)) requireSnapshotRead(operation, bucketName);
   // Not `resolve`: the policy may have been set a moment ago, through another node.
   const access = accessOf(parts, await currentBucket(parts, bucketName));

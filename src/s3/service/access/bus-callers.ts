@@ -17,7 +17,7 @@ import type { CallerCheck, UncheckedCall } from '../../../net/bus/rpc/operation-
 import { COVERED_HEADERS, HEADER, NAME, SIGNED_HEADERS, SIGNED_HOST } from '../../../net/bus/rpc/envelope.ts';
 import type { CallContext } from '../../../net/bus/rpc/operation.ts';
 import type { OriginSigner } from '../../../net/bus/rpc/origin-signature.ts';
-import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 
 /** `header`: identity headers are trusted. `signed`: callers must sign their requests. */
 export type BusTrust = 'header' | 'signed';
@@ -55,12 +55,12 @@ export class BusCallers implements CallerCheck {
 
   #unsigned({ headers, context }: UncheckedCall): CallContext {
     if (headers.has(NAME.sessionToken))
-      throw new S3Error('AccessDenied', `A request with ${HEADER.sessionToken} must be signed.`);
+      throw deniedBecause(`A request with ${HEADER.sessionToken} must be signed.`);
     const isNamed = context.accountId !== undefined || context.principalArn !== undefined;
     const { trust, originSigner } = this.#options;
     if (trust === 'header' && originSigner !== undefined) return context;
     if (trust === 'header' || !isNamed) return Object.assign({}, context, WITHOUT_ADDRESS);
-    throw new S3Error('AccessDenied', `This store takes ${HEADER.accountId} from signed requests only.`);
+    throw deniedBecause(`This store takes ${HEADER.accountId} from signed requests only.`);
   }
 
   async #signed(call: UncheckedCall): Promise<CallContext> {
@@ -82,8 +82,7 @@ export class BusCallers implements CallerCheck {
     const isOther =
       (context.accountId ?? accountId) !== accountId ||
       (context.principalArn ?? principalArn) !== principalArn;
-    if (isOther)
-      throw new S3Error('AccessDenied', 'The signature does not belong to the caller named in the headers.');
+    if (isOther) throw deniedBecause('The signature does not belong to the caller named in the headers.');
     return { ...context, ...callerFieldsOf(authentication.credential), ...WITHOUT_ADDRESS, isVerified: true };
   }
 }

@@ -7,7 +7,7 @@ import { whenResolved, whenSettled, type MaybePromise } from '../../../base/core
 import { parseCopySource } from '../../../contracts/copy-source.ts';
 import { operations } from '../../../contracts/operations.ts';
 import { renamedKeyOf } from '../../../contracts/rename-source.ts';
-import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
 import { isReadableBucketName } from '../../../contracts/snapshot-buckets.ts';
 import { type ServiceParts, mapHandlers, type OperationTable } from '../handler.ts';
 import { resolveReadable } from '../snapshot-reads/snapshot-names.ts';
@@ -19,7 +19,7 @@ export function requireCallers(table: OperationTable): OperationTable {
     const message = operations[name].needsAccount;
     if (message === false) return handler;
     return async (call) => {
-      if ((call.context.accountId ?? '') === '') throw new S3Error('AccessDenied', message);
+      if ((call.context.accountId ?? '') === '') throw deniedBecause(message);
       return handler(call);
     };
   });

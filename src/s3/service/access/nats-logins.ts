@@ -20,7 +20,7 @@ import { HEADER, NAME } from '../../../net/bus/rpc/envelope.ts';
 import type { LoginCallers, UncheckedCall } from '../../../net/bus/rpc/operation-parts.ts';
 import type { CallContext, OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
-import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
 import type { Fields } from '../../../contracts/stored-fields.ts';
 import type { ServiceParts } from '../handler.ts';
 import { identityOf, isAllowedOnKey } from './access.ts';
@@ -86,10 +86,7 @@ export class NatsLogins implements LoginCallers {
       (context.accountId ?? accountId) !== accountId ||
       (context.principalArn ?? principalArn) !== principalArn
     )
-      throw new S3Error(
-        'AccessDenied',
-        'The request names another caller than the access key of its connection.',
-      );
+      throw deniedBecause('The request names another caller than the access key of its connection.');
     return Object.assign(
       { isVerified: true, natsClient: { address } } as const,
       context,

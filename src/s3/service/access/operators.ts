@@ -5,7 +5,7 @@
 // allow the action, sessions of access keys, and every request through a VPC endpoint. The policy of a role
 // must name the action: `*` does not include it.
 
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause } from '../../../contracts/s3-errors.ts';
 import type { CallContext, OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { Identity } from '../../../auth/identity.ts';
 import { ADMIN_ACTION, OPERATOR_ACCOUNT } from '../../../auth/operator-keys.ts';
@@ -58,8 +58,7 @@ export async function requireNamedByRole(
   const identity = await identityOf(parts, call.context);
   const wanted = { action: action.toLowerCase(), resource };
   if (identity?.assumedRole !== undefined && allows(parts, call, identity, wanted)) return;
-  throw new S3Error(
-    'AccessDenied',
+  throw deniedBecause(
     `A session can call ${call.operation} only if the policy of its role names ${action} on ${resource}.`,
   );
 }

@@ -4,7 +4,7 @@
 
 import { isPublicAcl } from '../../../auth/acl.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause } from '../../../contracts/s3-errors.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ServiceParts } from '../handler.ts';
 import { accessDenied } from './access-denied.ts';
@@ -44,5 +44,5 @@ export async function requireRewriteAllowed(
   for (const step of steps) refusal ??= await refusalOf(step);
   if (refusal !== undefined) throw accessDenied(refusal);
   if (acl !== undefined && block.BlockPublicAcls && isPublicAcl(acl))
-    throw new S3Error('AccessDenied', 'The bucket blocks public ACLs. Make the object private first.');
+    throw deniedBecause('The bucket blocks public ACLs. Make the object private first.');
 }

@@ -3,7 +3,7 @@
 
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause } from '../../../contracts/s3-errors.ts';
 import type { ServiceParts } from '../handler.ts';
 import { isAllowedOnKey } from './access.ts';
 
@@ -15,8 +15,7 @@ export async function requireListing(
   { sender, prefix }: { readonly sender: string; readonly prefix: string },
 ): Promise<void> {
   if (await isAllowedOnKey(parts, call, bucket, { action: 's3:ListBucket', Prefix: prefix })) return;
-  throw new S3Error(
-    'AccessDenied',
+  throw deniedBecause(
     `${sender} sends the keys that start with ${JSON.stringify(prefix)}, so the caller needs s3:ListBucket for that prefix. Narrow the filter, or use a key that can list them.`,
   );
 }

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isUnfinishedFork } from '../../../contracts/forks.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, S3Error } from '../../../contracts/s3-errors.ts';
 import { BUCKETS_PER_PAGE_MAX } from '../../../base/core/limits.ts';
 import {
   accountAskedFor,
@@ -66,7 +66,7 @@ async function deleteBucket(
     case 'absent':
       throw noSuchBucket(name);
     case 'declared':
-      throw new S3Error('AccessDenied', 'The bucket is part of the configuration of this store.');
+      throw deniedBecause('The bucket is part of the configuration of this store.');
     case 'conflict':
       throw new S3Error('OperationAborted');
   }

@@ -4,7 +4,7 @@
 import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { BucketRecord, KmsUse } from '../../../contracts/records.ts';
-import { invalidArgument, isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, invalidArgument, isS3Error } from '../../../contracts/s3-errors.ts';
 import type { CustomerKey } from '../../../objects/customer-key.ts';
 import {
   isOfEveryAccount,
@@ -53,8 +53,7 @@ export function writeEncryptionOf(
  */
 function requireReadableByOwner(bucket: BucketRecord, account: string): void {
   if (account === bucket.account || requestedKmsKey(bucket, {}) === undefined) return;
-  throw new S3Error(
-    'AccessDenied',
+  throw deniedBecause(
     'This bucket encrypts with a KMS key of its owner, which other accounts cannot use. Write with credentials of the owner, or ask for AES256.',
   );
 }

@@ -6,7 +6,7 @@ import { untyped, type ServiceParts, type TypedHandler } from '../handler.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, KmsUse } from '../../../contracts/records.ts';
-import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import type { ReencryptOutcome } from '../../../objects/multipart-store.ts';
 import { authorizeBucket, requireKmsKey, type KmsAccessRequest } from '../access/access.ts';
 import { requireKey } from '../objects/object-headers.ts';
@@ -107,10 +107,7 @@ function requestedNewKey(
       "an object's encryption type to SSE-KMS require a valid AWS KMS key Amazon Resource Name (ARN).",
     );
   if (owner !== bucket.account)
-    throw new S3Error(
-      'AccessDenied',
-      'The AWS KMS key in the request must be owned by the same account as the bucket.',
-    );
+    throw deniedBecause('The AWS KMS key in the request must be owned by the same account as the bucket.');
   return { arn, bucketKey };
 }
 
@@ -128,8 +125,7 @@ function refusalOf(
         "The UpdateObjectEncryption operation doesn't support source objects with the encryption type DSSE-KMS or SSE-C. Only source objects encrypted with SSE-S3 or SSE-KMS are supported.",
       );
     case 'locked':
-      return new S3Error(
-        'AccessDenied',
+      return deniedBecause(
         "The encryption type for the specified object can't be updated because that object is protected by S3 Object Lock.",
       );
     case 'conflict':

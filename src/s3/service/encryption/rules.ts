@@ -5,7 +5,7 @@
 import type { BucketSettings, EncryptionRule } from '../../../contracts/bucket-settings.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, KmsUse } from '../../../contracts/records.ts';
-import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 
 type Encryption = NonNullable<BucketSettings['encryption']>;
 type GivenRule = RequestOf<'PutBucketEncryption'>['ServerSideEncryptionConfiguration']['Rules'][number];
@@ -82,8 +82,7 @@ function blockOf(
 export function requireCustomerKeysAllowed({ settings }: BucketRecord): void {
   if (settings?.encryption?.Rules[0]?.BlockedEncryptionTypes?.EncryptionType.includes('SSE-C') !== true)
     return;
-  throw new S3Error(
-    'AccessDenied',
+  throw deniedBecause(
     'This bucket has blocked uploads that specify Server Side Encryption with Customer provided keys (SSE-C).',
   );
 }

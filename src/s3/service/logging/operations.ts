@@ -5,7 +5,7 @@ import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { LoggingSettings } from '../../../contracts/bucket-settings.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, S3Error } from '../../../contracts/s3-errors.ts';
 import { OBJECT_KEY_BYTES_MAX } from '../../../base/core/limits.ts';
 import { isAllowedOnKey, requireKmsKey } from '../access/access.ts';
 import { onBucket, storeSetting } from '../bucket-settings.ts';
@@ -53,7 +53,7 @@ async function requireWritableTarget(
     throw invalid(`The keys of logs would exceed ${OBJECT_KEY_BYTES_MAX} bytes. Shorten TargetPrefix.`);
   if (!(await isAllowedOnKey(parts, call, target, { action: 's3:PutObject', Key: key }))) {
     const resource = `arn:aws:s3:::${TargetBucket}/${TargetPrefix}*`;
-    throw new S3Error('AccessDenied', `To enable logging you need s3:PutObject on ${resource}.`);
+    throw deniedBecause(`To enable logging you need s3:PutObject on ${resource}.`);
   }
   const asked = requestedKmsKey(target, {});
   if (asked === undefined) return;

@@ -3,7 +3,7 @@
 
 import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import type { BucketRecord, ObjectProperties, RetentionRecord } from '../../../contracts/records.ts';
-import { invalidRequest, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, invalidRequest, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import type { IncomingBody } from '../../../base/core/body.ts';
 import { carriesDigest, type BodyClaims } from '../objects/checksums.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
@@ -94,7 +94,7 @@ export function digestMissing(operation: 'Put Object' | 'Put Part'): S3Error {
 }
 
 export function objectLocked(): S3Error {
-  return new S3Error('AccessDenied', 'Access Denied because object protected by object lock.');
+  return deniedBecause('Access Denied because object protected by object lock.');
 }
 
 interface LockReply {

@@ -14,7 +14,7 @@ import type { ReplicationRule } from '../../../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { needsStoredObject } from '../../../auth/policy/condition-keys.ts';
 import { EXISTING_TAG_PREFIX } from '../../../auth/policy/tag-keys.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause } from '../../../contracts/s3-errors.ts';
 import { prefixOf, tagsOf } from '../../../objects/expiry.ts';
 import {
   accessOf,
@@ -84,13 +84,12 @@ export async function requireInstaller(
 function requireRole({ identity, values, bucket }: Installer, role: string): void {
   if (role === '') return;
   if ((accountOfArn(role) ?? bucket.account) !== bucket.account)
-    throw new S3Error(
-      'AccessDenied',
+    throw deniedBecause(
       'Role belongs to another account than the bucket. Name a role of the same account, or leave Role empty.',
     );
   const question = { action: 'iam:passrole', resource: role, caller: identity.caller, values };
   if (identity.policies?.some((policy) => evaluateStatements(policy, question) === 'deny') === true)
-    throw new S3Error('AccessDenied', 'A policy of the caller denies iam:PassRole for this Role.');
+    throw deniedBecause('A policy of the caller denies iam:PassRole for this Role.');
 }
 
 function requireRead(parts: ServiceParts, installer: Installer, rule: ReplicationRule): void {
@@ -108,8 +107,7 @@ function requireRead(parts: ServiceParts, installer: Installer, rule: Replicatio
   const question = { ...callerOver(installer, scope), bucket, key, access: { ...access, policy }, endpoint };
   const refused = READ_ACTIONS.find((action) => authorize({ ...question, action }) !== 'allow');
   if (refused !== undefined)
-    throw new S3Error(
-      'AccessDenied',
+    throw deniedBecause(
       `A replication rule needs ${refused} on every object that it can copy (${scope.prefix}*). ` +
         "Narrow the rule's filter, or use a key that can read all of them.",
     );
@@ -135,8 +133,7 @@ function requireDecrypt(installer: Installer, region: string): void {
   const caller = callerOver(installer, { prefix, values, varies: isVarying });
   const isAllowed = authorize({ ...caller, action: 'kms:Decrypt', resource: prefix }) === 'allow';
   if (!isAllowed || identity.caller.accountId !== bucket.account)
-    throw new S3Error(
-      'AccessDenied',
+    throw deniedBecause(
       `A rule with SseKmsEncryptedObjects needs kms:Decrypt on every key of the bucket's account (${prefix}*).`,
     );
 }
@@ -165,7 +162,7 @@ async function callerIn(
   const identity = effectiveIdentity(parts, context, await identityOf(parts, context), bucket);
   const account = identity?.caller.accountId;
   if (identity === undefined || account === undefined)
-    throw new S3Error('AccessDenied', `Anonymous users cannot ${purpose}. Please authenticate.`);
+    throw deniedBecause(`Anonymous users cannot ${purpose}. Please authenticate.`);
   const sources = { context, operation, request, identity, bucket, object: undefined };
   return {
     identity,
@@ -221,10 +218,7 @@ export async function requireReplicaPermission(
   const remedy = isOwn
     ? 'Use a key from `predastore key create --replication`'
     : 'Name it in the bucket policy';
-  throw new S3Error(
-    'AccessDenied',
-    `Writing a replica needs ${action}, which s3:* does not include. ${remedy}.`,
-  );
+  throw deniedBecause(`Writing a replica needs ${action}, which s3:* does not include. ${remedy}.`);
 }
 
 function isUnrestricted(

@@ -6,15 +6,14 @@
 import { isOperationName, operations } from '../../../contracts/operations.ts';
 import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause } from '../../../contracts/s3-errors.ts';
 import { isSnapshotBucketName } from '../../../contracts/snapshot-buckets.ts';
 import type { ServiceParts } from '../handler.ts';
 
 /** Throws unless the operation may read a snapshot. The error does not reveal whether the snapshot exists. */
 export function requireSnapshotRead(operation: string, name: string): void {
   if (isOperationName(operation) && operations[operation].readsSnapshots === true) return;
-  throw new S3Error(
-    'AccessDenied',
+  throw deniedBecause(
     `${operation} is not available for ${name}, because that is the name of a read-only snapshot. Use the source bucket, or make a writable bucket with "predastore bucket fork".`,
   );
 }

@@ -11,7 +11,7 @@
 
 import { lstat, readdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { PredastoreError } from '../../../base/core/errors.ts';
+import { invalidConfig } from '../../../base/core/errors.ts';
 import { NODE_ID_MAX, nodeId, type NodeId } from '../../../base/core/ids.ts';
 import { dataDirectoryOf, runningNode } from '../../../storage/data-directory/data-directory.ts';
 import { runningProcess, stopRecorded } from '../../../storage/data-directory/process-record.ts';
@@ -111,8 +111,7 @@ export class ClusterDirectory {
     const names = (await isOwnDirectory(this.path)) ? await namesIn(this.path) : [];
     if (!MARKERS.every((name) => names.includes(name))) return false;
     const [line] = (await this.unrecordedNodes()).values();
-    if (line !== undefined)
-      throw new PredastoreError('invalid-config', `${this.path} was not removed: ${line}`);
+    if (line !== undefined) throw invalidConfig(`${this.path} was not removed: ${line}`);
     return true;
   }
 

@@ -7,7 +7,7 @@ import { open, readFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join, resolve } from 'node:path';
 import { nodeOf, processNodes, type Config, type NodeConfig } from '../../../contracts/config/config.ts';
-import { PredastoreError } from '../../../base/core/errors.ts';
+import { invalidConfig, PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { createMasterKey, loadMasterKey } from '../../../base/platform/master-key.ts';
@@ -108,7 +108,7 @@ export class LocalCluster {
       const there = isOther
         ? `${problem}, of the cluster in ${takenFor}. Set PREDA_DIR=${takenFor} if you mean that one, or stop it first.`
         : `${problem}. ${remedy}`;
-      throw new PredastoreError('invalid-config', there);
+      throw invalidConfig(there);
     }
   }
 
@@ -138,7 +138,7 @@ export class LocalCluster {
   /** `https://127.11.12.1:8443` */
   endpoint(id: NodeId): string {
     const endpoint = endpointOf(this.config, nodeOf(this.config, id));
-    if (endpoint === undefined) throw new PredastoreError('invalid-config', `node ${id} has no S3 endpoint`);
+    if (endpoint === undefined) throw invalidConfig(`node ${id} has no S3 endpoint`);
     return endpoint;
   }
 
