@@ -6,7 +6,7 @@
 // tag (16 bytes). Each token has its own AES key, derived from its salt, so the nonce is constant and the
 // number of tokens is not limited. The secret access key is derived from the session's id.
 
-import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto';
+import { createCipheriv, createHmac } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { LRUCache } from 'lru-cache';
 import { S3Error } from '../../contracts/s3-errors.ts';
@@ -20,6 +20,7 @@ import {
 import { checked } from '../../contracts/stored-fields.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Random } from '../../base/platform/random.ts';
+import { openSealed } from '../../base/platform/aes-gcm.ts';
 import { principalArnOf, type Credential, type CredentialSource } from '../credentials.ts';
 
 const VERSION_PREFIX = 'PDS1.';
@@ -96,17 +97,11 @@ export class SessionTokens implements CredentialSource {
     return session;
   }
 
+  /** Undefined if the token was changed, or is of another cluster. */
   #decrypt(bytes: Buffer): Buffer | undefined {
-    const tagAt = bytes.length - TAG_BYTES;
-    if (tagAt <= SALT_BYTES) return undefined;
+    if (bytes.length <= SALT_BYTES + TAG_BYTES) return undefined;
     const key = this.#derive('token', bytes.subarray(0, SALT_BYTES));
-    const decipher = createDecipheriv(CIPHER, key, NONCE, { authTagLength: TAG_BYTES });
-    decipher.setAuthTag(bytes.subarray(tagAt));
-    try {
-      return Buffer.concat([decipher.update(bytes.subarray(SALT_BYTES, tagAt)), decipher.final()]);
-    } catch {
-      return undefined; // the token was changed, or is of another cluster
-    }
+    return openSealed(key, NONCE, Buffer.alloc(0), bytes.subarray(SALT_BYTES));
   }
 
   #sessionOf(claims: SessionClaims, sessionToken: string): OpenedSession {

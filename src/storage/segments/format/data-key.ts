@@ -7,11 +7,12 @@
 //       derived from it.
 //   K2. A wrapped key can be unwrapped only with the same master key, store id and epoch.
 
-import { createCipheriv, createDecipheriv, createSecretKey, hkdfSync, type KeyObject } from 'node:crypto';
+import { createCipheriv, createSecretKey, hkdfSync, type KeyObject } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
 import { present } from '../../../base/core/assert.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { Random } from '../../../base/platform/random.ts';
+import { openSealed } from '../../../base/platform/aes-gcm.ts';
 import { writeUint64 } from './big-endian.ts';
 import { SEAL_TAG_BYTES, type Extent } from './extent.ts';
 
@@ -180,28 +181,6 @@ export function sealInto(
   cipher.update(plain).copy(target);
   cipher.final();
   cipher.getAuthTag().copy(target, plain.length);
-}
-
-/** Opens `ciphertext ‖ tag`; nothing is released before the tag was verified. */
-export function openSealed(
-  key: KeyObject,
-  nonce: Uint8Array,
-  context: Uint8Array,
-  sealed: Uint8Array,
-): Buffer | undefined {
-  const tagAt = sealed.length - SEAL_TAG_BYTES;
-  if (tagAt < 0) return undefined;
-  const decipher = createDecipheriv(CIPHER, key, nonce, { authTagLength: SEAL_TAG_BYTES });
-  decipher.setAAD(context);
-  decipher.setAuthTag(sealed.subarray(tagAt));
-  const plain = decipher.update(sealed.subarray(0, tagAt));
-  try {
-    decipher.final();
-    return plain;
-  } catch {
-    // OpenSSL's only word for a wrong tag is an exception without a code.
-    return undefined;
-  }
 }
 
 function wrap(

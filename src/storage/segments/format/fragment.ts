@@ -12,8 +12,9 @@ import { PredastoreError } from '../../../base/core/errors.ts';
 import { writeIdBytes } from '../../../base/core/ids.ts';
 import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
 import { shardKeyText } from '../../../base/core/shard-key.ts';
+import { openSealed } from '../../../base/platform/aes-gcm.ts';
 import { writeUint64 } from './big-endian.ts';
-import { NONCE_BYTES, openSealed, sealInto, writeCounterNonce, type DataKey } from './data-key.ts';
+import { NONCE_BYTES, sealInto, writeCounterNonce, type DataKey } from './data-key.ts';
 import {
   FRAGMENT_HEADER_BYTES,
   SEAL_TAG_BYTES,

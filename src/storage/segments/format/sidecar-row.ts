@@ -12,11 +12,11 @@ import { zeros } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { parseWriteId, writeIdBytes } from '../../../base/core/ids.ts';
 import { SHARD_RECORD_BYTES_MAX } from '../../../base/core/limits.ts';
+import { openSealed } from '../../../base/platform/aes-gcm.ts';
 import { readUint64, writeUint64 } from './big-endian.ts';
 import {
   NONCE_BYTES,
   STORE_ID_BYTES,
-  openSealed,
   sealInto,
   writeCounterNonce,
   type DataKey,
