@@ -6,6 +6,7 @@
 
 import { OBJECT_KEY_BYTES_MAX } from '../base/core/limits.ts';
 import { decodedForm, decodedPath } from '../base/core/text.ts';
+import { undefinedOn } from '../base/core/errors.ts';
 import { isMountpoint } from './mountpoint.ts';
 import { invalidArgument, isS3Error, type S3Error } from './s3-errors.ts';
 
@@ -22,12 +23,7 @@ export function parseRenameSource(bucketName: string, text: string): string {
 export function renamedKeyOf(parameters: object): string | undefined {
   const { Bucket: bucket, RenameSource: source } = parameters as Readonly<Record<string, unknown>>;
   if (typeof source !== 'string' || typeof bucket !== 'string') return undefined;
-  try {
-    return parseRenameSource(bucket, source);
-  } catch (error) {
-    if (isS3Error(error)) return undefined;
-    throw error;
-  }
+  return undefinedOn(isS3Error, () => parseRenameSource(bucket, source));
 }
 
 /** HTTP removes the blanks around a header, and Mountpoint does not encode them. */

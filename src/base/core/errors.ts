@@ -133,3 +133,16 @@ export function wrapError(code: ErrorCode, message: string, error: unknown): Pre
   if (isPredastoreError(error)) return error;
   return new PredastoreError(code, `${message}: ${messageOf(error)}`, error);
 }
+
+/** The result of `work`, or undefined if it throws the `expected` error. Other errors propagate. */
+export function undefinedOn<T>(
+  expected: ErrorCode | ((error: unknown) => boolean),
+  work: () => T,
+): T | undefined {
+  try {
+    return work();
+  } catch (error) {
+    if (typeof expected === 'string' ? errorCodeOf(error) === expected : expected(error)) return undefined;
+    throw error;
+  }
+}

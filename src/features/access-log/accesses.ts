@@ -7,6 +7,7 @@ import { type ReplyOf, type RequestOf, operationNames, operations } from '../../
 import { renamedKeyOf } from '../../contracts/rename-source.ts';
 import { isS3Error, S3_ERRORS, type S3ErrorCode } from '../../contracts/s3-errors.ts';
 import { parameterOf, type AccessRecord } from '../../s3/gateway/access-record.ts';
+import { undefinedOn } from '../../base/core/errors.ts';
 
 /** What happened to one object or bucket: one line of a bucket's log. */
 export interface Access {
@@ -86,13 +87,8 @@ export function renameSourceOf(record: AccessRecord): Access | undefined {
 
 function namedSourceOf(text: string): NamedSource | undefined {
   if (text === '') return undefined;
-  try {
-    return parseCopySource(text);
-  } catch (error) {
-    // A malformed source names no object, and the copy was refused.
-    if (isS3Error(error)) return undefined;
-    throw error;
-  }
+  // A malformed source names no object, and the copy was refused.
+  return undefinedOn(isS3Error, () => parseCopySource(text));
 }
 
 /** Of one request. Otherwise a caller without any permission could fill the bucket's log. */

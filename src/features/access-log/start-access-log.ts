@@ -10,7 +10,7 @@ import { createSnapshotBuckets } from '../../objects/buckets/snapshot-buckets.ts
 import type { LogDelivery } from '../../contracts/access-log.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
-import { isPredastoreError, PredastoreError } from '../../base/core/errors.ts';
+import { isPredastoreError, PredastoreError, undefinedOn } from '../../base/core/errors.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -90,14 +90,9 @@ function loggedBuckets(
 ): (name: string) => BucketRecord | undefined {
   // The region applies only to deleted buckets, which have no log.
   const snapshots = createSnapshotBuckets(metadata, '');
-  return (name) => {
-    try {
-      return isSnapshotBucketName(name) ? snapshots.viewed(name) : metadata.viewedBucket(name)?.record;
-    } catch (error) {
-      // The view is unusable or corrupt, which it reports itself. The node refuses the bucket's requests
-      // meanwhile.
-      if (isPredastoreError(error)) return undefined;
-      throw error;
-    }
-  };
+  // A view that is unusable or corrupt reports that itself. The node refuses the bucket's requests meanwhile.
+  return (name) =>
+    undefinedOn(isPredastoreError, () =>
+      isSnapshotBucketName(name) ? snapshots.viewed(name) : metadata.viewedBucket(name)?.record,
+    );
 }

@@ -5,7 +5,7 @@
 
 import type { LastMessage, StreamClient } from '../../net/bus/jetstream/stream-client.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
-import { isPredastoreError, PredastoreError } from '../../base/core/errors.ts';
+import { isPredastoreError, PredastoreError, undefinedOn } from '../../base/core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { decodeBucket } from '../../metadata/records/record-codec.ts';
 import { ANY_BUCKET, bucketSubject } from '../../metadata/subjects.ts';
@@ -71,10 +71,5 @@ async function* messagesAfter(
 
 /** Undefined for a tombstone, and for a record that cannot be decoded, which the view reports. */
 function recordIn({ payload }: LastMessage): BucketRecord | undefined {
-  try {
-    return payload.length === 0 ? undefined : decodeBucket(payload);
-  } catch (error) {
-    if (!isPredastoreError(error)) throw error;
-    return undefined;
-  }
+  return undefinedOn(isPredastoreError, () => (payload.length === 0 ? undefined : decodeBucket(payload)));
 }

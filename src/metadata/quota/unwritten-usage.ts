@@ -5,7 +5,7 @@
 // Nothing is computed until a quota is checked, and only the records of that bucket or account are decoded.
 
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
-import { isPredastoreError } from '../../base/core/errors.ts';
+import { undefinedOn } from '../../base/core/errors.ts';
 import { decodePart, decodeSummary } from '../records/record-codec.ts';
 import { parseSubject, type RecordName } from '../subjects.ts';
 import type { ViewWriter } from '../view/view-writer.ts';
@@ -82,11 +82,10 @@ function totalOf(sum: Sum | undefined): Charge {
 
 function chargeOf({ kind, payload }: UnwrittenRecord): Charge {
   if (kind === 'upload') return UPLOAD_CHARGE;
-  try {
-    return kind === 'part' ? partCharge(decodePart(payload).size) : objectCharge(decodeSummary(payload));
-  } catch (error) {
-    // The view reports an unreadable record when it applies it, and does not count it either.
-    if (isPredastoreError(error) && error.code === 'metadata-corrupt') return NO_CHARGE;
-    throw error;
-  }
+  // The view reports an unreadable record when it applies it, and does not count it either.
+  return (
+    undefinedOn('metadata-corrupt', () =>
+      kind === 'part' ? partCharge(decodePart(payload).size) : objectCharge(decodeSummary(payload)),
+    ) ?? NO_CHARGE
+  );
 }

@@ -12,7 +12,7 @@
 
 import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 import { assert } from '../../base/core/assert.ts';
-import { errorCodeOf, PredastoreError } from '../../base/core/errors.ts';
+import { PredastoreError, undefinedOn } from '../../base/core/errors.ts';
 import { LIST_PARTS_MAX, METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { nextTurn } from '../../base/platform/clock.ts';
 import type { CommitOutcome, Expectation, Versioned, ViewCondition } from '../records/commits.ts';
@@ -100,13 +100,11 @@ function viewedPart(
   { bucketId, uploadId }: UploadAddress,
   number: number,
 ): PartRecord | undefined {
-  try {
-    return decoded(peek(partSubject(bucketId, uploadId, number)), decodePart)?.record;
-  } catch (error) {
-    // A corrupt part must remain replaceable.
-    if (errorCodeOf(error) === 'metadata-corrupt') return undefined;
-    throw error;
-  }
+  // A corrupt part must remain replaceable.
+  return undefinedOn(
+    'metadata-corrupt',
+    () => decoded(peek(partSubject(bucketId, uploadId, number)), decodePart)?.record,
+  );
 }
 
 /** The position that the view had reached when it gave a part. */

@@ -10,7 +10,7 @@
 
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import type { StoredSnapshot } from '../../contracts/snapshots.ts';
-import { errorCodeOf } from '../../base/core/errors.ts';
+import { undefinedOn } from '../../base/core/errors.ts';
 import { decodeObject, isDeleteMarker } from '../records/record-codec.ts';
 import type { RecordName } from '../subjects.ts';
 import { stored, storedRecord, viewKey } from '../rows/view-rows.ts';
@@ -53,7 +53,7 @@ export class CopyOnWrite {
     const { snapshotBuckets } = this.#tables;
     const isRemoved = payload.length === 0;
     // The catalog reports a record that cannot be read.
-    const record: StoredSnapshot | undefined = readable(() =>
+    const record: StoredSnapshot | undefined = undefinedOn('metadata-corrupt', () =>
       isRemoved ? before && decodeSnapshot(storedRecord(before)) : decodeSnapshot(payload),
     );
     const isLive = !isRemoved && record?.deleted !== true;
@@ -125,19 +125,10 @@ function retentionOf(
   old: RetainedChange & { readonly row: Buffer },
   { payload, sequence }: TailMessage,
 ): RetainedChange | undefined {
-  const record = readable(() => storedRecord(old.row));
+  const record = undefinedOn('metadata-corrupt', () => storedRecord(old.row));
   if (record === undefined) return { ...old, row: stored(sequence, LOST_MARK), isLost: true };
   const isSame =
-    payload.length > 0 && readable(() => isSameObject(decodeObject(record), decodeObject(payload)));
+    payload.length > 0 &&
+    undefinedOn('metadata-corrupt', () => isSameObject(decodeObject(record), decodeObject(payload)));
   return isSame === true ? undefined : old;
-}
-
-/** Undefined if a record cannot be decoded. */
-function readable<T>(decode: () => T): T | undefined {
-  try {
-    return decode();
-  } catch (error) {
-    if (errorCodeOf(error) === 'metadata-corrupt') return undefined;
-    throw error;
-  }
 }

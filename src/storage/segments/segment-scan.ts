@@ -4,7 +4,7 @@
 // The scan is read-only. It may run while the store is in use, but its result is then not a consistent
 // snapshot.
 
-import { isPredastoreError } from '../../base/core/errors.ts';
+import { isPredastoreError, undefinedOn } from '../../base/core/errors.ts';
 import type { Files } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { FILE_HEADER_BYTES, extentBytes, storedBytes } from './format/extent.ts';
@@ -125,12 +125,7 @@ async function readHead(
 }
 
 function creationTime(page: Buffer): string | undefined {
-  try {
-    return new Date(decodeFileHeader(page).createdMs).toISOString();
-  } catch (error) {
-    if (isPredastoreError(error)) return undefined;
-    throw error;
-  }
+  return undefinedOn(isPredastoreError, () => new Date(decodeFileHeader(page).createdMs).toISOString());
 }
 
 function sum(scans: readonly SegmentScan[]): StoreScan['totals'] {

@@ -2,7 +2,7 @@
 // its contents. The store may be running only if the caller passes read-only index tables.
 
 import { join } from 'node:path';
-import { PredastoreError, isPredastoreError } from '../../base/core/errors.ts';
+import { PredastoreError, undefinedOn } from '../../base/core/errors.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { Files } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
@@ -11,7 +11,7 @@ import { onDisk } from './disk-errors.ts';
 import type { OpenIndexTables } from './index/index-tables.ts';
 import { segmentFileName, segmentNumbersIn } from './write/segment.ts';
 import { findLateRows } from './index/late-rows.ts';
-import { ShardIndex, type IndexEntry } from './index/shard-index.ts';
+import { ShardIndex } from './index/shard-index.ts';
 import { StateFile } from './format/state-file.ts';
 import { INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from './store-directory.ts';
 import { masterKeysOf } from './store-options.ts';
@@ -132,12 +132,6 @@ async function* rowsOf(store: StoreInspection, segment: number): AsyncGenerator<
 
 /** Whether the index names this very row. */
 export function isLive(index: ShardIndex, { identity, extent }: SidecarRow, rowOffset: number): boolean {
-  let entry: IndexEntry | undefined;
-  try {
-    entry = index.get(identity.key);
-  } catch (error) {
-    if (isPredastoreError(error) && error.code === 'shard-corrupt') return false;
-    throw error;
-  }
+  const entry = undefinedOn('shard-corrupt', () => index.get(identity.key));
   return entry?.extent.segment === extent.segment && entry.rowOffset === rowOffset;
 }

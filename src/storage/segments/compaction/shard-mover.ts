@@ -9,7 +9,7 @@
 //       row is unchanged (compare-and-set). Until then, or permanently if the comparison fails, the copy is
 //       dead space.
 
-import { PredastoreError, isPredastoreError, messageOf } from '../../../base/core/errors.ts';
+import { PredastoreError, isPredastoreError, messageOf, undefinedOn } from '../../../base/core/errors.ts';
 import { shardKeyText } from '../../../base/core/shard-key.ts';
 import type { Files } from '../../../base/platform/files.ts';
 import type { Logger } from '../../../base/platform/log.ts';
@@ -116,14 +116,9 @@ export class ShardMover {
 
   /** The index entry that refers to this sidecar row; `undefined` if there is none or it is corrupt. */
   #liveAt(source: Segment, rowOffset: number, row: SidecarRow): IndexEntry | undefined {
-    try {
-      const entry = this.#parts.index.get(row.identity.key);
-      const isHere = entry?.extent.segment === source.number && entry.rowOffset === rowOffset;
-      return isHere ? entry : undefined;
-    } catch (error) {
-      if (isPredastoreError(error) && error.code === 'shard-corrupt') return undefined;
-      throw error;
-    }
+    const entry = undefinedOn('shard-corrupt', () => this.#parts.index.get(row.identity.key));
+    const isHere = entry?.extent.segment === source.number && entry.rowOffset === rowOffset;
+    return isHere ? entry : undefined;
   }
 
   async #step(source: Segment, live: readonly Live[]): Promise<MoveCount> {
