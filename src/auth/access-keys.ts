@@ -17,6 +17,7 @@ import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import type { AssumedRole } from '../contracts/sessions.ts';
 import { whenResolved, type MaybePromise } from '../base/core/maybe-promise.ts';
+import { getOrCreate } from '../base/core/maps.ts';
 import type { Logger } from '../base/platform/log.ts';
 import { hasConfiguredUser } from './configured-user.ts';
 import {
@@ -111,11 +112,7 @@ export class AccessKeys implements CredentialSource, IdentitySource {
   }
 
   #user(record: AccessKeyRecord): Identity | undefined {
-    let user = this.#users.get(record);
-    if (user === undefined) {
-      user = this.#readUser(record) ?? 'removed';
-      this.#users.set(record, user);
-    }
+    const user = getOrCreate(this.#users, record, () => this.#readUser(record) ?? 'removed');
     return user === 'removed' ? undefined : user;
   }
 

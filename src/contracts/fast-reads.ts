@@ -1,6 +1,7 @@
 // Decides which fast-read options of a bucket apply to a key.
 
 import { matchesUnits, patternUnits, type PatternUnits } from '../base/core/wildcard.ts';
+import { getOrCreate } from '../base/core/maps.ts';
 import type { BucketSettings, FastReads } from './bucket-settings.ts';
 
 export type FastReadOption = 'writeOnce' | 'fullCopy';
@@ -21,10 +22,8 @@ export function hasFastReadOption(
 ): boolean {
   const fastReads = settings?.fastReads;
   if (fastReads === undefined) return false;
-  let patterns = compiled.get(fastReads);
-  if (patterns === undefined) {
-    patterns = fastReads.rules.map(({ keys }) => patternUnits(keys, true));
-    compiled.set(fastReads, patterns);
-  }
+  const patterns = getOrCreate(compiled, fastReads, () =>
+    fastReads.rules.map(({ keys }) => patternUnits(keys, true)),
+  );
   return patterns.some((pattern, at) => fastReads.rules[at]?.[option] === true && matchesUnits(pattern, key));
 }

@@ -8,6 +8,7 @@
 import { Ajv2020, type ErrorObject, type ValidateFunction } from 'ajv/dist/2020.js';
 import { isOperationName, operations, type OperationName } from './operations.ts';
 import type { AnyShape, Members, Shape } from './shape.ts';
+import { getOrCreate } from '../base/core/maps.ts';
 
 // A test checks the schemas against the meta-schema, whose compilation would cost every process 0.1 s.
 const ajv = new Ajv2020({
@@ -37,11 +38,7 @@ export function validate(shape: Shape<unknown>, message: unknown): string | unde
 }
 
 function validatorOf(shape: Shape<unknown>): ValidateFunction {
-  const known = validators.get(shape);
-  if (known !== undefined) return known;
-  const made = ajv.compile(shape.schema);
-  validators.set(shape, made);
-  return made;
+  return getOrCreate(validators, shape, () => ajv.compile(shape.schema));
 }
 
 /**

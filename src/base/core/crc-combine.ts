@@ -8,6 +8,7 @@
 
 import { assert } from './assert.ts';
 import type { DigestAlgorithm } from './body.ts';
+import { getOrCreate } from './maps.ts';
 
 export type CrcAlgorithm = Extract<DigestAlgorithm, 'crc32' | 'crc32c' | 'crc64nvme'>;
 
@@ -69,11 +70,9 @@ export class CrcCombination {
   }
 
   #shiftBy(lengthBytes: number): Multiplication {
-    const known = this.#shifts.get(lengthBytes);
-    if (known !== undefined) return known;
-    const made = multiplicationBy(powerOfX(BigInt(lengthBytes) * 8n, this.#field), this.#field);
-    this.#shifts.set(lengthBytes, made);
-    return made;
+    return getOrCreate(this.#shifts, lengthBytes, () =>
+      multiplicationBy(powerOfX(BigInt(lengthBytes) * 8n, this.#field), this.#field),
+    );
   }
 }
 

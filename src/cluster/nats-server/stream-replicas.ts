@@ -3,6 +3,7 @@
 
 import { natsNodes, type Config, type NatsNode } from '../../contracts/config/config.ts';
 import { highestParity } from '../../storage/placement/wanted-layout.ts';
+import { groupBy } from '../../base/core/maps.ts';
 
 /** Three replicas tolerate one failure. A cluster with enough servers never has fewer. */
 const REPLICAS_MIN = 3;
@@ -51,11 +52,7 @@ function preferredHolders(config: Layout): readonly NatsNode[] {
 
 /** A node without a domain is a domain of its own. */
 function byDomain(nodes: readonly NatsNode[]): readonly (readonly NatsNode[])[] {
-  const domains = new Map<string | number, NatsNode[]>();
-  for (const node of nodes) {
-    const domain = node.storage?.domain ?? node.id;
-    domains.set(domain, [...(domains.get(domain) ?? []), node]);
-  }
+  const domains = groupBy(nodes, (node) => node.storage?.domain ?? node.id);
   return [...domains.values()];
 }
 

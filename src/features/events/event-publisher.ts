@@ -36,6 +36,7 @@ import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { StreamTail, type TailBatch } from '../../net/bus/jetstream/stream-tail.ts';
 import { messageOf } from '../../base/core/errors.ts';
+import { groupBy } from '../../base/core/maps.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { AT_ONCE, supervise, Task, warnOfFailure } from '../../base/platform/task.ts';
@@ -301,12 +302,7 @@ class Following {
     // A consumer that reads the object on any node must find the change.
     await disclosures.ofMessages(sequence);
     await holds.noted(sequence);
-    const lines = new Map<string, OrderedEvent[]>();
-    for (const event of waiting) {
-      const line = lines.get(event.orderedBy) ?? [];
-      line.push(event);
-      lines.set(event.orderedBy, line);
-    }
+    const lines = groupBy(waiting, (event) => event.orderedBy);
     await Promise.all(
       [...lines.values()].map(async (line) => {
         const change = line[0]?.change;

@@ -20,6 +20,7 @@ import {
   INLINE_BODY_BYTES_MAX,
   LONG_POLL_ALIVE_MS,
 } from '../../base/core/limits.ts';
+import { getOrCreate } from '../../base/core/maps.ts';
 import { LazyBulkLink } from '../bus/body/bulk-link.ts';
 import type { Bus } from '../bus/connection.ts';
 import type { AccessKeyLogin } from '../bus/logins/access-key-login.ts';
@@ -258,11 +259,7 @@ export class Client {
   #subjectOf(operation: OperationName): string {
     // The address can change when the client reconnects.
     if (this.#sendsAddress) return this.#subjectAt(operation, this.#node);
-    const known = this.#subjects.get(operation);
-    if (known !== undefined) return known;
-    const subject = this.#subjectAt(operation, this.#node);
-    this.#subjects.set(operation, subject);
-    return subject;
+    return getOrCreate(this.#subjects, operation, () => this.#subjectAt(operation, this.#node));
   }
 
   #subjectAt(operation: OperationName, node: NodeId | undefined): string {

@@ -7,6 +7,7 @@ import { operations, type OperationName, type RequestOf } from '../../contracts/
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { AnyShape, Members } from '../../contracts/shape.ts';
 import { present } from '../../base/core/assert.ts';
+import { getOrCreate } from '../../base/core/maps.ts';
 import { isRefused, notImplemented } from './field-codec.ts';
 import { tagsOf, XmlWriter, type Tags } from './xml-writer.ts';
 import { malformed, type XmlElement } from './xml.ts';
@@ -153,14 +154,11 @@ interface Layout {
 const known = new WeakMap<Members, readonly Layout[]>();
 
 function layoutsOf(members: Members): readonly Layout[] {
-  let layouts = known.get(members);
-  if (layouts === undefined) {
-    layouts = Object.entries(members).flatMap(([name, shape]) =>
+  return getOrCreate(known, members, () =>
+    Object.entries(members).flatMap(([name, shape]) =>
       travelsElsewhere(shape) ? [] : layoutOf(name, shape),
-    );
-    known.set(members, layouts);
-  }
-  return layouts;
+    ),
+  );
 }
 
 function layoutOf(name: string, shape: AnyShape): Layout {

@@ -11,6 +11,7 @@ import type { Authentication } from '../../auth/sigv4.ts';
 import { trimmed } from '../../base/core/text.ts';
 import { parseIpRange, plainAddress, type IpRange } from '../../base/core/ip-range.ts';
 import type { RequestOrigin, VpcEndpoint } from '../../base/core/request-origin.ts';
+import { getOrCreate } from '../../base/core/maps.ts';
 import { receivedText } from './header-text.ts';
 
 export interface Sender {
@@ -56,11 +57,7 @@ export function recordEndpoint(socket: TLSSocket, address: string, endpoint: Vpc
 }
 
 function neighbour(socket: IncomingMessage['socket']): Sender {
-  const known = neighbours.get(socket);
-  if (known !== undefined) return known;
-  const sender = senderAt(socket);
-  neighbours.set(socket, sender);
-  return sender;
+  return getOrCreate(neighbours, socket, () => senderAt(socket));
 }
 
 function senderAt(socket: IncomingMessage['socket']): Sender {

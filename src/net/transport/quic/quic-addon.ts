@@ -14,6 +14,7 @@ import { createRequire } from 'node:module';
 import { isIPv6 } from 'node:net';
 import { invalidConfig, messageOf, systemCodeOf } from '../../../base/core/errors.ts';
 import { assert } from '../../../base/core/assert.ts';
+import { getOrCreate } from '../../../base/core/maps.ts';
 import { settled } from '../../../base/platform/task.ts';
 import { platformName } from '../../../base/native/addon.ts';
 import type { NodeKey } from '../node-key.ts';
@@ -140,11 +141,7 @@ export class AddonQuic implements QuicLibrary {
 
   async dial(ip: string, port: number): Promise<QuicConnection> {
     const family = isIPv6(ip) ? 1 : 0;
-    let client = this.#clients.get(family);
-    if (client === undefined) {
-      client = new this.#addon.Client(this.#config, family);
-      this.#clients.set(family, client);
-    }
+    const client = getOrCreate(this.#clients, family, () => new this.#addon.Client(this.#config, family));
     return connectionOf(await client.outboundConnection(ip, port));
   }
 

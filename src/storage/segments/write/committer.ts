@@ -14,6 +14,7 @@ import { present } from '../../../base/core/assert.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
+import { groupBy } from '../../../base/core/maps.ts';
 import { afterTurn } from '../../../base/platform/clock.ts';
 import type { BatchDelay } from '../../../base/platform/batch-delay.ts';
 import type { NonceSource } from '../format/nonces.ts';
@@ -176,12 +177,7 @@ export class Committer {
     tasks: readonly CommitTask[],
     step: (segment: Segment, tasks: readonly CommitTask[]) => Promise<readonly T[]>,
   ): Promise<readonly T[]> {
-    const bySegment = new Map<Segment, CommitTask[]>();
-    for (const task of tasks) {
-      const others = bySegment.get(task.request.segment);
-      if (others === undefined) bySegment.set(task.request.segment, [task]);
-      else others.push(task);
-    }
+    const bySegment = groupBy(tasks, (task) => task.request.segment);
     const steps = [...bySegment].map(([segment, own]) =>
       step(segment, own).catch((error: unknown): readonly T[] => {
         for (const task of own) task.reject(error);

@@ -12,6 +12,7 @@ import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { SHARD_IDLE_TIMEOUT_MS } from '../../../base/core/limits.ts';
 import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
+import { getOrCreate } from '../../../base/core/maps.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
 import { lagFree, type TimeoutClock, within } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
@@ -162,12 +163,7 @@ class NodeShardClient implements ShardClient {
 
   pace(node: NodeId, disks?: DiskChoice): PeerLatency {
     const paces = this.#paces[disks?.diskKind ?? 'any'];
-    let pace = paces.get(node);
-    if (pace === undefined) {
-      pace = new PeerLatency();
-      paces.set(node, pace);
-    }
-    return pace;
+    return getOrCreate(paces, node, () => new PeerLatency());
   }
 
   stalled(node: NodeId, disks?: DiskChoice): void {

@@ -12,6 +12,7 @@
 import { LRUCache } from 'lru-cache';
 import { assert, present } from '../../../base/core/assert.ts';
 import { SHARDS_MAX } from '../../../base/core/limits.ts';
+import { getOrCreate } from '../../../base/core/maps.ts';
 import {
   javascriptKernel,
   createWasmKernel,
@@ -121,13 +122,10 @@ const codes = new Map<string, ErasureCode>();
 /** The code of K data and M parity shards; the same object for the same numbers. */
 export function createErasureCode(k: number, m: number): ErasureCode {
   const name = `${k}+${m}`;
-  let code = codes.get(name);
-  if (code === undefined) {
+  return getOrCreate(codes, name, () => {
     sharedKernel ??= createWasmKernel() ?? javascriptKernel;
-    code = createErasureCodeOn(sharedKernel, k, m);
-    codes.set(name, code);
-  }
-  return code;
+    return createErasureCodeOn(sharedKernel, k, m);
+  });
 }
 
 /** The same with a kernel of the caller's choice, for tests and benchmarks. */
