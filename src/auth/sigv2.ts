@@ -8,7 +8,7 @@
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/RESTAuthentication.html
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import { deniedBecause, invalidRequest, S3Error } from '../contracts/s3-errors.ts';
+import { deniedBecause, invalidRequest, refuseUnsignedHeaders, S3Error } from '../contracts/s3-errors.ts';
 import { bytesOfText, decodedForm, lowerCased, textOfBytes, trimmed } from '../base/core/text.ts';
 import type { ReceivedRequest } from './signature-claim.ts';
 import { explained, unknownDomain } from './signature-mistakes.ts';
@@ -129,11 +129,7 @@ export function macsVersionTwo(secretAccessKey: string, bytes: Uint8Array, signa
 
 /** Predastore's own headers change the meaning of a request, and version 2 cannot sign them. */
 function refuseUncovered({ headers }: ReceivedRequest): void {
-  const names = [...headers.keys()].filter((name) => name.startsWith('x-predastore-'));
-  if (names.length === 0) return;
-  throw new S3Error('AccessDenied', 'There were headers present in the request which were not signed', {
-    fields: { HeadersNotSigned: names.join(', ') },
-  });
+  refuseUnsignedHeaders([...headers.keys()].filter((name) => name.startsWith('x-predastore-')));
 }
 
 /**

@@ -13,7 +13,7 @@
 //      until its expiry (at most a week).
 
 import { createHmac, hash, timingSafeEqual } from 'node:crypto';
-import { invalidArgument, invalidRequest, S3Error } from '../contracts/s3-errors.ts';
+import { invalidArgument, invalidRequest, refuseUnsignedHeaders, S3Error } from '../contracts/s3-errors.ts';
 import type { Clock } from '../base/platform/clock.ts';
 import { whenResolved, type MaybePromise } from '../base/core/maybe-promise.ts';
 import {
@@ -324,10 +324,7 @@ function checkCoverage(request: ReceivedRequest, claim: SignatureClaim): void {
     if (mustBeSigned(name) && !claim.signedHeaders.includes(name)) unsigned.push(name);
   }
   if (!claim.signedHeaders.includes('host') && !unsigned.includes('host')) unsigned.push('host');
-  if (unsigned.length === 0) return;
-  throw new S3Error('AccessDenied', 'There were headers present in the request which were not signed', {
-    fields: { HeadersNotSigned: unsigned.join(', ') },
-  });
+  refuseUnsignedHeaders(unsigned);
 }
 
 /** Every header that affects the meaning of a request. */

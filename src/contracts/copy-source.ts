@@ -1,4 +1,5 @@
-// Parses the source of a copy: `[/]bucket/key[?versionId=…]`, percent-encoded like a URL path.
+// Parses the source of a copy: `[/]bucket/key[?versionId=…]`, percent-encoded like a URL path, and
+// the range that a part takes from it.
 
 import { decodedPath } from '../base/core/text.ts';
 import { invalidArgument, S3Error } from './s3-errors.ts';
@@ -25,6 +26,22 @@ export function parseCopySource(text: string): NamedSource {
   const key = source.slice(slash + 1);
   if (key === '') throw invalidSource('Invalid copy source object key', text);
   return { bucketName, key, versionId };
+}
+
+/**
+ * Unlike a Range header, both ends are needed and nothing is clamped. A malformed range is rejected, because
+ * the client would mistake the whole object for a part.
+ */
+export function parseCopyRange(text: string | undefined): { start: number; end: number } | undefined {
+  if (text === undefined) return undefined;
+  const [, first = '', last = ''] = /^bytes=(\d{1,15})-(\d{1,15})$/.exec(text) ?? [];
+  const range = { start: Number(first), end: Number(last) + 1 };
+  if (first !== '' && range.start < range.end) return range;
+  throw invalidArgument(
+    'The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy',
+    'x-amz-copy-source-range',
+    text,
+  );
 }
 
 function splitVersion(text: string): readonly string[] {

@@ -273,6 +273,13 @@ export const contentHeaders = {
   Expires: text(8192, 'Stored and returned on reads.', HEADER_TEXT).header('expires').optional(),
 } as const;
 
+export const cannedObjectAcl = text(
+  64,
+  'Canned ACL: private, public-read, public-read-write, authenticated-read, aws-exec-read, bucket-owner-read, bucket-owner-full-control.',
+)
+  .header('x-amz-acl')
+  .optional();
+
 /** The members of every request that creates an object. */
 export const newObject = {
   ContentType: text(8192, 'Media type.', HEADER_TEXT).header('content-type').optional(),
@@ -283,12 +290,7 @@ export const newObject = {
   })
     .headers('x-amz-meta-')
     .optional(),
-  ACL: text(
-    64,
-    'Canned ACL: private, public-read, public-read-write, authenticated-read, aws-exec-read, bucket-owner-read, bucket-owner-full-control.',
-  )
-    .header('x-amz-acl')
-    .optional(),
+  ACL: cannedObjectAcl,
   ...grants,
   Tagging: text(8192, 'Tags as a query string: `name=value&name=value`, percent-encoded. At most ten.')
     .header('x-amz-tagging')

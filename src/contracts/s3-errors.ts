@@ -324,3 +324,10 @@ export function isS3Error(error: unknown): error is S3Error {
 export function isS3ErrorCode(code: string): code is S3ErrorCode {
   return Object.hasOwn(S3_ERRORS, code);
 }
+
+export function refuseUnsignedHeaders(names: readonly string[]): void {
+  if (names.length === 0) return;
+  throw new S3Error('AccessDenied', 'There were headers present in the request which were not signed', {
+    fields: { HeadersNotSigned: names.join(', ') },
+  });
+}

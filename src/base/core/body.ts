@@ -205,6 +205,11 @@ export async function collect(source: AsyncIterable<Uint8Array>, limitBytes: num
   return Buffer.concat(parts, total);
 }
 
+/** Releases the unread rest of a body. Its downloads would otherwise wait for a reader. */
+export async function releaseBody(body: Pick<OutgoingBody, 'bytes'>): Promise<void> {
+  await body.bytes[Symbol.asyncIterator]().return?.();
+}
+
 /** Releases the source of a body that will not be sent, and rethrows the reason. */
 export async function abandon(body: OutgoingBody, error: unknown): Promise<never> {
   await body.bytes[Symbol.asyncIterator]().return?.();

@@ -2,6 +2,7 @@
 
 import { operation } from '../declaration.ts';
 import {
+  cannedObjectAcl,
   digestOfDocument,
   grants,
   ofBucket,
@@ -121,12 +122,7 @@ export const putObjectAcl = operation('PutObjectAcl', {
   ],
   request: {
     ...ofObjectAcl,
-    ACL: text(
-      64,
-      'Canned ACL: private, public-read, public-read-write, authenticated-read, aws-exec-read, bucket-owner-read, bucket-owner-full-control.',
-    )
-      .header('x-amz-acl')
-      .optional(),
+    ACL: cannedObjectAcl,
     AccessControlPolicy: accessControlPolicy.document('AccessControlPolicy').optional(),
     ...grants,
     ...replicatedChange,

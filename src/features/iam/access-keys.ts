@@ -15,7 +15,7 @@ import type { AccessKeyRecord } from '../../contracts/records.ts';
 import { deniedBecause, S3Error } from '../../contracts/s3-errors.ts';
 import { accountOf, identityOf } from '../../s3/service/access/access.ts';
 import { isAuthenticated } from '../../s3/service/access/bus-callers.ts';
-import { requestValuesOf } from '../../s3/service/access/request-values.ts';
+import { callerValuesOf } from '../../s3/service/access/request-values.ts';
 import { resultHandlers, type ServiceParts } from '../../s3/service/handler.ts';
 import { administratorOf } from './administrator.ts';
 import { existing } from './entities.ts';
@@ -115,10 +115,8 @@ function requireAllowed(
 ): void {
   const { caller, policies } = identity;
   if (policies === undefined) return;
-  const { context, operation } = call;
-  const nothing = { request: {}, bucket: undefined, object: undefined };
-  const { region, nowMs } = parts;
-  const values = requestValuesOf({ context, operation, identity, ...nothing, region, nowMs: nowMs() });
+  const { operation } = call;
+  const values = callerValuesOf(parts, call, identity);
   const action = `iam:${operation}`;
   const question = { action: action.toLowerCase(), resource, caller, values };
   const verdicts = policies.map((policy) => evaluate(policy, question));

@@ -1,13 +1,13 @@
 // Sends a large version as a multipart upload. After an interruption any node resumes the upload, and sends
 // again only the parts that were in progress.
 
-import { createHash } from 'node:crypto';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { once, type OutgoingBody } from '../../base/core/body.ts';
 import { errorOf, PredastoreError } from '../../base/core/errors.ts';
 import { parseXml } from '../../s3/gateway/xml-parser.ts';
 import { element, leaf, type XmlElement } from '../../s3/gateway/xml.ts';
 import type { GetRequest, ObjectStore } from '../../objects/object-store.ts';
+import { multipartEtag } from '../../objects/multipart/assembled-object.ts';
 import { createDigest } from '../../base/platform/digests.ts';
 import type { OpenUpload, OpenUploads, Transfer } from './open-uploads.ts';
 import { planParts, type PartPlan, type PlannedPart } from './part-plan.ts';
@@ -292,13 +292,6 @@ function checksumHeaderOf({ checksums = {} }: ObjectRecord): Readonly<Record<str
 
 function elementOf({ algorithm }: NonNullable<PartPlan['checksum']>): string {
   return `Checksum${algorithm.toUpperCase()}`;
-}
-
-/** The ETag that S3 gives a multipart object. */
-function multipartEtag(etags: readonly string[]): string {
-  const digest = createHash('md5');
-  for (const etag of etags) digest.update(etag, 'hex');
-  return `${digest.digest('hex')}-${etags.length}`;
 }
 
 async function giveUp({ uploads }: PartSender, version: MultipartVersion, upload: OpenUpload): Promise<void> {

@@ -19,7 +19,6 @@ import { evaluate } from '../../auth/policy/document.ts';
 import { namesAction } from '../../auth/policy/statement.ts';
 import { ASSUME_ROLE } from '../../auth/policy/trust-policy.ts';
 import type { Identity } from '../../auth/identity.ts';
-import type { RequestValues } from '../../auth/policy/pattern.ts';
 import type { OpenedSession } from '../../auth/sessions/session-tokens.ts';
 import type { SessionRequest } from '../../auth/sessions/sessions.ts';
 import type { OperationCall } from '../../net/bus/rpc/operation.ts';
@@ -37,7 +36,7 @@ import type { WebIdentity } from '../../contracts/web-identity.ts';
 import { identityOf } from '../../s3/service/access/access.ts';
 import { isAuthenticated } from '../../s3/service/access/bus-callers.ts';
 import { accessKeyIdOf } from '../../s3/service/access/current-view.ts';
-import { requestValuesOf } from '../../s3/service/access/request-values.ts';
+import { callerValuesOf } from '../../s3/service/access/request-values.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
 import { CLOCK_TOLERANCE_SECONDS } from '../oidc/token-verifier.ts';
 import { actionsFor, attributesOf, attributesOfToken, withAttributes } from './session-attributes.ts';
@@ -92,7 +91,7 @@ export async function assumeRole(
   const attributes = attributesOf(request, identity.assumedRole);
   const actions = actionsFor(attributes);
   if (actions.length > 0) requireFinalized(sts, 'A session with tags or a source identity');
-  const values = withAttributes(valuesOf(parts, call, identity), attributes);
+  const values = withAttributes(callerValuesOf(parts, call, identity), attributes);
   const principalId = (principal: string): string | undefined => roles.principalId(principal);
   const asked = { identity, sessionName, externalId, values, principalId };
   const refusal = (action: string): S3Error =>
@@ -157,7 +156,7 @@ export async function assumeRoleAsWebIdentity(
   const asked = {
     ...identity,
     sessionName,
-    values: withAttributes(valuesOf(parts, call, undefined), attributes),
+    values: withAttributes(callerValuesOf(parts, call, undefined), attributes),
   };
   for (const action of [WITH_WEB_IDENTITY, ...actionsFor(attributes)])
     if (!mayAssumeRoleWithWebIdentity(role, { ...asked, action: action.toLowerCase() }))
@@ -209,7 +208,7 @@ export async function federatedSession(
   requireFinalized(sts, call.operation);
   const federatedUser = { name, ...attributes };
   const resource = federatedUserArn(account, federatedUser);
-  const values = withAttributes(valuesOf(parts, call, identity), attributes);
+  const values = withAttributes(callerValuesOf(parts, call, identity), attributes);
   const { caller, policies } = identity;
   const needingAllow = actionsFor(attributes);
   for (const action of ['sts:GetFederationToken', ...needingAllow]) {
@@ -281,22 +280,6 @@ function sessionNameOf(caller: string): string {
     .replace(/[^\w+=,.@-]/g, '-')
     .slice(-SESSION_NAME_CHARS_MAX)
     .padEnd(2, '-');
-}
-
-function valuesOf(
-  parts: Parts,
-  { context, operation }: OperationCall,
-  identity: Identity | undefined,
-): RequestValues {
-  const nothing = { request: {}, bucket: undefined, object: undefined };
-  return requestValuesOf({
-    context,
-    operation,
-    identity,
-    ...nothing,
-    region: parts.region,
-    nowMs: parts.nowMs(),
-  });
 }
 
 function notAuthorized(principalArn: string, action: string, resource: string): string {

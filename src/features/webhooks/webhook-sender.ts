@@ -21,6 +21,7 @@ import { messageOf } from '../../base/core/errors.ts';
 import type { Timer } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { supervise } from '../../base/platform/task.ts';
+import { LogThrottle } from '../../base/platform/log-throttle.ts';
 import { AccountQueue, type Attempt } from './account-queue.ts';
 import type { BacklogStream, QueuedEvent } from './backlog-stream.ts';
 import { Endpoint, type Failure } from './endpoint.ts';
@@ -63,7 +64,7 @@ export class WebhookSender {
   /** The account whose turn is next comes first. */
   readonly #queues = new Map<string, AccountQueue>();
   readonly #inFlight = new Map<Promise<void>, AbortController>();
-  readonly #logged = new Map<string, { readonly atMs: number; suppressed: number }>();
+  readonly #logThrottle: LogThrottle<string>;
   #record: WebhookRecord;
   #endpoint: Endpoint;
   #status: WebhookStatus;
@@ -74,6 +75,7 @@ export class WebhookSender {
 
   constructor(parts: SenderParts, record: WebhookRecord, status: WebhookStatus) {
     this.#parts = parts;
+    this.#logThrottle = new LogThrottle(parts.clock, LOG_INTERVAL_MS);
     this.#record = record;
     this.#status = status;
     this.#endpoint = new Endpoint(record, parts.cipher, parts.clock);
@@ -282,18 +284,9 @@ export class WebhookSender {
   }
 
   #warn(message: string, fields: Readonly<Record<string, unknown>>): void {
-    const atMs = this.#parts.clock.monotonicMs();
-    const last = this.#logged.get(message);
-    if (last !== undefined && atMs - last.atMs < LOG_INTERVAL_MS) {
-      last.suppressed += 1;
-      return;
-    }
-    this.#logged.set(message, { atMs, suppressed: 0 });
-    this.#parts.logger.warn(message, {
-      webhook: this.#record.name,
-      ...fields,
-      suppressed: last?.suppressed ?? 0,
-    });
+    this.#logThrottle.run(message, (suppressed) =>
+      this.#parts.logger.warn(message, { webhook: this.#record.name, ...fields, suppressed }),
+    );
   }
 }
 

@@ -12,12 +12,12 @@ import { commitOnce, decideCommit, evaluateCommit, type CommitDecision } from '.
 import { addressOf, type FoundRecord } from '../read/find-record.ts';
 import { versioningOf } from '../commit/next-version.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
-import { findSource, letGo, openSource, waitForLeases } from '../read/read-source.ts';
+import { findSource, openSource, waitForLeases } from '../read/read-source.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
-import type { DigestAlgorithm } from '../../base/core/body.ts';
+import { releaseBody, type DigestAlgorithm } from '../../base/core/body.ts';
 import type { CopyOutcome, CopyRequest, CopySource, SourceRefusal } from '../multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import { putObject } from '../write/put-object.ts';
@@ -208,7 +208,7 @@ export async function copyThrough(
   const rewrite = isRewrite && { rewrites: opened.record.blobs };
   const like = keepsEtag && { amend: (record: ObjectRecord) => likeSource(request, opened.record, record) };
   const put = putObject(context, { ...putOf(request, opened.record), ...rewrite, ...like }, body, signal);
-  const outcome = await put.finally(() => letGo(opened));
+  const outcome = await put.finally(() => releaseBody(opened.body));
   if (outcome.kind !== 'stored') return outcome;
   const { record, missingShards } = outcome;
   return { kind: 'copied', record, source: opened.record, missingShards };

@@ -23,7 +23,7 @@ export function assembledObject(assembly: Assembly): ObjectRecord {
   return {
     v: 1,
     size: parts.reduce((sum, part) => sum + part.size, 0),
-    etag: etagOf(parts),
+    etag: multipartEtag(parts.map(({ etag }) => etag)),
     modified,
     headers: upload.headers,
     meta: upload.meta,
@@ -36,10 +36,11 @@ export function assembledObject(assembly: Assembly): ObjectRecord {
   };
 }
 
-function etagOf(parts: readonly PartRecord[]): string {
-  const md5s = createHash('md5');
-  for (const part of parts) md5s.update(part.etag, 'hex');
-  return `${md5s.digest('hex')}-${parts.length}`;
+/** The ETag that S3 gives a multipart object. */
+export function multipartEtag(etags: readonly string[]): string {
+  const digest = createHash('md5');
+  for (const etag of etags) digest.update(etag, 'hex');
+  return `${digest.digest('hex')}-${etags.length}`;
 }
 
 function summaryOf(

@@ -10,7 +10,7 @@ import { isKeyRefusal, unlockObject, type ObjectCipher } from '../customer-key.t
 import { withPendingWrite, type PendingWrite } from '../write/pending-write.ts';
 import { checksumsOf, storeBody, type StoredBody } from '../write/store-body.ts';
 import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
-import type { DigestAlgorithm, IncomingBody } from '../../base/core/body.ts';
+import { releaseBody, type DigestAlgorithm, type IncomingBody } from '../../base/core/body.ts';
 import type { UploadAddress } from '../../metadata/metadata-store.ts';
 import type {
   ChecksumDiffers,
@@ -24,7 +24,7 @@ import type {
 import type { ObjectContext } from '../object-context.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { PART_BYTES_MAX } from '../../base/core/limits.ts';
-import { letGo, openSource } from '../read/read-source.ts';
+import { openSource } from '../read/read-source.ts';
 
 export async function uploadPart(
   context: ObjectContext,
@@ -158,6 +158,6 @@ export async function uploadPartCopy(
   if (opened.kind !== 'open') return opened;
   const body = { ...opened.body, announced: [], claims: () => [] };
   const part = { request, upload: upload.record, body, signal, ...(cipher && { cipher }) };
-  const stored = await storePart(context, part).finally(() => letGo(opened));
+  const stored = await storePart(context, part).finally(() => releaseBody(opened.body));
   return stored.kind === 'stored' ? { ...stored, source: opened.record } : stored;
 }

@@ -45,11 +45,6 @@ export interface OpenSource {
   readonly body: OutgoingBody;
 }
 
-/** Releases the unread rest of a source. Its downloads would otherwise wait for a reader. */
-export async function letGo({ body }: OpenSource): Promise<void> {
-  await body.bytes[Symbol.asyncIterator]().return?.();
-}
-
 /**
  * Opens the range that the source names, or all of it. `accept` may refuse a length before a shard is
  * touched.

@@ -6,6 +6,7 @@ import type { ObjectOwnership } from '../../contracts/bucket-settings.ts';
 import type { SnapshotBuckets } from '../../contracts/snapshot-buckets.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
 import type { OperationName, ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import { withoutUndefined } from '../../contracts/config/schema.ts';
 import type { AccountDirectory, IdentitySource } from '../../auth/identity.ts';
 import type { Sessions } from '../../auth/sessions/sessions.ts';
 import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
@@ -180,11 +181,7 @@ export async function discardReply({ body }: OperationReply): Promise<void> {
 /** An object without the fields that are undefined. */
 export function definedFields<T extends object>(fields: { [Field in keyof T]: T[Field] | undefined }): T {
   for (const name in fields) {
-    if (fields[name] === undefined) return strip(fields);
+    if (fields[name] === undefined) return withoutUndefined(fields) as T;
   }
   return fields as T;
-}
-
-function strip<T extends object>(fields: { [Field in keyof T]: T[Field] | undefined }): T {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as T;
 }

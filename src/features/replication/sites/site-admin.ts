@@ -1,7 +1,6 @@
 // The operations by which operators add, change, list and remove sites. No reply and no log line contains a
 // secret.
 
-import { X509Certificate } from 'node:crypto';
 import type { SecretCipher } from '../../../auth/secret-cipher.ts';
 import type { DailyHours } from '../../../contracts/config/config.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
@@ -9,6 +8,7 @@ import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import { SITES_MAX, type SiteConnection, type SiteRecord } from '../../../contracts/sites.ts';
 import { present } from '../../../base/core/assert.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
+import { checkCaCertificates } from '../../../net/outbound/ca-setting.ts';
 import type { SiteAccess } from './site-access.ts';
 import type { Site, SiteCatalog } from './site-catalog.ts';
 import type { SiteTable } from './site-table.ts';
@@ -104,7 +104,7 @@ export class SiteAdmin {
   #connection(name: string, before: SiteConnection | undefined, change: ConnectionChange): SiteConnection {
     const { catalog, cipher, random } = this.#parts;
     const { secret_access_key: secret, unset = [], ...settings } = change;
-    if (settings.ca !== undefined) requireCertificate(settings.ca);
+    if (settings.ca !== undefined) checkCaCertificates(settings.ca);
     if (secret === undefined && (settings.access_key_id ?? before?.access_key_id) !== before?.access_key_id)
       throw invalidRequest('A new access key needs its secret.');
     const kept = Object.entries(before ?? {}).filter(([key]) => !unset.some((one) => one === key));
@@ -176,16 +176,6 @@ function hoursText({ start, end }: DailyHours): string {
   const time = (minutes: number): string =>
     [Math.floor(minutes / 60), minutes % 60].map((part) => String(part).padStart(2, '0')).join(':');
   return `${time(start)}-${time(end)}`;
-}
-
-function requireCertificate(pem: string): void {
-  if (pem.includes('PRIVATE KEY'))
-    throw invalidRequest('The CA file contains a private key. Pass only certificates.');
-  try {
-    new X509Certificate(pem);
-  } catch (error) {
-    throw new S3Error('InvalidRequest', 'The CA is not a certificate in PEM format.', {}, error);
-  }
 }
 
 function noSuchSite(name: string): S3Error {

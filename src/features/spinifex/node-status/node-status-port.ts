@@ -4,13 +4,13 @@
 // The port opens before the node's NATS server starts, and names no leader until `observe` is called. S3 does
 // not depend on it, so a failure to open it is reported in `problem` and retried, and the node starts anyway.
 
-import { isIPv6 } from 'node:net';
 import { natsNodes, nodeOf, type Config, type NodeConfig } from '../../../contracts/config/config.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import { nativeCore } from '../../../base/native/addon.ts';
 import { natsServerName } from '../../../cluster/nats-server/nats-conf.ts';
+import { endpointText } from '../../../cluster/enrollment/tokens/join-token.ts';
 import { watchCertificateFiles, type ServedCertificate } from '../../../net/pki/served-certificate.ts';
 import { nativeCoreProblem } from '../../../base/platform/native-status.ts';
 import { DONE, Task } from '../../../base/platform/task.ts';
@@ -111,7 +111,7 @@ export class NodeStatusPort {
       return 'done';
     } catch (error) {
       const remedy = `Check bind_addr and tls_cert, and stop any other program on that port (\`ss -lunp 'sport = :${port}'\` names it). The node keeps trying`;
-      this.#report(`UDP ${addressText(host, port)} cannot be opened (${messageOf(error)}). ${remedy}`);
+      this.#report(`UDP ${endpointText({ host, port })} cannot be opened (${messageOf(error)}). ${remedy}`);
       return 'retry';
     }
   }
@@ -170,10 +170,9 @@ export class NodeStatusPort {
     const running = natsNodes(settings.config).find((node) => natsServerName(node) === server);
     const listed = file.nodes.find(({ id }) => id === running?.id);
     if (listed?.metaRole === undefined) return undefined;
-    return { id: listed.metaRole.id, address: addressText(listed.host, listed.metaRole.port) };
+    return {
+      id: listed.metaRole.id,
+      address: endpointText({ host: listed.host, port: listed.metaRole.port }),
+    };
   }
-}
-
-function addressText(host: string, port: number): string {
-  return `${isIPv6(host) ? `[${host}]` : host}:${port}`;
 }

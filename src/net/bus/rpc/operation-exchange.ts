@@ -8,7 +8,14 @@
 
 import { headers as newHeaders, type Msg, type MsgHdrs } from '@nats-io/transport-node';
 
-import { bodyOf, collect, once, type IncomingBody, type OutgoingBody } from '../../../base/core/body.ts';
+import {
+  bodyOf,
+  collect,
+  once,
+  releaseBody,
+  type IncomingBody,
+  type OutgoingBody,
+} from '../../../base/core/body.ts';
 import { present } from '../../../base/core/assert.ts';
 import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
 import { INLINE_BODY_BYTES_MAX, RESULT_BYTES_MAX } from '../../../base/core/limits.ts';
@@ -398,8 +405,4 @@ async function collectExactly(body: OutgoingBody): Promise<Buffer> {
   const bytes = await collect(body.bytes, body.lengthBytes);
   if (bytes.length === body.lengthBytes) return bytes;
   throw new PredastoreError('internal', `a body of ${body.lengthBytes} bytes ended after ${bytes.length}`);
-}
-
-async function releaseBody(body: OutgoingBody): Promise<void> {
-  await body.bytes[Symbol.asyncIterator]().return?.();
 }

@@ -1,9 +1,8 @@
 // Handles CopyObject and UploadPartCopy.
 
-import { invalidSource, parseCopySource } from '../../../contracts/copy-source.ts';
+import { invalidSource, parseCopyRange, parseCopySource } from '../../../contracts/copy-source.ts';
 import { contentHeaders } from '../../../contracts/members.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
-import { invalidArgument } from '../../../contracts/s3-errors.ts';
 import { isReadableBucketName } from '../../../contracts/snapshot-buckets.ts';
 import { declaredReply } from '../declared-operation.ts';
 import { readFields } from '../field-codec.ts';
@@ -31,7 +30,7 @@ function withoutProperties(fields: RequestOf<'CopyObject'>): RequestOf<'CopyObje
 
 export async function uploadPartCopy(request: GatewayRequest): Promise<GatewayReply> {
   const fields = readFields(request, 'UploadPartCopy');
-  checkRange(fields.CopySourceRange);
+  parseCopyRange(fields.CopySourceRange);
   const CopySource = checkedSource(fields.CopySource);
   const { result } = await request.call('UploadPartCopy', { ...fields, CopySource });
   return declaredReply('UploadPartCopy', result);
@@ -48,19 +47,4 @@ function checkedSource(header: string | undefined): string {
   if (!isReadableBucketName(bucketName)) throw invalidSource('Invalid copy source bucket name', source);
   checkKey(key);
   return source;
-}
-
-/**
- * A malformed copy range is rejected, unlike `Range`, because the client would mistake the whole object for a
- * part.
- */
-function checkRange(range: string | undefined): void {
-  if (range === undefined) return;
-  const bounds = /^bytes=(\d{1,15})-(\d{1,15})$/.exec(range);
-  if (bounds !== null && Number(bounds[1]) <= Number(bounds[2])) return;
-  throw invalidArgument(
-    'The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy',
-    'x-amz-copy-source-range',
-    range,
-  );
 }

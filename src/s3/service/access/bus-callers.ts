@@ -17,7 +17,12 @@ import type { CallerCheck, UncheckedCall } from '../../../net/bus/rpc/operation-
 import { COVERED_HEADERS, HEADER, NAME, SIGNED_HEADERS, SIGNED_HOST } from '../../../net/bus/rpc/envelope.ts';
 import type { CallContext } from '../../../net/bus/rpc/operation.ts';
 import type { OriginSigner } from '../../../net/bus/rpc/origin-signature.ts';
-import { deniedBecause, invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
+import {
+  deniedBecause,
+  invalidRequest,
+  refuseUnsignedHeaders,
+  S3Error,
+} from '../../../contracts/s3-errors.ts';
 
 /** `header`: identity headers are trusted. `signed`: callers must sign their requests. */
 export type BusTrust = 'header' | 'signed';
@@ -98,11 +103,7 @@ function namesSigned(headers: ReadonlyMap<string, string>): readonly string[] {
 }
 
 function requireCoverage(headers: ReadonlyMap<string, string>, names: readonly string[]): void {
-  const unsigned = COVERED_HEADERS.filter((name) => headers.has(name) && !names.includes(name));
-  if (unsigned.length === 0) return;
-  throw new S3Error('AccessDenied', 'There were headers present in the request which were not signed', {
-    fields: { HeadersNotSigned: unsigned.join(', ') },
-  });
+  refuseUnsignedHeaders(COVERED_HEADERS.filter((name) => headers.has(name) && !names.includes(name)));
 }
 
 /** The payload contains the parameters, so the signature must always cover it. */

@@ -13,7 +13,7 @@ import { evaluate } from '../../../auth/policy/document.ts';
 import { isNamedByRole } from '../../../auth/sessions/role-identity.ts';
 import type { ServiceParts } from '../handler.ts';
 import { identityOf, isOfEveryAccount } from './access.ts';
-import { requestValuesOf } from './request-values.ts';
+import { callerValuesOf } from './request-values.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import { operationNames, operations } from '../../../contracts/operations.ts';
 
@@ -65,16 +65,13 @@ export async function requireNamedByRole(
 
 function allows(
   parts: OperatorParts,
-  { context, operation }: Pick<OperationCall, 'context' | 'operation'>,
+  call: Pick<OperationCall, 'context' | 'operation'>,
   identity: Identity,
   wanted: { readonly action: string; readonly resource: string },
 ): boolean {
   const { caller, policies } = identity;
   if (policies === undefined) return true;
-  const { region, nowMs } = parts;
-  const nothing = { request: {}, bucket: undefined, object: undefined };
-  const values = requestValuesOf({ context, operation, identity, ...nothing, region, nowMs: nowMs() });
-  const question = { ...wanted, caller, values };
+  const question = { ...wanted, caller, values: callerValuesOf(parts, call, identity) };
   if (identity.assumedRole !== undefined && !isNamedByRole(policies, question)) return false;
   const verdicts = policies.map((policy) => evaluate(policy, question));
   return verdicts.includes('allow') && !verdicts.includes('deny');

@@ -158,6 +158,16 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['s3:requestobjecttagkeys', ({ request }) => [...requestTags(request).keys()]],
 ]);
 
+/** The values of a call that concerns no bucket. Its parameters provide none. */
+export function callerValuesOf(
+  { region, nowMs }: { readonly region: string; readonly nowMs: () => number },
+  { context, operation }: Pick<ValueSources, 'context' | 'operation'>,
+  identity: ValueSources['identity'],
+): RequestValues {
+  const nothing = { request: {}, bucket: undefined, object: undefined };
+  return requestValuesOf({ context, operation, identity, ...nothing, region, nowMs: nowMs() });
+}
+
 /** Looks keys up when a policy asks for them, and not before. */
 export function requestValuesOf(sources: ValueSources): RequestValues {
   return (key) => {

@@ -1,8 +1,7 @@
 // Handles UploadPart and UploadPartCopy, which store one part from a request body or from an existing object.
 
 import { OBJECT_SIZE_HEADER } from '../../../contracts/access-log.ts';
-import { invalidArgument } from '../../../contracts/s3-errors.ts';
-import type { ByteRange } from '../../../base/core/body.ts';
+import { parseCopyRange } from '../../../contracts/copy-source.ts';
 import { PART_BYTES_MAX } from '../../../base/core/limits.ts';
 import { authorizeBucket } from '../access/access.ts';
 import { encryptionOf, partKeyErrorOf, partKeyOf } from '../encryption/customer-key.ts';
@@ -46,7 +45,7 @@ export function uploadPart(parts: ServiceParts): TypedHandler<'UploadPart'> {
 export function uploadPartCopy(parts: ServiceParts): TypedHandler<'UploadPartCopy'> {
   return async (request, call) => {
     requirePartNumber(request.PartNumber);
-    const range = rangeOf(request.CopySourceRange);
+    const range = parseCopyRange(request.CopySourceRange);
     // Check both permissions before revealing anything about the upload, and the write permission before
     // revealing anything about the source.
     await authorizeBucket(parts, call, request, 's3:PutObject');
@@ -83,19 +82,4 @@ export function uploadPartCopy(parts: ServiceParts): TypedHandler<'UploadPartCop
         throw partKeyErrorOf(outcome.kind);
     }
   };
-}
-
-const RANGE = /^bytes=(\d{1,15})-(\d{1,15})$/;
-
-/** Unlike a Range header, both ends are needed and nothing is clamped. */
-function rangeOf(text: string | undefined): ByteRange | undefined {
-  if (text === undefined) return undefined;
-  const [, first = '', last = ''] = RANGE.exec(text) ?? [];
-  const range = { start: Number(first), end: Number(last) + 1 };
-  if (first !== '' && range.start < range.end) return range;
-  throw invalidArgument(
-    'The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy',
-    'x-amz-copy-source-range',
-    text,
-  );
 }

@@ -4,7 +4,8 @@
 import type { BucketRecord, ObjectProperties, ObjectRecord } from '../../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { STORAGE_CLASS_DEFAULT, STORAGE_CLASSES } from '../../../contracts/storage-classes.ts';
-import { OBJECT_KEY_BYTES_MAX, USER_METADATA_BYTES_MAX } from '../../../base/core/limits.ts';
+import { USER_METADATA_BYTES_MAX } from '../../../base/core/limits.ts';
+import { checkKey } from '../../gateway/request-target.ts';
 import { definedFields } from '../handler.ts';
 
 /** AWS field → header in the record. */
@@ -129,11 +130,7 @@ const LONE_SURROGATE = /\p{Surrogate}/u;
 
 /** Throws S3's error for an invalid key. */
 export function requireKey(key: string): void {
-  const sizeBytes = Buffer.byteLength(key);
-  if (sizeBytes > OBJECT_KEY_BYTES_MAX) {
-    const fields = { Size: String(sizeBytes), MaxSizeAllowed: String(OBJECT_KEY_BYTES_MAX) };
-    throw new S3Error('KeyTooLongError', undefined, { fields });
-  }
+  checkKey(key);
   if (LONE_SURROGATE.test(key)) throw new S3Error('InvalidURI', 'The key cannot be written in UTF-8.');
 }
 

@@ -15,7 +15,7 @@ import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
 import { groupBy } from '../../../base/core/maps.ts';
-import { afterTurn } from '../../../base/platform/clock.ts';
+import { nextTurn } from '../../../base/platform/clock.ts';
 import type { BatchDelay } from '../../../base/platform/batch-delay.ts';
 import type { NonceSource } from '../format/nonces.ts';
 import { diskError } from '../disk-errors.ts';
@@ -130,7 +130,7 @@ export class Committer {
     while (this.#commits.length + this.#deletes.length > 0) {
       // The callers of one batch all return in the same event loop turn. Waiting for its end lets them share
       // the next batch.
-      await endOfTurn();
+      await nextTurn();
       // Wait for the second step before forming the batch, so that the batch grows meanwhile.
       await this.#rowsFree;
       const waitMs = this.#commits.length < FULL_BATCH_COMMITS ? this.#parts.batchDelay.waitMs() : 0;
@@ -270,8 +270,4 @@ function handlesOf({ handles, poison }: Segment): SegmentHandles {
   if (poison !== undefined) throw poison;
   if (handles === undefined) throw new PredastoreError('store-closed', 'the store is closed');
   return handles;
-}
-
-function endOfTurn(): Promise<void> {
-  return new Promise(afterTurn);
 }

@@ -4,7 +4,6 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { open, readFile } from 'node:fs/promises';
-import { connect } from 'node:net';
 import { join, resolve } from 'node:path';
 import { nodeOf, processNodes, type Config, type NodeConfig } from '../../../contracts/config/config.ts';
 import { invalidConfig, PredastoreError } from '../../../base/core/errors.ts';
@@ -18,6 +17,7 @@ import { ClusterDirectory } from './cluster-directory.ts';
 import { endpointOf, probeEndpoint, READY_PATH, type ProbeAnswer } from './endpoint-probe.ts';
 import { findListenProblem } from '../../../cluster/free-addresses.ts';
 import { tailOf } from '../../../cluster/nats-server/log-tail.ts';
+import { acceptsConnections } from '../../../cluster/nats-server/port-probes.ts';
 import {
   runningProcess,
   signalProcess,
@@ -27,8 +27,6 @@ import { requireStartupSpace } from '../../../storage/data-directory/startup-spa
 
 type ReadinessTest = (id: NodeId) => Promise<boolean>;
 
-/** The timeout of the probe that checks whether a port is open. */
-const CONNECT_TIMEOUT_MS = 2_000;
 const POLL_MS = 100;
 /** A starting node logs its progress periodically. One that is silent for this long counts as hung. */
 const SILENCE_MAX_MS = 10 * 60_000;
@@ -265,7 +263,8 @@ export class LocalCluster {
     const found = await Promise.all(
       this.nodes.map(async ({ id, gateway }) => {
         if (unrecorded.has(id) || (await this.pidOf(id)) !== undefined) return undefined;
-        if (gateway === undefined || !(await isListening(gateway))) return undefined;
+        if (gateway === undefined || !(await acceptsConnections(gateway.host, gateway.port)))
+          return undefined;
         return `node ${id}: a process of which there is no record listens on ${gateway.host}:${gateway.port}. Find it with: ss -ltnp 'sport = :${gateway.port}'`;
       }),
     );
@@ -299,18 +298,4 @@ export function lastMessageOf(log: string): string {
   const line = log.trimEnd().split('\n').at(-1) ?? '';
   if (line === '') return 'its log is empty';
   return /"msg":"((?:[^"\\]|\\.)*)"\}$/.exec(line)?.[1] ?? line.replace(/^s3d: /, '');
-}
-
-/** Whether a process accepts connections at the address. */
-function isListening(address: { readonly host: string; readonly port: number }): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect({ ...address, timeout: CONNECT_TIMEOUT_MS });
-    const end = (isOpen: boolean): void => {
-      socket.destroy();
-      resolve(isOpen);
-    };
-    socket.once('connect', () => end(true));
-    socket.once('timeout', () => end(false));
-    socket.once('error', () => end(false));
-  });
 }
