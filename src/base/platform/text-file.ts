@@ -56,6 +56,10 @@ export function textIn(path: string, decoded: DecodedText): string {
   throw unusable(path, `this file is ${decoded.encoding}`, 'Save it as UTF-8.');
 }
 
+export function readTextFile(path: string, what: string, limitBytes: number): string {
+  return textIn(path, openTextFile(path, { what, limitBytes }).decoded);
+}
+
 /** A secret without the line end that editors leave; `warn` is called for a file that others can read. */
 export function readSecretFile(path: string, warn: (notice: string) => void): string {
   const { decoded, mode } = openTextFile(path, { what: 'secret', limitBytes: SECRET_BYTES_MAX });

@@ -9,7 +9,7 @@ import { systemClock } from '../../../base/platform/clock.ts';
 import type { Input } from '../command-table.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
-import { withCalls, type NodeCalls } from './node-calls.ts';
+import { printReply, withCalls, type NodeCalls } from './node-calls.ts';
 
 type Flags = Input<'fast-reads'>['flags'];
 type Conversion = ReplyOf<'AdminConvertBucket'>;
@@ -36,12 +36,10 @@ export function fastReads(input: Input<'fast-reads'>): Promise<number> {
 
 function clusterLeases(input: Input<'fast-reads'>): Promise<number> {
   const request = clusterRequestOf(input.flags);
-  return withCalls(input, async (calls) => {
-    const reply = await calls.askAny('AdminClusterLeases', request);
-    const off = 'the cluster has no read leases for all buckets; a bucket may have its own';
-    report(input.flags, reply, [reply.lease_ms === undefined ? off : clusterLine(reply.lease_ms)]);
-    return EXIT.ok;
-  });
+  const off = 'the cluster has no read leases for all buckets; a bucket may have its own';
+  return printReply(input, 'AdminClusterLeases', request, (reply) => [
+    reply.lease_ms === undefined ? off : clusterLine(reply.lease_ms),
+  ]);
 }
 
 function clusterRequestOf(flags: Flags): RequestOf<'AdminClusterLeases'> {

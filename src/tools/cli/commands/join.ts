@@ -5,7 +5,7 @@ import { RING_WEIGHT_MAX } from '../../../base/core/limits.ts';
 import { requireSameCluster, setUpJoiningNode } from '../../../cluster/enrollment/setup/joining-node.ts';
 import { decodeJoinToken } from '../../../cluster/enrollment/tokens/join-token.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
-import { openTextFile, textIn } from '../../../base/platform/text-file.ts';
+import { readTextFile } from '../../../base/platform/text-file.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse } from '../command.ts';
 import { checkedAddress, portOf, refuseBeside, runSetup, warn } from '../setup/run-setup.ts';
@@ -63,7 +63,7 @@ function readTokenFile(file: string): string {
   // The messages about a file would quote its name.
   if (/pdjoin\d+_[\w-]{64}/.test(file))
     throw misuse('--token-file takes the name of a file, not the token itself.');
-  return textIn(file, openTextFile(file, { what: 'token file', limitBytes: TOKEN_BYTES_MAX }).decoded);
+  return readTextFile(file, 'token file', TOKEN_BYTES_MAX);
 }
 
 function weightOf(text: string | undefined): number | undefined {

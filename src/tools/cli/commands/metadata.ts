@@ -5,8 +5,9 @@ import { NODE_ID_MAX } from '../../../base/core/ids.ts';
 import { nodeList } from '../../../cluster/health/phrases.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, report } from '../command.ts';
+import { printMessage } from '../terminal.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
-import { showProgress, waitUntil } from './wait-until.ts';
+import { waitUntil } from './wait-until.ts';
 
 type Members = ReplyOf<'AdminMetadata'>;
 
@@ -54,7 +55,7 @@ function idOf(word: string): number {
 async function untilComplete(calls: NodeCalls, first: Members): Promise<Members> {
   let members = first;
   if (first.change === undefined) return first;
-  showProgress(describeChange(first.change));
+  printMessage(describeChange(first.change));
   await waitUntil(async () => {
     const next = await calls.askAny('AdminMetadata', {});
     // Any node may answer, also one that has not heard of the change yet.

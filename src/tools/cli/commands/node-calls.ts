@@ -41,6 +41,25 @@ export async function withCalls(
   }
 }
 
+/** What a subcommand prints with and without --json. */
+export interface Outcome {
+  readonly json: unknown;
+  readonly lines: readonly string[];
+  readonly failed?: boolean;
+}
+
+/** Implements a command that makes its own calls, and prints their outcome. */
+export function printOutcome(
+  input: AccessInput & { readonly flags: { readonly json?: boolean } },
+  act: (calls: NodeCalls) => Promise<Outcome>,
+): Promise<number> {
+  return withCalls(input, async (calls) => {
+    const { json, lines, failed = false } = await act(calls);
+    report(input.flags, json, lines);
+    return failed ? EXIT.failed : EXIT.ok;
+  });
+}
+
 /** Implements a command that asks any node once, and prints the reply: as its lines, or whole with --json. */
 export function printReply<Name extends OperationName>(
   input: AccessInput & { readonly flags: { readonly json?: boolean } },
@@ -48,11 +67,8 @@ export function printReply<Name extends OperationName>(
   request: RequestOf<Name>,
   linesOf: (reply: ReplyOf<Name>) => readonly string[],
 ): Promise<number> {
-  return withCalls(input, (calls) =>
-    calls.askAny<Name>(operation, request).then((reply) => {
-      report(input.flags, reply, linesOf(reply));
-      return EXIT.ok;
-    }),
+  return printOutcome(input, (calls) =>
+    calls.askAny<Name>(operation, request).then((json) => ({ json, lines: linesOf(json) })),
   );
 }
 

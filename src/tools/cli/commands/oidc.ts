@@ -2,23 +2,17 @@
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { PROVIDER_CA_BYTES_MAX, STATIC_KEYS_BYTES_MAX } from '../../../contracts/web-identity.ts';
-import { openTextFile, textIn } from '../../../base/platform/text-file.ts';
+import { readTextFile } from '../../../base/platform/text-file.ts';
 import type { Input } from '../command-table.ts';
-import { EXIT, misuse, report } from '../command.ts';
+import { misuse } from '../command.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
-import { withCalls, type NodeCalls } from './node-calls.ts';
+import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
 import { secretIn } from './secret-input.ts';
 
 type Flags = Input<'oidc'>['flags'];
 type Request = RequestOf<'AdminSetOidcProvider'>;
 type Description = ReplyOf<'AdminAddOidcProvider'>;
 type Action = (calls: NodeCalls, request: Request) => Promise<Outcome>;
-
-interface Outcome {
-  readonly json: unknown;
-  readonly lines: readonly string[];
-  readonly failed?: boolean;
-}
 
 const NONE = 'none';
 const UNSET_BY = [
@@ -37,11 +31,7 @@ export async function oidc(input: Input<'oidc'>): Promise<number> {
     throw misuse(`oidc ${subcommand} needs --account with a name or twelve digits`);
   const console = await consoleIn(flags);
   const request = { account, issuer: args[0] ?? '', ...settingsIn(flags), ...(console && { console }) };
-  return withCalls(input, async (calls) => {
-    const { json, lines, failed = false } = await ACTIONS[subcommand](calls, request);
-    report(flags, json, lines);
-    return failed ? EXIT.failed : EXIT.ok;
-  });
+  return printOutcome(input, (calls) => ACTIONS[subcommand](calls, request));
 }
 
 const ACTIONS: Readonly<Record<Input<'oidc'>['subcommand'], Action>> = {
@@ -96,15 +86,11 @@ function settingsIn(flags: Flags): Partial<Request> {
   const { audience, 'provider-ca': ca = NONE, 'jwks-url': url = NONE, 'jwks-file': keys = NONE } = flags;
   return {
     ...(audience && { audiences: audience.filter((one) => one !== NONE) }),
-    ...(ca !== NONE && { ca: fileText(ca, 'CA certificate', PROVIDER_CA_BYTES_MAX) }),
+    ...(ca !== NONE && { ca: readTextFile(ca, 'CA certificate', PROVIDER_CA_BYTES_MAX) }),
     ...(url !== NONE && { jwks_url: url }),
-    ...(keys !== NONE && { keys: fileText(keys, 'key set', STATIC_KEYS_BYTES_MAX) }),
+    ...(keys !== NONE && { keys: readTextFile(keys, 'key set', STATIC_KEYS_BYTES_MAX) }),
     unset: UNSET_BY.filter(([flag]) => flags[flag] === NONE).map(([, name]) => name),
   };
-}
-
-function fileText(path: string, what: string, limitBytes: number): string {
-  return textIn(path, openTextFile(path, { what, limitBytes }).decoded);
 }
 
 async function consoleIn(flags: Flags): Promise<Request['console']> {

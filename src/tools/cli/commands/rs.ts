@@ -2,7 +2,7 @@
 
 import { bytesText } from '../../../base/core/amounts.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import { isPredastoreError, PredastoreError } from '../../../base/core/errors.ts';
+import { PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { SHARDS_MAX } from '../../../base/core/limits.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
@@ -10,12 +10,11 @@ import { systemClock } from '../../../base/platform/clock.ts';
 import type { Input } from '../command-table.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { withCalls, type NodeAnswer, type NodeCalls } from './node-calls.ts';
-import { showProgress, waitUntil } from './wait-until.ts';
+import { retryDuringOutage, waitUntil } from './wait-until.ts';
 
-const POLL_MS = 500;
 const PROGRESS_INTERVAL_MS = 10_000;
 /** Requests fail for a few seconds when a third machine joins and the metadata moves to three servers. */
-const OUTAGE_MAX_MS = 30_000;
+const OUTAGE = { limitMs: 30_000, pauseMs: 500, notice: 'Waiting for the nodes to answer.' };
 const LIMIT_MIB_MAX = 100_000;
 const REFUSED = 'InvalidRequest: ';
 const NOT_READY = `${REFUSED}No ready answer`;
@@ -38,9 +37,9 @@ export async function rs(input: Input<'rs'>): Promise<number> {
   const { flags } = input;
   return withCalls(input, async (calls) => {
     const isChange = request.action !== undefined;
-    if (isChange) await retryingOutage(() => change(calls, request));
+    if (isChange) await retryDuringOutage(() => change(calls, request), OUTAGE);
     const read = (): Promise<Status> => statusOf(calls);
-    const first = await (isChange || flags.wait === true ? retryingOutage(read) : read());
+    const first = await (isChange || flags.wait === true ? retryDuringOutage(read, OUTAGE) : read());
     const status = flags.wait === true ? await untilSettled(calls, first) : first;
     report(flags, status, describe(status));
     if (flags.wait === true && status.reencoding?.state === 'paused')
@@ -101,19 +100,6 @@ async function change(calls: NodeCalls, request: Request): Promise<void> {
     answers.push(answer);
   }
   throw unanswered(answers);
-}
-
-async function retryingOutage<T>(attempt: () => Promise<T>): Promise<T> {
-  const endMs = systemClock.monotonicMs() + OUTAGE_MAX_MS;
-  for (let tries = 1; ; tries += 1) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (!isPredastoreError(error) || !error.retryable || systemClock.monotonicMs() > endMs) throw error;
-      if (tries === 1) showProgress('Waiting for the nodes to answer.');
-      await systemClock.sleep(POLL_MS);
-    }
-  }
 }
 
 function unanswered(answers: readonly NodeAnswer<Reply>[]): PredastoreError {

@@ -3,32 +3,23 @@
 import { text as streamText } from 'node:stream/consumers';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { SITE_CA_BYTES_MAX } from '../../../contracts/sites.ts';
-import { openTextFile, readPrivateText, textIn } from '../../../base/platform/text-file.ts';
+import { readPrivateText, readTextFile } from '../../../base/platform/text-file.ts';
 import type { Input } from '../command-table.ts';
-import { misuse, report } from '../command.ts';
+import { misuse } from '../command.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
-import { NodeCalls, withCalls } from './node-calls.ts';
+import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
 
 type Flags = Input<'site'>['flags'];
 type Entry = ReplyOf<'AdminAddSite'>;
 type Settings = Omit<RequestOf<'AdminSetSite'>, 'name'>;
 type Action = (calls: NodeCalls, name: string, settings: Settings) => Promise<Outcome>;
 
-interface Outcome {
-  readonly json: unknown;
-  readonly lines: readonly string[];
-}
-
 const NONE = 'none';
 
 export async function site(input: Input<'site'>): Promise<number> {
   const { flags, subcommand, args } = input;
   const settings = { ...connectionIn(flags), ...optionsIn(flags), ...(await secretIn(flags)) };
-  return withCalls(input, async (calls) => {
-    const { json, lines } = await ACTIONS[subcommand](calls, args[0] ?? '', settings);
-    report(flags, json, lines);
-    return 0;
-  });
+  return printOutcome(input, (calls) => ACTIONS[subcommand](calls, args[0] ?? '', settings));
 }
 
 const ACTIONS: Readonly<Record<Input<'site'>['subcommand'], Action>> = {
@@ -85,7 +76,7 @@ function optionsIn(flags: Flags): Settings {
   const { region, 'site-ca': ca, 'quic-port': port, 'rate-mib': rate, 'full-speed': hours } = flags;
   const settings = {
     ...(given('region', region) && { region }),
-    ...(given('ca', ca) && { ca: certificateIn(ca) }),
+    ...(given('ca', ca) && { ca: readTextFile(ca, 'CA certificate', SITE_CA_BYTES_MAX) }),
     ...(given('quic_port', port) && { quic_port: wholeNumber('--quic-port', port) }),
     ...(given('rate_mib', rate) && { rate_mib: wholeNumber('--rate-mib', rate) }),
     ...(given('full_speed', hours) && { full_speed: hours }),
@@ -98,10 +89,6 @@ async function secretIn({ 'secret-file': file }: Flags): Promise<Settings> {
   const secret = file === '-' ? (await streamText(process.stdin)).trim() : readPrivateText(file);
   if (secret === '') throw misuse('the secret is empty');
   return { secret_access_key: secret };
-}
-
-function certificateIn(file: string): string {
-  return textIn(file, openTextFile(file, { what: 'CA certificate', limitBytes: SITE_CA_BYTES_MAX }).decoded);
 }
 
 function wholeNumber(flag: string, text: string): number {

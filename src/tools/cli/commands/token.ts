@@ -3,10 +3,8 @@
 import { isLoopback } from '../../../contracts/config/address.ts';
 import { JOIN_TOKEN_TTL_MS_MAX, OPEN_JOIN_TOKENS_MAX } from '../../../contracts/join-tokens.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
-import { isPredastoreError } from '../../../base/core/errors.ts';
 import { decodeJoinToken } from '../../../cluster/enrollment/tokens/join-token.ts';
 import { timeText } from '../../../cluster/enrollment/tokens/token-rules.ts';
-import { systemClock } from '../../../base/platform/clock.ts';
 import { periodSeconds } from '../durations.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
@@ -14,9 +12,10 @@ import { printMessage } from '../terminal.ts';
 import { clusterAccess } from './cluster-access.ts';
 import { draftFor, issueToken } from './issue-token.ts';
 import { withCalls } from './node-calls.ts';
+import { retryDuringOutage } from './wait-until.ts';
 
-const UNAVAILABLE_MS_MAX = 20_000;
-const RETRY_PAUSE_MS = 1_000;
+/** The cluster is unavailable for some seconds while its metadata members change. */
+const OUTAGE = { limitMs: 20_000, pauseMs: 1_000, notice: 'predastore: waiting for the cluster to answer' };
 
 type TokenReport = ReplyOf<'AdminJoinTokens'>['tokens'][number];
 
@@ -47,21 +46,7 @@ async function create(input: Input<'token'>): Promise<number> {
       printMessage(`${where} Token ${id} works ${times}, until ${expires}. Keep it secret.`);
       return EXIT.ok;
     });
-  return retryWhileUnavailable(register);
-}
-
-/** The cluster is unavailable for some seconds while its metadata members change. */
-async function retryWhileUnavailable(attempt: () => Promise<number>): Promise<number> {
-  const endMs = systemClock.monotonicMs() + UNAVAILABLE_MS_MAX;
-  for (let tries = 0; ; tries += 1) {
-    try {
-      return await attempt();
-    } catch (error) {
-      if (!isPredastoreError(error) || !error.retryable || systemClock.monotonicMs() >= endMs) throw error;
-      if (tries === 0) printMessage('predastore: waiting for the cluster to answer');
-      await systemClock.sleep(RETRY_PAUSE_MS);
-    }
-  }
+  return retryDuringOutage(register, OUTAGE);
 }
 
 function revoke(input: Input<'token'>): Promise<number> {

@@ -30,8 +30,21 @@ export function timeoutMsOf(text: string): number {
   return timeoutMs;
 }
 
-export function showProgress(line: string): void {
-  printMessage(line);
+/** Repeats `attempt` after retryable failures, for at most `limitMs`. It prints `notice` after the first. */
+export async function retryDuringOutage<T>(
+  attempt: () => Promise<T>,
+  outage: { readonly limitMs: number; readonly pauseMs: number; readonly notice: string },
+): Promise<T> {
+  const endMs = systemClock.monotonicMs() + outage.limitMs;
+  for (let tries = 0; ; tries += 1) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!isPredastoreError(error) || !error.retryable || systemClock.monotonicMs() >= endMs) throw error;
+      if (tries === 0) printMessage(outage.notice);
+      await systemClock.sleep(outage.pauseMs);
+    }
+  }
 }
 
 /** `look` resolves with the lines that say what is missing (may be empty), or finally with undefined. */

@@ -3,23 +3,17 @@
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { WEBHOOK_CA_BYTES_MAX } from '../../../contracts/webhooks.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
-import { openTextFile, textIn } from '../../../base/platform/text-file.ts';
+import { readTextFile } from '../../../base/platform/text-file.ts';
 import type { Input } from '../command-table.ts';
-import { EXIT, misuse, report } from '../command.ts';
+import { misuse } from '../command.ts';
 import { accountLabels } from './account-names.ts';
-import { withCalls, type NodeCalls } from './node-calls.ts';
+import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
 import { secretIn } from './secret-input.ts';
 import { reportLines, settingLines } from './webhook-text.ts';
 
 type Flags = Input<'webhook'>['flags'];
 type Settings = Omit<RequestOf<'AdminSetWebhook'>, 'name'>;
 type Action = (calls: NodeCalls, name: string, settings: Settings) => Promise<Outcome>;
-
-interface Outcome {
-  readonly json: unknown;
-  readonly lines: readonly string[];
-  readonly failed?: boolean;
-}
 
 const NONE = 'none';
 
@@ -29,11 +23,7 @@ export async function webhook(input: Input<'webhook'>): Promise<number> {
   if (subcommand !== 'list' && !/^[A-Za-z0-9][\w-]{0,62}$/.test(name))
     throw misuse('a name has up to 63 letters, digits, - and _, and begins with a letter or digit');
   const settings = { ...plainSettingsIn(flags), ...(await fileSettingsIn(flags)) };
-  return withCalls(input, async (calls) => {
-    const { json, lines, failed = false } = await ACTIONS[subcommand](calls, name, settings);
-    report(flags, json, lines);
-    return failed ? EXIT.failed : EXIT.ok;
-  });
+  return printOutcome(input, (calls) => ACTIONS[subcommand](calls, name, settings));
 }
 
 const ACTIONS: Readonly<Record<Input<'webhook'>['subcommand'], Action>> = {
@@ -99,8 +89,6 @@ async function fileSettingsIn(flags: Flags): Promise<Settings> {
   return {
     ...(secret !== undefined && { secret: await secretIn(secret) }),
     ...(token !== NONE && { bearer_token: await secretIn(token) }),
-    ...(ca !== NONE && {
-      ca: textIn(ca, openTextFile(ca, { what: 'CA certificate', limitBytes: WEBHOOK_CA_BYTES_MAX }).decoded),
-    }),
+    ...(ca !== NONE && { ca: readTextFile(ca, 'CA certificate', WEBHOOK_CA_BYTES_MAX) }),
   };
 }

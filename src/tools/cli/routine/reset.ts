@@ -58,7 +58,7 @@ import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { accessOfNode } from '../commands/cluster-access.ts';
 import { confirm } from '../commands/confirm.ts';
 import { NodeCalls } from '../commands/node-calls.ts';
-import { showProgress } from '../commands/wait-until.ts';
+import { printMessage } from '../terminal.ts';
 
 /** The state of the node is about to be deleted, so its NATS server need not finish saving it. */
 const STOP_MS_MAX = 60_000;
@@ -110,7 +110,7 @@ export async function reset({ flags, environment }: Input<'reset'>): Promise<num
     return EXIT.ok;
   }
   if (flags.yes !== true) {
-    for (const line of listing) showProgress(line);
+    for (const line of listing) printMessage(line);
     await confirm(`Stop node ${node.id} and delete its data and keys permanently?`);
   }
   await stop(node);

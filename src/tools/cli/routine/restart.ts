@@ -14,7 +14,8 @@ import { CommandError, EXIT, misuse, notFound, report } from '../command.ts';
 import { ClusterWatcher, type ClusterState, type NodeState } from '../commands/cluster-state.ts';
 import { withCalls, type NodeCalls } from '../commands/node-calls.ts';
 import { nodeIdOf } from '../commands/ring-calls.ts';
-import { showProgress, timeoutMsOf, waitUntil } from '../commands/wait-until.ts';
+import { timeoutMsOf, waitUntil } from '../commands/wait-until.ts';
+import { printMessage } from '../terminal.ts';
 
 /** A smaller cluster has no metadata quorum without its first node, so it can never spare every node. */
 const MACHINES_WITHOUT_PAUSE_MIN = 3;
@@ -85,7 +86,7 @@ class RollingRestart {
         throw this.#failure(
           `the cluster cannot spare ${nodeList(one.nodes)}: ${pause}. ${cluster.health.reasons.join(' ')} Add --force to accept that.`,
         );
-      showProgress(`Restarting ${nodeList(one.nodes)}.${pause === undefined ? '' : ` Meanwhile ${pause}.`}`);
+      printMessage(`Restarting ${nodeList(one.nodes)}.${pause === undefined ? '' : ` Meanwhile ${pause}.`}`);
       await this.#restart(one);
       this.#restarted.push(...one.nodes);
       cluster = await this.#untilCaughtUp();

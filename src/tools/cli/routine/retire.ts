@@ -18,7 +18,8 @@ import { withCalls, type NodeCalls } from '../commands/node-calls.ts';
 import { askRing, idsIn, nodeIdOf, untilDrained } from '../commands/ring-calls.ts';
 import { shellWord } from '../commands/shell-lines.ts';
 import { draftFor, issueToken } from '../commands/issue-token.ts';
-import { showProgress, waitUntil } from '../commands/wait-until.ts';
+import { waitUntil } from '../commands/wait-until.ts';
+import { printMessage } from '../terminal.ts';
 
 const TOKEN_TTL_MS = 3_600_000;
 /** An upload or a change of the metadata members can make the cluster refuse a removal for a moment. */
@@ -47,7 +48,7 @@ export function retire(input: Input<'node'>): Promise<number> {
     const awaitsSuccessor = isReplacing && member?.state === 'active';
     if (member !== undefined) await requirePossible(departure, ring, awaitsSuccessor);
     if (isReplacing && member?.state === 'draining')
-      showProgress(`Node ${id} is draining already, so this command waits for no new machine.`);
+      printMessage(`Node ${id} is draining already, so this command waits for no new machine.`);
     const successor = awaitsSuccessor ? await untilJoined(departure, member, access, flags) : undefined;
     await takeOut(departure, member);
     reportEvent(flags, { node: id, removed: true, successor }, [
@@ -135,7 +136,7 @@ async function untilJoined(
   // A domain that the cluster has derived from the old address does not apply to the new machine.
   const isChosen = domain !== '' && !domain.startsWith('host:');
   const command = `${token.command}${isChosen ? ` --domain=${shellWord(domain)}` : ''}`;
-  showProgress('Run this line as root on the new machine, and keep it secret:');
+  printMessage('Run this line as root on the new machine, and keep it secret:');
   reportEvent(flags, { command, token: token.text }, [command]);
   let successor: NodeId | undefined;
   await waitUntil(async () => {
@@ -169,7 +170,7 @@ async function takeOut(departure: Departure, member: Member | undefined): Promis
     }
     // Waiting for the new machine or for the drain may have taken hours.
     if (member !== undefined) await requireNothingLost(departure);
-    if (tries === 1) showProgress(`Removing node ${id}.`);
+    if (tries === 1) printMessage(`Removing node ${id}.`);
     try {
       await askRing(calls, nodes, { action: 'remove', node: id, force: isLost });
       break;

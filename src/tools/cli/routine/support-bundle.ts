@@ -30,9 +30,8 @@ import { defaultNode } from '../commands/default-node.ts';
 import { doctorLines, type Row } from '../commands/doctor.ts';
 import { withCalls } from '../commands/node-calls.ts';
 import { statusFacts, statusReport, type StatusFacts } from '../commands/status.ts';
-import { showProgress } from '../commands/wait-until.ts';
 import { ACCESS } from '../shared-options.ts';
-import { textFor } from '../terminal.ts';
+import { printMessage, textFor } from '../terminal.ts';
 import { tarArchive } from './tar-archive.ts';
 
 /** The commands whose JSON the bundle has, and its safe fields, by the name of their file. */
@@ -79,7 +78,7 @@ export async function supportBundle(input: BundleInput): Promise<number> {
   const file = resolve(input.flags.output ?? `${name}.tar.gz`);
   if (existsSync(file)) throw misuse(`${file} exists. Name another file with --output.`);
   const bundle = new Bundle();
-  showProgress('Collecting the state of the cluster.');
+  printMessage('Collecting the state of the cluster.');
   await bundle.attempt('the node of this machine', () => addInstalledNode(bundle, input));
   await bundle.attempt('the configuration', () => addConfiguration(bundle, input));
   await bundle.attempt('the logs, metrics and settings of the nodes', () => addNodes(bundle, input));
