@@ -21,7 +21,7 @@ export interface RunningAdmission {
   readonly readCache: FragmentCache;
   /** Adds the load of this node to what `others` says about its readiness. */
   readiness(others: () => Promise<Readiness>): Promise<Readiness>;
-  stop(): Promise<void>;
+  stop(): void;
 }
 
 /** Of the streams to one peer. The rest is for reads, repair and probes. */
@@ -72,10 +72,7 @@ export function startAdmission(config: Config, { clock, logger, metrics }: Runti
       if (pressure !== undefined) return { ready: false, reason: `under pressure: ${pressure}` };
       return withRefusal(await others(), admission.recentRefusal);
     },
-    stop: () => {
-      watch.stop();
-      return Promise.resolve();
-    },
+    stop: () => watch.stop(),
   };
 }
 

@@ -290,17 +290,12 @@ export const decodeVersion = (bytes: Uint8Array) =>
 export const decodeFloor = (bytes: Uint8Array) =>
   (decode('floor', fields({ floor: count }, {}), bytes) as FloorRecord).floor;
 
-/** Parses a record, validates it with `check`, and converts it with `read`. */
-export function decode(
-  what: string,
-  check: Check<unknown>,
-  bytes: Uint8Array,
-  read: (record: Fields) => unknown = (record) => record,
-): unknown {
+/** Parses a record, and validates it with `check`. */
+export function decode(what: string, check: Check<unknown>, bytes: Uint8Array): unknown {
   return parse(what, bytes, (record) => {
     requireFirstVersion(record);
     checked(check, record, what);
-    return read(record);
+    return record;
   });
 }
 

@@ -7,8 +7,7 @@
 //   2. Unless `verify` is off, a whole object is checked against its full-object CRC32C or the digest in
 //      its ETag, if it has one, before the iteration ends.
 
-import type { OutgoingBody } from '../../base/core/body.ts';
-import { collect } from '../../base/core/body.ts';
+import { collect, type OutgoingBody } from '../../base/core/body.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { digestInEtag } from '../../base/core/etag.ts';

@@ -21,15 +21,9 @@ interface RateLimitPlan {
 export function startRateLimits(
   { self, bus, table, refusals }: RateLimitPlan,
   { clock }: Runtime,
-): { readonly limiter: RateLimiter; stop(): Promise<void> } {
+): { readonly limiter: RateLimiter; stop(): void } {
   const budgets = new SharedBudgets({ connection: bus.control, self, clock });
-  return {
-    limiter: new RateLimiter({ table, budgets, refusals, clock }),
-    stop: () => {
-      budgets.stop();
-      return Promise.resolve();
-    },
-  };
+  return { limiter: new RateLimiter({ table, budgets, refusals, clock }), stop: () => budgets.stop() };
 }
 
 /** The gateway's client under `[ratelimit]`. The gateway calls it after it has authenticated a request. */

@@ -1,6 +1,7 @@
 // The S3 operations and paged admin operations that the console uses.
 
 import type { ReplyOf } from '../../contracts/operations.ts';
+import type { Usage as Counts } from '../../contracts/usage.ts';
 import type { Session } from './session.ts';
 import { elements, parseXml, textIn, xml, xmlText, type Xml } from './xml.ts';
 
@@ -54,17 +55,9 @@ export function snapshotNumberOf(bucket: string): string | undefined {
 }
 
 /** How much is in a bucket. */
-export interface Usage {
+export interface Usage extends Omit<Counts, 'deleteMarkers'> {
   readonly bucket: string;
   readonly account: string;
-  readonly objects: number;
-  readonly bytes: number;
-  readonly versions: number;
-  readonly versionBytes: number;
-  readonly uploads: number;
-  readonly partBytes: number;
-  readonly snapshotObjects: number;
-  readonly snapshotBytes: number;
   /** The former name of a deleted bucket that still has snapshots. */
   readonly deletedBucket: string | undefined;
   readonly quotaBytes: number | undefined;

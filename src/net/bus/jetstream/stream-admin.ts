@@ -29,12 +29,11 @@ import {
   unlimitedHistory,
   withClusterVersion,
 } from './history-limits.ts';
-import { StreamClient, type InfoOutcome } from './stream-client.ts';
+import { STREAM_NOT_FOUND, StreamClient, type InfoOutcome } from './stream-client.ts';
 
 /** Where this many servers have joined, a stream is never created with fewer replicas. */
 export const REPLICAS_REQUIRED = 3;
 const NANOS_PER_MS = 1_000_000;
-const STREAM_NOT_FOUND = 10_059;
 const NO_SUITABLE_PEERS = 10_005;
 /** JetStream's error codes while its cluster has no leader, or while a server is still loading the stream. */
 const STARTING: readonly number[] = [10_008, 10_009, 10_118];

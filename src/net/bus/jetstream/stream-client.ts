@@ -145,7 +145,7 @@ const NO_MESSAGE_FOUND = 10_037;
 const FULL_CODES: ReadonlySet<number> = new Set([10_002, 10_023, 10_047]);
 /** A full stream has only a generic error code, so it is recognised by the error text. */
 const STREAM_FULL = /maximum (bytes|messages) exceeded/i;
-const STREAM_NOT_FOUND = 10_059;
+export const STREAM_NOT_FOUND = 10_059;
 /**
  * The error codes for a wrong last sequence. The second one conflicts with an append that is not committed
  * yet.

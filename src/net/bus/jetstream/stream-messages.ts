@@ -3,8 +3,8 @@
 import { JetStreamApiError } from '@nats-io/jetstream';
 import { wrapError } from '../../../base/core/errors.ts';
 import type { StreamAdmin } from './stream-admin.ts';
+import { STREAM_NOT_FOUND } from './stream-client.ts';
 
-const STREAM_NOT_FOUND = 10_059;
 /** JetStream has several codes for a missing message, and uses one of them for other failures too. */
 const MESSAGE_NOT_FOUND = /no message found|sequence \d+ not found|message not found/i;
 

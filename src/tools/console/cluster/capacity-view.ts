@@ -3,8 +3,7 @@
 import { h, svg, type Child } from '../dom.ts';
 import { bytesText, countText } from '../format.ts';
 import { stackedTable } from '../table.ts';
-import type { Health, ObservedNode, Space } from './cluster-overview.ts';
-import { FULL_FRACTION, spaceOf } from './cluster-overview.ts';
+import { FULL_FRACTION, spaceOf, type Health, type ObservedNode, type Space } from './cluster-overview.ts';
 
 type StorageClass = NonNullable<Health['storage_classes']>[number];
 

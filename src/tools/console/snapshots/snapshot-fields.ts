@@ -1,27 +1,23 @@
 // The form fields that several dialogs of the Snapshots tab share.
 
 import type { App } from '../app.ts';
-import { h, type Child, type Props } from '../dom.ts';
+import { h, type Props } from '../dom.ts';
+import type { Fields } from '../form-parts.ts';
 
 export const DAY_S = 86_400;
 const NAME = '[A-Za-z][A-Za-z0-9._\\-]{0,62}';
 const NAME_RULE = 'A letter, then letters, digits, dots, hyphens and underscores.';
 
-export interface Field<Value> {
-  readonly content: Child;
-  readonly value: () => Value;
-}
-
-export function textField(label: string, hint: string, props: Props = {}): Field<string> {
+export function textField(label: string, hint: string, props: Props = {}): Fields<string> {
   const input = h('input', { autocomplete: 'off', spellcheck: 'false', ...props });
   return { content: h('label', {}, label, input, h('small', {}, hint)), value: () => input.value };
 }
 
-export function nameField(label: string, props: Props = {}): Field<string> {
+export function nameField(label: string, props: Props = {}): Fields<string> {
   return textField(label, NAME_RULE, { pattern: NAME, title: NAME_RULE, autofocus: true, ...props });
 }
 
-export function prefixField(): Field<string> {
+export function prefixField(): Fields<string> {
   return textField('Key prefix', 'Leave empty for the whole bucket.');
 }
 
@@ -43,7 +39,7 @@ export function periodText(seconds: number): string {
 }
 
 /** A number and its unit. The value is in seconds, and undefined while the field is empty. */
-export function periodField(label: string, seconds?: number, props: Props = {}): Field<number | undefined> {
+export function periodField(label: string, seconds?: number, props: Props = {}): Fields<number | undefined> {
   const [, unitS] = unitOf(seconds ?? DAY_S);
   const value = seconds === undefined ? '' : String(seconds / unitS);
   const count = h('input', { type: 'number', min: '1', value, ...props });
@@ -60,7 +56,7 @@ export function periodField(label: string, seconds?: number, props: Props = {}):
 type Scope = { readonly Buckets: string[] } | { readonly AllBuckets: true };
 
 /** Chooses named buckets or all of them. `names` is undefined for all. */
-export function scopeField({ cluster }: App, names: readonly string[] | undefined): Field<Scope> {
+export function scopeField({ cluster }: App, names: readonly string[] | undefined): Fields<Scope> {
   const all = h('input', { type: 'checkbox', checked: names === undefined });
   const props = { required: true, autocomplete: 'off', spellcheck: 'false' };
   const input = h('input', { ...props, value: names?.join(' ') });

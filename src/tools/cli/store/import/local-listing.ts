@@ -7,17 +7,11 @@ import { OBJECT_KEY_BYTES_MAX } from '../../../../base/core/limits.ts';
 import { NULL_VERSION } from '../../../../base/core/ids.ts';
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import type { Store } from '../../../../net/client/index.ts';
-import { compareKeys } from './listed-entries.ts';
+import { compareKeys, type ListedEntry } from './listed-entries.ts';
 
 /** An object, version or delete marker in this cluster. */
-export interface Local {
-  readonly key: string;
+export interface Local extends Omit<ListedEntry, 'modifiedMs'> {
   readonly versionId: string;
-  readonly isLatest: boolean;
-  readonly isMarker: boolean;
-  readonly etag: string;
-  readonly sizeBytes: number;
-  readonly timeMs: number;
 }
 
 export interface LocalKey {
