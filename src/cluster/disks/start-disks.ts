@@ -14,7 +14,7 @@ import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
 import { clusterLink, type ClusterLinkParts } from './cluster-link.ts';
 import { configuredDiskPath, configuredPathOf } from '../../storage/disks/configured-disk.ts';
 import { DiskAdmin } from '../../storage/disks/disk-admin.ts';
-import { startDiskGauges } from '../../storage/disks/disk-gauges.ts';
+import { startDiskGauges, startStoreGauges } from '../../storage/disks/disk-gauges.ts';
 import { startDiskMetadata, type DiskMetadata, type DiskMetadataPlan } from './disk-metadata.ts';
 import { clusterFingerprint } from '../../storage/disks/disk-records.ts';
 import {
@@ -30,7 +30,6 @@ import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
 import { OLDER_THAN_STREAM } from '../../objects/maintenance/orphans.ts';
 import { allowsAnyDisk } from '../../objects/write/embedded-record.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import { startStoreGauges } from '../../storage/disks/store-gauges.ts';
 import { cpuUtilization, memoryLimitBytes } from '../../base/platform/process-usage.ts';
 import type { ShardStore } from '../../storage/segments/shard-store.ts';
 import { usesAllDisks } from '../../storage/placement/blob-layout.ts';

@@ -1,59 +1,68 @@
-// Publishes the state and the space of each disk as gauges.
+// Publishes the state and the space of each disk, and of the shard store as a whole, as gauges.
 
 import type { Runtime } from '../../base/platform/runtime.ts';
-import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
-import { disksStatus, type DiskStatus } from './disk-report.ts';
+import type { ShardStore } from '../segments/shard-store.ts';
+import { disksStatus } from './disk-report.ts';
 import type { NodeDisks } from './node-disks.ts';
 
-const INTERVAL_MS = 5_000;
-
-interface DiskGauge {
-  readonly metric: GaugeMetric;
-  readonly value: (disk: DiskStatus) => number;
-}
+const DISK = ['disk'];
+const DISKS_INTERVAL_MS = 5_000;
+const STORE_INTERVAL_MS = 10_000;
 
 export function startDiskGauges(disks: NodeDisks, { clock, logger, metrics }: Runtime): Pick<Task, 'stop'> {
-  const gauges: readonly DiskGauge[] = [
-    {
-      metric: metrics.gauge('predastore_disk_failed', '1 if the disk is unmounted, hangs or returns errors', [
-        'disk',
-      ]),
-      value: (disk) => Number(disk.state === 'failed'),
-    },
-    {
-      metric: metrics.gauge('predastore_disk_read_only', '1 if the disk refuses writes', ['disk']),
-      value: (disk) => Number(disk.state === 'read-only'),
-    },
-    {
-      metric: metrics.gauge('predastore_disk_capacity_bytes', 'Size of the file system of the disk', [
-        'disk',
-      ]),
-      value: (disk) => disk.capacity_bytes,
-    },
-    {
-      metric: metrics.gauge('predastore_disk_free_bytes', 'Free bytes of the file system of the disk', [
-        'disk',
-      ]),
-      value: (disk) => disk.free_bytes,
-    },
-    {
-      metric: metrics.gauge('predastore_disk_used_bytes', 'Bytes of live and dead shards on the disk', [
-        'disk',
-      ]),
-      value: (disk) => disk.used_bytes,
-    },
-    {
-      metric: metrics.gauge('predastore_disk_shards', 'Committed shards on the disk', ['disk']),
-      value: (disk) => disk.shards,
-    },
-  ];
+  const gauges = {
+    failed: metrics.gauge(
+      'predastore_disk_failed',
+      '1 if the disk is unmounted, hangs or returns errors',
+      DISK,
+    ),
+    readOnly: metrics.gauge('predastore_disk_read_only', '1 if the disk refuses writes', DISK),
+    capacity: metrics.gauge('predastore_disk_capacity_bytes', 'Size of the file system of the disk', DISK),
+    free: metrics.gauge('predastore_disk_free_bytes', 'Free bytes of the file system of the disk', DISK),
+    used: metrics.gauge('predastore_disk_used_bytes', 'Bytes of live and dead shards on the disk', DISK),
+    shards: metrics.gauge('predastore_disk_shards', 'Committed shards on the disk', DISK),
+  };
   const step = (): void => {
     const status = disksStatus(disks);
-    for (const { metric, value } of gauges) {
-      metric.clear();
-      for (const disk of status.disks) metric.set(value(disk), { disk: String(disk.disk) });
+    for (const gauge of Object.values(gauges)) gauge.clear();
+    for (const disk of status.disks) {
+      const labels = { disk: String(disk.disk) };
+      gauges.failed.set(Number(disk.state === 'failed'), labels);
+      gauges.readOnly.set(Number(disk.state === 'read-only'), labels);
+      gauges.capacity.set(disk.capacity_bytes, labels);
+      gauges.free.set(disk.free_bytes, labels);
+      gauges.used.set(disk.used_bytes, labels);
+      gauges.shards.set(disk.shards, labels);
     }
   };
-  return new Task({ name: 'measuring the disks', clock, intervalMs: INTERVAL_MS, step }).start(logger);
+  return new Task({ name: 'measuring the disks', clock, intervalMs: DISKS_INTERVAL_MS, step }).start(logger);
+}
+
+/** Periodically publishes the size and free space of the shard store as gauges. */
+export function startStoreGauges(store: ShardStore, { clock, logger, metrics }: Runtime): Pick<Task, 'stop'> {
+  const gauges = {
+    freeFraction: metrics.gauge(
+      'predastore_segments_free_fraction',
+      'Free fraction of the disk that holds the shards',
+    ),
+    segments: metrics.gauge('predastore_segments_files', 'Segment files'),
+    pinnedSegments: metrics.gauge('predastore_segments_pinned', 'Segments with an open reader or writer'),
+    shards: metrics.gauge('predastore_segments_shards', 'Committed shards'),
+    liveBytes: metrics.gauge('predastore_segments_live_bytes', 'Bytes of committed shards on disk'),
+    deadBytes: metrics.gauge('predastore_segments_dead_bytes', 'Bytes on disk that nothing references'),
+  };
+  const step = async (): Promise<void> => {
+    const status = await store.status();
+    for (const name of Object.keys(gauges) as (keyof typeof gauges)[]) gauges[name].set(status[name]);
+  };
+  const onFailure = (reason: string): void =>
+    logger.warn('failed to read the status of the shard store', { reason });
+  return new Task({
+    name: 'measuring the shard store',
+    clock,
+    intervalMs: STORE_INTERVAL_MS,
+    step,
+    onFailure,
+  }).start(logger);
 }
