@@ -17,6 +17,7 @@ export interface StatusFindings extends ClusterState {
 }
 
 type Status = NonNullable<NodeState['status']>;
+type ProblemField = `${'native_core' | 'node_status' | 'vault' | 'shared_nats'}_problem`;
 type Disk = NonNullable<Status['disks']>[number];
 
 export const UNPROTECTED =
@@ -40,10 +41,7 @@ export function statusLines(findings: StatusFindings): readonly string[] {
     ...nodes.flatMap((node) => [describeNode(node), ...detailsOf(node, findings).map((line) => `  ${line}`)]),
     '',
     ...uncheckedOf(findings),
-    ...nativeCoresOf(nodes),
-    ...statusPortsOf(nodes),
-    ...vaultOf(nodes),
-    ...sharedNatsOf(nodes),
+    ...componentLines(nodes),
     ...layoutOf(health),
   ];
 }
@@ -206,44 +204,22 @@ function layoutOf(health: Health): readonly string[] {
 }
 
 /** Nodes that are down, or of an earlier version, do not report it and are left out. */
-function nativeCoresOf(nodes: readonly NodeState[]): readonly string[] {
-  const loaded = nodes.filter((node) => node.status?.native_core === 'loaded').map(({ id }) => id);
+function componentLines(nodes: readonly NodeState[]): readonly string[] {
+  const working = (words: string, isUp: (status: Status) => boolean): readonly string[] => {
+    const ids = nodes.filter(({ status }) => status !== undefined && isUp(status)).map(({ id }) => id);
+    return ids.length === 0 ? [] : [`${words} ${nodeList(ids)}.`];
+  };
+  const problems = (field: ProblemField, words: (id: number) => string): readonly string[] =>
+    nodes.flatMap(({ id, status }) =>
+      status?.[field] === undefined ? [] : `${words(id)}: ${status[field]}.`,
+    );
   return [
-    ...(loaded.length === 0 ? [] : [`The native core is loaded on ${nodeList(loaded)}.`]),
-    ...nodes.flatMap(({ id, status: reply }) =>
-      reply?.native_core_problem === undefined
-        ? []
-        : [`Node ${id} runs without the native core: ${reply.native_core_problem}.`],
-    ),
-  ];
-}
-
-function statusPortsOf(nodes: readonly NodeState[]): readonly string[] {
-  return nodes.flatMap(({ id, status: reply }) =>
-    reply?.node_status_problem === undefined
-      ? []
-      : [`Spinifex cannot probe node ${id}: ${reply.node_status_problem}.`],
-  );
-}
-
-function vaultOf(nodes: readonly NodeState[]): readonly string[] {
-  const up = nodes.filter((node) => node.status?.vault_up === true).map(({ id }) => id);
-  return [
-    ...(up.length === 0 ? [] : [`Vault answers ${nodeList(up)}.`]),
-    ...nodes.flatMap(({ id, status: reply }) =>
-      reply?.vault_problem === undefined ? [] : [`Node ${id} cannot use Vault: ${reply.vault_problem}.`],
-    ),
-  ];
-}
-
-function sharedNatsOf(nodes: readonly NodeState[]): readonly string[] {
-  const up = nodes.filter((node) => node.status?.shared_nats_up === true).map(({ id }) => id);
-  return [
-    ...(up.length === 0 ? [] : [`The shared NATS system is served by ${nodeList(up)}.`]),
-    ...nodes.flatMap(({ id, status: reply }) =>
-      reply?.shared_nats_problem === undefined
-        ? []
-        : [`Node ${id} does not serve the shared NATS system: ${reply.shared_nats_problem}.`],
-    ),
+    ...working('The native core is loaded on', (status) => status.native_core === 'loaded'),
+    ...problems('native_core_problem', (id) => `Node ${id} runs without the native core`),
+    ...problems('node_status_problem', (id) => `Spinifex cannot probe node ${id}`),
+    ...working('Vault answers', (status) => status.vault_up === true),
+    ...problems('vault_problem', (id) => `Node ${id} cannot use Vault`),
+    ...working('The shared NATS system is served by', (status) => status.shared_nats_up === true),
+    ...problems('shared_nats_problem', (id) => `Node ${id} does not serve the shared NATS system`),
   ];
 }
