@@ -86,7 +86,6 @@ export class Scheduler {
   readonly #ownLimits = new Map<number, TimeBudget>();
   readonly #lanes = new Map<PaceName, Lane>();
   readonly #kinds = new Map<WorkKind, KindState>();
-  readonly #watchedSignals = new WeakSet<AbortSignal>();
   /** In the order in which they are served. */
   #queue: Request[] = [];
   #timer: Timer | undefined;
@@ -190,9 +189,8 @@ export class Scheduler {
 
   #request(fields: Omit<Request, 'resolve'>): Promise<(() => void) | undefined> {
     const { work, hasStarted } = fields;
-    // Node.js warns if more than ten listeners share a signal.
-    if (!this.#watchedSignals.has(work.signal)) work.signal.addEventListener('abort', this.#dispatch);
-    this.#watchedSignals.add(work.signal);
+    // A signal keeps a listener once, however often it is added.
+    work.signal.addEventListener('abort', this.#dispatch);
     return new Promise((resolve) => {
       const next = this.#queue.findIndex(
         (other) => !other.hasStarted && (hasStarted || compareOrder(work, other.work) < 0),
@@ -228,8 +226,12 @@ export class Scheduler {
     if (this.#queue.length > 0) this.#timer = clock.after(Math.ceil(wakeMs), this.#dispatch);
   };
 
+  /** Node.js never collects a signal of `AbortSignal.any` that still has a listener. */
   #remove(isDone: (request: Request) => boolean): void {
+    const unused = new Set(this.#queue.map(({ work }) => work.signal));
     this.#queue = this.#queue.filter((request) => !isDone(request));
+    for (const { work } of this.#queue) unused.delete(work.signal);
+    for (const signal of unused) signal.removeEventListener('abort', this.#dispatch);
   }
 
   /** Grants the request, or returns how long it must wait. */

@@ -16,6 +16,7 @@
 //   4. A blob that keeps its write id (relabel-blob.ts) keeps its shards too, whatever happens to its commit.
 
 import { hash } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { STORAGE_CLASS_DEFAULT } from '../../contracts/storage-classes.ts';
@@ -110,6 +111,8 @@ export class ReencodingPass {
   constructor(parts: PassParts, plan: PassPlan) {
     this.#parts = parts;
     this.#plan = plan;
+    // All copies may pause at once.
+    setMaxListeners(0, plan.signal, plan.stopping);
   }
 
   /** `chosen` are the pages of groups to re-encode. */

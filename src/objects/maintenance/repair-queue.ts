@@ -7,6 +7,7 @@
 //   2. A failed entry is retried with exponential backoff up to POSTPONE_MAX_MS, and is never dropped
 //      while a record references its blob.
 
+import { setMaxListeners } from 'node:events';
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import type { QueuedRepair } from '../../metadata/metadata-store.ts';
@@ -45,6 +46,8 @@ export class RepairQueue {
     this.#context = context;
     this.#repairer = repairer;
     this.#stopping = stopping;
+    // Each worker listens to it.
+    setMaxListeners(0, stopping);
   }
 
   /** Entries of the journal since the start of the process. */
@@ -95,8 +98,7 @@ export class RepairQueue {
     return new Task({
       name: 'repairing from the journal',
       clock,
-      // Node.js warns if more than ten listeners share a signal.
-      signal: AbortSignal.any([this.#stopping]),
+      signal: this.#stopping,
       intervalMs: AT_ONCE,
       retryMs: RETRY_MS,
       step: async () => {

@@ -1,5 +1,6 @@
 // The order, the budget and the absence of starvation, counted on a clock that only the test moves.
 
+import { getEventListeners } from 'node:events';
 import { afterEach, expect, test } from '@jest/globals';
 import { Scheduler } from '../../../../src/base/scheduler/scheduler.ts';
 import { PACES } from '../../../../src/base/scheduler/tuning.ts';
@@ -247,4 +248,14 @@ test('a job that ends while its stream still waits for bytes keeps no turn', asy
   const next = scheduler.admit({ kind: 're-encoding', signal }, 1);
   await clock.advance(500);
   expect(await next).toBeDefined();
+});
+
+test('a signal has one listener while its jobs wait, and none afterwards', async () => {
+  const { clock, scheduler, signal } = nodeWith(MIB);
+  const jobs = [1, 2, 3].map(() => scheduler.run({ kind: 're-encoding', signal }, (take) => take(MIB)));
+  await clock.advance(1);
+  expect(getEventListeners(signal, 'abort')).toHaveLength(1);
+  await clock.advance(5_000);
+  await Promise.all(jobs);
+  expect(getEventListeners(signal, 'abort')).toEqual([]);
 });
