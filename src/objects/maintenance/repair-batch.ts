@@ -38,8 +38,8 @@ interface BatchOptions<Item> {
 }
 
 export class RepairBatch<Item extends BatchedRepair> {
-  /** Some repairs were left to the next scan. */
-  hasDeferred = false;
+  /** The most urgent order in whose favour some repairs were left to the next scan. */
+  deferredFor: WorkOrder | undefined;
   readonly #options: BatchOptions<Item>;
   readonly #workers = new Map<number, Limiter>();
   /** The most urgent order that has lately succeeded, and how many repairs it may still defer. */
@@ -91,7 +91,7 @@ export class RepairBatch<Item extends BatchedRepair> {
     if (leading === undefined || compareOrder(leading.order, order) >= 0) return false;
     leading.deferrals -= 1;
     if (leading.deferrals === 0) this.#leading = undefined;
-    this.hasDeferred = true;
+    if (compareOrder(leading.order, this.deferredFor ?? leading.order) <= 0) this.deferredFor = leading.order;
     return true;
   }
 

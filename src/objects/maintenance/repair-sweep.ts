@@ -10,6 +10,7 @@
 //   2. Memory use is one page of blobs and one batch of repairs, regardless of how much is lost.
 
 import type { BlobRecord } from '../../contracts/records.ts';
+import { sumOf } from '../../base/core/amounts.ts';
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { shardBytes } from '../stripes.ts';
@@ -24,7 +25,8 @@ import { moveOrder, rebuildOrder } from './repair-order.ts';
 import type { ShardRepairer } from './shard-repairer.ts';
 import { rowStateOf } from './shard-state.ts';
 import type { ScanThrottle } from '../../base/scheduler/scan-throttle.ts';
-import { isProtective, type Remaining, type WorkKind } from '../../base/scheduler/work.ts';
+import { compareOrder, isProtective } from '../../base/scheduler/work.ts';
+import type { Remaining, WorkKind, WorkOrder } from '../../base/scheduler/work.ts';
 
 export interface SweepReport {
   readonly running: boolean;
@@ -128,12 +130,18 @@ export class RepairSweep {
     this.#throttle.expedite();
   }
 
-  /** Sweeps again at once as long as a sweep has deferred work in favour of more urgent work. */
-  async pass(): Promise<void> {
-    while (await this.#passOnce()) this.expedite();
+  /**
+   * Sweeps again at once for the work that it has deferred. If equally urgent work defers it again, that work
+   * keeps arriving, and the rest waits for the retry of repair-coverage.ts.
+   */
+  async pass(after?: WorkOrder): Promise<void> {
+    const deferredFor = await this.#passOnce();
+    if (deferredFor === undefined || (after !== undefined && compareOrder(deferredFor, after) <= 0)) return;
+    this.expedite();
+    await this.pass(deferredFor);
   }
 
-  async #passOnce(): Promise<boolean> {
+  async #passOnce(): Promise<WorkOrder | undefined> {
     const { metadata, clock } = this.#context;
     const startedPass = this.#report.startedPass + 1;
     const total = metadata.blobs.count;
@@ -147,21 +155,20 @@ export class RepairSweep {
     // A request that arrives during the catch-up concerns the next pass, so the throttle is reset before it.
     this.#throttle.beginScan();
     try {
-      const hasDeferred = await this.#sweep();
-      if (this.#stopping.aborted) return false;
+      const deferredFor = await this.#sweep();
+      if (this.#stopping.aborted) return undefined;
       this.#missingBefore = this.#tally('rebuild').left;
       this.#crowdedBefore = this.#tally('spreading').left;
       this.#withoutRoomBefore = this.#withoutRoomNow;
-      this.#unhealthy.set(this.#report.failed);
+      this.#unhealthy.set(sumOf([...this.#found.values()], ({ left }) => left));
       this.#report = { ...this.#report, completedMs: clock.nowMs(), completedPass: startedPass };
-      return hasDeferred;
+      return deferredFor;
     } finally {
       this.#report = { ...this.#report, running: false, etaMs: 0 };
     }
   }
 
-  /** Resolves with whether it has deferred any work. */
-  async #sweep(): Promise<boolean> {
+  async #sweep(): Promise<WorkOrder | undefined> {
     const { survey, clock } = this.#context;
     let waitedMs = 0;
     const batch = new RepairBatch({
@@ -191,7 +198,7 @@ export class RepairSweep {
     } finally {
       await batch.finish();
     }
-    return batch.hasDeferred;
+    return batch.deferredFor;
   }
 
   #tally(kind: WorkKind): { all: number; left: number } {

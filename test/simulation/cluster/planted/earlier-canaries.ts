@@ -175,7 +175,7 @@ const BACKGROUND_TASKS: Bugs = {
   'drain-deletes-early': [
     before(
       'src/objects/maintenance/repair-sweep.ts',
-      'const hasDeferred = await this.#sweep();',
+      'const deferredFor = await this.#sweep();',
       `const { ring, self, store } = this.#context;
       if ((ring.members.get(self)?.state ?? 'active') !== 'active')
         await store.delete(await store.keys(undefined, 1000));`,

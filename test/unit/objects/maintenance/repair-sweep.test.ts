@@ -155,7 +155,7 @@ test('a crowded shard counts as without room for as long as a full disk refuses 
 });
 
 /** Node 4 lacks its shard of the blobs with parity 1 and 2, and takes over a shard of node 1, which drains. */
-function mixedSweep(fails = (_kind) => false) {
+function mixedSweep(fails = (_kind) => false, returns = (_write) => false) {
   const kinds = ['drain', 'parity 2', 'parity 1'];
   const nodesOf = { drain: [1, 2, 3], 'parity 2': [4, 2, 3, 5], 'parity 1': [4, 2, 3] };
   const left = new Map(
@@ -168,8 +168,13 @@ function mixedSweep(fails = (_kind) => false) {
   const members = new Map([1, 2, 3, 4, 5].map((id) => [id, { id, state: id === 1 ? 'draining' : 'active' }]));
   const pages = () => [...left].map(([write, { blob }]) => [{ write, blobs: [blob] }]);
   const clock = { nowMs: () => 0, monotonicMs: () => 0, sleep: async () => undefined };
+  const outstanding = [];
+  const gauge = (name) => ({
+    set: (value) => name === 'predastore_repair_outstanding_shards' && outstanding.push(value),
+  });
+  const metrics = { gauge };
   const context = {
-    ...{ self: 4, clock, scheduler: unlimitedScheduler(clock), metrics: noMetrics, logger: silentLogger },
+    ...{ self: 4, clock, scheduler: unlimitedScheduler(clock), metrics, logger: silentLogger },
     metadata: { blobs: { count: left.size, catchUp: async () => undefined, pages } },
     ring: Object.assign(ringWith([], 0), { members, order: () => [4, 2, 3, 5] }),
     store: { stat: async () => undefined },
@@ -179,7 +184,7 @@ function mixedSweep(fails = (_kind) => false) {
     const { kind } = left.get(write);
     if (fails(kind)) throw new PredastoreError('shards-unavailable', 'refused');
     done.push(kind);
-    left.delete(write);
+    if (!returns(write)) left.delete(write);
     return 'rebuilt';
   };
   const repairer = { repair: ({ write }) => finish(write), adopt: finish };
@@ -187,7 +192,7 @@ function mixedSweep(fails = (_kind) => false) {
     stopping: new AbortController().signal,
     workers: 2,
   });
-  return { sweep, done, scheduler: context.scheduler };
+  return { sweep, done, outstanding, scheduler: context.scheduler };
 }
 
 test('the least protected blobs are rebuilt first, and a drain comes after all rebuilds', async () => {
@@ -203,4 +208,18 @@ test('rebuilds that fail hold up neither the other rebuilds nor a drain', async 
   await sweep.pass();
   expect([done.length, sweep.report.missing]).toEqual([600, 300]);
   expect(scheduler.entries).toMatchObject([{ kind: 'rebuild', shards: 300, obstacle: expect.any(String) }]);
+});
+
+test('deferred shards count as outstanding', async () => {
+  const { sweep, outstanding } = mixedSweep();
+  await sweep.pass();
+  expect(outstanding.map((shards) => Math.round(shards / 300))).toEqual([2, 1, 0]);
+});
+
+test('urgent work that keeps coming does not repeat the sweep without end', async () => {
+  const returns = (write) => Number(write) === 2 && sweep.report.startedPass < 20;
+  const { sweep } = mixedSweep(undefined, returns);
+  await sweep.pass();
+  expect(sweep.report.completedPass).toBe(2);
+  expect(sweep.report.missing).toBeGreaterThan(0);
 });
