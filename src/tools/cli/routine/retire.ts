@@ -115,12 +115,17 @@ async function requireNothingLost({ calls, id, isLost }: Departure): Promise<voi
     );
 }
 
-/** The lost node may have led the metadata until a moment ago. */
-async function healthAfterElection(calls: NodeCalls): Promise<Health> {
+/**
+ * The lost node may have led the metadata until a moment ago.
+ * @internal
+ */
+export async function healthAfterElection(calls: NodeCalls): Promise<Health> {
   const deadlineMs = systemClock.monotonicMs() + ELECTION_WAIT_MS;
   for (;;) {
     const health = await calls.askAny('AdminHealth', {});
-    if (health.no_metadata_leader !== true || systemClock.monotonicMs() >= deadlineMs) return health;
+    // Nodes of earlier releases say it only in the summary.
+    const lacksLeader = health.no_metadata_leader ?? health.summary.includes('has no leader');
+    if (!lacksLeader || systemClock.monotonicMs() >= deadlineMs) return health;
     await systemClock.sleep(REMOVAL_PAUSE_MS);
   }
 }
