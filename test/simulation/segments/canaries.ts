@@ -3,9 +3,11 @@
 // A bug is a change of the source text, made while the engine is translated for the run: the engine itself knows nothing of it, and no
 // switch exists that production could throw. A text that does not occur exactly once any more is an error, so canaries follow the code.
 
+import { posix } from 'node:path';
+
 export interface Canary {
   readonly bug: string;
-  /** Of src/storage/segments. */
+  /** Relative to src/storage/segments. */
   readonly file: string;
   readonly find: string;
   readonly replace: string;
@@ -221,7 +223,7 @@ export const CANARIES: readonly Canary[] = [
   },
   {
     bug: 'a fragment whose seal does not fit is handed out',
-    file: 'format/data-key.ts',
+    file: '../../base/platform/aes-gcm.ts',
     find: "// OpenSSL's only word for a wrong tag is an exception without a code.\n    return undefined;",
     replace: 'return plain;',
     caughtBy: 'corruption',
@@ -242,9 +244,13 @@ export const CANARIES: readonly Canary[] = [
   },
 ];
 
+export function pathOf(file: string): string {
+  return posix.join('src/storage/segments', file);
+}
+
 /** The engine's text with the bug in it. */
 export function planted({ bug, file, find, replace }: Canary, name: string, text: string): string {
-  if (name !== `src/storage/segments/${file}`) return text;
+  if (name !== pathOf(file)) return text;
   const parts = text.split(find);
   if (parts.length !== 2) throw new Error(`${file} has ${parts.length - 1} places for the canary "${bug}"`);
   return parts.join(replace);

@@ -1,6 +1,6 @@
 // The bugs that the simulations of single layers plant, as edits of the source with the same effect.
 
-import { CANARIES } from '../../segments/canaries.ts';
+import { CANARIES, pathOf } from '../../segments/canaries.ts';
 import type { SourceEdit } from '../os/node/bundle.ts';
 
 type Bugs = Readonly<Record<string, readonly SourceEdit[]>>;
@@ -48,7 +48,7 @@ const guardExpects = (sequence: string): SourceEdit => [
 const SEGMENTS: Bugs = Object.fromEntries(
   CANARIES.map(({ bug, file, find, replace }) => [
     bug.replaceAll(/\W+/g, '-'),
-    [[`src/storage/segments/${file}`, find, replace]],
+    [[pathOf(file), find, replace]],
   ]),
 );
 
