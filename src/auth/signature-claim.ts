@@ -337,8 +337,10 @@ function parseSignedHeaders(text: string, errorFor: ErrorFactory): readonly stri
   return names;
 }
 
-function malformedHeader(what: string): S3Error {
-  return new S3Error('AuthorizationHeaderMalformed', `The authorization header is malformed; ${what}`);
+function malformedHeader(what: string, fields: Readonly<Record<string, string>> = {}): S3Error {
+  return new S3Error('AuthorizationHeaderMalformed', `The authorization header is malformed; ${what}`, {
+    fields,
+  });
 }
 
 /**
