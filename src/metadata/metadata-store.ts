@@ -9,7 +9,6 @@
 
 import type { StreamMetadata } from './stream-metadata.ts';
 
-export type { ReferencedBlob } from './blobs/blob-walk.ts';
 export type { ReclaimEntry } from './blobs/reclaim-queue.ts';
 export type { QueuedRepair } from './blobs/repair-journal.ts';
 export type { ChangeHolds } from './leases/change-holds.ts';
