@@ -165,14 +165,7 @@ export class SignatureVerifier {
     const credential = await this.#ownerOf(claim);
     if (macs(this.#keyOf(credential, claim), policy, claim.signature)) return credential;
     const shown = shownPolicy(policy, claim);
-    throw new S3Error('SignatureDoesNotMatch', undefined, {
-      fields: {
-        AWSAccessKeyId: claim.accessKeyId,
-        StringToSign: shown,
-        SignatureProvided: claim.signature,
-        StringToSignBytes: bytesText(shown),
-      },
-    });
+    throw signatureMismatch(claim, shown, { StringToSignBytes: bytesText(shown) });
   }
 
   get #versionTwoUse(): SignatureV2Use {
@@ -200,13 +193,7 @@ export class SignatureVerifier {
   async #authenticateLegacyForm(claim: LegacyFormClaim, policy: string): Promise<Credential> {
     const credential = await this.#ownerOf(claim);
     if (macsVersionTwo(credential.secretAccessKey, Buffer.from(policy), claim.signature)) return credential;
-    throw new S3Error('SignatureDoesNotMatch', undefined, {
-      fields: {
-        AWSAccessKeyId: claim.accessKeyId,
-        StringToSign: shownPolicy(policy, claim),
-        SignatureProvided: claim.signature,
-      },
-    });
+    throw signatureMismatch(claim, shownPolicy(policy, claim));
   }
 
   #keyOf({ accessKeyId, secretAccessKey }: Credential, { date, region }: SignatureClaim): Buffer {
@@ -387,16 +374,24 @@ function stringToSign(parts: CanonicalParts, claim: SignatureClaim): string {
 function mismatch(parts: CanonicalParts, claim: SignatureClaim): S3Error {
   const canonical = withoutSessionToken(canonicalRequest(parts));
   const text = stringToSign(parts, claim);
-  return new S3Error('SignatureDoesNotMatch', undefined, {
-    fields: {
-      AWSAccessKeyId: claim.accessKeyId,
-      StringToSign: text,
-      SignatureProvided: claim.signature,
-      StringToSignBytes: bytesText(text),
-      CanonicalRequest: canonical,
-      CanonicalRequestBytes: bytesText(canonical),
-    },
+  return signatureMismatch(claim, text, {
+    StringToSignBytes: bytesText(text),
+    CanonicalRequest: canonical,
+    CanonicalRequestBytes: bytesText(canonical),
   });
+}
+
+function signatureMismatch(
+  claim: LegacyFormClaim,
+  signed: string,
+  more: Record<string, string> = {},
+): S3Error {
+  const fields = {
+    AWSAccessKeyId: claim.accessKeyId,
+    StringToSign: signed,
+    SignatureProvided: claim.signature,
+  };
+  return new S3Error('SignatureDoesNotMatch', undefined, { fields: { ...fields, ...more } });
 }
 
 /** Formats a byte string as hex, which reveals invisible differences. */

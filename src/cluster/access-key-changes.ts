@@ -17,7 +17,6 @@ import { assumedRoleArn } from '../contracts/sessions.ts';
 import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, BUCKET_POLICY_BYTES_MAX } from '../base/core/limits.ts';
 import type { AccessKeyTable } from '../metadata/metadata-store.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
-import type { AdminKeys } from '../s3/service/handler.ts';
 import { descendantsOf, newKeyId, newSecret } from './key-lineage.ts';
 import { deleteKey, removeUnusedUser, revokeDescendants } from './key-removal.ts';
 
@@ -42,14 +41,23 @@ export interface AccessKeyChangesParts extends Pick<Runtime, 'clock' | 'logger' 
 type Description = ReplyOf<'AdminLimitKey'>;
 type Limits = Omit<RequestOf<'AdminLimitKey'>, 'access_key_id'>;
 
-export class AccessKeyChanges implements AdminKeys {
+/** The latest expiry and the holder for a key that a session creates. */
+interface SessionLimits {
+  readonly expires: string;
+  readonly holder: string | undefined;
+}
+
+export class AccessKeyChanges {
   readonly #parts: AccessKeyChangesParts;
 
   constructor(parts: AccessKeyChangesParts) {
     this.#parts = parts;
   }
 
-  readonly create: AdminKeys['create'] = async (request, session) => {
+  readonly create = async (
+    request: RequestOf<'AdminCreateKey'>,
+    session?: SessionLimits,
+  ): Promise<ReplyOf<'AdminCreateKey'>> => {
     const { keys, cipher, isConfigured, clock, random, logger } = this.#parts;
     if (keys.count() >= ACCESS_KEYS_MAX) throw invalidRequest(`there are ${ACCESS_KEYS_MAX} keys already`);
     const { access_key_id: id = newKeyId(random), name = '', account } = request;
@@ -195,10 +203,7 @@ export class AccessKeyChanges implements AdminKeys {
   }
 }
 
-function limitedBySession(
-  key: AccessKeyRecord,
-  { expires: latest, holder }: NonNullable<Parameters<AdminKeys['create']>[1]>,
-): AccessKeyRecord {
+function limitedBySession(key: AccessKeyRecord, { expires: latest, holder }: SessionLimits): AccessKeyRecord {
   if (mayBeOperatorKey(key))
     throw invalidRequest(
       'A session cannot create a key that has the admin API. Limit the key, or use another account.',

@@ -1,7 +1,7 @@
 // Computes the size limits of a request document, in XML or JSON. The limits derive from the operation's
 // schema, so rejecting an oversized document costs no more than parsing a valid one.
 
-import { DOCUMENT_BYTES_MAX } from '../base/core/limits.ts';
+import { DOCUMENT_BYTES_MAX, KIB } from '../base/core/limits.ts';
 import { operations, type OperationName } from './operations.ts';
 import type { AnyShape } from './shape.ts';
 
@@ -13,7 +13,6 @@ export interface DocumentLimits {
   readonly children: number;
 }
 
-const KIB = 1024;
 /** Requests nest eight deep at most. */
 export const DOCUMENT_DEPTH_MAX = 10;
 /** `&quot;` in XML and `\u0026` in JSON. */

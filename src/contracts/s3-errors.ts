@@ -313,6 +313,10 @@ export function invalidRequest(message: string): S3Error {
   return new S3Error('InvalidRequest', message);
 }
 
+export function validationError(message: string): S3Error {
+  return new S3Error('ValidationError', message);
+}
+
 export function deniedBecause(message: string): S3Error {
   return new S3Error('AccessDenied', message);
 }

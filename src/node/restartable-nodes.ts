@@ -10,7 +10,7 @@ import { execFile } from 'node:child_process';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { present } from '../base/core/assert.ts';
-import { invalidConfig, messageOf, PredastoreError } from '../base/core/errors.ts';
+import { instanceOf, invalidConfig, messageOf, PredastoreError, undefinedOn } from '../base/core/errors.ts';
 import type { ProcessControl } from '../base/platform/process-control.ts';
 import type { RecentLines } from '../base/platform/recent-lines.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
@@ -161,12 +161,7 @@ export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stop
 
 /** Undefined if only the service manager may read the file. */
 function environmentTextOf({ config }: NodeSettings): string | undefined {
-  try {
-    return readEnvironment(dirname(config.file));
-  } catch (error) {
-    if (error instanceof NodeAccessError) return undefined;
-    throw error;
-  }
+  return undefinedOn(instanceOf(NodeAccessError), () => readEnvironment(dirname(config.file)));
 }
 
 function isOtherReleaseInstalled(): boolean {

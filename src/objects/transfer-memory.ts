@@ -1,9 +1,6 @@
 // How much of the memory budget each kind of transfer reserves.
 
-import { CELL_BYTES } from '../base/core/limits.ts';
-
-const KIB = 1024;
-const MIB = 1024 * KIB;
+import { CELL_BYTES, KIB, MIB } from '../base/core/limits.ts';
 
 /** The objects of a request and the state of its connection. */
 const REQUEST_BYTES = 48 * KIB;

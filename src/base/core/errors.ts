@@ -146,3 +146,8 @@ export function undefinedOn<T>(
     throw error;
   }
 }
+
+/** For `undefinedOn`. */
+export function instanceOf(kind: new (...args: never[]) => Error): (error: unknown) => boolean {
+  return (error) => error instanceof kind;
+}

@@ -5,8 +5,8 @@
 
 import { assert } from './assert.ts';
 
-const KIB = 1024;
-const MIB = 1024 * KIB;
+export const KIB = 1024;
+export const MIB = 1024 * KIB;
 const GIB = 1024 * MIB;
 
 // --- Erasure coding and layout

@@ -9,7 +9,7 @@ import { isFirstKeyOf } from '../../contracts/key-derivation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
 import { REVOKED_SESSIONS_MAX } from '../../contracts/roles.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { S3Error, validationError } from '../../contracts/s3-errors.ts';
 import { ACCESS_KEYS_MAX } from '../../base/core/limits.ts';
 import { identityOf } from '../../s3/service/access/access.ts';
 import { resultHandlers, type Result, type ServiceParts } from '../../s3/service/handler.ts';
@@ -148,7 +148,7 @@ async function getUser(
     return describedWithTags(existing(userSlot(await administratorOf(parts, call), name)));
   const { account, userName, record } = await authorizedKeys(parts, call, name);
   if (own === undefined)
-    throw new S3Error('ValidationError', 'Must specify userName when calling with non-User credentials');
+    throw validationError('Must specify userName when calling with non-User credentials');
   if (record?.iam !== undefined) return describedWithTags(record);
   const user = { Path: '/', UserName: userName, UserId: userName, Arn: principalArnOf(account, userName) };
   return { User: { ...user, ...(record && { CreateDate: record.created }) } };

@@ -4,9 +4,10 @@ import { assert } from '../../base/core/assert.ts';
 import { identityOf } from '../../s3/service/access/access.ts';
 import { requireNamedByRole } from '../../s3/service/access/operators.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
-import { resultHandlers, type AdminKeys, type ServiceParts } from '../../s3/service/handler.ts';
+import type { AccessKeyChanges } from '../../cluster/access-key-changes.ts';
+import { resultHandlers, type ServiceParts } from '../../s3/service/handler.ts';
 
-export const keyOperations = (accessKeys: AdminKeys, parts: ServiceParts) =>
+export const keyOperations = (accessKeys: AccessKeyChanges, parts: ServiceParts) =>
   resultHandlers({
     AdminCreateKey: async (request, call) => {
       const { context } = call;

@@ -8,7 +8,7 @@
 
 import type * as Jose from 'jose';
 import { providerName, type ProviderRecord, type ProviderTable } from '../../contracts/roles.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { S3Error, validationError } from '../../contracts/s3-errors.ts';
 import {
   WEB_IDENTITY_TOKEN_CHARS_MAX,
   type VerifyWebIdentity,
@@ -103,10 +103,7 @@ export class TokenVerifier {
 
 async function decode(token: string): Promise<Decoded> {
   if (token.length > WEB_IDENTITY_TOKEN_CHARS_MAX)
-    throw new S3Error(
-      'ValidationError',
-      `The token has more than ${WEB_IDENTITY_TOKEN_CHARS_MAX} characters.`,
-    );
+    throw validationError(`The token has more than ${WEB_IDENTITY_TOKEN_CHARS_MAX} characters.`);
   const { decodeJwt, decodeProtectedHeader } = await loadJose();
   // SDKs send the content of a token file with its line break.
   const text = token.trim();

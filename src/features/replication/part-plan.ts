@@ -3,9 +3,8 @@
 
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm } from '../../base/core/body.ts';
-import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
+import { MIB, MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
 
-const MIB = 1024 * 1024;
 const PIECE_BYTES = 8 * MIB;
 /** An interrupted part is sent again from its start, which would happen too often with larger ones. */
 const KEPT_PART_BYTES_MAX = 64 * MIB;

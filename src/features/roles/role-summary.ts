@@ -14,6 +14,7 @@ import { scopeOf } from '../../auth/policy/key-scope.ts';
 import type { RoleRecord } from '../../contracts/roles.ts';
 import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
 import { isObject } from '../../contracts/stored-fields.ts';
+import { instanceOf, undefinedOn } from '../../base/core/errors.ts';
 
 const NAMES_MAX = 3;
 const SUMMARY_CHARS_MAX = 300;
@@ -97,10 +98,5 @@ function someOf(names: readonly string[]): string {
 
 /** Undefined for a policy that a later release stored in a form that this one does not know. */
 function ifReadable<Value>(read: () => Value): Value | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof PolicyProblem) return undefined;
-    throw error;
-  }
+  return undefinedOn(instanceOf(PolicyProblem), read);
 }

@@ -30,7 +30,7 @@ import {
   type NameInAccount,
   type RoleRecord,
 } from '../../contracts/roles.ts';
-import { deniedBecause, S3Error } from '../../contracts/s3-errors.ts';
+import { deniedBecause, S3Error, validationError } from '../../contracts/s3-errors.ts';
 import { federatedUserArn, type AssumedRole } from '../../contracts/sessions.ts';
 import type { WebIdentity } from '../../contracts/web-identity.ts';
 import { identityOf } from '../../s3/service/access/access.ts';
@@ -100,7 +100,7 @@ export async function assumeRole(
   for (const action of ['sts:AssumeRole', ...actions])
     if (!mayAssumeRole(role, { ...asked, action: action.toLowerCase() })) throw refusal(action);
   if (identity.assumedRole !== undefined && durationSeconds > CHAINED_SECONDS_MAX)
-    throw invalid(
+    throw validationError(
       'The requested DurationSeconds exceeds the 1 hour session limit for roles assumed by role chaining.',
     );
   return roleSession(
@@ -128,7 +128,9 @@ function inheritedClaims(
 
 function refuseAttributes(request: Readonly<RequestOf<'AssumeRole'>>): void {
   if (actionsFor(attributesOf(request)).length > 0)
-    throw invalid('Tags and SourceIdentity need a RoleArn. Without a role, GetFederationToken takes Tags.');
+    throw validationError(
+      'Tags and SourceIdentity need a RoleArn. Without a role, GetFederationToken takes Tags.',
+    );
 }
 
 /**
@@ -242,7 +244,7 @@ async function keyCaller(parts: Parts, call: OperationCall): Promise<OwnCaller> 
 export function roleNamedBy(arn: string): NameInAccount {
   const named = parseRoleArn(arn);
   if (named !== undefined) return named;
-  throw invalid('RoleArn must have the form arn:aws:iam::ACCOUNT:role/NAME, without a path.');
+  throw validationError('RoleArn must have the form arn:aws:iam::ACCOUNT:role/NAME, without a path.');
 }
 
 /** Resolves a caller that holds an access key or a session of this cluster, and refuses every other one. */
@@ -268,7 +270,7 @@ function roleSession(
   session: Omit<AssumedRole, 'name' | 'id' | 'generation'>,
 ): Promise<OpenedSession> {
   if (request.durationSeconds > maxSessionSeconds)
-    throw invalid(
+    throw validationError(
       `The requested DurationSeconds exceeds the MaxSessionDuration set for this role: ${maxSessionSeconds}.`,
     );
   const role = { name, id, generation, ...session };
@@ -293,8 +295,4 @@ function denied(message: string, role: RoleRecord | undefined, request: string):
       ? 'the role does not exist'
       : `the policies do not allow ${request} on ${roleArn(role)}`;
   return new S3Error('AccessDenied', message, {}, new DenialReason(reason));
-}
-
-function invalid(message: string): S3Error {
-  return new S3Error('ValidationError', message);
 }

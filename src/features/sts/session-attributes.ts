@@ -10,7 +10,7 @@
 import type { RequestValues } from '../../auth/policy/pattern.ts';
 import { SET_SOURCE_IDENTITY, TAG_SESSION } from '../../auth/policy/trust-policy.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
-import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
+import { isS3Error, S3Error, validationError } from '../../contracts/s3-errors.ts';
 import {
   SESSION_NAME,
   SESSION_TAGS_MAX,
@@ -37,7 +37,7 @@ type Asked = Pick<RequestOf<'AssumeRole'>, 'Tags' | 'TransitiveTagKeys' | 'Sourc
 export function attributesOf(asked: Readonly<Asked>, inherited: SessionAttributes = {}): SessionAttributes {
   const sourceIdentity = inherited.sourceIdentity ?? asked.SourceIdentity;
   if ((asked.SourceIdentity ?? sourceIdentity) !== sourceIdentity)
-    throw new S3Error('ValidationError', 'The source identity is already set for this assume role session.');
+    throw validationError('The source identity is already set for this assume role session.');
   const kept = (inherited.tags ?? []).filter(({ transitive }) => transitive === true);
   const added = tagsOf(asked);
   if (added.some(({ key }) => sessionTagValue(kept, key.toLowerCase()) !== undefined))
@@ -56,8 +56,7 @@ function tagsOf({ Tags: tags = [], TransitiveTagKeys: transitiveKeys = [] }: Rea
   const isValid = ({ Key, Value }: (typeof tags)[number]): boolean =>
     Key !== '' && isTagText(Key, TAG_KEY_CHARACTERS_MAX) && isTagText(Value, TAG_VALUE_CHARACTERS_MAX);
   if (!tags.every(isValid))
-    throw new S3Error(
-      'ValidationError',
+    throw validationError(
       `A session tag has a key of 1 to ${TAG_KEY_CHARACTERS_MAX} and a value of at most ${TAG_VALUE_CHARACTERS_MAX} letters, digits, spaces and _.:/=+-@.`,
     );
   const keys = tags.map(({ Key }) => Key.toLowerCase());

@@ -13,13 +13,12 @@
 //       between two periodic checks.
 
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
-import { METADATA_LOW_FRACTION as LOW } from '../../base/core/limits.ts';
+import { METADATA_LOW_FRACTION as LOW, MIB } from '../../base/core/limits.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { supervise, Task } from '../../base/platform/task.ts';
 import { Barrier } from './barrier.ts';
 
-const MIB = 1024 * 1024;
 const LOOK_INTERVAL_MS = 10_000;
 /** Hysteresis: the states "low" and "full" end this far below their thresholds. */
 const SLACK = 0.01;

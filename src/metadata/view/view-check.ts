@@ -5,6 +5,7 @@
 
 import type { Transaction } from 'lmdb';
 import { nextTurn } from '../../base/platform/clock.ts';
+import { instanceOf, undefinedOn } from '../../base/core/errors.ts';
 import {
   bytesOf,
   decodeGroup,
@@ -100,10 +101,5 @@ function addRows(found: Found, { seed }: RowGroups, group: Group): void {
 }
 
 function intactGroup({ seed }: RowGroups, key: Buffer, value: Buffer): Group | undefined {
-  try {
-    return decodeGroup(seed, latin1Of(key), value);
-  } catch (error) {
-    if (error instanceof ViewCorruptionError) return undefined;
-    throw error;
-  }
+  return undefinedOn(instanceOf(ViewCorruptionError), () => decodeGroup(seed, latin1Of(key), value));
 }

@@ -4,13 +4,12 @@
 // ever taken away, so admitted work never fails because of this budget.
 
 import { SHORT_BODY_BYTES_MAX, type MemoryUse, type Reservation } from '../../base/core/body-admission.ts';
-import { OPERATIONS_WAITING_MAX } from '../../base/core/limits.ts';
+import { MIB, OPERATIONS_WAITING_MAX } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { FairQueue, type Claimant } from './fair-queue.ts';
 import { Shares } from './shares.ts';
 import { UploadConcurrency } from './upload-concurrency.ts';
 
-const MIB = 1024 * 1024;
 /** What an idle node and its NATS server need. */
 const IDLE_NODE_BYTES = 256 * MIB;
 /**

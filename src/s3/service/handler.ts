@@ -21,20 +21,9 @@ import type { UserKeyStore } from './user-key-store.ts';
 import type { WriteTokens } from './objects/write-tokens.ts';
 import type { RequestBarrier } from '../../metadata/records/commits.ts';
 
-type AdminAnswer<Name extends OperationName> = (request: RequestOf<Name>) => Promise<ReplyOf<Name>>;
-
-export type AdminAnswers<Names extends OperationName> = { readonly [Name in Names]: AdminAnswer<Name> };
-
-export interface AdminKeys {
-  /** `session` is the latest expiry and the holder for a key that a session creates. */
-  readonly create: (
-    request: RequestOf<'AdminCreateKey'>,
-    session?: { readonly expires: string; readonly holder: string | undefined },
-  ) => Promise<ReplyOf<'AdminCreateKey'>>;
-  readonly list: AdminAnswer<'AdminListKeys'>;
-  readonly limit: AdminAnswer<'AdminLimitKey'>;
-  readonly revoke: AdminAnswer<'AdminRevokeKey'>;
-}
+export type AdminAnswers<Names extends OperationName> = {
+  readonly [Name in Names]: (request: RequestOf<Name>) => Promise<ReplyOf<Name>>;
+};
 
 /** The KMS key for a new object, with its newest secret. */
 export interface ChosenKey {

@@ -22,7 +22,7 @@ import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { Watermarks } from '../segments/free-space.ts';
-import { compareKeys } from '../segments/index/shard-index.ts';
+import { mergedPages } from '../segments/index/shard-index.ts';
 import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import {
   appendWhole,
@@ -195,11 +195,13 @@ export class DiskSet implements ShardStore {
   }
 
   async keys(after: ShardKey | undefined, limit: number): Promise<readonly ShardKey[]> {
-    return merged(await this.#onReadable((store) => store.keys(after, limit)), (key) => key, limit);
+    const pages = await this.#onReadable((store) => store.keys(after, limit));
+    return mergedPages(pages, (key) => key, Math.min(limit, LIST_SHARDS_MAX));
   }
 
   async list(after: ShardKey | undefined, limit: number): Promise<readonly ShardStat[]> {
-    return merged(await this.#onReadable((store) => store.list(after, limit)), ({ key }) => key, limit);
+    const pages = await this.#onReadable((store) => store.list(after, limit));
+    return mergedPages(pages, ({ key }) => key, Math.min(limit, LIST_SHARDS_MAX));
   }
 
   /** Never waits for a disk. Free space is as of the last probe. */
@@ -282,17 +284,4 @@ export class DiskSet implements ShardStore {
     const readable = this.#disks().filter(({ store }) => store !== undefined);
     return Promise.all(readable.map((disk) => disk.use(work)));
   }
-}
-
-/** Merges pages that are in key order into one, without duplicates. */
-function merged<T>(
-  pages: readonly (readonly T[])[],
-  keyOf: (item: T) => ShardKey,
-  limit: number,
-): readonly T[] {
-  if (pages.length <= 1) return pages[0] ?? [];
-  const all = pages.flat().sort((one, other) => compareKeys(keyOf(one), keyOf(other)));
-  const isFirst = (item: T, before: T | undefined): boolean =>
-    before === undefined || compareKeys(keyOf(before), keyOf(item)) !== 0;
-  return all.filter((item, at) => isFirst(item, all[at - 1])).slice(0, Math.min(limit, LIST_SHARDS_MAX));
 }

@@ -11,7 +11,6 @@ import type { WriteId } from '../../../src/base/core/ids.ts';
 import { METADATA_RETRY_TIMEOUT_MS } from '../../../src/base/core/limits.ts';
 import type {
   BlobLedger,
-  ReferencedBlob,
   CommitOutcome,
   Expectation,
   MetadataPlane,
@@ -20,6 +19,7 @@ import type {
   Versioned,
 } from '../../../src/metadata/metadata-store.ts';
 import type { Conditional } from '../../../src/metadata/records/commits.ts';
+import type { ReferencedBlob } from '../../../src/metadata/blobs/blob-walk.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { SimJournal } from './sim-journal.ts';
 import { never, type SimTime } from '../sim-time.ts';

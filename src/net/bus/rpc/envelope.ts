@@ -6,7 +6,7 @@ import { headers as newHeaders, type Msg, type MsgHdrs } from '@nats-io/transpor
 import { DIGEST_ALGORITHMS, type DigestAlgorithm, type DigestClaim } from '../../../base/core/body.ts';
 import { REQUEST_HEADER_BYTES_MAX } from '../../../base/core/limits.ts';
 import type { WireClaim } from '../../../contracts/messages.ts';
-import { S3Error, isS3ErrorCode } from '../../../contracts/s3-errors.ts';
+import { S3Error, isS3ErrorCode, validationError } from '../../../contracts/s3-errors.ts';
 import type { CallContext } from './operation.ts';
 import { anyFields, isObject, parsed } from '../../../contracts/stored-fields.ts';
 
@@ -146,8 +146,7 @@ export function readContext(headers: HeaderMap, newRequestId: () => string): Cal
 function optional(headers: HeaderMap, name: string): string | undefined {
   const value = headers.get(name);
   if (value === undefined || value === '') return undefined;
-  if (value.length > REQUEST_HEADER_BYTES_MAX)
-    throw new S3Error('ValidationError', `header ${name} is too long`);
+  if (value.length > REQUEST_HEADER_BYTES_MAX) throw validationError(`header ${name} is too long`);
   return value;
 }
 
@@ -270,14 +269,14 @@ export function readClaims(value: unknown): DigestClaim[] {
 }
 
 function malformedClaims(): S3Error {
-  return new S3Error('ValidationError', 'claims must be a list of {algorithm, digest}');
+  return validationError('claims must be a list of {algorithm, digest}');
 }
 
 /** Algorithms a peer announces. */
 export function readAnnounced(value: unknown): readonly DigestAlgorithm[] {
   if (value === undefined) return [];
   if (!Array.isArray(value) || value.length > ALGORITHMS.length || !value.every(isAlgorithm)) {
-    throw new S3Error('ValidationError', `announced must be a list of ${ALGORITHMS.join(', ')}`);
+    throw validationError(`announced must be a list of ${ALGORITHMS.join(', ')}`);
   }
   return value;
 }

@@ -21,7 +21,7 @@ import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
 import { INLINE_BODY_BYTES_MAX, RESULT_BYTES_MAX } from '../../../base/core/limits.ts';
 import { operations } from '../../../contracts/operations.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
-import { deniedBecause, invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, invalidRequest, S3Error, validationError } from '../../../contracts/s3-errors.ts';
 import { withoutAbsent } from '../../../contracts/validators.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import { BodyReceiver } from '../body/body-receiver.ts';
@@ -209,10 +209,7 @@ export class OperationExchange {
         };
       case 'stream':
         if (!this.#parts.allowsReplyTo(body.ack))
-          throw new S3Error(
-            'ValidationError',
-            `${HEADER.send} needs an inbox subject of this NATS system as ack`,
-          );
+          throw validationError(`${HEADER.send} needs an inbox subject of this NATS system as ack`);
         return {
           lengthBytes: body.lengthBytes,
           bytes: new LazyBytes(

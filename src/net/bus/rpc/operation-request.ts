@@ -13,7 +13,7 @@ import { INLINE_BODY_BYTES_MAX, PUT_BYTES_MAX, REQUEST_HEADER_BYTES_MAX } from '
 import { decodeText } from '../../../base/core/text.ts';
 import { documentLimitsOf, jsonExcessOf } from '../../../contracts/document-limits.ts';
 import type { OperationDescription } from '../../../contracts/operations.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { S3Error, validationError } from '../../../contracts/s3-errors.ts';
 import { nextTurn } from '../../../base/platform/clock.ts';
 import { isReplySubject } from '../body/body-stream.ts';
 import { ownerOf } from '../logins/login-subjects.ts';
@@ -62,7 +62,7 @@ export function decodeRequest(msg: Msg, headers: HeaderMap, takesBody: boolean):
   if (send !== undefined && send !== '') return decodeSent(msg, headers, send, takesBody);
   const params = headers.get(NAME.params);
   if (params !== undefined) {
-    if (!takesBody && msg.data.length > 0) throw invalid('this operation takes no body');
+    if (!takesBody && msg.data.length > 0) throw validationError('this operation takes no body');
     return { parameters: parseDocument(params), body: rawBody(msg.data, [], []) };
   }
   const parameters = parsePayload(msg.data);
@@ -81,7 +81,7 @@ export async function receiveParameters(
   operation: Described,
 ): Promise<Record<string, unknown>> {
   const { bytes } = documentLimitsOf(operation.name);
-  if (body.lengthBytes > bytes) throw invalid(`the request exceeds ${bytes} bytes`);
+  if (body.lengthBytes > bytes) throw validationError(`the request exceeds ${bytes} bytes`);
   const data = await collect(body.bytes, bytes);
   requireBounded(data, operation);
   const parameters = parsePayload(data);
@@ -94,32 +94,33 @@ function requireBounded(json: Uint8Array, { name, takesBody }: Described): void 
   const limits = documentLimitsOf(name);
   // An inline body is one more string, and has an error of its own when it is too long.
   const excess = jsonExcessOf(json, takesBody ? { ...limits, bytes: INLINE_MESSAGE_BYTES_MAX } : limits);
-  if (excess !== undefined) throw invalid(`the request ${excess}`);
+  if (excess !== undefined) throw validationError(`the request ${excess}`);
 }
 
 /** Parses a JSON object. An empty payload yields `{}`. */
 function parsePayload(data: Uint8Array): Record<string, unknown> {
   if (data.length === 0) return {};
   const decoded = decodeText(data);
-  if (decoded.kind === 'foreign') throw invalid(`the request is ${decoded.encoding}: send it as UTF-8`);
+  if (decoded.kind === 'foreign')
+    throw validationError(`the request is ${decoded.encoding}: send it as UTF-8`);
   return parseDocument(decoded.text);
 }
 
 function parseDocument(text: string): Record<string, unknown> {
   const document = parseObject(text);
-  if (document === undefined) throw invalid('the request is not a JSON object');
+  if (document === undefined) throw validationError('the request is not a JSON object');
   return document;
 }
 
 function decodeSent(msg: Msg, headers: HeaderMap, header: string, takesBody: boolean): DecodedRequest {
   const send = parseVersioned(header, HEADER.send);
   const isDocument = send['document'] === true;
-  if (!takesBody && !isDocument) throw invalid('this operation takes no body');
+  if (!takesBody && !isDocument) throw validationError('this operation takes no body');
   const announced = readAnnounced(send['announced']);
   const params = headers.get(NAME.params);
   switch (send['kind']) {
     case 'raw':
-      if (params === undefined) throw invalid(`a raw body needs the header ${HEADER.params}`);
+      if (params === undefined) throw validationError(`a raw body needs the header ${HEADER.params}`);
       return {
         parameters: parseDocument(params),
         body: rawBody(msg.data, announced, readClaims(send['claims'])),
@@ -134,7 +135,7 @@ function decodeSent(msg: Msg, headers: HeaderMap, header: string, takesBody: boo
       // Earlier versions passed bodies by token within one process. No token is valid any more.
       throw new S3Error('ServiceUnavailable', 'The body of the request is no longer there.');
     default:
-      throw invalid(`${HEADER.send} must be of kind raw, stream or local`);
+      throw validationError(`${HEADER.send} must be of kind raw, stream or local`);
   }
 }
 
@@ -159,11 +160,11 @@ function streamBody(
 ): RequestBody {
   const { length, ack } = send;
   if (typeof length !== 'number' || !Number.isSafeInteger(length) || length < 0) {
-    throw invalid(`${HEADER.send} of kind stream needs the length of the body`);
+    throw validationError(`${HEADER.send} of kind stream needs the length of the body`);
   }
   if (length > PUT_BYTES_MAX) throw new S3Error('EntityTooLarge');
   if (typeof ack !== 'string' || !isReplySubject(ack, ownerOf(msg.subject))) {
-    throw invalid(`${HEADER.send} of kind stream needs ack, an inbox subject`);
+    throw validationError(`${HEADER.send} of kind stream needs ack, an inbox subject`);
   }
   return { kind: 'stream', lengthBytes: length, ack, announced };
 }
@@ -174,9 +175,9 @@ function takeInlineBody(parameters: Record<string, unknown>): RequestBody {
   if (body === undefined || body === null) return NO_BODY;
   delete parameters['Body'];
   if (typeof body !== 'string') {
-    throw invalid('Body must be text in base64; send other bodies raw or as a stream');
+    throw validationError('Body must be text in base64; send other bodies raw or as a stream');
   }
-  if (body.length % 4 !== 0 || !BASE64_PATTERN.test(body)) throw invalid('Body is not valid base64');
+  if (body.length % 4 !== 0 || !BASE64_PATTERN.test(body)) throw validationError('Body is not valid base64');
   return rawBody(Buffer.from(body, 'base64'), [], []);
 }
 
@@ -195,13 +196,9 @@ export function readAccept(text: string | undefined): AcceptHeader {
 const PLAIN: AcceptHeader = { v: PROTOCOL_VERSION };
 
 function parseVersioned(text: string, name: string): Readonly<Record<string, unknown>> {
-  if (text.length > REQUEST_HEADER_BYTES_MAX) throw invalid(`header ${name} is too long`);
+  if (text.length > REQUEST_HEADER_BYTES_MAX) throw validationError(`header ${name} is too long`);
   const value = parseObject(text);
-  if (!isObject(value)) throw invalid(`${name} is not a JSON object`);
-  if (value['v'] !== PROTOCOL_VERSION) throw invalid(`${name} must have "v": ${PROTOCOL_VERSION}`);
+  if (!isObject(value)) throw validationError(`${name} is not a JSON object`);
+  if (value['v'] !== PROTOCOL_VERSION) throw validationError(`${name} must have "v": ${PROTOCOL_VERSION}`);
   return value;
-}
-
-function invalid(message: string): S3Error {
-  return new S3Error('ValidationError', message);
 }

@@ -7,7 +7,7 @@
 // it may be a token.
 
 import { operations, type OperationName } from '../../../contracts/operations.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { S3Error, validationError } from '../../../contracts/s3-errors.ts';
 import type { AnyShape, Members } from '../../../contracts/shape.ts';
 import { decodedForm, textOfBytes } from '../../../base/core/text.ts';
 
@@ -19,13 +19,14 @@ const NOT_OF_OPERATION = /^(?:Action|Version|X-Amz-.*)$/;
 /** Decodes and merges forms whose characters stand for bytes. */
 export function parseForms(...forms: readonly string[]): ReadonlyMap<string, string> {
   const pairs = forms.join('&').split('&', PARAMETERS_MAX + 1);
-  if (pairs.length > PARAMETERS_MAX) throw invalid(`The request has more than ${PARAMETERS_MAX} parameters.`);
+  if (pairs.length > PARAMETERS_MAX)
+    throw validationError(`The request has more than ${PARAMETERS_MAX} parameters.`);
   const parameters = new Map<string, string>();
   for (const pair of pairs.filter((one) => one !== '')) {
     const equals = pair.includes('=') ? pair.indexOf('=') : pair.length;
     const [name, value] = [decoded(pair.slice(0, equals)), decoded(pair.slice(equals + 1))];
     if ((parameters.get(name) ?? value) !== value)
-      throw invalid(`The parameter ${shown(name)} has two values.`);
+      throw validationError(`The parameter ${shown(name)} has two values.`);
     parameters.set(name, value);
   }
   return parameters;
@@ -45,7 +46,9 @@ export function requestOf(name: OperationName, parameters: ReadonlyMap<string, s
   const request = takeMembers(unread, '', operations[name].request.parts.members ?? {});
   const [unknown] = unread.keys();
   if (unknown === undefined) return request;
-  throw invalid(`Predastore does not support the parameter ${shown(unknown)} of ${name}. Leave it out.`);
+  throw validationError(
+    `Predastore does not support the parameter ${shown(unknown)} of ${name}. Leave it out.`,
+  );
 }
 
 function takeMembers(unread: Map<string, string>, prefix: string, members: Members): object {
@@ -86,8 +89,4 @@ function scalarOf(text: string, type: unknown): string | number | boolean {
 /** A name from the client, shortened for a message. */
 export function shown(name: string): string {
   return name.slice(0, NAME_SHOWN_MAX).replace(/[^\w.:-]/g, '?');
-}
-
-function invalid(message: string): S3Error {
-  return new S3Error('ValidationError', message);
 }

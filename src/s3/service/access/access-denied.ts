@@ -25,22 +25,14 @@ export function reasonFor(refusal: Refusal): string | undefined {
 }
 
 function reasonOf(denial: Denial, action: string): string | undefined {
-  switch (denial) {
-    case 'identity-deny':
-      return 'with an explicit deny in an identity-based policy';
-    case 'resource-deny':
-      return 'with an explicit deny in a resource-based policy';
-    case 'identity-silent':
-      return `because no identity-based policy allows the ${action} action`;
-    case 'session-deny':
-      return 'with an explicit deny in a session policy';
-    case 'session-silent':
-      return `because no session policy allows the ${action} action`;
-    case 'endpoint-deny':
-      return 'with an explicit deny in a VPC endpoint policy';
-    case 'endpoint-silent':
-      return `because no VPC endpoint policy allows the ${action} action`;
-    case 'ungranted':
-      return undefined;
-  }
+  return {
+    'identity-deny': 'with an explicit deny in an identity-based policy',
+    'resource-deny': 'with an explicit deny in a resource-based policy',
+    'identity-silent': `because no identity-based policy allows the ${action} action`,
+    'session-deny': 'with an explicit deny in a session policy',
+    'session-silent': `because no session policy allows the ${action} action`,
+    'endpoint-deny': 'with an explicit deny in a VPC endpoint policy',
+    'endpoint-silent': `because no VPC endpoint policy allows the ${action} action`,
+    ungranted: undefined,
+  }[denial];
 }

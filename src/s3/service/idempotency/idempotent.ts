@@ -16,7 +16,7 @@ import type {
   OperationReply,
 } from '../../../net/bus/rpc/operation.ts';
 import { operations } from '../../../contracts/operations.ts';
-import { invalidRequest, isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, isS3Error, S3Error, validationError } from '../../../contracts/s3-errors.ts';
 import { IDEMPOTENCY_KEY_CHARS_MAX } from '../../../base/core/limits.ts';
 import type { SessionClaims } from '../../../contracts/sessions.ts';
 import { mapHandlers, type OperationTable, type ServiceParts } from '../handler.ts';
@@ -74,10 +74,9 @@ function idempotent(
 function requireUsable({ accountId }: CallContext, key: string): void {
   if (key.length > IDEMPOTENCY_KEY_CHARS_MAX) {
     const message = `Spinifex-Idempotency-Key has more than ${IDEMPOTENCY_KEY_CHARS_MAX} characters`;
-    throw new S3Error('ValidationError', message);
+    throw validationError(message);
   }
-  if (accountId === undefined)
-    throw new S3Error('ValidationError', 'Spinifex-Idempotency-Key needs an account');
+  if (accountId === undefined) throw validationError('Spinifex-Idempotency-Key needs an account');
 }
 
 async function perform(

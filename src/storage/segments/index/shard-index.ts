@@ -134,7 +134,8 @@ export class ShardIndex {
       if (keys.push(decodeKey(key)) === limit) break;
     }
     const late = this.#lateBehind(after).map(({ key }) => key);
-    return joined(keys, late, (key) => key, limit);
+    // A row is in both lists while its transaction ends, and after one that failed.
+    return late.length === 0 ? keys : mergedPages([keys, late], (key) => key, limit);
   }
 
   /** Entries behind `after` in key order, at most `limit`; damaged ones are left out. */
@@ -144,7 +145,8 @@ export class ShardIndex {
     for (const { key, value } of this.#tables.shards.range(startBehind(after))) {
       if (isWhole(key, value) && entries.push(decodeEntry(key, value)) === limit) break;
     }
-    return joined(entries, this.#lateBehind(after), ({ key }) => key, limit);
+    const late = this.#lateBehind(after);
+    return late.length === 0 ? entries : mergedPages([entries, late], ({ key }) => key, limit);
   }
 
   #lateBehind(after: ShardKey | undefined): readonly IndexEntry[] {
@@ -312,23 +314,6 @@ export function compareKeys(one: ShardKey, other: ShardKey): number {
   return one.writeId < other.writeId ? -1 : 1;
 }
 
-/**
- * Merges both lists in key order, up to `limit`. A row is in both while its transaction ends, and after one
- * that failed.
- */
-function joined<T>(
-  written: readonly T[],
-  late: readonly T[],
-  keyOf: (item: T) => ShardKey,
-  limit: number,
-): readonly T[] {
-  if (late.length === 0) return written;
-  const all = [...written, ...late].sort((one, other) => compareKeys(keyOf(one), keyOf(other)));
-  const isFirst = (item: T, before: T | undefined): boolean =>
-    before === undefined || compareKeys(keyOf(before), keyOf(item)) !== 0;
-  return all.filter((item, at) => isFirst(item, all[at - 1])).slice(0, limit);
-}
-
 function segmentKey(segment: number): Buffer {
   const key = zeros(8);
   writeUint64(key, segment, 0);
@@ -456,4 +441,17 @@ function decodeMarks(row: Buffer): SidecarMarks {
   const marks = new Map<number, number>();
   for (let at = 4; at < end; at += MARK_BYTES) marks.set(readUint64(row, at), readUint64(row, at + 8));
   return marks;
+}
+
+/** Merges pages that are in key order into one, without duplicates. */
+export function mergedPages<T>(
+  pages: readonly (readonly T[])[],
+  keyOf: (item: T) => ShardKey,
+  limit: number,
+): readonly T[] {
+  if (pages.length <= 1) return pages[0] ?? [];
+  const all = pages.flat().sort((one, other) => compareKeys(keyOf(one), keyOf(other)));
+  const isFirst = (item: T, before: T | undefined): boolean =>
+    before === undefined || compareKeys(keyOf(before), keyOf(item)) !== 0;
+  return all.filter((item, at) => isFirst(item, all[at - 1])).slice(0, limit);
 }

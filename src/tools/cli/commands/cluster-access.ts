@@ -11,7 +11,13 @@ import { join } from 'node:path';
 import { isLoopback } from '../../../contracts/config/address.ts';
 import { natsEncrypted, natsUrls, type Config } from '../../../contracts/config/config.ts';
 import { withoutUndefined } from '../../../contracts/config/schema.ts';
-import { PredastoreError, messageOf, systemCodeOf } from '../../../base/core/errors.ts';
+import {
+  instanceOf,
+  PredastoreError,
+  messageOf,
+  systemCodeOf,
+  undefinedOn,
+} from '../../../base/core/errors.ts';
 import { dataDirectoryOf, isUsed } from '../../../storage/data-directory/data-directory.ts';
 import { clusterKeyFileOf, loadClusterKey } from '../../../storage/data-directory/node-keys.ts';
 import {
@@ -176,12 +182,7 @@ export function clusterAccess({ flags, cluster: named }: AccessInput): ClusterAc
 
 /** Whether this user has a key for the cluster. A tenant who works on a node has none. */
 export function hasClusterLogin(input: AccessInput): boolean {
-  try {
-    return clusterAccess(input).hasLogin;
-  } catch (error) {
-    if (error instanceof NodeAccessError) return false;
-    throw error;
-  }
+  return undefinedOn(instanceOf(NodeAccessError), () => clusterAccess(input).hasLogin) ?? false;
 }
 
 /** The keys and the CA of an installed node are the defaults for the options that are not given. */

@@ -3,7 +3,7 @@
 import { storageNodes, type Config } from '../../../contracts/config/config.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { nodeId, type NodeId } from '../../../base/core/ids.ts';
-import { RING_WEIGHT_MAX } from '../../../base/core/limits.ts';
+import { MIB, RING_WEIGHT_MAX } from '../../../base/core/limits.ts';
 import type { Membership } from '../../../cluster/health/verdict.ts';
 import { releaseText } from '../../../base/platform/version.ts';
 import { timeLeftText } from '../durations.ts';
@@ -12,7 +12,6 @@ import { misuse, report } from '../command.ts';
 import { NodeCalls, withCalls, type NodeAnswer } from './node-calls.ts';
 import { askRing, nodeIdOf, untilDrained } from './ring-calls.ts';
 
-const MIB = 1024 * 1024;
 const WEIGHT_MIN = 0.01;
 const DOMAIN_PATTERN = /^\P{C}{1,255}$/u;
 /** Counting reads every record: a minute for a million. */
