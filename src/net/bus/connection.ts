@@ -500,9 +500,12 @@ async function connectOnce(options: BusOptions, wire?: ChunkWire): Promise<BusCo
     ...(isPaced && { pacing: () => pacing }),
   };
   const nats = await connectWired({ ...connectionOptions(options), ...guards }, wire);
-  // The library forgets every server that failed before the first connection, as one does whose name does
-  // not resolve yet. Other lists are left alone, because this also drops the servers that were announced.
+  // The library forgets every server that failed before the first connection, and embedded servers announce
+  // no others. A complete list is left alone, because a new one makes the announced servers permanent.
+  const announced = nats.getServers().flatMap(({ gossiped, listen }) => (gossiped ? listen : []));
   if (options.inOrder === true) nats.setServers([...options.servers]);
+  else if (nats.getServers().length - announced.length < options.servers.length)
+    nats.setServers([...options.servers, ...announced]);
   const connection = new BusConnection(nats, options, pacing);
   const report = (): void => options.logger.warn('the NATS server is silent', { server: nats.getServer() });
   connection.watchdog = new ServerWatchdog(nats, current, () => connection.connected, report);

@@ -160,6 +160,22 @@ describe('connecting', () => {
     expect(known).toBe(2);
   });
 
+  test('a client reconnects to a server that was down at its start, when the other one is lost', async () => {
+    nats = await startNats();
+    const other = await startNats();
+    const late = new URL(nats.urls[0]!).host;
+    await nats.servers[0]!.kill();
+    const options = { ...busOptions([...other.urls, ...nats.urls], 'client'), firstServer: late };
+    const bus = await connectBus(options).finally(() => other.stop());
+    try {
+      await nats.servers[0]!.restart();
+      await until(() => bus.control.connected && bus.control.nats.getServer() === late);
+      expect(await bus.control.nats.rtt()).toBeGreaterThanOrEqual(0);
+    } finally {
+      await bus.close();
+    }
+  });
+
   test('a program without a bus gets a client in one call', async () => {
     nats = await startNats();
     const fixture = new BusFixture(nats.urls);
