@@ -288,14 +288,15 @@ function paceOf({ kind, isUrgent }: Work, leading: number, load: Load): PaceName
   if (PRIORITIES[kind] > leading) return 'outranked';
   if (isProtective(kind)) return ageMs <= CLIENTS_ACTIVE_MS ? 'protective' : undefined;
   if (load.isRebuildingElsewhere) return 'outranked';
-  if (ageMs <= CLIENTS_ACTIVE_MS) return 'yielding';
+  if (ageMs <= CLIENTS_ACTIVE_MS)
+    return PRIORITIES[kind] === PRIORITIES['disk-drain'] ? 'draining' : 'yielding';
   return ageMs <= CLIENTS_RECENT_MS ? 'cautious' : undefined;
 }
 
 /** A step counts at least for the time that its bytes need at this rate. */
 function stepRateOf(pace: PaceName | undefined, budgetRate: number): number {
   if (pace === 'outranked') return budgetRate;
-  return pace === 'yielding' ? Math.max(budgetRate, COPY_BYTES_PER_SECOND) : Infinity;
+  return pace === 'draining' || pace === 'yielding' ? Math.max(budgetRate, COPY_BYTES_PER_SECOND) : Infinity;
 }
 
 function msFor(bytes: number, bytesPerSecond: number): number {

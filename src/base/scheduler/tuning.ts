@@ -14,8 +14,10 @@ export interface Pace {
 export const PACES = {
   /** Work that restores protection, while clients send small requests. */
   protective: { share: 0.5, isSerial: false },
-  /** Other work, while clients send small requests. The pauses of all nodes together protect a request. */
-  yielding: { share: 0.15, isSerial: true },
+  /** A drain, while clients send small requests. It copies single shards, which costs them little. */
+  draining: { share: 0.4, isSerial: true },
+  /** Other work, while clients send small requests. All nodes do it, and their steps should seldom overlap. */
+  yielding: { share: 0.1, isSerial: true },
   /** Other work, after the last small request. A guest's disk is idle between bursts. */
   cautious: { share: 1, isSerial: true },
   /** All work that a higher priority is ahead of. The share also applies to the byte budget. */
@@ -27,7 +29,7 @@ export const CLIENTS_ACTIVE_MS = 5_000;
 /** The pace stays `cautious` for this long. It is part of the meaning of `serves_small_requests`. */
 export const CLIENTS_RECENT_MS = 30_000;
 /**
- * A stream continues on other nodes while its job pauses. A step of `yielding` work therefore counts at least
+ * A stream continues on other nodes while its job pauses. A step beside clients therefore counts at least
  * for the time that its bytes need at this rate, or at the node's limit if that is higher.
  */
 export const COPY_BYTES_PER_SECOND = 64 * MIB;

@@ -168,12 +168,14 @@ test('a job that hangs loses its turn', async () => {
 
 test.each([
   { name: 'an idle cluster', load: {}, share: 4, atOnce: 4 },
-  { name: 'small requests', load: { smallRequestAgeMs: 0 }, share: PACES.yielding.share, atOnce: 1 },
+  { name: 'small requests', load: { smallRequestAgeMs: 0 }, share: 0.1, drainShare: 0.4, atOnce: 1 },
   { name: 'recent small requests', load: { smallRequestAgeMs: 20_000 }, share: 1, atOnce: 1 },
   { name: 'a rebuild elsewhere', load: { isRebuildingElsewhere: true }, share: 0.05, atOnce: 1 },
   { name: 'small requests, if urgent', load: { smallRequestAgeMs: 0 }, isUrgent: true, share: 4, atOnce: 4 },
-])('with $name, four copies work for $share of the time', async ({ load, isUrgent, share, atOnce }) => {
+])('with $name, four copies work for $share of the time', async (row) => {
+  const { load, isUrgent, atOnce, drainShare = row.share } = row;
   for (const kind of ['re-encoding', 'disk-drain', 'node-drain', 'conversion']) {
+    const share = kind.endsWith('drain') ? drainShare : row.share;
     const { state, start, measure } = nodeWith(Infinity);
     Object.assign(state, load);
     const copies = start({ kind, isUrgent }, { workers: 4, stepMs: 20 });
