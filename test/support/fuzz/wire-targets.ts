@@ -166,7 +166,7 @@ export const WIRE_TARGETS: readonly FuzzTarget[] = [
       Buffer.concat([
         wire.encodeRequest({ kind: 'put', put: { key, objectHash, lengthBytes: 100 } }),
         Buffer.alloc(100),
-        wire.encodeRecord(text(object)),
+        wire.encodeClosingRecord(text(object)),
       ]),
       wire.encodeRequest({ kind: 'get', key, range: { start: 5, end: 900 } }),
       wire.encodeRequest({ kind: 'stat', keys: [key, { ...key, index: 1 }] }),
