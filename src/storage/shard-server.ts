@@ -288,7 +288,7 @@ function replyTo(request: ShortRequest, { shards, answerQuery }: Services): Mayb
         .describe(request.key)
         .then((description) => (description === undefined ? ABSENT_REPLY : encodeDescription(description)));
     case 'keep':
-      return shards.keep(request.key, request.diskKind).then((isKept) => encodeStatReply([isKept]));
+      return shards.keep(request.shard).then((isKept) => encodeStatReply([isKept]));
     case 'ping':
       return OK_REPLY;
     case 'query':

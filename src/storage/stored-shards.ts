@@ -20,11 +20,12 @@ import type { GaugeMetric } from '../base/platform/metrics.ts';
 import {
   type AppendRequest,
   type CommitReceipt,
+  type ShardOnDisks,
   type ShortRead,
   type SmallShard,
   shardTooShort,
 } from '../base/core/shard-requests.ts';
-import { isForHardDisks, type DiskKind } from '../base/core/disk-kind.ts';
+import { isForHardDisks } from '../base/core/disk-kind.ts';
 import type { ShardReader, ShardStore, ShardWriter } from './segments/shard-store.ts';
 import { NO_MORE_BYTES, pulledBytes } from './shards/pulled-bytes.ts';
 import type {
@@ -137,9 +138,9 @@ export class StoredShards implements ShardPeer {
   }
 
   /** A large shard takes longer to verify than a peer waits. The work goes on, and a later call succeeds. */
-  keep(key: ShardKey, diskKind: DiskKind): Promise<boolean> {
+  keep(shard: ShardOnDisks): Promise<boolean> {
     const { reads, clock } = this.#settings;
-    const keeping = reads.run(async () => (await this.#store.keep?.(key, diskKind)) ?? false);
+    const keeping = reads.run(async () => (await this.#store.keep?.(shard)) ?? false);
     const busy = (): Error => new PredastoreError('overloaded', 'the shard is still being verified');
     return within(clock, SHARD_IDLE_TIMEOUT_MS / 2, keeping, busy);
   }

@@ -160,9 +160,9 @@ export class MemoryShards implements ShardClient {
   }
 
   /** These nodes know no kinds of disk. */
-  async keep(node: NodeId): Promise<boolean> {
+  async keep(node: NodeId, shard): Promise<boolean> {
     this.#reach(node);
-    return false;
+    return shard.diskKind === undefined && this.#shards(node).has(shardKeyText(shard));
   }
 
   async remove(node: NodeId, keys: readonly ShardKey[]): Promise<number> {

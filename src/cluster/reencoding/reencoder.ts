@@ -24,7 +24,7 @@ import { totalOf, type Amount } from '../../objects/survey/census.ts';
 import { COUNT_WAIT_MS } from '../../objects/survey/slow-count.ts';
 import type { Survey } from '../../objects/survey/survey.ts';
 import { isShortOfSsd, obstacleOf, workersOf, type Observation } from './cluster-checks.ts';
-import { codeName, layoutKey, usesAllDisks } from '../../storage/placement/blob-layout.ts';
+import { codeName, layoutKey, usesAllDisks, usesSameDisks } from '../../storage/placement/blob-layout.ts';
 import { classLayoutsOf, knowsClasses, moveOf, wantedLayout } from '../../storage/placement/wanted-layout.ts';
 import type { PlacementRules, WantedLayout } from '../../storage/placement/wanted-layout.ts';
 import { ProgressEstimate } from './progress-estimate.ts';
@@ -156,13 +156,13 @@ export class Reencoder {
   }
 
   /** Whether a blob may still have this kind of disk, although no definition names it. */
-  mayHaveBlobsOn({ diskKind }: DiskChoice): boolean {
+  mayHaveBlobsOn(disks: DiskChoice): boolean {
     const job = this.#parts.job();
     const { census } = this.#parts.survey;
     if (job === undefined || census?.isComplete !== true) return true;
     const isPending = classLayoutsOf(job.rules).some(({ pending }) => pending);
     const hasMoved = this.#stateOf(job) === 'done' && !isPending;
-    return !hasMoved && census.layouts.some((layout) => layout.diskKind === diskKind);
+    return !hasMoved && census.layouts.some((layout) => usesSameDisks(layout, disks));
   }
 
   /** Call it as soon as the job may have changed. */

@@ -31,7 +31,7 @@ import type { BlobContext, ObjectContext } from '../../objects/object-context.ts
 import { dropBlobs } from '../../objects/write/after-write.ts';
 import { KeyLocks } from '../../base/platform/key-locks.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
-import { isOnTarget, withFullCopies, type BlobLayout } from '../../storage/placement/blob-layout.ts';
+import { isOnTarget, layoutKey, withFullCopies, type BlobLayout } from '../../storage/placement/blob-layout.ts';
 import type { Scheduler } from '../../base/scheduler/scheduler.ts';
 import type { Job, Work } from '../../base/scheduler/work.ts';
 import { reencodeBlob, requireAllShards, type BlobReencoding } from './reencode-blob.ts';
@@ -154,8 +154,8 @@ export class ReencodingPass {
     const record = this.#parts.metadata.blobs.recordAt(group.subject);
     // After a rename or an overwrite, another record may name the blobs.
     if (record === undefined || objectGroup(record, group.blobs)[0]?.name !== group.name) return;
-    const named = new Set(record.blobs.map(({ write, diskKind }) => `${write} ${diskKind}`));
-    group.blobs = group.blobs.filter(({ write, diskKind }) => named.has(`${write} ${diskKind}`));
+    const named = new Set(record.blobs.map((blob) => blob.write + layoutKey(blob)));
+    group.blobs = group.blobs.filter((blob) => named.has(blob.write + layoutKey(blob)));
   }
 
   /** Never rejects. */

@@ -9,7 +9,6 @@
 //   4. All records of the blob ask for the same layout, because they go on sharing the shards.
 
 import { errorCodeOf, messageOf, type ErrorCode } from '../../base/core/errors.ts';
-import type { NodeId } from '../../base/core/ids.ts';
 import { runInSlices, type Steps } from '../../base/platform/steps.ts';
 import type { TakeBytes } from '../../base/scheduler/work.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
@@ -18,7 +17,7 @@ import type { BlobContext } from '../../objects/object-context.ts';
 import { shapeOf } from '../../objects/read/read-plan.ts';
 import { copyShard } from '../../objects/repair/rebuild-shard.ts';
 import { shardBytes } from '../../objects/stripes.ts';
-import { isOnTarget, type BlobLayout } from '../../storage/placement/blob-layout.ts';
+import { isOnTarget, shardOf, type BlobLayout } from '../../storage/placement/blob-layout.ts';
 import { relabelled } from '../../storage/placement/shard-moves.ts';
 
 /** A further attempt would fail in the same way, whereas a rewrite needs only K shards and other disks. */
@@ -76,24 +75,21 @@ export class Relabeller {
 
   async #moveShards(source: BlobRecord, blob: BlobRecord, pace: TakeBytes): Promise<boolean> {
     const { objects, signal } = this.#parts;
-    const { write: writeId, diskKind } = blob;
-    const isInPlace = async (node: NodeId, index: number): Promise<boolean> =>
-      diskKind === undefined || objects.shards.keep(node, { writeId, index }, diskKind);
     const shards = blob.nodes
-      .map((target, index) => ({ target, index, from: source.nodes[index] ?? target }))
+      .map((target, index) => ({ target, index, key: shardOf(blob, index), from: source.nodes[index] ?? target }))
       .filter(({ index }) => shardBytes(shapeOf(blob), index) > 0);
     const stays = await Promise.all(
-      shards.map(async ({ from, target, index }) => from === target && isInPlace(from, index)),
+      shards.map(async ({ from, target, key }) => from === target && objects.shards.keep(from, key)),
     );
     // A rewrite then copies no more, and its shards tell a metadata rebuild the current class.
     if (shards.length > 0 && !stays.includes(true)) return false;
     for (const shard of shards.filter((_, at) => stays[at] !== true)) {
-      const { from, target, index } = shard;
+      const { from, target, key } = shard;
       // The orphan collector may be about to delete a leftover, and would delete the new copy with it.
-      if (from !== target && (await objects.shards.stat(target, [{ writeId, index }]))[0] === true)
+      if (from !== target && (await objects.shards.stat(target, [key]))[0] === true)
         return false;
       const copied = await copyShard(objects, { ...shard, blob, pace, signal });
-      if (copied === undefined || !(await isInPlace(target, index))) return false;
+      if (copied === undefined || !(await objects.shards.keep(target, key))) return false;
     }
     return true;
   }

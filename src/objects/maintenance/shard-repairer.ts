@@ -24,7 +24,7 @@ import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
 import type { WorkOrder } from '../../base/scheduler/work.ts';
 import { presenceOf } from '../../storage/shards/shard-presence.ts';
-import { kindPhrase } from '../../storage/placement/blob-layout.ts';
+import { kindPhrase, usesSameDisks } from '../../storage/placement/blob-layout.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { moveOrder, rebuildOrder } from './repair-order.ts';
 import { rowStateOf } from './shard-state.ts';
@@ -207,7 +207,7 @@ export class ShardRepairer {
     }
     // The copy is on the kind of disk that the record named when the move began.
     const correct = (named: BlobRecord): BlobRecord =>
-      named.diskKind === blob.diskKind ? movedBlob(named, move, ring) : named;
+      usesSameDisks(named, blob) ? movedBlob(named, move, ring) : named;
     return { write, outcome: 'rebuilt', isMove: true, correct, adoption: { blob, move, watch } };
   }
 

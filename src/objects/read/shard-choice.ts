@@ -6,7 +6,8 @@ import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.
 import type { NodeId } from '../../base/core/ids.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { PeerLatency } from '../../storage/shards/client/peer-latency.ts';
-import type { ShardToRead } from '../../storage/shards/shard-client.ts';
+import type { ShardOnDisks } from '../../base/core/shard-requests.ts';
+import { shardOf } from '../../storage/placement/blob-layout.ts';
 import type { BlobShape } from '../stripes.ts';
 import type { BlobContext } from '../object-context.ts';
 import { planRead, shapeOf, type ReadPlan, type ShardAvailability } from './read-plan.ts';
@@ -99,8 +100,8 @@ export class ShardChoice {
     return present(this.blob.nodes[index], 'node of a shard');
   }
 
-  keyOf(index: number): ShardToRead {
-    return { writeId: this.blob.write, index, diskKind: this.blob.diskKind };
+  keyOf(index: number): ShardOnDisks {
+    return shardOf(this.blob, index);
   }
 
   paceOf(index: number): PeerLatency {

@@ -23,6 +23,7 @@ import {
   isSameLayout,
   layoutOf,
   usesAllDisks,
+  usesSameDisks,
   withFullCopies,
   type BlobLayout,
 } from '../../storage/placement/blob-layout.ts';
@@ -143,7 +144,7 @@ export class Census {
   movesTo(rules: PlacementRules, storageClass: string | undefined, shareInPlace = 0): ClassMoves {
     const { name } = wantedLayout(rules, storageClass);
     const moving = this.misplaced(rules).flatMap(({ from, to, ...tally }) => {
-      const isThere = usesAllDisks(to) || from.diskKind === to.diskKind;
+      const isThere = usesAllDisks(to) || usesSameDisks(from, to);
       const there = isThere ? 1 : Number(usesAllDisks(from)) * shareInPlace;
       const form = withFullCopies(to, from.fullCopy);
       const share = differsOnlyInKind(from, form) ? 1 - there : 1;

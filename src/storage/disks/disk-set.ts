@@ -23,7 +23,7 @@ import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { Watermarks } from '../segments/free-space.ts';
 import { mergedPages } from '../segments/index/shard-index.ts';
-import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
+import type { AppendRequest, CommitReceipt, ShardOnDisks, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import {
   appendWhole,
   type CompactionReport,
@@ -157,10 +157,11 @@ export class DiskSet implements ShardStore {
     return (await this.#onHolder(key, (store) => store.verify(key))) ?? { kind: 'absent' };
   }
 
-  async keep(key: ShardKey, diskKind: DiskKind): Promise<boolean> {
+  async keep({ diskKind, ...key }: ShardOnDisks): Promise<boolean> {
     await whileAnyStalled(this.#disks());
     return this.#parts.locks.run([shardKeyText(key)], async () => {
       const holders = this.#disks().filter((disk) => holds(disk, key));
+      if (diskKind === undefined) return holders.length > 0;
       const kept = ofKind(holders, diskKind).find(({ takesShards }) => takesShards);
       const others = holders.filter((disk) => disk.entry.kind !== diskKind && allowsDeletion(disk));
       if (kept === undefined || others.length === 0) return kept !== undefined;

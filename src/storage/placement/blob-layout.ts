@@ -1,6 +1,7 @@
 // The layout of a blob: its erasure code, and the disks that may hold its shards. The functions are pure.
 
 import type { DiskChoice } from '../../base/core/disk-kind.ts';
+import type { ShardOnDisks } from '../../base/core/shard-requests.ts';
 import type { ClassSettings } from '../../contracts/storage-classes.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 
@@ -18,13 +19,13 @@ export function layoutKey({ k, m, fullCopy, diskKind }: BlobLayout): string {
 }
 
 export function isSameLayout(one: BlobLayout, other: BlobLayout): boolean {
-  return isSameCode(one, other) && one.fullCopy === other.fullCopy && one.diskKind === other.diskKind;
+  return isSameCode(one, other) && one.fullCopy === other.fullCopy && usesSameDisks(one, other);
 }
 
 /** Whether a stored blob needs no move to `wanted`. Full copies need only its parity and its disks. */
 export function isOnTarget(stored: BlobLayout, wanted: BlobLayout): boolean {
   const k = stored.fullCopy === true ? 1 : wanted.k;
-  return stored.k === k && stored.m === wanted.m && stored.diskKind === wanted.diskKind;
+  return stored.k === k && stored.m === wanted.m && usesSameDisks(stored, wanted);
 }
 
 /** Whether shards may stay where they are. Between two kinds of disk, all of them have to move. */
@@ -43,6 +44,14 @@ export function withFullCopies(layout: BlobLayout, isFullCopy: boolean | undefin
 
 export function usesAllDisks({ diskKind }: DiskChoice): boolean {
   return diskKind === undefined;
+}
+
+export function usesSameDisks(one: DiskChoice, other: DiskChoice): boolean {
+  return one.diskKind === other.diskKind;
+}
+
+export function shardOf({ write, diskKind }: BlobRecord, index: number): ShardOnDisks {
+  return { writeId: write, index, diskKind };
 }
 
 /** Follows the word "disk" or "disks" in a message. Empty for disks of every kind. */

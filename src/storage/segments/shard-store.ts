@@ -12,9 +12,8 @@
 
 import type { ByteRange } from '../../base/core/body.ts';
 import type { WriteId } from '../../base/core/ids.ts';
-import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
-import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
+import type { AppendRequest, CommitReceipt, ShardOnDisks, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 
 export interface ShardWriter {
@@ -96,7 +95,7 @@ export interface ShardStore {
   /** The object record that was committed with the shard. */
   record(key: ShardKey): Promise<Uint8Array | undefined>;
   /** See `ShardClient.keep`. Absent: the store knows no kinds of disk. */
-  keep?(key: ShardKey, diskKind: DiskKind): Promise<boolean>;
+  keep?(shard: ShardOnDisks): Promise<boolean>;
   /** Makes shards invisible and their space reclaimable. Resolves when durable, with how many existed. */
   delete(keys: readonly ShardKey[]): Promise<number>;
   /**

@@ -5,15 +5,12 @@
 // the protocol or crashes.
 
 import type { ByteRange } from '../../base/core/body.ts';
-import type { DiskChoice, DiskKind } from '../../base/core/disk-kind.ts';
+import type { DiskChoice } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
-import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
+import type { AppendRequest, CommitReceipt, ShardOnDisks, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import type { PeerLatency } from './client/peer-latency.ts';
-
-/** The kind of disk is not sent with a read. It decides how the latency or a stall of the read is counted. */
-export type ShardToRead = ShardKey & DiskChoice;
 
 export interface ShardUpload {
   /**
@@ -62,8 +59,11 @@ export interface ShardClient {
   put(node: NodeId, request: AppendRequest): Promise<ShardUpload>;
   /** Resolves when the shard is durable on the node. After a rejection the node may have it or not. */
   putSmall(node: NodeId, shard: SmallShard): Promise<CommitReceipt>;
-  /** `range` is in bytes of the shard and lies within it; a shorter shard is `shard-corrupt`. */
-  get(node: NodeId, key: ShardToRead, range: ByteRange): Promise<ShardGetOutcome>;
+  /**
+   * `range` is in bytes of the shard and lies within it; a shorter shard is `shard-corrupt`. The kind of disk
+   * is not sent. It decides how the latency or a stall of the read is counted.
+   */
+  get(node: NodeId, key: ShardOnDisks, range: ByteRange): Promise<ShardGetOutcome>;
   /**
    * Like `get`, for at most SHORT_READ_BYTES_MAX. The result is the range, which the caller may give to
    * `bodyBuffers`, or `undefined` if the shard is absent. It is synchronous for cached bytes of the local
@@ -73,7 +73,7 @@ export interface ShardClient {
    */
   read(
     node: NodeId,
-    key: ShardToRead,
+    key: ShardOnDisks,
     range: ByteRange,
     onLate?: () => void,
   ): MaybePromise<Uint8Array | undefined>;
@@ -82,10 +82,10 @@ export interface ShardClient {
   /** Length, object hash and sealed record of a shard; `undefined` when the node does not have it. */
   describe(node: NodeId, key: ShardKey): Promise<ShardDescription | undefined>;
   /**
-   * Whether the node has the shard on a working disk of this kind. If so, it verifies that copy and deletes
-   * any on other kinds of disk. Earlier releases refuse with `peer-protocol`.
+   * Whether the node has the shard on a working disk of its kind, or without a kind on any disk. It deletes
+   * copies on other kinds once it has verified that one. Earlier releases refuse with `peer-protocol`.
    */
-  keep(node: NodeId, key: ShardKey, diskKind: DiskKind): Promise<boolean>;
+  keep(node: NodeId, shard: ShardOnDisks): Promise<boolean>;
   /** Deletes; absent shards do not matter. Resolves with how many existed. */
   remove(node: NodeId, keys: readonly ShardKey[]): Promise<number>;
   /**
@@ -119,11 +119,11 @@ export interface ShardPeer {
   put(request: AppendRequest): Promise<ShardUpload>;
   putSmall(shard: SmallShard): Promise<CommitReceipt>;
   /** A range that reaches beyond the shard is `shard-corrupt`: the record and the disk disagree. */
-  get(key: ShardToRead, range: ByteRange): Promise<ShardGetOutcome>;
+  get(key: ShardOnDisks, range: ByteRange): Promise<ShardGetOutcome>;
   /** Like `get`, for at most SHORT_READ_BYTES_MAX. It may answer or throw synchronously. */
-  read(key: ShardToRead, range: ByteRange): MaybePromise<ShortRead | undefined>;
+  read(key: ShardOnDisks, range: ByteRange): MaybePromise<ShortRead | undefined>;
   stat(keys: readonly ShardKey[]): Promise<readonly boolean[]>;
   describe(key: ShardKey): Promise<ShardDescription | undefined>;
-  keep(key: ShardKey, diskKind: DiskKind): Promise<boolean>;
+  keep(shard: ShardOnDisks): Promise<boolean>;
   remove(keys: readonly ShardKey[]): Promise<number>;
 }

@@ -6,7 +6,7 @@
 //   W2. Decoding allocates memory in proportion to the bytes received, never to a length that they claim.
 
 import { assert } from '../../base/core/assert.ts';
-import { DISK_KINDS, type DiskKind } from '../../base/core/disk-kind.ts';
+import { DISK_KINDS, type DiskChoice } from '../../base/core/disk-kind.ts';
 import { ERROR_CATALOGUE, PredastoreError, type ErrorCode } from '../../base/core/errors.ts';
 import {
   PUT_BYTES_MAX,
@@ -20,7 +20,7 @@ import {
 import { parseWriteId } from '../../base/core/ids.ts';
 import type { ByteRange } from '../../base/core/body.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
-import type { AppendRequest, SmallShard } from '../../base/core/shard-requests.ts';
+import type { AppendRequest, ShardOnDisks, SmallShard } from '../../base/core/shard-requests.ts';
 import type { ShardDescription } from './shard-client.ts';
 
 export type ShardRequest =
@@ -28,7 +28,7 @@ export type ShardRequest =
   | { readonly kind: 'get'; readonly key: ShardKey; readonly range: ByteRange }
   | { readonly kind: 'stat' | 'remove'; readonly keys: readonly ShardKey[] }
   | { readonly kind: 'describe'; readonly key: ShardKey }
-  | { readonly kind: 'keep'; readonly key: ShardKey; readonly diskKind: DiskKind }
+  | { readonly kind: 'keep'; readonly shard: ShardOnDisks }
   | { readonly kind: 'ping' }
   | { readonly kind: 'query'; readonly question: Uint8Array };
 
@@ -64,7 +64,6 @@ const WRITE_ID_BYTES = 16;
 const KEY_BYTES = WRITE_ID_BYTES + 1;
 const HASH_BYTES = 32;
 const U64_BYTES = 8;
-/** One more byte follows if the put names a kind of disk. */
 const PUT_HEADER_BYTES = KEY_BYTES + HASH_BYTES + U64_BYTES;
 const GET_HEADER_BYTES = KEY_BYTES + 2 * U64_BYTES;
 const COUNT_BYTES = 2;
@@ -102,14 +101,13 @@ function violation(message: string): PredastoreError {
 export function encodeRequest(request: ShardRequest): Buffer {
   switch (request.kind) {
     case 'put': {
-      const { key, objectHash, lengthBytes, diskKind } = request.put;
+      const { key, objectHash, lengthBytes } = request.put;
       assert(objectHash.length === HASH_BYTES, 'an object hash is a SHA-256');
-      const bytes = startRequest('put', PUT_HEADER_BYTES + (diskKind === undefined ? 0 : 1));
+      const bytes = startRequest('put', PUT_HEADER_BYTES, request.put);
       let at = writeKey(bytes, PREAMBLE_BYTES, key);
       bytes.set(objectHash, at);
       at += HASH_BYTES;
       writeU64(bytes, at, lengthBytes);
-      if (diskKind !== undefined) bytes[at + U64_BYTES] = DISK_KINDS.indexOf(diskKind);
       return bytes;
     }
     case 'get': {
@@ -133,8 +131,8 @@ export function encodeRequest(request: ShardRequest): Buffer {
       return bytes;
     }
     case 'keep': {
-      const bytes = startRequest('keep', KEY_BYTES + 1);
-      bytes[writeKey(bytes, PREAMBLE_BYTES, request.key)] = DISK_KINDS.indexOf(request.diskKind);
+      const bytes = startRequest('keep', KEY_BYTES, request.shard);
+      writeKey(bytes, PREAMBLE_BYTES, request.shard);
       return bytes;
     }
     case 'ping':
@@ -185,8 +183,7 @@ export function decodeHeader(operation: ShardOperation, bytes: Uint8Array): Shar
       expectLength(header, KEY_BYTES);
       return { kind: 'describe', key: readKey(header, 0) };
     case 'keep':
-      expectLength(header, KEY_BYTES + 1);
-      return { kind: 'keep', key: readKey(header, 0), diskKind: decodeKind(header.readUInt8(KEY_BYTES)) };
+      return { kind: 'keep', shard: { ...decodeDisks(header, KEY_BYTES), ...readKey(header, 0) } };
     case 'ping':
       expectLength(header, 0);
       return { kind: 'ping' };
@@ -196,22 +193,24 @@ export function decodeHeader(operation: ShardOperation, bytes: Uint8Array): Shar
 }
 
 function decodePut(header: Buffer): AppendRequest {
-  const kindCode = header[PUT_HEADER_BYTES];
-  expectLength(header, PUT_HEADER_BYTES + (kindCode === undefined ? 0 : 1));
+  const disks = decodeDisks(header, PUT_HEADER_BYTES);
   const key = readKey(header, 0);
   // Copied: the header is a view of a network buffer, and the engine may keep the hash as long as the upload
   // runs.
   const objectHash = Buffer.from(header.subarray(KEY_BYTES, KEY_BYTES + HASH_BYTES));
   const lengthBytes = readU64(header, KEY_BYTES + HASH_BYTES);
   if (lengthBytes > PUT_BYTES_MAX) throw violation('a shard is larger than any object');
-  if (kindCode === undefined) return { key, objectHash, lengthBytes };
-  return { key, objectHash, lengthBytes, diskKind: decodeKind(kindCode) };
+  return { key, objectHash, lengthBytes, ...disks };
 }
 
-function decodeKind(code: number): DiskKind {
+/** Also checks the length of the header. */
+function decodeDisks(header: Buffer, fixedBytes: number): DiskChoice {
+  const code = header[fixedBytes];
+  expectLength(header, fixedBytes + (code === undefined ? 0 : 1));
+  if (code === undefined) return {};
   const diskKind = DISK_KINDS[code];
   if (diskKind === undefined) throw violation(`kind ${code} of disk is not known`);
-  return diskKind;
+  return { diskKind };
 }
 
 function decodeGet(header: Buffer): ShardRequest {
@@ -401,11 +400,14 @@ export function decodeMessageLength(bytes: Uint8Array): number {
 // --- Pieces
 // --------------------------------------------------------------------------------------------------
 
-function startRequest(operation: ShardOperation, headerBytes: number): Buffer {
+/** A kind of disk takes one more byte at the end of the header. */
+function startRequest(operation: ShardOperation, fixedBytes: number, { diskKind }: DiskChoice = {}): Buffer {
+  const headerBytes = fixedBytes + (diskKind === undefined ? 0 : 1);
   const bytes = Buffer.allocUnsafe(PREAMBLE_BYTES + headerBytes);
   bytes[0] = PROTOCOL_VERSION;
   bytes[1] = CODE_OF[operation];
   bytes.writeUInt32BE(headerBytes, 2);
+  if (diskKind !== undefined) bytes[PREAMBLE_BYTES + fixedBytes] = DISK_KINDS.indexOf(diskKind);
   return bytes;
 }
 

@@ -172,7 +172,7 @@ export const WIRE_TARGETS: readonly FuzzTarget[] = [
       wire.encodeRequest({ kind: 'stat', keys: [key, { ...key, index: 1 }] }),
       wire.encodeRequest({ kind: 'remove', keys: [key] }),
       wire.encodeRequest({ kind: 'describe', key }),
-      wire.encodeRequest({ kind: 'keep', key, diskKind: 'hdd' }),
+      wire.encodeRequest({ kind: 'keep', shard: { ...key, diskKind: 'hdd' } }),
       wire.encodeRequest({ kind: 'ping' }),
     ],
     parse: parseShardStream,

@@ -7,7 +7,7 @@ import { NodeLink } from './node-link.ts';
 import { PeerLatency } from './peer-latency.ts';
 import { RemotePeer } from './remote-peer.ts';
 import type { ByteRange } from '../../../base/core/body.ts';
-import type { DiskChoice, DiskKind } from '../../../base/core/disk-kind.ts';
+import type { DiskChoice } from '../../../base/core/disk-kind.ts';
 import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { SHARD_IDLE_TIMEOUT_MS } from '../../../base/core/limits.ts';
@@ -21,6 +21,7 @@ import type { Transport } from '../../../net/transport/transport.ts';
 import type {
   AppendRequest,
   CommitReceipt,
+  ShardOnDisks,
   ShortRead,
   SmallShard,
 } from '../../../base/core/shard-requests.ts';
@@ -30,7 +31,6 @@ import type {
   ShardClient,
   ShardDescription,
   ShardGetOutcome,
-  ShardToRead,
   ShardUpload,
   ShardPeer,
 } from '../shard-client.ts';
@@ -95,13 +95,13 @@ class NodeShardClient implements ShardClient {
     return this.#peer(node).putSmall(shard);
   }
 
-  get(node: NodeId, key: ShardToRead, range: ByteRange): Promise<ShardGetOutcome> {
+  get(node: NodeId, key: ShardOnDisks, range: ByteRange): Promise<ShardGetOutcome> {
     return this.#peer(node).get(key, range);
   }
 
   read(
     node: NodeId,
-    key: ShardToRead,
+    key: ShardOnDisks,
     range: ByteRange,
     onLate?: () => void,
   ): MaybePromise<Uint8Array | undefined> {
@@ -140,8 +140,8 @@ class NodeShardClient implements ShardClient {
     return this.#peer(node).describe(key);
   }
 
-  keep(node: NodeId, key: ShardKey, diskKind: DiskKind): Promise<boolean> {
-    return this.#peer(node).keep(key, diskKind);
+  keep(node: NodeId, shard: ShardOnDisks): Promise<boolean> {
+    return this.#peer(node).keep(shard);
   }
 
   remove(node: NodeId, keys: readonly ShardKey[]): Promise<number> {

@@ -1,7 +1,7 @@
 // The client side of shard protocol v1. It implements ShardPeer for a remote node, with one stream per
 // request.
 
-import type { DiskChoice, DiskKind } from '../../../base/core/disk-kind.ts';
+import type { DiskChoice } from '../../../base/core/disk-kind.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import {
   SHARD_KEYS_PER_REQUEST_MAX,
@@ -15,6 +15,7 @@ import { settled } from '../../../base/platform/task.ts';
 import {
   type AppendRequest,
   type CommitReceipt,
+  type ShardOnDisks,
   type ShortRead,
   type SmallShard,
   shardTooShort,
@@ -44,7 +45,6 @@ import type { OperationRecorder } from './operation-metrics.ts';
 import type {
   ShardDescription,
   ShardGetOutcome,
-  ShardToRead,
   ShardUpload,
   ShardPeer,
   ShardDownload,
@@ -87,7 +87,7 @@ export class RemotePeer implements ShardPeer {
     });
   }
 
-  async get(key: ShardToRead, range: ByteRange): Promise<ShardGetOutcome> {
+  async get(key: ShardOnDisks, range: ByteRange): Promise<ShardGetOutcome> {
     const operation = new RemoteOperation('get', this.#link, this.#record, key);
     try {
       const exchange = operation.openAtOnce() ?? (await operation.open());
@@ -108,7 +108,7 @@ export class RemotePeer implements ShardPeer {
     }
   }
 
-  read(key: ShardToRead, range: ByteRange): Promise<ShortRead | undefined> {
+  read(key: ShardOnDisks, range: ByteRange): Promise<ShortRead | undefined> {
     const rangeBytes = range.end - range.start;
     return this.#call('get', {
       request: encodeRequest({ kind: 'get', key, range }),
@@ -144,8 +144,8 @@ export class RemotePeer implements ShardPeer {
     });
   }
 
-  keep(key: ShardKey, diskKind: DiskKind): Promise<boolean> {
-    return this.#ask({ kind: 'keep', key, diskKind }, 1, (reply) => decodeHeld(reply).includes(true));
+  keep(shard: ShardOnDisks): Promise<boolean> {
+    return this.#ask({ kind: 'keep', shard }, 1, (reply) => decodeHeld(reply).includes(true));
   }
 
   async remove(keys: readonly ShardKey[]): Promise<number> {

@@ -39,7 +39,7 @@ export function tracedShards(tracer: Tracer, shards: ShardClient): ShardClient {
     },
     stat: (node, keys) => shards.stat(node, keys),
     describe: (node, key) => shards.describe(node, key),
-    keep: (node, key, diskKind) => shards.keep(node, key, diskKind),
+    keep: (node, shard) => shards.keep(node, shard),
     remove: (node, keys) => shards.remove(node, keys),
     query: (node, question) => shards.query(node, question),
     condition: (node) => shards.condition(node),

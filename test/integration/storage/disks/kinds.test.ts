@@ -177,14 +177,16 @@ test('the last disk of a kind turns read-only, and only the shards of no class g
 });
 
 test('a shard leaves the other kind of disk only once a working disk of its own kind has it', async () => {
+  const keepOnSsd = () => node.store.keep({ ...keyOf(1), diskKind: 'ssd' });
   await start('hdd', 'ssd');
   await put(1, 'hdd');
-  expect([await node.store.keep(keyOf(1), 'ssd'), node.holders(keyOf(1))]).toEqual([false, [1]]);
+  expect([await keepOnSsd(), node.holders(keyOf(1))]).toEqual([false, [1]]);
   await put(1, 'ssd');
   const [, copy] = node.holders(keyOf(1));
+  expect([await node.store.keep(keyOf(1)), node.holders(keyOf(1))]).toEqual([true, [1, copy]]);
   jest.spyOn(node.disks.all[copy - 1].store, 'verify').mockResolvedValueOnce({ kind: 'damaged' });
-  expect([await node.store.keep(keyOf(1), 'ssd'), node.holders(keyOf(1))]).toEqual([false, [1, copy]]);
-  expect([await node.store.keep(keyOf(1), 'ssd'), node.holders(keyOf(1))]).toEqual([true, [copy]]);
+  expect([await keepOnSsd(), node.holders(keyOf(1))]).toEqual([false, [1, copy]]);
+  expect([await keepOnSsd(), node.holders(keyOf(1))]).toEqual([true, [copy]]);
 });
 
 test('a disk is full when it refuses shards, which it does before it reaches the watermark', async () => {
