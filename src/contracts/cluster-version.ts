@@ -26,6 +26,9 @@ export const VERSION_3_CAPABILITIES: readonly string[] = [
 /** The member tells the others which sequences it has disclosed (metadata/log/disclosures.ts). */
 export const POSITIONS_CAPABILITY = 'positions';
 
+/** The member notices a blob that changes its kind of disk and keeps its write id (relabel-blob.ts). */
+export const RELABEL_CAPABILITY = 'relabel';
+
 export interface VersionRecord {
   readonly v: 1;
   readonly version: number;
@@ -58,6 +61,11 @@ export function missingSupport(
   const unknown = required.filter((node) => !registered.some(({ id }) => id === node.id));
   if (unknown.length === 0) return undefined;
   return `${releaseOn(unknown)} is unknown. Start every node once, ${removal}.`;
+}
+
+/** A node of ef35711 would report a relabelled blob as remaining until it starts again. */
+export function mayRelabel(members: Members): boolean {
+  return members.list().every(({ capabilities = [] }) => capabilities.includes(RELABEL_CAPABILITY));
 }
 
 function releaseOn(nodes: readonly { readonly id: NodeId }[]): string {

@@ -5,7 +5,7 @@ import { RemovedNodeError, type ClusterLayout } from './cluster-layout.ts';
 import { logConfigConflicts, selfDescription } from './config-conflicts.ts';
 import { lacksKinds } from './update-ring.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { VERSION_3_CAPABILITIES } from '../../contracts/cluster-version.ts';
+import { RELABEL_CAPABILITY, VERSION_3_CAPABILITIES } from '../../contracts/cluster-version.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
 import { withStartupRetry } from '../../base/platform/startup-retry.ts';
@@ -27,7 +27,7 @@ export async function startMember(
   const described = {
     ...record,
     ...selfDescription(layout, clusterKey),
-    capabilities: VERSION_3_CAPABILITIES,
+    capabilities: [...VERSION_3_CAPABILITIES, RELABEL_CAPABILITY],
   };
   await withStartupRetry(runtime, 'joining', () => members.register(described, isRecovered));
   await withStartupRetry(runtime, 'announcing the address', () => layout.announce());

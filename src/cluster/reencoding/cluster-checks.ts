@@ -20,6 +20,8 @@ export interface Observation {
   readonly watermark: Config['watermark'];
   /** Why some node could not read re-encoded objects. */
   readonly missingSupport?: string | undefined;
+  /** False while a node of an earlier release makes every move a rewrite. */
+  readonly mayRelabel: boolean;
 }
 
 /** The factor by which the stored shards will grow, or the bytes that will be added to them. */

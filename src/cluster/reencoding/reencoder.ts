@@ -234,8 +234,8 @@ export class Reencoder {
     const job = this.#parts.job();
     if (census?.isComplete !== true || job === undefined || this.#observed === undefined) return true;
     const { rules } = job;
-    const share = census.shareOn(wantedLayout(rules, name), this.#observed.observation.reports);
-    return census.movesTo(rules, name, share).objects > 0;
+    const inPlace = census.inPlaceOn(wantedLayout(rules, name), this.#observed.observation);
+    return census.movesTo(rules, name, inPlace).objects > 0;
   }
 
   #isOpen(destination: WantedLayout): boolean {

@@ -56,7 +56,7 @@ const WAIT_POLL_MS = 500;
 
 export interface PassParts {
   readonly objects: BlobContext & Pick<ObjectContext, 'bodyTurns'>;
-  readonly metadata: Pick<MetadataPlane, 'blobs' | 'objects' | 'room' | 'viewProblem'>;
+  readonly metadata: Pick<MetadataPlane, 'blobs' | 'members' | 'objects' | 'room' | 'viewProblem'>;
   readonly scheduler: Scheduler;
 }
 
@@ -190,13 +190,7 @@ export class ReencodingPass {
     const { clock } = objects;
     const endMs = clock.monotonicMs() + BATCH_MS;
     const batch: Replacement[] = [];
-    const { layoutOf } = this.#plan;
-    const relabeller = new Relabeller({
-      objects,
-      ledger: metadata.blobs,
-      layoutOf,
-      signal: this.#plan.signal,
-    });
+    const relabeller = new Relabeller({ ...this.#plan, objects, metadata });
     const watched = (write: WriteId): WriteWatch => {
       const watch = metadata.objects.watchWrite(write);
       watches.push(watch);

@@ -11,6 +11,7 @@
 import { errorCodeOf, messageOf, type ErrorCode } from '../../base/core/errors.ts';
 import { runInSlices, type Steps } from '../../base/platform/steps.ts';
 import type { TakeBytes } from '../../base/scheduler/work.ts';
+import { mayRelabel } from '../../contracts/cluster-version.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
@@ -30,7 +31,7 @@ const NEEDS_REWRITE: readonly ErrorCode[] = [
 
 interface RelabelParts {
   readonly objects: BlobContext;
-  readonly ledger: MetadataPlane['blobs'];
+  readonly metadata: Pick<MetadataPlane, 'blobs' | 'members'>;
   /** The layout that a record of this class asks for. Undefined: the blob stays as it is. */
   readonly layoutOf: (storageClass: string | undefined, source: BlobRecord) => BlobLayout | undefined;
   readonly signal: AbortSignal;
@@ -49,7 +50,7 @@ export class Relabeller {
   /** Undefined if the blob has to be rewritten instead. The caller must watch the write for orphan marks. */
   async place(source: BlobRecord, layout: BlobLayout, pace: TakeBytes): Promise<BlobRecord | undefined> {
     const { ring, logger } = this.#parts.objects;
-    const blob = relabelled(source, layout, ring);
+    const blob = mayRelabel(this.#parts.metadata.members) ? relabelled(source, layout, ring) : undefined;
     if (blob === undefined || !(await runInSlices(this.#isWantedByAll(source, blob)))) return undefined;
     try {
       return (await this.#moveShards(source, blob, pace)) ? blob : undefined;
@@ -62,7 +63,8 @@ export class Relabeller {
   }
 
   *#isWantedByAll(source: BlobRecord, blob: BlobRecord): Steps<boolean> {
-    const { ledger, layoutOf } = this.#parts;
+    const { metadata, layoutOf } = this.#parts;
+    const ledger = metadata.blobs;
     if (ledger.holderCount(source.write) === 1) return true;
     for (const subject of ledger.holders(source.write)) {
       if (!this.#classes.has(subject)) this.#classes.set(subject, ledger.recordAt(subject)?.storageClass);

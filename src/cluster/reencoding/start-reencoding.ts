@@ -3,7 +3,7 @@
 import type { ClusterRing } from '../cluster-ring.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { missingSupport } from '../../contracts/cluster-version.ts';
+import { mayRelabel, missingSupport } from '../../contracts/cluster-version.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
@@ -61,6 +61,7 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
       ),
       watermark: layout.config.watermark,
       missingSupport: missingSupport(metadata.members, ring.record.nodes),
+      mayRelabel: mayRelabel(metadata.members),
     };
   };
   const reencoder = new Reencoder({

@@ -197,8 +197,8 @@ async function effectOf(
   counts: readonly (Census | undefined)[],
 ): Promise<readonly (ClassMoves | undefined)[]> {
   const rules = rulesOf(layout, settings);
-  const share = counts[0]?.shareOn(wantedLayout(rules, name), (await reencoding.observe()).reports);
-  return counts.map((census) => census?.movesTo(rules, name, share));
+  const inPlace = counts[0]?.inPlaceOn(wantedLayout(rules, name), await reencoding.observe());
+  return counts.map((census) => census?.movesTo(rules, name, inPlace));
 }
 
 function amountOf({ objects, bytes }: Amount): Amount {

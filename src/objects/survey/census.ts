@@ -89,6 +89,14 @@ export interface ClassMoves extends Amount {
   readonly growthBytes: number;
 }
 
+/** Where the shards of blobs without a kind are, in relation to one kind of disk. */
+interface InPlace {
+  /** The share of them that is on that kind already. */
+  readonly share: number;
+  /** Whether a blob that has its erasure code keeps those shards. */
+  readonly mayRelabel: boolean;
+}
+
 export class Census {
   readonly #groups: Group[] = [];
   readonly #findings: ShardFindings = { toMove: 0, toRestore: 0, unplaced: 0 };
@@ -137,17 +145,14 @@ export class Census {
     );
   }
 
-  /**
-   * What would be copied to the layout that `rules` give this class. Blobs without a kind are assumed to have
-   * `shareInPlace` of their shards on its kind of disk already.
-   */
-  movesTo(rules: PlacementRules, storageClass: string | undefined, shareInPlace = 0): ClassMoves {
+  /** What would be copied to the layout that `rules` give this class. By default, no shard stays. */
+  movesTo(rules: PlacementRules, storageClass: string | undefined, inPlace?: InPlace): ClassMoves {
     const { name } = wantedLayout(rules, storageClass);
     const moving = this.misplaced(rules).flatMap(({ from, to, ...tally }) => {
       const isThere = usesAllDisks(to) || usesSameDisks(from, to);
-      const there = isThere ? 1 : Number(usesAllDisks(from)) * shareInPlace;
+      const there = isThere ? 1 : Number(usesAllDisks(from)) * (inPlace?.share ?? 0);
       const form = withFullCopies(to, from.fullCopy);
-      const share = differsOnlyInKind(from, form) ? 1 - there : 1;
+      const share = inPlace?.mayRelabel === true && differsOnlyInKind(from, form) ? 1 - there : 1;
       if (to.name !== name || share === 0) return [];
       const growth = shardBytesOf(tally, form) - there * shardBytesOf(tally, from);
       return { objects: share * tally.objects, bytes: share * tally.bytes, parity: from.m, growth };
@@ -159,8 +164,8 @@ export class Census {
     };
   }
 
-  /** Estimates `shareInPlace` for these disks, from the used space that blobs with a kind do not explain. */
-  shareOn({ diskKind }: DiskChoice, reports: Reports): number {
+  /** Estimates the share for these disks from the used space that blobs with a kind do not explain. */
+  inPlaceOn({ diskKind }: DiskChoice, { reports, mayRelabel }: { readonly reports: Reports; readonly mayRelabel: boolean }): InPlace {
     const disks = [...reports.values()].flatMap((status) => status?.disks ?? []);
     const unexplainedOn = (kind: DiskKind | undefined): number => {
       const named = this.#groups.filter(({ layout }) => kind !== undefined && layout.diskKind === kind);
@@ -170,7 +175,8 @@ export class Census {
       const used = sumOf(disks, (disk) => (disk.kind === kind ? disk.used_bytes : 0));
       return Math.max(0, used - sumOf(shards, (bytes) => bytes));
     };
-    return unexplainedOn(diskKind) / Math.max(1, sumOf([...DISK_KINDS, undefined], unexplainedOn));
+    const share = unexplainedOn(diskKind) / Math.max(1, sumOf([...DISK_KINDS, undefined], unexplainedOn));
+    return { share, mayRelabel };
   }
 
   addRecord(blobs: readonly BlobRecord[], sign = 1): void {
