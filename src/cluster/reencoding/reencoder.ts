@@ -388,6 +388,7 @@ export class Reencoder {
         const destination = moveOf(rulesNow(), storageClass, blob);
         return destination !== undefined && isOpen(destination);
       },
+      obstacleToRewrite: (layout) => this.#observed && obstacleOf(this.#observed.observation, layout),
       mustWait: () => this.#state === 'waiting' || this.#obstacle() !== undefined,
       signal,
       stopping: this.#stopping.signal,

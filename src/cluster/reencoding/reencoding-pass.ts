@@ -68,6 +68,8 @@ export interface PassPlan {
   readonly layoutOf: (storageClass: string | undefined, source: BlobRecord) => BlobLayout | undefined;
   /** Is asked first, and may wait. False: the pass leaves the blob out. */
   readonly mayCopy?: (storageClass: string | undefined, source: BlobRecord) => boolean | Promise<boolean>;
+  /** Is asked if a blob cannot be relabelled, because `mayCopy` may have assumed that it needs no room. */
+  readonly obstacleToRewrite?: (layout: BlobLayout) => string | undefined;
   /** The nodes that share the work. */
   readonly workers: readonly NodeId[];
   /** Describes the copy of a blob to the scheduler. It is asked for each blob. */

@@ -8,7 +8,7 @@
 //   3. The result tolerates as many failures as the source, and is spread as well as its pool allows.
 //   4. All records of the blob ask for the same layout, because they go on sharing the shards.
 
-import { errorCodeOf, messageOf, type ErrorCode } from '../../base/core/errors.ts';
+import { errorCodeOf, messageOf, PredastoreError, type ErrorCode } from '../../base/core/errors.ts';
 import { runInSlices, type Steps } from '../../base/platform/steps.ts';
 import type { TakeBytes } from '../../base/scheduler/work.ts';
 import { mayRelabel } from '../../contracts/cluster-version.ts';
@@ -18,12 +18,13 @@ import type { BlobContext } from '../../objects/object-context.ts';
 import { shapeOf } from '../../objects/read/read-plan.ts';
 import { copyShard } from '../../objects/repair/rebuild-shard.ts';
 import { shardBytes } from '../../objects/stripes.ts';
-import { isOnTarget, shardOf, type BlobLayout } from '../../storage/placement/blob-layout.ts';
+import { differsOnlyInKind, isOnTarget, shardOf, type BlobLayout } from '../../storage/placement/blob-layout.ts';
 import { relabelled } from '../../storage/placement/shard-moves.ts';
 
-/** A further attempt would fail in the same way, whereas a rewrite needs only K shards and other disks. */
+/** A further attempt may fail in the same way for long, whereas a rewrite needs only K shards and other disks. */
 const NEEDS_REWRITE: readonly ErrorCode[] = [
   'peer-protocol',
+  'peer-unreachable',
   'shard-corrupt',
   'shard-exists',
   'store-failed',
@@ -34,6 +35,7 @@ interface RelabelParts {
   readonly metadata: Pick<MetadataPlane, 'blobs' | 'members'>;
   /** The layout that a record of this class asks for. Undefined: the blob stays as it is. */
   readonly layoutOf: (storageClass: string | undefined, source: BlobRecord) => BlobLayout | undefined;
+  readonly obstacleToRewrite?: (layout: BlobLayout) => string | undefined;
   readonly signal: AbortSignal;
 }
 
@@ -49,6 +51,14 @@ export class Relabeller {
 
   /** Undefined if the blob has to be rewritten instead. The caller must watch the write for orphan marks. */
   async place(source: BlobRecord, layout: BlobLayout, pace: TakeBytes): Promise<BlobRecord | undefined> {
+    if (!differsOnlyInKind(source, layout)) return undefined;
+    const blob = await this.#relabel(source, layout, pace);
+    const obstacle = blob === undefined ? this.#parts.obstacleToRewrite?.(layout) : undefined;
+    if (obstacle === undefined) return blob;
+    throw new PredastoreError('shards-unavailable', `it has to be rewritten. ${obstacle}`);
+  }
+
+  async #relabel(source: BlobRecord, layout: BlobLayout, pace: TakeBytes): Promise<BlobRecord | undefined> {
     const { ring, logger } = this.#parts.objects;
     const blob = mayRelabel(this.#parts.metadata.members) ? relabelled(source, layout, ring) : undefined;
     if (blob === undefined || !(await runInSlices(this.#isWantedByAll(source, blob)))) return undefined;

@@ -74,13 +74,32 @@ test('a copy whose class asks for another layout keeps its shards to itself', as
   expect(await bench.blobs()).toMatchObject([source, { diskKind: 'ssd', origin: source.write }]);
 });
 
-test('full SSDs that hold all the data do not hold up the new definition', async () => {
+test('a node that is down does not hold up a blob that has a shard on it', async () => {
+  keep.mockRestore();
+  bench.shards.fault(source.nodes[0], { down: true });
+  expect(await bench.pass(ON_SSD)).toEqual([]);
+  expect(await bench.blobs()).toMatchObject([{ diskKind: 'ssd', origin: source.write }]);
+});
+
+async function defineOnFullSsds() {
   bench.fullKinds.add('ssd');
   const observation = await bench.observe();
   observation.reports.get(1).disks[0].used_bytes = 99;
   const rules = { ...rulesWith(NARROW), storageClasses: [{ name: 'STANDARD', diskKind: 'ssd' }] };
   bench.setCode(NARROW, { rules });
-  const reencoder = bench.startReencoder(undefined, { observe: async () => observation });
+  return bench.startReencoder(undefined, { observe: async () => observation });
+}
+
+test('a blob that has to be rewritten after all does not take the room that is left for clients', async () => {
+  keep.mockResolvedValue(false);
+  const reencoder = await defineOnFullSsds();
+  await until(async () => reencoder.totals.failures + reencoder.totals.blobs > 0, 30_000);
+  expect([await bench.blobs(), bench.shards.shardCount()]).toEqual([[source], 3]);
+  expect(reencoder.progress.problem).toMatch(/has to be rewritten\. Less than 10 % is free/);
+}, 60_000);
+
+test('full SSDs that hold all the data do not hold up the new definition', async () => {
+  const reencoder = await defineOnFullSsds();
   await until(async () => reencoder.progress.state === 'done', 30_000);
   expect(await bench.blobs()).toEqual([{ ...source, diskKind: 'ssd' }]);
 }, 60_000);
