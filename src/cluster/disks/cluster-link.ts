@@ -6,6 +6,7 @@ import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { errorCodeOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { EVERY_PENDING_WRITE } from '../../metadata/records/commits.ts';
+import type { BlobChange } from '../../metadata/blobs/record-changes.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { slotsOf } from '../../storage/placement/spread.ts';
@@ -132,8 +133,8 @@ function lateLossWatch(
   return () => {
     stop();
     const unwatch = metadata.blobs.changes.watch({
-      onChange: (_subject, { added }) => {
-        if (added.some(lacksShard)) coverage.invalidate('a write lost a shard with a disk');
+      onChange: (_subject, change) => {
+        if ([...change.added, ...relocatedBy(change)].some(lacksShard)) coverage.invalidate('a write lost a shard with a disk');
       },
     });
     const timer = clock.after(LATE_LOSS_WATCH_MS, unwatch);
@@ -142,4 +143,10 @@ function lateLossWatch(
       unwatch();
     };
   };
+}
+
+/** The blobs that a relabelling has given other nodes. Repair checks its own moves again after the commit. */
+function relocatedBy({ before, after, keepsWrites }: BlobChange): readonly BlobRecord[] {
+  if (keepsWrites) return [];
+  return after.filter(({ write, nodes }, at) => before[at]?.write === write && before[at].nodes.join() !== nodes.join());
 }

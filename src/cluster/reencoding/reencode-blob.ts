@@ -30,7 +30,7 @@ import {
 } from '../../objects/write/embedded-record.ts';
 import { writeBlob } from '../../objects/write/write-blob.ts';
 import { createDigest } from '../../base/platform/digests.ts';
-import type { BlobLayout } from '../../storage/placement/blob-layout.ts';
+import { shardOf, type BlobLayout } from '../../storage/placement/blob-layout.ts';
 import { homeNodeOf } from '../../storage/placement/shard-moves.ts';
 import type { TakeBytes } from '../../base/scheduler/work.ts';
 
@@ -78,11 +78,15 @@ export async function reencodeBlob(context: BlobContext, work: BlobReencoding): 
   return { ...blob, origin };
 }
 
-/** Rejects unless every node confirms that it has its shards of the blob. */
-export async function requireAllShards({ shards }: BlobContext, blob: BlobRecord): Promise<void> {
+/**
+ * Rejects unless every node confirms that it has its shards of the blob. Until its commit, repair and drains
+ * may put the shards of a relabelled blob on any kind of disk.
+ */
+export async function requireAllShards({ shards }: BlobContext, blob: BlobRecord, isRelabelled: boolean): Promise<void> {
   const requireShard = async (node: BlobRecord['nodes'][number], index: number): Promise<void> => {
     if (shardBytes(shapeOf(blob), index) === 0) return;
-    const [isStored] = await shards.stat(node, [{ writeId: blob.write, index }]);
+    const shard = shardOf(blob, index);
+    const isStored = isRelabelled ? await shards.keep(node, shard) : (await shards.stat(node, [shard]))[0];
     if (isStored !== true) throw new PredastoreError('shards-unavailable', `node ${node} lost a new shard`);
   };
   await Promise.all(blob.nodes.map(requireShard));

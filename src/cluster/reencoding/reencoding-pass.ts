@@ -314,7 +314,7 @@ export class ReencodingPass {
     for (const replacement of batch) {
       try {
         this.#plan.stopping.throwIfAborted();
-        await requireAllShards(objects, replacement.blob);
+        await requireAllShards(objects, replacement.blob, replacement.blob.write === replacement.replaces);
         complete.push(replacement);
       } catch (error) {
         dropBlobs(objects, newBlobsOf([replacement]));

@@ -41,18 +41,23 @@ test('only the shard on a node without the kind moves, and the copies of the obj
 test('a record that changes its nodes meanwhile keeps them and its shards', async () => {
   const repaired = { ...source, nodes: source.nodes.toReversed() };
   const revise = () => bench.plane.blobs.revise(new Set([source.write]), () => repaired);
-  expect(await bench.pass(ON_SSD, { shards: bench.intercept('stat', revise) })).toEqual([]);
+  expect(await bench.pass(ON_SSD, { shards: bench.intercept('keep', revise) })).toEqual([]);
   expect([await bench.blobs(), bench.shards.shardCount()]).toEqual([[repaired], 3]);
 });
 
-test.each(['keep', 'stat'])(
-  'a node that does not answer a %s costs no shard and no rewrite',
-  async (call) => {
-    const shards = bench.intercept(call, () => Promise.reject(new PredastoreError('peer-stalled', 'frozen')));
-    expect(await bench.pass(ON_SSD, { shards })).toMatchObject([{ code: 'peer-stalled' }]);
-    expect([await bench.blobs(), bench.shards.shardCount()]).toEqual([[source], 3]);
-  },
-);
+test.each([0, 3])('a node that freezes after %i answers costs no shard and no rewrite', async (answers) => {
+  keep.mockRejectedValue(new PredastoreError('peer-stalled', 'frozen'));
+  for (let left = answers; left > 0; left -= 1) keep.mockResolvedValueOnce(true);
+  expect(await bench.pass(ON_SSD)).toMatchObject([{ code: 'peer-stalled' }]);
+  expect([await bench.blobs(), bench.shards.shardCount()]).toEqual([[source], 3]);
+});
+
+test('a shard that leaves its kind of disk before the commit keeps the record from naming that kind', async () => {
+  keep.mockResolvedValue(false);
+  for (let left = source.nodes.length; left > 0; left -= 1) keep.mockResolvedValueOnce(true);
+  expect(await bench.pass(ON_SSD)).toMatchObject([{ code: 'shards-unavailable' }]);
+  expect([await bench.blobs(), bench.shards.shardCount()]).toEqual([[source], 3]);
+});
 
 test('a node of an earlier release causes a rewrite', async () => {
   keep.mockRejectedValue(new PredastoreError('peer-protocol', 'operation 8 is not known'));

@@ -24,9 +24,10 @@ function linkOf(disks: number[], use = 'unused', storageClasses: object[] = []) 
     ring,
     coverage: { invalidate: (event: string) => events.push(event) },
   };
-  const commit = (blob: object) => {
+  const commit = (blob: object, earlier?: object) => {
     const added = [{ write: keyOf(1).writeId, size: 500_000, k: 2, m: 1, cell: 65_536, ...blob }];
-    changes.announce('o.key', { before: [], after: added, added, released: [] });
+    const before = earlier ? [{ ...added[0], ...earlier }] : [];
+    changes.announce('o.key', { before, after: added, added: earlier ? [] : added, released: [] });
     changes.settle();
   };
   return { link: clusterLink(parts, { all: [] }, systemClock), events, commit };
@@ -73,5 +74,14 @@ test('a record that is committed after the loss of its shard starts another swee
   commit({ nodes: [1, 2, 3], missing: [0] });
   expect(events).toEqual(['disk 2 failed']);
   commit({ nodes: [1, 2, 3] });
+  expect(events).toHaveLength(2);
+});
+
+test('so does a new kind of disk that brings a blob to this node, but not one that finds it here', () => {
+  const { link, events, commit } = linkOf([2, 1, 1]);
+  link.onShardsChanged('disk 2 failed');
+  commit({ nodes: [1, 2, 3], diskKind: 'ssd' }, { diskKind: undefined });
+  expect(events).toHaveLength(1);
+  commit({ nodes: [1, 2, 3], diskKind: 'ssd' }, { nodes: [4, 2, 3], diskKind: undefined });
   expect(events).toHaveLength(2);
 });
