@@ -117,18 +117,19 @@ export class Reencoder {
   get progress(): Progress | undefined {
     const job = this.#parts.job();
     if (job === undefined) return undefined;
-    const { work, isComplete } = this.#backlogOf(job);
+    const { work, remaining, isComplete } = this.#backlogOf(job);
     const state = this.#stateOf(job);
-    const classes = this.#classProgress(job, work);
-    const obstacle = this.#obstacle() ?? classes.find(({ problem }) => problem !== undefined)?.problem;
+    const classes = knowsClasses(job.rules) ? this.#classProgress(job, work) : undefined;
+    const obstacles = classes?.map(({ problem }) => problem) ?? this.#obstaclesTo(work);
+    const obstacle = this.#obstacle() ?? obstacles.find(Boolean);
     const problem = state === 'waiting' || state === 'running' ? (obstacle ?? this.#failure) : undefined;
     const remainingMs = state === 'running' ? this.#estimate.remainingMs : undefined;
     return {
       state,
-      ...(isComplete && remainingFields(work)),
+      ...(isComplete && remainingFields(remaining)),
       ...(remainingMs !== undefined && { eta_seconds: Math.min(2 ** 31, Math.ceil(remainingMs / 1000)) }),
       ...(problem !== undefined && { problem: problem.slice(0, PROBLEM_LENGTH_MAX) }),
-      ...(knowsClasses(job.rules) && { classes }),
+      ...(classes && { classes }),
     };
   }
 
@@ -181,22 +182,21 @@ export class Reencoder {
     return this.#parts.survey.backlogFor(rules);
   }
 
-  #classProgress({ isPaused, rules }: Job, work: readonly Moves[]): NonNullable<Progress['classes']> {
+  #classProgress({ isPaused }: Job, work: readonly Moves[]): NonNullable<Progress['classes']> {
     return [...new Set(work.map(({ destination }) => destination.name))].map((storageClass) => {
       const own = work.filter(({ destination }) => destination.name === storageClass);
-      const obstacles = own.map(({ destination }) => this.#obstacle() ?? this.#obstacleAt(destination));
+      const obstacles = this.#obstaclesTo(own);
       const obstacle = isPaused ? undefined : obstacles.find((one) => one !== undefined);
       const active = obstacles.includes(undefined) ? 'running' : 'waiting';
       const weaker = remainingIn(own.filter(({ raisesParity }) => raisesParity)).objects;
-      const subject = knowsClasses(rules) ? `Moves to ${storageClass} wait. ` : '';
+      const problem = obstacle && `Moves to ${storageClass} wait. ${obstacle}`.slice(0, PROBLEM_LENGTH_MAX);
       return {
         storage_class: storageClass,
         state: isPaused ? 'paused' : active,
-        ...remainingFields(own),
-        ...(!this.#copiesTo(storageClass) && { remaining_bytes: 0 }),
+        ...remainingFields(remainingIn(own)),
         ...(weaker > 0 && { underprotected_objects: weaker }),
         node_failures_tolerated: Math.min(...own.map(({ nodeFailures }) => nodeFailures)),
-        ...(obstacle !== undefined && { problem: (subject + obstacle).slice(0, PROBLEM_LENGTH_MAX) }),
+        ...(problem !== undefined && { problem }),
       };
     });
   }
@@ -217,6 +217,10 @@ export class Reencoder {
     if (this.#parts.metadata.room.isFull)
       return 'The metadata storage is full. Re-encoding continues when new objects are accepted again.';
     return undefined;
+  }
+
+  #obstaclesTo(work: readonly Moves[]): readonly (string | undefined)[] {
+    return work.map(({ destination }) => this.#obstacle() ?? this.#obstacleAt(destination));
   }
 
   #obstacleAt(destination: WantedLayout): string | undefined {
@@ -330,7 +334,7 @@ export class Reencoder {
   #trackProgress(job: Job, backlog: Backlog): void {
     const nowMs = this.#parts.clock.monotonicMs();
     const state = (this.#state = this.#stateOf(job));
-    const remaining = backlog.isComplete ? remainingIn(backlog.work) : undefined;
+    const remaining = backlog.isComplete ? backlog.remaining : undefined;
     if (remaining !== undefined) this.#metrics.publish(remaining, state === 'waiting');
     if (remaining === undefined || state !== 'running') this.#estimate.reset();
     else this.#estimate.add(nowMs, remaining);
@@ -417,14 +421,11 @@ export class Reencoder {
     this.#failure = undefined;
     if (this.#busy?.backlog !== backlog || this.#busy.hasEnded) return;
     this.#busy.hasEnded = true;
-    const code = codeName(wantedLayout(backlog.rules));
-    if (knowsClasses(backlog.rules)) logger.info('no object has to move to its storage class');
-    else logger.info('all objects have the erasure code of the cluster', { code });
+    logger.info('no object has to move any more', { code: codeName(wantedLayout(backlog.rules)) });
   }
 }
 
-function remainingFields(work: readonly Moves[]): Record<'remaining_objects' | 'remaining_bytes', number> {
-  const { objects, bytes } = remainingIn(work);
+function remainingFields({ objects, bytes }: Amount): Record<'remaining_objects' | 'remaining_bytes', number> {
   return { remaining_objects: objects, remaining_bytes: bytes };
 }
 

@@ -17,9 +17,9 @@ import type { BlobChange } from '../../metadata/blobs/record-changes.ts';
 import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
 import { Barrier } from '../../metadata/log/barrier.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import { isSameLayout, layoutKey, type BlobLayout } from '../../storage/placement/blob-layout.ts';
+import { isOnTarget, isSameLayout, layoutKey, type BlobLayout } from '../../storage/placement/blob-layout.ts';
 import { nodeFailuresTolerated } from '../../storage/placement/spread.ts';
-import { moveOf, type PlacementRules, type WantedLayout } from '../../storage/placement/wanted-layout.ts';
+import { knowsClasses, moveOf, type PlacementRules, type WantedLayout } from '../../storage/placement/wanted-layout.ts';
 import { totalOf, type Amount, type Census } from './census.ts';
 import { MoveQueue } from './move-queue.ts';
 
@@ -71,6 +71,15 @@ export class Backlog {
 
   get work(): readonly Moves[] {
     return [...this.#queues.values()].filter(({ hasWork }) => hasWork).map((queue) => this.#movesOf(queue));
+  }
+
+  /** All of `work`. Before any class was defined, every copy counts, as it does in the codes of the census. */
+  get remaining(): Amount {
+    const { work } = this;
+    const [first] = work;
+    if (first === undefined || knowsClasses(this.rules)) return totalOf(work.map((one) => one.remaining));
+    const others = this.#parts.census()?.codes.filter((code) => !isOnTarget(code, first.destination)) ?? [];
+    return totalOf([totalOf(others)]);
   }
 
   /** Only a scan ends an overflow, or lets the verdict forget a layout that has been replaced. */

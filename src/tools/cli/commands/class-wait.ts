@@ -62,15 +62,14 @@ export async function untilMoved(calls: NodeCalls, name: string): Promise<Reply>
   let reply: Reply = { classes: [] };
   const stall = new Stall();
   // Only the node that moves an object knows that it fails, and any node may answer.
-  const failures = new Map<string, string>();
+  const failures = new Map<number, string>();
   const look = async (): Promise<string | readonly string[] | undefined> => {
     reply = await calls.askAny('AdminStorageClasses', {});
     const { remaining_objects: counted, classes = [], problem } = reply.reencoding ?? {};
     const target = reply.classes.some((one) => one.name === name) ? name : 'STANDARD';
     const own = classes.find(({ storage_class: to }) => to === target);
     if (own === undefined) return counted === undefined ? COUNTING : undefined;
-    const { state } = own;
-    const left = `${own.remaining_objects} ${own.remaining_bytes}`;
+    const { state, remaining_bytes: left } = own;
     if (problem !== undefined && !classes.some((one) => one.problem === problem))
       failures.set(left, `${problem}.`);
     if (state === 'paused')

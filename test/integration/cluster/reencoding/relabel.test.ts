@@ -100,6 +100,7 @@ test('a blob that has to be rewritten after all does not take the room that is l
   const reencoder = await defineOnFullSsds();
   await until(async () => reencoder.totals.failures + reencoder.totals.blobs > 0, 30_000);
   expect([await bench.blobs(), bench.shards.shardCount()]).toEqual([[source], 3]);
+  expect(reencoder.progress.classes).toMatchObject([{ remaining_objects: 1, remaining_bytes: body.length }]);
   expect(reencoder.progress.problem).toMatch(/has to be rewritten\. Less than 10 % is free/);
 }, 60_000);
 

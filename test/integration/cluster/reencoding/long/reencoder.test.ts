@@ -69,7 +69,8 @@ test('nothing is copied while the metadata storage is full', async () => {
 }, 90_000);
 
 test('a paused job changes nothing and reports what is left; a running one has an estimate', async () => {
-  await startWith(1, 60);
+  await startWith(1, 59);
+  await bench.copy('key-0', 'copy');
   bench.setCode(WIDE, { isPaused: true });
   const reencoder = bench.startReencoder();
   await until(async () => reencoder.progress.remaining_objects !== undefined);
