@@ -13,8 +13,7 @@ import { slotsOf } from '../../storage/placement/spread.ts';
 import { holds } from '../../storage/disks/disk-set.ts';
 import type { ClusterLink, NodeDisks } from '../../storage/disks/node-disks.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
-import { shardBytes } from '../../objects/stripes.ts';
-import { shapeOf } from '../../objects/read/read-plan.ts';
+import { hasBytes } from '../../objects/read/read-plan.ts';
 import type { BlobLayout } from '../../storage/placement/blob-layout.ts';
 import { Pool, type PlacementRing } from '../../storage/placement/pool.ts';
 import { classLayoutsOf } from '../../storage/placement/wanted-layout.ts';
@@ -126,7 +125,7 @@ function lateLossWatch(
       (holder, index) =>
         holder === self &&
         blob.missing?.includes(index) !== true &&
-        shardBytes(shapeOf(blob), index) > 0 &&
+        hasBytes(blob, index) &&
         !isHeld({ writeId: blob.write, index }),
     );
   let stop = (): void => undefined;

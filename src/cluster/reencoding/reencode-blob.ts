@@ -17,10 +17,9 @@ import type { DigestClaim, IncomingBody } from '../../base/core/body.ts';
 import { errorCodeOf, PredastoreError } from '../../base/core/errors.ts';
 import { digestInEtag } from '../../base/core/etag.ts';
 import type { WriteId } from '../../base/core/ids.ts';
-import { shardBytes } from '../../objects/stripes.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
 import { openBlob } from '../../objects/read/read-blob.ts';
-import { shapeOf } from '../../objects/read/read-plan.ts';
+import { hasBytes } from '../../objects/read/read-plan.ts';
 import { describeBlob } from '../../objects/repair/rebuild-shard.ts';
 import { dropBlobs } from '../../objects/write/after-write.ts';
 import {
@@ -84,7 +83,7 @@ export async function reencodeBlob(context: BlobContext, work: BlobReencoding): 
  */
 export async function requireAllShards({ shards }: BlobContext, blob: BlobRecord, isRelabelled: boolean): Promise<void> {
   const requireShard = async (node: BlobRecord['nodes'][number], index: number): Promise<void> => {
-    if (shardBytes(shapeOf(blob), index) === 0) return;
+    if (!hasBytes(blob, index)) return;
     const shard = shardOf(blob, index);
     const isStored = isRelabelled ? await shards.keep(node, shard) : (await shards.stat(node, [shard]))[0];
     if (isStored !== true) throw new PredastoreError('shards-unavailable', `node ${node} lost a new shard`);

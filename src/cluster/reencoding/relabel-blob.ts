@@ -15,9 +15,8 @@ import { mayRelabel } from '../../contracts/cluster-version.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
-import { shapeOf } from '../../objects/read/read-plan.ts';
+import { hasBytes } from '../../objects/read/read-plan.ts';
 import { copyShard } from '../../objects/repair/rebuild-shard.ts';
-import { shardBytes } from '../../objects/stripes.ts';
 import { differsOnlyInKind, isOnTarget, shardOf, type BlobLayout } from '../../storage/placement/blob-layout.ts';
 import { relabelled } from '../../storage/placement/shard-moves.ts';
 
@@ -89,7 +88,7 @@ export class Relabeller {
     const { objects, signal } = this.#parts;
     const shards = blob.nodes
       .map((target, index) => ({ target, index, key: shardOf(blob, index), from: source.nodes[index] ?? target }))
-      .filter(({ index }) => shardBytes(shapeOf(blob), index) > 0);
+      .filter(({ index }) => hasBytes(blob, index));
     const stays = await Promise.all(
       shards.map(async ({ from, target, key }) => from === target && objects.shards.keep(from, key)),
     );

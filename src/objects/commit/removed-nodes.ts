@@ -7,9 +7,8 @@
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
-import { shardBytes } from '../stripes.ts';
 import type { BlobContext } from '../object-context.ts';
-import { shapeOf } from '../read/read-plan.ts';
+import { hasBytes } from '../read/read-plan.ts';
 import { isOnTarget } from '../../storage/placement/blob-layout.ts';
 import { classLayoutsOf, wantedLayout } from '../../storage/placement/wanted-layout.ts';
 
@@ -83,7 +82,7 @@ function shardsOnRemovedNodes(context: Context, blob: BlobRecord): readonly numb
   const { ring } = context;
   if (!blob.nodes.some((node) => ring.hasLeft?.(node))) return [];
   return blob.nodes.flatMap((node, index) => {
-    const isCounted = blob.missing?.includes(index) !== true && shardBytes(shapeOf(blob), index) > 0;
+    const isCounted = blob.missing?.includes(index) !== true && hasBytes(blob, index);
     return isCounted && ring.hasLeft?.(node) === true ? [index] : [];
   });
 }

@@ -6,8 +6,7 @@
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { BlobChange, RecordWatcher } from '../../metadata/blobs/record-changes.ts';
-import { shardBytes } from '../stripes.ts';
-import { shapeOf } from '../read/read-plan.ts';
+import { hasBytes } from '../read/read-plan.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
 import type { SweepCoverage } from './repair-coverage.ts';
 
@@ -48,8 +47,4 @@ export function lateWriteWatcher({ self, ring, coverage }: LateWriteParts): Reco
     // The commits that the new view has in addition were never announced.
     onReplaced: () => coverage.invalidate('its copy of the metadata was replaced'),
   };
-}
-
-function hasBytes(blob: BlobRecord, index: number): boolean {
-  return shardBytes(shapeOf(blob), index) > 0;
 }

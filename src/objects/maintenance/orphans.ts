@@ -23,8 +23,7 @@ import { writeTimeMs, type WriteId } from '../../base/core/ids.ts';
 import type { ReferencedBlob, BlobWalk } from '../../metadata/blobs/blob-walk.ts';
 import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
 import { SHARD_KEYS_PER_REQUEST_MAX, SHARDS_MAX } from '../../base/core/limits.ts';
-import { shardBytes } from '../stripes.ts';
-import { shapeOf } from '../read/read-plan.ts';
+import { hasBytes } from '../read/read-plan.ts';
 import { decodeEmbeddedRecord } from '../write/embedded-record.ts';
 import { presencesOf } from '../../storage/shards/shard-presence.ts';
 import { classLayoutsOf } from '../../storage/placement/wanted-layout.ts';
@@ -433,7 +432,7 @@ async function shardsOfLivingBlob(context: MaintenanceContext, key: ShardKey): P
     const blob = embedded && decodeEmbeddedRecord(embedded).record.blobs[0];
     if (blob !== undefined) {
       const others = blob.nodes.filter(
-        (node, index) => node !== self && shardBytes(shapeOf(blob), index) > 0,
+        (node, index) => node !== self && hasBytes(blob, index),
       );
       return Math.min(blob.m, others.length);
     }

@@ -2,8 +2,7 @@
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { WorkOrder } from '../../base/scheduler/work.ts';
-import { shardBytes } from '../stripes.ts';
-import { shapeOf } from '../read/read-plan.ts';
+import { hasBytes } from '../read/read-plan.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
 import { isSpreading, type ShardMove } from '../../storage/placement/shard-moves.ts';
 
@@ -23,5 +22,5 @@ export function moveOrder(blob: BlobRecord, move: ShardMove, ring: PlacementRing
 function isGone(blob: BlobRecord, index: number, { members }: PlacementRing): boolean {
   const node = blob.nodes[index];
   const isAbsent = node === undefined || !members.has(node) || blob.missing?.includes(index) === true;
-  return isAbsent && shardBytes(shapeOf(blob), index) > 0;
+  return isAbsent && hasBytes(blob, index);
 }

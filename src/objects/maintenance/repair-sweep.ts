@@ -13,8 +13,7 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import { sumOf } from '../../base/core/amounts.ts';
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
-import { shardBytes } from '../stripes.ts';
-import { shapeOf } from '../read/read-plan.ts';
+import { hasBytes } from '../read/read-plan.ts';
 import { isSpreading, type ShardMove } from '../../storage/placement/shard-moves.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import type { Protection } from '../survey/census.ts';
@@ -255,7 +254,7 @@ export class RepairSweep {
       const pending = new Set<number>();
       for (const { blob } of variants) {
         blob.nodes.forEach((node, index) => {
-          if (node !== self || shardBytes(shapeOf(blob), index) === 0) return;
+          if (node !== self || !hasBytes(blob, index)) return;
           indices.set(index, blob);
           if (blob.missing?.includes(index) === true) pending.add(index);
         });

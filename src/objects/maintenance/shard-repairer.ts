@@ -16,8 +16,7 @@ import type { WriteId } from '../../base/core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import { copyShard, rebuildShard, type ShardRebuild } from '../repair/rebuild-shard.ts';
 import { moved as movedBlob, type ShardMove } from '../../storage/placement/shard-moves.ts';
-import { shardBytes } from '../stripes.ts';
-import { shapeOf } from '../read/read-plan.ts';
+import { hasBytes } from '../read/read-plan.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { WriteWatch } from '../../metadata/metadata-store.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
@@ -187,8 +186,7 @@ export class ShardRepairer {
     for (const repair of staged) {
       if (repair.adoption === undefined) continue;
       const { blob, move } = repair.adoption;
-      // An empty shard is never stored.
-      if (shardBytes(shapeOf(blob), move.index) === 0) continue;
+      if (!hasBytes(blob, move.index)) continue;
       await this.#takeIfAbsent(blob, move).catch((error: unknown) => failures.set(repair, error));
       if (slice.isOver) await slice.pause();
     }
@@ -297,7 +295,7 @@ export class ShardRepairer {
   async #makeWhole({ write, index, suspect }: ShardRepairRequest): Promise<StagedRepair> {
     const isOurs = (blob: BlobRecord): boolean => blob.nodes[index] === this.#context.self;
     const blob = await this.#find(write, isOurs);
-    if (blob === undefined || shardBytes(shapeOf(blob), index) === 0)
+    if (blob === undefined || !hasBytes(blob, index))
       return { write, outcome: 'void', isMove: false };
     const state = await this.#stateOf({ writeId: write, index }, suspect);
     if (state !== 'whole') await this.#rebuild(blob, index, state);

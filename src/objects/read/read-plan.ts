@@ -53,6 +53,11 @@ export function shapeOf(blob: BlobRecord): BlobShape {
   return { sizeBytes: blob.size, k: blob.k, m: blob.m, cellBytes: blob.cell };
 }
 
+/** Small blobs leave some data shards empty. Those are not stored, and losing one costs nothing. */
+export function hasBytes(blob: BlobRecord, index: number): boolean {
+  return shardBytes(shapeOf(blob), index) > 0;
+}
+
 /**
  * Plans a non-empty range of a blob without the shards in `excluded` (failed already) and those recorded as
  * missing. Undefined when fewer shards are left than rebuilding needs.

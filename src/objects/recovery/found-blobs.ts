@@ -10,8 +10,7 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { SHARDS_MAX } from '../../base/core/limits.ts';
 import type { EmbeddedRecordTable } from './embedded-record-table.ts';
-import { shardBytes } from '../stripes.ts';
-import { shapeOf } from '../read/read-plan.ts';
+import { hasBytes } from '../read/read-plan.ts';
 
 interface WithBlobs {
   readonly blobs: readonly BlobRecord[];
@@ -114,8 +113,7 @@ interface PlacedShard {
 
 /** The shards that are not empty. */
 function countedShards(blob: BlobRecord): readonly PlacedShard[] {
-  const shape = shapeOf(blob);
   return blob.nodes
     .map((node, index) => ({ node, index }))
-    .filter(({ index }) => shardBytes(shape, index) > 0);
+    .filter(({ index }) => hasBytes(blob, index));
 }

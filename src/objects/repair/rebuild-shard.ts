@@ -12,7 +12,7 @@ import { present } from '../../base/core/assert.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { errorOf, PredastoreError } from '../../base/core/errors.ts';
 import { openBlob } from '../read/read-blob.ts';
-import { shapeOf } from '../read/read-plan.ts';
+import { hasBytes, shapeOf } from '../read/read-plan.ts';
 import { shardBytes } from '../stripes.ts';
 import { readStripes, type StripeRun } from '../stripe-reader.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
@@ -38,26 +38,17 @@ export interface ShardRebuild {
  * shards are readable.
  */
 export async function rebuildShard(context: BlobContext, work: ShardRebuild): Promise<number> {
-  const { blob, index, target, signal } = work;
+  const { blob, index, signal } = work;
   const shape = shapeOf(blob);
   const lengthBytes = shardBytes(shape, index);
   if (lengthBytes === 0) return 0;
-  const { objectHash, record } = await describeBlob(context, blob, index);
+  const description = await describeBlob(context, blob, index);
   const missing = [...new Set([...(blob.missing ?? []), ...(work.unusable ?? []), index])];
   const range = { start: 0, end: blob.size };
   const opened = await openBlob(context, { ...blob, missing }, range);
   if (opened.kind === 'gone')
     throw new PredastoreError('shards-unavailable', 'too many other shards are absent');
-  const key = { writeId: blob.write, index };
-  let upload: ShardUpload | undefined;
-  try {
-    upload = await context.shards.put(target, {
-      key,
-      objectHash,
-      lengthBytes,
-      diskKind: blob.diskKind,
-      replaces: true,
-    });
+  await storeShard(context, work, description, async (upload) => {
     for await (const run of readStripes(shape, opened, { digests: NO_DIGESTS, clock: context.clock })) {
       signal.throwIfAborted();
       const cells = cellsOf(context, blob, index, run);
@@ -66,13 +57,7 @@ export async function rebuildShard(context: BlobContext, work: ShardRebuild): Pr
       await upload.write(cells);
       bodyBuffers.give(run.buffer);
     }
-    await upload.commit(record);
-  } catch (error) {
-    upload?.abort(errorOf(error));
-    throw error;
-  } finally {
-    opened.close();
-  }
+  }).finally(opened.close);
   await readBack(context, work, lengthBytes);
   return lengthBytes;
 }
@@ -85,37 +70,41 @@ export async function copyShard(
   context: BlobContext,
   work: ShardRebuild & { readonly from: NodeId },
 ): Promise<number | undefined> {
-  const { blob, index, from, target, signal } = work;
+  const { blob, index, from, signal } = work;
   const key = { writeId: blob.write, index };
   const lengthBytes = shardBytes(shapeOf(blob), index);
   if (lengthBytes === 0) return 0;
   const description = await context.shards.describe(from, key);
   const found = await context.shards.get(from, key, { start: 0, end: lengthBytes });
   if (description === undefined || found.kind === 'absent') return undefined;
-  const { objectHash, record } = description;
-  let upload: ShardUpload | undefined;
-  try {
-    upload = await context.shards.put(target, {
-      key,
-      objectHash,
-      lengthBytes,
-      diskKind: blob.diskKind,
-      ...(from !== target && { replaces: true }),
-    });
+  await storeShard(context, work, description, async (upload) => {
     for await (const chunk of found.download.bytes) {
       signal.throwIfAborted();
       await work.pace(chunk.length);
       await upload.write(chunk);
     }
-    await upload.commit(record);
-  } catch (error) {
-    upload?.abort(errorOf(error));
-    throw error;
-  } finally {
-    found.download.cancel();
-  }
+  }).finally(() => found.download.cancel());
   await readBack(context, work, lengthBytes);
   return lengthBytes;
+}
+
+/** `send` writes the bytes. The shard replaces one that the target has, unless it is a copy of that one. */
+async function storeShard(
+  { shards }: BlobContext,
+  { blob, index, target, from }: ShardRebuild & { readonly from?: NodeId },
+  { objectHash, record }: ShardDescription,
+  send: (upload: ShardUpload) => Promise<void>,
+): Promise<void> {
+  const lengthBytes = shardBytes(shapeOf(blob), index);
+  const put = { key: { writeId: blob.write, index }, objectHash, lengthBytes, diskKind: blob.diskKind };
+  const upload = await shards.put(target, from === target ? put : { ...put, replaces: true });
+  try {
+    await send(upload);
+    await upload.commit(record);
+  } catch (error) {
+    upload.abort(errorOf(error));
+    throw error;
+  }
 }
 
 const NO_DIGESTS = { update: (): void => undefined };
@@ -128,8 +117,7 @@ export async function describeBlob(
 ): Promise<ShardDescription> {
   let failure: unknown;
   for (const [index, node] of blob.nodes.entries()) {
-    const isEmpty = shardBytes(shapeOf(blob), index) === 0;
-    if (index === except || isEmpty || blob.missing?.includes(index) === true) continue;
+    if (index === except || !hasBytes(blob, index) || blob.missing?.includes(index) === true) continue;
     try {
       const description = await context.shards.describe(node, { writeId: blob.write, index });
       if (description !== undefined) return description;

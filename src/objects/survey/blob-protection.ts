@@ -2,8 +2,7 @@
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { shardBytes } from '../stripes.ts';
-import { shapeOf } from '../read/read-plan.ts';
+import { hasBytes } from '../read/read-plan.ts';
 import { isSpreading, type ShardMove } from '../../storage/placement/shard-moves.ts';
 import { nodeFailuresTolerated } from '../../storage/placement/spread.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
@@ -31,15 +30,12 @@ export function protectionOf(
   ring: PlacementRing,
   moves: readonly ShardMove[],
 ): BlobProtection {
-  const shape = shapeOf(blob);
-  // Small blobs leave some data shards empty, and losing one of those costs nothing.
-  const hasBytes = (index: number): boolean => shardBytes(shape, index) > 0;
   const now: NodeId[] = [];
   const afterwards: NodeId[] = [];
   const domains: string[] = [];
   let unplaced = 0;
   for (const [index, node] of blob.nodes.entries()) {
-    if (!hasBytes(index)) continue;
+    if (!hasBytes(blob, index)) continue;
     const member = ring.members.get(node);
     const target = moves.find((move) => move.index === index)?.to ?? (member && node);
     if (member?.domain !== undefined) domains.push(member.domain);
@@ -60,7 +56,7 @@ export function protectionOf(
     unplaced,
     toMove: moves.length,
     toRestore: moves.filter((move) =>
-      ring.members.has(move.from) ? isSpreading(blob, move, ring) : hasBytes(move.index),
+      ring.members.has(move.from) ? isSpreading(blob, move, ring) : hasBytes(blob, move.index),
     ).length,
     criticalDomains: domains.filter((one) => domains.filter((other) => other === one).length > blob.m),
   };

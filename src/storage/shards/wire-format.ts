@@ -38,6 +38,7 @@ const PROTOCOL_VERSION = 1;
 /** Version (u8), operation (u8), length of the header (u32). */
 export const PREAMBLE_BYTES = 6;
 
+/** In the order of their codes, which start at 1, so that a stream of zeros is no request. */
 const OPERATIONS = [
   'put',
   'get',
@@ -48,17 +49,7 @@ const OPERATIONS = [
   'query',
   'keep',
 ] as const satisfies readonly ShardOperation[];
-/** Operation codes on the wire start at 1, so that a stream of zeros is no request. */
-const CODE_OF: Readonly<Record<ShardOperation, number>> = {
-  put: 1,
-  get: 2,
-  stat: 3,
-  remove: 4,
-  ping: 5,
-  describe: 6,
-  query: 7,
-  keep: 8,
-};
+const PUT_CODE = 1;
 
 const WRITE_ID_BYTES = 16;
 const KEY_BYTES = WRITE_ID_BYTES + 1;
@@ -249,7 +240,7 @@ export function encodeSmallPut(shard: SmallShard): Buffer {
 
 /** Undefined unless `message` is exactly one upload of a small shard. The result refers to its memory. */
 export function decodeSmallPut(message: Uint8Array): SmallShard | undefined {
-  if (message.length <= PREAMBLE_BYTES + PUT_HEADER_BYTES || message[1] !== CODE_OF.put) return undefined;
+  if (message.length <= PREAMBLE_BYTES + PUT_HEADER_BYTES || message[1] !== PUT_CODE) return undefined;
   const dataAt = PREAMBLE_BYTES + bufferOf(message).readUInt32BE(2);
   const request = message.length > dataAt ? decodeWholeRequest(message.subarray(0, dataAt)) : undefined;
   if (request?.kind !== 'put' || request.put.lengthBytes > SHARD_COALESCE_BYTES) return undefined;
@@ -405,7 +396,7 @@ function startRequest(operation: ShardOperation, fixedBytes: number, { diskKind 
   const headerBytes = fixedBytes + (diskKind === undefined ? 0 : 1);
   const bytes = Buffer.allocUnsafe(PREAMBLE_BYTES + headerBytes);
   bytes[0] = PROTOCOL_VERSION;
-  bytes[1] = CODE_OF[operation];
+  bytes[1] = OPERATIONS.indexOf(operation) + 1;
   bytes.writeUInt32BE(headerBytes, 2);
   if (diskKind !== undefined) bytes[PREAMBLE_BYTES + fixedBytes] = DISK_KINDS.indexOf(diskKind);
   return bytes;
