@@ -13,14 +13,13 @@ import type { MaybePromise } from '../base/core/maybe-promise.ts';
 import { within, type Clock } from '../base/platform/clock.ts';
 import { supervise } from '../base/platform/task.ts';
 import type { ByteRange } from '../base/core/body.ts';
-import type { ShardKey } from '../base/core/shard-key.ts';
+import type { ShardKey, ShardOnDisks } from '../base/core/shard-key.ts';
 import type { Limiter } from '../base/platform/limiter.ts';
 import type { Logger } from '../base/platform/log.ts';
 import type { GaugeMetric } from '../base/platform/metrics.ts';
 import {
   type AppendRequest,
   type CommitReceipt,
-  type ShardOnDisks,
   type ShortRead,
   type SmallShard,
   shardTooShort,

@@ -4,9 +4,6 @@ import type { DiskChoice } from './disk-kind.ts';
 import { PredastoreError } from './errors.ts';
 import type { ShardKey } from './shard-key.ts';
 
-/** A shard, and the disks on which its blob belongs. */
-export type ShardOnDisks = ShardKey & DiskChoice;
-
 export interface AppendRequest extends DiskChoice {
   readonly key: ShardKey;
   /** SHA-256 of `bucket/key`: bound into the seal of every fragment. 32 bytes. */

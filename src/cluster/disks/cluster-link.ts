@@ -133,7 +133,8 @@ function lateLossWatch(
     stop();
     const unwatch = metadata.blobs.changes.watch({
       onChange: (_subject, change) => {
-        if ([...change.added, ...relocatedBy(change)].some(lacksShard)) coverage.invalidate('a write lost a shard with a disk');
+        if ([...change.added, ...relocatedBy(change)].some(lacksShard))
+          coverage.invalidate('a write lost a shard with a disk');
       },
     });
     const timer = clock.after(LATE_LOSS_WATCH_MS, unwatch);
@@ -147,5 +148,7 @@ function lateLossWatch(
 /** The blobs that a relabelling has given other nodes. Repair checks its own moves again after the commit. */
 function relocatedBy({ before, after, keepsWrites }: BlobChange): readonly BlobRecord[] {
   if (keepsWrites) return [];
-  return after.filter(({ write, nodes }, at) => before[at]?.write === write && before[at].nodes.join() !== nodes.join());
+  return after.filter(
+    ({ write, nodes }, at) => before[at]?.write === write && before[at].nodes.join() !== nodes.join(),
+  );
 }

@@ -17,6 +17,7 @@ import type { DigestClaim, IncomingBody } from '../../base/core/body.ts';
 import { errorCodeOf, PredastoreError } from '../../base/core/errors.ts';
 import { digestInEtag } from '../../base/core/etag.ts';
 import type { WriteId } from '../../base/core/ids.ts';
+import type { Replacement } from '../../metadata/ledger/blob-replacement.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
 import { openBlob } from '../../objects/read/read-blob.ts';
 import { hasBytes } from '../../objects/read/read-plan.ts';
@@ -81,10 +82,14 @@ export async function reencodeBlob(context: BlobContext, work: BlobReencoding): 
  * Rejects unless every node confirms that it has its shards of the blob. Until its commit, repair and drains
  * may put the shards of a relabelled blob on any kind of disk.
  */
-export async function requireAllShards({ shards }: BlobContext, blob: BlobRecord, isRelabelled: boolean): Promise<void> {
+export async function requireAllShards(
+  { shards }: BlobContext,
+  { blob, replaces }: Replacement,
+): Promise<void> {
   const requireShard = async (node: BlobRecord['nodes'][number], index: number): Promise<void> => {
     if (!hasBytes(blob, index)) return;
     const shard = shardOf(blob, index);
+    const isRelabelled = blob.write === replaces;
     const isStored = isRelabelled ? await shards.keep(node, shard) : (await shards.stat(node, [shard]))[0];
     if (isStored !== true) throw new PredastoreError('shards-unavailable', `node ${node} lost a new shard`);
   };

@@ -121,8 +121,8 @@ export class Reencoder {
     const state = this.#stateOf(job);
     const classes = knowsClasses(job.rules) ? this.#classProgress(job, work) : undefined;
     const obstacles = classes?.map(({ problem }) => problem) ?? this.#obstaclesTo(work);
-    const obstacle = this.#obstacle() ?? obstacles.find(Boolean);
-    const problem = state === 'waiting' || state === 'running' ? (obstacle ?? this.#failure) : undefined;
+    const isActive = ['waiting', 'running'].includes(state);
+    const problem = isActive ? [this.#obstacle(), ...obstacles, this.#failure].find(Boolean) : undefined;
     const remainingMs = state === 'running' ? this.#estimate.remainingMs : undefined;
     return {
       state,
@@ -425,8 +425,8 @@ export class Reencoder {
   }
 }
 
-function remainingFields({ objects, bytes }: Amount): Record<'remaining_objects' | 'remaining_bytes', number> {
-  return { remaining_objects: objects, remaining_bytes: bytes };
+function remainingFields(left: Amount): Record<'remaining_objects' | 'remaining_bytes', number> {
+  return { remaining_objects: left.objects, remaining_bytes: left.bytes };
 }
 
 function remainingIn(work: readonly Moves[]): Amount {

@@ -31,7 +31,12 @@ import type { BlobContext, ObjectContext } from '../../objects/object-context.ts
 import { dropBlobs } from '../../objects/write/after-write.ts';
 import { KeyLocks } from '../../base/platform/key-locks.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
-import { isOnTarget, layoutKey, withFullCopies, type BlobLayout } from '../../storage/placement/blob-layout.ts';
+import {
+  isOnTarget,
+  layoutKey,
+  withFullCopies,
+  type BlobLayout,
+} from '../../storage/placement/blob-layout.ts';
 import type { Scheduler } from '../../base/scheduler/scheduler.ts';
 import type { Job, Work } from '../../base/scheduler/work.ts';
 import { reencodeBlob, requireAllShards, type BlobReencoding } from './reencode-blob.ts';
@@ -314,7 +319,7 @@ export class ReencodingPass {
     for (const replacement of batch) {
       try {
         this.#plan.stopping.throwIfAborted();
-        await requireAllShards(objects, replacement.blob, replacement.blob.write === replacement.replaces);
+        await requireAllShards(objects, replacement);
         complete.push(replacement);
       } catch (error) {
         dropBlobs(objects, newBlobsOf([replacement]));

@@ -17,10 +17,15 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
 import { hasBytes } from '../../objects/read/read-plan.ts';
 import { copyShard } from '../../objects/repair/rebuild-shard.ts';
-import { differsOnlyInKind, isOnTarget, shardOf, type BlobLayout } from '../../storage/placement/blob-layout.ts';
+import {
+  differsOnlyInKind,
+  isOnTarget,
+  shardOf,
+  type BlobLayout,
+} from '../../storage/placement/blob-layout.ts';
 import { relabelled } from '../../storage/placement/shard-moves.ts';
 
-/** A further attempt may fail in the same way for long, whereas a rewrite needs only K shards and other disks. */
+/** These failures may last, whereas a rewrite needs only K shards and other disks. */
 const NEEDS_REWRITE: readonly ErrorCode[] = [
   'peer-protocol',
   'peer-unreachable',
@@ -86,9 +91,10 @@ export class Relabeller {
 
   async #moveShards(source: BlobRecord, blob: BlobRecord, pace: TakeBytes): Promise<boolean> {
     const { objects, signal } = this.#parts;
-    const shards = blob.nodes
-      .map((target, index) => ({ target, index, key: shardOf(blob, index), from: source.nodes[index] ?? target }))
-      .filter(({ index }) => hasBytes(blob, index));
+    const shards = blob.nodes.flatMap((target, index) => {
+      const from = source.nodes[index] ?? target;
+      return hasBytes(blob, index) ? { target, index, from, key: shardOf(blob, index) } : [];
+    });
     const stays = await Promise.all(
       shards.map(async ({ from, target, key }) => from === target && objects.shards.keep(from, key)),
     );
@@ -97,8 +103,7 @@ export class Relabeller {
     for (const shard of shards.filter((_, at) => stays[at] !== true)) {
       const { from, target, key } = shard;
       // The orphan collector may be about to delete a leftover, and would delete the new copy with it.
-      if (from !== target && (await objects.shards.stat(target, [key]))[0] === true)
-        return false;
+      if (from !== target && (await objects.shards.stat(target, [key]))[0] === true) return false;
       const copied = await copyShard(objects, { ...shard, blob, pace, signal });
       if (copied === undefined || !(await objects.shards.keep(target, key))) return false;
     }

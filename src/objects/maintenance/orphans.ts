@@ -431,9 +431,7 @@ async function shardsOfLivingBlob(context: MaintenanceContext, key: ShardKey): P
     const embedded = await store.record(key);
     const blob = embedded && decodeEmbeddedRecord(embedded).record.blobs[0];
     if (blob !== undefined) {
-      const others = blob.nodes.filter(
-        (node, index) => node !== self && hasBytes(blob, index),
-      );
+      const others = blob.nodes.filter((node, index) => node !== self && hasBytes(blob, index));
       return Math.min(blob.m, others.length);
     }
   } catch (error) {

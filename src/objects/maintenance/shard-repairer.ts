@@ -295,8 +295,7 @@ export class ShardRepairer {
   async #makeWhole({ write, index, suspect }: ShardRepairRequest): Promise<StagedRepair> {
     const isOurs = (blob: BlobRecord): boolean => blob.nodes[index] === this.#context.self;
     const blob = await this.#find(write, isOurs);
-    if (blob === undefined || !hasBytes(blob, index))
-      return { write, outcome: 'void', isMove: false };
+    if (blob === undefined || !hasBytes(blob, index)) return { write, outcome: 'void', isMove: false };
     const state = await this.#stateOf({ writeId: write, index }, suspect);
     if (state !== 'whole') await this.#rebuild(blob, index, state);
     const correct = (named: BlobRecord): BlobRecord => (isOurs(named) ? withoutMissing(named, index) : named);

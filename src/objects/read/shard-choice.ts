@@ -6,7 +6,7 @@ import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.
 import type { NodeId } from '../../base/core/ids.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { PeerLatency } from '../../storage/shards/client/peer-latency.ts';
-import type { ShardOnDisks } from '../../base/core/shard-requests.ts';
+import type { ShardOnDisks } from '../../base/core/shard-key.ts';
 import { shardOf } from '../../storage/placement/blob-layout.ts';
 import type { BlobShape } from '../stripes.ts';
 import type { BlobContext } from '../object-context.ts';

@@ -113,7 +113,5 @@ interface PlacedShard {
 
 /** The shards that are not empty. */
 function countedShards(blob: BlobRecord): readonly PlacedShard[] {
-  return blob.nodes
-    .map((node, index) => ({ node, index }))
-    .filter(({ index }) => hasBytes(blob, index));
+  return blob.nodes.map((node, index) => ({ node, index })).filter(({ index }) => hasBytes(blob, index));
 }

@@ -19,7 +19,12 @@ import { Barrier } from '../../metadata/log/barrier.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { isOnTarget, isSameLayout, layoutKey, type BlobLayout } from '../../storage/placement/blob-layout.ts';
 import { nodeFailuresTolerated } from '../../storage/placement/spread.ts';
-import { knowsClasses, moveOf, type PlacementRules, type WantedLayout } from '../../storage/placement/wanted-layout.ts';
+import {
+  knowsClasses,
+  moveOf,
+  type PlacementRules,
+  type WantedLayout,
+} from '../../storage/placement/wanted-layout.ts';
 import { totalOf, type Amount, type Census } from './census.ts';
 import { MoveQueue } from './move-queue.ts';
 

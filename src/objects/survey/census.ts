@@ -165,7 +165,10 @@ export class Census {
   }
 
   /** Estimates the share for these disks from the used space that blobs with a kind do not explain. */
-  inPlaceOn({ diskKind }: DiskChoice, { reports, mayRelabel }: { readonly reports: Reports; readonly mayRelabel: boolean }): InPlace {
+  inPlaceOn(
+    { diskKind }: DiskChoice,
+    { reports, mayRelabel }: { readonly reports: Reports; readonly mayRelabel: boolean },
+  ): InPlace {
     const disks = [...reports.values()].flatMap((status) => status?.disks ?? []);
     const unexplainedOn = (kind: DiskKind | undefined): number => {
       const named = this.#groups.filter(({ layout }) => kind !== undefined && layout.diskKind === kind);

@@ -19,11 +19,11 @@ import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { LIST_SHARDS_MAX } from '../../base/core/limits.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
-import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
+import { shardKeyText, type ShardKey, type ShardOnDisks } from '../../base/core/shard-key.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { Watermarks } from '../segments/free-space.ts';
 import { mergedPages } from '../segments/index/shard-index.ts';
-import type { AppendRequest, CommitReceipt, ShardOnDisks, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
+import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import {
   appendWhole,
   type CompactionReport,

@@ -1,7 +1,7 @@
 // The layout of a blob: its erasure code, and the disks that may hold its shards. The functions are pure.
 
 import type { DiskChoice } from '../../base/core/disk-kind.ts';
-import type { ShardOnDisks } from '../../base/core/shard-requests.ts';
+import type { ShardOnDisks } from '../../base/core/shard-key.ts';
 import type { ClassSettings } from '../../contracts/storage-classes.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 

@@ -8,8 +8,8 @@ import type { ByteRange } from '../../base/core/body.ts';
 import type { DiskChoice } from '../../base/core/disk-kind.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
-import type { ShardKey } from '../../base/core/shard-key.ts';
-import type { AppendRequest, CommitReceipt, ShardOnDisks, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
+import type { ShardKey, ShardOnDisks } from '../../base/core/shard-key.ts';
+import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import type { PeerLatency } from './client/peer-latency.ts';
 
 export interface ShardUpload {

@@ -19,8 +19,8 @@ import {
 } from '../../base/core/limits.ts';
 import { parseWriteId } from '../../base/core/ids.ts';
 import type { ByteRange } from '../../base/core/body.ts';
-import type { ShardKey } from '../../base/core/shard-key.ts';
-import type { AppendRequest, ShardOnDisks, SmallShard } from '../../base/core/shard-requests.ts';
+import type { ShardKey, ShardOnDisks } from '../../base/core/shard-key.ts';
+import type { AppendRequest, SmallShard } from '../../base/core/shard-requests.ts';
 import type { ShardDescription } from './shard-client.ts';
 
 export type ShardRequest =

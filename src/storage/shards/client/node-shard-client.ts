@@ -13,7 +13,7 @@ import type { NodeId } from '../../../base/core/ids.ts';
 import { SHARD_IDLE_TIMEOUT_MS } from '../../../base/core/limits.ts';
 import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import { getOrCreate } from '../../../base/core/maps.ts';
-import type { ShardKey } from '../../../base/core/shard-key.ts';
+import type { ShardKey, ShardOnDisks } from '../../../base/core/shard-key.ts';
 import { lagFree, type TimeoutClock, within } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { supervise } from '../../../base/platform/task.ts';
@@ -21,7 +21,6 @@ import type { Transport } from '../../../net/transport/transport.ts';
 import type {
   AppendRequest,
   CommitReceipt,
-  ShardOnDisks,
   ShortRead,
   SmallShard,
 } from '../../../base/core/shard-requests.ts';

@@ -9,13 +9,12 @@ import {
   SHARD_RECORD_BYTES_MAX,
 } from '../../../base/core/limits.ts';
 import type { ByteRange } from '../../../base/core/body.ts';
-import type { ShardKey } from '../../../base/core/shard-key.ts';
+import type { ShardKey, ShardOnDisks } from '../../../base/core/shard-key.ts';
 import { assert } from '../../../base/core/assert.ts';
 import { settled } from '../../../base/platform/task.ts';
 import {
   type AppendRequest,
   type CommitReceipt,
-  type ShardOnDisks,
   type ShortRead,
   type SmallShard,
   shardTooShort,
