@@ -108,7 +108,7 @@ test(
     await bench.copy('key', 'copy', inClass(COLD));
     // The node stops once it has switched one record.
     let checks = 0;
-    const stopping = { throwIfAborted: () => undefined };
+    const stopping = Object.assign(new EventTarget(), { throwIfAborted: () => undefined });
     Object.defineProperty(stopping, 'aborted', { get: () => (checks += 1) > 1 });
     await bench.pass({ ...WIDE, diskKind: 'hdd' }, { stopping });
     expect((await layouts()).sort()).toEqual(['2+1 any', '4+2 hdd']);
