@@ -78,7 +78,7 @@ export class Backlog {
     return [...this.#queues.values()].filter(({ hasWork }) => hasWork).map((queue) => this.#movesOf(queue));
   }
 
-  /** All of `work`. Before any class was defined, every copy counts, as it does in the codes of the census. */
+  /** All of `work`. Until a class is defined, every copy counts, as in the codes of the census. */
   get remaining(): Amount {
     const { work } = this;
     const [first] = work;
