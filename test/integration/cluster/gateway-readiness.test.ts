@@ -18,7 +18,10 @@ test('a gateway follows the readiness of the storage nodes', async () => {
     const bus = await fixture.bus('gateway');
     await startNode(1, false);
     const statuses = new StatusCache(askOverBus(bus), systemClock);
-    expect(await gatewayReadiness(config, bus, statuses)).toEqual({ ready: false, reason: 'no storage node is ready' });
+    expect(await gatewayReadiness(config, bus, statuses)).toEqual({
+      ready: false,
+      reason: 'no storage node is ready',
+    });
     await startNode(2, true);
     expect(await gatewayReadiness(config, bus, statuses)).toEqual({ ready: true });
     const listed = { result: { nodes: [{ node: 2 }] } };
