@@ -70,14 +70,14 @@ export interface StatusSources {
 export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'AdminStatus'>> {
   const { config, self, metadata, disks } = sources;
   // The gauges report a store that cannot answer; the rest of the status is still returned.
-  const space = disks?.store.status().catch(() => undefined);
+  const asking = disks?.store.status().catch(() => undefined);
   const [seen, pending, ownProblem] = await Promise.all([
     metadata.status(),
     metadata.pendingRepairCount(),
     metadata.replicaProblem(),
   ]);
   const status = withOwnReplica(seen, ownProblem, sources);
-  const freeFraction = (await space)?.freeFraction;
+  const space = await asking;
   // Nothing may be awaited after this, so that the report describes the layout that was just confirmed.
   const lag = await sources.layoutLag?.(status);
   const { ready, reason } = judge(seen, sources);
@@ -100,7 +100,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     ...NATIVE_CORE,
     ready,
     ...(ready || reason === undefined ? {} : { not_ready: reason }),
-    ...(freeFraction === undefined ? {} : { free_fraction: freeFraction }),
+    ...(space && { free_fraction: space.freeFraction }),
     ...disks?.status(),
     data_shards: config.erasure.dataShards,
     parity_shards: config.erasure.parityShards,

@@ -139,7 +139,7 @@ export const HTTP_HEADER_BYTES_MAX = 8 * KIB;
 /** The headers plus the request line, which may contain a presigned query. A longer head is not parsed. */
 export const HTTP_HEAD_BYTES_MAX = 16 * KIB;
 /** One chunk header of an aws-chunked body: a size, a signature and little else. */
-export const CHUNK_HEADER_BYTES_MAX = KIB;
+export const CHUNK_HEADER_BYTES_MAX = 1 * KIB;
 /**
  * A chunk beyond the declared length is read up to this size, to determine whether the chunk size or the
  * declared length is wrong.
@@ -160,7 +160,7 @@ export const FORM_FIELDS_BYTES_MAX = 20 * KIB;
  * If the rest of a browser upload is at most this long, it is buffered, so that any fields may follow the
  * file.
  */
-export const FORM_FILE_BUFFER_BYTES_MAX = MIB;
+export const FORM_FILE_BUFFER_BYTES_MAX = 1 * MIB;
 /** The bytes of a request body that are buffered before its socket is paused. */
 export const REQUEST_BUFFER_BYTES_MAX = 256 * KIB;
 
@@ -245,7 +245,7 @@ export const TRANSPORT_FRAME_BYTES_MAX = 256 * KIB;
 /** Streams one peer may have open towards us. Every upload holds one to each of its nodes, however slow. */
 export const TRANSPORT_STREAMS_MAX = 4096;
 /** Longest explanation that travels with an aborted stream. */
-export const TRANSPORT_ABORT_BYTES_MAX = KIB;
+export const TRANSPORT_ABORT_BYTES_MAX = 1 * KIB;
 /**
  * Inbound QUIC connections from one peer. It needs one, and a few more when it redials after a link failure
  * before the old ones time out. A new connection evicts the oldest.
@@ -275,7 +275,7 @@ export const SHARD_KEYS_PER_REQUEST_MAX = 2048;
 /** Writes with irreparable shards that a node reports. Others follow when those are gone. */
 export const DAMAGED_WRITES_MAX = 1_000;
 /** Longest explanation in an error reply. */
-export const SHARD_ERROR_BYTES_MAX = KIB;
+export const SHARD_ERROR_BYTES_MAX = 1 * KIB;
 /**
  * Up to this many shard bytes, a request or reply is sent in one write: copying one cell replaces a second
  * frame.

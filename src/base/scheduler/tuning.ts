@@ -1,7 +1,7 @@
 // The constants that decide how much background work delays clients. `scripts/bench/background-work.ts`
 // measures their effect, and docs/background-work.md states them.
 
-const MIB = 1024 * 1024;
+import { MIB } from '../core/limits.ts';
 
 /** The time that some jobs may work, and whether they take turns. A job works between two grants. */
 export interface Pace {
@@ -16,7 +16,7 @@ export const PACES = {
   protective: { share: 0.5, isSerial: false },
   /** A drain, while clients send small requests. It copies single shards, which costs them little. */
   draining: { share: 0.4, isSerial: true },
-  /** Other work, while clients send small requests. All nodes do it, and their steps should seldom overlap. */
+  /** Other work, while clients send small requests. The steps of all nodes should seldom overlap. */
   yielding: { share: 0.1, isSerial: true },
   /** Other work, after the last small request. A guest's disk is idle between bursts. */
   cautious: { share: 1, isSerial: true },
