@@ -119,7 +119,8 @@ test('more work than a queue holds is done only after another scan, which also r
 test('changes before and behind a running scan count once', async () => {
   await putMany(200, OLD);
   const sweep = survey.scan();
-  await sweep.next();
+  // On a slow machine the first page ends before its first blob. A change of it would race with the scan.
+  while ((await sweep.next()).value.length === 0);
   await putMany(150, NEW);
   await finish(sweep);
   expect(survey.census.codes).toMatchObject([
