@@ -9,10 +9,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
+import type { ListQuery } from '../../src/metadata/view/listing.ts';
 import { connectBus } from '../../src/net/bus/connection.ts';
 import { nodeId } from '../../src/base/core/ids.ts';
 import { encodeObject } from '../../src/metadata/records/record-codec.ts';
-import type { ListQuery, MetadataPlane } from '../../src/metadata/metadata-store.ts';
+import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { openMetadata } from '../../src/metadata/open-metadata.ts';
 import { objectSubject } from '../../src/metadata/subjects.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';

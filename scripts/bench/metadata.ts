@@ -10,9 +10,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
+import type { Expectation } from '../../src/metadata/records/commits.ts';
+import type { ListQuery } from '../../src/metadata/view/listing.ts';
 import { connectBus } from '../../src/net/bus/connection.ts';
 import { nodeId } from '../../src/base/core/ids.ts';
-import type { Expectation, ListQuery, MetadataPlane } from '../../src/metadata/metadata-store.ts';
+import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { openMetadata } from '../../src/metadata/open-metadata.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';

@@ -15,8 +15,8 @@ import type { AccessKeyRecord } from '../contracts/records.ts';
 import { invalidRequest, S3Error } from '../contracts/s3-errors.ts';
 import { assumedRoleArn } from '../contracts/sessions.ts';
 import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, BUCKET_POLICY_BYTES_MAX } from '../base/core/limits.ts';
-import type { AccessKeyTable } from '../metadata/metadata-store.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
+import type { AccessKeyTable } from '../metadata/tables/key-tables.ts';
 import { descendantsOf, newKeyId, newSecret } from './key-lineage.ts';
 import { deleteKey, removeUnusedUser, revokeDescendants } from './key-removal.ts';
 

@@ -4,6 +4,7 @@
 
 import { LRUCache } from 'lru-cache';
 import type { AccessKeyRecords } from '../auth/access-keys.ts';
+import type { AccessKeyTable } from '../metadata/tables/key-tables.ts';
 import type { BusConnection } from '../net/bus/connection.ts';
 import { json, PeerEndpoint } from '../net/bus/peer-endpoint.ts';
 import type { KvReader } from '../net/bus/jetstream/kv-reader.ts';
@@ -11,7 +12,6 @@ import type { AccessKeyRecord } from '../contracts/records.ts';
 import { fields, flag, text } from '../contracts/stored-fields.ts';
 import { errorCodeOf, messageOf, PredastoreError } from '../base/core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../base/core/limits.ts';
-import type { AccessKeyTable } from '../metadata/metadata-store.ts';
 import { decodeAccessKey, encodeRecord } from '../metadata/records/record-codec.ts';
 import { encodeName } from '../metadata/subjects.ts';
 import type { Clock } from '../base/platform/clock.ts';

@@ -8,7 +8,7 @@ import type { RingMember, RingRecord } from '../contracts/records.ts';
 import { storageNodes, type Config } from '../contracts/config/config.ts';
 import type { DiskChoice } from '../base/core/disk-kind.ts';
 import type { NodeId } from '../base/core/ids.ts';
-import type { MemberTable } from '../metadata/metadata-store.ts';
+import type { MemberTable } from '../metadata/tables/member-table.ts';
 import { usesAllDisks } from '../storage/placement/blob-layout.ts';
 import { Pool, type PlacementRing } from '../storage/placement/pool.ts';
 import { withMachineDomains } from './layout/machine-domains.ts';

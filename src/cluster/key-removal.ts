@@ -7,7 +7,7 @@
 import { isFirstKeyOf } from '../contracts/key-derivation.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
-import type { AccessKeyTable } from '../metadata/metadata-store.ts';
+import type { AccessKeyTable } from '../metadata/tables/key-tables.ts';
 
 /** A round removes all keys that are known, so only a holder who keeps creating keys causes another. */
 const ROUNDS_MAX = 20;

@@ -8,10 +8,10 @@
 import { storageNodes, type Config, type StorageNode } from '../contracts/config/config.ts';
 import { PredastoreError } from '../base/core/errors.ts';
 import type { NodeId } from '../base/core/ids.ts';
-import type { MemberTable } from '../metadata/metadata-store.ts';
-import type { NodeLocation } from '../storage/shards/client/node-shard-client.ts';
+import type { MemberTable } from '../metadata/tables/member-table.ts';
 import { slotsOf } from '../storage/placement/spread.ts';
 import type { PeerId } from '../net/transport/transport.ts';
+import type { NodeLocation } from '../storage/shards/client/node-connection.ts';
 
 /** Refuses a key that is not the one the configuration pins for this node. */
 export function requirePinnedKey(node: StorageNode, peerId: PeerId, keyFile: string): void {

@@ -20,9 +20,9 @@ import type { AccessKeyRecord } from '../contracts/records.ts';
 import { deniedBecause, invalidRequest, S3Error } from '../contracts/s3-errors.ts';
 import { SESSION_ID_PREFIX, type AssumedRole } from '../contracts/sessions.ts';
 import { ACCESS_KEYS_MAX } from '../base/core/limits.ts';
-import type { AccessKeyTable } from '../metadata/metadata-store.ts';
 import type { Clock } from '../base/platform/clock.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
+import type { AccessKeyTable } from '../metadata/tables/key-tables.ts';
 import type { KeyCaller, KeysOfUser, UserKey, UserKeyStore } from '../s3/service/user-key-store.ts';
 import {
   ACCESS_KEY_PREFIX,

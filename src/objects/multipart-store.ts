@@ -10,7 +10,7 @@ import type {
 } from '../contracts/records.ts';
 import type { BodyAdmission } from '../base/core/body-admission.ts';
 import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../base/core/body.ts';
-import type { PartPage, UploadPage, UploadQuery } from '../metadata/metadata-store.ts';
+import type { PartPage, UploadPage, UploadQuery } from '../metadata/view/upload-listing.ts';
 import type { Requested } from './commit/commit-note.ts';
 import type { CustomerKey, KeyRefusal, DecryptionKeys } from './customer-key.ts';
 import type {
@@ -23,8 +23,6 @@ import type {
   Replica,
   VersionLocator,
 } from './object-store.ts';
-
-export type { PartPage, UploadEntry, UploadPage } from '../metadata/metadata-store.ts';
 
 export interface CreateUploadRequest extends ObjectLocator {
   readonly headers: Readonly<Record<string, string>>;

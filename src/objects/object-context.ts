@@ -2,8 +2,9 @@
 // the `BlobContext`.
 
 import type { KeyLocks } from '../base/platform/key-locks.ts';
+import type { ChangeHolds } from '../metadata/leases/change-holds.ts';
 import type { KmsSecrets } from './customer-key.ts';
-import type { ChangeHolds, MetadataStore } from '../metadata/metadata-store.ts';
+import type { MetadataStore } from '../metadata/metadata-store.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import type { ErasureCode } from '../storage/shards/erasure/reed-solomon.ts';

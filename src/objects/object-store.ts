@@ -7,32 +7,14 @@
 import type { BodyAdmission } from '../base/core/body-admission.ts';
 import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../base/core/body.ts';
 import type { BucketRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
+import type { ListedFields } from '../metadata/view/listed-fields.ts';
+import type { ListPage, ListQuery } from '../metadata/view/listing.ts';
+import type { ListedVersion, VersionPage, VersionQuery } from '../metadata/view/version-listing.ts';
 import type { Requested } from './commit/commit-note.ts';
 import type { CustomerKey, KeyRefusal, DecryptionKeys } from './customer-key.ts';
-import type { WriteWatch } from '../metadata/records/commits.ts';
+import type { Versioned, WriteWatch } from '../metadata/records/commits.ts';
 import type { EventNote } from '../metadata/records/event-note.ts';
-import type {
-  ListedVersion,
-  ListedFields,
-  ListPage,
-  ListQuery,
-  Versioned,
-  VersionPage,
-  VersionQuery,
-} from '../metadata/metadata-store.ts';
 
-export type {
-  ListedFields,
-  ChangeHolds,
-  LeasedRecord,
-  LeasedRecords,
-  ListEntry,
-  ListPage,
-  Revealed,
-  VersionEntry,
-  VersionPage,
-  VersionQuery,
-} from '../metadata/metadata-store.ts';
 export { versionName } from '../metadata/subjects.ts';
 
 /** The raw texts of the conditional headers; RFC 9110 section 13 says what they mean together. */

@@ -6,18 +6,14 @@ import { connect, type NatsConnection } from '@nats-io/transport-node';
 
 import { Client, type ClientOptions } from '../../src/net/client/client.ts';
 import { connectBus, type Bus, type BusOptions } from '../../src/net/bus/connection.ts';
-import type { CallerCheck } from '../../src/net/bus/rpc/operation-parts.ts';
+import type { CallerCheck, ServedOperation } from '../../src/net/bus/rpc/operation-parts.ts';
 import type {
   CallContext,
   OperationCall,
   OperationHandler,
   OperationReply,
 } from '../../src/net/bus/rpc/operation.ts';
-import {
-  serveOperations,
-  type OperationServer,
-  type ServedOperation,
-} from '../../src/net/bus/rpc/operation-server.ts';
+import { serveOperations, type OperationServer } from '../../src/net/bus/rpc/operation-server.ts';
 import { operations, type OperationName } from '../../src/contracts/operations.ts';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
 import { validateRequest } from '../../src/contracts/validators.ts';

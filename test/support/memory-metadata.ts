@@ -2,23 +2,24 @@
 // for everything; a test can act between any two steps through `before`.
 
 import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../../src/contracts/records.ts';
-import type { Conditional } from '../../src/metadata/records/commits.ts';
 import type {
   CommitOutcome,
+  Conditional,
   Expectation,
+  Versioned,
+} from '../../src/metadata/records/commits.ts';
+import type {
   MetadataStatus,
   MetadataStore,
-  ObjectAddress,
-  PartPage,
-  UploadAddress,
   UploadTable,
-  Versioned,
   VersionTable,
 } from '../../src/metadata/metadata-store.ts';
 import type { RepairEntry } from '../../src/metadata/blobs/repair-journal.ts';
+import type { ObjectAddress } from '../../src/metadata/tables/object-table.ts';
 import type { VersionAddress } from '../../src/metadata/tables/version-table.ts';
 import { versionName as nameOfVersion } from '../../src/metadata/subjects.ts';
 import { compareVersionIds, versionIdBytes, type WriteId } from '../../src/base/core/ids.ts';
+import type { PartPage, UploadAddress } from '../../src/metadata/view/upload-listing.ts';
 
 interface HeldUpload extends Versioned<UploadRecord> {
   readonly bucketId: string;

@@ -2,6 +2,8 @@
 // ranges, and with endings that a test can order (`nextPut`, `failRemovalOf`).
 
 import { createHash } from 'node:crypto';
+import type { ListEntry } from '../../src/metadata/view/listing.ts';
+import type { VersionPage, VersionQuery } from '../../src/metadata/view/version-listing.ts';
 import { propertiesOf } from '../../src/objects/object-properties.ts';
 import type { BucketRecord, ObjectRecord } from '../../src/contracts/records.ts';
 import { bodyOf, collect, type IncomingBody } from '../../src/base/core/body.ts';
@@ -11,7 +13,6 @@ import type {
   GetOutcome,
   GetRequest,
   HeadOutcome,
-  ListEntry,
   ListOutcome,
   ListRequest,
   ObjectStore,
@@ -19,8 +20,6 @@ import type {
   PutRequest,
   RemoveOutcome,
   RemoveRequest,
-  VersionPage,
-  VersionQuery,
   ReviseOutcome,
   ReviseRequest,
 } from '../../src/objects/object-store.ts';

@@ -11,7 +11,7 @@ import { ConfiguredCredentials } from '../../src/auth/credentials.ts';
 import { accountOfArn } from '../../src/auth/identity.ts';
 import { bodyOf, type IncomingBody } from '../../src/base/core/body.ts';
 import { requestPipeline } from '../../src/s3/service/pipeline.ts';
-import { createService, type OperationTable, type ServiceParts } from '../../src/s3/service/service.ts';
+import { createService } from '../../src/s3/service/service.ts';
 import { MemoryBucketStore } from './memory-bucket-store.ts';
 import { MemoryObjectStore } from './memory-object-store.ts';
 import { ObjectBench } from './object-bench.ts';
@@ -27,7 +27,7 @@ import { snapshotOperations } from '../../src/features/snapshots/operations.ts';
 import { lockReportOperations } from '../../src/features/spinifex/account-removal/lock-report.ts';
 import { withAccountRemoval } from '../../src/features/spinifex/account-removal/operations.ts';
 import { webhookOperations } from '../../src/features/webhooks/operations.ts';
-import { resultHandlers } from '../../src/s3/service/handler.ts';
+import { resultHandlers, type OperationTable, type ServiceParts } from '../../src/s3/service/handler.ts';
 
 let published: ReturnType<typeof loadSources> | undefined;
 

@@ -1,13 +1,13 @@
 // Answers `s3.admin.doctor` in a running node. Requests that arrive together share one run of the checks, so
 // callers cannot multiply the probes or the writes.
 
+import type { MemberTable } from '../../metadata/tables/member-table.ts';
 import { newerPatchOf } from '../../net/bus/server-version.ts';
 import type { NodeConfig } from '../../contracts/config/config.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
 import { present } from '../../base/core/assert.ts';
-import type { MemberTable } from '../../metadata/metadata-store.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { warningsAboutNode } from '../../base/platform/node-release.ts';
 import { installedRelease, releaseText, RUNNING_RELEASE } from '../../base/platform/version.ts';

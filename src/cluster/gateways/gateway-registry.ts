@@ -8,6 +8,7 @@
 //   3. No report changes the record before the upgrade is finalized. Nodes of earlier releases refuse every
 //      change of the metadata members while the record lists a node without storage.
 
+import type { MemberTable } from '../../metadata/tables/member-table.ts';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import type { Subscription } from '../../net/bus/peer-endpoint.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -17,7 +18,6 @@ import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { isPredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { withinReplyLimits } from '../layout/config-conflicts.ts';
 import { machineOf, withMachine } from '../layout/machines.ts';

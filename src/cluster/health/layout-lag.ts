@@ -5,7 +5,8 @@
 // comparing their reports does not show that.
 
 import { settledWithin, type Clock } from '../../base/platform/clock.ts';
-import type { MemberTable, PlaneStatus } from '../../metadata/metadata-store.ts';
+import type { PlaneStatus } from '../../metadata/metadata-store.ts';
+import type { MemberTable } from '../../metadata/tables/member-table.ts';
 
 /** Well below the time after which a node that does not report counts as down. */
 const CATCH_UP_LIMIT_MS = 1_000;

@@ -18,8 +18,8 @@ import { clusterFields, type ClusterRecord, type Machine } from '../../contracts
 import { assert, present } from '../../base/core/assert.ts';
 import { invalidConfig, messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
+import type { MemberTable } from '../../metadata/tables/member-table.ts';
 import { dataDirectoryOf, type DataDirectory } from '../../storage/data-directory/data-directory.ts';
-import type { MemberTable } from '../../metadata/metadata-store.ts';
 import { compareAndSet } from '../../metadata/tables/record-table.ts';
 import type { Timer } from '../../base/platform/clock.ts';
 import { supervise, type TaskOptions } from '../../base/platform/task.ts';

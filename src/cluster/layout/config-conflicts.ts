@@ -7,8 +7,8 @@
 import { storageNodes, type Config, type NodeConfig } from '../../contracts/config/config.ts';
 import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
-import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { Logger } from '../../base/platform/log.ts';
+import type { MemberTable } from '../../metadata/tables/member-table.ts';
 import { shellQuoted } from '../doctor/check.ts';
 import { codeText, describeFile, fileDifferences } from './file-differences.ts';
 import type { ClusterLayout } from './cluster-layout.ts';

@@ -1,5 +1,6 @@
 // Makes this node a member of the cluster: it registers, announces its address and publishes its capacity.
 
+import type { MemberTable } from '../../metadata/tables/member-table.ts';
 import type { CapacityPublisher } from './capacity-publisher.ts';
 import { RemovedNodeError, type ClusterLayout } from './cluster-layout.ts';
 import { logConfigConflicts, selfDescription } from './config-conflicts.ts';
@@ -7,7 +8,6 @@ import { lacksKinds } from './update-ring.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { RELABEL_CAPABILITY, VERSION_3_CAPABILITIES } from '../../contracts/cluster-version.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
-import type { MemberTable } from '../../metadata/metadata-store.ts';
 import { withStartupRetry } from '../../base/platform/startup-retry.ts';
 
 interface MemberPlan {

@@ -24,7 +24,8 @@ import { composeWriteId, type NodeId, type WriteId } from '../../base/core/ids.t
 import { isSameLayout } from '../../metadata/records/blob-pack.ts';
 import type { Replacement } from '../../metadata/ledger/blob-replacement.ts';
 import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
-import type { MetadataPlane, WriteWatch } from '../../metadata/metadata-store.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { WriteWatch } from '../../metadata/records/commits.ts';
 import { mayExchange } from '../../objects/commit/blob-exchange.ts';
 import { countsRemovedNode } from '../../objects/commit/removed-nodes.ts';
 import type { BlobContext, ObjectContext } from '../../objects/object-context.ts';

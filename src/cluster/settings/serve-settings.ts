@@ -1,6 +1,6 @@
 // Tells other nodes which settings this node runs with, and whether it could use proposed ones.
 
-import type { MemberTable } from '../../metadata/metadata-store.ts';
+import type { MemberTable } from '../../metadata/tables/member-table.ts';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import type { Subscription } from '../../net/bus/peer-endpoint.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';

@@ -15,7 +15,7 @@ import { keyRefusal, settingKey, valueText } from '../../contracts/config/settin
 import { parseValue } from '../../contracts/config/stored-settings.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
-import type { MemberTable } from '../../metadata/metadata-store.ts';
+import type { MemberTable } from '../../metadata/tables/member-table.ts';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import type { AdminAnswers } from '../../s3/service/handler.ts';
 import { nodeList } from '../health/phrases.ts';

@@ -20,6 +20,7 @@
 
 import { createHash } from 'node:crypto';
 import { decodeCaller } from '../../contracts/event-caller.ts';
+import type { ChangeHolds } from '../../metadata/leases/change-holds.ts';
 import { decodeNote } from '../../metadata/records/event-note.ts';
 import { decodeBucket, decodeObject } from '../../metadata/records/record-codec.ts';
 import {
@@ -28,8 +29,9 @@ import {
   parseSubject,
   type RecordName,
 } from '../../metadata/subjects.ts';
-import type { BucketTable, ChangeHolds, MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
+import type { BucketTable } from '../../metadata/tables/bucket-table.ts';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';

@@ -4,8 +4,8 @@ import type { CredentialSource } from '../../auth/credentials.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { ProviderTable, RevokedSessionTable, RoleTable } from '../../contracts/roles.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import type { AccessKeyTable } from '../../metadata/tables/key-tables.ts';
 import type { KeyUses } from './key-uses.ts';
-import type { AccessKeyTable } from '../../metadata/metadata-store.ts';
 import type { Revocations } from '../roles/revocations.ts';
 import type { RoleAdmin } from '../roles/role-admin.ts';
 

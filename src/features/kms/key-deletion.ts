@@ -14,9 +14,9 @@
 import type { KmsKeyRecord } from '../../contracts/records.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
-import type { KmsKeyTable } from '../../metadata/metadata-store.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import type { KmsKeyTable } from '../../metadata/tables/key-tables.ts';
 import type { PeerClocks } from './peer-clocks.ts';
 
 /** Assumed for deletions that an earlier release has scheduled. */

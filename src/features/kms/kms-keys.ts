@@ -13,8 +13,7 @@ import type { BucketRecord, KmsKeyRecord, KmsUse } from '../../contracts/records
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, KEY_BUCKETS_MAX } from '../../base/core/limits.ts';
-import type { KmsKeyTable } from '../../metadata/metadata-store.ts';
-import { withDeletionCancelled } from '../../metadata/tables/key-tables.ts';
+import { withDeletionCancelled, type KmsKeyTable } from '../../metadata/tables/key-tables.ts';
 import type { CustomerKey, KmsSecrets } from '../../objects/customer-key.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Random } from '../../base/platform/random.ts';

@@ -9,7 +9,7 @@
 import { IDEMPOTENCY_WINDOW_MS } from '../../base/core/limits.ts';
 import type { EventCaller } from '../../contracts/event-caller.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
-import type { Expectation, Versioned } from '../../metadata/metadata-store.ts';
+import type { Expectation, Versioned } from '../../metadata/records/commits.ts';
 import { bucketSurvivedCommit, bucketUnchanged } from '../../objects/commit/bucket-condition.ts';
 import { withCaller } from '../../objects/commit/commit-note.ts';
 import { versioningOf } from '../../objects/commit/next-version.ts';

@@ -4,11 +4,12 @@
 // metadata record. Replication is paused while either says so.
 
 import { present } from '../../base/core/assert.ts';
+import type { Expectation, Versioned } from '../../metadata/records/commits.ts';
 import { leaseStore, type KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { fields, flag } from '../../contracts/stored-fields.ts';
-import type { Expectation, MetadataPlane, Versioned } from '../../metadata/metadata-store.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { recordKind, SINGLE } from '../../metadata/records/record-kind.ts';
 import { tryCompareAndSet } from '../../metadata/tables/record-table.ts';
 import type { LeaderLease } from '../../cluster/election/leader-lease.ts';

@@ -6,7 +6,7 @@
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import { messageOf } from '../../base/core/errors.ts';
-import type { ListedVersion } from '../../metadata/metadata-store.ts';
+import type { ListedVersion } from '../../metadata/view/version-listing.ts';
 import { NO_COPIES, pendingFor, withDeliveredCopies } from '../../objects/copy-state.ts';
 import { versionsOfKey } from '../../objects/read/find-record.ts';
 import { replicationRules } from '../../objects/replication-rules.ts';

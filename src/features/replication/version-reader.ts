@@ -1,9 +1,10 @@
 // Scans the versions of a bucket in the local view, one page at a time.
 
-import type { ListedVersion, MetadataStore } from '../../metadata/metadata-store.ts';
+import type { MetadataStore } from '../../metadata/metadata-store.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import { nextTurn } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
+import type { ListedVersion } from '../../metadata/view/version-listing.ts';
 
 /** Decoding a page holds the event loop for a few milliseconds. */
 const PAGE_VERSIONS = 500;

@@ -2,7 +2,8 @@
 
 import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord, CopyRecord, ObjectRecord } from '../../contracts/records.ts';
-import type { ChangeHolds, MetadataStore } from '../../metadata/metadata-store.ts';
+import type { ChangeHolds } from '../../metadata/leases/change-holds.ts';
+import type { MetadataStore } from '../../metadata/metadata-store.ts';
 import type { PendingWork } from '../../objects/copy-state.ts';
 import type { ObjectStore } from '../../objects/object-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';

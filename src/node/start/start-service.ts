@@ -24,6 +24,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { BusCallers } from '../../s3/service/access/bus-callers.ts';
 import { requireValidSessions } from '../../s3/service/access/session-guard.ts';
+import type { OperationTable, ServiceParts } from '../../s3/service/handler.ts';
 import {
   IdempotencyStore,
   openIdempotencyBucket,
@@ -33,7 +34,7 @@ import type { IdempotencyStores } from '../../s3/service/idempotency/idempotent.
 import { withCephDialect } from '../../features/iam/ceph-dialect.ts';
 import type { KeyUses } from '../../features/iam/key-uses.ts';
 import { requestPipeline, type Stage } from '../../s3/service/pipeline.ts';
-import { createService, type OperationTable, type ServiceParts } from '../../s3/service/service.ts';
+import { createService } from '../../s3/service/service.ts';
 import { tracedHandler } from '../../net/bus/rpc/traced-handler.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import { sharedNatsInForce } from '../../contracts/config/shared-nats-settings.ts';

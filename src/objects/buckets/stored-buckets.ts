@@ -15,7 +15,8 @@ import {
 } from '../../base/core/limits.ts';
 import { isUnfinishedFork } from '../../contracts/forks.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
-import type { MetadataStore, Versioned } from '../../metadata/metadata-store.ts';
+import type { MetadataStore } from '../../metadata/metadata-store.ts';
+import type { Versioned } from '../../metadata/records/commits.ts';
 import { tryCompareAndSet } from '../../metadata/tables/record-table.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { inParallel } from '../../base/platform/parallel.ts';

@@ -7,7 +7,8 @@
 // version.
 
 import type { BucketRecord } from '../../contracts/records.ts';
-import type { MetadataStore, Versioned, ViewCondition } from '../../metadata/metadata-store.ts';
+import type { MetadataStore } from '../../metadata/metadata-store.ts';
+import type { Versioned, ViewCondition } from '../../metadata/records/commits.ts';
 import type { ObjectLocator } from '../object-store.ts';
 
 /**

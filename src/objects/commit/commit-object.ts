@@ -10,6 +10,8 @@
 // (bucket-condition.ts), the shards that it names cannot have been deleted (`CommitTarget.condition`), and
 // their nodes are still in the ring (removed-nodes.ts). Otherwise the result is `raced`.
 
+import type { Expectation, Versioned, ViewCondition } from '../../metadata/records/commits.ts';
+import type { ObjectAddress } from '../../metadata/tables/object-table.ts';
 import { bucketSurvivedCommit, bucketUnchanged, enforceVersioning } from './bucket-condition.ts';
 import { withCaller, type Requested } from './commit-note.ts';
 import { evaluateWriteConditions, unconditional, type WriteVerdict } from '../conditions.ts';
@@ -22,7 +24,6 @@ import { appliedVersioning, commitObjectWithinQuota, type QuotaTarget } from './
 import { versionName } from '../../metadata/subjects.ts';
 import { REVISED, type EventNote } from '../../metadata/records/event-note.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
-import type { Expectation, ObjectAddress, Versioned, ViewCondition } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { Conditions, ObjectLocator } from '../object-store.ts';
 import { compareVersionIds, NULL_VERSION } from '../../base/core/ids.ts';

@@ -8,12 +8,13 @@
 // A new version without a retention gets the bucket's default here, whichever operation creates it.
 
 import { composeVersionId, isLaterVersion, NULL_VERSION } from '../../base/core/ids.ts';
+import type { Versioned } from '../../metadata/records/commits.ts';
+import type { HeadChange } from '../../metadata/tables/object-table.ts';
 import { ageStartMs } from '../expiry.ts';
 import { defaultRetention, lockVerdict } from '../object-lock.ts';
 import { withReplication } from '../replication-rules.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
-import type { HeadChange, Versioned } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { ObjectLocator, Replica } from '../object-store.ts';
 import { isLive } from '../read/find-record.ts';

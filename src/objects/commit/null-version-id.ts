@@ -8,7 +8,7 @@
 import { createHash } from 'node:crypto';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { composeEarlierVersionId } from '../../base/core/ids.ts';
-import type { ObjectAddress } from '../../metadata/metadata-store.ts';
+import type { ObjectAddress } from '../../metadata/tables/object-table.ts';
 import { versionsOfKey, type FoundRecord } from '../read/find-record.ts';
 import type { ObjectContext } from '../object-context.ts';
 

@@ -4,6 +4,7 @@
 //
 // Each node deletes the shards later, from the reclaim queue of its view.
 
+import type { Versioned } from '../../metadata/records/commits.ts';
 import { bucketUnchanged } from './bucket-condition.ts';
 import { withCaller } from './commit-note.ts';
 import {
@@ -22,7 +23,6 @@ import { withdrawVersion } from './withdraw-version.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { EventNote } from '../../metadata/records/event-note.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
-import type { Versioned } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { Conditions, RemoveOutcome, RemoveRequest } from '../object-store.ts';
 

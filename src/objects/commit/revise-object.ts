@@ -1,6 +1,7 @@
 // Updates the attributes of a version in place. The record, current or archived, is replaced by
 // compare-and-set. The data, the ETag and the modification time do not change.
 
+import type { CommitOutcome, ViewCondition } from '../../metadata/records/commits.ts';
 import { enforceVersioning } from './bucket-condition.ts';
 import { addressOf, findRecord, findVersion, type FoundRecord } from '../read/find-record.ts';
 import { propertiesOf } from '../object-properties.ts';
@@ -12,7 +13,6 @@ import { NULL_VERSION } from '../../base/core/ids.ts';
 import { REVISED, type EventNote } from '../../metadata/records/event-note.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
-import type { CommitOutcome, ViewCondition } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { NotFound, ObjectLocator, ReviseOutcome, ReviseRequest } from '../object-store.ts';
 

@@ -1,9 +1,10 @@
 // Deletes a version permanently, whether it is current or archived. If it is current, the newest remaining
 // version becomes current in the same step.
 
+import type { CommitOutcome, Versioned } from '../../metadata/records/commits.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import { REVISED, type EventNote } from '../../metadata/records/event-note.ts';
-import type { CommitOutcome, ObjectAddress, Versioned } from '../../metadata/metadata-store.ts';
+import type { ObjectAddress } from '../../metadata/tables/object-table.ts';
 import type { FoundRecord } from '../read/find-record.ts';
 import type { ObjectContext } from '../object-context.ts';
 import { withCaller } from './commit-note.ts';

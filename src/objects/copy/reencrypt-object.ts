@@ -7,6 +7,7 @@
 
 import { assert } from '../../base/core/assert.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
+import type { ViewCondition } from '../../metadata/records/commits.ts';
 import { countsRemovedNode, withoutRemovedNodes } from '../commit/removed-nodes.ts';
 import { replaceRecord } from '../commit/revise-object.ts';
 import { keepsProtection, protectionError } from '../commit/rewrite-protection.ts';
@@ -21,7 +22,6 @@ import { withPendingWrite, type PendingWrite } from '../write/pending-write.ts';
 import { storeBody } from '../write/store-body.ts';
 import { writesOf } from './copy-object.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
-import type { ViewCondition } from '../../metadata/metadata-store.ts';
 import type { ReencryptOutcome, ReencryptRequest } from '../multipart-store.ts';
 import { copyBytes } from '../transfer-memory.ts';
 import type { ObjectContext } from '../object-context.ts';

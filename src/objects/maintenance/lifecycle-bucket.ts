@@ -15,6 +15,7 @@ import type { LifecycleRule } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord, LifecyclePosition } from '../../contracts/records.ts';
 import { serviceCaller } from '../../contracts/event-caller.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
+import type { VersionEntry } from '../../metadata/view/version-listing.ts';
 import {
   ageStartMs,
   coveredPrefixes,
@@ -28,7 +29,7 @@ import {
   type Due,
 } from '../expiry.ts';
 import type { MultipartStore } from '../multipart-store.ts';
-import { versionName, type ObjectStore, type RemoveRequest, type VersionEntry } from '../object-store.ts';
+import { versionName, type ObjectStore, type RemoveRequest } from '../object-store.ts';
 import { dueTransition, hasTransitionTo, type AgedVersion } from '../transitions.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';

@@ -13,10 +13,10 @@ import type {
   LifecyclePosition,
   LifecycleRecord,
 } from '../../contracts/records.ts';
-import type { LifecycleTable } from '../../metadata/metadata-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { KvLease } from '../../base/platform/kv-lease.ts';
 import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
+import type { LifecycleTable } from '../../metadata/tables/note-tables.ts';
 
 /** How often the checkpoint is stored during a pass. */
 const RENEW_MS = 5_000;

@@ -6,7 +6,8 @@
 
 import type { NodeId } from '../../base/core/ids.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
-import type { MetadataPlane, ReclaimEntry } from '../../metadata/metadata-store.ts';
+import type { ReclaimEntry } from '../../metadata/blobs/reclaim-queue.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { AT_ONCE, Task } from '../../base/platform/task.ts';
 import type { ShardClient } from '../../storage/shards/shard-client.ts';

@@ -10,8 +10,8 @@
 import { setMaxListeners } from 'node:events';
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
-import type { QueuedRepair } from '../../metadata/metadata-store.ts';
 import { AT_ONCE, settled, supervise, Task } from '../../base/platform/task.ts';
+import type { QueuedRepair } from '../../metadata/blobs/repair-journal.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { LargeRecordRepair } from './large-record-repair.ts';
 import type { ShardRepairer } from './shard-repairer.ts';

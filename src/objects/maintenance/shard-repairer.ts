@@ -14,11 +14,11 @@
 import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
+import type { WriteWatch } from '../../metadata/records/commits.ts';
 import { copyShard, rebuildShard, type ShardRebuild } from '../repair/rebuild-shard.ts';
 import { moved as movedBlob, type ShardMove } from '../../storage/placement/shard-moves.ts';
 import { hasBytes } from '../read/read-plan.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
-import type { WriteWatch } from '../../metadata/metadata-store.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
 import type { WorkOrder } from '../../base/scheduler/work.ts';

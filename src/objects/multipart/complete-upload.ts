@@ -10,6 +10,7 @@
 
 import { LIST_PARTS_MAX, MULTIPART_PARTS_MAX, PART_BYTES_MIN } from '../../base/core/limits.ts';
 import { nextTurn } from '../../base/platform/clock.ts';
+import type { Versioned } from '../../metadata/records/commits.ts';
 import { assembledObject } from './assembled-object.ts';
 import { journalMissing } from '../write/after-write.ts';
 import { commitOnce, evaluateCommit, type CommitDecision } from '../commit/commit-object.ts';
@@ -22,7 +23,6 @@ import { retryCommit } from '../commit/retry-commit.ts';
 import { uploadAddressOf } from './upload-part.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
-import type { Versioned } from '../../metadata/metadata-store.ts';
 import type { CompletedPart, CompleteUploadOutcome, CompleteUploadRequest } from '../multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 

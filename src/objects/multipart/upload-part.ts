@@ -3,6 +3,7 @@
 // The metadata stream orders the part against the end of its upload, and every view queues a late part for
 // reclamation. The writer never deletes the shards of a part that it committed.
 
+import type { UploadAddress } from '../../metadata/view/upload-listing.ts';
 import { countsRemovedNode, withoutRemovedNodes } from '../commit/removed-nodes.ts';
 import { isQuotaRefusal, withRoomForPart } from '../commit/within-quota.ts';
 import { dropBlobs, journalMissing, missingShardsOf } from '../write/after-write.ts';
@@ -11,7 +12,6 @@ import { withPendingWrite, type PendingWrite } from '../write/pending-write.ts';
 import { checksumsOf, storeBody, type StoredBody } from '../write/store-body.ts';
 import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 import { releaseBody, type DigestAlgorithm, type IncomingBody } from '../../base/core/body.ts';
-import type { UploadAddress } from '../../metadata/metadata-store.ts';
 import type {
   ChecksumDiffers,
   CopySource,

@@ -4,14 +4,12 @@ import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
 import { assert } from '../../base/core/assert.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
+import type { Versioned } from '../../metadata/records/commits.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
-import type {
-  ListedVersion,
-  MetadataStore,
-  ObjectAddress,
-  Versioned,
-} from '../../metadata/metadata-store.ts';
+import type { MetadataStore } from '../../metadata/metadata-store.ts';
+import type { ObjectAddress } from '../../metadata/tables/object-table.ts';
+import type { ListedVersion } from '../../metadata/view/version-listing.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type {
   DeleteMarkerFound,

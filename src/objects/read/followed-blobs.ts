@@ -6,7 +6,7 @@
 
 import { haveSameOrigins } from '../../contracts/blob-origin.ts';
 import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
-import type { Versioned } from '../../metadata/metadata-store.ts';
+import type { Versioned } from '../../metadata/records/commits.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectContext } from '../object-context.ts';
 import { peekRecord, type ReadAddress } from './find-record.ts';

@@ -17,6 +17,7 @@
 
 import { PredastoreError } from '../../base/core/errors.ts';
 import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
+import type { Versioned } from '../../metadata/records/commits.ts';
 import { evaluateReadConditions } from '../conditions.ts';
 import { isKeyRefusal, unlock, unlockObject } from '../customer-key.ts';
 import { addressOf, findRecord, isLive, readAddressOf } from './find-record.ts';
@@ -28,7 +29,6 @@ import { FollowedBlobs } from './followed-blobs.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
-import type { Versioned } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { FoundObject, GetOutcome, GetRequest, HeadOutcome, ReadRefusal } from '../object-store.ts';
 import { EARLY_READS_MAX } from '../../base/core/limits.ts';

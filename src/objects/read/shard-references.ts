@@ -7,10 +7,11 @@
 
 import { createHash } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
+import type { Versioned } from '../../metadata/records/commits.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
-import type { MetadataStore, Versioned } from '../../metadata/metadata-store.ts';
+import type { MetadataStore } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import { peekRecord, type ReadAddress } from './find-record.ts';
 

@@ -5,15 +5,12 @@
 
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { SnapshotBucketRecord } from '../../contracts/snapshot-buckets.ts';
-import type {
-  ListedFields,
-  ListQuery,
-  UploadPage,
-  Versioned,
-  VersionPage,
-  VersionQuery,
-} from '../../metadata/metadata-store.ts';
+import type { Versioned } from '../../metadata/records/commits.ts';
 import { versionName } from '../../metadata/subjects.ts';
+import type { ListedFields } from '../../metadata/view/listed-fields.ts';
+import type { ListQuery } from '../../metadata/view/listing.ts';
+import type { UploadPage } from '../../metadata/view/upload-listing.ts';
+import type { VersionPage, VersionQuery } from '../../metadata/view/version-listing.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { ListOutcome, NotFound } from '../object-store.ts';
 

@@ -68,8 +68,7 @@ import {
   versionName,
   versionSubject,
 } from '../../metadata/subjects.ts';
-import type { UploadAddress } from '../../metadata/metadata-store.ts';
-import { scanParts } from '../../metadata/view/upload-listing.ts';
+import { scanParts, type UploadAddress } from '../../metadata/view/upload-listing.ts';
 import type { View } from '../../metadata/view/view.ts';
 import { assembledObject } from '../multipart/assembled-object.ts';
 import { checksumOfParts } from '../multipart/part-checksums.ts';

@@ -10,7 +10,8 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { ObjectRecord } from '../../contracts/records.ts';
-import type { SnapshotAddress, Versioned, ViewCondition } from '../../metadata/metadata-store.ts';
+import type { Versioned, ViewCondition } from '../../metadata/records/commits.ts';
+import type { SnapshotAddress } from '../../metadata/snapshots/snapshot-table.ts';
 import { bucketUnchanged } from '../commit/bucket-condition.ts';
 import { withCaller } from '../commit/commit-note.ts';
 import { commitOnce, type CommitBasis, type CommitResult } from '../commit/commit-object.ts';

@@ -6,7 +6,8 @@
 
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
-import type { MetadataStore, ViewCondition, WriteWatch } from '../../metadata/metadata-store.ts';
+import type { MetadataStore } from '../../metadata/metadata-store.ts';
+import type { ViewCondition, WriteWatch } from '../../metadata/records/commits.ts';
 
 export class PendingWrite {
   /** Watches for a second mark, with which the caller can refuse the commit. */

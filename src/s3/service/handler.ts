@@ -1,6 +1,8 @@
 // Defines the typed form of an operation handler, its adapter to the untyped handlers of bus/, and the
 // dependencies that handlers receive (`ServiceParts`).
 
+import type { ChangeHolds } from '../../metadata/leases/change-holds.ts';
+import type { LeasedRecords } from '../../metadata/leases/leased-records.ts';
 import type { OperationCall, OperationHandler, OperationReply } from '../../net/bus/rpc/operation.ts';
 import type { ObjectOwnership } from '../../contracts/bucket-settings.ts';
 import type { SnapshotBuckets } from '../../contracts/snapshot-buckets.ts';
@@ -12,7 +14,7 @@ import type { Sessions } from '../../auth/sessions/sessions.ts';
 import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
 import type { CustomerKey } from '../../objects/customer-key.ts';
 import type { MultipartStore } from '../../objects/multipart-store.ts';
-import type { ChangeHolds, LeasedRecords, ObjectStore } from '../../objects/object-store.ts';
+import type { ObjectStore } from '../../objects/object-store.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import type { RateLimiter } from '../rate-limits/rate-limiter.ts';
 import type { ChangeFeed } from '../watch/change-feed.ts';

@@ -34,8 +34,6 @@ import { uploadPart, uploadPartCopy } from './multipart/upload-part.ts';
 import { untyped, type ServiceParts, type OperationTable } from './handler.ts';
 import type { Stage } from './pipeline.ts';
 
-export type { OperationTable, ServiceParts } from './handler.ts';
-
 /** `others` has the handlers of the features and of the node: an operation without one does not compile. */
 export function createService(
   parts: ServiceParts,

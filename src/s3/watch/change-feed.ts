@@ -10,12 +10,13 @@
 //      it cannot prove that, it fails.
 //   2. A poll returns only messages that this node has received.
 
+import type { StreamPoint } from '../../metadata/records/commits.ts';
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
-import type { MetadataPlane, StreamPoint } from '../../metadata/metadata-store.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { nextTurn } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { Limiter } from '../../base/platform/limiter.ts';

@@ -3,10 +3,10 @@
 // Invariant: between its first and its last entry, the range has every message that changes a listing. Other
 // sequences may be missing, because barriers and guards can be purged.
 
+import type { StreamPoint } from '../../metadata/records/commits.ts';
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import { present } from '../../base/core/assert.ts';
 import { LIST_PAGE_BYTES_MAX, OBJECT_KEY_BYTES_MAX } from '../../base/core/limits.ts';
-import type { StreamPoint } from '../../metadata/metadata-store.ts';
 import { ObjectMessage, type ListingChange } from './object-message.ts';
 
 /** The memory that an entry takes besides its message. */

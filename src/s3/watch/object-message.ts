@@ -13,10 +13,10 @@
 //   v. a move to or from the archive          nothing                    nothing
 //   a revision (tags, locks, shards)          nothing                    nothing
 
+import type { ListedFields } from '../../metadata/view/listed-fields.ts';
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import { NULL_VERSION } from '../../base/core/ids.ts';
 import { decodeNote } from '../../metadata/records/event-note.ts';
-import type { ListedFields } from '../../metadata/metadata-store.ts';
 import { decodeSummary } from '../../metadata/records/record-codec.ts';
 import { parseSubject, versionName } from '../../metadata/subjects.ts';
 

@@ -7,7 +7,7 @@
 import { createCipheriv, createDecipheriv, createHash, createSecretKey, type KeyObject } from 'node:crypto';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
-import type { StreamPoint } from '../../metadata/metadata-store.ts';
+import type { StreamPoint } from '../../metadata/records/commits.ts';
 
 const VERSION = '1';
 const TOKEN = /^1[A-Za-z0-9_-]{54}$/;

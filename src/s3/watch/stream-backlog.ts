@@ -6,10 +6,10 @@
 
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { errorCodeOf } from '../../base/core/errors.ts';
-import type { StreamMessages } from '../../metadata/metadata-store.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
+import type { StreamMessages } from '../../metadata/log/stream-messages.ts';
 import { MessageRange } from './message-range.ts';
 
 const READERS_MAX = 2;

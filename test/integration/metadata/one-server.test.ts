@@ -3,7 +3,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 
 import { nodeId } from '../../../src/base/core/ids.ts';
-import type { ReclaimEntry } from '../../../src/metadata/metadata-store.ts';
+import type { ReclaimEntry } from '../../../src/metadata/blobs/reclaim-queue.ts';
 import { keysOf, MetadataPlanes, someBlob, someBucket, someObject } from '../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 import { until } from '../../support/until.ts';

@@ -5,9 +5,10 @@ import { jetstreamManager } from '@nats-io/jetstream';
 
 import type { ObjectRecord } from '../../../src/contracts/records.ts';
 import { composeVersionId } from '../../../src/base/core/ids.ts';
-import type { MetadataPlane, ObjectAddress } from '../../../src/metadata/metadata-store.ts';
+import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { versionName } from '../../../src/metadata/subjects.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
+import type { ObjectAddress } from '../../../src/metadata/tables/object-table.ts';
 import { MetadataPlanes, someBlob, someObject } from '../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 

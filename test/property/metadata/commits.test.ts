@@ -4,6 +4,7 @@
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
 
+import type { CommitOutcome } from '../../../src/metadata/records/commits.ts';
 import type {
   AppendOutcome,
   ExtentOutcome,
@@ -13,7 +14,6 @@ import type {
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { METADATA_HISTORY } from '../../../src/base/core/limits.ts';
 import { MetadataLog } from '../../../src/metadata/log/metadata-log.ts';
-import type { CommitOutcome } from '../../../src/metadata/metadata-store.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';

@@ -7,10 +7,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 
-import type { ListPage, ListQuery } from '../../../src/metadata/metadata-store.ts';
 import { encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { objectSubject } from '../../../src/metadata/subjects.ts';
-import { scanObjects } from '../../../src/metadata/view/listing.ts';
+import { scanObjects, type ListPage, type ListQuery } from '../../../src/metadata/view/listing.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';

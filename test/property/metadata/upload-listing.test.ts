@@ -9,8 +9,7 @@ import fc from 'fast-check';
 
 import { encodeRecord } from '../../../src/metadata/records/record-codec.ts';
 import { uploadSubject } from '../../../src/metadata/subjects.ts';
-import type { UploadPage, UploadQuery } from '../../../src/metadata/metadata-store.ts';
-import { scanUploads } from '../../../src/metadata/view/upload-listing.ts';
+import { scanUploads, type UploadPage, type UploadQuery } from '../../../src/metadata/view/upload-listing.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';

@@ -12,8 +12,11 @@ import type { ObjectRecord } from '../../../src/contracts/records.ts';
 import { composeVersionId, NULL_VERSION } from '../../../src/base/core/ids.ts';
 import { encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { objectSubject, versionName, versionSubject } from '../../../src/metadata/subjects.ts';
-import type { VersionPage, VersionQuery } from '../../../src/metadata/metadata-store.ts';
-import { scanVersions } from '../../../src/metadata/view/version-listing.ts';
+import {
+  scanVersions,
+  type VersionPage,
+  type VersionQuery,
+} from '../../../src/metadata/view/version-listing.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';

@@ -2,7 +2,8 @@
 // the lease and how long a reply waits.
 
 import type { BucketRecord, ObjectRecord } from '../../../src/contracts/records.ts';
-import type { MetadataPlane, Versioned } from '../../../src/metadata/metadata-store.ts';
+import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
+import type { Versioned } from '../../../src/metadata/records/commits.ts';
 import { withHeldReplies } from '../../../src/s3/service/fast-reads/held-replies.ts';
 import { leasedRecordOf, leasing } from '../../../src/s3/service/fast-reads/leased-reads.ts';
 

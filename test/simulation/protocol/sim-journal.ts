@@ -2,8 +2,11 @@
 //
 // An entry that was handed out and is neither done nor postponed comes again after a while, as from JetStream.
 
-import { nodesToRepair, type RepairEntry } from '../../../src/metadata/blobs/repair-journal.ts';
-import type { QueuedRepair } from '../../../src/metadata/metadata-store.ts';
+import {
+  nodesToRepair,
+  type QueuedRepair,
+  type RepairEntry,
+} from '../../../src/metadata/blobs/repair-journal.ts';
 import type { SimTime } from '../sim-time.ts';
 import type { NodeProcess } from './node-process.ts';
 

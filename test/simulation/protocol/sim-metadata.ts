@@ -9,17 +9,16 @@ import { assert } from '../../../src/base/core/assert.ts';
 import { PredastoreError } from '../../../src/base/core/errors.ts';
 import type { WriteId } from '../../../src/base/core/ids.ts';
 import { METADATA_RETRY_TIMEOUT_MS } from '../../../src/base/core/limits.ts';
+import type { ReclaimEntry } from '../../../src/metadata/blobs/reclaim-queue.ts';
+import type { BlobLedger, MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import type {
-  BlobLedger,
   CommitOutcome,
+  Conditional,
   Expectation,
-  MetadataPlane,
-  ObjectAddress,
-  ReclaimEntry,
   Versioned,
-} from '../../../src/metadata/metadata-store.ts';
-import type { Conditional } from '../../../src/metadata/records/commits.ts';
+} from '../../../src/metadata/records/commits.ts';
 import type { ReferencedBlob } from '../../../src/metadata/blobs/blob-walk.ts';
+import type { ObjectAddress } from '../../../src/metadata/tables/object-table.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { SimJournal } from './sim-journal.ts';
 import { never, type SimTime } from '../sim-time.ts';

@@ -4,7 +4,7 @@ import { parseConfig } from '../../../src/contracts/config/load-config.ts';
 import type { NodeRecord } from '../../../src/contracts/records.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { ClusterMembership, requirePinnedKey } from '../../../src/cluster/membership.ts';
-import type { MemberTable } from '../../../src/metadata/metadata-store.ts';
+import type { MemberTable } from '../../../src/metadata/tables/member-table.ts';
 
 const keyOf = (digit: string): string => digit.repeat(64);
 

@@ -1,11 +1,11 @@
 // Declares what a node needs to issue join tokens and to admit machines.
 
 import type { webcrypto } from 'node:crypto';
+import type { MemberTable } from '../../../metadata/tables/member-table.ts';
 import type { ClusterLayout } from '../../layout/cluster-layout.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
-import type { MemberTable } from '../../../metadata/metadata-store.ts';
 import type { JoinTokenTable } from '../../../metadata/tables/join-token-table.ts';
 
 export interface EnrollmentParts extends Pick<Runtime, 'clock' | 'random' | 'logger'> {

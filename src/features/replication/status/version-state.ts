@@ -3,7 +3,7 @@
 import type { ReplicationRule } from '../../../contracts/bucket-settings.ts';
 import type { BucketRecord, CopyRecord } from '../../../contracts/records.ts';
 import { destinationOf } from '../../../contracts/replica.ts';
-import type { ListedVersion } from '../../../metadata/metadata-store.ts';
+import type { ListedVersion } from '../../../metadata/view/version-listing.ts';
 import { pendingFor, type PendingWork } from '../../../objects/copy-state.ts';
 import { ruleMatches } from '../../../objects/expiry.ts';
 import { replicationRules } from '../../../objects/replication-rules.ts';

@@ -1,7 +1,8 @@
 // Reads all versions and delete markers of a bucket, one page at a time.
 
 import type { BucketRecord } from '../../../contracts/records.ts';
-import { versionName, type ObjectStore, type VersionEntry } from '../../../objects/object-store.ts';
+import type { VersionEntry } from '../../../metadata/view/version-listing.ts';
+import { versionName, type ObjectStore } from '../../../objects/object-store.ts';
 
 const PAGE_ROWS = 500;
 /** One record of 10,000 parts takes as long to read as a whole page of plain ones. */

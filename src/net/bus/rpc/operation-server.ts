@@ -63,8 +63,6 @@ import { MicroService, type EndpointStats } from './micro-service.ts';
 import { OperationExchange } from './operation-exchange.ts';
 import { Sweep } from '../sweep.ts';
 
-export type { ServedOperation } from './operation-parts.ts';
-
 export interface OperationServerOptions {
   readonly bus: Bus;
   readonly node: NodeId;

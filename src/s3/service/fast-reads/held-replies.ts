@@ -4,13 +4,13 @@
 // no later read may contradict it. A reply waits once, after its handler has returned, so it holds no commit
 // queue. It also gives up its admission slot.
 
+import type { Revealed } from '../../../metadata/tables/table-parts.ts';
 import type { OperationCall, OperationHandler } from '../../../net/bus/rpc/operation.ts';
 import { whenResolved, whenSettled } from '../../../base/core/maybe-promise.ts';
 import { parseCopySource } from '../../../contracts/copy-source.ts';
 import { isOperationName, operations, type RequestOf } from '../../../contracts/operations.ts';
 import { otherReadingsOf, renamedKeyOf } from '../../../contracts/rename-source.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
-import type { Revealed } from '../../../objects/object-store.ts';
 import { accessKeyIdOf, isRefusal } from '../access/current-view.ts';
 import { mapHandlers, type OperationTable, type ServiceParts } from '../handler.ts';
 import { sourceNameOf } from '../snapshot-reads/snapshot-names.ts';

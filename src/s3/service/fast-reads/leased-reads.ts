@@ -3,10 +3,10 @@
 // The ordinary handler runs, with all its checks, and takes the leased record instead of looking one up. Only
 // a success counts. After a refusal, or if the shards are gone, the read is repeated with a barrier.
 
+import type { LeasedRecord, LeasedRecords } from '../../../metadata/leases/leased-records.ts';
 import type { OperationCall, OperationHandler } from '../../../net/bus/rpc/operation.ts';
 import { whenSettled } from '../../../base/core/maybe-promise.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
-import type { LeasedRecord, LeasedRecords } from '../../../objects/object-store.ts';
 import { discardReply } from '../handler.ts';
 
 const leasedRecords = new WeakMap<OperationCall, LeasedRecord>();

@@ -4,19 +4,15 @@
 // short pages. Callers with unlimited listing are the exception. They never request a second page, so a page
 // cut short for its size would mislead them: theirs is returned whole or the request fails.
 
+import type { ListedFields } from '../../../metadata/view/listed-fields.ts';
+import type { ListEntry, ListPage } from '../../../metadata/view/listing.ts';
+import type { VersionEntry, VersionQuery } from '../../../metadata/view/version-listing.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { LIST_KEYS_MAX, LIST_KEYS_UNLIMITED_MAX, LIST_PAGE_BYTES_MAX } from '../../../base/core/limits.ts';
-import {
-  type ListedFields,
-  type ListEntry,
-  type ListPage,
-  versionName,
-  type VersionEntry,
-  type VersionQuery,
-} from '../../../objects/object-store.ts';
+import { versionName } from '../../../objects/object-store.ts';
 import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { type AccountFields, describeOwner } from '../account-fields.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';

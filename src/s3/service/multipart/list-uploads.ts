@@ -4,7 +4,7 @@ import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, UploadRecord } from '../../../contracts/records.ts';
 import { invalidArgument } from '../../../contracts/s3-errors.ts';
 import { LIST_UPLOADS_MAX } from '../../../base/core/limits.ts';
-import type { UploadEntry, UploadPage } from '../../../objects/multipart-store.ts';
+import type { UploadEntry, UploadPage } from '../../../metadata/view/upload-listing.ts';
 import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { describeAccount, describeOwner } from '../account-fields.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';

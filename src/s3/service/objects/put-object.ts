@@ -6,6 +6,7 @@
 // PUT's own commit serves, because it is conditional on the stream ending where the view does.
 
 import { isDeepStrictEqual } from 'node:util';
+import type { WriteWatch } from '../../../metadata/records/commits.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { AclRecord, BucketRecord, ObjectProperties, ObjectRecord } from '../../../contracts/records.ts';
@@ -13,7 +14,6 @@ import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { IncomingBody } from '../../../base/core/body.ts';
 import { whenResolved, type MaybePromise } from '../../../base/core/maybe-promise.ts';
 import { PUT_BYTES_MAX } from '../../../base/core/limits.ts';
-import type { WriteWatch } from '../../../metadata/metadata-store.ts';
 import type { PutOutcome, PutRequest } from '../../../objects/object-store.ts';
 import { missingShardsOf } from '../../../objects/write/after-write.ts';
 import { settled } from '../../../base/platform/task.ts';

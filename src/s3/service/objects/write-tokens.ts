@@ -17,7 +17,9 @@ import type { Random } from '../../../base/platform/random.ts';
 import type { ObjectRecord } from '../../../contracts/records.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
-import type { MetadataPlane, ObjectAddress, WriteWatch } from '../../../metadata/metadata-store.ts';
+import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
+import type { WriteWatch } from '../../../metadata/records/commits.ts';
+import type { ObjectAddress } from '../../../metadata/tables/object-table.ts';
 import { NOT_STORED_HEADER } from '../../../net/bus/rpc/envelope.ts';
 import type { PositionScope, PositionTokens } from '../../watch/position-tokens.ts';
 

@@ -35,8 +35,6 @@ import type {
 } from '../shard-client.ts';
 import { tracedShards } from './traced-shard-client.ts';
 
-export type { NodeLocation } from './node-connection.ts';
-
 export interface ShardClientOptions extends Runtime {
   readonly transport: Transport;
   /** The node of this process. */

@@ -2,9 +2,11 @@
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 
+import type { CommitOutcome } from '../../../../src/metadata/records/commits.ts';
+import type { UploadAddress } from '../../../../src/metadata/view/upload-listing.ts';
 import { createBucketStore } from '../../../../src/objects/buckets/stored-buckets.ts';
 import type { BlobRecord, UploadRecord } from '../../../../src/contracts/records.ts';
-import type { CommitOutcome, MetadataPlane, UploadAddress } from '../../../../src/metadata/metadata-store.ts';
+import type { MetadataPlane } from '../../../../src/metadata/metadata-store.ts';
 import { objectSubject, partSubject, uploadSubject } from '../../../../src/metadata/subjects.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
