@@ -31,7 +31,6 @@ import { parseIdentityPolicy, type Policy } from './policy/document.ts';
 import { accountCaller } from './policy/principal.ts';
 import type { SecretCipher } from './secret-cipher.ts';
 
-/** The source of access key records. */
 export interface AccessKeyRecords {
   /** Returns synchronously if the local view shows the key as active. */
   find(id: string): MaybePromise<AccessKeyRecord | undefined>;

@@ -55,7 +55,6 @@ function ownershipOf(stored: ObjectOwnership | 'Deleted' | undefined): ObjectOwn
   return stored === 'Deleted' ? 'ObjectWriter' : (stored ?? OWNERSHIP_DEFAULT);
 }
 
-/** Compiles the settings of one bucket. */
 export function compileBucketAccess(
   bucket: string,
   settings: BucketAccessSettings,

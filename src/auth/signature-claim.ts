@@ -250,7 +250,6 @@ export function legacyFormClaim(fields: ReadonlyMap<string, string>): LegacyForm
   };
 }
 
-/** Whether a form has a legacy signature. */
 export function isLegacyForm(fields: ReadonlyMap<string, string>): boolean {
   if (fields.has('x-amz-signature') || fields.has('x-amz-algorithm')) return false;
   return fields.has('awsaccesskeyid') || fields.has('signature');

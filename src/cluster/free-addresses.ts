@@ -115,7 +115,6 @@ function tryToListen({ host, port, protocol }: ListenerAddress): Promise<Error |
   });
 }
 
-/** Explains a listen error to the operator. */
 export async function explainListenError(place: ListenerAddress, error: Error): Promise<ListenProblem> {
   const { host, port, what } = place;
   switch (systemCodeOf(error)) {

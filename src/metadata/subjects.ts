@@ -185,7 +185,6 @@ export function snapshotSubject(number: number): string {
 
 export const lastPolicySubject = (bucketId: string): string => LAST_POLICIES + bucketId;
 
-/** Which snapshot a subject names. */
 export function snapshotNumberOf(subject: string): number | undefined {
   return subject.startsWith(SNAPSHOTS) ? parseSnapshotNumber(subject.slice(SNAPSHOTS.length)) : undefined;
 }

@@ -182,7 +182,6 @@ export function ruleMatches(rule: Pick<LifecycleRule, 'Prefix' | 'Filter'>, cand
   return hasTags(candidate, tagsOf(rule)) && hasSize(candidate, all ?? alone);
 }
 
-/** The tags that the filter of a rule requires. */
 export function tagsOf({ Filter: filter }: Pick<LifecycleRule, 'Filter'>): readonly Tag[] {
   return filter?.And?.Tags ?? (filter?.Tag === undefined ? [] : [filter.Tag]);
 }

@@ -30,7 +30,6 @@ export interface LaterChange {
   readonly changedAt: string | undefined;
 }
 
-/** The properties of a version after a change. */
 export function afterChange(change: LaterChange): ObjectProperties {
   const { bucket, record, next } = change;
   const names = REVISED.filter((name) => textOf(record, name) !== textOf(next, name));

@@ -39,7 +39,6 @@ const VARIABLE_BODY = /^\s*([a-z0-9][a-z0-9/_.~-]*:[a-z0-9:/_.~+=@-]+)\s*(?:,\s*
 /** `${*}`, `${?}` and `${$}` stand for the characters themselves. */
 const ESCAPES: ReadonlySet<string> = new Set(['*', '?', '$']);
 
-/** A compiled pattern. */
 export class Pattern {
   /** Names of the variables, lower case. */
   readonly variables: readonly string[];

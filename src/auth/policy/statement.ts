@@ -9,7 +9,6 @@ import { POSSIBLE_ADDRESSES, UNKNOWN_VALUE, type RequestValues } from './pattern
 import { ANONYMOUS, type Caller, type Principals, type Reach } from './principal.ts';
 import { RESOURCE_TAG_PREFIX, resourceTagValue } from './tag-keys.ts';
 
-/** The request that a policy is evaluated for. */
 export interface PolicyRequest {
   /** Lower case: `s3:getobject`. */
   readonly action: string;

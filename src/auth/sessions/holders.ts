@@ -24,7 +24,6 @@ export function holderOfRole({ webIdentity, assumedBy = '' }: AssumedRole): stri
   return userHolder(keyIdOfArn(assumedBy) ?? assumedBy);
 }
 
-/** The holder of the sessions that a caller obtains. */
 export function holderOfCaller({ session, assumedRole, userRecordId, userId = '' }: Identity): string {
   if (assumedRole === undefined) return userHolder(userRecordId ?? userId);
   return session?.holder?.id ?? holderOfRole(assumedRole);

@@ -22,7 +22,6 @@ interface Release {
 /** Read once, because an upgrade replaces the files while the previous release still runs. */
 export const RUNNING_RELEASE = installedRelease();
 
-/** The version of this process. */
 export function predastoreVersion(): string {
   return RUNNING_RELEASE.version;
 }

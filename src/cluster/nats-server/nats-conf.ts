@@ -76,7 +76,6 @@ export function natsStoreOf(directory: string): string {
   return `${directory}/store`;
 }
 
-/** The text of `nats.conf` for one node. */
 export function renderNatsConf(input: NatsConfInput): string {
   const { config, node, directory } = input;
   const { natsServer } = node;

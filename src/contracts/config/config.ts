@@ -38,7 +38,6 @@ export type SiteConfig = Config['sites'][number] & {
   readonly id?: string;
 };
 
-/** Returns the node with this id. */
 export function nodeOf(config: Config, id: number): NodeConfig {
   const found = config.nodes.find((node) => node.id === id);
   if (found !== undefined) return found;

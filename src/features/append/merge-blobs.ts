@@ -31,7 +31,6 @@ export interface Merge {
 }
 
 interface MergeWork {
-  /** The committed record. */
   readonly record: ObjectRecord;
   /** The record with the appended blob, which is stored. */
   readonly longer: ObjectRecord;

@@ -45,7 +45,6 @@ const SETTINGS: LateStreamSettings = {
 };
 
 export interface WebhookEvent {
-  /** The name of the webhook. */
   readonly webhook: string;
   /** The owner of the bucket. */
   readonly account: string;

@@ -26,7 +26,6 @@ import { recordAt } from '../blobs/record-scan.ts';
 const TRIES_MAX = 8;
 
 export interface Replacement {
-  /** The write that is replaced. */
   readonly replaces: WriteId;
   readonly blob: BlobRecord;
   /** False once the orphan collector may have deleted the shards of `blob`. */

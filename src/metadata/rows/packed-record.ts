@@ -313,7 +313,6 @@ function writeFields(fields: typeof DATE_FIELDS, number: number, record: Buffer,
   return at;
 }
 
-/** The phrase that a code stands for. */
 function phraseOf(code: number): Buffer {
   const phrase = PHRASES[code - FIRST_PHRASE];
   if (phrase === undefined) throw damaged();

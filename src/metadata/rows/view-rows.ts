@@ -136,7 +136,6 @@ export function stored(revision: number, record: Uint8Array): Buffer {
   return row;
 }
 
-/** Decodes the record of a row, and returns it with its revision. */
 export function decodedRow<T>(row: Buffer, decode: (record: Buffer) => T): Versioned<T> {
   const record = decode(storedRecord(row));
   return { record, revision: row.readUIntBE(0, REVISION_BYTES) };

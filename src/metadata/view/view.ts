@@ -254,7 +254,6 @@ export class View {
     return count;
   }
 
-  /** The usage of a bucket. */
   usage(bucketId: string): Usage {
     return this.read(({ usage }) => usageIn(usage.getBinary(Buffer.from(bucketId, 'latin1'))));
   }

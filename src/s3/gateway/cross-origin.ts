@@ -49,7 +49,6 @@ export async function crossOriginHeadersOf(
   }
 }
 
-/** Answers a CORS preflight request. */
 export async function optionsObject(request: GatewayRequest): Promise<GatewayReply> {
   const { headers, bucket, key } = request;
   const origin = headerValue(headers, 'origin');

@@ -126,7 +126,6 @@ export class GatewayRequest {
     return client.call(operation, parameters, { context, signal, ...(node !== undefined && { node }) });
   }
 
-  /** Calls an operation of the store. */
   call<Name extends OperationName>(
     operation: Name,
     parameters: RequestOf<Name>,

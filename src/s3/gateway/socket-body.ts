@@ -57,7 +57,6 @@ export class SocketBody implements AsyncIterableIterator<Uint8Array> {
     this.#options = options;
   }
 
-  /** Whether reading has started. */
   get started(): boolean {
     return this.#started;
   }

@@ -103,7 +103,6 @@ export interface ServiceParts {
   readonly objectOwnership: ObjectOwnership;
   /** Whether the cluster defines storage classes. Absent: it does not. */
   readonly definesClasses?: () => boolean;
-  /** Usage and quotas. */
   readonly usage: UsageTable;
   /** Why the cluster cannot use snapshots or sessions yet. Until it can, no policy may name them. */
   readonly snapshots: { readonly historyProblem: () => string | undefined };

@@ -25,7 +25,6 @@ export interface StoreKeys {
 
 export interface NodeKeys extends StoreKeys {
   readonly clusterKey: Buffer;
-  /** The file that the cluster key came from. */
   readonly clusterKeyFile: string;
 }
 

@@ -25,7 +25,6 @@ export function countText(count: number, one: string, many = `${one}s`): string 
  */
 const UNSEEN = /[\p{Cc}\u200e\u200f\u202a-\u202e\u2066-\u2069]/gu;
 
-/** A name as it is shown. */
 export function nameText(name: string): string {
   return name.replace(UNSEEN, '\ufffd');
 }

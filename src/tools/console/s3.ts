@@ -240,7 +240,6 @@ export async function deleteObjects(
   return problems;
 }
 
-/** A part of an upload that the store has. */
 export interface StoredPart {
   readonly number: number;
   readonly bytes: number;

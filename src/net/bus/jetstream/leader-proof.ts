@@ -146,7 +146,6 @@ export class LeaderProof {
   }
 }
 
-/** The account that a connection belongs to. */
 export async function accountOf(connection: BusConnection): Promise<string> {
   const answer = await connection.ask('$SYS.REQ.USER.INFO', '', ACCOUNT_QUERY_TIMEOUT_MS);
   const { data } = JSON.parse(answer.toString('utf8')) as { readonly data?: { readonly account?: string } };

@@ -12,7 +12,6 @@ import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { ACCEPTED, type MessageReceiver, type TransportStream } from '../transport.ts';
 
-/** The interface that a stream requires of its carrier. */
 export interface StreamCarrier {
   /**
    * Copies or takes over as many bytes as credit and buffer space allow, and returns their number. `fin` is

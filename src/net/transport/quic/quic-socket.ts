@@ -35,7 +35,6 @@ export class QuicSocket extends Duplex {
   #isPaused = false;
   #activeMs = 0;
   #timer: Timer | undefined;
-  /** Reports a failed write. */
   #failWrite: (() => void) | undefined;
 
   constructor(pipe: CorePipe, { clock, address, port, allowHalfOpen }: QuicSocketOptions) {

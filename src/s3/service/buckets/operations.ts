@@ -173,7 +173,6 @@ export function defaultSettings({ blockPublicAccess, blockCustomerKeys }: Servic
   };
 }
 
-/** The settings of a new bucket. */
 export function initialSettings(
   parts: ServiceParts,
   account: string,

@@ -106,7 +106,6 @@ interface LockReply {
 /** The lock fields that a reader may see. */
 export type LockVisibility = Readonly<Record<'retention' | 'legalHold', boolean>>;
 
-/** The lock fields of the reply to a read. */
 export function lockFieldsOf({ retention, legalHold }: Lock, visibility: LockVisibility): LockReply {
   const reply: LockReply = {};
   if (retention !== undefined && visibility.retention) {

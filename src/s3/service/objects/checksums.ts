@@ -18,7 +18,6 @@ export interface BodyClaims extends Readonly<ChecksumFields> {
   readonly ChecksumAlgorithm?: ChecksumAlgorithm;
 }
 
-/** A record that keeps checksums. */
 type Checked = Pick<ObjectRecord, 'checksums'>;
 
 interface Checksum {
@@ -211,7 +210,6 @@ export function badChecksum(algorithm: DigestAlgorithm): S3Error {
   return new S3Error('BadDigest', `The ${name} you specified did not match the calculated checksum.`);
 }
 
-/** The digest of the checksum that a body is sent with. */
 export function sentDigest(request: BodyClaims): DigestAlgorithm | undefined {
   const algorithm = givenAlgorithm(request) ?? request.ChecksumAlgorithm;
   return algorithm && CHECKSUMS[algorithm].digest;

@@ -22,7 +22,6 @@ type SourceRequest = Readonly<
 const MARKER_NAMED =
   'The source of a copy request may not specifically refer to a delete marker by version id.';
 
-/** Finds the source and checks that the caller may read it. */
 export async function authorizeCopySource(
   parts: ServiceParts,
   call: OperationCall,

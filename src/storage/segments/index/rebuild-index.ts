@@ -61,7 +61,6 @@ export interface IndexComparison {
 const WORKING = `${INDEX_DIRECTORY}.rebuild`;
 /** LMDB's files. A directory that an earlier rebuild left behind may contain nothing else. */
 const INDEX_FILES = ['data.mdb', 'lock.mdb'];
-/** Rows in one transaction. */
 const BATCH_ROWS = 2000;
 const PAGE = 1000;
 

@@ -34,7 +34,6 @@ type SetupFlags = Pick<Input<'init'>['flags'], 'config-dir' | 'data-dir' | 'no-s
 
 export interface SetupSteps {
   readonly command: SetupPlan['command'];
-  /** Writes the node. */
   write(setup: NodeSetup): Promise<void>;
   /** Throws if the node that an interrupted run has written is not the one that this run asks for. */
   checkWritten?(setup: NodeSetup): Promise<void>;

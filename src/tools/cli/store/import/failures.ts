@@ -11,7 +11,6 @@ const RETRY_BASE_MS = 500;
 const RETRY_MAX_MS = 10_000;
 const RESUME = 'Then run the command again: it continues where it stopped.';
 
-/** An error response of the source. */
 export class SourceError extends PredastoreError {
   readonly status: number;
   /** The S3 error code, or the status if the response has none. */

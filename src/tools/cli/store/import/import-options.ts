@@ -30,7 +30,6 @@ type Options = Input<'import'>['flags'];
 export interface ImportOptions extends Options {
   readonly endpoint: URL;
   readonly atOnce: typeof AT_ONCE;
-  /** The configuration of the source. */
   readonly source: Config | undefined;
   readonly isImmutable: (key: string) => boolean;
 }
