@@ -143,17 +143,12 @@ function withMadeKeys(configured: AccountDirectory, made: AccessKeyTable): Accou
   };
 }
 
-interface Spinifex {
-  readonly identities: IamIdentities;
-  stop(): Promise<void>;
-}
-
 /** If Spinifex's NATS server is down, the node starts without it, and lookups fail until it connects. */
 async function startSpinifex(
   iam: IamConfig,
   { bus, name }: Pick<IdentityPlan, 'bus' | 'name'>,
   runtime: Omit<Runtime, 'metrics'>,
-): Promise<Spinifex> {
+) {
   const masterKey = await loadSharedKey(iam.masterKeyFile);
   const secrets = new SecretBox(masterKey);
   masterKey.fill(0);

@@ -3,15 +3,13 @@
 
 import { setMaxListeners } from 'node:events';
 import { hasFullCopyRule } from '../contracts/fast-reads.ts';
-import type { StreamAdmin, StreamState } from '../net/bus/jetstream/stream-admin.ts';
-import type { BusConnection } from '../net/bus/connection.ts';
+import type { StreamState } from '../net/bus/jetstream/stream-admin.ts';
 import { StreamTail } from '../net/bus/jetstream/stream-tail.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import type { RateLimitTable } from '../contracts/rate-limits.ts';
 import type { ProviderTable, RoleTable } from '../contracts/roles.ts';
 import type { UsageTable } from '../contracts/usage.ts';
 import { PredastoreError } from '../base/core/errors.ts';
-import type { NodeId } from '../base/core/ids.ts';
 import { METADATA_RETRY_TIMEOUT_MS } from '../base/core/limits.ts';
 import type { ShardKey } from '../base/core/shard-key.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
@@ -25,13 +23,10 @@ import type { CommitProbe } from './log/commit-probe.ts';
 import { CompleteHistory } from './space/complete-history.ts';
 import type { Disclosures } from './log/disclosures.ts';
 import type { PeerProof } from './log/peer-proof.ts';
-import type { MetadataLog } from './log/metadata-log.ts';
 import type { ReplicaWatch } from './log/replica-watch.ts';
 import { StreamMessages } from './log/stream-messages.ts';
-import type { StreamTrust } from './log/stream-trust.ts';
 import { VersionKeeper } from './tables/version-keeper.ts';
-import type { ViewFeed } from './log/view-feed.ts';
-import { ViewFollower } from './recovery/view-follower.ts';
+import { ViewFollower, type FollowerParts } from './recovery/view-follower.ts';
 import { QuotaGate } from './quota/quota-gate.ts';
 import type { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import type { ViewComparison } from './quorum/view-comparison.ts';
@@ -39,7 +34,7 @@ import type { RecordKind } from './records/record-kind.ts';
 import { StreamLineage } from './recovery/stream-lineage.ts';
 import { ViewExport } from './recovery/view-export.ts';
 import { healView, type HealerParts } from './recovery/view-healer.ts';
-import { ViewSender, type ViewTransport } from './recovery/view-transfer.ts';
+import { ViewSender } from './recovery/view-transfer.ts';
 import { SnapshotCollector } from './snapshots/snapshot-collector.ts';
 import { SnapshotTable } from './snapshots/snapshot-table.ts';
 import { KeyErasureSteps } from './space/key-erasure.ts';
@@ -60,7 +55,7 @@ import type { TableParts } from './tables/table-parts.ts';
 import { uploadTable, type UploadTable } from './tables/upload-table.ts';
 import { versionTable, type VersionTable } from './tables/version-table.ts';
 import { warmView, type ViewMaintenance } from './view/view-maintenance.ts';
-import type { View, ViewSnapshot } from './view/view.ts';
+import type { ViewSnapshot } from './view/view.ts';
 
 /** Each waits for a barrier. */
 const SNAPSHOT_ATTEMPTS = 5;
@@ -116,24 +111,19 @@ export interface PlaneStatus {
   readonly room: CapacityReport;
 }
 
-export interface PlaneParts extends Runtime {
-  readonly self: NodeId;
-  readonly view: View;
-  readonly feed: ViewFeed;
-  readonly trust: StreamTrust;
-  readonly log: MetadataLog;
+export interface PlaneParts
+  extends
+    Runtime,
+    Pick<FollowerParts, 'self' | 'view' | 'feed' | 'trust' | 'log' | 'admin' | 'connection' | 'lines'> {
   readonly disclosures: Disclosures;
   readonly peers: PeerProof;
   readonly journal: RepairJournal;
-  readonly admin: StreamAdmin;
   readonly room: MetadataCapacity;
   readonly disks: Pick<ServerDisks, 'close'>;
-  readonly connection: BusConnection;
   readonly directory: string;
   readonly maintenance: ViewMaintenance;
   readonly comparison: ViewComparison;
   readonly deletions: DeletionQuorum;
-  readonly lines?: ViewTransport;
   readonly truncation: Pick<StreamTruncation, 'run' | 'look' | 'truncateThrough'>;
   readonly durability: Durability;
   readonly isWorthReopening: () => Promise<boolean>;
@@ -142,7 +132,6 @@ export interface PlaneParts extends Runtime {
 }
 
 export class StreamMetadata {
-  /** Returns the table of a record kind. */
   readonly records: <Kept extends object>(kind: RecordKind<Kept>) => RecordTable<Kept>;
   readonly objects: ObjectTable;
   readonly versions: VersionTable;

@@ -19,21 +19,20 @@ import type {
   ListRequest,
   NotFound,
   ObjectLocator,
+  PutRequest,
   ReadRefusal,
   Replica,
   VersionLocator,
+  WriteReport,
 } from './object-store.ts';
 
-export interface CreateUploadRequest extends ObjectLocator {
-  readonly headers: Readonly<Record<string, string>>;
-  readonly meta: Readonly<Record<string, string>>;
+export interface CreateUploadRequest
+  extends ObjectLocator, Pick<PutRequest, 'headers' | 'meta' | 'properties' | 'requestId'> {
   readonly account: string;
   readonly initiator?: string;
-  readonly properties?: ObjectProperties;
   readonly checksum?: UploadRecord['checksum'];
   /** Encrypts the parts. Every part request must supply the same key. */
   readonly customerKey?: CustomerKey;
-  readonly requestId: string;
 }
 
 export type CreateUploadOutcome =
@@ -56,18 +55,14 @@ export interface UploadPartRequest extends UploadLocator, DecryptionKeys {
 }
 
 export type UploadPartOutcome =
-  | {
+  | (WriteReport & {
       readonly kind: 'stored';
       readonly part: PartRecord;
       /** The KMS key of the upload. */
       readonly kms?: KmsUse;
       /** The source record, if the part was copied. */
       readonly source?: ObjectRecord;
-      readonly missingShards: number;
-      readonly nearFull: boolean;
-      /** The storage class that took the bytes, because their own was full. */
-      readonly overflow?: string | undefined;
-    }
+    })
   | { readonly kind: 'no-such-upload' }
   /** The key is not that of the upload. */
   | KeyRefusal
@@ -191,10 +186,7 @@ export interface CopyRequest extends ObjectLocator, Requested {
   readonly source: CopySource;
   readonly conditions: Conditions;
   /** Replaces headers and metadata of the source; absent: they are copied. */
-  readonly replace?: {
-    readonly headers: Readonly<Record<string, string>>;
-    readonly meta: Readonly<Record<string, string>>;
-  };
+  readonly replace?: Pick<PutRequest, 'headers' | 'meta'>;
   /** Replaces the tags of the source. If absent, the tags are copied. */
   readonly tags?: NonNullable<ObjectProperties['tags']>;
   /** The properties of the copy. They are never inherited from the source. */

@@ -99,17 +99,17 @@ export interface PutRequest extends ObjectLocator, Requested {
   readonly requestId: string;
 }
 
+export interface WriteReport {
+  /** Shards that could not be written and need repair. */
+  readonly missingShards: number;
+  /** A node is below its near-full watermark. */
+  readonly nearFull: boolean;
+  /** The storage class that took the bytes, because their own was full. */
+  readonly overflow?: string | undefined;
+}
+
 export type PutOutcome =
-  | {
-      readonly kind: 'stored';
-      readonly record: ObjectRecord;
-      /** Shards that could not be written and need repair. */
-      readonly missingShards: number;
-      /** A node is below its near-full watermark. */
-      readonly nearFull: boolean;
-      /** The storage class that took the bytes, because their own was full. */
-      readonly overflow?: string | undefined;
-    }
+  | ({ readonly kind: 'stored'; readonly record: ObjectRecord } & WriteReport)
   | { readonly kind: 'precondition-failed' }
   /** If-Match on a key that does not exist. */
   | { readonly kind: 'no-such-key' }

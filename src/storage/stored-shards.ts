@@ -10,7 +10,8 @@
 import { PredastoreError, wrapError } from '../base/core/errors.ts';
 import { SHARD_COALESCE_BYTES, SHARD_IDLE_TIMEOUT_MS, SHORT_READ_BYTES_MAX } from '../base/core/limits.ts';
 import type { MaybePromise } from '../base/core/maybe-promise.ts';
-import { within, type Clock } from '../base/platform/clock.ts';
+import { within } from '../base/platform/clock.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 import { supervise } from '../base/platform/task.ts';
 import type { ByteRange } from '../base/core/body.ts';
 import type { ShardKey, ShardOnDisks } from '../base/core/shard-key.ts';
@@ -35,16 +36,14 @@ import type {
   ShardPeer,
 } from './shards/shard-client.ts';
 
-export interface StoredShardsSettings {
+export interface StoredShardsSettings extends Pick<Runtime, 'clock' | 'logger'> {
   readonly store: ShardStore;
-  readonly clock: Clock;
   readonly uploads: Limiter;
   readonly hardDiskUploads: Limiter;
   readonly reads: Limiter;
   readonly largeUploads: Limiter;
   readonly largeReads: Limiter;
   readonly inFlight: GaugeMetric;
-  readonly logger: Logger;
 }
 
 export class StoredShards implements ShardPeer {

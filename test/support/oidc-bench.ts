@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import type { Config } from '../../src/contracts/config/config.ts';
 import type { Runtime } from '../../src/base/platform/runtime.ts';
 import type { ProviderRecord, ProviderTable, RoleRecord } from '../../src/contracts/roles.ts';
-import { createOidc, type Oidc, type OidcPlan } from '../../src/features/oidc/start-oidc.ts';
+import { createOidc, type OidcPlan } from '../../src/features/oidc/start-oidc.ts';
 import { systemClock, type Clock } from '../../src/base/platform/clock.ts';
 import type { Logger } from '../../src/base/platform/log.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
@@ -30,7 +30,7 @@ export class OidcBench {
   }
 
   /** Another node of the same cluster, with empty caches. */
-  newNode(): Oidc {
+  newNode() {
     const write = (message: string, fields?: object): void =>
       void this.logged.push(JSON.stringify([message, fields]));
     const logger: Logger = { debug: write, info: write, warn: write, error: write, child: () => logger };

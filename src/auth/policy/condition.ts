@@ -200,10 +200,8 @@ function isAbsent(value: string | readonly string[] | undefined): boolean {
   return value === undefined || (typeof value !== 'string' && value.length === 0);
 }
 
-interface Comparison {
+interface Comparison extends OperatorName {
   readonly operator: Operator;
-  readonly quantifier?: Quantifier;
-  readonly ifExists: boolean;
   readonly tests: readonly Test[];
 }
 

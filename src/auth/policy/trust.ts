@@ -14,6 +14,7 @@
 //   5. An Allow for a shared provider that names no owner admits no one. Earlier releases stored those.
 
 import { providerName, roleArn, type ProviderRecord, type RoleRecord } from '../../contracts/roles.ts';
+import type { WebIdentity } from '../../contracts/web-identity.ts';
 import type { Identity } from '../identity.ts';
 import { conditionValueOf, UNREADABLE } from './claims.ts';
 import { isChosenKey, ruleOfKey } from './condition-keys.ts';
@@ -51,12 +52,8 @@ export interface AssumeRoleRequest extends TrustRequest {
 }
 
 /** The token must have been verified. */
-export interface WebIdentityRequest extends TrustRequest {
+export interface WebIdentityRequest extends TrustRequest, Omit<WebIdentity, 'provider'> {
   readonly provider: Pick<ProviderRecord, 'account' | 'issuer'>;
-  readonly subject: string;
-  /** `WebIdentity.audience`. */
-  readonly audience: string;
-  readonly claims: Readonly<Record<string, unknown>>;
 }
 
 const ROLES_CLAIM = 'https://aws.amazon.com/roles';

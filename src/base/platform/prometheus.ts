@@ -10,13 +10,6 @@ import { loopUtilizationMeter } from './process-usage.ts';
 
 const TENANT_LABEL = /bucket|account|tenant|owner|principal|user|key|prefix|rule/;
 
-interface MetricOptions {
-  name: string;
-  help: string;
-  labelNames: readonly string[];
-  registers: Registry[];
-}
-
 class PrometheusMetrics implements Metrics {
   readonly #public = new Registry();
   readonly #ofTenants = new Registry();
@@ -71,7 +64,7 @@ class PrometheusMetrics implements Metrics {
     return existing instanceof kind ? existing : create();
   }
 
-  #optionsOf(name: string, help: string, labelNames: readonly string[]): MetricOptions {
+  #optionsOf(name: string, help: string, labelNames: readonly string[]) {
     return { name, help, labelNames, registers: [this.#registryFor(labelNames)] };
   }
 

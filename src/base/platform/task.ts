@@ -44,18 +44,16 @@ export interface TaskOptions {
   readonly progress?: () => string | undefined;
 }
 
-interface TaskStatus {
+interface TaskStatus extends Readonly<Totals> {
   readonly name: string;
   /** `standby`: this node is not chosen to do the work. */
   readonly state: 'running' | 'waiting' | 'standby' | 'failed';
-  /** The steps that have ended. */
-  readonly runs: number;
-  readonly failures: number;
   readonly progress: string | undefined;
   readonly lastError: { readonly reason: string; readonly atMs: number } | undefined;
 }
 
 interface Totals {
+  /** The steps that have ended. */
   runs: number;
   failures: number;
 }

@@ -10,8 +10,7 @@ import { availableParallelism } from 'node:os';
 import { getSystemErrorName } from 'node:util';
 import { messageOf, systemCodeOf } from '../core/errors.ts';
 import { FrontEvent, HANDSHAKE_REASONS, nativeCore, type Front, type NativeCore } from '../native/addon.ts';
-import type { Clock } from './clock.ts';
-import type { Logger } from './log.ts';
+import type { Runtime } from './runtime.ts';
 import { SecuredSocket } from './secured-socket.ts';
 import { TlsFallback } from './tls-fallback.ts';
 
@@ -35,7 +34,7 @@ export interface FrontCertificate {
   readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
 }
 
-export interface FrontOptions extends FrontCertificate {
+export interface FrontOptions extends FrontCertificate, Pick<Runtime, 'clock' | 'logger'> {
   readonly host: string;
   readonly port: number;
   readonly connectionsMax: number;
@@ -43,8 +42,6 @@ export interface FrontOptions extends FrontCertificate {
   readonly assists?: boolean | undefined;
   /** The bytes that are sent to a client that does not begin with a TLS handshake. */
   readonly refusal: Buffer;
-  readonly clock: Clock;
-  readonly logger: Logger;
   /** Called for every failed handshake, except for a client that closes without having sent a byte. */
   readonly onRefused: (failure: HandshakeFailure) => void;
 }

@@ -4,13 +4,12 @@
 // The record decides which machines exist, their roles and the erasure code. A node's own file decides where
 // that node listens, because only the machine itself knows when its address has changed.
 
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Config, NodeConfig } from '../../contracts/config/config.ts';
 import { withoutUndefined } from '../../contracts/config/schema.ts';
 import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Random } from '../../base/platform/random.ts';
 
 const CLUSTER_ID_BYTES = 16;
 
@@ -32,7 +31,7 @@ export function machineOfMember(member: NodeRecord, listed?: NodeConfig): Machin
 /** The first record of a cluster, with a new cluster id. */
 export function newClusterRecord(
   { machines, erasure }: Pick<ClusterRecord, 'machines' | 'erasure'>,
-  { clock, random }: { readonly clock: Clock; readonly random: Random },
+  { clock, random }: Pick<Runtime, 'clock' | 'random'>,
 ): ClusterRecord {
   const id = random.bytes(CLUSTER_ID_BYTES).toString('hex');
   const changed = new Date(clock.nowMs()).toISOString();

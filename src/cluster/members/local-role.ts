@@ -19,15 +19,12 @@
 
 import type { Bus } from '../../net/bus/connection.ts';
 import { natsNodes } from '../../contracts/config/config.ts';
-import type { NodeSettings } from '../../contracts/config/node-settings.ts';
-import type { Runtime } from '../../base/platform/runtime.ts';
-import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
 import type { RequestGate } from '../../s3/gateway/request-gate.ts';
 import { describeBlockedRoutes } from '../nats-server/port-probes.ts';
 import { busOptionsOf, startBus, type BusPlan } from '../nats-server/start-bus.ts';
 import { Task } from '../../base/platform/task.ts';
-import { followingRecord, RemovedNodeError, type ClusterLayout } from '../layout/cluster-layout.ts';
+import { followingRecord, RemovedNodeError } from '../layout/cluster-layout.ts';
 import { canCancelForming } from './cancel-forming.ts';
 import { LayoutExchange } from './layout-exchange.ts';
 import { Participant } from './participant.ts';
@@ -54,12 +51,8 @@ export interface Components {
   stopForRestart(notReady?: string): Promise<void>;
 }
 
-export interface RoleParts extends Pick<KeeperParts, 'readLastMessages'> {
-  readonly settings: NodeSettings;
-  readonly layout: ClusterLayout;
-  readonly directory: DataDirectory;
+export interface RoleParts extends Omit<KeeperParts, 'exchange'> {
   readonly gate: RequestGate;
-  readonly runtime: Runtime;
 }
 
 export class LocalRole {

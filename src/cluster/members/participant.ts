@@ -3,16 +3,13 @@
 
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { natsNodes, storageNodes } from '../../contracts/config/config.ts';
-import type { Runtime } from '../../base/platform/runtime.ts';
 import { present } from '../../base/core/assert.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { RequestGate } from '../../s3/gateway/request-gate.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { acceptsConnections } from '../nats-server/port-probes.ts';
 import type { Timer } from '../../base/platform/clock.ts';
-import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import {
   MemberPeers,
   type PeerHandler,
@@ -21,7 +18,7 @@ import {
   type Phase,
   type ServerPorts,
 } from './member-peers.ts';
-import type { ServerKeeper } from './server-keeper.ts';
+import type { KeeperParts, ServerKeeper } from './server-keeper.ts';
 
 export const PAUSE_DRAIN_MS = 5_000;
 /** A pause ends by itself after this, because its coordinator may have died. */
@@ -32,12 +29,9 @@ const HANDOVER_STEP_MS = 10_000;
 const PEERS_CONNECT_MS = 3_000;
 const PEERS_RETURN_MS = 15_000;
 
-interface ParticipantParts {
-  readonly layout: ClusterLayout;
-  readonly directory: DataDirectory;
+interface ParticipantParts extends Pick<KeeperParts, 'layout' | 'directory' | 'runtime'> {
   readonly gate: RequestGate;
   readonly keeper: ServerKeeper;
-  readonly runtime: Runtime;
 }
 
 interface Pause {

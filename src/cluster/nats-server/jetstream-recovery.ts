@@ -16,11 +16,11 @@ import { systemFiles, type Files } from '../../base/platform/files.ts';
 import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { Task } from '../../base/platform/task.ts';
-import { natsUrlOf, type Config, type NatsNode } from '../../contracts/config/config.ts';
+import { natsUrlOf } from '../../contracts/config/config.ts';
 import { connectBus, type Bus } from '../../net/bus/connection.ts';
 import { ServerAdmin } from '../../net/bus/jetstream/server-admin.ts';
 import { probeWrite } from '../../storage/disks/disk-probe.ts';
-import { natsServerName, natsStoreOf } from './nats-conf.ts';
+import { natsServerName, natsStoreOf, type NatsConfInput } from './nats-conf.ts';
 import type { NatsSupervisor } from './nats-supervisor.ts';
 import { busOptionsOf } from './start-bus.ts';
 
@@ -49,11 +49,7 @@ interface RecoveryParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly store: string;
 }
 
-interface RecoveryPlan extends Pick<RecoveryParts, 'isEvicted'> {
-  readonly config: Config;
-  readonly node: NatsNode;
-  readonly masterKey: Uint8Array;
-  readonly directory: string;
+interface RecoveryPlan extends Pick<RecoveryParts, 'isEvicted'>, Omit<NatsConfInput, 'tls'> {
   readonly supervisor: Pick<NatsSupervisor, 'restart'>;
 }
 

@@ -10,21 +10,17 @@ import { isAbsolute, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 
 import { compareVersions, isSuitableServer, SUPPLIED_SERVER } from '../../net/bus/server-version.ts';
-import type { Logger } from '../../base/platform/log.ts';
 import { PROJECT_DIRECTORY } from '../../base/platform/version.ts';
-import { downloadNatsServer } from './nats-download.ts';
+import { downloadNatsServer, type DownloadOptions } from './nats-download.ts';
 import { unsuitable, programVersionOf } from './server-program.ts';
 
 const INCLUDED_SERVER = join(PROJECT_DIRECTORY, 'libexec', 'nats-server');
 
-export interface NatsBinaryOptions {
-  /** The project's cache directory, such as `.cache`. Binaries are stored in its `nats-server/<version>/`. */
-  readonly cacheDirectory: string;
+export interface NatsBinaryOptions extends DownloadOptions {
   /** The value of $NATS_SERVER_BIN, when set: used as it is, or refused. */
   readonly environmentPath?: string | undefined;
   /** The server that was installed with Predastore. Default: `libexec/nats-server` of the package. */
   readonly includedPath?: string;
-  readonly logger: Logger;
 }
 
 interface Server {

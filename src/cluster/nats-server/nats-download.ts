@@ -37,6 +37,7 @@ const OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 const APT_TIMEOUT_MS = 300_000;
 
 export interface DownloadOptions {
+  /** The project's cache directory, such as `.cache`. Binaries are stored in its `nats-server/<version>/`. */
   readonly cacheDirectory: string;
   readonly logger: Logger;
 }

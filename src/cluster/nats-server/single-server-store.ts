@@ -22,7 +22,7 @@ import { dataDirectoryOf } from '../../storage/data-directory/data-directory.ts'
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { natsStoreOf } from './nats-conf.ts';
+import { natsStoreOf, type NatsConfInput } from './nats-conf.ts';
 import type { NatsSupervisor } from './nats-supervisor.ts';
 
 /** The stream of a single server, just before its messages are left behind. */
@@ -34,13 +34,9 @@ export interface LastMessages {
 
 export type LastMessagesReader = (messages: LastMessages, runtime: Runtime) => Promise<void>;
 
-export interface CarryOverPlan {
+export interface CarryOverPlan extends Pick<NatsConfInput, 'node' | 'directory' | 'masterKey'> {
   readonly readLastMessages: LastMessagesReader;
   readonly settings: NodeSettings;
-  readonly node: NatsNode;
-  /** The directory of the NATS server. */
-  readonly directory: string;
-  readonly masterKey: Uint8Array;
   readonly startServer: (config: Config, node: NatsNode) => Promise<NatsSupervisor>;
 }
 

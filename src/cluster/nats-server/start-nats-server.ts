@@ -9,18 +9,13 @@ import { ensureNatsServer } from './nats-binary.ts';
 import { issueNatsCertificate, natsAuthorityPem } from '../../net/pki/nats-certificates.ts';
 import { natsServerName, renderNatsConf } from './nats-conf.ts';
 import { NatsSupervisor } from './nats-supervisor.ts';
-import { carryOverSingleServer, type LastMessagesReader } from './single-server-store.ts';
+import { carryOverSingleServer, type CarryOverPlan } from './single-server-store.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 
 const DIRECTORY_MODE = 0o700;
 
-export interface NatsServerPlan {
-  readonly node: NatsNode;
-  readonly directory: string;
-  readonly masterKey: Uint8Array;
-  readonly readLastMessages: LastMessagesReader;
-}
+export type NatsServerPlan = Omit<CarryOverPlan, 'settings' | 'startServer'>;
 
 export async function startNatsServer(
   settings: NodeSettings,

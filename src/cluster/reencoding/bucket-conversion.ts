@@ -28,10 +28,8 @@ const PAGE = { prefix: '', delimiter: '', limit: 200, bytesMax: 1024 * 1024 };
 
 type Reply = ReplyOf<'AdminConvertBucket'>;
 
-export interface ConversionParts {
-  readonly objects: PassParts['objects'];
+export interface ConversionParts extends PassParts {
   readonly metadata: MetadataPlane;
-  readonly scheduler: PassParts['scheduler'];
   readonly observe: () => Promise<Observation>;
   readonly bytesPerSecond: () => number;
 }

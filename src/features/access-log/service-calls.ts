@@ -13,9 +13,9 @@ import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { parameterOf, type AccessRecord } from '../../s3/gateway/access-record.ts';
 import type { S3Client } from '../../s3/gateway/s3-client.ts';
 import type { Clock } from '../../base/platform/clock.ts';
+import type { OperationTable } from '../../s3/service/handler.ts';
 import { snapshotSourceOf } from './snapshot-sources.ts';
 
-type Table = Readonly<Record<OperationName, OperationHandler>>;
 type Outcome = Pick<AccessRecord, 'status' | 'error'> & { readonly reply?: OperationReply };
 
 export interface AccessSink {
@@ -38,7 +38,7 @@ export function loggedByNodes(client: S3Client): S3Client {
 }
 
 /** The same operations. Those of the S3 API are recorded when their handler has answered. */
-export function withAccessLog(table: Table, sink: AccessSink): Table {
+export function withAccessLog(table: OperationTable, sink: AccessSink): OperationTable {
   const entries = operationNames.map((name): [OperationName, OperationHandler] => {
     const handler = table[name];
     if (name === 'AdminSnapshots') return [name, loggedAsMember(handler, sink)];
@@ -46,7 +46,7 @@ export function withAccessLog(table: Table, sink: AccessSink): Table {
     const logged = loggedHandler(handler, name, sink);
     return [name, (call) => (isLoggedByGateway(call) ? handler(call) : logged(call))];
   });
-  return Object.fromEntries(entries) as Table;
+  return Object.fromEntries(entries) as OperationTable;
 }
 
 /** Records AdminSnapshots as the operation that its request contains, if that one names a bucket. */

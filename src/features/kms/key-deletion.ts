@@ -25,7 +25,7 @@ const RESTART_WAIT_DAYS = 1;
 /** Longer than RESTART_WAIT_DAYS, so that a restart shortly before the date does not cause a new period. */
 const OVERDUE_MS_MAX = 2 * DAY_MS;
 
-interface KeyDeletionParts extends Pick<Runtime, 'clock' | 'logger'> {
+export interface KeyDeletionParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly keys: KmsKeyTable;
   readonly peerClocks: Pick<PeerClocks, 'differencesMs'>;
 }

@@ -13,7 +13,7 @@ import type { BucketRecord, KmsKeyRecord, KmsUse } from '../../contracts/records
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, KEY_BUCKETS_MAX } from '../../base/core/limits.ts';
-import { withDeletionCancelled, type KmsKeyTable } from '../../metadata/tables/key-tables.ts';
+import { withDeletionCancelled } from '../../metadata/tables/key-tables.ts';
 import type { CustomerKey, KmsSecrets } from '../../objects/customer-key.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Random } from '../../base/platform/random.ts';
@@ -21,8 +21,7 @@ import { supervise, Task } from '../../base/platform/task.ts';
 import { requestedKmsKey } from '../../s3/service/encryption/rules.ts';
 import type { ChosenKey, KeyService } from '../../s3/service/handler.ts';
 import type { KeyErasure } from './erasure/key-erasure.ts';
-import { KeyDeletion } from './key-deletion.ts';
-import type { PeerClocks } from './peer-clocks.ts';
+import { KeyDeletion, type KeyDeletionParts } from './key-deletion.ts';
 import { VaultSecrets, type VaultSecretsParts } from './vault-secrets.ts';
 
 /** The alias of an account's default key, as at AWS. */
@@ -37,9 +36,7 @@ const HINTED_ACCOUNTS_MAX = 3;
 const DELETION_WAIT_MS = 1_000;
 const LOOK_EVERY_MS = 3_600_000;
 
-export interface KmsKeysParts extends VaultSecretsParts {
-  readonly keys: KmsKeyTable;
-  readonly peerClocks: Pick<PeerClocks, 'differencesMs'>;
+export interface KmsKeysParts extends VaultSecretsParts, KeyDeletionParts {
   readonly buckets: () => readonly BucketRecord[];
   readonly cipher: SecretCipher;
   readonly erasure: Pick<KeyErasure, 'refresh' | 'reportOn'>;

@@ -4,7 +4,6 @@ import { SecretCipher } from '../../auth/secret-cipher.ts';
 import { storageNodes, type Config } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
-import type { VerifyWebIdentity } from '../../contracts/web-identity.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { ConsoleSignIn } from './console-sign-in.ts';
 import { ProviderAdmin } from './provider-admin.ts';
@@ -17,12 +16,6 @@ export interface OidcPlan {
   readonly config: Config;
   readonly metadata: Pick<MetadataPlane, 'providers' | 'roles' | 'members'>;
   readonly clusterKey: Uint8Array;
-}
-
-export interface Oidc {
-  readonly verifyWebIdentity: VerifyWebIdentity;
-  readonly admin: ProviderAdmin;
-  readonly signIn: ConsoleSignIn;
 }
 
 export function startOidc(plan: OidcPlan, runtime: Runtime) {
@@ -41,7 +34,7 @@ export function startOidc(plan: OidcPlan, runtime: Runtime) {
   return { ...oidc, handlers: () => handlers };
 }
 
-export function createOidc({ config, metadata, clusterKey }: OidcPlan, runtime: Runtime): Oidc {
+export function createOidc({ config, metadata, clusterKey }: OidcPlan, runtime: Runtime) {
   const { clock, random } = runtime;
   const { providers, roles, members } = metadata;
   const cipher = new SecretCipher(deriveSecret(clusterKey, 'oidc client secrets v1'));

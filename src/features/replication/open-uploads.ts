@@ -6,12 +6,10 @@
 //   2. There is one slot for each concurrent transfer. An upload that is not resumed is aborted when its slot
 //      is needed.
 
+import type { VersionAddress } from '../../metadata/tables/version-table.ts';
 import type { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 
-export interface OpenUpload {
-  readonly bucketId: string;
-  readonly key: string;
-  readonly version: string;
+export interface OpenUpload extends VersionAddress {
   /** ARN of the destination bucket. */
   readonly to: string;
   readonly uploadId: string;

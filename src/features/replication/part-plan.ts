@@ -2,7 +2,7 @@
 // them, or if they are too large for a slow link, the version is split into parts of equal size.
 
 import type { ObjectRecord } from '../../contracts/records.ts';
-import type { DigestAlgorithm } from '../../base/core/body.ts';
+import type { ByteRange, DigestAlgorithm } from '../../base/core/body.ts';
 import { MIB, MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
 
 const PIECE_BYTES = 8 * MIB;
@@ -11,11 +11,8 @@ const KEPT_PART_BYTES_MAX = 64 * MIB;
 /** Algorithms whose full-object checksum can be computed from those of the parts. */
 const COMBINED: ReadonlySet<string> = new Set(['crc32', 'crc32c', 'crc64nvme']);
 
-export interface PlannedPart {
+export interface PlannedPart extends ByteRange {
   readonly number: number;
-  /** Offsets in the object: `[start, end)`. */
-  readonly start: number;
-  readonly end: number;
   /** Base64, if the record has it. */
   readonly checksum?: string;
 }

@@ -1,11 +1,11 @@
 // The inputs of the replication of one version to one destination.
 
 import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
-import type { BucketRecord, CopyRecord, ObjectRecord } from '../../contracts/records.ts';
+import type { CopyRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { ChangeHolds } from '../../metadata/leases/change-holds.ts';
 import type { MetadataStore } from '../../metadata/metadata-store.ts';
 import type { PendingWork } from '../../objects/copy-state.ts';
-import type { ObjectStore } from '../../objects/object-store.ts';
+import type { ObjectLocator, ObjectStore } from '../../objects/object-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Destination, Destinations } from './destination.ts';
 import type { OpenUploads } from './open-uploads.ts';
@@ -29,9 +29,7 @@ export interface CopyParts {
   readonly clock: Clock;
 }
 
-export interface VersionToCopy {
-  readonly bucket: BucketRecord;
-  readonly key: string;
+export interface VersionToCopy extends ObjectLocator {
   readonly record: Omit<ObjectRecord, 'blobs' | 'parts'>;
   readonly isCurrent: boolean;
   /**

@@ -5,13 +5,13 @@
 //   2. A flood of refusals does not flood the log. The metric counts all of them, and the next line says how
 //      many were left out.
 
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { callerAddressOf, type OperationCall } from '../../net/bus/rpc/operation.ts';
 import type { OpenedSession } from '../../auth/sessions/session-tokens.ts';
 import { parseRoleArn } from '../../contracts/roles.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
-import type { Clock } from '../../base/platform/clock.ts';
 import type { LogFields, Logger } from '../../base/platform/log.ts';
-import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { TokenBucket } from '../../base/platform/token-bucket.ts';
 
 const LOGGED_REFUSALS = { rate: 10, burst: 200 };
@@ -29,7 +29,7 @@ export class SessionAudit {
   readonly #refusalLines: TokenBucket;
   #omitted = 0;
 
-  constructor({ clock, logger, metrics }: { clock: Clock; logger: Logger; metrics: Metrics }) {
+  constructor({ clock, logger, metrics }: Pick<Runtime, 'clock' | 'logger' | 'metrics'>) {
     this.#logger = logger;
     this.#refusalLines = new TokenBucket(LOGGED_REFUSALS, clock);
     this.#requests = metrics.counter(

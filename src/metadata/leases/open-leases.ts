@@ -4,7 +4,7 @@ import type { MemberTable } from '../tables/member-table.ts';
 import type { TableParts } from '../tables/table-parts.ts';
 import { Acknowledgements, type AcknowledgementParts } from './acknowledgements.ts';
 import { ChangeHolds, type ChangeHoldsParts } from './change-holds.ts';
-import { clusterLease, type ClusterLease } from '../tables/cluster-lease.ts';
+import { clusterLease } from '../tables/cluster-lease.ts';
 import { LeasedRecords, type LeasedRecordsParts } from './leased-records.ts';
 
 type LeaseParts = Omit<AcknowledgementParts, 'startedAt'> &
@@ -13,14 +13,9 @@ type LeaseParts = Omit<AcknowledgementParts, 'startedAt'> &
     readonly members: Pick<MemberTable, 'ownStartedAt' | 'onChange'>;
   };
 
-export interface Leases {
-  readonly records: LeasedRecords;
-  readonly holds: ChangeHolds;
-  readonly cluster: ClusterLease;
-  close(): void;
-}
+export type Leases = Readonly<ReturnType<typeof openLeases>>;
 
-export function openLeases(parts: LeaseParts): Leases {
+export function openLeases(parts: LeaseParts) {
   const { tables, members } = parts;
   const acknowledgements = new Acknowledgements({ ...parts, startedAt: members.ownStartedAt });
   const records = new LeasedRecords({ ...parts, acknowledgements });

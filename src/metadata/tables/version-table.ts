@@ -30,11 +30,10 @@ import {
   type VersionPage,
   type VersionQuery,
 } from '../view/version-listing.ts';
+import type { ObjectAddress } from './object-table.ts';
 import type { TableParts } from './table-parts.ts';
 
-export interface VersionAddress {
-  readonly bucketId: string;
-  readonly key: string;
+export interface VersionAddress extends ObjectAddress {
   /** An id or `null`. */
   readonly version: string;
 }

@@ -23,18 +23,16 @@ import {
   LOST_MARK,
   numbersIn,
   retainedRowKey,
+  type RetainedEntry,
 } from '../rows/retained-rows.ts';
 import { isSameObject } from './same-object.ts';
 import { decodeSnapshot } from '../records/snapshot-codec.ts';
 
 type ObjectName = Pick<RecordName & { readonly kind: 'object' }, 'bucketId' | 'key'>;
 
-/** A change of one retained row. */
-export interface RetainedChange extends ObjectName {
-  readonly number: number;
+export interface RetainedChange extends ObjectName, RetainedEntry {
   /** Undefined removes the row. */
   readonly row: Buffer | undefined;
-  readonly isAbsent: boolean;
   /** The row replaces a record that was corrupt on this node. */
   readonly isLost?: true;
 }

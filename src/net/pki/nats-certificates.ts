@@ -24,11 +24,6 @@ const NOT_AFTER = new Date('9999-12-31T23:59:59Z');
 const SERIAL_BYTES = 16;
 const AUTHORITY_NAME = 'Predastore NATS authority';
 
-export interface NatsCertificate {
-  readonly certPem: string;
-  readonly keyPem: string;
-}
-
 /** What clients of the embedded servers trust, as PEM. */
 export function natsAuthorityPem(clusterKey: Uint8Array): Promise<string> {
   const key = authorityKeyOf(clusterKey);
@@ -47,11 +42,7 @@ export function natsAuthorityPem(clusterKey: Uint8Array): Promise<string> {
  * Issues a certificate for a server at `hosts`. The server presents it to clients, and to other servers in
  * both directions.
  */
-export async function issueNatsCertificate(
-  clusterKey: Uint8Array,
-  hosts: readonly string[],
-  random: Random,
-): Promise<NatsCertificate> {
+export async function issueNatsCertificate(clusterKey: Uint8Array, hosts: readonly string[], random: Random) {
   const x509 = await loadX509();
   const { subtle } = webcrypto;
   const authorityKey = authorityKeyOf(clusterKey).export({ type: 'pkcs8', format: 'der' });

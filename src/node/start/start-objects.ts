@@ -11,16 +11,12 @@ import type { ObjectContext } from '../../objects/object-context.ts';
 import type { KmsSecrets } from '../../objects/customer-key.ts';
 import { DamageReports } from '../../objects/repair/damage-reports.ts';
 import { OverflowReports } from '../../objects/write/overflow-reports.ts';
-import type { MultipartStore } from '../../objects/multipart-store.ts';
-import type { ObjectStore } from '../../objects/object-store.ts';
-import type { Restorer } from '../../objects/restore/restorer.ts';
 import { createObjectStore, createRestorer } from '../../objects/stored-objects.ts';
 import { createMultipartStore } from '../../objects/multipart/stored-uploads.ts';
 import { CachedReads } from '../../objects/read/cache/cached-reads.ts';
 import type { ReadContext } from '../../objects/read/get-object.ts';
 import type { RunningParts } from '../running-parts.ts';
 import type { RunningAdmission } from '../../s3/start-admission.ts';
-import type { LocalView } from '../../s3/service/handler.ts';
 import { createErasureCode } from '../../storage/shards/erasure/reed-solomon.ts';
 import type { ShardClient } from '../../storage/shards/shard-client.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -37,14 +33,7 @@ export interface ObjectsPlan {
   readonly room: NonNullable<ObjectContext['room']>;
 }
 
-export interface Stores {
-  readonly objects: ObjectStore;
-  readonly multipart: MultipartStore;
-  readonly restorer: Restorer;
-  readonly objectContext: ObjectContext;
-  readonly buckets: BucketStore;
-  readonly view: LocalView;
-}
+export type Stores = Readonly<ReturnType<typeof createStores>>;
 
 /** Returns what operations on objects are done with; maintenance uses the same. */
 export async function startObjects(
@@ -88,7 +77,7 @@ function createObjectContext(
   };
 }
 
-export function createStores(context: ReadContext): Stores {
+export function createStores(context: ReadContext) {
   const { metadata, clock, random } = context;
   return {
     objects: createObjectStore(context),

@@ -1,20 +1,15 @@
 // The interface for creating, reading, updating, listing and deleting buckets. stored-buckets.ts implements
 // it.
 
-import type { BucketSettings } from '../../contracts/bucket-settings.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
-import type { ForkRecord } from '../../contracts/forks.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 
-export interface CreateBucketRequest {
-  readonly name: string;
-  readonly account: string;
-  readonly region: string;
+export interface CreateBucketRequest extends Pick<
+  BucketRecord,
+  'name' | 'account' | 'region' | 'settings' | 'fork'
+> {
   /** Absent: not versioned. */
   readonly versioning?: 'Enabled';
-  /** The initial settings. */
-  readonly settings?: BucketSettings;
-  readonly fork?: ForkRecord;
 }
 
 export type CreateBucketOutcome =

@@ -6,22 +6,18 @@ import { DAY_MS } from '../../base/platform/clock.ts';
 import { supervise, Task, warnOfFailure, type TaskOptions } from '../../base/platform/task.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { RepairQueue } from './repair-queue.ts';
-import { RepairSweep, type SweepReport } from './repair-sweep.ts';
-import { Lifecycle, type LifecycleReport, type LifecycleSources } from './lifecycle.ts';
+import { RepairSweep } from './repair-sweep.ts';
+import { Lifecycle, type LifecycleSources } from './lifecycle.ts';
 import type { LossCount } from './lost/loss-count.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
-import type { BackupReport, MetadataBackups } from './metadata-backups.ts';
-import { Orphans, type OrphanReport } from './orphans.ts';
-import { Scrub, type ScrubReport } from './scrub.ts';
-import { ShardRepairer, type ShardRepairTotals } from './shard-repairer.ts';
+import type { MetadataBackups } from './metadata-backups.ts';
+import { Orphans } from './orphans.ts';
+import { Scrub, type ScrubLimits } from './scrub.ts';
+import { ShardRepairer } from './shard-repairer.ts';
 
 export interface MaintenancePlan {
   readonly repair: { readonly enabled: boolean; readonly workers: number; readonly intervalMs: number };
-  readonly scrub: {
-    readonly enabled: boolean;
-    readonly periodMs: number;
-    readonly bytesPerSecondMax: number;
-  };
+  readonly scrub: { readonly enabled: boolean } & ScrubLimits;
   readonly orphans: { readonly enabled: boolean; readonly graceMs: number; readonly intervalMs: number };
   readonly lifecycle: {
     readonly enabled: boolean;
@@ -33,14 +29,7 @@ export interface MaintenancePlan {
   readonly copies: { readonly enabled: boolean };
 }
 
-export interface MaintenanceReport {
-  readonly repair: ShardRepairTotals &
-    SweepReport & { readonly journalCompleted: number; readonly journalPostponed: number };
-  readonly scrub: ScrubReport;
-  readonly orphans: OrphanReport;
-  readonly lifecycle: LifecycleReport;
-  readonly copies: BackupReport | undefined;
-}
+export type MaintenanceReport = Maintenance['report'];
 
 export type MaintenanceTask = 'repair' | 'scrub' | 'orphans' | 'lifecycle' | 'copies';
 
@@ -107,7 +96,7 @@ export class Maintenance {
     supervise(this.#running, context.logger, 'maintenance');
   }
 
-  get report(): MaintenanceReport {
+  get report() {
     const { completed, postponed } = this.#queue.totals;
     const { report } = this.#sweep;
     return {

@@ -13,28 +13,22 @@ import type { Clock } from '../../base/platform/clock.ts';
 import { tasksOf } from '../../base/platform/task.ts';
 import type { Scheduler } from '../../base/scheduler/scheduler.ts';
 import { PRIORITIES } from '../../base/scheduler/work.ts';
-import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import type { ObjectContext } from '../object-context.ts';
-import type { ShardStore } from '../../storage/segments/shard-store.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ObjectStore } from '../object-store.ts';
 import type { MultipartStore } from '../multipart-store.ts';
-import type { PlacementRing } from '../../storage/placement/pool.ts';
 
-export interface MaintenanceParts {
+export interface MaintenanceParts extends Pick<
+  MaintenanceContext,
+  'metadata' | 'store' | 'scrubMirrors' | 'scheduler' | 'survey' | 'ring'
+> {
   readonly config: Config;
   readonly stateFile: string;
   /** Where copies of the metadata lie. */
   readonly copiesDirectory: string;
-  readonly metadata: MetadataPlane;
-  readonly store: ShardStore;
   readonly heldDisks: NonNullable<MaintenanceContext['heldDisks']>;
-  readonly scrubMirrors?: MaintenanceContext['scrubMirrors'];
   readonly objects: ObjectContext;
-  readonly scheduler: Scheduler;
-  readonly survey: MaintenanceContext['survey'];
-  readonly ring: PlacementRing;
   /** What lifecycle rules end things through. */
   readonly stores: { readonly objects: ObjectStore; readonly multipart: MultipartStore };
 }

@@ -13,13 +13,10 @@
 import { join } from 'node:path';
 import type { Files } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
-import { writeBackup, type BackupJob } from './backup-format.ts';
+import { writeBackup, type BackupHeader, type BackupJob } from './backup-format.ts';
 
-export interface BackupFile {
+export interface BackupFile extends Pick<BackupHeader, 'takenMs' | 'applied'> {
   readonly path: string;
-  /** Milliseconds since 1970. */
-  readonly takenMs: number;
-  readonly applied: number;
   readonly records: number;
 }
 

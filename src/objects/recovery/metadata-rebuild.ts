@@ -45,10 +45,11 @@ import {
   NULL_VERSION,
   versionIdBytes,
   writeTimeMs,
-  type NodeId,
   type WriteId,
 } from '../../base/core/ids.ts';
 import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
+import type { BackupFile } from './backup-directory.ts';
+import type { BackupHeader } from './backup-format.ts';
 import type { FoundEmbeddedRecord, EmbeddedRecordTable } from './embedded-record-table.ts';
 import {
   decoded,
@@ -152,14 +153,7 @@ export interface ReplayReport {
 }
 
 /** Names are `bucket/key`. */
-export interface BackupRestoreReport {
-  readonly path: string;
-  readonly node: NodeId;
-  readonly takenMs: number;
-  readonly stream: string;
-  readonly applied: number;
-  /** Records in the copy. */
-  readonly records: number;
+export interface BackupRestoreReport extends BackupFile, Pick<BackupHeader, 'node' | 'stream'> {
   /** Keys of the backup that were left out because their shards are gone and no newer write exists. */
   readonly deleted: NamedKeys;
   /** Keys of the backup whose shards are gone and that a newer write has replaced. */

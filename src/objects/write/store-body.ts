@@ -4,38 +4,32 @@ import { PredastoreError } from '../../base/core/errors.ts';
 import { writeInClass } from './class-write.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
 import type { PendingWrite } from './pending-write.ts';
-import { writeBlob } from './write-blob.ts';
+import { writeBlob, type BlobWrite } from './write-blob.ts';
 import { encodeEmbeddedRecord, embeddedBucketOf, type EmbeddedRecord } from './embedded-record.ts';
 import type { BlobRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm, IncomingBody } from '../../base/core/body.ts';
 import type { BlobContext } from '../object-context.ts';
-import type { ObjectCipher } from '../customer-key.ts';
-import type { ObjectLocator } from '../object-store.ts';
+import type { ObjectLocator, WriteReport } from '../object-store.ts';
 import { hasFastReadOption } from '../../contracts/fast-reads.ts';
 
 type Described = ObjectRecord | PartRecord;
 
-export interface BodyToStore<R extends Described> {
+export interface BodyToStore<R extends Described> extends Pick<
+  BlobWrite,
+  'body' | 'signal' | 'checksum' | 'cipher'
+> {
   readonly object: ObjectLocator;
   /** That of the object or the upload, in which STANDARD is absent. */
   readonly storageClass: string | undefined;
-  readonly body: IncomingBody;
-  readonly signal: AbortSignal;
   readonly pending: PendingWrite;
-  /** A checksum to compute and keep even when the sender does not announce it. */
-  readonly checksum?: DigestAlgorithm;
-  readonly cipher?: ObjectCipher;
   /** For a part: its upload, which is stored in the embedded record. */
   readonly upload?: UploadRecord;
   /** Builds the record. It is called before the shards are committed, and again with the final blobs. */
   readonly describe: (blobs: readonly BlobRecord[], digests: VerifiedDigests) => R;
 }
 
-export interface StoredBody<R extends Described> {
+export interface StoredBody<R extends Described> extends Omit<WriteReport, 'missingShards'> {
   readonly record: R;
-  readonly nearFull: boolean;
-  /** The storage class that took the bytes, because their own was full. */
-  readonly overflow?: string | undefined;
 }
 
 /** The shards are durable when this resolves. The object exists only after the caller commits the record. */

@@ -2,7 +2,7 @@
 // other sites, and those of features.
 
 import type { Duplex } from 'node:stream';
-import { plainListenerOf, type Config, type NodeConfig } from '../../contracts/config/config.ts';
+import { plainListenerOf, type NodeConfig } from '../../contracts/config/config.ts';
 import { messageOf, PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
 import type { Gateway } from '../gateway/gateway.ts';
 import { CONNECTIONS_MAX, type Listener, type ListenOptions } from '../gateway/listener.ts';
@@ -13,7 +13,7 @@ import { descriptorsLimit } from '../../base/platform/process-usage.ts';
 import { HttpQuicServer } from '../../net/transport/quic/http-over-quic.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ServedCertificate } from '../../net/pki/served-certificate.ts';
-import { startGatewayWorkers } from '../gateway-workers/start-gateway-workers.ts';
+import { startGatewayWorkers, type WorkersPlan } from '../gateway-workers/start-gateway-workers.ts';
 
 /** Requests under way may take this long to end; then their connections are cut. */
 const GATEWAY_DRAIN_MS = 15_000;
@@ -35,13 +35,8 @@ export interface ExtraListener extends Pick<ListenOptions, 'port' | 'openFront'>
   readonly site?: SiteRouter;
 }
 
-export interface ListenersPlan {
-  readonly config: Config;
-  readonly node: NodeConfig;
+export interface ListenersPlan extends WorkersPlan {
   readonly at: NonNullable<NodeConfig['gateway']>;
-  /** Absent: plain HTTP. */
-  readonly certificate: ServedCertificate | undefined;
-  readonly sessionKey: Uint8Array;
   readonly listeners: readonly ExtraListener[];
 }
 

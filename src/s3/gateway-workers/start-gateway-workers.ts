@@ -8,9 +8,10 @@ import { WorkerPool } from './worker-pool.ts';
 import { nativeCore } from '../../base/native/addon.ts';
 import type { ServedCertificate } from '../../net/pki/served-certificate.ts';
 
-interface WorkersPlan {
+export interface WorkersPlan {
   readonly config: Config;
   readonly node: NodeConfig;
+  /** Absent: plain HTTP. */
   readonly certificate: ServedCertificate | undefined;
   readonly sessionKey: Uint8Array;
 }

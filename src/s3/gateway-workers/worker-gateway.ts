@@ -72,13 +72,7 @@ export class WorkerGateway implements WorkerMethods {
     );
   }
 
-  async listen({
-    address,
-    certificate,
-  }: {
-    address: ListenAddress;
-    certificate: Certificate;
-  }): Promise<void> {
+  async listen({ address, certificate }: Parameters<WorkerMethods['listen']>[0]): Promise<void> {
     this.#certificate = certificate.cert;
     this.#listener = this.#open(address, certificate);
     await this.#listener;

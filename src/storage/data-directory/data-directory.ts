@@ -16,48 +16,34 @@ import { runningProcess, writeRecord, type ProcessRecord } from './process-recor
 
 const DIRECTORY_MODE = 0o700;
 
-export interface DataDirectory {
-  readonly path: string;
-  /** Holds `nats` and `view`. It is `path` unless --metadata-path has been used (metadata-location.ts). */
-  readonly metadata: string;
-  /** The embedded NATS server. */
-  readonly nats: string;
-  /** Shards: segments with their index. */
-  readonly segments: string;
-  /** The list of the node's disks (../disks/disk-records.ts). `segments` is the first of them. */
-  readonly diskListFile: string;
-  /** The ordered view of metadata. */
-  readonly view: string;
-  /** The certificates that the node issued itself because the operator supplied none. */
-  readonly certificates: string;
-  /** An operator creates this file to restore a lost metadata stream from this node's view. */
-  readonly restoreMarker: string;
-  /** Copies of the metadata. */
-  readonly metadataCopies: string;
-  /** The state that maintenance keeps across restarts. */
-  readonly maintenanceFile: string;
-  /** The key that identifies the node to its peers. */
-  readonly nodeKeyFile: string;
-  /** Exists if the cluster key is that of `[iam]` (node-keys.ts). */
-  readonly iamKeyMarker: string;
-}
+export type DataDirectory = Readonly<ReturnType<typeof dataDirectoryOf>>;
 
 /** `<basePath>/node-<id>`: nodes of one machine may share a base path. */
-export function dataDirectoryOf(basePath: string, id: NodeId): DataDirectory {
+export function dataDirectoryOf(basePath: string, id: NodeId) {
   const path = join(resolve(basePath), `node-${id}`);
   const metadata = readPointer(path)?.path ?? path;
   return {
     path,
+    /** Holds `nats` and `view`. It is `path` unless --metadata-path has been used (metadata-location.ts). */
     metadata,
+    /** The embedded NATS server. */
     nats: join(metadata, 'nats'),
+    /** Shards: segments with their index. */
     segments: join(path, 'segments'),
+    /** The list of the node's disks (../disks/disk-records.ts). `segments` is the first of them. */
     diskListFile: join(path, 'disks.json'),
+    /** The ordered view of metadata. */
     view: join(metadata, 'view'),
+    /** The certificates that the node issued itself because the operator supplied none. */
     certificates: join(path, 'certs'),
+    /** An operator creates this file to restore a lost metadata stream from this node's view. */
     restoreMarker: join(path, 'restore-metadata'),
     metadataCopies: join(path, 'metadata-copies'),
+    /** The state that maintenance keeps across restarts. */
     maintenanceFile: join(path, 'maintenance.json'),
+    /** The key that identifies the node to its peers. */
     nodeKeyFile: join(path, 'node.key'),
+    /** Exists if the cluster key is that of `[iam]` (node-keys.ts). */
     iamKeyMarker: join(path, 'cluster-key-is-that-of-iam'),
   };
 }

@@ -5,11 +5,10 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { isPredastoreError, messageOf } from '../../base/core/errors.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { SpaceReserve } from '../data-directory/space-reserve.ts';
 import { requireStartupSpace } from '../data-directory/startup-space.ts';
-import type { Clock } from '../../base/platform/clock.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
-import type { Logger } from '../../base/platform/log.ts';
 import { openLmdbTables } from '../segments/index/lmdb-tables.ts';
 import { rebuildIndex } from '../segments/index/rebuild-index.ts';
 import { openSegmentStore } from '../segments/segment-store.ts';
@@ -26,11 +25,7 @@ export interface OpenPlan {
   /** Whether a store may be created in a directory that has none. */
   readonly isNew: boolean;
   readonly access: WriteAccess;
-  readonly options: SegmentStoreOptions & {
-    readonly files: DiskFiles;
-    readonly clock: Clock;
-    readonly logger: Logger;
-  };
+  readonly options: SegmentStoreOptions & Pick<Runtime, 'clock' | 'logger'> & { readonly files: DiskFiles };
 }
 
 export type OpenedDisk =

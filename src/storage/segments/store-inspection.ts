@@ -14,15 +14,12 @@ import { findLateRows } from './index/late-rows.ts';
 import { ShardIndex } from './index/shard-index.ts';
 import { StateFile } from './format/state-file.ts';
 import { INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from './store-directory.ts';
-import { masterKeysOf } from './store-options.ts';
+import { masterKeysOf, type SegmentStoreOptions } from './store-options.ts';
 import { scanSidecar } from './format/sidecar.ts';
 import type { SidecarRow } from './format/sidecar-row.ts';
 
-export interface InspectionOptions {
+export interface InspectionOptions extends Pick<SegmentStoreOptions, 'masterKey' | 'previousMasterKey'> {
   readonly directory: string;
-  readonly masterKey: Uint8Array;
-  /** The previous master key, during a rotation. */
-  readonly previousMasterKey?: Uint8Array | undefined;
   readonly files: Files;
   /** Must open the tables read-only if the directory is in use. */
   readonly openIndexTables: OpenIndexTables;

@@ -15,8 +15,8 @@ import { settledWithin } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { GaugeMetric } from '../../../base/platform/metrics.ts';
 import { Task } from '../../../base/platform/task.ts';
-import { FileErasure, type ErasedDirectories, type Remainder } from './file-erasure.ts';
-import { StreamErasure } from './stream-erasure.ts';
+import { FileErasure, type Remainder } from './file-erasure.ts';
+import { StreamErasure, type StreamErasureParts } from './stream-erasure.ts';
 
 const TICK_MS = 5_000;
 const RETRY_MS_MAX = 5 * 60_000;
@@ -26,13 +26,10 @@ const REPORT_WAIT_MS = 2_000;
 const REPORTED_MAX = 16;
 const REPORTED_CHARACTERS_MAX = 1024;
 
-export interface KeyErasureParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
-  readonly steps: KeyErasureSteps;
-  readonly directories: ErasedDirectories;
+export interface KeyErasureParts
+  extends Omit<StreamErasureParts, 'signal'>, Pick<Runtime, 'logger' | 'metrics'> {
   /** The metadata mirrors that were begun before the view was last rewritten, as full sentences. */
   readonly outdatedMirrors?: () => readonly string[];
-  /** True for a single storage node that makes metadata backups. */
-  readonly needsBackup: () => boolean;
   /** True if some NATS server does not belong to a storage node, so that no node can search its files. */
   readonly hasOtherNatsServers: () => boolean;
 }

@@ -5,10 +5,10 @@
 
 import { join } from 'node:path';
 import { BackupDirectory } from '../../../objects/recovery/backup-directory.ts';
-import type { DeletedKeys, KeyErasureSteps } from '../../../metadata/space/key-erasure.ts';
+import type { DeletedKeys } from '../../../metadata/space/key-erasure.ts';
 import { systemFiles } from '../../../base/platform/files.ts';
 import { DAY_MS, type Clock } from '../../../base/platform/clock.ts';
-import type { ErasedDirectories, Remainder } from './file-erasure.ts';
+import type { FileErasureParts, Remainder } from './file-erasure.ts';
 import { filesBelow, KeySearch } from './key-search.ts';
 
 /** Events and replication follow the stream too. They get this long to read what precedes the padding. */
@@ -20,12 +20,10 @@ const FOLLOWER_GRACE_MS = 4_000;
 const PAD_AGAIN_MS = 15_000;
 const PAD_AGAIN_MS_MAX = DAY_MS;
 
-export interface StreamErasureParts {
-  readonly steps: KeyErasureSteps;
-  readonly directories: ErasedDirectories;
+export interface StreamErasureParts extends FileErasureParts {
+  /** True for a single storage node that makes metadata backups. */
   readonly needsBackup: () => boolean;
   readonly clock: Clock;
-  readonly signal: AbortSignal;
 }
 
 export class StreamErasure {

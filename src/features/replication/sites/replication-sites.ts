@@ -1,11 +1,9 @@
 // Builds the site management of one node, and keeps one `RemoteSite` for each usable site.
 
 import { isDeepStrictEqual } from 'node:util';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { ReplicationRule } from '../../../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
-import type { Clock } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
-import type { Random } from '../../../base/platform/random.ts';
 import { RemoteSite } from '../remote-site.ts';
 import { SiteAccess, type Route, type RoutedVersion } from './site-access.ts';
 import { SiteAdmin } from './site-admin.ts';
@@ -34,7 +32,7 @@ export interface Sites {
 
 export function openSites(
   parts: SiteCatalogParts,
-  runtime: { readonly clock: Clock; readonly random: Random; readonly logger: Logger },
+  runtime: Pick<Runtime, 'clock' | 'random' | 'logger'>,
 ): Sites {
   const { table, cipher } = parts;
   const { clock, random } = runtime;
@@ -51,7 +49,7 @@ export function openSites(
 function siteConnections(
   catalog: SiteCatalog,
   access: SiteAccess,
-  { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+  { clock, logger }: Pick<Runtime, 'clock' | 'logger'>,
 ): ReplicationSites {
   let open: readonly RemoteSite[] = [];
   let isClosed = false;

@@ -2,20 +2,13 @@
 // stay, even if they include the account's buckets.
 
 import { isS3Error } from '../../../contracts/s3-errors.ts';
-import type { ScheduleRecord } from '../../../contracts/snapshot-schedules.ts';
-import type { SnapshotRecord } from '../../../contracts/snapshots.ts';
 import { operatorCaller } from '../../snapshots/caller.ts';
 import { deleteSnapshot, isLocked } from '../../snapshots/locks.ts';
 import type { SnapshotService } from '../../snapshots/snapshot-parts.ts';
 import type { Attempt } from './bucket-emptier.ts';
 
-interface AccountSnapshots {
-  readonly snapshots: readonly SnapshotRecord[];
-  readonly schedules: readonly ScheduleRecord[];
-}
-
 /** Passes a barrier. */
-export async function snapshotsOf(parts: SnapshotService, account: string): Promise<AccountSnapshots> {
+export async function snapshotsOf(parts: SnapshotService, account: string) {
   const { catalog, schedules } = parts.snapshots;
   const isOwn = (record: { readonly account: string }): boolean => record.account === account;
   const snapshots = (await catalog.list()).filter(isOwn);

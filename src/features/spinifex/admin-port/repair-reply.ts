@@ -1,16 +1,13 @@
 // Formats the reply to `/repair` on the admin port. It uses the Go version's names, and leaves out the
 // counters that have no equivalent here.
 
-/** The part of the maintenance report (maintenance/maintenance.ts) that the reply needs. */
-export interface RepairCounters {
-  readonly running: boolean;
-  readonly completedPass: number;
-  readonly completedMs: number;
-  readonly blobs: number;
-  readonly missing: number;
-  readonly rebuilt: number;
-  readonly failures: number;
-}
+import type { MaintenanceReport } from '../../../objects/maintenance/maintenance.ts';
+
+/** The part of the maintenance report that the reply needs. */
+export type RepairCounters = Pick<
+  MaintenanceReport['repair'],
+  'running' | 'completedPass' | 'completedMs' | 'blobs' | 'missing' | 'rebuilt' | 'failures'
+>;
 
 export function repairReplyOf(counters: RepairCounters | undefined): object {
   if (counters === undefined) return { enabled: false };

@@ -44,10 +44,7 @@ export interface ChunkFilterOptions {
   readonly piece: (piece: ChunkPiece) => void;
 }
 
-interface OpenChunk {
-  readonly subject: string;
-  readonly reply: string;
-  readonly sizeBytes: number;
+interface OpenChunk extends Pick<ChunkPiece, 'subject' | 'reply' | 'sizeBytes'> {
   haveBytes: number;
 }
 

@@ -18,10 +18,9 @@ import { settledWithin, type Clock } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { backoffMs } from '../../../base/platform/random.ts';
 import { supervise } from '../../../base/platform/task.ts';
-import type { StreamAdmin, StreamState } from './stream-admin.ts';
-import type { BusConnection } from '../connection.ts';
+import type { StreamState } from './stream-admin.ts';
 import { MessagePairs } from './message-pairs.ts';
-import { StreamSession, type TailMessage } from './stream-session.ts';
+import { StreamSession, type SessionOptions, type TailMessage } from './stream-session.ts';
 
 /**
  * A server tells its consumers that it stops before it tells the other servers, which would place the next
@@ -60,11 +59,10 @@ export interface TailFollower {
   appendBarrier?(): Promise<unknown>;
 }
 
-export interface TailOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
-  readonly connection: BusConnection;
-  readonly admin: StreamAdmin;
-  readonly stream: string;
-  readonly filter: string;
+export interface TailOptions
+  extends
+    Pick<Runtime, 'clock' | 'logger' | 'random'>,
+    Pick<SessionOptions, 'connection' | 'admin' | 'stream' | 'filter'> {
   /** The prefix of the consumers' names, which identifies their owner in `nats consumer ls`. */
   readonly name: string;
   /**

@@ -16,7 +16,8 @@ import type { ByteRange } from '../../../base/core/body.ts';
 import type { WriteId } from '../../../base/core/ids.ts';
 import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
 import type { Logger } from '../../../base/platform/log.ts';
-import type { CounterMetric, GaugeMetric, Metrics } from '../../../base/platform/metrics.ts';
+import type { CounterMetric, GaugeMetric } from '../../../base/platform/metrics.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { EvictionOrder, type Place } from './eviction-order.ts';
 import { MissHistory } from './miss-history.ts';
 
@@ -26,13 +27,11 @@ const CREDIT_PER_REUSE = 3;
 /** Isolated repeats do not bring the credit from here above zero, and a new working set soon does. */
 const CREDIT_MIN = -64;
 
-export interface FragmentCacheOptions {
+export interface FragmentCacheOptions extends Pick<Runtime, 'logger' | 'metrics'> {
   /** Rounded down to whole MiB. */
   readonly capacityBytes: number;
   /** The cache is larger than this only while that brings hits. Absent: the capacity. */
   readonly initialBytes?: number | undefined;
-  readonly metrics: Metrics;
-  readonly logger: Logger;
 }
 
 /** Consecutive fragments of a blob. `start` is a multiple of the fragment size. */

@@ -64,7 +64,6 @@ const REQUEST_TAG = 's3:requestobjecttag/';
 const KEY_CONTEXT = 'kms:encryptioncontext:';
 const YEAR_DAYS = 365;
 
-/** A parameter of the request. */
 const parameter =
   (name: string): Reader =>
   ({ request }) => {
@@ -268,16 +267,8 @@ type LockDocuments = RequestOf<'PutObjectRetention'> &
   RequestOf<'PutObjectLegalHold'> &
   RequestOf<'PutObjectLockConfiguration'>;
 
-interface RequestedLock {
-  readonly mode?: string | undefined;
-  readonly until?: string | undefined;
-  readonly legalHold?: string | undefined;
-  /** The period of a default retention. */
-  readonly days?: number | undefined;
-}
-
 /** Reads the requested lock from the fields of a new object, or from the document of a lock operation. */
-function lockOf(request: ValueSources['request']): RequestedLock {
+function lockOf(request: ValueSources['request']) {
   const fields = request as Partial<RequestOf<'PutObject'> & LockDocuments>;
   const { Retention: retention, LegalHold: hold } = fields;
   const byDefault = fields.ObjectLockConfiguration?.Rule?.DefaultRetention;
@@ -285,6 +276,7 @@ function lockOf(request: ValueSources['request']): RequestedLock {
     mode: fields.ObjectLockMode ?? retention?.Mode ?? byDefault?.Mode,
     until: fields.ObjectLockRetainUntilDate ?? retention?.RetainUntilDate,
     legalHold: fields.ObjectLockLegalHoldStatus ?? hold?.Status,
+    /** The period of a default retention. */
     days: byDefault && daysOf(byDefault),
   };
 }

@@ -146,19 +146,13 @@ function callerOver(
   return { caller: identity.caller, identity: policies, values: scope.values };
 }
 
-interface SignedCaller {
-  readonly identity: Identity;
-  readonly account: string;
-  readonly values: RequestValues;
-}
-
 /** Rejects anonymous callers, whatever the bucket grants. `purpose` completes the error message. */
 async function callerIn(
   parts: ServiceParts,
   { context, operation, parameters: request }: OperationCall,
   bucket: BucketRecord,
   purpose: string,
-): Promise<SignedCaller> {
+) {
   const identity = effectiveIdentity(parts, context, await identityOf(parts, context), bucket);
   const account = identity?.caller.accountId;
   if (identity === undefined || account === undefined)

@@ -19,7 +19,7 @@ import { nextTurn } from '../../../base/platform/clock.ts';
 import type { BatchDelay } from '../../../base/platform/batch-delay.ts';
 import type { NonceSource } from '../format/nonces.ts';
 import { diskError } from '../disk-errors.ts';
-import type { Format2Extent, ShardIdentity } from '../format/extent.ts';
+import type { Format2Extent } from '../format/extent.ts';
 import {
   Publisher,
   type PublishOutcome,
@@ -29,19 +29,17 @@ import {
 } from './publisher.ts';
 import type { Segment, SegmentHandles } from './segment.ts';
 import { entryOf } from '../index/shard-index.ts';
-import { encodeEntry, entryBytes, rowBytes } from '../format/sidecar-row.ts';
+import { encodeEntry, entryBytes, rowBytes, type SidecarRow } from '../format/sidecar-row.ts';
 
 /** Operations in one batch; bounds the time the first of them waits for the last. */
 const BATCH_MAX = 1024;
 /** With this many commits queued, the batch is not delayed: its cost per commit is already small. */
 const FULL_BATCH_COMMITS = 8;
 
-export interface CommitRequest {
+export interface CommitRequest extends SidecarRow {
   readonly segment: Segment;
-  readonly identity: ShardIdentity;
   /** The offset of an inline extent is set here, when its entry is written. */
   readonly extent: Format2Extent;
-  readonly record: Buffer;
   readonly expects: RowCondition;
   /** Resolves when every window has been written to the `.seg` file. */
   readonly written: Promise<void>;

@@ -14,14 +14,7 @@ export interface Traffic {
   readonly busySeconds: number;
 }
 
-export interface Rates {
-  readonly requestsPerSecond: number;
-  readonly errorsPerSecond: number;
-  readonly receivedPerSecond: number;
-  readonly sentPerSecond: number;
-  /** The mean duration of a request; undefined if there was none. */
-  readonly meanMs: number | undefined;
-}
+export type Rates = Readonly<ReturnType<typeof ratesBetween>>;
 
 export function trafficIn(samples: string): Traffic {
   return {
@@ -34,7 +27,7 @@ export function trafficIn(samples: string): Traffic {
 }
 
 /** A node that started again in between counts from its start. */
-export function ratesBetween(before: Traffic, now: Traffic, elapsedMs: number): Rates {
+export function ratesBetween(before: Traffic, now: Traffic, elapsedMs: number) {
   const isRestarted = now.requests < before.requests;
   const grown = (count: keyof Traffic): number => now[count] - (isRestarted ? 0 : before[count]);
   const perSecond = (count: keyof Traffic): number => (grown(count) * 1000) / Math.max(1, elapsedMs);
@@ -44,6 +37,7 @@ export function ratesBetween(before: Traffic, now: Traffic, elapsedMs: number): 
     errorsPerSecond: perSecond('errors'),
     receivedPerSecond: perSecond('receivedBytes'),
     sentPerSecond: perSecond('sentBytes'),
+    /** The mean duration of a request; undefined if there was none. */
     meanMs: requests === 0 ? undefined : (grown('busySeconds') * 1000) / requests,
   };
 }

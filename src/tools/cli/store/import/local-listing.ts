@@ -6,8 +6,8 @@
 import { OBJECT_KEY_BYTES_MAX } from '../../../../base/core/limits.ts';
 import { NULL_VERSION } from '../../../../base/core/ids.ts';
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
-import type { Store } from '../../../../net/client/index.ts';
 import { compareKeys, type ListedEntry } from './listed-entries.ts';
+import type { Target } from './target.ts';
 
 /** An object, version or delete marker in this cluster. */
 export interface Local extends Omit<ListedEntry, 'modifiedMs'> {
@@ -35,11 +35,7 @@ export function addTo(totals: Totals, entry: Pick<Local, 'isLatest' | 'isMarker'
   totals.Bytes += entry.sizeBytes;
 }
 
-interface Place {
-  readonly store: Store;
-  readonly bucket: string;
-  readonly copiesVersions: boolean;
-}
+type Place = Pick<Target, 'store' | 'bucket' | 'copiesVersions'>;
 
 /** The most versions of one key that are held in memory. The others are looked up one by one. */
 const VERSIONS_MAX = 1000;
