@@ -11,10 +11,10 @@ import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 
 /**
- * The metadata timeout (10 s), and what a loaded machine adds; for coming back also an election of the
- * metadata group.
+ * The metadata timeout (10 s) begins when a running node has the request. Before that, the client may have to
+ * give up on each silent server and node in turn. Coming back also needs an election of the metadata group.
  */
-const ANSWER_LIMIT_MS = 20_000;
+const ANSWER_LIMIT_MS = 40_000;
 const BACK_LIMIT_MS = 60_000;
 const RETRY_PAUSE_MS = 5;
 
