@@ -92,7 +92,7 @@ export class SimulatedFiles implements Files {
   open(path: string, mode: OpenMode): Promise<OpenFile> {
     const { disk } = this.#port;
     return this.#port.run('open', path, () => {
-      const node = mode === 'read' ? disk.file(path) : disk.createFile(path);
+      const node = mode === 'create' ? disk.createFile(path) : disk.file(path);
       return new SimulatedFile(this.#port, path, node);
     });
   }
@@ -150,7 +150,10 @@ class SimulatedFile implements OpenFile {
     const isDirect = this.#isDirect;
     if (isDirect && [position, bytes.length, bytes.byteOffset].some((number) => number % PAGE_BYTES !== 0))
       throw new Error('a direct write of parts of pages');
-    this.#port.onWrite({ path: this.#path, bytes, position, isDirect });
+    // Bytes that the file already has in that place use no nonce again.
+    const present = Buffer.alloc(bytes.length);
+    const isRepeated = this.#node.live.read(present, position) === bytes.length && present.equals(bytes);
+    if (!isRepeated) this.#port.onWrite({ path: this.#path, bytes, position, isDirect });
     return this.#port.stepper.step(() => {
       const { disk } = this.#port;
       if (fault?.code === undefined) {

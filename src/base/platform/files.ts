@@ -54,8 +54,9 @@ export interface OpenFile {
   close(): Promise<void>;
 }
 
-/** `read`: an existing file, to read. `create`: a file that must not exist yet, to read and write. */
-export type OpenMode = 'read' | 'create';
+/** `read` and `update` need an existing file, and `create` a new one. Only `read` does not allow writes. */
+const OPEN_FLAGS = { read: 'r', update: 'r+', create: 'wx+' } as const;
+export type OpenMode = keyof typeof OPEN_FLAGS;
 
 export interface Files {
   open(path: string, mode: OpenMode): Promise<OpenFile>;
@@ -241,7 +242,7 @@ function shortWrite(): Error {
 
 async function openNode(path: string, mode: OpenMode, directWriters: Limiter): Promise<OpenFile> {
   const descriptor = await new Promise<number>((resolve, reject) =>
-    fs.open(path, mode === 'read' ? 'r' : 'wx+', FILE_MODE, (error, value) =>
+    fs.open(path, OPEN_FLAGS[mode], FILE_MODE, (error, value) =>
       isFailure(error) ? reject(error) : resolve(value),
     ),
   );

@@ -2,7 +2,9 @@
 
 import { describe, expect, test } from '@jest/globals';
 import * as engine from '../../../src/storage/segments/segment-store.ts';
-import { writingDirectly, type Engine } from './engine.ts';
+import { keyOf, store } from '../../support/segment-stores.ts';
+import { loseEverything } from '../loss.ts';
+import { benchAtOnce, emptyDisk, openOn, writingDirectly, type Engine } from './engine.ts';
 import { FAULT_KINDS, callsToFail, runFaultScript, type FaultScript } from './fault-run.ts';
 import { FAULT_HISTORY, WIDE_FAULT_HISTORY, WIDE_SEGMENT_BYTES_MAX } from './known-steps.ts';
 
@@ -29,6 +31,27 @@ describe('a call to the disk that fails', () => {
       segmentBytesMax: WIDE_SEGMENT_BYTES_MAX,
     });
   }, 120_000);
+});
+
+test('a shard that a start takes over after a failed sync survives a later power cut', async () => {
+  const disk = emptyDisk();
+  const bench = benchAtOnce(disk, SEED);
+  await bench.world.run(async () => {
+    const failing = await openOn(engine, bench);
+    await store(failing, keyOf(1), 100);
+    // The index cannot be written either, so the mark of the sidecar stays.
+    bench.port.fault = ({ operation }) =>
+      operation === 'datasync' || operation === 'transact' ? { code: 'EIO' } : undefined;
+    await expect(store(failing, keyOf(2), 100)).rejects.toMatchObject({ code: 'store-failed' });
+    await failing.close();
+    bench.port.fault = () => undefined;
+    const restarted = await openOn(engine, bench);
+    expect(await restarted.verify(keyOf(2))).toMatchObject({ kind: 'whole' });
+    await restarted.close();
+  });
+  const recovered = await openOn(engine, benchAtOnce(disk.crash(loseEverything), SEED));
+  expect(await recovered.verify(keyOf(2))).toMatchObject({ kind: 'whole' });
+  await recovered.close();
 });
 
 async function everyCall(script: Omit<FaultScript, 'nth'>, tested: Engine = engine): Promise<void> {

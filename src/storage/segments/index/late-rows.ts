@@ -3,6 +3,7 @@
 // index has recorded for it.
 
 import { join } from 'node:path';
+import { MIB } from '../../../base/core/limits.ts';
 import type { Files } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { diskError } from '../disk-errors.ts';
@@ -29,6 +30,7 @@ export async function findLateRows(parts: LateRowsParts): Promise<number> {
   });
   try {
     for (const [segment, mark] of marks) {
+      if (parts.syncs) await rewriteTail(parts, segment, mark);
       for await (const item of committedEntries(parts, segment, mark)) {
         if (item.kind === 'entry' && plan.find(item.entry.key) === undefined) plan.put(item.entry);
       }
@@ -38,6 +40,28 @@ export async function findLateRows(parts: LateRowsParts): Promise<number> {
   }
   index.applyLate(plan.change());
   return index.lateRows;
+}
+
+/**
+ * After a failed sync, the page cache still shows entries that no later sync stores. Writing the same bytes
+ * again makes the next sync store them or fail.
+ */
+async function rewriteTail(
+  { files, directory }: SidecarSource,
+  segment: number,
+  mark: number,
+): Promise<void> {
+  const sidecar = await ifExists(files.open(join(directory, segmentFileName(segment, 'idx')), 'update'));
+  if (sidecar === undefined) return;
+  try {
+    const sizeBytes = await sidecar.sizeBytes();
+    for (let at = mark; at < sizeBytes; at += MIB) {
+      const bytes = Buffer.alloc(Math.min(MIB, sizeBytes - at));
+      await sidecar.pwrite(bytes.subarray(0, await sidecar.pread(bytes, at)), at);
+    }
+  } finally {
+    await sidecar.close();
+  }
 }
 
 export interface SidecarSource {
