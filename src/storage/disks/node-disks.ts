@@ -361,12 +361,14 @@ export class NodeDisks {
   }
 
   async #close(): Promise<void> {
+    const wasRunning = this.#isRunning;
     this.#isRunning = false;
     const moverStopped = this.mover.stop();
     // A mover that waits for a slow disk is released when that disk is stopped.
     if (!this.#all.some((disk) => disk.isSlow)) await moverStopped;
     await Promise.all([moverStopped, ...this.#all.map((disk) => disk.stop())]);
-    await this.#listWrites.run(() => Promise.resolve());
+    // This waits for earlier writes, and stores the marks of duplicates if one of them has failed.
+    if (wasRunning) await this.#saveOrLog();
   }
 }
 

@@ -166,6 +166,20 @@ test('a disk that is read-only after a crash serves the shards that its index la
   expect(index.equals(await readFile(join(node.path(1), 'index/data.mdb')))).toBe(true);
 });
 
+test('the copies of a read-only disk go after a restart, although the list of disks was not writable', async () => {
+  const [, rescued] = await fillTwo();
+  const list = join(node.directory.path, 'disks.json');
+  // The node may write the list again between the two steps.
+  await until(() => rename(list, `${list}.kept`).then(() => mkdir(list).then(() => true)));
+  node.fail(2, 'EROFS', WRITES);
+  await until(() => rescued.every((key) => node.holders(key).length === 2));
+  await rm(list, { recursive: true });
+  await rename(`${list}.kept`, list);
+  await node.restart(async () => node.heal(2));
+  await until(() => KEYS.every((key) => node.holders(key).length === 1));
+  await expectReadable(KEYS);
+});
+
 test('a read-only disk without an index fails, and the node starts', async () => {
   await node.start();
   await store(node.store, KEYS[0]!, 300);
