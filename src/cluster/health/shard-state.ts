@@ -40,10 +40,11 @@ export function shardStateOf({ id, status, repair }: NodeObservation, ring: Ring
   // The journal and the sweep often name the same shards, so their counts are not added.
   const missing = Math.max(sweep.missing, status.repairs_owed ?? 0);
   const incomplete = sweep.incomplete ?? silentJournal(status);
-  return {
-    faults: missing === 0 ? [] : [`Node ${id} has at least ${counted(missing, 'shard')} to rebuild.`],
-    unknowns: incomplete === undefined ? [] : [`Node ${id} may lack shards: ${incomplete}.`],
-  };
+  const faults = missing === 0 ? [] : [`Node ${id} has at least ${counted(missing, 'shard')} to rebuild.`];
+  const unknowns = incomplete === undefined ? [] : [`Node ${id} may lack shards: ${incomplete}.`];
+  // A node with a known fault counts as failed, which is the worst that a check of its shards could show.
+  const hasFault = missing > 0 || status.metadata_replica_problem !== undefined;
+  return hasFault ? { faults: [...faults, ...unknowns], unknowns: [] } : { faults, unknowns };
 }
 
 /**

@@ -143,6 +143,17 @@ describe('with RS(2,1) on three nodes', () => {
 });
 
 describe('with RS(3,2) on five nodes', () => {
+  test.each([
+    ['has shards to rebuild', { shards_missing: 1 }],
+    ['has a replica that stores nothing', { metadata_replica_problem: 'it has stopped' }],
+  ])('a node that %s counts as failed, whatever else it may lack', (_name, fault) => {
+    const wide = { ...WIDE, metadata_nodes: FIVE };
+    const failing = up(5, { ...wide, ...fault, shards_unchecked: 'a recent write did not reach it' });
+    const health = verdict([...[1, 2, 3, 4].map((id) => up(id, wide)), failing]);
+    expect(brief(health)).toEqual(['degraded', 1, false]);
+    expect(health.reasons).toContain('Node 5 may lack shards: a recent write did not reach it.');
+  });
+
   test('each node that is down or lacks shards costs one failure', () => {
     const four = [1, 2, 3, 4].map((id) => up(id, WIDE));
     expect(brief(verdict([...four, up(5, WIDE)]))).toEqual(['healthy', 2, true]);
