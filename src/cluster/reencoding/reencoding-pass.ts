@@ -21,7 +21,7 @@ import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { STORAGE_CLASS_DEFAULT } from '../../contracts/storage-classes.ts';
 import { composeWriteId, type NodeId, type WriteId } from '../../base/core/ids.ts';
-import { isSameLayout } from '../../metadata/records/blob-pack.ts';
+import { hasSameShardPlaces } from '../../metadata/records/blob-pack.ts';
 import type { Replacement } from '../../metadata/ledger/blob-replacement.ts';
 import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
@@ -271,7 +271,8 @@ export class ReencodingPass {
       isIntact: () => !watch.isMarkedOrphan() && !countsRemovedNode(this.#parts.objects, [blob]),
       // The places of a relabelled blob derive from `source`, so they would undo a later move of a shard.
       isAllowed: (storageClass, old) =>
-        (blob.write !== source.write || isSameLayout(old, source)) && this.#mayTake(blob, storageClass, old),
+        (blob.write !== source.write || hasSameShardPlaces(old, source)) &&
+        this.#mayTake(blob, storageClass, old),
     };
   }
 

@@ -11,7 +11,7 @@
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
-import { isSameLayout } from '../records/blob-pack.ts';
+import { hasSameShardPlaces } from '../records/blob-pack.ts';
 import { isLarge, type BlobRecords, type NamedBlobs } from './blob-records.ts';
 
 /** Bounds the work that the caller does for one page. */
@@ -184,7 +184,7 @@ function mergeAll(found: Found, record: NamedBlobs): WriteId {
 function merge(found: Found, blob: BlobRecord, { storageClass, blobs: all }: NamedBlobs): void {
   const known = found.get(blob.write) ?? { blobs: [], uses: [] };
   found.set(blob.write, known);
-  if (!known.blobs.some((other) => isSameLayout(other, blob))) known.blobs.push(blob);
-  if (!known.uses.some((use) => use.storageClass === storageClass && isSameLayout(use.blob, blob)))
+  if (!known.blobs.some((other) => hasSameShardPlaces(other, blob))) known.blobs.push(blob);
+  if (!known.uses.some((use) => use.storageClass === storageClass && hasSameShardPlaces(use.blob, blob)))
     known.uses.push({ blob, storageClass, objects: 1 / all.length });
 }

@@ -51,9 +51,9 @@ const isSet: Check<true> = is((value) => value === true);
 const optional = { missing: list(count), fullCopy: isSet, diskKind: oneOf(...DISK_KINDS) };
 
 /** What blobs of one object usually have in common. */
-type Layout = Omit<BlobRecord, 'write' | 'origin' | 'size'>;
+type ShardPlaces = Omit<BlobRecord, 'write' | 'origin' | 'size'>;
 
-const hasNodePerShard = ({ k, m, nodes, missing: indices = [] }: Layout): boolean =>
+const hasNodePerShard = ({ k, m, nodes, missing: indices = [] }: ShardPlaces): boolean =>
   nodes.length === k + m && nodes.length <= SHARDS_MAX && indices.every((index) => index < nodes.length);
 
 export const blob: Check<BlobRecord> = that(
@@ -138,15 +138,15 @@ export function* packBlobs({ blobs, parts }: PackedFields): Steps<string> {
 }
 
 function layoutColumns(blobs: readonly BlobRecord[]): Pick<Columns, 'layouts' | 'layout'> {
-  const layouts: Layout[] = [];
+  const layouts: ShardPlaces[] = [];
   const indices = new Map<string, number>();
   let index = 0;
   const layout = blobs.map((blob) => {
     const previous = layouts[index];
-    if (previous !== undefined && isSameLayout(previous, blob)) return index;
+    if (previous !== undefined && hasSameShardPlaces(previous, blob)) return index;
     const code = `${blob.k} ${blob.m} ${blob.cell} ${blob.fullCopy === true} ${blob.diskKind ?? '-'}`;
     const name = `${code} ${blob.epoch} ${blob.nodes.join()} ${blob.missing?.join() ?? '-'}`;
-    index = indices.get(name) ?? layouts.push(layoutOf(blob)) - 1;
+    index = indices.get(name) ?? layouts.push(shardPlacesOf(blob)) - 1;
     indices.set(name, index);
     return index;
   });
@@ -186,7 +186,7 @@ function writeIdAt(column: string, row: number): WriteId {
 }
 
 /** Whether two blobs have the same code, and their shards on the same nodes and kind of disk. */
-export function isSameLayout(one: Layout, other: Layout): boolean {
+export function hasSameShardPlaces(one: ShardPlaces, other: ShardPlaces): boolean {
   const isSameCode = one.k === other.k && one.m === other.m && one.cell === other.cell;
   const isSamePlace = one.epoch === other.epoch && isSameList(one.nodes, other.nodes);
   const isSameClass = one.fullCopy === other.fullCopy && one.diskKind === other.diskKind;
@@ -198,7 +198,7 @@ function isSameList(one: readonly number[] | undefined, other: readonly number[]
   return one !== undefined && one.length === other?.length && one.every((value, at) => value === other[at]);
 }
 
-function layoutOf({ k, m, cell, epoch, nodes, missing, fullCopy, diskKind }: BlobRecord): Layout {
+function shardPlacesOf({ k, m, cell, epoch, nodes, missing, fullCopy, diskKind }: BlobRecord): ShardPlaces {
   const marks = { ...(fullCopy && { fullCopy }), ...(diskKind && { diskKind }) };
   return { k, m, cell, epoch, nodes, ...(missing && { missing }), ...marks };
 }

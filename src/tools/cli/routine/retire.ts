@@ -115,10 +115,7 @@ async function requireNothingLost({ calls, id, isLost }: Departure): Promise<voi
     );
 }
 
-/**
- * The lost node may have led the metadata until a moment ago.
- * @internal
- */
+/** The lost node may have led the metadata until a moment ago. */
 export async function healthAfterElection(calls: NodeCalls): Promise<Health> {
   const deadlineMs = systemClock.monotonicMs() + ELECTION_WAIT_MS;
   for (;;) {

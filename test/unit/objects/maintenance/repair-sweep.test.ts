@@ -16,7 +16,7 @@ const PAGE_MS = 2;
 function sweepOver(pages, { isLost = () => false, repair = async () => undefined } = {}) {
   let nowMs = 0;
   const clock = { nowMs: () => nowMs, monotonicMs: () => nowMs, sleep: async (ms) => void (nowMs += ms) };
-  const owed = someBlob({ nodes: [1, 2, 3], missing: [0] });
+  const degraded = someBlob({ nodes: [1, 2, 3], missing: [0] });
   const blobs = {
     count: pages,
     changes: new RecordChanges(),
@@ -24,11 +24,11 @@ function sweepOver(pages, { isLost = () => false, repair = async () => undefined
     *pages() {
       for (let page = 0; page < pages; page += 1) {
         nowMs += PAGE_MS;
-        yield [{ write: owed.write, blobs: isLost(page) ? [owed] : [] }];
+        yield [{ write: degraded.write, blobs: isLost(page) ? [degraded] : [] }];
       }
     },
   };
-  const ring = ringWith(owed.nodes, 0);
+  const ring = ringWith(degraded.nodes, 0);
   const context = {
     self: 1,
     metadata: { blobs },
