@@ -42,10 +42,13 @@ export async function rebuildShard(context: BlobContext, work: ShardRebuild): Pr
   const shape = shapeOf(blob);
   const lengthBytes = shardBytes(shape, index);
   if (lengthBytes === 0) return 0;
-  const description = await describeBlob(context, blob, index);
   const missing = [...new Set([...(blob.missing ?? []), ...(work.unusable ?? []), index])];
-  const range = { start: 0, end: blob.size };
-  const opened = await openBlob(context, { ...blob, missing }, range);
+  const describing = describeBlob(context, blob, index);
+  const opening = openBlob(context, { ...blob, missing }, { start: 0, end: blob.size });
+  const [described, found] = await Promise.allSettled([describing, opening]);
+  if (described.status === 'rejected' && found.status === 'fulfilled' && found.value.kind === 'open')
+    found.value.close();
+  const [description, opened] = [await describing, await opening];
   if (opened.kind === 'gone')
     throw new PredastoreError('shards-unavailable', 'too many other shards are absent');
   await storeShard(context, work, description, async (upload) => {
