@@ -19,7 +19,8 @@ LAUNCHER
 }
 
 # NODE_PROCESS_FLAGS and NODE_POOL_THREADS of src/tools/cli/local/local-cluster.ts, with the reasons.
-launcher s3d s3d.cjs --initial-old-space-size=256 'UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-16}"'
+launcher s3d s3d.cjs '--initial-old-space-size=256 --no-memory-reducer' \
+  'UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-16}"'
 # Without this flag Node.js parses its own 150 CA certificates for the first TLS connection, even if that names
 # another CA, which takes 0.08 s. The command loads them itself where it needs them. Node.js refuses the flag
 # beside --use-bundled-ca, so it is left out if NODE_OPTIONS is set.
