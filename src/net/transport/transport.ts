@@ -11,8 +11,9 @@
 //   T3. `abort()` is synchronous and idempotent, never blocks, and reaches the peer as `stream-aborted`.
 //   T4. Both ends are authenticated as members before any stream is delivered. Unknown peers are rejected.
 //   T5. When a connection fails, every stream on it fails with `peer-unreachable`.
-//   T6. `write` and `end` copy their chunk, so the caller may reuse the memory once the call resolves. If the
-//       call rejects, the copy may still be pending.
+//   T6. Once `write` or `end` has resolved, the caller may give a chunk back to `bodyBuffers`, but not change
+//       it: the stream may hold a reference of its own until the peer has the bytes. Memory from elsewhere
+//       has been copied by then, and may be reused. If the call rejects, the copy may still be pending.
 //   T7. The end that opens a stream sends first. The peer learns of the stream from its first bytes or its
 //       end.
 //   T8. A lookup never gets an answer that `publish` had replaced before the lookup began.
@@ -38,7 +39,7 @@ export interface MessageReceiver {
 }
 
 export interface TransportStream {
-  /** Sends bytes; resolves when accepted by the wire or credit, and copied (T6). */
+  /** Sends bytes; resolves when the credit and the wire have taken them (T6). */
   write(chunk: Uint8Array): Promise<void>;
   /** Sends `last` (if given) and the end of this direction, in one frame where possible. */
   end(last?: Uint8Array): Promise<void>;

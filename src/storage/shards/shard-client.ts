@@ -14,8 +14,12 @@ import type { PeerLatency } from './client/peer-latency.ts';
 
 export interface ShardUpload {
   /**
-   * Sends the next bytes, and resolves when there is room for more. The caller may then reuse `chunk`.
-   * Rejects if the peer fails.
+   * Sends the next bytes, and resolves when there is room for more. Rejects if the peer fails.
+   *
+   * The caller keeps its reference to a `chunk` from `bodyBuffers`, and may give it back once the call has
+   * resolved. It must never change those bytes, because the upload may keep a reference of its own (`share`)
+   * instead of a copy. Other memory is copied, and may be reused once the call has resolved. Pooled chunks of
+   * 256 KiB to 1 MiB cost least, and usually reach the node's store in the same pieces.
    */
   write(chunk: Uint8Array): Promise<void>;
   /** Sends the object record and ends the stream. Resolves when the shard is durable on the node. */
@@ -31,7 +35,10 @@ export interface ShardDownload {
   /** Length of the whole shard. */
   readonly lengthBytes: number;
   /**
-   * Yields exactly the requested range, or throws. Each chunk is valid only until the next one is requested.
+   * Yields exactly the requested range, or throws. Chunks have any length up to about 1 MiB, and the reader
+   * must not change them. Each is valid until the next one is requested. To keep it longer without a copy,
+   * the reader calls `bodyBuffers.share` before that, and `give` when it is done. A source therefore reuses
+   * memory only through that pool.
    */
   readonly bytes: AsyncIterable<Uint8Array>;
   /** Stops the transfer; harmless at any time. */
