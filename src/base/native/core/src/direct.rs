@@ -32,7 +32,7 @@ pub fn allocate(call: &mut Call) -> Answer {
     let range = call.copy::<16>(1)?;
     let number = |at: usize| i64::from_be_bytes(range[at..at + 8].try_into().expect("8 bytes"));
     let (position, length) = (number(0), number(8));
-    call.on_thread_pool(move || loop {
+    call.on_thread_pool(&[], &[], move |_, _| loop {
         // SAFETY: touches no memory.
         if unsafe { libc::fallocate(descriptor, 0, position, length) } == 0 {
             return 0.0;

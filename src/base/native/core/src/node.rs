@@ -11,6 +11,7 @@ use napi_sys as sys;
 use crate::panics::{contain, Site};
 
 const ARGUMENTS_MAX: usize = 8;
+const VIEWS_MAX: u32 = 4096;
 const PANICKED: &str = "the native core failed";
 /// Distinguishes our handles from the external values of other addons. Chosen at random.
 static HANDLE_TAG: TypeTag = [0x6f1c_93d2_a57e_40b8, 0xc2e4_0a7b_5d19_86f3];
@@ -166,28 +167,59 @@ impl Call {
     }
 
     pub fn place(&self, at: usize) -> Result<(*mut u8, usize), Refusal> {
+        self.view(self.values[at]).map(|view| (view.start, view.length))
+    }
+
+    /// A Buffer, or an array of at most `VIEWS_MAX` of them, for `on_thread_pool`.
+    pub fn views(&self, at: usize) -> Result<Vec<View>, Refusal> {
+        let (mut is_array, mut count) = (false, 0);
+        // SAFETY: the length is asked for only where the value is an array.
+        unsafe {
+            sys::napi_is_array(self.env, self.values[at], &mut is_array);
+            if !is_array {
+                return Ok(vec![self.view(self.values[at])?]);
+            }
+            sys::napi_get_array_length(self.env, self.values[at], &mut count);
+        }
+        if count > VIEWS_MAX {
+            return Err(format!("at most {VIEWS_MAX} buffers are expected"));
+        }
+        let element = |index| {
+            let mut value = null_mut();
+            // SAFETY: the element lives in the scope of this call.
+            match unsafe { sys::napi_get_element(self.env, self.values[at], index, &mut value) } {
+                sys::Status::napi_ok => self.view(value),
+                _ => Err("a buffer is expected".into()),
+            }
+        };
+        (0..count).map(element).collect()
+    }
+
+    fn view(&self, value: sys::napi_value) -> Result<View, Refusal> {
         let mut is_buffer = false;
         let mut start = null_mut::<c_void>();
         let mut length = 0;
         // SAFETY: the information is asked for only where the value is a Buffer or another view.
         unsafe {
-            sys::napi_is_buffer(self.env, self.values[at], &mut is_buffer);
+            sys::napi_is_buffer(self.env, value, &mut is_buffer);
             if !is_buffer
-                || sys::napi_get_buffer_info(self.env, self.values[at], &mut start, &mut length)
-                    != sys::Status::napi_ok
+                || sys::napi_get_buffer_info(self.env, value, &mut start, &mut length) != sys::Status::napi_ok
             {
                 return Err("a buffer is expected".into());
             }
         }
-        Ok((start.cast(), length))
+        Ok(View { value, start: start.cast(), length })
     }
 
     /// The bytes of a Buffer, for another thread to read. JavaScript leaves them alone until it is told, as the entry point says.
     pub fn lend(&self, at: usize) -> Result<Lent, Refusal> {
-        let (start, length) = self.place(at)?;
+        self.keep(&self.view(self.values[at])?)
+    }
+
+    fn keep(&self, &View { value, start, length }: &View) -> Result<Lent, Refusal> {
         let mut buffer = null_mut();
-        // SAFETY: the value is a Buffer, as `place` has found.
-        match unsafe { sys::napi_create_reference(self.env, self.values[at], 1, &mut buffer) } {
+        // SAFETY: the value is a Buffer of this call, as `view` has found.
+        match unsafe { sys::napi_create_reference(self.env, value, 1, &mut buffer) } {
             sys::Status::napi_ok => Ok(Lent { start, length, buffer }),
             _ => Err("the bytes cannot be kept".into()),
         }
@@ -253,15 +285,33 @@ impl Call {
         }
     }
 
-    /// Runs `work` on Node's thread pool; answers with a promise of its number.
-    pub fn on_thread_pool(&self, work: impl FnOnce() -> f64 + Send + 'static) -> Answer {
+    /// Runs `work` on Node's thread pool; answers with a promise of its number. `work` reads the bytes of `inputs` and
+    /// writes those of `outputs`, which must overlap nothing. All of them stay alive until the promise settles; until
+    /// then JavaScript changes no input and touches no output.
+    pub fn on_thread_pool(
+        &self,
+        inputs: &[View],
+        outputs: &[View],
+        work: impl FnOnce(&[&[u8]], &mut [&mut [u8]]) -> f64 + Send + 'static,
+    ) -> Answer {
+        for (at, output) in outputs.iter().enumerate() {
+            if inputs.iter().chain(&outputs[..at]).any(|other| other.overlaps(output)) {
+                return Err("a buffer that is written overlaps another one".into());
+            }
+        }
         let (mut promise, mut name) = (null_mut(), null_mut());
         let mut job = Box::new(Job {
             work: Some(Box::new(work)),
+            lent: Vec::with_capacity(inputs.len() + outputs.len()),
+            inputs: inputs.len(),
             result: None,
             deferred: null_mut(),
             handle: null_mut(),
         });
+        for view in inputs.iter().chain(outputs) {
+            let lent = self.keep(view).inspect_err(|_| job.release(self.env))?;
+            job.lent.push(lent);
+        }
         // SAFETY: `finish` takes the box back.
         unsafe {
             let text = "predastore-core";
@@ -283,9 +333,23 @@ impl Call {
     }
 }
 
+/// A Buffer among the arguments. It is valid during the call only, and so cannot go to another thread.
+pub struct View {
+    value: sys::napi_value,
+    start: *mut u8,
+    pub length: usize,
+}
+
+impl View {
+    fn overlaps(&self, other: &View) -> bool {
+        let (start, other_start) = (self.start as usize, other.start as usize);
+        start.max(other_start) < (start + self.length).min(other_start + other.length)
+    }
+}
+
 /// Memory of JavaScript that stays alive until `release`.
 pub struct Lent {
-    start: *const u8,
+    start: *mut u8,
     length: usize,
     buffer: sys::napi_ref,
 }
@@ -310,8 +374,13 @@ impl Lent {
 /// What JavaScript may hold of ours. The second box makes the pointer thin enough for an external value.
 type Handle = Box<dyn Any>;
 
+type Work = Box<dyn FnOnce(&[&[u8]], &mut [&mut [u8]]) -> f64 + Send>;
+
 struct Job {
-    work: Option<Box<dyn FnOnce() -> f64 + Send>>,
+    work: Option<Work>,
+    /// The inputs, then the outputs.
+    lent: Vec<Lent>,
+    inputs: usize,
     /// `None` after a panic.
     result: Option<f64>,
     deferred: sys::napi_deferred,
@@ -322,8 +391,23 @@ impl Job {
     unsafe extern "C" fn execute(_: sys::napi_env, job: *mut c_void) {
         // SAFETY: until `finish` this thread alone has the job.
         let job = unsafe { &mut *job.cast::<Job>() };
+        let (inputs, outputs) = job.lent.split_at(job.inputs);
+        let inputs: Vec<&[u8]> = inputs.iter().map(Lent::bytes).collect();
+        let writable = |lent: &Lent| match lent.length {
+            0 => &mut [][..],
+            // SAFETY: the memory is alive, overlaps no other of the job, and JavaScript leaves it alone.
+            length => unsafe { std::slice::from_raw_parts_mut(lent.start, length) },
+        };
+        let mut outputs: Vec<&mut [u8]> = outputs.iter().map(writable).collect();
         if let Some(work) = job.work.take() {
-            job.result = contain(Site::ThreadPool, work);
+            job.result = contain(Site::ThreadPool, || work(&inputs, &mut outputs));
+        }
+    }
+
+    fn release(&mut self, env: sys::napi_env) {
+        for lent in self.lent.drain(..) {
+            // SAFETY: made by `napi_create_reference` in `env`, on whose thread we are, and released once.
+            unsafe { sys::napi_delete_reference(env, lent.into_reference()) };
         }
     }
 
@@ -331,7 +415,8 @@ impl Job {
         let mut number = null_mut();
         // SAFETY: made by `Box::into_raw` in `on_thread_pool`; called once, on the thread of `env`.
         unsafe {
-            let job = Box::from_raw(job.cast::<Job>());
+            let mut job = Box::from_raw(job.cast::<Job>());
+            job.release(env);
             if let Some(result) = job.result {
                 sys::napi_create_double(env, result, &mut number);
                 sys::napi_resolve_deferred(env, job.deferred, number);
