@@ -13,12 +13,13 @@
 //   2. The decoder buffers at most one line of CHUNK_HEADER_BYTES_MAX or TRAILER_BYTES_MAX, whatever the
 //      input. The payload is sliced, never copied.
 
-import { createHash, createHmac, timingSafeEqual, type Hash } from 'node:crypto';
+import { createHash, type Hash } from 'node:crypto';
 import { assert } from '../base/core/assert.ts';
 import { lowerCased, trimmed } from '../base/core/text.ts';
 import { S3_ERRORS } from '../contracts/s3-errors.ts';
 import { PredastoreError } from '../base/core/errors.ts';
 import { CHUNK_HEADER_BYTES_MAX, CHUNK_SURPLUS_BYTES_MAX, TRAILER_BYTES_MAX } from '../base/core/limits.ts';
+import { isHmacOf } from './hmac.ts';
 import type { ChunkSigning } from './sigv4.ts';
 
 export interface ChunkedFraming {
@@ -246,8 +247,7 @@ export async function* decodeChunked(
 }
 
 function checkLink(signing: ChunkSigning, text: string, signature: string): void {
-  const expected = createHmac('sha256', signing.signingKey).update(text).digest();
-  if (!timingSafeEqual(expected, Buffer.from(signature, 'hex'))) {
+  if (!isHmacOf(signing.signingKey, text, signature)) {
     throw new PredastoreError('body-signature-mismatch', 'a signature within the body does not match');
   }
 }

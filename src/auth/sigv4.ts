@@ -12,7 +12,7 @@
 //   3. A signature is valid for 15 minutes before and after its timestamp. A presigned URL is valid from then
 //      until its expiry (at most a week).
 
-import { createHmac, hash, timingSafeEqual } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { invalidArgument, invalidRequest, refuseUnsignedHeaders, S3Error } from '../contracts/s3-errors.ts';
 import type { Clock } from '../base/platform/clock.ts';
 import { whenResolved, type MaybePromise } from '../base/core/maybe-promise.ts';
@@ -26,6 +26,7 @@ import {
   SigningKeyCache,
 } from './canonical-request.ts';
 import type { Credential, CredentialSource } from './credentials.ts';
+import { isHmacOf } from './hmac.ts';
 import {
   ALGORITHM,
   claimOf,
@@ -163,7 +164,7 @@ export class SignatureVerifier {
     const claim = formClaim(fields, { region: this.#options.region });
     this.#checkTime(claim);
     const credential = await this.#ownerOf(claim);
-    if (macs(this.#keyOf(credential, claim), policy, claim.signature)) return credential;
+    if (isHmacOf(this.#keyOf(credential, claim), policy, claim.signature)) return credential;
     const shown = shownPolicy(policy, claim);
     throw signatureMismatch(claim, shown, { StringToSignBytes: bytesText(shown) });
   }
@@ -354,15 +355,7 @@ function signsEitherPath(parts: CanonicalParts, claim: SignatureClaim, signingKe
 }
 
 function signs(parts: CanonicalParts, claim: SignatureClaim, signingKey: Buffer): boolean {
-  return macs(signingKey, stringToSign(parts, claim), claim.signature);
-}
-
-const SIGNATURE_PATTERN = /^[0-9a-f]{64}$/;
-
-function macs(signingKey: Buffer, text: string, signature: string): boolean {
-  if (!SIGNATURE_PATTERN.test(signature)) return false;
-  const expected = createHmac('sha256', signingKey).update(text).digest('hex');
-  return timingSafeEqual(Buffer.from(expected), Buffer.from(signature));
+  return isHmacOf(signingKey, stringToSign(parts, claim), claim.signature);
 }
 
 function stringToSign(parts: CanonicalParts, claim: SignatureClaim): string {
