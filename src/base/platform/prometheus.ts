@@ -1,20 +1,38 @@
 // Metrics in Prometheus form. Those that identify tenants are kept in a registry of their own.
 //
 // A replication site or a webhook can belong to one tenant, so the public page has only their totals.
+//
+// prom-client validates and hashes the labels in every call, and a small request makes a dozen calls. Values
+// are therefore collected here for each series, and passed to the library when it renders a page.
 
 import { AggregatorRegistry, Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom-client';
+import { getOrCreate } from '../core/maps.ts';
 import { DAY_MS, systemClock } from './clock.ts';
 import { sampleEventLoopDelay } from './event-loop-delay.ts';
-import type { CounterMetric, GaugeMetric, HistogramMetric, Metrics } from './metrics.ts';
+import { MetricSeries } from './metric-series.ts';
+import type { CounterMetric, GaugeMetric, HistogramMetric, Labels, Metrics } from './metrics.ts';
 import { loopUtilizationMeter } from './process-usage.ts';
 
 const TENANT_LABEL = /bucket|account|tenant|owner|principal|user|key|prefix|rule/;
+/** A series of a histogram passes its samples on when it has this many. */
+const SAMPLES_MAX = 64;
+
+interface MetricOptions {
+  readonly name: string;
+  readonly help: string;
+  readonly labelNames: readonly string[];
+  readonly registers: Registry[];
+}
 
 class PrometheusMetrics implements Metrics {
   readonly #public = new Registry();
   readonly #ofTenants = new Registry();
   readonly #ofSites = new Registry();
   readonly #refreshers = new Set<() => Promise<void>>();
+  /** By name. A component that is started again in the same process continues its metrics. */
+  readonly #counters = new Map<string, CounterMetric>();
+  readonly #gauges = new Map<string, GaugeMetric>();
+  readonly #histograms = new Map<string, HistogramMetric>();
 
   constructor(prefix: string) {
     // prom-client cannot omit its monitor of the event loop, so it gets an interval that costs nothing.
@@ -23,15 +41,11 @@ class PrometheusMetrics implements Metrics {
   }
 
   counter(name: string, help: string, labelNames: readonly string[] = []): CounterMetric {
-    const metric = this.#once(name, Counter, () => new Counter(this.#optionsOf(name, help, labelNames)));
-    return { add: (amount, labels = {}) => metric.inc(labels, amount), clear: () => metric.reset() };
+    return getOrCreate(this.#counters, name, () => counterOf(this.#optionsOf(name, help, labelNames)));
   }
 
   gauge(name: string, help: string, labelNames: readonly string[] = []): GaugeMetric {
-    const aggregator = name.endsWith('_seconds') ? 'max' : 'sum';
-    const options = { ...this.#optionsOf(name, help, labelNames), aggregator } as const;
-    const metric = this.#once(name, Gauge, () => new Gauge(options));
-    return { set: (value, labels = {}) => metric.set(labels, value), clear: () => metric.reset() };
+    return getOrCreate(this.#gauges, name, () => gaugeOf(this.#optionsOf(name, help, labelNames)));
   }
 
   histogram(
@@ -40,9 +54,8 @@ class PrometheusMetrics implements Metrics {
     buckets: readonly number[],
     labelNames: readonly string[] = [],
   ): HistogramMetric {
-    const options = { ...this.#optionsOf(name, help, labelNames), buckets: [...buckets] };
-    const metric = this.#once(name, Histogram, () => new Histogram(options));
-    return { observe: (value, labels = {}) => metric.observe(labels, value) };
+    const options = this.#optionsOf(name, help, labelNames);
+    return getOrCreate(this.#histograms, name, () => histogramOf(options, buckets));
   }
 
   beforeRender(refresh: () => Promise<void>): () => void {
@@ -57,14 +70,7 @@ class PrometheusMetrics implements Metrics {
     return pages.join('');
   }
 
-  /** A component that is started again in the same process continues its metrics. */
-  #once<M>(name: string, kind: abstract new (options: never) => M, create: () => M): M {
-    const registries = [this.#public, this.#ofTenants, this.#ofSites];
-    const existing = registries.map((registry): unknown => registry.getSingleMetric(name)).find(Boolean);
-    return existing instanceof kind ? existing : create();
-  }
-
-  #optionsOf(name: string, help: string, labelNames: readonly string[]) {
+  #optionsOf(name: string, help: string, labelNames: readonly string[]): MetricOptions {
     return { name, help, labelNames, registers: [this.#registryFor(labelNames)] };
   }
 
@@ -72,6 +78,86 @@ class PrometheusMetrics implements Metrics {
     if (labelNames.some((name) => TENANT_LABEL.test(name))) return this.#ofTenants;
     return labelNames.includes('site') || labelNames.includes('webhook') ? this.#ofSites : this.#public;
   }
+}
+
+function counterOf(options: MetricOptions): CounterMetric {
+  const collect = (): void => {
+    for (const one of series.all) {
+      metric.inc(one.labels, one.added);
+      one.added = 0;
+    }
+  };
+  const metric = new Counter({ ...options, collect });
+  const series = new MetricSeries(options.labelNames, (labels) => {
+    // As for the other kinds, this call makes the library reject an unknown label now, not during a scrape.
+    metric.inc(labels, 0);
+    return { labels, added: 0 };
+  });
+  return {
+    add: (amount, labels) => {
+      if (amount >= 0 && amount < Infinity) series.of(labels).added += amount;
+      // The library rejects an invalid amount.
+      else metric.inc(labels ?? {}, amount);
+    },
+    clear: () => {
+      series.clear();
+      metric.reset();
+    },
+  };
+}
+
+function gaugeOf(options: MetricOptions): GaugeMetric {
+  const collect = (): void => {
+    for (const { labels, value } of series.all) metric.set(labels, value);
+  };
+  const aggregator = options.name.endsWith('_seconds') ? 'max' : 'sum';
+  const metric = new Gauge({ ...options, aggregator, collect });
+  const series = new MetricSeries(options.labelNames, (labels) => {
+    metric.set(labels, 0);
+    return { labels, value: 0 };
+  });
+  return {
+    set: (value, labels) => {
+      series.of(labels).value = value;
+    },
+    clear: () => {
+      series.clear();
+      metric.reset();
+    },
+  };
+}
+
+interface Samples {
+  readonly labels: Labels;
+  readonly values: Float64Array;
+  count: number;
+}
+
+function histogramOf(options: MetricOptions, buckets: readonly number[]): HistogramMetric {
+  const passOn = (samples: Samples): void => {
+    for (const value of samples.values.subarray(0, samples.count)) metric.observe(samples.labels, value);
+    samples.count = 0;
+  };
+  const collect = (): void => series.all.forEach(passOn);
+  const metric = new Histogram({ ...options, buckets: [...buckets], collect });
+  const series = new MetricSeries(options.labelNames, (labels): Samples => {
+    // Unlike `zero`, this checks the labels. It records nothing.
+    metric.labels(labels);
+    return { labels, values: new Float64Array(SAMPLES_MAX), count: 0 };
+  });
+  return {
+    observe: (value, labels) => {
+      if (!Number.isFinite(value)) {
+        // The library rejects it.
+        metric.observe(labels ?? {}, value);
+        return;
+      }
+      const samples = series.of(labels);
+      samples.values[samples.count] = value;
+      samples.count += 1;
+      if (samples.count === SAMPLES_MAX) passOn(samples);
+    },
+  };
 }
 
 /** Keeps the names of prom-client's gauges. Each scrape reports the samples since the one before. */
