@@ -97,6 +97,9 @@ const UPLOAD_ID_PATTERN = /^[0-9a-f]{32}$/;
 const PART_NUMBER_PATTERN = /^[1-9][0-9]{0,4}$/;
 const SNAPSHOT_NUMBER_PATTERN = /^[1-9][0-9]{0,9}$/;
 const PLAIN_SEGMENT = /^[A-Za-z0-9_-]+$/;
+/** One ASCII character that is not written as it is, or a run of other characters. */
+const NOT_PLAIN = /[\u0080-\uffff]+|[^A-Za-z0-9_-]/g;
+const ASCII_END = 0x80;
 const LONE_SURROGATE = /\p{Surrogate}/u;
 const SLASH = 0x2f;
 const DOT = 0x2e;
@@ -362,6 +365,14 @@ function parsePart(rest: string): RecordName {
 
 /** Encodes an S3 name: any well-formed string of 1 … 1024 UTF-8 bytes. */
 export function encodeName(name: string): string {
+  if (name !== lastName.plain) lastName = { plain: name, encoded: encodedName(name) };
+  return lastName.encoded;
+}
+
+/** A request looks its key up several times in a row. */
+let lastName = { plain: 'a', encoded: 'a' };
+
+function encodedName(name: string): string {
   if (LONE_SURROGATE.test(name)) throw new PredastoreError('internal', 'a name is not well-formed Unicode');
   const bytes = Buffer.byteLength(name);
   if (bytes === 0 || bytes > OBJECT_KEY_BYTES_MAX) {
@@ -370,14 +381,15 @@ export function encodeName(name: string): string {
       `a name must have 1 to ${OBJECT_KEY_BYTES_MAX} bytes, not ${bytes}`,
     );
   }
-  return name.split('/').map(encodeSegment).join('.');
+  return name.replace(NOT_PLAIN, encodedCharacter);
 }
 
-function encodeSegment(segment: string): string {
-  if (segment === '') return '=';
-  if (PLAIN_SEGMENT.test(segment)) return segment;
+function encodedCharacter(character: string, at: number, name: string): string {
+  if (character === '/') return `${at === 0 ? '=' : ''}.${(name[at + 1] ?? '/') === '/' ? '=' : ''}`;
+  const code = character.charCodeAt(0);
+  if (code < ASCII_END) return BYTE_TEXT[code] ?? '';
   let text = '';
-  for (const byte of Buffer.from(segment, 'utf8')) text += BYTE_TEXT[byte] ?? '';
+  for (const byte of Buffer.from(character, 'utf8')) text += BYTE_TEXT[byte] ?? '';
   return text;
 }
 

@@ -15,11 +15,19 @@ import { INT32_MAX, type AnyShape } from '../../contracts/shape.ts';
 import { present } from '../../base/core/assert.ts';
 import { trimmed } from '../../base/core/text.ts';
 import { USER_METADATA_BYTES_MAX } from '../../base/core/limits.ts';
-import { headerValue, receivedMetadata, sendableMetadata, sendableText } from './header-text.ts';
+import { headerValue, httpDateOf, receivedMetadata, sendableMetadata, sendableText } from './header-text.ts';
 import { invalidValue, isWithin, missingValue, refusesEmpty, refuseUnsupported } from './invalid-values.ts';
 import type { GatewayRequest } from './operation.ts';
 
-type Fields = readonly (readonly [member: string, shape: AnyShape])[];
+/** Repeats the location from the shape, because shapes differ in their layout and are slow to read. */
+interface Field {
+  readonly member: string;
+  readonly shape: AnyShape;
+  readonly header: string | undefined;
+  readonly query: string | undefined;
+  readonly isNeeded: boolean;
+}
+
 type Headers = GatewayRequest['headers'];
 
 /**
@@ -33,10 +41,10 @@ export function readFields<Name extends OperationName>(
 ): RequestOf<Name> {
   refuseUnsupported(headers, name);
   const members: Record<string, unknown> = {};
-  for (const [member, shape] of present(REQUESTS.get(name), 'a declared operation')) {
-    const value = fieldOf(request, headers, member, shape);
-    if (value !== undefined) members[member] = value;
-    else if (shape.needed) requireValue(shape.place);
+  for (const field of present(REQUESTS.get(name), 'a declared operation')) {
+    const value = fieldOf(request, headers, field);
+    if (value !== undefined) members[field.member] = value;
+    else if (field.isNeeded) requireValue(field);
   }
   if (members['SSECustomerKey'] !== undefined || members['CopySourceSSECustomerKey'] !== undefined)
     requireSecure(request);
@@ -45,14 +53,16 @@ export function readFields<Name extends OperationName>(
 }
 
 /** The members of `sentBody` come from the description of the body, not from here. */
-const REQUESTS: ReadonlyMap<OperationName, Fields> = new Map(
+const REQUESTS: ReadonlyMap<OperationName, readonly Field[]> = new Map(
   operationNames.map((name) => {
     const { request, takesBody } = operations[name];
-    const members = Object.entries(request.parts.members ?? {});
-    return [
-      name,
-      members.filter(([member, shape]) => isField(member, shape) && !(takesBody && member in sentBody)),
-    ];
+    const fields = Object.entries(request.parts.members ?? {})
+      .filter(([member, shape]) => isField(member, shape) && !(takesBody && member in sentBody))
+      .map(([member, shape]) => {
+        const { header, query } = shape.place;
+        return { member, shape, header, query, isNeeded: shape.needed };
+      });
+    return [name, fields];
   }),
 );
 
@@ -62,18 +72,21 @@ function isField(member: string, { place }: AnyShape): boolean {
   return member === 'Bucket' || member === 'Key' || (header ?? headers ?? query) !== undefined;
 }
 
-function requireValue({ header, query }: AnyShape['place']): void {
+function requireValue({ header, query }: Field): void {
   const missing = missingValue(query ?? header ?? '');
   if (missing !== undefined) throw missing;
 }
 
-function fieldOf(request: GatewayRequest, headers: Headers, member: string, shape: AnyShape): unknown {
-  const { header, headers: prefix, query } = shape.place;
+function fieldOf(request: GatewayRequest, headers: Headers, field: Field): unknown {
+  const { member, shape, header, query } = field;
   if (member === 'Bucket') return request.bucket;
   if (member === 'Key') return request.key;
-  if (query !== undefined) return typed(queryValue(request, query, shape), query, shape);
-  if (header === undefined) return metadataOf(headers, prefix ?? '');
-  const value = typed(headerValue(headers, header), header, shape);
+  if (query !== undefined)
+    return request.query.has(query) ? typed(queryValue(request, query, shape), query, shape) : undefined;
+  if (header === undefined) return metadataOf(headers, shape.place.headers ?? '');
+  const text = headerValue(headers, header);
+  if (text === undefined) return undefined;
+  const value = typed(text, header, shape);
   if (isRefused(value, shape)) throw notImplemented('Header', header);
   return value;
 }
@@ -236,9 +249,7 @@ export function replyHeaders(name: OperationName, reply: object): Record<string,
     const field = fields.get(member);
     const value = result[member];
     if (field === undefined || isOmitted(field.header, value)) continue;
-    headers[field.header] = field.isDate
-      ? new Date(String(value)).toUTCString()
-      : sendableText(String(value));
+    headers[field.header] = field.isDate ? httpDateOf(String(value)) : sendableText(String(value));
   }
   // An object without an SSE-C or KMS key is encrypted with the store's own AES-256 key.
   if (reportsEncryption && (result['SSECustomerAlgorithm'] ?? result['ServerSideEncryption']) === undefined)

@@ -60,6 +60,8 @@ export class HostNames {
   readonly #pathStyle: ReadonlySet<string>;
   readonly #lookups = new LRUCache<string, Lookup>({ max: LOOKUPS_MAX });
   #hasWarned = false;
+  /** The last Host header that had an address or a single label. Clients of a node mostly send the same. */
+  #lastPlainHost: string | undefined;
 
   constructor(options: HostNameOptions) {
     const { domains, pathStyleHosts = [] } = options;
@@ -84,11 +86,12 @@ export class HostNames {
 
   /** Whether the configuration leaves open what the Host header of an S3 request means. */
   isUnknown(host: string | undefined, { raw, hostBucket }: RequestTarget): boolean {
-    if (host === undefined || hostBucket !== undefined || isAdminCall(raw, hostBucket)) return false;
-    if (host.startsWith('[') || this.#pathStyle.has('*')) return false;
+    if (host === undefined || host === this.#lastPlainHost) return false;
+    if (hostBucket !== undefined || isAdminCall(raw, hostBucket) || this.#pathStyle.has('*')) return false;
     const name = nameOf(host);
-    if (!name.includes('.') || name.length > NAME_CHARACTERS_MAX) return false;
-    return isIP(name) === 0 && !this.#isPathStyle(name);
+    if (mayBeginWithBucket(name)) return !this.#isPathStyle(name);
+    this.#lastPlainHost = host;
+    return false;
   }
 
   #isPathStyle(name: string): boolean {
@@ -153,6 +156,11 @@ export class HostNames {
 /** Without the port and the final dot, which names the same host (RFC 1034, 3.1). */
 export function nameOf(host: string): string {
   return host.replace(/\.?(:\d*)?$/, '').toLowerCase();
+}
+
+function mayBeginWithBucket(name: string): boolean {
+  if (name.startsWith('[') || name.length > NAME_CHARACTERS_MAX) return false;
+  return name.includes('.') && isIP(name) === 0;
 }
 
 /** The possible bucket names in a host name, shortest first: `a` and `a.b` of `a.b.c`. */
