@@ -7,8 +7,10 @@
 //   X2. The totals of a segment change in the same transaction as its rows.
 //   X3. Late rows are rows of new shards that exist only in memory so far. Lookups and listings include them,
 //       counts do not, and every `apply` writes them to disk.
+//   X4. Before `apply` settles, it removes the keys that it has changed from the cache of `getCached`.
 
 import { crc32 } from 'node:zlib';
+import { LRUCache } from 'lru-cache';
 import { assert } from '../../../base/core/assert.ts';
 import { zeros } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
@@ -83,12 +85,16 @@ const MARKS_KEY = Buffer.from('sidecar marks');
 const SEQUENCE_KEY = Buffer.from('state sequence');
 const NEXT_SEGMENT_KEY = Buffer.from('next segment');
 const OWNER_KEY = Buffer.from('owner');
+/** About 1 MiB. With objects of 4 MiB, these are the shards of 8 GiB. */
+const CACHED_ENTRIES_MAX = 2048;
 
 export class ShardIndex {
   readonly #tables: IndexTables;
   /** By the text of their keys. */
   readonly #late = new Map<string, IndexEntry>();
   readonly #lateTotals = new Map<number, SegmentTotals>();
+  /** By the text of their keys. */
+  readonly #cached = new LRUCache<string, IndexEntry>({ max: CACHED_ENTRIES_MAX });
 
   private constructor(tables: IndexTables) {
     this.#tables = tables;
@@ -108,6 +114,25 @@ export class ShardIndex {
     const keyBytes = encodeKey(key);
     const row = this.#tables.shards.get(keyBytes);
     return row === undefined ? undefined : decodeEntry(keyBytes, row);
+  }
+
+  /**
+   * Like `get`, for shards that are read range by range. A lookup in LMDB starts a transaction and a timer
+   * that ends it. The cache hides later damage to a row, so checks must use `get`.
+   */
+  getCached(key: ShardKey): IndexEntry | undefined {
+    const name = shardKeyText(key);
+    const known = this.#cached.get(name);
+    if (known !== undefined) return known;
+    const entry = this.get(key);
+    if (entry === undefined) return undefined;
+    // A part of Node's buffer pool would keep all of it alive.
+    const objectHash = Buffer.alloc(entry.objectHash.length);
+    objectHash.set(entry.objectHash);
+    const { extent, rowOffset, rowBytes } = entry;
+    const kept = { key: entry.key, extent, objectHash, rowOffset, rowBytes };
+    this.#cached.set(name, kept);
+    return kept;
   }
 
   has(key: ShardKey): boolean {
@@ -226,7 +251,7 @@ export class ShardIndex {
       key: segmentKey(segment),
       value: alive.liveShards === 0 ? undefined : encodeTotals(segmentKey(segment), alive),
     }));
-    await committed(
+    const writing = committed(
       this.#tables.write(() => {
         for (const { key, value } of put) shards.put(key, value);
         for (const key of removed) shards.remove(key);
@@ -237,6 +262,13 @@ export class ShardIndex {
         else about.put(MARKS_KEY, marksRow);
       }),
     );
+    try {
+      await writing;
+    } finally {
+      // A transaction that has failed may have been stored all the same.
+      for (const { key } of change.put) this.#cached.delete(shardKeyText(key));
+      for (const key of change.remove) this.#cached.delete(shardKeyText(key));
+    }
     this.#late.clear();
     this.#lateTotals.clear();
   }
