@@ -8,6 +8,7 @@ import { once } from 'node:events';
 import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
+import { until } from './until.ts';
 
 /** Why these disks cannot be made here; undefined if they can. */
 export function faultyDiskObstacle(): string | undefined {
@@ -119,10 +120,11 @@ export class FaultyDisk {
     this.#shell('echo test > "/sys/fs/ext4/$3/trigger_fs_error"', device);
   }
 
-  /** Unmounts, repairs and mounts the file system. No program may have it open. */
-  checkAndMount(): void {
+  /** Unmounts, repairs and mounts the file system. A program that is exiting may still have it open. */
+  async checkAndMount(): Promise<void> {
+    await until(() => this.#shell('umount "$2"') === '');
     // Exit code 1 means that errors were corrected.
-    this.#shell('umount "$2"; e2fsck -fy "$1" || [ $? = 1 ]');
+    this.#shell('e2fsck -fy "$1" || [ $? = 1 ]');
     this.#mount();
   }
 

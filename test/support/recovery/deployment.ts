@@ -1,9 +1,11 @@
 // A cluster of one shape, set up with `init` and `join`, and the procedures that the manual gives its operator.
 
+import { randomBytes } from 'node:crypto';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { PutObjectTaggingCommand } from '@aws-sdk/client-s3';
 import { expect } from '@jest/globals';
 import { documentedCommands } from '../documented-commands.ts';
 import type { DurabilityChecker } from '../durability/checker.ts';
@@ -12,7 +14,7 @@ import { checkerOfMachines } from '../durability/real-clusters.ts';
 import { MountNamespace, type FaultyDisk } from '../faulty-disk.ts';
 import { Machines, type Machine } from '../machines.ts';
 import { until } from '../until.ts';
-import { Ledger, SECOND_CLASS } from './ledger.ts';
+import { Ledger, PLAIN, SECOND_CLASS } from './ledger.ts';
 import { MachineLinks } from './machine-links.ts';
 
 export const WAIT_MS = 180_000;
@@ -254,6 +256,27 @@ export class Deployment {
       }, WAIT_MS);
       expect(findings).toEqual([]);
     }
+  }
+
+  /** The node takes a write, if need be after an election, and returns everything. */
+  async expectServing(machine: Machine): Promise<void> {
+    const [s3, key] = [machine.s3(3), `during-${randomBytes(4).toString('hex')}`];
+    await until(() => this.ledger.put(s3, key, randomBytes(70_000)).then(() => true), WAIT_MS);
+    await this.expectIntact([machine]);
+  }
+
+  /**
+   * Stops these machines, and leaves them stopped. `survivor` keeps serving. Where the verdict said that new
+   * objects need more nodes, it must still change the metadata.
+   */
+  async expectServingWithout(stopped: readonly Machine[], survivor: Machine, { reasons }): Promise<void> {
+    await this.stop(stopped);
+    const warning = `With ${stopped.length} nodes down, reads continue but writes fail (write_floor).`;
+    if (!reasons.includes(warning)) return this.expectServing(survivor);
+    const Tagging = { TagSet: [{ Key: 'stopped', Value: String(stopped.length) }] };
+    const [s3, tags] = [survivor.s3(3), { Bucket: PLAIN, Key: 'overwritten', Tagging }];
+    await until(() => s3.send(new PutObjectTaggingCommand(tags)).then(() => true), WAIT_MS);
+    await this.expectIntact([survivor]);
   }
 
   /** The cluster is as healthy as before, takes writes, and has kept everything. */

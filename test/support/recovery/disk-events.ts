@@ -44,7 +44,7 @@ const FAULTS: Record<string, DiskFault> = {
     // The procedure of docs/troubleshooting.md.
     end: async (disk, machine) => {
       await machine.stop();
-      disk.checkAndMount();
+      await disk.checkAndMount();
       await machine.start();
     },
     hasWriters: false,
@@ -94,8 +94,7 @@ async function diskFails(site: Deployment, verdict, fault: DiskFault, isLeader: 
   const after = await site.health((health) => health.state === 'healthy', entry);
   expect(after.failures_tolerated).toBe(verdict.failures_tolerated);
   const stopped = others.slice(0, after.failures_tolerated);
-  await site.stop(stopped);
-  await expectServing(site, victim);
+  await site.expectServingWithout(stopped, victim, after);
   await site.start(stopped);
   await site.expectRecovered(verdict);
 }
@@ -111,14 +110,7 @@ async function expectNotCounted(site: Deployment, verdict, victim: Machine, entr
     entry,
   );
   expect(health.failures_tolerated).toBeLessThan(verdict.failures_tolerated);
-  await expectServing(site, entry);
-}
-
-/** The node takes a write, if need be after an election, and returns everything. */
-async function expectServing(site: Deployment, machine: Machine): Promise<void> {
-  const [s3, key] = [machine.s3(3), `during-${randomBytes(4).toString('hex')}`];
-  await until(() => site.ledger.put(s3, key, randomBytes(70_000)).then(() => true), WAIT_MS);
-  await site.expectIntact([machine]);
+  await site.expectServing(entry);
 }
 
 /** Writes mostly tags, which go on when the disk takes no more shards. Returns the function that stops. */

@@ -3,7 +3,6 @@
 //
 // No call may fail, and what the verdict says afterwards must hold when other nodes stop.
 
-import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { expect } from '@jest/globals';
 import { PORTS } from '../cluster.ts';
@@ -12,7 +11,7 @@ import type { Machine } from '../machines.ts';
 import { startNats } from '../nats-server.ts';
 import { until } from '../until.ts';
 import { WebhookReceiver } from '../webhook-receiver.ts';
-import { WAIT_MS, type Deployment } from './deployment.ts';
+import type { Deployment } from './deployment.ts';
 
 const SILENCE_MS = 15_000;
 const ACCOUNT = '222222222222';
@@ -60,12 +59,9 @@ async function machineFallsSilent(site: Deployment, verdict, { title, silence, i
     const after = await site.health((health) => health.state === 'healthy' && health.caught_up);
     expect(after.failures_tolerated).toBe(verdict.failures_tolerated);
     const stopped = others.slice(0, after.failures_tolerated);
-    await site.stop(stopped);
-    const s3 = victim.s3(3);
-    await until(() => site.ledger.put(s3, 'after-silence', randomBytes(70_000)).then(() => true), WAIT_MS);
+    await site.expectServingWithout(stopped, victim, after);
     const ofTenant = victim.s3(3, entrances.accessKey);
     await until(() => callers.expectStoredOnce(ofTenant).then(() => true));
-    await site.expectIntact([victim]);
     await site.start(stopped);
     await site.expectRecovered(verdict);
   } finally {
