@@ -54,7 +54,7 @@ export class ShardAccess {
   }
 
   readShort(key: ShardKey, range: ByteRange): MaybePromise<ShortRead | undefined> {
-    const entry = this.#parts.index.get(key);
+    const entry = this.#parts.index.getCached(key);
     if (entry === undefined) return undefined;
     const { lengthBytes } = entry.extent;
     if (range.end > lengthBytes) throw shardTooShort();
