@@ -199,7 +199,9 @@ export class DiskNode {
     return {
       open: async (path, mode) => {
         const file = await hooked(mode, path, () => systemFiles.open(path, mode));
+        const { runJob } = file;
         return {
+          runJob: runJob && ((access, job) => hooked(`p${access}`, path, () => runJob(access, job))),
           pwrite: (bytes, at) => hooked('pwrite', path, () => file.pwrite(bytes, at)),
           pread: (into, at) => hooked('pread', path, () => file.pread(into, at)),
           preadSync: (into, at) => file.preadSync(into, at),

@@ -60,7 +60,14 @@ export class FaultyFiles implements Files {
   }
 
   #wrap(path: string, file: OpenFile): OpenFile {
+    const { runJob } = file;
     return {
+      runJob:
+        runJob &&
+        (async (access, job) => {
+          this.#note(`p${access}`, path);
+          return runJob(access, job);
+        }),
       pwrite: async (bytes, position) => {
         this.#note('pwrite', path);
         await file.pwrite(bytes, position);

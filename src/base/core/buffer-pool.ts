@@ -49,6 +49,11 @@ export class BufferPool {
     this.#idleBytes = 0;
   }
 
+  /** Whether `part` is memory of this pool, so that `share` keeps it from being reused. */
+  has(part: Uint8Array): boolean {
+    return this.#blocks.has(part.buffer);
+  }
+
   /** Adds a reference to the buffer that contains `part`. Like `give`, it ignores memory from elsewhere. */
   share(part: Uint8Array): void {
     const block = this.#blocks.get(part.buffer);

@@ -170,7 +170,7 @@ export const FrontWrite = {
 export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
 
 /** The version of the interface below. It must equal the one in `core/src/lib.rs`. */
-const EDITION = 12;
+const EDITION = 13;
 
 export interface NativeCore {
   edition(): number;
@@ -200,6 +200,37 @@ export interface NativeCore {
     count: number,
     window: Uint8Array,
   ): number;
+  /**
+   * Reads a run of fragments into `window` and decrypts it, on the thread pool. Resolves with 0 on success,
+   * 1 if the file ends early, 2 more than `fragments` for a corrupt run, or the negative error number.
+   */
+  readFragments(
+    descriptor: number,
+    key: SealKey,
+    shard: Uint8Array,
+    first: number,
+    count: number,
+    window: Uint8Array,
+    position: number,
+  ): Promise<number>;
+  /**
+   * On the thread pool, encrypts `pieces` into a run of fragments that begins at byte `runAt` of `memory`,
+   * preallocates `allocationBytes` from `position` on, and writes the first `lengthBytes` of `memory` there.
+   * The caller leaves all buffers alone until it resolves, with 0 or the negative error number.
+   */
+  writeFragments(
+    descriptor: number,
+    key: SealKey,
+    shard: Uint8Array,
+    first: number,
+    count: number,
+    memory: Uint8Array,
+    position: number,
+    pieces: readonly Uint8Array[],
+    runAt: number,
+    lengthBytes: number,
+    allocationBytes: number,
+  ): Promise<number>;
   newCrc64nvme(): Checksum;
   /** Adds bytes to a checksum, and writes its current value into the 8 bytes of `sum`. */
   crc64nvme(checksum: Checksum, bytes: Uint8Array, sum: Uint8Array): void;
@@ -289,11 +320,6 @@ export interface NativeCore {
    * Returns 1 if later writes bypass the page cache, and 0 if the file system is unsuitable for direct I/O.
    */
   beginDirect(descriptor: number): 0 | 1;
-  /**
-   * Preallocates disk space. `range`: position and length, 8 bytes each, big-endian. Resolves with 0 or the
-   * system's error.
-   */
-  allocate(descriptor: number, range: Uint8Array): Promise<number>;
   /** The number of bytes before the first 4 KiB page boundary in the buffer. */
   toNextPage(bytes: Uint8Array): number;
 }

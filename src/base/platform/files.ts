@@ -6,9 +6,11 @@
 
 import * as fs from 'node:fs';
 import * as promises from 'node:fs/promises';
-import { getSystemErrorName } from 'node:util';
+import { constants } from 'node:os';
+import { getSystemErrorMap } from 'node:util';
 import type { DiskKind } from '../core/disk-kind.ts';
 import { errorOf, systemCodeOf } from '../core/errors.ts';
+import { whenSettled } from '../core/maybe-promise.ts';
 import { nativeCore, type NativeCore } from '../native/addon.ts';
 import { makeDirectory, syncDirectory } from './atomic-file.ts';
 import { kindOfDevice } from './disk-kind-detection.ts';
@@ -16,10 +18,19 @@ import { Limiter } from './limiter.ts';
 
 export const PAGE_BYTES = 4096;
 
-/** Direct I/O on a file. Writes must be whole pages, from page-aligned memory. */
+/**
+ * Starts work of the native core that reads or writes many bytes of a file on another thread. It resolves
+ * when that thread is done with the descriptor; a negative number is the error of a system call.
+ */
+export type FileJob = (core: NativeCore, descriptor: number) => Promise<number>;
+export type FileAccess = 'read' | 'write';
+/** Keeps the file open while the job runs. Resolves with its number, or rejects with its system error. */
+export type FileJobRunner = (access: FileAccess, job: FileJob) => Promise<number>;
+
+/** Direct I/O on a file. */
 export interface DirectWrites {
-  /** Preallocates disk space. Writes to preallocated space run in parallel; others are serialized. */
-  allocate(position: number, lengthBytes: number): Promise<void>;
+  /** Like `runJob`, for a job that writes whole pages from page-aligned memory. */
+  write(job: FileJob): Promise<number>;
   /** How many bytes of `memory` lie before its first page. */
   toNextPage(memory: Uint8Array): number;
 }
@@ -42,9 +53,11 @@ export interface OpenFile {
    * system cannot tell.
    */
   preadCached?(into: Uint8Array, position: number): boolean | undefined;
+  /** Absent without the native core, and for a file that has no descriptor. */
+  readonly runJob?: FileJobRunner | undefined;
   /**
-   * Makes all later writes bypass the page cache. This handle must not be read afterwards. Returns undefined
-   * if direct I/O is unavailable.
+   * Makes all later writes bypass the page cache. Afterwards this handle must not be read, and is written
+   * only through the result. Returns undefined if direct I/O is unavailable.
    */
   beginDirect?(): DirectWrites | undefined;
   /** Makes written data, and what is needed to find it again, survive power loss. */
@@ -87,6 +100,12 @@ export interface Files {
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
 
+/** libuv has no name for some errors, such as EDQUOT. */
+const SYSTEM_ERRORS = new Map<number, readonly [code: string, text: string]>([
+  ...Object.entries(constants.errno).map(([code, number]) => [-number, [code, 'system error']] as const),
+  ...getSystemErrorMap(),
+]);
+
 /** The size of Node's thread pool, which runs all asynchronous file operations. */
 export const POOL_THREADS = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
 /**
@@ -100,9 +119,9 @@ const DIRECT_WRITES_MAX = Math.max(2, POOL_THREADS >> 2);
  * a number that is closed while in use may name another file a moment later; `close` therefore waits.
  */
 class NodeFile implements OpenFile {
+  readonly runJob: FileJobRunner | undefined;
   readonly #descriptor: number;
   readonly #directWriters: Limiter;
-  #isDirect = false;
   #running = 0;
   #closing: Promise<void> | undefined;
   #onIdle: (() => void) | undefined;
@@ -110,15 +129,11 @@ class NodeFile implements OpenFile {
   constructor(descriptor: number, directWriters: Limiter) {
     this.#directWriters = directWriters;
     this.#descriptor = descriptor;
+    const core = nativeCore;
+    this.runJob = core === null ? undefined : (access, job) => this.#runJob(core, access, job);
   }
 
-  pwrite(bytes: Uint8Array, position: number): Promise<void> {
-    return this.#isDirect
-      ? this.#directWriters.run(() => this.#write(bytes, position))
-      : this.#write(bytes, position);
-  }
-
-  async #write(bytes: Uint8Array, position: number): Promise<void> {
+  async pwrite(bytes: Uint8Array, position: number): Promise<void> {
     let done = 0;
     while (done < bytes.length) {
       const rest = done === 0 ? bytes : bytes.subarray(done);
@@ -167,27 +182,20 @@ class NodeFile implements OpenFile {
     if (this.#closing !== undefined) throw closedFile();
     const core = nativeCore;
     if (core?.beginDirect(this.#descriptor) !== 1) return undefined;
-    this.#isDirect = true;
     return {
-      allocate: (position, lengthBytes) =>
-        this.#directWriters.run(() => this.#allocate(core, position, lengthBytes)),
+      write: (job) => this.#directWriters.run(() => this.#runJob(core, 'write', job)),
       toNextPage: (memory) => core.toNextPage(memory),
     };
   }
 
-  async #allocate(core: NativeCore, position: number, lengthBytes: number): Promise<void> {
-    const range = Buffer.allocUnsafe(16);
-    range.writeBigUInt64BE(BigInt(position));
-    range.writeBigUInt64BE(BigInt(lengthBytes), 8);
-    const errno = await this.#run<number>((callback) => {
-      core.allocate(this.#descriptor, range).then(
-        (result) => callback(null, result),
-        (error: unknown) => callback(errorOf(error), 0),
+  #runJob(core: NativeCore, access: FileAccess, job: FileJob): Promise<number> {
+    return this.#run<number>((callback) => {
+      void whenSettled(
+        () => job(core, this.#descriptor),
+        (result) => callback(result < 0 ? systemError(result, access) : null, result),
+        (error) => callback(errorOf(error), 0),
       );
     });
-    if (errno === 0) return;
-    const code = getSystemErrorName(-errno);
-    throw Object.assign(new Error(`${code}: cannot allocate disk space for the file`), { code });
   }
 
   datasync(): Promise<void> {
@@ -230,6 +238,12 @@ class NodeFile implements OpenFile {
 /** Node passes `null` or `undefined` on success, although its types declare only one of them. */
 function isFailure(error: Error | null | undefined): error is Error {
   return error !== null && error !== undefined;
+}
+
+/** The error that Node.js would make of a negative error number. */
+function systemError(errno: number, syscall: string): Error {
+  const [code, text] = SYSTEM_ERRORS.get(errno) ?? ['UNKNOWN', `unknown error ${-errno}`];
+  return Object.assign(new Error(`${code}: ${text}, ${syscall}`), { errno, code, syscall });
 }
 
 function closedFile(): Error {

@@ -5,11 +5,20 @@
 //   1. No file is created, renamed or removed once the path leads to another directory than the one that was
 //      opened. Otherwise the store would write into the mount point of an unmounted disk.
 //   2. A running operation is never abandoned, because the kernel may still use its buffer.
+//   3. Jobs for large shards get at most three quarters of the disk's threads, unless it has only one. Syncs
+//      and short reads therefore do not queue behind them.
 
 import { whenSettled } from '../../base/core/maybe-promise.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
-import type { DirectWrites, Files, OpenFile, OpenMode, SpaceStat } from '../../base/platform/files.ts';
+import type {
+  DirectWrites,
+  FileAccess,
+  Files,
+  OpenFile,
+  OpenMode,
+  SpaceStat,
+} from '../../base/platform/files.ts';
 
 export interface DiskFilesParts {
   readonly files: Files;
@@ -22,19 +31,59 @@ export interface DiskFilesParts {
   readonly onError: (error: unknown, path: string, isRead: boolean) => void;
 }
 
+const JOB_THREADS_SHARE = 3 / 4;
+
+/**
+ * Hands out a number of threads that may change, in order of arrival. The shard server limits the operations
+ * of a node, and with them the queue.
+ */
+class Threads {
+  readonly #countMax: () => number;
+  readonly #waiting = new Set<() => void>();
+  #count = 0;
+
+  constructor(countMax: () => number) {
+    this.#countMax = countMax;
+  }
+
+  get hasQueue(): boolean {
+    return this.#waiting.size > 0;
+  }
+
+  /** Calls `start` when a thread is free. The caller must call `release` once afterwards. */
+  take<T>(start: () => Promise<T>): Promise<T> {
+    if (this.#count >= this.#countMax())
+      return new Promise<void>((resolve) => this.#waiting.add(resolve)).then(start);
+    this.#count += 1;
+    return start();
+  }
+
+  release(): void {
+    for (const next of this.#waiting) {
+      if (this.#count > this.#countMax()) break;
+      this.#waiting.delete(next);
+      next();
+      return;
+    }
+    this.#count -= 1;
+  }
+}
+
 export class DiskFiles implements Files {
   /** The identity of the directory that the store was opened in. */
   identity: string | undefined;
   readonly #parts: DiskFilesParts;
   /** The oldest comes first. */
   readonly #running = new Set<{ readonly sinceTick: number }>();
-  /** The shard server limits the operations of a node, and with them this queue. */
-  readonly #waiting = new Set<() => void>();
-  #threads = 0;
+  readonly #threads: Threads;
+  /** A job takes one of these first. */
+  readonly #jobThreads: Threads;
   #tick = 0;
 
   constructor(parts: DiskFilesParts) {
     this.#parts = parts;
+    this.#threads = new Threads(parts.threadsMax);
+    this.#jobThreads = new Threads(() => Math.max(1, Math.floor(parts.threadsMax() * JOB_THREADS_SHARE)));
   }
 
   get isBusy(): boolean {
@@ -42,7 +91,7 @@ export class DiskFiles implements Files {
   }
 
   get hasQueue(): boolean {
-    return this.#waiting.size > 0;
+    return this.#threads.hasQueue || this.#jobThreads.hasQueue;
   }
 
   /** The age of the oldest running operation, in calls of `tick`. */
@@ -99,32 +148,23 @@ export class DiskFiles implements Files {
 
   /** Runs an operation on `path` when the disk may use another thread. */
   run<T>(path: string, operation: () => Promise<T>, isRead = false): Promise<T> {
-    const start = (): Promise<T> => this.#watch(path, operation, { isRead, hasThread: true });
-    if (this.#threads >= this.#parts.threadsMax())
-      return new Promise<void>((resolve) => this.#waiting.add(resolve)).then(start);
-    this.#threads += 1;
-    return start();
+    return this.#threads.take(() => this.#watch(path, operation, { isRead, holds: [this.#threads] }));
   }
 
-  #releaseThread(): void {
-    for (const next of this.#waiting) {
-      if (this.#threads > this.#parts.threadsMax()) break;
-      this.#waiting.delete(next);
-      next();
-      return;
-    }
-    this.#threads -= 1;
+  #runJob(path: string, access: FileAccess, job: () => Promise<number>): Promise<number> {
+    const how = { isRead: access === 'read', holds: [this.#threads, this.#jobThreads] };
+    return this.#jobThreads.take(() => this.#threads.take(() => this.#watch(path, job, how)));
   }
 
   #watch<T>(
     path: string,
     operation: () => Promise<T>,
-    { isRead = false, hasThread = false } = {},
+    { isRead, holds }: { readonly isRead: boolean; readonly holds: readonly Threads[] },
   ): Promise<T> {
     const entry = { sinceTick: this.#tick };
     const end = (): void => {
       this.#running.delete(entry);
-      if (hasThread) this.#releaseThread();
+      for (const threads of holds) threads.release();
     };
     this.#running.add(entry);
     return whenSettled(
@@ -150,24 +190,23 @@ export class DiskFiles implements Files {
   }
 
   #wrap(path: string, file: OpenFile): OpenFile {
-    let isDirect = false;
-    const runDirect = (write: () => Promise<void>): Promise<void> =>
-      this.#parts.countsDirectWrites() ? this.run(path, write) : this.#watch(path, write);
+    const runDirect = (write: () => Promise<number>): Promise<number> =>
+      this.#parts.countsDirectWrites()
+        ? this.#runJob(path, 'write', write)
+        : this.#watch(path, write, { isRead: false, holds: [] });
     const beginDirect = (): DirectWrites | undefined => {
       const direct = file.beginDirect?.();
-      isDirect = direct !== undefined;
       return (
         direct && {
-          allocate: (position, bytes) => runDirect(() => direct.allocate(position, bytes)),
+          write: (job) => runDirect(() => direct.write(job)),
           toNextPage: (memory) => direct.toNextPage(memory),
         }
       );
     };
+    const { runJob } = file;
     return {
-      pwrite: (bytes, position) => {
-        const write = (): Promise<void> => file.pwrite(bytes, position);
-        return isDirect ? runDirect(write) : this.run(path, write);
-      },
+      runJob: runJob && ((access, job) => this.#runJob(path, access, () => runJob(access, job))),
+      pwrite: (bytes, position) => this.run(path, () => file.pwrite(bytes, position)),
       pread: (into, position) => this.run(path, () => file.pread(into, position), true),
       preadSync: (into, position) => {
         try {

@@ -81,10 +81,10 @@ interface StoreParts {
 }
 
 /**
- * A direct write fills a window of 1 MiB, four times the usual one, which many slow clients would hold for
- * minutes.
+ * Only so many writers use direct I/O or windows of 1 MiB, four times the usual ones, which many slow clients
+ * would hold for minutes.
  */
-const DIRECT_WRITERS_MAX = 64;
+const LARGE_WRITERS_MAX = 64;
 
 /** Opens (or makes) the store in `options.directory`; this process owns the directory until `close`. */
 export async function openSegmentStore(options: SegmentStoreOptions): Promise<DiskStore> {
@@ -355,10 +355,9 @@ class SegmentStore implements DiskStore {
     const taken = this.#numbers.take();
     const shardNumber = taken instanceof Promise ? await taken : taken;
     this.#assertOpen();
+    const hasRoom = this.#writers.count < LARGE_WRITERS_MAX;
     const isCached =
-      lengthBytes < this.#parts.options.directBytesMin ||
-      this.#writers.count >= DIRECT_WRITERS_MAX ||
-      this.#takePageCache(lengthBytes);
+      lengthBytes < this.#parts.options.directBytesMin || !hasRoom || this.#takePageCache(lengthBytes);
     const { segments } = this.#parts;
     const reservation = await segments.reserve(lengthBytes, isCached ? 'new' : 'direct');
     const expects: RowCondition = { kind: request.replaces === true ? 'anything' : 'absent' };
@@ -368,6 +367,7 @@ class SegmentStore implements DiskStore {
       lengthBytes,
       reservation,
       nonces: this.#nonces,
+      hasRoom,
       clock: this.#parts.options.clock,
       commit: (shard) => this.#commit({ expects, isSynced: false, ...shard }),
       release: (unused) => {

@@ -18,8 +18,9 @@ import type { ShardKey, ShardOnDisks } from '../../base/core/shard-key.ts';
 
 export interface ShardWriter {
   /**
-   * Takes the next bytes; resolves when they are accepted (back-pressure). The caller may reuse `chunk`
-   * afterwards.
+   * Takes the next bytes; resolves when they are accepted (back-pressure). The writer may keep a reference
+   * to a `chunk` from `bodyBuffers`, so the caller may give it back afterwards, but never change it. Other
+   * memory is copied, and may be reused.
    */
   write(chunk: Uint8Array): Promise<void>;
   /** Makes the shard durable, with a copy of its object record for rebuilding metadata, and then visible. */
@@ -38,7 +39,8 @@ export interface ShardReader {
   readonly stat: ShardStat;
   /**
    * The authenticated bytes of the requested range. Each chunk is valid only until the next one is requested,
-   * because its memory is reused. Ending the iteration early releases the extent. Call once.
+   * unless the caller takes a reference to it in `bodyBuffers`. Ending the iteration early releases the extent.
+   * Call once.
    */
   bytes(): AsyncIterable<Uint8Array>;
   /** Releases the extent without reading. Harmless after `bytes` was drained. */
@@ -99,8 +101,8 @@ export interface ShardStore {
   /** Makes shards invisible and their space reclaimable. Resolves when durable, with how many existed. */
   delete(keys: readonly ShardKey[]): Promise<number>;
   /**
-   * Reads and authenticates every fragment of a shard and its object record, for scrubbing. It uses one
-   * window of memory and never blocks the event loop. Rejects only if no verdict is possible
+   * Reads and authenticates every fragment of a shard and its object record, for scrubbing. It uses two
+   * windows of memory and never blocks the event loop. Rejects only if no verdict is possible
    * (`store-closed`).
    */
   verify(key: ShardKey): Promise<ShardVerdict>;

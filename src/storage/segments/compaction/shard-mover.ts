@@ -154,6 +154,7 @@ export class ShardMover {
       lengthBytes: extent.lengthBytes,
       reservation,
       nonces,
+      hasRoom: true,
       commit: (shard) => committer.commit({ expects: { kind: 'extent', extent }, isSynced: true, ...shard }),
       release: (unused) => {
         if (unused) segments.giveBack(reservation);

@@ -15,6 +15,10 @@ export const FILE_HEADER_BYTES = 4096;
  * The fragments of one disk operation: 263,680 B, enough to make the cost of an asynchronous call negligible.
  */
 export const WINDOW_FRAGMENTS = 32;
+/** The fragments of one disk operation of a fast transfer, while a disk has few transfers: about 1 MiB. */
+export const LARGE_WINDOW_FRAGMENTS = 4 * WINDOW_FRAGMENTS;
+/** From this size on, the thread that reads or writes fragments also decrypts or encrypts them. */
+export const JOB_BYTES_MIN = 128 * 1024;
 /** The longest shard that may be stored inline, in the sidecar behind its row. */
 export const INLINE_BYTES_MAX = 8 * FRAGMENT_BODY_BYTES;
 

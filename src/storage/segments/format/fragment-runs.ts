@@ -1,16 +1,18 @@
 // Encrypts or decrypts consecutive fragments of one shard in place, starting at the beginning of a buffer.
 //
 // The native core does the work if it is loaded. Otherwise FragmentCodec processes one fragment at a time,
-// with the same result.
+// with the same result. For large runs the core also offers jobs, which include the file I/O and run on
+// another thread.
 
 import { assert } from '../../../base/core/assert.ts';
 import { zeros } from '../../../base/core/buffer-pool.ts';
 import { writeIdBytes } from '../../../base/core/ids.ts';
 import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
 import { FRAGMENT_TASKS, nativeCore, type NativeCore, type SealKey } from '../../../base/native/addon.ts';
+import type { FileJob } from '../../../base/platform/files.ts';
 import { writeUint64 } from './big-endian.ts';
 import { NONCE_BYTES, writeCounterNonce, type DataKey } from './data-key.ts';
-import { FRAGMENT_BYTES, type Extent, type ShardIdentity } from './extent.ts';
+import { FRAGMENT_BYTES, FRAGMENT_HEADER_BYTES, type Extent, type ShardIdentity } from './extent.ts';
 import { FragmentCodec, corruptFragment } from './fragment.ts';
 
 /**
@@ -21,6 +23,30 @@ import { FragmentCodec, corruptFragment } from './fragment.ts';
 export type FragmentTask = { readonly kind: 'seal'; readonly nonce: Buffer } | { readonly kind: 'open' };
 
 export const OPEN: FragmentTask = { kind: 'open' };
+
+/** The data of fragments `first` … `first + count - 1`, in pieces of any length. */
+export interface PlainRun {
+  readonly first: number;
+  readonly count: number;
+  readonly pieces: readonly Uint8Array[];
+  /** The nonce of the first fragment. */
+  readonly nonce: Buffer;
+}
+
+/** Where a job puts the fragments of a run, and what it then writes. */
+export interface RunTarget {
+  readonly memory: Buffer;
+  /** The first fragment begins at this byte of `memory`. */
+  readonly runAt: number;
+  /** So many bytes from the start of `memory` are written at `position`. */
+  readonly lengthBytes: number;
+  readonly position: number;
+  /** Disk space that is preallocated first, from `position` on. */
+  readonly allocationBytes: number;
+}
+
+/** The results of `readFragments` in the core. */
+const ReadResult = { DONE: 0, CUT_SHORT: 1, FIRST_CORRUPT: 2 } as const;
 
 /**
  * The core receives a shard's identity, format, key epoch, shard number and length, followed by the base
@@ -52,14 +78,73 @@ export class FragmentRuns {
       this.#runFallback(task, first, count, window);
       return;
     }
-    const shard = (this.#shard ??= shardBytes(this.#key, this.#identity, this.#extent));
-    if (task.kind === 'seal') task.nonce.copy(shard, NONCE_BASE_AT);
-    const key = keyInCore(core, this.#key);
+    const [key, shard] = [keyInCore(core, this.#key), this.#shardFor(task)];
     const result = core.fragments(FRAGMENT_TASKS.indexOf(task.kind), key, shard, first, count, window);
-    if (result === -1) return;
+    if (result !== -1) throw this.#corrupt(first, result);
+  }
+
+  /** Copies the pieces to their fragments at the beginning of `window`, and encrypts them. */
+  seal({ first, count, pieces, nonce }: PlainRun, window: Buffer): void {
+    let placed = 0;
+    for (const piece of pieces) {
+      for (let at = 0; at < piece.length;) {
+        const inFragment = placed % FRAGMENT_BODY_BYTES;
+        const bytes = Math.min(piece.length - at, FRAGMENT_BODY_BYTES - inFragment);
+        const fragmentAt = Math.floor(placed / FRAGMENT_BODY_BYTES) * FRAGMENT_BYTES;
+        window.set(piece.subarray(at, at + bytes), fragmentAt + FRAGMENT_HEADER_BYTES + inFragment);
+        at += bytes;
+        placed += bytes;
+      }
+    }
+    this.run({ kind: 'seal', nonce }, first, count, window);
+  }
+
+  /** A job that does what `seal` does, and writes the result. */
+  writeJob({ first, count, pieces, nonce }: PlainRun, target: RunTarget): FileJob {
+    const { memory, runAt, lengthBytes, position, allocationBytes } = target;
+    return (core, descriptor) =>
+      core.writeFragments(
+        descriptor,
+        keyInCore(core, this.#key),
+        this.#shardFor({ kind: 'seal', nonce }),
+        first,
+        count,
+        memory,
+        position,
+        pieces,
+        runAt,
+        lengthBytes,
+        allocationBytes,
+      );
+  }
+
+  /** A job that reads a run from its file into `window`, and opens it. Pass its result to `checkRead`. */
+  readJob(first: number, count: number, window: Buffer): FileJob {
+    const position = this.#extent.offset + first * FRAGMENT_BYTES;
+    return (core, descriptor) => {
+      const [key, shard] = [keyInCore(core, this.#key), this.#shardFor(OPEN)];
+      return core.readFragments(descriptor, key, shard, first, count, window, position);
+    };
+  }
+
+  /** Throws `shard-corrupt` for a corrupt fragment. */
+  checkRead(first: number, result: number): 'done' | 'cut-short' {
+    if (result === ReadResult.DONE) return 'done';
+    if (result === ReadResult.CUT_SHORT) return 'cut-short';
+    throw this.#corrupt(first, result - ReadResult.FIRST_CORRUPT);
+  }
+
+  /** The core copies the result before its call returns. */
+  #shardFor(task: FragmentTask): Buffer {
+    this.#shard ??= shardBytes(this.#key, this.#identity, this.#extent);
+    if (task.kind === 'seal') task.nonce.copy(this.#shard, NONCE_BASE_AT);
+    return this.#shard;
+  }
+
+  #corrupt(first: number, result: number): Error {
     assert(result >= 0, 'the native core does what it is asked');
     const how = result % 2 === 0 ? 'header' : 'seal';
-    throw corruptFragment(this.#identity, first + Math.floor(result / 2), how);
+    return corruptFragment(this.#identity, first + Math.floor(result / 2), how);
   }
 
   #runFallback(task: FragmentTask, first: number, count: number, window: Buffer): void {

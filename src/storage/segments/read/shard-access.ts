@@ -20,7 +20,7 @@ import { FragmentRuns } from '../format/fragment-runs.ts';
 import type { Segment } from '../write/segment.ts';
 import type { SegmentSet } from '../write/segment-set.ts';
 import type { IndexEntry, ShardIndex } from '../index/shard-index.ts';
-import { SegmentShardReader } from './shard-reader.ts';
+import { SegmentShardReader, type ReaderCount } from './shard-reader.ts';
 import type { ShardStat, ShardVerdict } from '../shard-store.ts';
 import { decodeRow } from '../format/sidecar-row.ts';
 import type { StoreMetrics } from '../store-metrics.ts';
@@ -41,6 +41,7 @@ export class ShardAccess {
   readonly #pace: SyncReadPolicy;
   /** For background reads, which must never block the event loop. */
   readonly #backgroundPolicy: SyncReadPolicy;
+  readonly #streaming: ReaderCount = { count: 0 };
 
   constructor(parts: ShardAccessParts) {
     this.#parts = parts;
@@ -123,6 +124,7 @@ export class ShardAccess {
       runs,
       cache,
       pace,
+      streaming: this.#streaming,
       onCorrupt: (error) => this.#reportCorruption(error, segment),
       release: () => segments.releaseReader(segment),
     });

@@ -1,10 +1,10 @@
 // Reads a byte range of one shard. It reads only the fragments that overlap the range, and authenticates each
 // before returning any of its bytes.
 //
-// Fragments are read in batches called windows, with one window of read-ahead when another thread does the
-// I/O. The reader pins its segment for its whole lifetime, so concurrent deletes do not
-// affect it. Window buffers are pooled, because allocating them outside the JavaScript heap triggers garbage
-// collection.
+// Fragments are read in batches called windows. With the native core, one job on another thread reads and
+// decrypts a large window. While the store has few readers, windows are larger and one is read ahead. The
+// reader pins its segment for its whole lifetime, so concurrent deletes do not affect it. Window buffers are
+// pooled, because allocating them outside the JavaScript heap triggers garbage collection.
 
 import { assert } from '../../../base/core/assert.ts';
 import type { ByteRange } from '../../../base/core/body.ts';
@@ -13,10 +13,17 @@ import { PredastoreError, isPredastoreError, systemCodeOf } from '../../../base/
 import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
 import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import { shardKeyText } from '../../../base/core/shard-key.ts';
-import type { OpenFile } from '../../../base/platform/files.ts';
+import type { FileJobRunner, OpenFile } from '../../../base/platform/files.ts';
 import { settled } from '../../../base/platform/task.ts';
 import { diskError } from '../disk-errors.ts';
-import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, runBytes, type Extent } from '../format/extent.ts';
+import {
+  FRAGMENT_BYTES,
+  JOB_BYTES_MIN,
+  LARGE_WINDOW_FRAGMENTS,
+  WINDOW_FRAGMENTS,
+  runBytes,
+  type Extent,
+} from '../format/extent.ts';
 import type { FileCache } from './file-cache.ts';
 import type { SyncReadPolicy } from './sync-read-policy.ts';
 import { OPEN, type FragmentRuns } from '../format/fragment-runs.ts';
@@ -25,8 +32,16 @@ import type { ShardReader, ShardStat } from '../shard-store.ts';
 
 /** Twice the write window, because each window costs thread wake-ups regardless of its size. */
 const READ_FRAGMENTS = 2 * WINDOW_FRAGMENTS;
+/** Only so many readers of a store hold two large windows each. */
+const LARGE_READERS_MAX = 32;
+/** Up to 256 KiB at any offset, decrypting cached fragments at once costs less than handing them to a job. */
+const AT_ONCE_FRAGMENTS_MAX = WINDOW_FRAGMENTS + 1;
 /** After this many synchronous reads, one uses the thread pool, which yields the event loop. */
 const WINDOWS_AT_ONCE_MAX = 4;
+
+export interface ReaderCount {
+  count: number;
+}
 
 export interface ReaderParts {
   readonly stat: ShardStat;
@@ -36,6 +51,8 @@ export interface ReaderParts {
   readonly runs: FragmentRuns;
   readonly cache: FileCache;
   readonly pace: SyncReadPolicy;
+  /** The readers of the store that are inside `bytes`. */
+  readonly streaming: ReaderCount;
   /** Reports corruption to the operator where it is detected; the caller of the reader only repairs it. */
   readonly onCorrupt: (error: PredastoreError) => void;
   /** Called once, when the segment is no longer needed. */
@@ -66,7 +83,8 @@ export class SegmentShardReader implements ShardReader {
   async *bytes(): AsyncGenerator<Uint8Array> {
     assert(this.#state === 'fresh', 'a shard reader is read once');
     this.#state = 'reading';
-    const { range } = this.#parts;
+    const { range, streaming } = this.#parts;
+    streaming.count += 1;
     let fragment = Math.floor(range.start / FRAGMENT_BODY_BYTES);
     const end = range.end > range.start ? Math.ceil(range.end / FRAGMENT_BODY_BYTES) : 0;
     let file: OpenFile | undefined;
@@ -78,7 +96,7 @@ export class SegmentShardReader implements ShardReader {
         fragment += window.count;
         ahead = undefined;
         // Read-ahead helps only while the thread pool does the I/O.
-        if (fragment < end && this.#windowsAtOnce === 0) {
+        if (fragment < end && this.#windowsAtOnce === 0 && this.#hasRoom) {
           ahead = this.#readAhead(file, fragment, end);
           settled(ahead, 'the next turn of the loop awaits it');
         }
@@ -89,7 +107,9 @@ export class SegmentShardReader implements ShardReader {
       throw this.#reported(error);
     } finally {
       // The file is in use until the read ahead has ended.
-      await ahead?.catch(() => undefined);
+      const unused = ahead && (await ahead.catch(() => undefined));
+      if (unused !== undefined) bodyBuffers.give(unused.bytes);
+      streaming.count -= 1;
       this.#release(file);
     }
   }
@@ -145,6 +165,10 @@ export class SegmentShardReader implements ShardReader {
     if (this.#state === 'fresh') this.#release();
   }
 
+  get #hasRoom(): boolean {
+    return this.#parts.streaming.count <= LARGE_READERS_MAX;
+  }
+
   #release(file?: OpenFile): void {
     if (file !== undefined) this.#parts.cache.release(this.#parts.path);
     this.#state = 'released';
@@ -178,7 +202,9 @@ export class SegmentShardReader implements ShardReader {
   /** If the read fails, its buffer is left to the garbage collector. */
   #readWindow(file: OpenFile, first: number, end: number): MaybePromise<ReadWindow> {
     const { runs, extent, pace } = this.#parts;
-    const count = Math.min(READ_FRAGMENTS, end - first);
+    const { runJob } = file;
+    const countMax = runJob !== undefined && this.#hasRoom ? LARGE_WINDOW_FRAGMENTS : READ_FRAGMENTS;
+    const count = Math.min(countMax, end - first);
     const bytes = bodyBuffers.take(runBytes(extent, first, count));
     const position = extent.offset + first * FRAGMENT_BYTES;
     const open = (gotBytes: number): ReadWindow => {
@@ -186,8 +212,21 @@ export class SegmentShardReader implements ShardReader {
       runs.run(OPEN, first, count, bytes);
       return { first, count, bytes };
     };
-    if (this.#readAtOnce(file, bytes, position)) return open(bytes.length);
-    return pace.readInPool(file, bytes, position, { onRead: open, onError: failRead });
+    const mayReadAtOnce = runJob === undefined || count <= AT_ONCE_FRAGMENTS_MAX;
+    if (mayReadAtOnce && this.#readAtOnce(file, bytes, position)) return open(bytes.length);
+    if (runJob === undefined || bytes.length < JOB_BYTES_MIN)
+      return pace.readInPool(() => file.pread(bytes, position), open, failRead);
+    return this.#readWithJob(runJob, { first, count, bytes });
+  }
+
+  #readWithJob(runJob: FileJobRunner, window: ReadWindow): Promise<ReadWindow> {
+    const { runs, pace } = this.#parts;
+    const { first, count, bytes } = window;
+    const check = (result: number): ReadWindow => {
+      if (runs.checkRead(first, result) === 'cut-short') throw this.#corrupt('is cut short');
+      return window;
+    };
+    return pace.readInPool(() => runJob('read', runs.readJob(first, count, bytes)), check, failRead);
   }
 
   #readAtOnce(file: OpenFile, target: Buffer, position: number): boolean {

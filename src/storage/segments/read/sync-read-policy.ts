@@ -35,20 +35,16 @@ export class SyncReadPolicy {
     );
   }
 
-  /** Reads through the pool, and passes the number of bytes to `onRead`. */
+  /** Starts a read on the pool, measures its duration, and passes its result to `onRead`. */
   readInPool<T>(
-    file: OpenFile,
-    target: Uint8Array,
-    position: number,
-    {
-      onRead,
-      onError,
-    }: { readonly onRead: (bytes: number) => T; readonly onError: (error: unknown) => never },
+    read: () => Promise<number>,
+    onRead: (result: number) => T,
+    onError: (error: unknown) => never,
   ): Promise<T> {
     const begunMs = this.#clock.monotonicMs();
-    return file.pread(target, position).then((got) => {
+    return read().then((result) => {
       this.#latency?.record(begunMs);
-      return onRead(got);
+      return onRead(result);
     }, onError);
   }
 

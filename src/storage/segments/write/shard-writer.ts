@@ -1,8 +1,9 @@
 // Splits one shard into fragments, encrypts them and writes them to the shard's extent. An inline shard stays
 // in memory until the committer writes it with its row. The committer makes the shard durable and visible.
 //
-// Fragments are written in batches called windows. While one window is being filled, at most one other is
-// being encrypted and written, which bounds memory and provides backpressure. Calls to a writer must not
+// Fragments are written in batches called windows. While the bytes of one window are being collected, at most
+// one other is being encrypted and written, which bounds memory and provides backpressure. Large pooled chunks
+// are collected by reference, so the main thread need not touch their bytes. Calls to a writer must not
 // overlap.
 
 import { assert } from '../../../base/core/assert.ts';
@@ -16,19 +17,27 @@ import type { CommitRequest } from './committer.ts';
 import { diskError } from '../disk-errors.ts';
 import type { NonceSource } from '../format/nonces.ts';
 import {
-  FRAGMENT_BYTES,
-  FRAGMENT_HEADER_BYTES,
+  LARGE_WINDOW_FRAGMENTS,
+  WINDOW_FRAGMENTS,
+  extentBytes,
   fragmentsOf,
   type Format2Extent,
   type ShardIdentity,
 } from '../format/extent.ts';
-import { FragmentRuns } from '../format/fragment-runs.ts';
+import { FragmentRuns, type PlainRun } from '../format/fragment-runs.ts';
 import type { WatchedWriter } from './open-writers.ts';
+import { PendingBytes, giveBack } from './pending-bytes.ts';
 import type { Reservation } from './segment-set.ts';
 import { createWindowSink, type WindowSink } from './window-sink.ts';
 
 /** A window that has taken no byte for this long is written early, so that a slow upload holds none. */
 const IDLE_FLUSH_MS = 200;
+
+/** Shorter chunks are copied. They come from slow senders, whose buffers would be held for long. */
+const SHARED_CHUNK_BYTES_MIN = 128 * 1024;
+/** A chunk may be a small part of its buffer. A window is written early once it holds this much memory. */
+const SHARED_MEMORY_BYTES_MAX = 2 * 1024 * 1024;
+const LARGE_WINDOW_BYTES = LARGE_WINDOW_FRAGMENTS * FRAGMENT_BODY_BYTES;
 
 const NO_WRITE = Promise.resolve();
 
@@ -41,6 +50,8 @@ export interface WriterParts<Receipt> {
   readonly lengthBytes: number;
   readonly reservation: Reservation;
   readonly nonces: NonceSource;
+  /** The store has few writers, so this one may collect large windows. */
+  readonly hasRoom: boolean;
   /** Times the early flush of an idle window. Absent where the bytes do not come from a client. */
   readonly clock?: Pick<Clock, 'after'>;
   /** Passes the sealed shard to the committer, including the writes that are still in flight. */
@@ -49,28 +60,25 @@ export interface WriterParts<Receipt> {
   readonly release: (unused: boolean) => void;
 }
 
-/** The bodies of fragments `first` … `first + count - 1`, ready to be sealed and written. */
-interface FullWindow {
-  readonly window: Buffer;
-  readonly first: number;
-  readonly count: number;
-}
+type FullWindow = Omit<PlainRun, 'nonce'>;
 
 export class SegmentShardWriter<Receipt> implements WatchedWriter {
   readonly #parts: WriterParts<Receipt>;
   readonly #extent: Format2Extent;
   readonly #outlet: WindowSink;
   readonly #runs: FragmentRuns;
+  readonly #isDirect: boolean;
   #received = 0;
   /** A call of the owner is running. */
   #busy = false;
-  /** The window being filled. Each body is placed at the final position of its fragment. */
-  #window: Buffer | undefined;
-  /** The first fragment of the window, and the data in it. */
+  /** The bytes of the next window, which begins with fragment `#first`. */
+  readonly #pending: PendingBytes;
   #first = 0;
-  #windowBytes = 0;
+  /** The encrypted fragments of an inline shard. */
+  #inlineFragments: Buffer | undefined;
   /** The write that is in flight. */
   #writing = NO_WRITE;
+  #isWriting = false;
   #idleTimer: Timer | undefined;
   #failure: unknown;
   #ended = false;
@@ -89,16 +97,23 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
       keyEpoch: key.epoch,
       salt: key.salt,
     };
-    this.#outlet = createWindowSink(segment, this.#extent);
     this.#runs = new FragmentRuns(key, identity, this.#extent);
+    this.#outlet = createWindowSink(segment, this.#extent, this.#runs);
+    this.#isDirect = segment.handles?.direct !== undefined;
+    this.#pending = new PendingBytes(lengthBytes);
   }
 
   async write(chunk: Uint8Array): Promise<void> {
     this.#assertOpen();
     this.#busy = true;
+    const isShared =
+      chunk.length >= SHARED_CHUNK_BYTES_MIN && !this.#extent.isInline && bodyBuffers.has(chunk);
+    // A caller that stops waiting for a hung disk may give the chunk back before all of it is collected.
+    if (isShared) bodyBuffers.share(chunk);
     try {
-      await this.#write(chunk);
+      await this.#write(chunk, isShared);
     } finally {
+      if (isShared) bodyBuffers.give(chunk);
       this.#busy = false;
     }
     this.#watchWindow();
@@ -106,26 +121,17 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
 
   #watchWindow(): void {
     const [received, { isInline, lengthBytes }] = [this.#received, this.#extent];
-    if (this.#window === undefined || isInline || received === lengthBytes || this.#ended) return;
+    if (this.#pending.length === 0 || isInline || received === lengthBytes || this.#ended) return;
     this.#idleTimer ??= this.#parts.clock?.after(IDLE_FLUSH_MS, () => {
       this.#idleTimer = undefined;
-      if (this.#busy || this.#ended) return;
-      if (this.#received !== received) this.#watchWindow();
-      else if (received % FRAGMENT_BODY_BYTES === 0) this.#flushEarly();
+      if (this.#busy || this.#ended || this.#failure !== undefined) return;
+      if (this.#received !== received || this.#isWriting) this.#watchWindow();
+      else this.#startWriting(this.#detachWindow());
     });
   }
 
-  /** Changes all state synchronously, because the owner may call again at any time. */
-  #flushEarly(): void {
-    const full = this.#detachWindow();
-    if (full === undefined) return;
-    const window = full.window.subarray(0, full.count * FRAGMENT_BYTES);
-    this.#writing = this.#writing.then(() => this.#writeWindow({ ...full, window }));
-    settled(this.#writing, 'the next flush or the commit awaits it');
-  }
-
-  async #write(chunk: Uint8Array): Promise<void> {
-    const { lengthBytes } = this.#extent;
+  async #write(chunk: Uint8Array, isShared: boolean): Promise<void> {
+    const [pending, { lengthBytes }] = [this.#pending, this.#extent];
     if (this.#received + chunk.length > lengthBytes) {
       throw new PredastoreError(
         'body-too-long',
@@ -133,17 +139,31 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
       );
     }
     this.#received += chunk.length;
-    let at = 0;
-    while (at < chunk.length) {
-      at += this.#take(chunk, at);
-      if (this.#windowBytes === this.#outlet.fragments * FRAGMENT_BODY_BYTES) await this.#flush();
+    for (let at = 0; at < chunk.length;) {
+      const windowBytes = this.#windowBytes(isShared);
+      const part = chunk.subarray(at, at + windowBytes - pending.length);
+      if (isShared) pending.share(part);
+      else pending.copy(part);
+      at += part.length;
+      if (pending.length === windowBytes || pending.sharedMemoryBytes >= SHARED_MEMORY_BYTES_MAX)
+        await this.#flush();
     }
+    // The record may follow much later, and the sender's buffers should not wait for it.
+    if (this.#received === lengthBytes && pending.sharedMemoryBytes > 0) await this.#flush();
+  }
+
+  /** Large for a fast sender, and for direct I/O, where every write waits for the disk. */
+  #windowBytes(isChunkShared: boolean): number {
+    const isFast = isChunkShared || this.#pending.sharedMemoryBytes > 0;
+    const isLarge = this.#isDirect || (isFast && this.#parts.hasRoom);
+    return isLarge ? LARGE_WINDOW_BYTES : WINDOW_FRAGMENTS * FRAGMENT_BODY_BYTES;
   }
 
   /** `write` and `commit` in one call, for all bytes of an inline shard. */
   commitInline(bytes: Uint8Array, record: Uint8Array): Promise<Receipt> {
     assert(this.#extent.isInline && bytes.length === this.#extent.lengthBytes, 'a whole inline shard');
-    for (let at = 0; at < bytes.length;) at += this.#take(bytes, at);
+    // `commit` encrypts them before it returns.
+    this.#pending.share(bytes);
     this.#received = bytes.length;
     return this.commit(record);
   }
@@ -162,6 +182,8 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
     try {
       const { isInline } = this.#extent;
       if (!isInline) await this.#flush();
+      // The other commits of a batch, however small, would wait for the write of a large window.
+      if (lengthBytes >= LARGE_WINDOW_BYTES) await this.#writing;
       return await this.#parts.commit({
         segment: this.#parts.reservation.segment,
         identity: this.#parts.identity,
@@ -218,65 +240,60 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
     assert(!this.#ended, `${this.name} is still being written`);
   }
 
-  /** Takes bytes up to the end of a fragment. */
-  #take(chunk: Uint8Array, at: number): number {
-    this.#window ??= this.#outlet.take(this.#first);
-    const inFragment = this.#windowBytes % FRAGMENT_BODY_BYTES;
-    const count = Math.min(chunk.length - at, FRAGMENT_BODY_BYTES - inFragment);
-    const fragmentAt = Math.floor(this.#windowBytes / FRAGMENT_BODY_BYTES) * FRAGMENT_BYTES;
-    this.#window.set(chunk.subarray(at, at + count), fragmentAt + FRAGMENT_HEADER_BYTES + inFragment);
-    this.#windowBytes += count;
-    return count;
-  }
-
   /** An inline shard fits one window; an empty one has none. */
   #sealInline(): Buffer | undefined {
-    if (this.#window === undefined) return undefined;
-    const task = { kind: 'seal', nonce: this.#parts.nonces() } as const;
-    this.#runs.run(task, 0, fragmentsOf(this.#windowBytes), this.#window);
-    return this.#window;
+    const full = this.#detachWindow();
+    if (full === undefined) return undefined;
+    const { first, count, pieces } = full;
+    this.#inlineFragments = bodyBuffers.take(extentBytes(this.#extent));
+    this.#runs.seal({ first, count, pieces, nonce: this.#parts.nonces() }, this.#inlineFragments);
+    giveBack(pieces);
+    return this.#inlineFragments;
   }
 
+  /** Takes the pending fragments that are complete. */
   #detachWindow(): FullWindow | undefined {
-    if (this.#window === undefined) return undefined;
-    const full = { window: this.#window, first: this.#first, count: fragmentsOf(this.#windowBytes) };
-    this.#window = undefined;
-    this.#windowBytes = 0;
-    this.#first += full.count;
-    return full;
+    const [first, { length }] = [this.#first, this.#pending];
+    const isLast = first * FRAGMENT_BODY_BYTES + length === this.#extent.lengthBytes;
+    const bytes = isLast ? length : length - (length % FRAGMENT_BODY_BYTES);
+    const pieces = this.#pending.take(bytes);
+    if (bytes === 0) return undefined;
+    this.#first += fragmentsOf(bytes);
+    return { first, count: fragmentsOf(bytes), pieces };
   }
 
   /** Writes the window after the previous write has completed. */
   async #flush(): Promise<void> {
-    const full = this.#detachWindow();
+    if (this.#pending.length === 0) return;
+    await this.#writing;
+    this.#startWriting(this.#detachWindow());
+  }
+
+  /** The previous write must have succeeded. */
+  #startWriting(full: FullWindow | undefined): void {
     if (full === undefined) return;
-    try {
-      await this.#writing;
-    } catch (error) {
-      bodyBuffers.give(full.window);
-      throw error;
-    }
     this.#writing = this.#writeWindow(full);
     settled(this.#writing, 'the next flush or the commit awaits it');
   }
 
-  async #writeWindow({ window, first, count }: FullWindow): Promise<void> {
+  async #writeWindow({ first, count, pieces }: FullWindow): Promise<void> {
+    this.#isWriting = true;
     try {
-      this.#runs.run({ kind: 'seal', nonce: this.#parts.nonces() }, first, count, window);
-      await this.#outlet.write(first, window);
+      await this.#outlet.write({ first, count, pieces, nonce: this.#parts.nonces() });
     } catch (error) {
       this.#failure ??= error;
       throw diskError('writing a segment', error);
     } finally {
-      bodyBuffers.give(window);
+      this.#isWriting = false;
+      giveBack(pieces);
     }
   }
 
   /** Releases the extent. No write to it may be in flight. */
   #end(unused: boolean): void {
     this.#idleTimer?.cancel();
-    if (this.#window !== undefined) bodyBuffers.give(this.#window);
-    this.#window = undefined;
+    giveBack(this.#pending.take(this.#pending.length));
+    if (this.#inlineFragments !== undefined) bodyBuffers.give(this.#inlineFragments);
     this.#parts.release(unused);
   }
 }

@@ -1,15 +1,18 @@
-// Writes the encrypted windows of one shard to its extent, through the page cache or with direct I/O
-// (docs/decisions/0013-direct-io.md).
+// Encrypts the windows of one shard and writes them to its extent, through the page cache or with direct I/O
+// (docs/decisions/0013-direct-io.md). With the native core, one job on another thread does both for a large
+// window.
 //
 // Invariants of direct I/O:
 //   O1. Only whole pages are written, each once, and no page is shared with another extent.
 //   O2. The rest of the page after the last fragment is zeroed, because a pooled buffer may contain the data
 //       of other requests.
 
+import { present } from '../../../base/core/assert.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { PAGE_BYTES, type DirectWrites } from '../../../base/platform/files.ts';
-import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, extentBytes, runBytes, type Extent } from '../format/extent.ts';
+import { FRAGMENT_BYTES, JOB_BYTES_MIN, extentBytes, runBytes, type Extent } from '../format/extent.ts';
+import type { FragmentRuns, PlainRun } from '../format/fragment-runs.ts';
 import type { Segment, SegmentHandles } from './segment.ts';
 
 /**
@@ -19,72 +22,89 @@ import type { Segment, SegmentHandles } from './segment.ts';
 const ALLOCATION_BYTES = 8 * 1024 * 1024;
 
 export interface WindowSink {
-  /** The number of fragments in a full window. */
-  readonly fragments: number;
-  /** Memory of `bodyBuffers` for a window that begins with fragment `first`. */
-  take(first: number): Buffer;
-  /** Writes a buffer that `take` returned. Windows are written one at a time, in order. */
-  write(first: number, window: Buffer): Promise<void>;
+  /** Windows are written one at a time, in order. The pieces are in use until the call has settled. */
+  write(run: PlainRun): Promise<void>;
 }
 
-export function createWindowSink(segment: Segment, extent: Extent): WindowSink {
-  const direct = segment.handles?.direct;
-  if (direct !== undefined) return new DirectIoSink(segment, extent, direct);
-  return {
-    fragments: WINDOW_FRAGMENTS,
-    take: (first) => bodyBuffers.take(runBytes(extent, first, WINDOW_FRAGMENTS)),
-    write: (first, window) => handlesOf(segment).data.pwrite(window, extent.offset + first * FRAGMENT_BYTES),
-  };
+export function createWindowSink(segment: Segment, extent: Extent, runs: FragmentRuns): WindowSink {
+  if (segment.handles?.direct !== undefined) return new DirectIoSink(segment, extent, runs);
+  return { write: (run) => writeCached(segment, extent, runs, run) };
 }
 
 export function wholePages(bytes: number): number {
   return Math.ceil(bytes / PAGE_BYTES) * PAGE_BYTES;
 }
 
+async function writeCached(
+  segment: Segment,
+  extent: Extent,
+  runs: FragmentRuns,
+  run: PlainRun,
+): Promise<void> {
+  const { data } = handlesOf(segment);
+  const lengthBytes = runBytes(extent, run.first, run.count);
+  const position = extent.offset + run.first * FRAGMENT_BYTES;
+  const memory = bodyBuffers.take(lengthBytes);
+  try {
+    if (data.runJob !== undefined && lengthBytes >= JOB_BYTES_MIN) {
+      const target = { memory, runAt: 0, lengthBytes, position, allocationBytes: 0 };
+      await data.runJob('write', runs.writeJob(run, target));
+    } else {
+      runs.seal(run, memory);
+      await data.pwrite(memory, position);
+    }
+  } finally {
+    bodyBuffers.give(memory);
+  }
+}
+
 class DirectIoSink implements WindowSink {
-  /** Larger than usual, because every direct write waits for the disk. */
-  readonly fragments = 4 * WINDOW_FRAGMENTS;
   readonly #segment: Segment;
-  readonly #direct: DirectWrites;
-  readonly #offset: number;
+  readonly #extent: Extent;
+  readonly #runs: FragmentRuns;
   readonly #bytes: number;
   #allocatedBytes = 0;
   /** The end of the last window, which did not fill its page. */
   #carried = Buffer.alloc(0);
 
-  constructor(segment: Segment, extent: Extent, direct: DirectWrites) {
+  constructor(segment: Segment, extent: Extent, runs: FragmentRuns) {
     this.#segment = segment;
-    this.#direct = direct;
-    this.#offset = extent.offset;
+    this.#extent = extent;
+    this.#runs = runs;
     this.#bytes = extentBytes(extent);
   }
 
-  /** Returns a window that has the same page alignment in memory as it will have in the file. */
-  take(first: number): Buffer {
-    const bytes = Math.min(this.fragments * FRAGMENT_BYTES, this.#bytes - first * FRAGMENT_BYTES);
-    const memory = bodyBuffers.take(bytes + 3 * PAGE_BYTES);
-    const start = this.#direct.toNextPage(memory) + ((first * FRAGMENT_BYTES) % PAGE_BYTES);
-    return memory.subarray(start, start + bytes);
+  async write(run: PlainRun): Promise<void> {
+    const direct = present(handlesOf(this.#segment).direct, 'direct I/O of the segment');
+    const runAt = this.#carried.length;
+    const from = run.first * FRAGMENT_BYTES - runAt;
+    const filled = runAt + runBytes(this.#extent, run.first, run.count);
+    const memory = takePages(direct, filled);
+    try {
+      memory.set(this.#carried);
+      memory.fill(0, filled);
+      const lengthBytes = from + filled === this.#bytes ? memory.length : filled - (filled % PAGE_BYTES);
+      const position = this.#extent.offset + from;
+      const allocationBytes = from + lengthBytes > this.#allocatedBytes ? this.#allocateFrom(from) : 0;
+      await direct.write(this.#runs.writeJob(run, { memory, runAt, lengthBytes, position, allocationBytes }));
+      this.#carried = Buffer.from(memory.subarray(lengthBytes, filled));
+    } finally {
+      bodyBuffers.give(memory);
+    }
   }
 
-  async write(first: number, window: Buffer): Promise<void> {
-    const carriedBytes = this.#carried.length;
-    const from = first * FRAGMENT_BYTES - carriedBytes;
-    const filled = carriedBytes + window.length;
-    const memory = Buffer.from(window.buffer, window.byteOffset - carriedBytes, wholePages(filled));
-    memory.set(this.#carried);
-    memory.fill(0, filled);
-    const length = from + filled === this.#bytes ? memory.length : filled - (filled % PAGE_BYTES);
-    this.#carried = Buffer.from(memory.subarray(length, filled));
-    if (from + length > this.#allocatedBytes) await this.#allocate();
-    await handlesOf(this.#segment).data.pwrite(memory.subarray(0, length), this.#offset + from);
+  /** Returns the bytes to preallocate. Writes to preallocated space run in parallel; others are serialized. */
+  #allocateFrom(from: number): number {
+    this.#allocatedBytes = Math.min(from + ALLOCATION_BYTES, wholePages(this.#bytes));
+    return this.#allocatedBytes - from;
   }
+}
 
-  async #allocate(): Promise<void> {
-    const bytes = Math.min(ALLOCATION_BYTES, wholePages(this.#bytes) - this.#allocatedBytes);
-    await this.#direct.allocate(this.#offset + this.#allocatedBytes, bytes);
-    this.#allocatedBytes += bytes;
-  }
+/** Whole, aligned pages from `bodyBuffers`, for at least `bytes`. */
+function takePages(direct: DirectWrites, bytes: number): Buffer {
+  const memory = bodyBuffers.take(wholePages(bytes) + PAGE_BYTES);
+  const start = direct.toNextPage(memory);
+  return memory.subarray(start, start + wholePages(bytes));
 }
 
 function handlesOf({ handles }: Segment): SegmentHandles {

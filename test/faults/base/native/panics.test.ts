@@ -83,7 +83,9 @@ async function echoesOverQuic(connection) {
 
   test('rejects one job of the thread pool', async () => {
     inject('thread-pool');
-    await expect(nativeCore.allocate(2 ** 30, Buffer.alloc(16))).rejects.toThrow('the native core failed');
+    const [key, shard] = [nativeCore.sealKey(Buffer.alloc(32)), Buffer.alloc(84).fill(2, 53, 54)];
+    const job = nativeCore.readFragments(2 ** 30, key, shard, 0, 0, Buffer.alloc(0), 0);
+    await expect(job).rejects.toThrow('the native core failed');
     await expectReported('thread-pool');
   });
 

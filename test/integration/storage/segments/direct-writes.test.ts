@@ -179,8 +179,11 @@ test('the space of a shard that was aborted halfway is reused for the next one',
   test('a shard that does not fit on the disk is refused with the system error code', () =>
     inTemporaryDirectory(async (directory) => {
       const file = await systemFiles.open(join(directory, 'file'), 'create');
-      await expect(file.beginDirect().allocate(2 ** 63 - 2 ** 20, 2 ** 30)).rejects.toMatchObject({
-        code: 'EFBIG',
+      const [key, shard] = [nativeCore.sealKey(Buffer.alloc(32)), Buffer.alloc(84).fill(2, 53, 54)];
+      const allocate = (core, descriptor) =>
+        core.writeFragments(descriptor, key, shard, 0, 0, Buffer.alloc(0), 2 ** 52, [], 0, 0, 2 ** 52);
+      await expect(file.beginDirect().write(allocate)).rejects.toMatchObject({
+        code: expect.stringMatching(/^(EFBIG|ENOSPC)$/),
       });
       await file.close();
     }));

@@ -253,7 +253,7 @@ describe('a directory', () => {
   });
 
   test('closes while a reader and a writer are at work, and answers them with an error', async () => {
-    await store(shards, keyOf(1), 2_000_000);
+    await store(shards, keyOf(1), 4_000_000);
     const reader = (await shards.read(keyOf(1)))!;
     const writer = await shards.append({ key: keyOf(2), objectHash: hashOf(keyOf(2)), lengthBytes: 5 });
     await writer.write(Buffer.alloc(5));

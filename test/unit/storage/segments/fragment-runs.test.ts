@@ -1,11 +1,13 @@
 // The native core and its fallback seal and open alike: the same bytes, the same complaints.
 
 import { createSecretKey, randomBytes } from 'node:crypto';
+import { join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
 import { nativeCore } from '../../../../src/base/native/addon.ts';
+import { systemFiles } from '../../../../src/base/platform/files.ts';
 import { FRAGMENT_BYTES, FRAGMENT_HEADER_BYTES } from '../../../../src/storage/segments/format/extent.ts';
 import { FragmentRuns, OPEN } from '../../../../src/storage/segments/format/fragment-runs.ts';
-import { bytesOf, keyOf } from '../../../support/segment-stores.ts';
+import { bytesOf, inTemporaryDirectory, keyOf } from '../../../support/segment-stores.ts';
 
 const BODY = 8192;
 const COUNT = 12;
@@ -83,3 +85,34 @@ describe.each(WAYS)('%s', (way) => {
   expect(() => core.run(OPEN, FIRST, 2 ** 32 - 1, window)).toThrow(/past the end/);
   expect(window.equals(sealed)).toBe(true);
 });
+
+(nativeCore === null ? test.skip : test)('jobs write what the twin seals, and read it back', () =>
+  inTemporaryDirectory(async (directory) => {
+    const [core, file] = [runs(nativeCore), await systemFiles.open(join(directory, 'file'), 'create')];
+    const [data, stored] = [text.subarray(0, -100), sealed.subarray(0, COUNT * FRAGMENT_BYTES - 100)];
+    const ends = [0, 1, 1, BODY, 3 * BODY + 5, data.length];
+    const pieces = ends.slice(1).map((end, at) => data.subarray(ends[at], end));
+    const run = { first: FIRST, count: COUNT, pieces, nonce: SEAL.nonce };
+    const [memory, window] = [Buffer.alloc(7 + stored.length), Buffer.alloc(stored.length)];
+    const position = extent.offset + FIRST * FRAGMENT_BYTES;
+    const target = {
+      memory,
+      runAt: 7,
+      lengthBytes: memory.length,
+      position: position - 7,
+      allocationBytes: 0,
+    };
+    const write = (changes) => file.runJob('write', core.writeJob({ ...run, ...changes }, target));
+    await write({});
+    await file.pread(window, position);
+    expect(window.equals(stored)).toBe(true);
+    twin.seal(run, window.fill(0));
+    expect(window.equals(stored)).toBe(true);
+    const result = await file.runJob('read', core.readJob(FIRST, COUNT, window.fill(0)));
+    expect(core.checkRead(FIRST, result)).toBe('done');
+    expect(window.subarray(0, data.length).equals(data)).toBe(true);
+    await expect(write({ pieces: pieces.slice(1) })).rejects.toThrow(/another length/);
+    await expect(write({ pieces: [memory.subarray(0, data.length)] })).rejects.toThrow(/overlaps/);
+    await file.close();
+  }),
+);

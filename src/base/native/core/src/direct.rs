@@ -26,22 +26,16 @@ pub fn begin(call: &mut Call) -> Answer {
     call.answer(f64::from(u8::from(is_direct)))
 }
 
-/// `allocate(descriptor, range)`: see `addon.ts`.
-pub fn allocate(call: &mut Call) -> Answer {
-    let descriptor = call.number(0)? as libc::c_int;
-    let range = call.copy::<16>(1)?;
-    let number = |at: usize| i64::from_be_bytes(range[at..at + 8].try_into().expect("8 bytes"));
-    let (position, length) = (number(0), number(8));
-    call.on_thread_pool(&[], &[], move |_, _| loop {
-        // SAFETY: touches no memory.
-        if unsafe { libc::fallocate(descriptor, 0, position, length) } == 0 {
-            return 0.0;
+/// Preallocates disk space, unless `length` is 0. Both numbers are below 2^53.
+pub fn allocate(descriptor: libc::c_int, position: u64, length: u64) -> io::Result<()> {
+    // SAFETY: touches no memory.
+    while length > 0 && unsafe { libc::fallocate(descriptor, 0, position as i64, length as i64) } != 0 {
+        let error = io::Error::last_os_error();
+        if error.kind() != io::ErrorKind::Interrupted {
+            return Err(error);
         }
-        match io::Error::last_os_error().raw_os_error() {
-            Some(libc::EINTR) => {}
-            error => return f64::from(error.unwrap_or(libc::EIO)),
-        }
-    })
+    }
+    Ok(())
 }
 
 /// `toNextPage(bytes)`: how many of them lie before the first one that begins a page.

@@ -2,6 +2,8 @@
 //!
 //! The twin of `FragmentCodec` in src/storage/segments/format/fragment.ts.
 
+use std::sync::Arc;
+
 use ring::aead::{Aad, LessSafeKey, Nonce, UnboundKey, AES_256_GCM};
 
 use crate::node::{Answer, Call, Refusal};
@@ -23,40 +25,37 @@ pub fn seal_key(call: &mut Call) -> Answer {
     let key = UnboundKey::new(&AES_256_GCM, &bytes).map_err(|_| "no key".to_string());
     bytes.fill(0);
     std::hint::black_box(&bytes);
-    call.wrap(LessSafeKey::new(key?))
+    call.wrap(Arc::new(LessSafeKey::new(key?)))
 }
 
 /// `fragments(task, key, shard, first, count, window)`: see `addon.ts`.
 pub fn fragments(call: &mut Call) -> Answer {
-    let (task, run) = arguments(call)?;
-    let key = call.handle(1, "a key")?;
-    let window = run.window(call.memory(5)?)?;
-    let result = run.perform(task, key, window);
-    call.answer(result)
-}
-
-fn arguments(call: &mut Call) -> Result<(Task, Run), Refusal> {
     let task = match call.number(0)? {
         0 => Task::Seal,
         1 => Task::Open,
         _ => return Err("there are two tasks".into()),
     };
-    let shard = call.copy::<SHARD>(2)?;
-    let run = Run::new(&shard, call.number(3)?, call.number(4)?)?;
-    if run.is_format_1 && matches!(task, Task::Seal) {
-        return Err("format 1 is read-only".into());
-    }
-    Ok((task, run))
+    let (run, key) = (Run::from_arguments(call, task)?, key_of(call)?);
+    let window = call.memory(5)?;
+    run.stored_bytes_within(window.len())?;
+    let corrupt = run.perform(key, window, |_| {});
+    call.answer(corrupt.unwrap_or(-1.0))
 }
 
-#[derive(Clone, Copy)]
-enum Task {
+/// The key, which is argument 1.
+pub fn key_of<'a>(call: &Call) -> Result<&'a Arc<LessSafeKey>, Refusal> {
+    call.handle(1, "a key")
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Task {
     Seal,
     Open,
 }
 
 /// Fragments `first` … `first + count - 1` of a shard.
-struct Run {
+pub struct Run {
+    task: Task,
     /// What the seal of the next fragment is bound to.
     context: [u8; IDENTITY + HEADER],
     is_format_1: bool,
@@ -68,13 +67,18 @@ struct Run {
 }
 
 impl Run {
-    fn new(shard: &[u8; SHARD], first: u32, count: u32) -> Result<Run, Refusal> {
+    /// Arguments 2 to 4 are the shard, `first` and `count`.
+    pub fn from_arguments(call: &mut Call, task: Task) -> Result<Run, Refusal> {
+        let (shard, first, count) = (call.copy::<SHARD>(2)?, call.number(3)?, call.number(4)?);
         let (identity, fields) = shard.split_at(IDENTITY);
         let is_format_1 = match fields[..2] {
             [0, 1] => true,
             [0, 2] => false,
             _ => return Err("there are two formats".into()),
         };
+        if is_format_1 && task == Task::Seal {
+            return Err("format 1 is read-only".into());
+        }
         let mut context = [0; IDENTITY + HEADER];
         context[..IDENTITY].copy_from_slice(identity);
         let number_at = IDENTITY + if is_format_1 { 8 } else { NONCE };
@@ -85,17 +89,24 @@ impl Run {
             return Err("the run goes past the end of the shard".into());
         }
         let nonce_base = fields[20..].try_into().expect("a nonce");
-        Ok(Run { context, is_format_1, nonce_base, length, first, count })
+        Ok(Run { task, context, is_format_1, nonce_base, length, first, count })
     }
 
-    fn window<'a>(&self, memory: &'a mut [u8]) -> Result<&'a mut [u8], Refusal> {
+    /// The bytes that the run takes on disk. Refuses a window that is shorter.
+    pub fn stored_bytes_within(&self, window: usize) -> Result<usize, Refusal> {
         let bytes = match self.count.checked_sub(1) {
             None => Some(0),
             Some(last) => (last as usize)
                 .checked_mul(FRAGMENT)
                 .and_then(|at| at.checked_add(HEADER + self.body(last) + TAG)),
         };
-        bytes.and_then(|end| memory.get_mut(..end)).ok_or("the window is shorter than its run".into())
+        bytes.filter(|&bytes| bytes <= window).ok_or_else(|| "the window is shorter than its run".into())
+    }
+
+    /// The bytes of the shard that the run holds.
+    pub fn data_bytes(&self) -> u64 {
+        let end = |fragment: u32| self.length.min(u64::from(fragment) * BODY as u64);
+        end(self.first + self.count) - end(self.first)
     }
 
     /// Bytes of the shard from the run's fragment `at` to the end.
@@ -112,46 +123,50 @@ impl Run {
         }
     }
 
-    /// -1 when all went well; else twice the place of the first bad fragment in the run, and one more where its seal is wrong, not its
-    /// header.
-    fn perform(mut self, task: Task, key: &LessSafeKey, window: &mut [u8]) -> f64 {
+    /// `fill` gets each body before it is sealed. Returns `None` when all went well; else twice the place of the first bad
+    /// fragment in the run, and one more where its seal is wrong, not its header.
+    pub fn perform(
+        mut self,
+        key: &LessSafeKey,
+        window: &mut [u8],
+        mut fill: impl FnMut(&mut [u8]),
+    ) -> Option<f64> {
         for at in 0..self.count as usize {
             let start = at * FRAGMENT;
             let body = self.body(at as u32);
-            let nonce = self.nonce(task, at as u32, &window[start..]);
+            let nonce = self.nonce(at as u32, &window[start..]);
             self.fill_header(at as u32, &nonce);
             let nonce = Nonce::assume_unique_for_key(nonce);
             let header = &self.context[IDENTITY..];
             let aad = Aad::from(&self.context);
-            if let Task::Seal = task {
+            if self.task == Task::Seal {
                 window[start..start + HEADER].copy_from_slice(header);
                 let (data, rest) = window[start + HEADER..].split_at_mut(body);
-                match key.seal_in_place_separate_tag(nonce, aad, data) {
-                    Ok(tag) => rest[..TAG].copy_from_slice(tag.as_ref()),
-                    Err(_) => return f64::NAN,
-                }
+                fill(data);
+                let tag = key.seal_in_place_separate_tag(nonce, aad, data).expect("a body is short enough");
+                rest[..TAG].copy_from_slice(tag.as_ref());
                 continue;
             }
             if window[start..start + HEADER] != *header {
-                return (2 * at) as f64;
+                return Some((2 * at) as f64);
             }
             // Never reaches into the next sealed fragment: 8192 bytes a fragment against 8240.
             let target = at * BODY;
             let within = &mut window[target..start + HEADER + body + TAG];
             if key.open_within(nonce, aad, within, start + HEADER - target..).is_err() {
-                return (2 * at + 1) as f64;
+                return Some((2 * at + 1) as f64);
             }
         }
-        -1.0
+        None
     }
 
     /// Format 1 computes every nonce. Format 2 counts up from a random base when sealing, and reads the stored nonce when opening.
-    fn nonce(&self, task: Task, at: u32, fragment: &[u8]) -> [u8; NONCE] {
+    fn nonce(&self, at: u32, fragment: &[u8]) -> [u8; NONCE] {
         let mut nonce = self.nonce_base;
         if self.is_format_1 {
             let number = u64::from_be_bytes(nonce[..8].try_into().expect("8 bytes"));
             nonce[..8].copy_from_slice(&number.wrapping_add(u64::from(self.first + at)).to_be_bytes());
-        } else if let Task::Seal = task {
+        } else if self.task == Task::Seal {
             let counter = u32::from_be_bytes(nonce[8..].try_into().expect("4 bytes"));
             nonce[8..].copy_from_slice(&counter.wrapping_add(at).to_be_bytes());
         } else {

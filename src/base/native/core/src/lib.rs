@@ -5,6 +5,7 @@
 mod bridge;
 mod checksum;
 mod direct;
+mod fragment_io;
 mod fragments;
 mod front;
 mod home;
@@ -20,7 +21,7 @@ mod quic;
 use napi_sys as sys;
 
 /// `addon.ts` takes no core with another number. It grows with every change of an entry point.
-const EDITION: f64 = 12.0;
+const EDITION: f64 = 13.0;
 
 fn edition(call: &mut node::Call) -> node::Answer {
     call.answer(EDITION)
@@ -42,6 +43,8 @@ pub unsafe extern "C" fn napi_register_module_v1(
     node::export(env, exports, "limitUnsent", node::entry!(front::limit_unsent));
     node::export(env, exports, "sealKey", node::entry!(fragments::seal_key));
     node::export(env, exports, "fragments", node::entry!(fragments::fragments));
+    node::export(env, exports, "readFragments", node::entry!(fragment_io::read));
+    node::export(env, exports, "writeFragments", node::entry!(fragment_io::write));
     node::export(env, exports, "newCrc64nvme", node::entry!(checksum::new_crc64nvme));
     node::export(env, exports, "crc64nvme", node::entry!(checksum::crc64nvme));
     node::export(env, exports, "frontOpen", node::entry!(front::open));
@@ -65,7 +68,6 @@ pub unsafe extern "C" fn napi_register_module_v1(
     node::export(env, exports, "quicTake", node::entry!(quic::take));
     node::export(env, exports, "readCached", node::entry!(page_cache::read));
     node::export(env, exports, "beginDirect", node::entry!(direct::begin));
-    node::export(env, exports, "allocate", node::entry!(direct::allocate));
     node::export(env, exports, "toNextPage", node::entry!(direct::to_next_page));
     exports
 }

@@ -10,7 +10,7 @@ use napi_sys as sys;
 
 use crate::panics::{contain, Site};
 
-const ARGUMENTS_MAX: usize = 8;
+const ARGUMENTS_MAX: usize = 12;
 const VIEWS_MAX: u32 = 4096;
 const PANICKED: &str = "the native core failed";
 /// Distinguishes our handles from the external values of other addons. Chosen at random.
