@@ -20,7 +20,7 @@ import { createClient, type Client } from '../../src/net/client/client.ts';
 import { operations, type OperationName } from '../../src/contracts/operations.ts';
 import { validateRequest } from '../../src/contracts/validators.ts';
 import { nodeId } from '../../src/base/core/ids.ts';
-import { NODE_PROCESS_FLAGS } from '../../src/tools/cli/local/local-cluster.ts';
+import { NODE_PROCESS_FLAGS } from '../../src/base/platform/process-flags.ts';
 import { ensureNatsServer } from '../../src/cluster/nats-server/nats-binary.ts';
 import { natsEnvironment } from '../../src/cluster/nats-server/nats-environment.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';

@@ -15,7 +15,7 @@ import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { build, type Plugin } from 'esbuild';
 import { PROJECT_DIRECTORY } from '../../src/base/platform/version.ts';
-import { NODE_PROCESS_FLAGS } from '../../src/tools/cli/local/local-cluster.ts';
+import { NODE_PROCESS_FLAGS } from '../../src/base/platform/process-flags.ts';
 import { bundledLicences } from './bundled-licences.ts';
 
 const COMPILED = join(PROJECT_DIRECTORY, 'dist/src');

@@ -18,8 +18,10 @@ LAUNCHER
   chmod 755 "$directory/$1"
 }
 
-# NODE_PROCESS_FLAGS and NODE_POOL_THREADS of src/tools/cli/local/local-cluster.ts, with the reasons.
-launcher s3d s3d.cjs '--initial-old-space-size=256 --no-memory-reducer' \
+# The reasons are at NODE_PROCESS_FLAGS in src/base/platform/process-flags.ts, and at NODE_POOL_THREADS in
+# src/tools/cli/local/local-cluster.ts.
+launcher s3d s3d.cjs \
+  '--initial-old-space-size=128 --heap-growing-percent=100 --max-semi-space-size=16 --no-memory-reducer' \
   'UV_THREADPOOL_SIZE="${UV_THREADPOOL_SIZE:-16}"'
 # Without this flag Node.js parses its own 150 CA certificates for the first TLS connection, even if that names
 # another CA, which takes 0.08 s. The command loads them itself where it needs them. Node.js refuses the flag

@@ -8,7 +8,7 @@
 import { copyFileSync, cpSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { platformName } from '../../src/base/native/addon.ts';
-import { NODE_PROCESS_FLAGS } from '../../src/tools/cli/local/local-cluster.ts';
+import { NODE_PROCESS_FLAGS } from '../../src/base/platform/process-flags.ts';
 import { writeLicences } from './licences.ts';
 import { filesIn, run, write } from './tools.ts';
 

@@ -12,6 +12,7 @@ import { promisify } from 'node:util';
 import { present } from '../base/core/assert.ts';
 import { instanceOf, invalidConfig, messageOf, PredastoreError, undefinedOn } from '../base/core/errors.ts';
 import type { ProcessControl } from '../base/platform/process-control.ts';
+import { restartProgram } from '../base/platform/process-flags.ts';
 import type { RecentLines } from '../base/platform/recent-lines.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import { supervise } from '../base/platform/task.ts';
@@ -26,11 +27,6 @@ import type { RunningNode } from './node.ts';
 const RETRY_MS = 5_000;
 const TRIAL_MS = 30_000;
 const FROM_OUTSIDE = 'Restart it on its machine, for example with `systemctl restart predastore`';
-
-/** Replaces the program and keeps the process id. Node.js has it since 22.15. */
-const { execve } = process as {
-  execve?: (file: string, args: readonly string[], environment: NodeJS.ProcessEnv) => never;
-};
 
 interface RestartSources {
   /** Reads the settings from the files again. */
@@ -126,13 +122,9 @@ export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stop
   #runInstalledRelease(): void {
     const { logger } = this.#runtime;
     try {
-      if (execve === undefined || !isOtherReleaseInstalled()) return;
+      if (restartProgram === undefined || !isOtherReleaseInstalled()) return;
       logger.info('starting the installed release', { ...installedRelease() });
-      execve(
-        process.execPath,
-        [process.execPath, ...process.execArgv, ...process.argv.slice(1)],
-        this.#sources.environment,
-      );
+      restartProgram(process.execArgv, this.#sources.environment);
     } catch (error) {
       logger.error('cannot start the installed release', { error });
     }
@@ -170,7 +162,7 @@ function isOtherReleaseInstalled(): boolean {
 
 async function requireInstalledProgram(): Promise<void> {
   const installed = `release ${releaseText(installedRelease())} is installed`;
-  if (execve === undefined)
+  if (restartProgram === undefined)
     throw refusal(`${installed}, but Node.js ${process.versions.node} cannot replace a running program`);
   try {
     await promisify(execFile)(process.execPath, [...process.argv.slice(1, 2), '--version'], {

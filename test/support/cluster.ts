@@ -17,11 +17,8 @@ import { NodeCalls } from '../../src/tools/cli/commands/node-calls.ts';
 import { loadConfig } from '../../src/contracts/config/load-config.ts';
 import type { OperationName } from '../../src/contracts/operations.ts';
 import { nodeId, type NodeId } from '../../src/base/core/ids.ts';
-import {
-  LocalCluster,
-  NODE_PROCESS_FLAGS,
-  type LocalClusterOptions,
-} from '../../src/tools/cli/local/local-cluster.ts';
+import { NODE_PROCESS_FLAGS } from '../../src/base/platform/process-flags.ts';
+import { LocalCluster, type LocalClusterOptions } from '../../src/tools/cli/local/local-cluster.ts';
 import { ensureNatsServer } from '../../src/cluster/nats-server/nats-binary.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';
 import { startBus } from '../../src/cluster/nats-server/start-bus.ts';

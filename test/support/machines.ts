@@ -11,7 +11,7 @@ import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { S3Client } from '@aws-sdk/client-s3';
 import { endpointOf } from '../../src/tools/cli/local/endpoint-probe.ts';
-import { NODE_PROCESS_FLAGS } from '../../src/tools/cli/local/local-cluster.ts';
+import { NODE_PROCESS_FLAGS } from '../../src/base/platform/process-flags.ts';
 import { loadConfig } from '../../src/contracts/config/load-config.ts';
 import { readPointer } from '../../src/storage/data-directory/metadata-location.ts';
 import { runningProcess, signalProcess } from '../../src/storage/data-directory/process-record.ts';

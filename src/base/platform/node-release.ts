@@ -1,5 +1,4 @@
-// Warns about Node.js releases that encrypt slowly or have reached end of life, and selects the V8 flags that
-// a release needs.
+// Warns about Node.js releases that encrypt slowly or have reached end of life.
 
 import { DAY_MS } from './clock.ts';
 
@@ -36,13 +35,4 @@ export function warningsAboutNode(version: string, nowMs: number): readonly stri
     warnings.push(`Node.js ${major} has had no security fixes since ${lastDay}: run 24, newest patch`);
   }
   return warnings;
-}
-
-/**
- * Every 64 KiB of an upload is a new buffer. Without this flag, the V8 of Node.js 24 to 26 runs a full
- * collection for each 64 MiB of them, which costs a tenth of the CPU time of large writes. Earlier releases
- * free them in the young generation and do not know the flag.
- */
-export function v8FlagsFor(version: string): readonly string[] {
-  return /^2[456]\./.test(version) ? ['--external-memory-accounted-in-global-limit'] : [];
 }

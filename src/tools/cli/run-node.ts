@@ -2,11 +2,11 @@
 // encryption key and the certificate.
 
 import { availableParallelism } from 'node:os';
-import { setFlagsFromString } from 'node:v8';
 import { natsEnvironment } from '../../cluster/nats-server/nats-environment.ts';
 import { NatsSupervisor } from '../../cluster/nats-server/nats-supervisor.ts';
 import { RestartableNodes } from '../../node/restartable-nodes.ts';
-import { v8FlagsFor, warningsAboutNode } from '../../base/platform/node-release.ts';
+import { warningsAboutNode } from '../../base/platform/node-release.ts';
+import { applyProcessSettings } from '../../base/platform/process-flags.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { startTracing } from '../../base/platform/tracing/start-tracing.ts';
 import { RUNNING_RELEASE } from '../../base/platform/version.ts';
@@ -26,7 +26,7 @@ import { EXIT } from './command.ts';
 const LAST_TRACES_MS = 2_000;
 
 export async function runNode(command: ResolvedSettings): Promise<void> {
-  for (const flag of v8FlagsFor(process.versions.node)) setFlagsFromString(flag);
+  applyProcessSettings();
   const { logLevel } = command;
   const natsServerEnvironment = natsEnvironment(process.env, {
     cores: availableParallelism(),

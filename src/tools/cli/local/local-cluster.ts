@@ -9,6 +9,7 @@ import { nodeOf, processNodes, type Config, type NodeConfig } from '../../../con
 import { invalidConfig, PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
+import { NODE_PROCESS_FLAGS } from '../../../base/platform/process-flags.ts';
 import { createMasterKey, loadMasterKey } from '../../../base/platform/master-key.ts';
 import { PRIVATE_MODE } from '../../../base/platform/atomic-file.ts';
 import { certificateFilesIn, type CertificateFiles } from '../../../net/pki/certificate-files.ts';
@@ -56,16 +57,6 @@ export interface LocalClusterOptions extends Pick<Runtime, 'clock' | 'random'> {
   readonly onProgress?: (line: string) => void;
 }
 
-/** The Node.js flags of an s3d, here and in `bin/s3d`. V8 reads them before any code of the process runs. */
-export const NODE_PROCESS_FLAGS = [
-  // V8 counts body buffers towards the limit that triggers a full garbage collection. With the default limit,
-  // a node that receives 25 MiB/s collects twice a second, which costs a sixth of its CPU and pauses of 50 ms.
-  // A larger young generation does not help. The value is in MiB, and reserves no memory.
-  '--initial-old-space-size=256',
-  // In a quiet process, V8's memory reducer frees the hidden classes that have no instance, and with them the
-  // optimized code of the request paths. `MemoryRelease` returns memory without that loss.
-  '--no-memory-reducer',
-] as const;
 /**
  * The default size of the thread pool. Syncs and writes occupy Node's four threads, so that disk reads would
  * wait.

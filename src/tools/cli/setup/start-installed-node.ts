@@ -19,7 +19,8 @@ import { CommandError, EXIT } from '../command.ts';
 import { accessOfNode } from '../commands/cluster-access.ts';
 import { probeOverNats } from '../commands/node-readiness.ts';
 import { probeEndpoint, READY_PATH, type ProbeOutcome } from '../local/endpoint-probe.ts';
-import { lastMessageOf, NODE_POOL_THREADS, NODE_PROCESS_FLAGS } from '../local/local-cluster.ts';
+import { NODE_PROCESS_FLAGS } from '../../../base/platform/process-flags.ts';
+import { lastMessageOf, NODE_POOL_THREADS } from '../local/local-cluster.ts';
 import { settingVariables } from '../s3d-flags.ts';
 
 const POLL_MS = 250;

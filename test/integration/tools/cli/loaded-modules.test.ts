@@ -3,7 +3,7 @@
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { pathToFileURL } from 'node:url';
 import { expect, test } from '@jest/globals';
-import { NODE_PROCESS_FLAGS } from '../../../../src/tools/cli/local/local-cluster.ts';
+import { NODE_PROCESS_FLAGS } from '../../../../src/base/platform/process-flags.ts';
 import { ENTRY, PREDASTORE as BUNDLED } from '../../../support/cluster.ts';
 import { freePort } from '../../../support/nats-server.ts';
 

@@ -5,7 +5,8 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { NODE_POOL_THREADS, NODE_PROCESS_FLAGS } from '../../../../src/tools/cli/local/local-cluster.ts';
+import { NODE_PROCESS_FLAGS } from '../../../../src/base/platform/process-flags.ts';
+import { NODE_POOL_THREADS } from '../../../../src/tools/cli/local/local-cluster.ts';
 
 interface Package {
   readonly files: readonly string[];

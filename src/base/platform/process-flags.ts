@@ -1,0 +1,59 @@
+// The Node.js flags of an `s3d`, and the memory settings that it applies once it runs. Together they bound
+// the garbage that a node holds, and keep its optimized code (docs/decisions/0060-v8-settings.md).
+
+import { setFlagsFromString } from 'node:v8';
+
+/** V8 reads these before any code of the process runs. `bin/s3d` repeats them. Sizes are in MiB. */
+export const NODE_PROCESS_FLAGS = [
+  // V8 counts new body buffers towards the limit that triggers a full garbage collection. With its own limit,
+  // a node that receives 25 MiB/s collects twice a second. The limit is now 128 MiB, or twice the live heap.
+  '--initial-old-space-size=128',
+  '--heap-growing-percent=100',
+  // The default of Node.js 20 and 22. That of 24 takes 96 MiB more, and saves no CPU time.
+  '--max-semi-space-size=16',
+  // In a quiet process, V8's memory reducer frees the hidden classes that have no instance, and with them the
+  // optimized code of the request paths. `MemoryRelease` returns memory without that loss.
+  '--no-memory-reducer',
+] as const;
+
+/** The only flag that the launchers of earlier releases pass. */
+const EARLIER_FLAG = '--initial-old-space-size=256';
+/**
+ * Short buffers are slices of a shared one, which each of them keeps alive. The limits of the caches assume
+ * this size, and the latest releases of Node.js 24 use 64 KiB.
+ */
+const SHARED_BUFFER_BYTES = 8 * 1024;
+
+/** Replaces the program and keeps the process id. Node.js has it since 22.15. */
+const { execve } = process as {
+  execve?: (file: string, args: readonly string[], environment: NodeJS.ProcessEnv) => never;
+};
+
+/** Runs this process's command line again with other Node.js flags. Undefined if Node.js cannot. */
+export const restartProgram =
+  execve &&
+  ((flags: readonly string[], environment: NodeJS.ProcessEnv): never =>
+    execve(process.execPath, [process.execPath, ...flags, ...process.argv.slice(1)], environment));
+
+/**
+ * Call this before the node starts. An earlier release that restarts into this one passes its own flags on.
+ * The call then does not return, because the program starts again with the right ones.
+ */
+export function applyProcessSettings(): void {
+  const { execArgv } = process;
+  if (execArgv[0] === EARLIER_FLAG)
+    restartProgram?.([...NODE_PROCESS_FLAGS, ...execArgv.slice(1)], process.env);
+  for (const flag of v8FlagsFor(process.versions.node)) setFlagsFromString(flag);
+  Buffer.poolSize = SHARED_BUFFER_BYTES;
+}
+
+/**
+ * Makes V8 free short-lived buffers in the young generation, before 64 MiB of them trigger a full collection.
+ * Node.js 20 and 22 do so after 32 MiB. A release does not start with a flag that it does not know.
+ */
+function v8FlagsFor(version: string): readonly string[] {
+  // V8 waits for four times this many MiB of new buffers, whatever `--max-semi-space-size` says.
+  if (version.startsWith('24.')) return ['--scavenger-max-new-space-capacity-mb=8'];
+  // Here that threshold is fixed, so the full collection has to come later.
+  return /^2[56]\./.test(version) ? ['--external-memory-accounted-in-global-limit'] : [];
+}
