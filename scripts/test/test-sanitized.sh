@@ -17,4 +17,4 @@ sanitized() { LD_PRELOAD=$(gcc -print-file-name=libasan.so) ASAN_OPTIONS=detect_
 # The twins would pass the tests, too.
 sanitized node -e "import('./dist/src/base/native/addon.js').then(({ nativeCore }) => process.exit(nativeCore === null ? 1 : 0))"
 sanitized npm test -- -w 1 --forceExit --testTimeout 300000 test/fuzz/native-core tls-front test/integration/net/transport test/integration/storage/shards \
-  'platform/(md5|digests|files)' fragment erasure-code
+  'platform/(md5|digests|files)' fragment erasure-code off-thread-md5 stripe-runs body-bypass

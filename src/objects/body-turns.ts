@@ -10,7 +10,7 @@
 import { afterTurn, type Clock } from '../base/platform/clock.ts';
 
 const SHORT_BYTES_MAX = 256 * 1024;
-/** The size of one run of stripes and of one reply window. */
+/** The size of one reply window. A run of stripes is usually longer, and so is a portion by itself. */
 const PORTION_BYTES = 512 * 1024;
 /** After a short body begins, further short bodies are expected for this long. */
 const EXPECTED_MS = 1_000;

@@ -84,11 +84,16 @@ export class ObjectCipher {
   stream(write: WriteId, offset: number): Cipher {
     const counter = Buffer.alloc(BLOCK_BYTES);
     counter.writeBigUInt64BE(BigInt(Math.floor(offset / BLOCK_BYTES)), BLOCK_BYTES - 8);
-    if (this.#last?.write !== write) this.#last = { write, key: this.#derive(`blob ${write}`, KEY_BYTES) };
-    const stream = createCipheriv('aes-256-ctr', this.#last.key, counter);
+    const stream = createCipheriv('aes-256-ctr', this.keyOf(write), counter);
     // Even an empty update has a measurable cost for small reads.
     if (offset % BLOCK_BYTES > 0) stream.update(Buffer.alloc(offset % BLOCK_BYTES));
     return stream;
+  }
+
+  /** The key of `stream`, for the native core. */
+  keyOf(write: WriteId): Buffer {
+    if (this.#last?.write !== write) this.#last = { write, key: this.#derive(`blob ${write}`, KEY_BYTES) };
+    return this.#last.key;
   }
 
   /** The ETag of a body: as long and as unique as its MD5, but it reveals nothing without the key. */

@@ -9,9 +9,16 @@
 //   L1. The lengths of the data shards add up to the size of the blob.
 //   L2. In every stripe each cell is at most as long as cell 0, and parity is exactly as long as cell 0.
 
-import { FRAGMENT_BODY_BYTES } from '../base/core/limits.ts';
+import { FRAGMENT_BODY_BYTES, MIB } from '../base/core/limits.ts';
 import { assert } from '../base/core/assert.ts';
 import type { ByteRange } from '../base/core/body.ts';
+
+/** A run has this much data if the other two limits allow it. */
+const RUN_DATA_BYTES = MIB;
+/** Limits what one shard has to take or deliver before it counts as stalled. */
+const RUN_STRIPES_MAX = 8;
+/** Includes parity, so wide codes have fewer stripes in a run. */
+const RUN_BYTES_MAX = 2 * MIB;
 
 export interface BlobShape {
   readonly sizeBytes: number;
@@ -44,6 +51,13 @@ export function stripeAt(shape: BlobShape, number: number): Stripe {
   assert(number >= 0 && dataBytes > 0, 'stripe outside of the blob');
   const cellBytes = dataBytes === fullBytes ? shape.cellBytes : lastCellBytes(shape, dataBytes);
   return { number, start, dataBytes, cellBytes, shardStart: number * shape.cellBytes };
+}
+
+/** How many full stripes, from stripe `number` on, are processed together as a run. 0 if none is left. */
+export function runStripes({ k, m, cellBytes, sizeBytes }: BlobShape, number: number): number {
+  const fitting = Math.max(1, Math.floor(RUN_BYTES_MAX / ((k + m) * cellBytes)));
+  const left = Math.floor(sizeBytes / (k * cellBytes)) - number;
+  return Math.min(Math.ceil(RUN_DATA_BYTES / (k * cellBytes)), RUN_STRIPES_MAX, fitting, left);
 }
 
 /**

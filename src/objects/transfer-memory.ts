@@ -12,9 +12,15 @@ const COPIES = 4;
 
 /** Each write to a socket wakes two threads, so fast clients get large windows. */
 export const SEND_WINDOW_BYTES = 512 * KIB;
-/** What a download still holds after it has stopped reading ahead. */
-export const SEND_WINDOWS_BYTES = REQUEST_BYTES + 2 * SEND_WINDOW_BYTES;
 export const ON_DEMAND_BYTES = REQUEST_BYTES + CELL_BYTES;
+
+/**
+ * What a download still holds after it has stopped reading ahead: two windows, as copies or as parts of
+ * buffers that have `pinnedBytes` together.
+ */
+export function sendWindowsBytes(lengthBytes: number, pinnedBytes: number): number {
+  return REQUEST_BYTES + Math.max(pinnedBytes, Math.min(2 * SEND_WINDOW_BYTES, CELL_BYTES + lengthBytes));
+}
 
 export function readAheadBytes(lengthBytes: number): number {
   return Math.min(FULL_SPEED_BYTES, ON_DEMAND_BYTES + 2 * lengthBytes);

@@ -78,10 +78,11 @@ function echoOverTls(port, length, { maxVersion, silenceMs = 0 }) {
 
 // Without cargo, or with PREDASTORE_NATIVE=off, there is no core to fuzz.
 (nativeCore === null ? describe.skip : describe)('the native core', () => {
-  test('handles any arguments or reports what is wrong with them', () => {
+  test('handles any arguments or reports what is wrong with them', async () => {
     const key = nativeCore.sealKey(randomBytes(32));
     const buffers = [0, 4, 8, 16, 32, 84, 8239, 8240, 20_000].map((length) => Buffer.alloc(length, 1));
-    const handles = [key, nativeCore.md5New(), nativeCore.newCrc64nvme()];
+    const handles = [key, nativeCore.md5New(), nativeCore.newCrc64nvme(), nativeCore.newDigests(buffers[1])];
+    const lists = [[], [buffers[8]], [buffers[0], buffers[2]], [buffers[8], buffers[8]], [buffers[4], 1]];
     const anything = fc.constantFrom(
       undefined,
       null,
@@ -97,6 +98,7 @@ function echoOverTls(port, length, { maxVersion, silenceMs = 0 }) {
       2 ** 53,
       ...buffers,
       ...handles,
+      ...lists,
     );
     const right = {
       sealKey: [buffers[4], buffers[1]],
@@ -104,22 +106,38 @@ function echoOverTls(port, length, { maxVersion, silenceMs = 0 }) {
       crc64nvme: [handles[2], buffers[8], buffers[2]],
       md5Finish: [handles[1], buffers[3]],
       frontWrite: [key, 0, buffers[0], buffers[8]],
+      frontLend: [key, 0, buffers[8]],
+      encodeRun: [
+        [buffers[5]],
+        [Buffer.alloc(96), Buffer.alloc(96)],
+        2,
+        16,
+        buffers[1],
+        buffers[4],
+        3,
+        handles[3],
+      ],
+      multiplyRun: [[buffers[5], buffers[2]], Buffer.alloc(92), 2, buffers[1]],
+      newDigests: [buffers[1]],
+      finishDigest: [handles[3], 0, buffers[5]],
       quicTake: [key, buffers[8]],
       quicPublish: [key, buffers[8], buffers[8]],
       toNextPage: [buffers[8]],
     };
-    const wrong = fc.dictionary(fc.constantFrom('0', '1', '2', '3', '4', '5'), anything, { maxKeys: 3 });
-    const isClean = (name, others) => {
+    const wrong = fc.dictionary(fc.constantFrom('0', '1', '2', '3', '4', '5', '6', '7'), anything, {
+      maxKeys: 3,
+    });
+    const isClean = async (name, others) => {
       try {
-        return nativeCore[name](...Object.assign([], right[name], others)) !== null;
+        return (await nativeCore[name](...Object.assign([], right[name], others))) !== null;
       } catch (error) {
         return error.name === 'TypeError' && error.message !== 'the native core failed';
       }
     };
-    const property = fc.property(fc.constantFrom(...Object.keys(right)), wrong, (name, others) => {
-      expect(isClean(name, others)).toBe(true);
+    const property = fc.asyncProperty(fc.constantFrom(...Object.keys(right)), wrong, async (name, others) => {
+      expect(await isClean(name, others)).toBe(true);
     });
-    fc.assert(property, { ...RUNS, numRuns: 100 * RUNS.numRuns });
+    await fc.assert(property, { ...RUNS, numRuns: 100 * RUNS.numRuns });
   });
 
   test('passes on no TLS byte that was modified in transit', () =>

@@ -2,10 +2,13 @@
 //
 // A body is an async iterable. A consumer that stops early calls `return()` (a `break` in `for await` does),
 // and the producer then releases its resources. A producer that fails throws from the iteration, so an
-// iteration that ends normally has delivered every byte.
+// iteration that ends normally has delivered every byte. A chunk belongs to the consumer, unless that has
+// agreed to borrow it.
 
 import type { BodyAdmission } from './body-admission.ts';
 import { bodyBuffers } from './buffer-pool.ts';
+import { HeldBytes, PINNED_BYTES_MAX } from './held-bytes.ts';
+import { CELL_BYTES } from './limits.ts';
 
 /** Digests that a sender may claim for a body, by their S3 names in lower case. */
 export const DIGEST_ALGORITHMS = [
@@ -36,10 +39,23 @@ export interface DigestClaim {
   readonly ofChecksum?: boolean;
 }
 
+/** While `isSlow` is true, the memory reservation of a body covers no large buffer. */
+export interface SenderSpeed {
+  readonly isSlow: boolean;
+}
+
+export interface BodyBytes extends AsyncIterable<Uint8Array> {
+  /**
+   * A consumer may call it before its first read. Each chunk is then valid only until the next one is
+   * requested, unless `HeldBytes` keeps it. That spares the producer a copy.
+   */
+  readonly borrow?: (sender: SenderSpeed) => void;
+}
+
 /** A body that is being received. */
 export interface IncomingBody {
   readonly lengthBytes: number;
-  readonly bytes: AsyncIterable<Uint8Array>;
+  readonly bytes: BodyBytes;
   /**
    * Algorithms of the checksums that the sender announced before the first byte. The MD5 of the ETag is a
    * checksum only when it is here.
@@ -58,16 +74,16 @@ export interface IncomingBody {
 /** A body that is being sent. `lengthBytes` is exact. */
 export interface OutgoingBody {
   readonly lengthBytes: number;
-  readonly bytes: AsyncIterable<Uint8Array>;
+  readonly bytes: BodyBytes;
   /**
-   * Used in place of `bytes`: writes the next bytes into `target` and resolves with their number. The last
-   * byte comes only after the source has ended without an error. A reader that stops early calls `return()`
-   * of `bytes`.
+   * Used in place of `bytes`: resolves with at most `limitBytes` of the next bytes, which the reader releases.
+   * The last byte comes only after the source has ended without an error. A reader that stops early calls
+   * `return()` of `bytes`.
    */
-  readonly fill?: (target: Uint8Array) => Promise<number>;
-  /** The length of the next `target` that the body's memory reservation covers. */
+  readonly take?: (limitBytes: number) => Promise<HeldBytes>;
+  /** The next `limitBytes` that the body's memory reservation covers. */
   readonly windowBytes?: () => number;
-  /** Keeps that reservation after the last `fill`, until the returned function is called. */
+  /** Keeps that reservation after the last `take`, until the returned function is called. */
   readonly retain?: () => () => void;
 }
 
@@ -106,7 +122,7 @@ export function releasing(bytes: AsyncGenerator<Uint8Array>, release: () => void
 /** A body read from borrowed buffers: the source reuses each one as soon as the next is requested. */
 export class BorrowedBufferBody implements OutgoingBody {
   readonly lengthBytes: number;
-  readonly bytes: AsyncIterable<Uint8Array>;
+  readonly bytes: BodyBytes;
   readonly #portions: AsyncIterator<Uint8Array>;
   #rest: Uint8Array = NOTHING;
   #leftBytes: number;
@@ -116,29 +132,31 @@ export class BorrowedBufferBody implements OutgoingBody {
     this.lengthBytes = lengthBytes;
     this.#leftBytes = lengthBytes;
     this.#portions = portions[Symbol.asyncIterator]();
+    let isBorrowed = false;
     const copies: AsyncIterator<Uint8Array> = {
       next: async () => {
         const step = await this.#portions.next();
-        return step.done === true ? step : { done: false, value: Buffer.from(step.value) };
+        return step.done === true || isBorrowed ? step : { done: false, value: Buffer.from(step.value) };
       },
       return: async () => (await this.#portions.return?.()) ?? { done: true, value: undefined },
     };
-    this.bytes = { [Symbol.asyncIterator]: () => copies };
+    this.bytes = { [Symbol.asyncIterator]: () => copies, borrow: () => void (isBorrowed = true) };
   }
 
-  readonly fill = async (target: Uint8Array): Promise<number> => {
-    let filled = 0;
-    while (filled < target.length && this.#leftBytes > 0) {
+  /** Up to a cell is copied into one buffer, so that a slow reader holds no more than that. */
+  readonly take = async (limitBytes: number): Promise<HeldBytes> => {
+    const wanted = Math.min(limitBytes, this.#leftBytes);
+    const held = new HeldBytes(wanted, limitBytes > CELL_BYTES ? PINNED_BYTES_MAX : 0);
+    while (held.length < wanted) {
       if (this.#rest.length === 0) this.#rest = await this.#next();
-      const room = target.length - filled;
+      const room = wanted - held.length;
       const part = this.#rest.length <= room ? this.#rest : this.#rest.subarray(0, room);
-      target.set(part, filled);
-      filled += part.length;
+      held.add(part);
       this.#leftBytes -= part.length;
       this.#rest = part === this.#rest ? NOTHING : this.#rest.subarray(room);
     }
-    if (this.#leftBytes <= 0) await this.#end();
-    return filled;
+    if (this.#leftBytes === 0) await this.#end();
+    return held;
   };
 
   async #next(): Promise<Uint8Array> {
@@ -150,8 +168,7 @@ export class BorrowedBufferBody implements OutgoingBody {
   async #end(): Promise<void> {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
-    const isLonger =
-      this.#leftBytes < 0 || this.#rest.length > 0 || (await this.#portions.next()).done !== true;
+    const isLonger = this.#rest.length > 0 || (await this.#portions.next()).done !== true;
     if (isLonger) throw new RangeError('a body is longer than it said');
   }
 }
@@ -172,12 +189,12 @@ export class BufferBody implements OutgoingBody {
     return this.buffer.length;
   }
 
-  get bytes(): AsyncIterable<Uint8Array> {
+  get bytes(): BodyBytes {
     return this.#asStream().bytes;
   }
 
-  get fill(): BorrowedBufferBody['fill'] {
-    return this.#asStream().fill;
+  get take(): BorrowedBufferBody['take'] {
+    return this.#asStream().take;
   }
 
   #asStream(): BorrowedBufferBody {

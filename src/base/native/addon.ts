@@ -95,7 +95,15 @@ export type QuicListener = (
   payload?: Buffer | number,
 ) => void;
 
-/** The thread that hashes bodies. */
+/** The digests that `encodeRun` can feed. The index of each is its number in the core. */
+export const RUN_DIGESTS = ['sha1', 'sha256', 'sha512', 'crc32', 'crc32c', 'crc64nvme'] as const;
+
+/** Running digests of one body. */
+export interface RunDigests {
+  readonly isRunDigests: true;
+}
+
+/** The threads that hash bodies. */
 export interface Md5Thread {
   readonly isMd5Thread: true;
 }
@@ -119,7 +127,7 @@ export const FrontEvent = {
   ARRIVED: 1,
   /** A handshake failed: an index of HANDSHAKE_REASONS; the address and a description. */
   REFUSED: 2,
-  /** The core has released the body buffer: it was sent (1), or the connection is gone. */
+  /** The core has released the body: it was sent (1), or the connection is gone. */
   WRITTEN: 3,
   /** Node.js has to do a handshake: the descriptor of the TCP socket; the bytes already read from it. */
   HANDED_OVER: 4,
@@ -127,6 +135,10 @@ export const FrontEvent = {
    * New clients wait because `accept` fails: the system's error. Reported once until they are all accepted.
    */
   ACCEPT_FAILED: 5,
+  /** The core has released the buffer of `frontLend`: the number of bytes in it. */
+  RECEIVED: 6,
+  /** Like RECEIVED, and the client sends no more. The socket ends after `frontRestore`. */
+  RECEIVED_LAST: 7,
 } as const;
 
 /** Why a TLS handshake failed, in the order of the core's numbers. */
@@ -167,10 +179,17 @@ export const FrontWrite = {
   GONE: 2,
 } as const;
 
+/** The results of the calls that divert the input of a connection. */
+export const FrontInput = {
+  GONE: -1,
+  /** The caller writes one arbitrary byte to the socket. */
+  MUST_WAKE: 1,
+} as const;
+
 export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
 
 /** The version of the interface below. It must equal the one in `core/src/lib.rs`. */
-const EDITION = 13;
+const EDITION = 14;
 
 export interface NativeCore {
   edition(): number;
@@ -235,16 +254,39 @@ export interface NativeCore {
   /** Adds bytes to a checksum, and writes its current value into the 8 bytes of `sum`. */
   crc64nvme(checksum: Checksum, bytes: Uint8Array, sum: Uint8Array): void;
   /**
-   * Starts the thread, which does not keep the process alive. `listener` gets a ticket once its bytes are
+   * On the thread pool: deals the bytes of `parts` out to the `k` shards of `data` in cells, pads them with
+   * zeros, and writes one shard of `parity` for each row of `matrix`. With a `key`, the bytes are encrypted as
+   * those from `offset` on (AES-256-CTR). `digests` get them before that.
+   */
+  encodeRun(
+    parts: readonly Uint8Array[],
+    targets: readonly [data: Uint8Array, parity: Uint8Array],
+    k: number,
+    cellBytes: number,
+    matrix: Uint8Array,
+    key: Uint8Array,
+    offset: number,
+    digests: RunDigests | 0,
+  ): Promise<number>;
+  /** On the thread pool: `parts` make up `k` shards of one length. Writes one for each row of `matrix`. */
+  multiplyRun(
+    parts: readonly Uint8Array[],
+    results: Uint8Array,
+    k: number,
+    matrix: Uint8Array,
+  ): Promise<number>;
+  /** Each byte is an index of RUN_DIGESTS. */
+  newDigests(algorithms: Uint8Array): RunDigests;
+  /** Writes the digest at this position of `algorithms`, once, and returns its length. */
+  finishDigest(digests: RunDigests, position: number, digest: Uint8Array): number;
+  /**
+   * Starts the threads, which do not keep the process alive. `listener` gets a ticket once its bytes are
    * hashed.
    */
-  md5Start(listener: (ticket: number) => void): Md5Thread;
+  md5Start(listener: (ticket: number) => void, threads: number): Md5Thread;
   md5New(): Md5;
-  /**
-   * The bytes must not change until the listener gets the ticket. Ticket 0 is never reported; a later ticket
-   * of the same hash implies it.
-   */
-  md5Update(thread: Md5Thread, hash: Md5, ticket: number, bytes: Uint8Array): void;
+  /** The bytes must not change until the listener gets the ticket. */
+  md5Update(thread: Md5Thread, hash: Md5, ticket: number, parts: readonly Uint8Array[]): void;
   /** Writes the 16-byte digest. Call it after all bytes have been hashed. */
   md5Finish(hash: Md5, digest: Uint8Array): void;
   /** Binds a port; throws with the system's reason. Node.js gets every client until `frontSecure`. */
@@ -268,7 +310,18 @@ export interface NativeCore {
    */
   frontSecure(front: Front, certificates: Uint8Array, key: Uint8Array, version: number): void;
   /** Sends at most 576 KiB to a client, one write at a time. Returns a FrontWrite value. */
-  frontWrite(front: Front, line: number, head: Uint8Array, body: Uint8Array): number;
+  frontWrite(front: Front, line: number, head: Uint8Array, body: readonly Uint8Array[]): number;
+  /** Stops passing input to the socket. Returns how many bytes the socket has got in all, or GONE. */
+  frontDivert(front: Front, line: number): number;
+  /**
+   * Has the diverted input written into a buffer, which the caller must not touch until RECEIVED. That follows
+   * when it is full, unless the result, a FrontInput value or 0, is GONE.
+   */
+  frontLend(front: Front, line: number, buffer: Uint8Array): number;
+  /** Makes RECEIVED follow now, if a buffer is lent. */
+  frontRecall(front: Front, line: number): void;
+  /** Passes input to the socket again. No buffer may be lent. Returns MUST_WAKE or 0. */
+  frontRestore(front: Front, line: number): number;
   /** A connection that was HANDED_OVER has closed, and counts no longer. */
   frontRelease(front: Front): void;
   /**

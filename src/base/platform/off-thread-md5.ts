@@ -1,6 +1,7 @@
-// Computes the MD5 of large bodies on a thread of the native core, several bodies at once. On the JavaScript
-// thread, MD5 took a third of the CPU time of a write.
+// Computes the MD5 of large bodies on threads of the native core, several bodies at once on each. On the
+// JavaScript thread, MD5 took a third of the CPU time of a write.
 
+import { availableParallelism } from 'node:os';
 import { present } from '../core/assert.ts';
 import { nativeCore, type Md5, type Md5Thread, type NativeCore } from '../native/addon.ts';
 import { afterTurn, systemClock } from './clock.ts';
@@ -8,41 +9,41 @@ import { BatchDelay } from './batch-delay.ts';
 import { cpuUtilization } from './process-usage.ts';
 
 const DIGEST_BYTES = 16;
-/** Marks bytes whose completion is not reported. A later ticket of the same hash implies it. */
-const NO_TICKET = 0;
+/** One thread hashes eight bodies at once, at several GiB per second in all. */
+const CORES_PER_THREAD = 4;
+const THREADS_MAX = 8;
 
-/** The hashing thread of this process. It starts with the first large body. */
-class Thread {
+/** The hashing threads of this process. They start with the first large body. */
+class Threads {
   readonly #core: NativeCore;
   readonly #handle: Md5Thread;
   readonly #waiting = new Map<number, () => void>();
   #tickets = 0;
   readonly #delay = new BatchDelay(systemClock, cpuUtilization);
   /**
-   * Updates are submitted in a batch. Otherwise the thread would hash each body alone before the next
+   * Updates are submitted in a batch. Otherwise a thread would hash each body alone before the next
    * arrives.
    */
-  readonly #gathered: (readonly [Md5, number, Uint8Array])[] = [];
+  readonly #gathered: (readonly [Md5, number, readonly Uint8Array[]])[] = [];
 
   constructor(core: NativeCore) {
     this.#core = core;
-    this.#handle = core.md5Start((ticket) => {
+    const onHashed = (ticket: number): void => {
       const done = present(this.#waiting.get(ticket), 'the waiter of a hash');
       this.#waiting.delete(ticket);
       done();
-    });
+    };
+    const threads = Math.min(THREADS_MAX, Math.ceil(availableParallelism() / CORES_PER_THREAD));
+    this.#handle = core.md5Start(onHashed, threads);
   }
 
-  /** `parts` must not be empty. */
   update(hash: Md5, parts: readonly Uint8Array[]): Promise<void> {
     this.#tickets = (this.#tickets % 2 ** 30) + 1;
     const ticket = this.#tickets;
     return new Promise((resolve) => {
       this.#waiting.set(ticket, resolve);
       if (this.#gathered.length === 0) this.#handOverSoon();
-      parts.forEach((part, at) =>
-        this.#gathered.push([hash, at === parts.length - 1 ? ticket : NO_TICKET, part]),
-      );
+      this.#gathered.push([hash, ticket, parts]);
     });
   }
 
@@ -58,7 +59,7 @@ class Thread {
   }
 }
 
-let thread: Thread | undefined;
+let threads: Threads | undefined;
 
 export class OffThreadMd5 {
   readonly #core: NativeCore;
@@ -78,8 +79,8 @@ export class OffThreadMd5 {
 
   /** The caller must not change the bytes until this resolves. */
   update(...parts: readonly Uint8Array[]): Promise<void> {
-    thread ??= new Thread(this.#core);
-    if (parts.length > 0) this.#latest = thread.update(this.#hash, parts);
+    threads ??= new Threads(this.#core);
+    this.#latest = threads.update(this.#hash, parts);
     return this.#latest;
   }
 

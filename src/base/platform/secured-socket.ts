@@ -1,19 +1,28 @@
 // The socket of a client whose TLS is terminated by the native core. Reads work as on any socket. Writes pass
-// their buffers to the core in memory instead of through the descriptor.
+// their buffers to the core in memory instead of through the descriptor, and a reader can divert the input
+// into buffers of its own in the same way.
 //
 // Invariant: a write completes only when the core no longer reads its buffer, even if the socket was
 // destroyed in the meantime.
 
 import { Socket } from 'node:net';
-import { FrontWrite } from '../native/addon.ts';
+import { FrontInput, FrontWrite } from '../native/addon.ts';
 
 /** The connection inside the core. */
 export interface FrontConnection {
   /** Returns a FrontWrite value. */
-  write(head: Uint8Array, body: Uint8Array): number;
+  write(head: Uint8Array, body: readonly Uint8Array[]): number;
   /** Registers the callback for a write that returned LENT: the core still reads its buffers. */
   whenWritten(lender: (isSent: boolean) => void): void;
+  /** These four are `frontDivert`, `frontLend`, `frontRecall` and `frontRestore` of the core. */
+  divert(): number;
+  lend(buffer: Uint8Array, onReceived: Received): number;
+  recall(): void;
+  restore(): number;
 }
+
+/** The core has released a buffer that holds `count` bytes. `isLast`: the client sends no more. */
+export type Received = (count: number, isLast: boolean) => void;
 
 interface Chunk {
   readonly chunk: Uint8Array | string;
@@ -27,8 +36,9 @@ const HIGH_WATER_MARK_BYTES = 256 * 1024;
 /** What Node.js still reads of a request that is paused. Thousands of uploads may be paused at once. */
 const PAUSED_BYTES_MAX = 64 * 1024;
 /** The size limits of one write to the core. */
-const HEAD_BYTES_MAX = 64 * 1024;
+const HEAD_BYTES_MAX = 16 * 1024;
 const BODY_BYTES_MAX = 512 * 1024;
+const BODY_PARTS_MAX = 512;
 const NOTHING = Buffer.alloc(0);
 const WAKE_BYTE = '.';
 
@@ -39,6 +49,8 @@ export class SecuredSocket extends Socket {
   override readonly remoteAddress: string;
   override readonly remotePort: number;
   readonly #line: FrontConnection;
+  /** While the input is diverted: the value at which `bytesRead` stops. */
+  #divertedAtBytes: number | undefined;
 
   /** `peer` has the format of FrontEvent.ARRIVED. */
   constructor(descriptor: number, peer: string, line: FrontConnection) {
@@ -57,9 +69,46 @@ export class SecuredSocket extends Socket {
     this.once('end', () => this.#destroyIfAborted());
   }
 
+  /** The core stops passing input to the descriptor. What it has passed already is read as usual. */
+  divertInput(): void {
+    this.#divertedAtBytes ??= this.#line.divert();
+  }
+
+  /** The input is diverted, and the descriptor has no more of it. */
+  get isDrained(): boolean {
+    return this.#divertedAtBytes === this.bytesRead;
+  }
+
+  /**
+   * Lends a buffer for the next input of a drained socket. `onReceived` is called once, from the event loop.
+   * Returns false instead if the connection is gone.
+   */
+  receiveInto(buffer: Uint8Array, onReceived: Received): boolean {
+    const outcome = this.#line.lend(buffer, onReceived);
+    if (outcome === FrontInput.MUST_WAKE) this.#wake();
+    return outcome !== FrontInput.GONE;
+  }
+
+  /** Has the lent buffer returned soon, full or not. */
+  recallBuffer(): void {
+    this.#line.recall();
+  }
+
+  /** Lets the input come through the descriptor again. No buffer may be lent. */
+  restoreInput(): void {
+    if (this.#divertedAtBytes === undefined) return;
+    this.#divertedAtBytes = undefined;
+    if (this.#line.restore() === FrontInput.MUST_WAKE) this.#wake();
+  }
+
   /** A half-close and a lost connection both read as the end. Only after the second does a write fail. */
   #destroyIfAborted(): void {
-    if (this.writableEnded || this.destroyed) return;
+    if (!this.writableEnded) this.#wake();
+  }
+
+  /** Makes the core look at the connection. It has done so by itself once the socket has been shut down. */
+  #wake(): void {
+    if (this.writableFinished || this.destroyed) return;
     super._write(WAKE_BYTE, 'latin1', (error) => {
       if (error) this.destroy();
     });
@@ -94,17 +143,21 @@ export class SecuredSocket extends Socket {
   }
 }
 
-/** A short part that goes out in one packet with the next. */
+/** A short part, which the core copies, and sends in one packet with the next. */
 function takeHead(parts: Uint8Array[]): Uint8Array {
   const isShort = parts.length > 1 && (parts.at(-1) ?? NOTHING).length <= HEAD_BYTES_MAX;
   return (isShort ? parts.pop() : undefined) ?? NOTHING;
 }
 
-function takeBody(parts: Uint8Array[]): Uint8Array {
-  const part = parts.pop() ?? NOTHING;
-  if (part.length <= BODY_BYTES_MAX) return part;
-  parts.push(part.subarray(BODY_BYTES_MAX));
-  return part.subarray(0, BODY_BYTES_MAX);
+function takeBody(parts: Uint8Array[]): Uint8Array[] {
+  const body: Uint8Array[] = [];
+  for (let room = BODY_BYTES_MAX; room > 0 && parts.length > 0 && body.length < BODY_PARTS_MAX;) {
+    const part = parts.pop() ?? NOTHING;
+    if (part.length > room) parts.push(part.subarray(room));
+    body.push(part.length > room ? part.subarray(0, room) : part);
+    room -= part.length;
+  }
+  return body;
 }
 
 /** The error that an operating system socket would report. */

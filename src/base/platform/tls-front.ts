@@ -9,9 +9,16 @@ import type { Server, Socket } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { getSystemErrorName } from 'node:util';
 import { messageOf, systemCodeOf } from '../core/errors.ts';
-import { FrontEvent, HANDSHAKE_REASONS, nativeCore, type Front, type NativeCore } from '../native/addon.ts';
+import {
+  FrontEvent,
+  FrontInput,
+  HANDSHAKE_REASONS,
+  nativeCore,
+  type Front,
+  type NativeCore,
+} from '../native/addon.ts';
 import type { Runtime } from './runtime.ts';
-import { SecuredSocket } from './secured-socket.ts';
+import { SecuredSocket, type Received } from './secured-socket.ts';
 import { TlsFallback } from './tls-fallback.ts';
 
 /** `certificate`: the client rejected ours. `closed`: the client hung up during the handshake. */
@@ -58,6 +65,8 @@ export class TlsFront {
   readonly #fallback: TlsFallback;
   /** The callbacks of pending writes, by connection. */
   readonly #lenders = new Map<number, (isSent: boolean) => void>();
+  /** The callbacks of the buffers that are lent for input, by connection. */
+  readonly #receivers = new Map<number, Received>();
   /** Why the core rejected the current certificate; logged once. */
   #rejection = '';
   #settleClosed: () => void = () => {};
@@ -92,6 +101,10 @@ export class TlsFront {
       case FrontEvent.WRITTEN:
         this.#written(line, value === 1);
         return;
+      case FrontEvent.RECEIVED:
+      case FrontEvent.RECEIVED_LAST:
+        this.#received(line, value, event === FrontEvent.RECEIVED_LAST);
+        return;
       case FrontEvent.ARRIVED:
         this.onSocket(this.#socketOf(line, value, payload.toString()));
         return;
@@ -122,7 +135,21 @@ export class TlsFront {
     return new SecuredSocket(descriptor, peer, {
       write: (head, body) => this.#core.frontWrite(this.#front, line, head, body),
       whenWritten: (lender) => void this.#lenders.set(line, lender),
+      divert: () => this.#core.frontDivert(this.#front, line),
+      lend: (buffer, onReceived) => {
+        const outcome = this.#core.frontLend(this.#front, line, buffer);
+        if (outcome !== FrontInput.GONE) this.#receivers.set(line, onReceived);
+        return outcome;
+      },
+      recall: () => this.#core.frontRecall(this.#front, line),
+      restore: () => this.#core.frontRestore(this.#front, line),
     });
+  }
+
+  #received(line: number, count: number, isLast: boolean): void {
+    const receiver = this.#receivers.get(line);
+    this.#receivers.delete(line);
+    receiver?.(count, isLast);
   }
 
   #written(line: number, isSent: boolean): void {

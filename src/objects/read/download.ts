@@ -15,21 +15,24 @@ import {
   type BodyAdmission,
   type Reservation,
 } from '../../base/core/body-admission.ts';
+import { present } from '../../base/core/assert.ts';
+import { HeldBytes } from '../../base/core/held-bytes.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { ByteRange, OutgoingBody } from '../../base/core/body.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { CELL_BYTES, RECLAIM_GRACE_MIN_MS, STREAM_PROGRESS_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { lagFree, type TimeoutClock, type Timer } from '../../base/platform/clock.ts';
 import { settled } from '../../base/platform/task.ts';
-import {
-  ON_DEMAND_BYTES,
-  readAheadBytes,
-  SEND_WINDOW_BYTES,
-  SEND_WINDOWS_BYTES,
-} from '../transfer-memory.ts';
+import { ON_DEMAND_BYTES, readAheadBytes, SEND_WINDOW_BYTES, sendWindowsBytes } from '../transfer-memory.ts';
 import type { FollowedBlobs } from './followed-blobs.ts';
 import type { CachedReads } from './cache/cached-reads.ts';
-import { openRange, readRangeWith, type BlobReader, type FillingBody, type OpenRange } from './open-range.ts';
+import {
+  openRange,
+  readRangeWith,
+  type BlobReader,
+  type WindowedBody,
+  type OpenRange,
+} from './open-range.ts';
 import { readBlob } from './short-read.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { BlobContext } from '../object-context.ts';
@@ -128,7 +131,7 @@ interface DownloadParts {
 
 /** Open shards, which deliver the bytes from the download's position up to `end`. */
 interface Source {
-  readonly body: Promise<FillingBody>;
+  readonly body: Promise<WindowedBody>;
   readonly end: number;
   readonly readsAhead: boolean;
 }
@@ -143,14 +146,16 @@ class Download implements OutgoingBody {
   readonly #end: number;
   #source: Source | undefined;
   #position: number;
-  #isFilling = false;
+  /** The last two, which the reader may still be sending. */
+  #windows: readonly HeldBytes[] = [];
+  #isReading = false;
   #isClosed = false;
   #isRetained = false;
   /** The timer fired during a read, so the next read checks whether the object was replaced. */
   #isCheckDue = false;
   /** Since the last verdict on the client: the bytes that it has taken on demand, and the time it needed. */
   #measured = { bytes: 0, ms: 0 };
-  #filledMs: number;
+  #takenMs: number;
   #timer: Timer;
 
   constructor(parts: DownloadParts, source: Source) {
@@ -161,7 +166,7 @@ class Download implements OutgoingBody {
     this.#end = end;
     this.#source = source;
     this.#position = start;
-    this.#filledMs = this.#clock.monotonicMs();
+    this.#takenMs = this.#clock.monotonicMs();
     parts.admission.keepTurn();
     this.#timer = this.#watch();
   }
@@ -176,41 +181,42 @@ class Download implements OutgoingBody {
     };
   };
 
-  readonly fill = async (target: Uint8Array): Promise<number> => {
-    this.#isFilling = true;
+  readonly take = async (limitBytes: number): Promise<HeldBytes> => {
+    this.#isReading = true;
     try {
       const { admission } = this.#parts;
-      if (this.#source === undefined) this.#adaptToClient(target.length);
+      if (this.#source === undefined) this.#adaptToClient(limitBytes);
       if (this.#isCheckDue) this.#keepShardsIfReplaced();
-      await admission.beforeMoving(target.length);
-      if (this.#source?.readsAhead === true) return await this.#fillFromSource(target);
-      const filled = await admission.readOnDemand(() => this.#fillFromSource(target));
+      await admission.beforeMoving(limitBytes);
+      if (this.#source?.readsAhead === true) return await this.#takeFromSource(limitBytes);
+      const window = await admission.readOnDemand(() => this.#takeFromSource(limitBytes));
       admission.endTurn();
-      return filled;
+      return window;
     } catch (error) {
       this.#close();
       throw error;
     } finally {
-      this.#isFilling = false;
-      this.#filledMs = this.#clock.monotonicMs();
+      this.#isReading = false;
+      this.#takenMs = this.#clock.monotonicMs();
     }
   };
 
-  async #fillFromSource(target: Uint8Array): Promise<number> {
+  async #takeFromSource(limitBytes: number): Promise<HeldBytes> {
     if (this.#isClosed) throw new PredastoreError('cancelled', 'the download was closed');
     const source = (this.#source ??= this.#open(false));
-    const filled = await (await source.body).fill(target);
-    this.#position += filled;
+    const window = await (await source.body).take(limitBytes);
+    this.#windows = [...this.#windows.slice(-1), window];
+    this.#position += window.length;
     if (this.#position === source.end) this.#source = undefined;
     if (this.#position === this.#end) this.#close();
-    return filled;
+    return window;
   }
 
   /** Called between two on-demand reads. By then the reader has sent its larger windows. */
   #adaptToClient(bytes: number): void {
     this.#parts.reservation.shrink(ON_DEMAND_BYTES);
     this.#measured.bytes += bytes;
-    this.#measured.ms += this.#clock.monotonicMs() - this.#filledMs;
+    this.#measured.ms += this.#clock.monotonicMs() - this.#takenMs;
     if (this.#measured.bytes < FAST_BYTES) return;
     if (this.#measured.ms < FAST_MS && this.#tryReadAhead()) {
       this.#timer.cancel();
@@ -242,7 +248,7 @@ class Download implements OutgoingBody {
   #watch(): Timer {
     const before = this.#position;
     const review = (): void => {
-      if (this.#isFilling) this.#isCheckDue = true;
+      if (this.#isReading) this.#isCheckDue = true;
       else this.#review(this.#position - before);
       if (!this.#isClosed) this.#timer = this.#watch();
     };
@@ -253,7 +259,7 @@ class Download implements OutgoingBody {
   }
 
   #review(movedBytes: number): void {
-    if (this.#clock.monotonicMs() - this.#filledMs >= ABANDONED_MS) this.#close();
+    if (this.#clock.monotonicMs() - this.#takenMs >= ABANDONED_MS) this.#close();
     else if (this.#source?.readsAhead !== true) this.#keepShardsIfReplaced();
     else if (movedBytes < BEHIND_BYTES && !this.#parts.plan.isReplaced()) this.#closeSource();
   }
@@ -271,8 +277,10 @@ class Download implements OutgoingBody {
 
   async #next(): Promise<IteratorResult<Uint8Array>> {
     if (this.#position === this.#end) return { done: true, value: undefined };
-    const chunk = Buffer.allocUnsafe(Math.min(CELL_BYTES, this.#end - this.#position));
-    return { done: false, value: chunk.subarray(0, await this.fill(chunk)) };
+    // A cell is one copy. It is never released, and so belongs to the reader.
+    const { parts } = await this.take(CELL_BYTES);
+    this.#windows = [];
+    return { done: false, value: parts.length === 1 ? present(parts[0], 'a part') : Buffer.concat(parts) };
   }
 
   #return(): Promise<IteratorResult<Uint8Array>> {
@@ -286,7 +294,7 @@ class Download implements OutgoingBody {
     const closing = this.#source?.body.then(({ bytes }) => bytes[Symbol.asyncIterator]().return?.());
     if (closing !== undefined) settled(closing, 'these shards are no longer read');
     this.#source = undefined;
-    reservation.shrink(Math.min(SEND_WINDOWS_BYTES, ON_DEMAND_BYTES + this.lengthBytes));
+    reservation.shrink(sendWindowsBytes(this.lengthBytes, HeldBytes.memoryOf(this.#windows)));
   }
 
   #close(): void {

@@ -1,6 +1,5 @@
 // Reads a byte range of an object from the blobs that hold it.
 
-import type { Cipher } from 'node:crypto';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
@@ -13,6 +12,7 @@ import {
   type ByteRange,
   type OutgoingBody,
 } from '../../base/core/body.ts';
+import { decipher } from './decipher.ts';
 import { openBlob, type FindSuccessor, type OpenOutcome } from './read-blob.ts';
 import type { BlobBytes } from './short-read.ts';
 import type { FollowedBlobs } from './followed-blobs.ts';
@@ -21,14 +21,14 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
 
-export type FillingBody = OutgoingBody & Required<Pick<OutgoingBody, 'fill'>>;
+export type WindowedBody = OutgoingBody & Required<Pick<OutgoingBody, 'take'>>;
 
 /** Shards that are open, and not read yet. */
 export interface OpenShards {
   readonly kind: 'open';
   readonly degradedShards: number;
   /** Returns the bytes, decrypted if the object has a cipher. Call it only once. */
-  read(cipher: ObjectCipher | undefined): FillingBody;
+  read(cipher: ObjectCipher | undefined): WindowedBody;
   /** Releases the shards if they will not be read. */
   close(): void;
 }
@@ -66,7 +66,7 @@ export function readRangeWith(
   return whenResolved(openPart(reader, part, followed), (outcome): OpenRange => {
     if (outcome.kind === 'gone') return outcome;
     const { bytes, degradedShards } = outcome;
-    const read = (cipher: ObjectCipher | undefined): FillingBody => {
+    const read = (cipher: ObjectCipher | undefined): WindowedBody => {
       if (cipher === undefined) return new BufferBody(bytes);
       const plain = cipher.stream(originOf(part.blob), part.range.start).update(bytes);
       bodyBuffers.give(bytes);
@@ -106,7 +106,7 @@ async function openRangeWith(
     return longer === undefined ? opened : openRangeWith(open, longer.blobs, range, longer);
   }
   const { close, degradedShards } = opened;
-  const read = (cipher: ObjectCipher | undefined): FillingBody => {
+  const read = (cipher: ObjectCipher | undefined): WindowedBody => {
     const plain = deciphered(opened.bytes, first, cipher);
     const all =
       others.length === 0 ? plain : chain(open, plain, { others, cipher, followed, end: range.end });
@@ -116,7 +116,7 @@ async function openRangeWith(
 }
 
 function openEmpty(): OpenShards {
-  const read = (): FillingBody => new BorrowedBufferBody(0, once(new Uint8Array(0)));
+  const read = (): WindowedBody => new BorrowedBufferBody(0, once(new Uint8Array(0)));
   return { kind: 'open', degradedShards: 0, read, close: nothing };
 }
 
@@ -189,9 +189,5 @@ function deciphered(
   { blob, range }: BlobPart,
   cipher: ObjectCipher | undefined,
 ): AsyncGenerator<Uint8Array> {
-  return cipher === undefined ? bytes : decipher(bytes, cipher.stream(originOf(blob), range.start));
-}
-
-async function* decipher(bytes: AsyncIterable<Uint8Array>, stream: Cipher): AsyncGenerator<Uint8Array> {
-  for await (const chunk of bytes) yield stream.update(chunk);
+  return cipher === undefined ? bytes : decipher(bytes, cipher, { write: originOf(blob), range });
 }

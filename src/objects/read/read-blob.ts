@@ -10,11 +10,13 @@
 import { PredastoreError } from '../../base/core/errors.ts';
 import { SHARD_IDLE_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { present } from '../../base/core/assert.ts';
+import { bulkCoreFor } from '../../base/platform/bulk-work.ts';
 import { lagFree, settledWithin, type Clock } from '../../base/platform/clock.ts';
 import { ShardSource } from './shard-source.ts';
 import {
   cellColumns,
   rebuildShardRange,
+  runStripes,
   stripeAt,
   stripesOf,
   type BlobShape,
@@ -22,6 +24,7 @@ import {
 } from '../stripes.ts';
 import type { ReadPlan, SourcePlan } from './read-plan.ts';
 import { columnsOf, emptyCells, rebuiltCells, storedBytes } from './rebuilt-cells.ts';
+import { rebuiltRun } from './rebuilt-run.ts';
 import { ShardChoice } from './shard-choice.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { Progress } from '../body-turns.ts';
@@ -73,8 +76,8 @@ export async function openChosen(
   };
 }
 
-/** Yields the bytes of a range in order, or a shard to wait for. Most cells therefore need no promise. */
-type Run = Generator<Uint8Array | ShardSource, void>;
+/** Yields the bytes of a range in order, or a shard or a job to wait for. Most cells need no promise. */
+type Run = Generator<Uint8Array | ShardSource | Promise<unknown>, void>;
 
 class BlobReading {
   readonly #context: BlobContext;
@@ -171,8 +174,8 @@ class BlobReading {
         const run =
           session.plan.kind === 'direct' ? this.#direct(session, rest) : this.#rebuild(session, rest);
         for (const step of run) {
-          if (step instanceof ShardSource) {
-            if (await this.#refill(step)) continue;
+          if (!(step instanceof Uint8Array)) {
+            if (await this.#waitFor(step)) continue;
             break;
           }
           position += step.length;
@@ -195,8 +198,9 @@ class BlobReading {
     }
   }
 
-  /** Returns false if the shard failed, and excludes it from further plans. */
-  #refill(source: ShardSource): Promise<boolean> {
+  /** Returns false if a shard failed, and excludes it from further plans. */
+  #waitFor(source: ShardSource | Promise<unknown>): Promise<boolean> {
+    if (!(source instanceof ShardSource)) return source.then(() => true);
     return source.refill().then(
       () => true,
       (error: unknown) => {
@@ -231,7 +235,18 @@ class BlobReading {
   *#rebuild(session: Session, range: ByteRange): Run {
     const { first, last } = stripesOf(this.#shape, range);
     const rebuilt = rebuildShardRange(this.#shape, range);
-    for (let number = first; number <= last; number += 1) {
+    let number = first;
+    // A range of several stripes reads whole cells.
+    while (first < last) {
+      const shape = this.#shape;
+      const stripes = Math.min(runStripes(shape, number), last + 1 - number);
+      const core = bulkCoreFor(stripes * shape.k * shape.cellBytes);
+      if (core === null) break;
+      const code = this.#context.erasureCode(shape.k, shape.m);
+      yield* rebuiltRun(core, { shape, code, sources: session.sources, first: number, stripes }, range);
+      number += stripes;
+    }
+    for (; number <= last; number += 1) {
       const stripe = stripeAt(this.#shape, number);
       const columns = columnsOf(stripe, rebuilt);
       const cells = yield* this.#gather(session, stripe, columns);

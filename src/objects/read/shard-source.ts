@@ -2,6 +2,7 @@
 
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { PredastoreError, wrapError } from '../../base/core/errors.ts';
+import { HeldBytes, PINNED_BYTES_MAX } from '../../base/core/held-bytes.ts';
 import { within, type Clock } from '../../base/platform/clock.ts';
 import { settled } from '../../base/platform/task.ts';
 import type { ShardDownload } from '../../storage/shards/shard-client.ts';
@@ -55,6 +56,16 @@ export class ShardSource {
       filled += part.length;
     }
     return this.#joined;
+  }
+
+  /** Like `exactly`, without a copy. The bytes stay valid until the caller releases them. */
+  *hold(lengthBytes: number): Generator<ShardSource, HeldBytes> {
+    const held = new HeldBytes(lengthBytes, PINNED_BYTES_MAX);
+    while (held.length < lengthBytes) {
+      if (this.isDry) yield this;
+      held.add(this.some(lengthBytes - held.length));
+    }
+    return held;
   }
 
   /** Returns the buffers to the pool. Call it when all bytes were read and are no longer in use. */

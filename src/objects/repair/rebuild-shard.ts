@@ -9,12 +9,12 @@
 //   D2. A rebuild holds a few stripes in memory, whatever the size of the blob.
 
 import { present } from '../../base/core/assert.ts';
-import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { errorOf, PredastoreError } from '../../base/core/errors.ts';
 import { openBlob } from '../read/read-blob.ts';
 import { hasBytes, shapeOf } from '../read/read-plan.ts';
 import { shardBytes } from '../stripes.ts';
-import { readStripes, type StripeRun } from '../stripe-reader.ts';
+import { encodeRun } from '../run-encoder.ts';
+import { readStripes } from '../stripe-reader.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { TakeBytes } from '../../base/scheduler/work.ts';
@@ -52,13 +52,19 @@ export async function rebuildShard(context: BlobContext, work: ShardRebuild): Pr
   if (opened.kind === 'gone')
     throw new PredastoreError('shards-unavailable', 'too many other shards are absent');
   await storeShard(context, work, description, async (upload) => {
-    for await (const run of readStripes(shape, opened, { digests: NO_DIGESTS, clock: context.clock })) {
+    // A data shard needs no parity.
+    const coded = index < shape.k ? { ...shape, m: 0 } : shape;
+    const code = context.erasureCode(coded.k, coded.m);
+    for await (const run of readStripes(shape, opened.bytes, { clock: context.clock })) {
       signal.throwIfAborted();
-      const cells = cellsOf(context, blob, index, run);
-      if (cells.length === 0) continue;
-      await work.pace(cells.length);
-      await upload.write(cells);
-      bodyBuffers.give(run.buffer);
+      const { shards, release } = await encodeRun(coded, run, { code });
+      run.bytes.release();
+      const cells = present(shards[index], 'cells of a shard');
+      if (cells.length > 0) {
+        await work.pace(cells.length);
+        await upload.write(cells);
+      }
+      release();
     }
   }).finally(opened.close);
   await readBack(context, work, lengthBytes);
@@ -110,8 +116,6 @@ async function storeShard(
   }
 }
 
-const NO_DIGESTS = { update: (): void => undefined };
-
 /** The object hash and embedded record, from any node that has a shard of the blob. */
 export async function describeBlob(
   context: BlobContext,
@@ -133,12 +137,6 @@ export async function describeBlob(
     'no node returned the embedded record of the blob',
     failure,
   );
-}
-
-function cellsOf(context: BlobContext, { k, m }: BlobRecord, index: number, run: StripeRun): Uint8Array {
-  const { data, columns, parity } = run;
-  const cells = index < k ? data[index] : context.erasureCode(k, m).encode(data, columns, parity)[index - k];
-  return present(cells, 'cells of a shard');
 }
 
 /** Proves that the node gives the shard back: every fragment is authenticated on the way. */

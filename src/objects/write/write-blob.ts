@@ -21,7 +21,8 @@ import { uploadBytes } from '../transfer-memory.ts';
 import { MeteredUpload } from './metered-upload.ts';
 import { ShardUploadQueue } from './shard-upload-queue.ts';
 import { SmallShardWrite } from './small-shard-write.ts';
-import { readOnlyStripe, readStripes, type StripeRun } from '../stripe-reader.ts';
+import { encodeRun, type EncodedRun } from '../run-encoder.ts';
+import { readOnlyStripe, readStripes } from '../stripe-reader.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm, IncomingBody } from '../../base/core/body.ts';
 import type { BlobContext } from '../object-context.ts';
@@ -83,16 +84,16 @@ async function writeSmall(
   makeRecord: RecordMaker,
   sender: MeteredUpload | undefined,
 ): Promise<WrittenBlob> {
-  const { clock } = context;
   const shape = shapeOf(write);
   const check = await DigestCheck.start(write.body, write.checksum);
-  const run = await readOnlyStripe(shape, sender ?? write.body.bytes, { digests: check, clock });
+  const run = await readOnlyStripe(shape, sender ?? write.body.bytes, check);
   const digests = await check.finish(write.body.claims());
   write.signal.throwIfAborted();
   const shards = new BlobShards(context, write, shape);
   const encipher = write.cipher?.stream(shards.writeId, 0);
-  if (encipher !== undefined) for (const cell of run.cells) cell.set(encipher.update(cell));
-  const stored = withParity(context, shape, run);
+  if (encipher !== undefined) for (const cell of run.data) cell.set(encipher.update(cell));
+  context.erasureCode(shape.k, shape.m).encode(run.data, run.columns, run.parity);
+  const stored = [...run.data, ...run.parity];
   for (const index of shards.indices) {
     const node = shards.firstNode(index);
     if (node === undefined) continue;
@@ -159,53 +160,35 @@ async function streamBody(
   write: BlobWrite,
   sender: MeteredUpload | undefined,
 ): Promise<VerifiedDigests> {
-  const digests = await DigestCheck.start(write.body, write.checksum);
-  const encipher = write.cipher?.stream(shards.writeId, 0);
-  const moved = context.bodyTurns.begin(shards.shape.sizeBytes);
-  const bytes = sender ?? write.body.bytes;
-  for await (const run of readStripes(shards.shape, { bytes }, { digests, clock: context.clock, sender })) {
+  const { shape, writeId } = shards;
+  const { body, cipher } = write;
+  const digests = await DigestCheck.start(body, write.checksum);
+  const code = context.erasureCode(shape.k, shape.m);
+  const encoding = { code, encryption: cipher && { cipher, write: writeId }, digests: digests.ofRuns };
+  const moved = context.bodyTurns.begin(shape.sizeBytes);
+  body.bytes.borrow?.(sender ?? { isSlow: false });
+  for await (const run of readStripes(shape, sender ?? body.bytes, { clock: context.clock, sender })) {
     write.signal.throwIfAborted();
-    const hashed = digests.hashOffThread(run.cells);
-    if (encipher !== undefined) {
-      await hashed;
-      // This write owns the buffer, so the cells can be encrypted in place.
-      for (const cell of run.cells) cell.set(encipher.update(cell));
-    }
-    const runBytes = run.data.reduce((sum, { length }) => sum + length, 0);
+    const runBytes = run.bytes.length;
+    const hashed = digests.updateWithRun(run.bytes.parts);
     await sender?.beforeSending(runBytes);
-    send(shards.writes, withParity(context, shards.shape, run), run.buffer, hashed);
+    send(shards.writes, await encodeRun(shape, run, encoding));
+    void hashed.then(() => run.bytes.release());
     await Promise.all([makeRoom(context, shards), digests.keepUp()]);
     await moved(runBytes);
   }
-  return digests.finish(write.body.claims());
+  return digests.finish(body.claims());
 }
 
-/** Computes the parity, and returns the bytes of every shard. */
-function withParity(
-  context: BlobContext,
-  { k, m }: BlobShape,
-  { data, parity, columns }: StripeRun,
-): readonly Uint8Array[] {
-  context.erasureCode(k, m).encode(data, columns, parity);
-  return [...data, ...parity];
-}
-
-/** `hashed`: resolves when the digest no longer reads the bytes. */
-function send(
-  queues: readonly ShardUploadQueue[],
-  stored: readonly Uint8Array[],
-  buffer: Buffer,
-  hashed: Promise<void>,
-): void {
+function send(queues: readonly ShardUploadQueue[], { shards: stored, release }: EncodedRun): void {
   const readers = queues.filter((queue) => stored[queue.index]?.length !== 0);
-  let reading = readers.length + 1;
-  // A failed queue never calls `taken`, so the buffer is left to the garbage collector: its upload may
+  let reading = readers.length;
+  // A failed queue never calls `taken`, so the buffers are left to the garbage collector: its upload may
   // still read the cell.
   const taken = (): void => {
     reading -= 1;
-    if (reading === 0) bodyBuffers.give(buffer);
+    if (reading === 0) release();
   };
-  void hashed.then(taken);
   for (const queue of readers) queue.push(present(stored[queue.index], 'cells of a shard'), taken);
 }
 

@@ -16,15 +16,15 @@ const WINDOW_BYTES = 512 * 1024;
 /** On the main thread: a body that is read in portions. */
 class Download {
   readonly #body: OutgoingBody;
-  readonly #source: Pick<OutgoingBody, 'bytes'> & Required<Pick<OutgoingBody, 'fill'>>;
+  readonly #source: Pick<OutgoingBody, 'bytes'> & Required<Pick<OutgoingBody, 'take'>>;
   #endRetention: (() => void) | undefined;
   #leftBytes: number;
   #filling: Promise<unknown> = Promise.resolve();
 
   constructor(body: OutgoingBody) {
-    const { lengthBytes, bytes, fill } = body;
+    const { lengthBytes, bytes, take } = body;
     this.#body = body;
-    this.#source = fill === undefined ? new BorrowedBufferBody(lengthBytes, bytes) : { bytes, fill };
+    this.#source = take === undefined ? new BorrowedBufferBody(lengthBytes, bytes) : { bytes, take };
     this.#leftBytes = lengthBytes;
   }
 
@@ -32,7 +32,7 @@ class Download {
     // Retain the body only now, so that one that is never read still frees its reservation after a timeout.
     this.#endRetention ??= this.#body.retain?.();
     const window = movableBytes(Math.min(this.#leftBytes, this.#windowBytes));
-    const filling = this.#source.fill(window);
+    const filling = this.#fill(window);
     this.#filling = filling;
     const filled = await filling;
     this.#leftBytes -= filled;
@@ -42,7 +42,7 @@ class Download {
   async readAll(): Promise<Uint8Array> {
     const bytes = movableBytes(this.#leftBytes);
     try {
-      do this.#leftBytes -= await this.#source.fill(bytes.subarray(bytes.length - this.#leftBytes));
+      do this.#leftBytes -= await this.#fill(bytes.subarray(bytes.length - this.#leftBytes));
       while (this.#leftBytes > 0);
       return bytes;
     } finally {
@@ -55,6 +55,13 @@ class Download {
     if (this.#leftBytes === 0) return;
     const stop = (): unknown => this.#source.bytes[Symbol.asyncIterator]().return?.();
     settled(this.#filling.then(stop, stop), 'the worker has stopped reading the body');
+  }
+
+  async #fill(target: Uint8Array): Promise<number> {
+    const window = await this.#source.take(target.length);
+    window.copyTo(target);
+    window.release();
+    return window.length;
   }
 
   get #windowBytes(): number {

@@ -8,6 +8,7 @@
 
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { present } from '../../base/core/assert.ts';
 import { BufferBody, type OutgoingBody } from '../../base/core/body.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
@@ -34,7 +35,7 @@ export function sendBody(exchange: HttpExchange, body: OutgoingBody): MaybePromi
   }
   if (body.retain !== undefined && !exchange.response.destroyed)
     exchange.response.once('close', body.retain());
-  return body.fill === undefined ? sendPortions(exchange, body) : sendFilled(exchange, body, body.fill);
+  return body.take === undefined ? sendPortions(exchange, body) : sendWindows(exchange, body, body.take);
 }
 
 async function sendPortions(exchange: HttpExchange, body: OutgoingBody): Promise<void> {
@@ -47,35 +48,34 @@ async function sendPortions(exchange: HttpExchange, body: OutgoingBody): Promise
     if (sent > body.lengthBytes) throw new PredastoreError('internal', 'a body is longer than it said');
     // Hold back the last bytes until the source has ended without an error.
     if (sent === body.lengthBytes) last = chunk;
-    else await written(exchange, chunk);
+    else await written(exchange, [chunk]);
   }
   if (sent !== body.lengthBytes) throw new PredastoreError('internal', 'a body is shorter than it said');
   endWith(exchange, last);
 }
 
 /**
- * Fills one window while the previous one is being sent. A body with short windows uses only one at a time.
+ * Takes one window while the previous one is being sent. A body with short windows has only one at a time.
  */
-async function sendFilled(
+async function sendWindows(
   exchange: HttpExchange,
   { lengthBytes, bytes, windowBytes = () => WINDOW_BYTES }: OutgoingBody,
-  fill: NonNullable<OutgoingBody['fill']>,
+  take: NonNullable<OutgoingBody['take']>,
 ): Promise<void> {
   let left = lengthBytes;
   try {
     let leaving: Promise<void> | undefined;
     while (left > 0) {
       if (windowBytes() < WINDOW_BYTES) await leaving;
-      const window = bodyBuffers.take(Math.min(left, windowBytes()));
-      const part = window.subarray(0, await fill(window));
+      const window = await take(Math.min(left, windowBytes()));
       await leaving;
-      left -= part.length;
+      left -= window.length;
       // A window whose write never completes is not returned to the pool, because the socket may still read
       // it.
-      const giveBack = (): void => bodyBuffers.give(window);
-      if (left === 0) endWith(exchange, part, giveBack);
+      const giveBack = (): void => window.release();
+      if (left === 0) endWith(exchange, writeAllButLast(exchange, window.parts), giveBack);
       else {
-        leaving = written(exchange, part).then(giveBack);
+        leaving = written(exchange, window.parts).then(giveBack);
         settled(leaving, 'the next turn of the loop awaits it');
       }
     }
@@ -119,8 +119,17 @@ function readInOrder(socket: Socket): void {
 
 const inOrder = new WeakSet<Socket>();
 
-/** Writes a part of a body, and waits until the socket has taken it. */
-function written(exchange: HttpExchange, part: Uint8Array): Promise<void> {
+/** Returns the last part. Node.js passes the writes of one tick to the socket together. */
+function writeAllButLast({ response, onSent }: HttpExchange, parts: readonly Uint8Array[]): Uint8Array {
+  for (const part of parts.slice(0, -1)) {
+    response.write(part);
+    onSent(part.length);
+  }
+  return present(parts.at(-1), 'the last part of a window');
+}
+
+/** Writes parts of a body, and waits until the socket has taken them. */
+function written(exchange: HttpExchange, parts: readonly Uint8Array[]): Promise<void> {
   const { request, response, clock, idleTimeoutMs } = exchange;
   const timeoutMs = sendTimeoutMs(request.socket, idleTimeoutMs);
   if (response.destroyed) return Promise.reject(wentAway());
@@ -138,8 +147,9 @@ function written(exchange: HttpExchange, part: Uint8Array): Promise<void> {
       reject(new PredastoreError('cancelled', `the client stalled reading the reply for ${timeoutMs} ms`));
     });
     response.on('close', onClose);
-    exchange.onSent(part.length);
-    const isTaken = response.write(part, (error) => {
+    const last = writeAllButLast(exchange, parts);
+    exchange.onSent(last.length);
+    const isTaken = response.write(last, (error) => {
       settle();
       // A failed write calls back before the response emits `close`.
       if (error instanceof Error) reject(wentAway());

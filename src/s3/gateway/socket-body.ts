@@ -1,15 +1,18 @@
 // Reads the raw body of a request from the socket, with backpressure and an idle timeout.
 //
 // The socket is paused while a bounded queue is full. Each socket read costs one event and no copy, and a
-// chunk that is already queued needs no timer. Other modules decode the framing and verify digests.
+// chunk that is already queued needs no timer. Other modules decode the framing and verify digests. A
+// large body whose reader borrows its chunks comes past the socket (body-bypass.ts).
 //
 // Invariants:
-//   1. At most REQUEST_BUFFER_BYTES_MAX plus one socket read are queued.
+//   1. At most REQUEST_BUFFER_BYTES_MAX plus one socket read, or one buffer of the bypass, are queued.
 //   2. Iteration ends without an error only if the HTTP message was complete.
 //   3. The idle timeout runs only while the reader waits for the client, never while the reader is busy.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { assert } from '../../base/core/assert.ts';
+import type { SenderSpeed } from '../../base/core/body.ts';
+import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import {
   REQUEST_BUFFER_BYTES_MAX,
@@ -18,6 +21,7 @@ import {
 } from '../../base/core/limits.ts';
 import { lagFree, type Clock, type Timer } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
+import { BodyBypass } from './body-bypass.ts';
 
 export interface SocketBodyOptions {
   readonly clock: Clock;
@@ -51,18 +55,38 @@ export class SocketBody implements AsyncIterableIterator<Uint8Array> {
   #waiter: Waiter | undefined;
   #waitingSinceMs = 0;
   #timer: Timer | undefined;
+  #bypass: BodyBypass | undefined;
+  /** Set if the reader borrows the chunks. */
+  #sender: SenderSpeed | undefined;
+  #borrowed: Uint8Array | undefined;
 
   constructor(request: IncomingMessage, options: SocketBodyOptions) {
     this.#request = request;
     this.#options = options;
   }
 
+  /** Whether `return` has to be called when the request has been handled. */
   get started(): boolean {
-    return this.#started;
+    return this.#started || this.#bypass !== undefined;
   }
 
   get receivedBytes(): number {
     return this.#receivedBytes;
+  }
+
+  /** Announces that the body will be read, and has at least this length. */
+  expect(payloadBytes: number): void {
+    if (this.#started) return;
+    this.#bypass ??= BodyBypass.hold(this.#request, payloadBytes, this.#options.clock, {
+      receivedBytes: () => this.#receivedBytes,
+      hasRoom: () => this.#queuedBytes < REQUEST_BUFFER_BYTES_MAX,
+      take: this.#onData,
+    });
+  }
+
+  /** See `BodyBytes`. */
+  borrow(sender: SenderSpeed): void {
+    this.#sender = sender;
   }
 
   [Symbol.asyncIterator](): this {
@@ -71,7 +95,10 @@ export class SocketBody implements AsyncIterableIterator<Uint8Array> {
 
   next(): Promise<IteratorResult<Uint8Array>> {
     if (!this.#started) this.#start();
+    if (this.#borrowed !== undefined) bodyBuffers.give(this.#borrowed);
+    this.#bypass?.proceed();
     const chunk = this.#queue.shift();
+    this.#borrowed = chunk;
     if (chunk !== undefined) {
       this.#queuedBytes -= chunk.length;
       if (this.#request.isPaused() && this.#queuedBytes * 2 < REQUEST_BUFFER_BYTES_MAX)
@@ -105,6 +132,8 @@ export class SocketBody implements AsyncIterableIterator<Uint8Array> {
       this.#failure = interrupted();
       return;
     }
+    if (this.#sender === undefined) this.#bypass?.end();
+    else this.#bypass?.start(this.#sender);
     request.on('data', this.#onData);
     request.on('end', this.#onEnd);
     request.on('close', this.#onClose);
@@ -114,9 +143,11 @@ export class SocketBody implements AsyncIterableIterator<Uint8Array> {
   readonly #onData = (chunk: Uint8Array): void => {
     this.#receivedBytes += chunk.length;
     this.#options.onReceived?.(chunk.length);
+    this.#bypass?.proceed();
     const waiter = this.#waiter;
     if (waiter !== undefined) {
       this.#waiter = undefined;
+      this.#borrowed = chunk;
       waiter.resolve({ done: false, value: chunk });
       return;
     }
@@ -162,6 +193,7 @@ export class SocketBody implements AsyncIterableIterator<Uint8Array> {
   #detach(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
+    this.#bypass?.end();
     const request = this.#request;
     request.off('data', this.#onData);
     request.off('end', this.#onEnd);

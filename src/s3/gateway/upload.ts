@@ -6,7 +6,13 @@ import { AwsChunkedDecoder, decodeChunked, type ChunkedFraming } from '../../aut
 import { invalidPayloadName, UNSIGNED_PAYLOAD, type Authentication } from '../../auth/sigv4.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
-import type { DigestAlgorithm, DigestClaim, IncomingBody, OutgoingBody } from '../../base/core/body.ts';
+import type {
+  DigestAlgorithm,
+  DigestClaim,
+  IncomingBody,
+  OutgoingBody,
+  SenderSpeed,
+} from '../../base/core/body.ts';
 import { PUT_BYTES_MAX } from '../../base/core/limits.ts';
 import {
   announcedChecksum,
@@ -15,6 +21,7 @@ import {
   type AnnouncedChecksum,
   type Headers,
 } from './checksum-headers.ts';
+import type { SocketBody } from './socket-body.ts';
 
 /** The framing of the body, as the payload hash header declares it. */
 interface Framing {
@@ -38,7 +45,7 @@ const SHA256_PATTERN = /^[0-9a-fA-F]{64}$/;
 export function describeUpload(
   headers: Headers,
   authentication: Authentication,
-  bytes: AsyncIterable<Uint8Array>,
+  bytes: SocketBody,
 ): IncomingBody & { readonly checksum?: AnnouncedChecksum } {
   const framing = framingOf(authentication.payload);
   if (framing.signed && authentication.kind !== 'signed') throw anonymousSigned();
@@ -55,11 +62,15 @@ export function describeUpload(
     if (checksum?.trailer !== undefined) {
       throw invalidRequest('x-amz-trailer needs a streaming x-amz-content-sha256.');
     }
+    bytes.expect(lengthBytes);
     return { bytes, claims: () => claims, ...common };
   }
   const decoder = new AwsChunkedDecoder(decoderFraming(framing, authentication, lengthBytes, checksum));
+  bytes.expect(lengthBytes);
+  // The decoder yields slices of one chunk before it asks for the next.
+  const borrow = (sender: SenderSpeed): void => bytes.borrow(sender);
   return {
-    bytes: decodeChunked(bytes, decoder),
+    bytes: Object.assign(decodeChunked(bytes, decoder), { borrow }),
     claims: () =>
       checksum?.trailer === undefined ? claims : [...claims, ...claimOfTrailer(checksum, decoder)],
     ...common,

@@ -7,7 +7,8 @@
 // format. The parity rows do not depend on M, so M may be raised later.
 //
 // The arithmetic runs synchronously on the calling thread, because a stripe takes less time than waking
-// another thread (scripts/bench/erasure.ts).
+// another thread (scripts/bench/erasure.ts). For the runs of large bodies, the native core multiplies by the
+// same matrices on other threads (core/src/runs).
 
 import { LRUCache } from 'lru-cache';
 import { assert, present } from '../../../base/core/assert.ts';
@@ -41,6 +42,8 @@ function isSameMemory(one: Uint8Array, other: Uint8Array | undefined): boolean {
 export class ErasureCode {
   readonly k: number;
   readonly m: number;
+  /** The matrix of `encode`, row by row. */
+  readonly parityCoefficients: Uint8Array;
   readonly #kernel: ErasureKernel;
   readonly #code: Matrix;
   readonly #parity: PreparedMatrix;
@@ -52,6 +55,7 @@ export class ErasureCode {
     this.#kernel = kernel;
     this.#code = codeMatrix(k, m);
     this.#parity = prepareMatrix(this.#code.slice(k));
+    this.parityCoefficients = Buffer.concat(this.#parity.rows);
   }
 
   /**
@@ -95,7 +99,12 @@ export class ErasureCode {
     return into;
   }
 
-  #rebuildFor(cells: readonly (Uint8Array | undefined)[], wanted: readonly number[]): Rebuild {
+  /** The matrix of `reconstruct`, row by row. Its columns are the first K cells that are not `undefined`. */
+  rebuildCoefficients(cells: readonly unknown[], wanted: readonly number[]): Uint8Array {
+    return Buffer.concat(this.#rebuildFor(cells, wanted).matrix.rows);
+  }
+
+  #rebuildFor(cells: readonly unknown[], wanted: readonly number[]): Rebuild {
     let mask = 0;
     let held = 0;
     for (let index = 0; index < cells.length && held < this.k; index += 1) {

@@ -271,7 +271,7 @@ describe('transfers', () => {
 
   test.each([
     ['is idle', () => undefined],
-    ['stops in the middle of a cell', ({ body }) => body.fill(Buffer.alloc(KIB))],
+    ['stops in the middle of a cell', async ({ body }) => (await body.take(KIB)).length],
   ])(
     'a slow reader that %s opens the shards of a replaced object within the grace, even if the node lags',
     async (_, disturb) => {
@@ -291,8 +291,8 @@ describe('transfers', () => {
   test('a slow reader in the last cell of a replaced object keeps that cell open in a full budget', async () => {
     const { clock, bench, get } = await downloading({ budgetBytes: 200 * KIB }, { range: 'bytes=0-131071' });
     const body = await get();
-    await body.fill(Buffer.alloc(64 * KIB));
-    await body.fill(Buffer.alloc(KIB));
+    await body.take(64 * KIB);
+    await body.take(KIB);
     await bench.put('a', 'replaced');
     await clock.advance(15_000);
     expect(bench.shards.openDownloads).toBe(1);

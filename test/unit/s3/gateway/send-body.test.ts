@@ -2,13 +2,17 @@
 
 import { EventEmitter } from 'node:events';
 import { expect, test } from '@jest/globals';
-import { BorrowedBufferBody, once, releasing } from '../../../../src/base/core/body.ts';
+import { BorrowedBufferBody, releasing } from '../../../../src/base/core/body.ts';
 import { sendBody } from '../../../../src/s3/gateway/send-body.ts';
 import { nextTurn } from '../../../../src/base/platform/clock.ts';
 import { SecuredSocket } from '../../../../src/base/platform/secured-socket.ts';
 
 const IDLE_MS = 30_000;
 const LENGTH_BYTES = 4 * 1024 * 1024;
+
+async function* windows() {
+  for (let at = 0; at < LENGTH_BYTES; at += 1024 * 1024) yield Buffer.alloc(1024 * 1024);
+}
 
 /** Sends to a client that takes so many bytes in the idle timeout. `queuedBytes` must leave the kernel before it takes a write. */
 async function sendTo(bytesPerTimeout, { queuedBytes = 0 } = {}) {
@@ -30,7 +34,7 @@ async function sendTo(bytesPerTimeout, { queuedBytes = 0 } = {}) {
   if (queuedBytes === 0) Object.setPrototypeOf(socket, SecuredSocket.prototype);
   const onSent = (bytes) => (sentBytes += bytes);
   const exchange = { request: { socket }, response, clock, idleTimeoutMs: IDLE_MS, onSent };
-  const body = new BorrowedBufferBody(LENGTH_BYTES, once(Buffer.alloc(LENGTH_BYTES)));
+  const body = new BorrowedBufferBody(LENGTH_BYTES, windows());
   sendBody(exchange, body).catch(({ code }) => (outcome = code));
   while (outcome === undefined) {
     await nextTurn();
@@ -63,7 +67,7 @@ test('a write that fails before the response closes ends the request and release
   const clock = { after: () => ({ cancel: () => undefined }) };
   const exchange = { request: { socket: {} }, response, clock, idleTimeoutMs: IDLE_MS, onSent: () => 0 };
   let isReleased = false;
-  const source = releasing(once(Buffer.alloc(LENGTH_BYTES)), () => (isReleased = true));
+  const source = releasing(windows(), () => (isReleased = true));
   await expect(sendBody(exchange, new BorrowedBufferBody(LENGTH_BYTES, source))).rejects.toMatchObject({
     code: 'cancelled',
   });

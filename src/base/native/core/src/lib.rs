@@ -17,11 +17,12 @@ mod panic_reports;
 mod panics;
 mod poll;
 mod quic;
+mod runs;
 
 use napi_sys as sys;
 
 /// `addon.ts` takes no core with another number. It grows with every change of an entry point.
-const EDITION: f64 = 13.0;
+const EDITION: f64 = 14.0;
 
 fn edition(call: &mut node::Call) -> node::Answer {
     call.answer(EDITION)
@@ -52,8 +53,16 @@ pub unsafe extern "C" fn napi_register_module_v1(
     node::export(env, exports, "frontPort", node::entry!(front::port));
     node::export(env, exports, "frontSecure", node::entry!(front::secure));
     node::export(env, exports, "frontWrite", node::entry!(front::write));
+    node::export(env, exports, "frontDivert", node::entry!(front::divert));
+    node::export(env, exports, "frontLend", node::entry!(front::lend));
+    node::export(env, exports, "frontRecall", node::entry!(front::recall));
+    node::export(env, exports, "frontRestore", node::entry!(front::restore));
     node::export(env, exports, "frontRelease", node::entry!(front::release));
     node::export(env, exports, "frontEnd", node::entry!(front::end));
+    node::export(env, exports, "encodeRun", node::entry!(runs::encode));
+    node::export(env, exports, "multiplyRun", node::entry!(runs::multiply));
+    node::export(env, exports, "newDigests", node::entry!(runs::digests::new));
+    node::export(env, exports, "finishDigest", node::entry!(runs::digests::finish));
     node::export(env, exports, "md5Start", node::entry!(md5::start));
     node::export(env, exports, "md5New", node::entry!(md5::new));
     node::export(env, exports, "md5Update", node::entry!(md5::update));

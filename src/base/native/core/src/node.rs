@@ -216,6 +216,21 @@ impl Call {
         self.keep(&self.view(self.values[at])?)
     }
 
+    /// Like `lend`, for a Buffer or an array of them.
+    pub fn lend_all(&self, at: usize) -> Result<Vec<Lent>, Refusal> {
+        self.views(at)?.iter().map(|view| self.keep(view)).collect()
+    }
+
+    /// The bytes of a Buffer or an array of them, to be read during the call.
+    pub fn memories(&self, at: usize) -> Result<Vec<&[u8]>, Refusal> {
+        let bytes = |view: &View| match view.length {
+            0 => &[][..],
+            // SAFETY: JavaScript waits for this call, whose scope keeps the memory alive. Writing takes `&mut self`.
+            length => unsafe { std::slice::from_raw_parts(view.start, length) },
+        };
+        Ok(self.views(at)?.iter().map(bytes).collect())
+    }
+
     fn keep(&self, &View { value, start, length }: &View) -> Result<Lent, Refusal> {
         let mut buffer = null_mut();
         // SAFETY: the value is a Buffer of this call, as `view` has found.
@@ -363,6 +378,16 @@ impl Lent {
         }
         // SAFETY: as above; Node.js named start and length.
         unsafe { std::slice::from_raw_parts(self.start, self.length) }
+    }
+
+    /// # Safety
+    /// JavaScript does not even read the memory until `release`, and has lent no part of it a second time.
+    pub unsafe fn bytes_mut(&mut self) -> &mut [u8] {
+        if self.length == 0 {
+            return &mut [];
+        }
+        // SAFETY: as the caller says; Node.js named start and length.
+        unsafe { std::slice::from_raw_parts_mut(self.start, self.length) }
     }
 
     /// The reference that keeps the memory alive, for `Teller::release`.

@@ -26,6 +26,8 @@ const WINDOW: usize = 256 * 1024;
 const OUTBOUND_BYTES: RangeInclusive<usize> = SHORT_REPLY..=8 * WINDOW;
 /// Of requests: what is read at once, and the buffer of the socket to JavaScript.
 const INBOUND_BYTES: RangeInclusive<usize> = 32 * 1024..=2 * WINDOW;
+/// More than the headers and tags of the records in a `WINDOW`.
+const WINDOW_OVERHEAD: usize = 1024;
 /// The longest handshake message with its records is shorter.
 const PARTIAL_MAX: usize = 80 * 1024;
 /// Of one write of JavaScript: a window of a reply, and headers.
@@ -55,10 +57,18 @@ pub trait Owner {
     fn refuse(&self, peer: SocketAddr, failure: Failure);
     /// Opens the socket to JavaScript after the handshake.
     fn admit(&self, peer: SocketAddr, version: Option<ProtocolVersion>) -> io::Result<UnixStream>;
+    /// What the buffer that JavaScript has lent still takes (inbox.rs).
+    fn room(&self) -> usize;
+    /// Copies what fits into that buffer, and returns how much.
+    fn fill(&self, bytes: &[u8]) -> usize;
+    /// Like `fill`, for bytes that wait if they do not fit. `None`: they all go to the socket.
+    fn offer(&self, bytes: &[u8]) -> Option<usize>;
+    /// The client sends no more. True if the socket may end now.
+    fn offer_end(&self) -> bool;
     /// Lets `send` continue the lent reply, and gives it back once `send` returns true. False if there is none.
     fn continue_reply(
         &self,
-        send: impl FnOnce(&[u8], &[u8], &mut usize) -> Result<bool, Failure>,
+        send: impl FnOnce(&[u8], &[&[u8]], &mut usize) -> Result<bool, Failure>,
     ) -> Result<bool, Failure>;
 }
 
@@ -209,6 +219,8 @@ pub struct Connection {
     partial: Vec<u8>,
     to_client: Backlog,
     to_node: Backlog,
+    /// Decrypted while JavaScript had diverted the input and lent no buffer. It comes after `to_node`.
+    diverted: Backlog,
     outbound: BufferSize,
     inbound: BufferSize,
     has_begun: bool,
@@ -249,6 +261,7 @@ impl Connection {
             partial: Vec::new(),
             to_client: Backlog::default(),
             to_node: Backlog::default(),
+            diverted: Backlog::default(),
             outbound: BufferSize::new(OUTBOUND_BYTES, now),
             inbound: BufferSize::new(INBOUND_BYTES, now),
             has_begun: false,
@@ -348,10 +361,11 @@ impl Connection {
         for _ in 0..ROUNDS_AT_ONCE {
             // In this order: who has heard of the end of JavaScript finds what it lent before.
             let mut has_moved = self.flush()? | self.hear_node() | self.reply(memory, line)?;
+            has_moved |= self.offer_diverted(line)?;
             if has_moved && self.node.has_ended && !self.has_parted {
                 self.time_limit = Some(TimeLimit::new(FLUSH_TIME, now));
             }
-            if self.client.can_read && !self.client.has_ended && self.to_node.is_empty() {
+            if self.client.can_read && !self.client.has_ended && self.has_passed_all() {
                 has_moved |= self.receive(memory, line, now)?;
             }
             if self.needs_openssl {
@@ -361,7 +375,7 @@ impl Connection {
             if self.client.is_broken && self.socket.is_some() {
                 return Ok(Turn::Over);
             }
-            self.pass_ends(memory, now)?;
+            self.pass_ends(memory, line, now)?;
             if self.is_over() {
                 return Ok(Turn::Over);
             }
@@ -388,11 +402,63 @@ impl Connection {
         Ok(has_moved)
     }
 
+    fn has_passed_all(&self) -> bool {
+        self.to_node.is_empty() && self.diverted.is_empty()
+    }
+
+    /// True when something has moved.
+    fn offer_diverted(&mut self, line: &impl Owner) -> Result<bool, Failure> {
+        if self.diverted.is_empty() {
+            return Ok(false);
+        }
+        let mut waiting = std::mem::take(&mut self.diverted);
+        if self.node.has_ended {
+            return Ok(true);
+        }
+        let count = self.pass_on(&waiting.bytes[waiting.at..], line)?;
+        waiting.at += count;
+        if !waiting.is_empty() {
+            self.diverted = waiting;
+        }
+        Ok(count > 0)
+    }
+
+    /// Returns how many of the decrypted bytes have a place.
+    fn pass_on(&mut self, bytes: &[u8], line: &impl Owner) -> Result<usize, Failure> {
+        let Some(socket) = self.socket.as_mut().filter(|_| !bytes.is_empty()) else {
+            return Ok(bytes.len());
+        };
+        if let Some(count) = line.offer(bytes) {
+            return Ok(count);
+        }
+        // If JavaScript has closed it, it wants nothing more. After any other error the request would have a gap.
+        match self.to_node.pass(bytes, socket, &mut self.node) {
+            Err(error) if !is_closed(&error) => Err(error.into()),
+            _ => Ok(bytes.len()),
+        }
+    }
+
+    /// Bytes for a lent buffer do not count for the socket's own. That one is kept short, because the start of the
+    /// next body fills it before JavaScript has seen the headers.
+    fn size_inbound(&mut self, count: usize, is_for_buffer: bool, now: Instant) {
+        let before = self.inbound.bytes();
+        if is_for_buffer {
+            self.inbound = BufferSize::new(INBOUND_BYTES, now);
+        } else {
+            self.inbound.count(count, now);
+        }
+        if let Some(socket) = self.socket.as_ref().filter(|_| self.inbound.bytes() != before) {
+            set_send_buffer(socket.as_raw_fd(), self.inbound.bytes());
+        }
+    }
+
     /// From the client towards JavaScript.
     fn receive(&mut self, memory: &mut Memory, line: &impl Owner, now: Instant) -> Result<bool, Failure> {
         let kept = self.partial.len();
         memory.wire[..kept].copy_from_slice(&self.partial);
-        let room = &mut memory.wire[kept..kept + self.inbound.bytes().min(WINDOW)];
+        let lent = line.room();
+        let wanted = if lent > 0 { lent + WINDOW_OVERHEAD } else { self.inbound.bytes() };
+        let room = &mut memory.wire[kept..kept + wanted.clamp(*INBOUND_BYTES.start(), WINDOW)];
         let Some(count) = self.client.read(&mut self.tcp, room)? else {
             return Ok(false);
         };
@@ -415,7 +481,7 @@ impl Connection {
             hello.extend_from_slice(&memory.wire[kept..kept + count]);
         }
         let was_shaking = self.tls.is_handshaking();
-        let used = self.decrypt(memory, kept + count)?;
+        let used = self.decrypt(memory, kept + count, line)?;
         self.partial.clear();
         self.partial.extend_from_slice(&memory.wire[used..kept + count]);
         if self.partial.len() > PARTIAL_MAX {
@@ -427,21 +493,16 @@ impl Connection {
             self.socket = Some(socket);
             self.time_limit = None;
         }
-        if let Some(socket) = &mut self.socket {
-            if let Some(bytes) = self.inbound.count(count, now) {
-                set_send_buffer(socket.as_raw_fd(), bytes);
-            }
-            // If JavaScript has closed it, it wants nothing more. After any other error the request would have a gap.
-            match self.to_node.pass(&memory.request, socket, &mut self.node) {
-                Err(error) if !is_closed(&error) => return Err(error.into()),
-                _ => {}
-            }
+        if self.socket.is_some() {
+            self.size_inbound(count, lent > 0, now);
         }
+        let passed = self.pass_on(&memory.request, line)?;
+        self.diverted.push(&memory.request[passed..]);
         Ok(true)
     }
 
-    /// Decrypts whole records into `memory.request`; how far it got.
-    fn decrypt(&mut self, memory: &mut Memory, filled: usize) -> Result<usize, Failure> {
+    /// Decrypts whole records into the lent buffer, and what does not fit there into `memory.request`; how far it got.
+    fn decrypt(&mut self, memory: &mut Memory, filled: usize, line: &impl Owner) -> Result<usize, Failure> {
         let Memory { wire, request, sealed, .. } = memory;
         request.clear();
         let mut at = 0;
@@ -454,7 +515,9 @@ impl Connection {
                     while let Some(record) = traffic.next_record() {
                         let record = record?;
                         used += record.discard;
-                        request.extend_from_slice(record.payload);
+                        // A buffer that has been lent meanwhile must get the earlier bytes first.
+                        let count = if request.is_empty() { line.fill(record.payload) } else { 0 };
+                        request.extend_from_slice(&record.payload[count..]);
                     }
                 }
                 Ok(ConnectionState::EncodeTlsData(mut data)) => {
@@ -516,21 +579,27 @@ impl Connection {
     pub fn send(
         &mut self,
         head: &[u8],
-        body: &[u8],
+        body: &[&[u8]],
         done: &mut usize,
         sealed: &mut [u8],
     ) -> Result<bool, Failure> {
         let now = Instant::now();
-        while *done < head.len() + body.len() {
+        let length = head.len() + length_of(body);
+        while *done < length {
             if !self.has_sent_all() {
                 return Ok(false);
             }
-            let rest = &body[done.saturating_sub(head.len())..];
-            let parts = [
-                head.get(*done..).unwrap_or_default(),
-                &rest[..rest.len().min(self.outbound.bytes()).min(WINDOW)],
-            ];
-            let bytes = parts[0].len() + parts[1].len();
+            let mut parts = vec![head.get(*done..).unwrap_or_default()];
+            let (mut skipped, mut room) =
+                (done.saturating_sub(head.len()), self.outbound.bytes().min(WINDOW));
+            for part in body {
+                let rest = part.get(skipped..).unwrap_or_default();
+                let piece = &rest[..rest.len().min(room)];
+                skipped = skipped.saturating_sub(part.len());
+                room -= piece.len();
+                parts.push(piece);
+            }
+            let bytes = length_of(&parts);
             self.send_slice(&parts, bytes, sealed)?;
             *done += bytes;
             if let Some(bytes) = self.outbound.count(bytes, now) {
@@ -594,8 +663,9 @@ impl Connection {
         Ok(())
     }
 
-    fn pass_ends(&mut self, memory: &mut Memory, now: Instant) -> Result<(), Failure> {
-        if self.client.has_ended && self.to_node.is_empty() && !self.has_passed_end {
+    fn pass_ends(&mut self, memory: &mut Memory, line: &impl Owner, now: Instant) -> Result<(), Failure> {
+        let is_end_due = self.client.has_ended && self.has_passed_all() && !self.has_passed_end;
+        if is_end_due && (self.node.has_ended || line.offer_end()) {
             self.has_passed_end = true;
             if let Some(socket) = &self.socket {
                 // JavaScript may have closed it already.
@@ -622,6 +692,10 @@ impl Connection {
     fn is_over(&self) -> bool {
         self.client.has_ended && (self.has_parted || self.socket.is_none())
     }
+}
+
+pub fn length_of(parts: &[&[u8]]) -> usize {
+    parts.iter().map(|part| part.len()).sum()
 }
 
 /// Bytes that rustls stumbles over cost their connection, not the thread with all others.

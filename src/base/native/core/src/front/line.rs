@@ -1,4 +1,4 @@
-//! A connection as JavaScript and its worker share it, and how a reply gets from the one to the other: in memory, past the kernel.
+//! A connection as JavaScript and its worker share it, and how replies and large bodies get from the one to the other: in memory, past the kernel.
 //!
 //! Invariants:
 //!   1. JavaScript never waits for a worker that is at the connection: it lends its bytes, and rings over its socket.
@@ -13,8 +13,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use rustls::ProtocolVersion;
 
-use super::connection::{guarded, Connection, Owner, SEALED_MAX};
+use super::connection::{guarded, length_of, Connection, Owner, REPLY_MAX, SEALED_MAX};
 use super::failure::Failure;
+use super::inbox::{Filled, Inbox};
 use super::{Event, Gate};
 use crate::node::{Call, Lent, Refusal};
 use crate::panics::lock;
@@ -22,7 +23,7 @@ use crate::panics::lock;
 /// Bytes for the client, on their way to the worker.
 struct Reply {
     head: Vec<u8>,
-    body: Lent,
+    body: Vec<Lent>,
     /// How much of `head` and `body` together has been encrypted.
     done: usize,
 }
@@ -39,6 +40,8 @@ pub struct Line {
     pub gate: Gate,
     connection: Mutex<Connection>,
     reply: Mutex<Option<Reply>>,
+    /// The worker holds it for one copy at most.
+    inbox: Mutex<Inbox>,
 }
 
 thread_local! {
@@ -53,8 +56,8 @@ impl Line {
         // Numbers come round again, and a connection may have lived that long.
         let mut numbers = std::iter::repeat_with(|| shared.numbered.fetch_add(1, Ordering::Relaxed));
         let number = numbers.find(|number| !lines.contains_key(number)).expect("numbers never end");
-        let line =
-            Arc::new(Line { number, gate, connection: Mutex::new(connection), reply: Mutex::default() });
+        let (connection, reply, inbox) = (Mutex::new(connection), Mutex::default(), Mutex::default());
+        let line = Arc::new(Line { number, gate, connection, reply, inbox });
         lines.insert(number, Arc::downgrade(&line));
         line
     }
@@ -63,18 +66,38 @@ impl Line {
         lock(&self.connection)
     }
 
-    /// On the thread of JavaScript: sends `head` and the buffer at `body`, or leaves them for the worker.
-    pub fn write(&self, call: &mut Call, head: Vec<u8>, body: usize) -> Result<Written, Refusal> {
+    pub fn inbox(&self) -> MutexGuard<'_, Inbox> {
+        lock(&self.inbox)
+    }
+
+    /// Gives the lent buffer back with what it has so far.
+    pub fn recall(&self) {
+        let filled = self.inbox().recall();
+        self.deliver(filled, false);
+    }
+
+    fn deliver(&self, filled: Option<Filled>, is_last: bool) {
+        if let Some(filled) = filled {
+            self.gate.tell(Event::Received { line: self.number, filled, is_last });
+        }
+    }
+
+    /// On the thread of JavaScript: sends `head` and the buffers at `body`, or leaves them for the worker.
+    pub fn write(&self, call: &Call, head: Vec<u8>, body: usize) -> Result<Written, Refusal> {
         let mut reply = lock(&self.reply);
         if reply.is_some() {
             return Err("a connection takes one write at a time".into());
         }
-        let bytes = call.memory(body)?;
+        let parts = call.memories(body)?;
+        let length = head.len() + length_of(&parts);
+        if length > REPLY_MAX {
+            return Err("a write is too long".into());
+        }
         let at_hand = self.connection.try_lock().ok();
         let mut done = 0;
-        if let Some(mut connection) = at_hand.filter(|it| it.sends_at_once(head.len() + bytes.len())) {
+        if let Some(mut connection) = at_hand.filter(|it| it.sends_at_once(length)) {
             match SEALED
-                .with_borrow_mut(|sealed| guarded(|| connection.send(&head, bytes, &mut done, sealed)))
+                .with_borrow_mut(|sealed| guarded(|| connection.send(&head, &parts, &mut done, sealed)))
             {
                 Err(_) => return Ok(Written::Gone),
                 Ok(true) if connection.has_sent_all() => return Ok(Written::Sent),
@@ -82,7 +105,7 @@ impl Line {
                 Ok(_) => {}
             }
         }
-        *reply = Some(Reply { head, body: call.lend(body)?, done });
+        *reply = Some(Reply { head, body: call.lend_all(body)?, done });
         Ok(Written::Lent)
     }
 
@@ -107,15 +130,40 @@ impl Owner for Line {
         self.gate.admit(self.number, peer, version)
     }
 
+    fn room(&self) -> usize {
+        self.inbox().room()
+    }
+
+    fn fill(&self, bytes: &[u8]) -> usize {
+        let (count, full) = self.inbox().fill(bytes);
+        self.deliver(full, false);
+        count
+    }
+
+    fn offer(&self, bytes: &[u8]) -> Option<usize> {
+        let (count, full) = self.inbox().offer(bytes)?;
+        self.deliver(full, false);
+        Some(count)
+    }
+
+    fn offer_end(&self) -> bool {
+        let Some(last) = self.inbox().offer_end() else {
+            return true;
+        };
+        self.deliver(last, true);
+        false
+    }
+
     fn continue_reply(
         &self,
-        send: impl FnOnce(&[u8], &[u8], &mut usize) -> Result<bool, Failure>,
+        send: impl FnOnce(&[u8], &[&[u8]], &mut usize) -> Result<bool, Failure>,
     ) -> Result<bool, Failure> {
         let mut slot = lock(&self.reply);
         let Some(reply) = slot.as_mut() else {
             return Ok(false);
         };
-        if send(&reply.head, reply.body.bytes(), &mut reply.done)? {
+        let body: Vec<&[u8]> = reply.body.iter().map(Lent::bytes).collect();
+        if send(&reply.head, &body, &mut reply.done)? {
             drop(slot);
             self.give_back(true);
         }
@@ -127,5 +175,7 @@ impl Drop for Line {
     fn drop(&mut self) {
         lock(&self.gate.shared.lines).remove(&self.number);
         self.give_back(false);
+        let last = self.inbox().recall();
+        self.deliver(last, true);
     }
 }

@@ -1,12 +1,14 @@
 //! TLS in front of the gateway: takes connections of clients, ends TLS on threads of its own, and hands JavaScript a plain socket for each.
 //!
 //! JavaScript reads that socket as any other. What it writes comes by `frontWrite`, which spares two copies through the kernel.
+//! Large request bodies take the same short way (inbox.rs).
 //! Clients and certificates that only OpenSSL supports are served by Node.js, which gets the TCP socket itself.
 
 pub mod assistants;
 mod buffers;
 mod connection;
 mod failure;
+mod inbox;
 mod line;
 mod time_limit;
 mod worker;
@@ -31,6 +33,7 @@ use crate::home::Home;
 use crate::node::{Answer, Call, Lent, Refusal};
 use crate::panics::lock;
 use failure::Failure;
+use inbox::Filled;
 use line::{Line, Written};
 use worker::{Mailbox, Worker, FIRST_THREAD, HOME};
 
@@ -40,6 +43,8 @@ const BACKLOG: libc::c_int = 4096;
 const NODE_UNSENT_BYTES: usize = 128 * 1024;
 /// Failed handshakes are not reported while this many events wait for JavaScript.
 const EVENTS_MAX: usize = 65_536;
+/// The answer about the input of a connection that has ended.
+const GONE: f64 = -1.0;
 
 pub struct Front {
     shared: Arc<Shared>,
@@ -118,16 +123,50 @@ pub fn secure(call: &mut Call) -> Answer {
     call.answer(0.0)
 }
 
+/// The connection that arguments 0 and 1 name, unless it is gone.
+fn line_of(call: &Call) -> Result<Option<Arc<Line>>, Refusal> {
+    let (shared, number) = (&Front::of(call, 0)?.shared, call.number(1)?);
+    let line = lock(&shared.lines).get(&number).and_then(Weak::upgrade);
+    Ok(line)
+}
+
 /// `frontWrite(front, line, head, body)`: see `addon.ts`.
 pub fn write(call: &mut Call) -> Answer {
-    let (shared, number) = (&Front::of(call, 0)?.shared, call.number(1)?);
-    if call.memory(2)?.len() + call.memory(3)?.len() > connection::REPLY_MAX {
-        return Err("a write is too long".into());
-    }
+    let line = line_of(call)?;
     let head = call.memory(2)?.to_vec();
-    let line = lock(&shared.lines).get(&number).and_then(Weak::upgrade);
     let written = line.map_or(Ok(Written::Gone), |line| line.write(call, head, 3))?;
     call.answer(f64::from(written as u8))
+}
+
+/// `frontDivert(front, line)`: see `addon.ts`.
+pub fn divert(call: &mut Call) -> Answer {
+    call.answer(line_of(call)?.map_or(GONE, |line| line.inbox().divert() as f64))
+}
+
+/// `frontLend(front, line, buffer)`: see `addon.ts`.
+pub fn lend(call: &mut Call) -> Answer {
+    let Some(line) = line_of(call)? else {
+        return call.answer(GONE);
+    };
+    let mut inbox = line.inbox();
+    if !inbox.takes_buffer() || call.place(2)?.1 == 0 {
+        return Err("a diverted connection takes one buffer at a time, which is not empty".into());
+    }
+    call.answer(inbox.lend(call.lend(2)?).into())
+}
+
+/// `frontRecall(front, line)`: see `addon.ts`.
+pub fn recall(call: &mut Call) -> Answer {
+    if let Some(line) = line_of(call)? {
+        line.recall();
+    }
+    call.answer(0.0)
+}
+
+/// `frontRestore(front, line)`: see `addon.ts`.
+pub fn restore(call: &mut Call) -> Answer {
+    let wakes = line_of(call)?.map_or(Some(false), |line| line.inbox().restore());
+    call.answer(wakes.ok_or("a buffer is still lent")?.into())
 }
 
 /// `frontRelease(front)`: a connection that was handed over to Node.js has closed.
@@ -215,8 +254,14 @@ enum Event {
     /// What JavaScript lent is its own again.
     Written {
         line: u32,
-        body: Lent,
+        body: Vec<Lent>,
         is_sent: bool,
+    },
+    /// So is a buffer for the input.
+    Received {
+        line: u32,
+        filled: Filled,
+        is_last: bool,
     },
     /// The last one: the threads have ended.
     Closed,
@@ -275,8 +320,12 @@ impl Source for Shared {
                     teller.tell(5, 0, 0.0, Payload::Bytes(error.to_string().as_bytes()))
                 }
                 Event::Written { line, body, is_sent } => {
-                    teller.release(body);
+                    body.into_iter().for_each(|part| teller.release(part));
                     teller.tell(3, line, is_sent.into(), Payload::None);
+                }
+                Event::Received { line, filled, is_last } => {
+                    teller.release(filled.buffer);
+                    teller.tell(if is_last { 7 } else { 6 }, line, filled.count as f64, Payload::None);
                 }
                 Event::Closed => is_closed = true,
             }

@@ -47,9 +47,9 @@ impl Md5 {
         rest
     }
 
-    /// Whether the next byte begins a block.
-    pub fn is_aligned(&self) -> bool {
-        self.partial.is_empty()
+    /// How many bytes come before the next block begins.
+    pub fn bytes_to_block(&self) -> usize {
+        (BLOCK - self.partial.len()) % BLOCK
     }
 
     /// For who hashes whole blocks of `bytes` together.

@@ -1,7 +1,8 @@
-//! MD5 of bodies on a thread of its own, several at once.
+//! MD5 of bodies on threads of their own, several bodies at once on each.
 //!
-//! One body cannot be hashed faster than a core does it, but eight take only a quarter longer. Which bodies are hashed together is decided
-//! anew whenever one of them has run out of bytes.
+//! One body cannot be hashed faster than a core does it, but eight take only a quarter longer. A further thread
+//! therefore works only while the others have eight bodies each. Which bodies are hashed together is decided anew
+//! whenever one of them has run out of bytes.
 
 mod hash;
 
@@ -16,40 +17,109 @@ use hash::{compress_together, together_min, BLOCK, LANES};
 
 /// Then it is looked whether others have come.
 const BYTES_AT_ONCE: usize = 64 * 1024;
+const THREADS_MAX: u32 = 64;
 
 /// Bytes of a body. They stay where they are until JavaScript was told.
 struct Job {
     hash: Arc<Mutex<Md5>>,
     ticket: u32,
-    body: Lent,
+    parts: Vec<Lent>,
+    /// The next byte to hash.
+    part: usize,
+    at: usize,
 }
 
 impl Job {
-    fn is_awaited(&self) -> bool {
-        self.ticket != 0
+    fn is_done(&self) -> bool {
+        self.part == self.parts.len()
+    }
+
+    /// What is left of the current part.
+    fn rest(&self) -> &[u8] {
+        &self.parts[self.part].bytes()[self.at..]
+    }
+
+    /// Hashes single bytes until the hash and the current part both have a whole block next, or the job is done.
+    fn reach_block(&mut self, hash: &mut Md5) {
+        while !self.is_done() {
+            let rest = self.rest();
+            let count = match hash.bytes_to_block() {
+                0 if rest.len() >= BLOCK => return,
+                0 => rest.len(),
+                missing => missing.min(rest.len()),
+            };
+            hash.update(&rest[..count]);
+            self.skip(count);
+        }
+    }
+
+    fn skip(&mut self, count: usize) {
+        self.at += count;
+        if self.rest().is_empty() {
+            (self.part, self.at) = (self.part + 1, 0);
+        }
     }
 }
 
 #[derive(Default)]
 struct Work {
     waiting: VecDeque<Job>,
+    /// The hashes that have a job on a thread. Their next jobs wait.
+    busy: Vec<Arc<Mutex<Md5>>>,
     done: Vec<Job>,
+    /// Threads that have jobs.
+    working: usize,
+    /// An idle thread has been woken, and has not looked yet.
+    is_called: bool,
     is_over: bool,
 }
 
-/// The thread, seen from JavaScript.
+impl Work {
+    /// The position of the first job that can begin.
+    fn ready(&self) -> Option<usize> {
+        self.waiting.iter().position(|job| !self.busy.iter().any(|hash| Arc::ptr_eq(hash, &job.hash)))
+    }
+
+    fn fill_lanes(&mut self, jobs: &mut Vec<Job>) {
+        while jobs.len() < LANES {
+            let Some(job) = self.ready().and_then(|at| self.waiting.remove(at)) else {
+                return;
+            };
+            self.busy.push(job.hash.clone());
+            jobs.push(job);
+        }
+    }
+
+    /// Takes the finished ones out of `jobs`. True if JavaScript has to be notified.
+    fn retire(&mut self, jobs: &mut Vec<Job>) -> bool {
+        let was_empty = self.done.is_empty();
+        while let Some(at) = jobs.iter().position(Job::is_done) {
+            let job = jobs.swap_remove(at);
+            self.busy.retain(|hash| !Arc::ptr_eq(hash, &job.hash));
+            self.done.push(job);
+        }
+        was_empty && !self.done.is_empty()
+    }
+}
+
+/// The threads, seen from JavaScript.
 #[derive(Default)]
 pub struct Hasher {
     work: Mutex<Work>,
     arrived: Condvar,
 }
 
-/// `md5Start(listener)`: the thread, which ends with the process.
+/// `md5Start(listener, threads)`: the threads, which end with the process.
 pub fn start(call: &mut Call) -> Answer {
+    let threads = call.number(1)?.clamp(1, THREADS_MAX);
     let hasher = Arc::new(Hasher::default());
-    let worker = hasher.clone();
+    let shared = hasher.clone();
     Bridge::build_idle(call, hasher.clone(), move |notifier| {
-        Ok(vec![std::thread::Builder::new().name("md5".into()).spawn(move || worker.run(notifier))?])
+        let start = |_| {
+            let hasher = shared.clone();
+            std::thread::Builder::new().name("md5".into()).spawn(move || hasher.run(notifier))
+        };
+        (0..threads).map(start).collect()
     })?;
     call.wrap(hasher)
 }
@@ -59,13 +129,18 @@ pub fn new(call: &mut Call) -> Answer {
     call.wrap(Arc::<Mutex<Md5>>::default())
 }
 
-/// `md5Update(hasher, hash, ticket, bytes)`: the listener hears `ticket` when the bytes are in the hash.
+/// `md5Update(hasher, hash, ticket, parts)`: the listener hears `ticket` when the bytes are in the hash.
 pub fn update(call: &mut Call) -> Answer {
     let (hasher, hash) = (hasher_of(call)?, hash_of(call, 1)?);
     let ticket = call.number(2)?;
-    let job = Job { hash: hash.clone(), ticket, body: call.lend(3)? };
-    lock(&hasher.work).waiting.push_back(job);
-    hasher.arrived.notify_one();
+    let job = Job { hash: hash.clone(), ticket, parts: call.lend_all(3)?, part: 0, at: 0 };
+    let mut work = lock(&hasher.work);
+    work.waiting.push_back(job);
+    let calls = work.working == 0 && !std::mem::replace(&mut work.is_called, true);
+    drop(work);
+    if calls {
+        hasher.arrived.notify_one();
+    }
     call.answer(0.0)
 }
 
@@ -90,95 +165,75 @@ fn hash_of<'a>(call: &Call, at: usize) -> Result<&'a Arc<Mutex<Md5>>, Refusal> {
 
 impl Hasher {
     fn run(&self, notifier: Notifier) {
-        let mut jobs: Vec<(Job, usize)> = Vec::with_capacity(LANES);
-        loop {
-            let mut work = lock(&self.work);
-            while jobs.is_empty() && work.waiting.is_empty() && !work.is_over {
+        let mut jobs: Vec<Job> = Vec::with_capacity(LANES);
+        let mut work = lock(&self.work);
+        while !work.is_over {
+            work.is_called = false;
+            work.fill_lanes(&mut jobs);
+            if jobs.is_empty() {
                 work = self.arrived.wait(work).unwrap_or_else(PoisonError::into_inner);
+                continue;
             }
-            if work.is_over {
-                return;
+            work.working += 1;
+            if work.ready().is_some() {
+                self.arrived.notify_one();
             }
-            take_others(&mut jobs, &mut work.waiting);
             drop(work);
             if contain(Site::Md5, || advance(&mut jobs)).is_none() {
-                for (job, at) in &mut jobs {
+                for job in &mut jobs {
                     lock(&job.hash).has_failed = true;
-                    *at = job.body.bytes().len();
+                    job.part = job.parts.len();
                 }
             }
-            let mut done = Vec::new();
-            for at in (0..jobs.len()).rev() {
-                if jobs[at].1 == jobs[at].0.body.bytes().len() {
-                    done.push(jobs.swap_remove(at).0);
-                }
-            }
-            if !done.is_empty() {
-                let mut work = lock(&self.work);
-                let is_news = done.iter().any(Job::is_awaited) && !work.done.iter().any(Job::is_awaited);
-                work.done.append(&mut done);
-                drop(work);
-                if is_news {
-                    notifier.notify();
-                }
+            work = lock(&self.work);
+            work.working -= 1;
+            if work.retire(&mut jobs) {
+                notifier.notify();
             }
         }
     }
 }
 
-/// The next job of every body that has none among `jobs`, as long as there are lanes.
-fn take_others(jobs: &mut Vec<(Job, usize)>, waiting: &mut VecDeque<Job>) {
-    let mut at = 0;
-    while at < waiting.len() && jobs.len() < LANES {
-        let is_busy = jobs.iter().any(|(job, _)| Arc::ptr_eq(&job.hash, &waiting[at].hash));
-        match is_busy {
-            true => at += 1,
-            false => jobs.extend(waiting.remove(at).map(|job| (job, 0))),
-        }
-    }
-}
-
-/// Hashes some of every job: together, as far as they have whole blocks.
-fn advance(jobs: &mut [(Job, usize)]) {
-    let blocks = jobs.iter().map(|(job, at)| (job.body.bytes().len() - at) / BLOCK).min().unwrap_or(0);
-    let bytes = (blocks * BLOCK).min(BYTES_AT_ONCE);
-    let owned: Vec<_> = jobs.iter().map(|(job, _)| job.hash.clone()).collect();
-    let mut hashes: Vec<_> = owned.iter().map(|hash| lock(hash)).collect();
-    let are_aligned = hashes.iter().all(|hash| hash.is_aligned());
-    if jobs.len() < together_min() || bytes == 0 || !are_aligned {
-        for ((job, at), hash) in jobs.iter_mut().zip(&mut hashes) {
-            let end = (*at + BYTES_AT_ONCE).min(job.body.bytes().len());
-            hash.update(&job.body.bytes()[*at..end]);
-            *at = end;
+/// Hashes some of every job: together, if enough of them have whole blocks.
+fn advance(jobs: &mut [Job]) {
+    let owned: Vec<_> = jobs.iter().map(|job| job.hash.clone()).collect();
+    let mut lanes: Vec<_> = jobs.iter_mut().zip(owned.iter().map(|hash| lock(hash))).collect();
+    lanes.retain_mut(|(job, hash)| {
+        job.reach_block(hash);
+        !job.is_done()
+    });
+    let whole = |job: &Job| (job.rest().len() / BLOCK * BLOCK).min(BYTES_AT_ONCE);
+    if lanes.len() < together_min() {
+        for (job, hash) in &mut lanes {
+            let bytes = whole(job);
+            hash.update(&job.rest()[..bytes]);
+            job.skip(bytes);
         }
         return;
     }
-    let parts: Vec<&[u8]> = jobs.iter().map(|(job, at)| &job.body.bytes()[*at..*at + bytes]).collect();
+    let bytes = lanes.iter().map(|(job, _)| whole(job)).min().unwrap_or(0);
+    let (mut jobs, mut hashes): (Vec<_>, Vec<_>) = lanes.into_iter().unzip();
+    let parts: Vec<&[u8]> = jobs.iter().map(|job| &job.rest()[..bytes]).collect();
     // Lanes without a body hash the first one once more, for nobody.
     let mut spare = [[0; 4]; LANES];
     let mut states = hashes.iter_mut().map(|hash| hash.take_blocks(bytes)).chain(spare.iter_mut());
     let states = std::array::from_fn(|_| states.next().expect("a state for every lane"));
     compress_together(states, std::array::from_fn(|at| *parts.get(at).unwrap_or(&parts[0])));
-    for (_, at) in jobs.iter_mut() {
-        *at += bytes;
-    }
+    jobs.iter_mut().for_each(|job| job.skip(bytes));
 }
 
 impl Source for Hasher {
     fn stop(&self) {
         lock(&self.work).is_over = true;
-        self.arrived.notify_one();
+        self.arrived.notify_all();
     }
 
     /// Tells `listener(ticket)`.
     fn deliver(&self, teller: &Teller) -> bool {
         let done = std::mem::take(&mut lock(&self.work).done);
         for job in done {
-            let is_awaited = job.is_awaited();
-            teller.release(job.body);
-            if is_awaited {
-                teller.tell(job.ticket, 0, 0.0, Payload::None);
-            }
+            job.parts.into_iter().for_each(|part| teller.release(part));
+            teller.tell(job.ticket, 0, 0.0, Payload::None);
         }
         false
     }
