@@ -1,11 +1,14 @@
 // Measures several S3 stores of this machine under the same loads, in alternating rounds, and prints their
 // rate, latency, CPU time and memory as Markdown tables. Linux only.
 //
-//   node dist/scripts/bench/s3-table.js [--turns 3] [--duration 2] [--warm-up 3] [--rows 'ROW;…']
-//     [--ca FILE] [--one-at-a-time] [--raw FILE] NAME=ENDPOINT[,PID…] …
+//   node dist/scripts/bench/s3-table.js [--turns 3] [--duration 2] [--warm-up 30] [--rows 'ROW;…']
+//     [--ca FILE] [--one-at-a-time] [--wait 'NAME=COMMAND']… [--raw FILE] NAME=ENDPOINT[,PID…] …
 //
 // The first store is compared with the others. The pids are those of a store's server processes: the script
 // reads their CPU time and memory, and with --one-at-a-time it pauses them while it measures another store.
+// --wait gives a command that must succeed before each turn of that store. Give Predastore
+// `predastore status --wait`, because it elects leaders and sweeps for lost shards after a pause. Before its
+// first turn, Predastore gets a fixed number of requests of each kind, for at most --warm-up seconds each.
 // --raw appends each measurement to a file, as a line of JSON. All stores take the credentials of
 // AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and the region of AWS_DEFAULT_REGION.
 
@@ -58,7 +61,8 @@ const { values, positionals } = parseArgs({
   options: {
     turns: { type: 'string', default: '3' },
     duration: { type: 'string', default: '2' },
-    'warm-up': { type: 'string', default: '3' },
+    'warm-up': { type: 'string', default: '30' },
+    wait: { type: 'string', multiple: true, default: [] },
     'one-at-a-time': { type: 'boolean', default: false },
     raw: { type: 'string' },
     ca: { type: 'string' },
@@ -89,8 +93,14 @@ const unknown = wanted.find((name) => !Object.hasOwn(ROWS, name));
 if (unknown !== undefined)
   throw new Error(`There is no row "${unknown}". The rows are: ${Object.keys(ROWS).join('; ')}`);
 const rows = Object.entries(ROWS).filter(([name]) => wanted.includes(name));
-const times = { durationMs: Number(values.duration) * 1000, warmUpMs: Number(values['warm-up']) * 1000 };
-const stores = positionals.map((text) => new MeasuredStore(storeOf(text), times));
+const times = { durationMs: Number(values.duration) * 1000, warmUpMaxMs: Number(values['warm-up']) * 1000 };
+const stores = positionals.map(storeOf).map((store) => {
+  const prefix = `${store.name}=`;
+  const waitCommand = values.wait.find((text) => text.startsWith(prefix))?.slice(prefix.length);
+  return new MeasuredStore(store, { ...times, waitCommand });
+});
+const unused = values.wait.find((text) => !stores.some(({ name }) => text.startsWith(`${name}=`)));
+if (unused !== undefined) throw new Error(`--wait '${unused}' names no store. Write it as NAME=COMMAND.`);
 const measurements: Measurement[] = [];
 
 /** An interrupted run also resumes the stores and prints what it has measured. */

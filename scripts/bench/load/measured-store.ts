@@ -1,7 +1,7 @@
 // Measures one store of a comparison, a round at a time: waits until it has settled, warms it up, and runs
 // each load once.
 
-import { execFile } from 'node:child_process';
+import { exec } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { get as getPlain } from 'node:http';
 import { get as getSecure } from 'node:https';
@@ -11,6 +11,7 @@ import { promisify } from 'node:util';
 import { signalProcess } from '../../../src/storage/data-directory/process-record.ts';
 import { prepareBeside } from './beside.ts';
 import { summarise } from './report.ts';
+import { threadMsOf, threadTimesOf } from './thread-times.ts';
 import { BUCKET, cpuMsOf, type Store, type Work } from './turns.ts';
 import { prepareLoad, runLoad, type Load, type LoadOptions } from './workload.ts';
 
@@ -21,10 +22,15 @@ const RAMP_MS = 200;
 const CYCLE_CACHE_FACTOR = 1.25;
 /** A load that has not ended this long after its time has hung. */
 const OVERTIME_MS = 15_000;
-const SETTLE_MAX_MS = 20_000;
+const SETTLE_MAX_MS = 40_000;
 const QUIET_MS = 400;
 /** A store has settled when it uses less than this share of a core. */
 const QUIET_CPU_SHARE = 0.2;
+/** V8 optimizes a function after a number of calls. These counts suffice for a request's code. */
+const WARM_UP_REQUESTS = { smallRead: 15_000, smallWrite: 5_000, large: 300 };
+const WARM_UP_STEP_MS = 1_000;
+
+const run = promisify(exec);
 
 export type Row = readonly [name: string, work: Work];
 
@@ -39,6 +45,10 @@ export interface Measurement {
   readonly cpuMs: number;
   /** The part of it on the main thread of the first process. */
   readonly mainThreadMs: number;
+  /** The part of it on the main threads of all Node.js processes. NaN if the store has none. */
+  readonly mainThreadsMs: number;
+  /** The share of it that V8's own threads used to compile and to collect garbage. NaN likewise. */
+  readonly v8Share: number;
   /** The share of short reads that Predastore's read cache served. NaN if it saw none. */
   readonly hitRate: number;
   readonly besidePerSecond: number;
@@ -47,23 +57,25 @@ export interface Measurement {
   readonly anonymousMib: number;
 }
 
-interface Times {
+interface MeasuringOptions {
   readonly durationMs: number;
-  /** How long each load runs on Predastore before the first round, so that V8 compiles the code. */
-  readonly warmUpMs: number;
+  /** The longest time for which one load warms Predastore up before the first round. */
+  readonly warmUpMaxMs: number;
+  /** A shell command that succeeds once the store has finished the work that a pause has caused. */
+  readonly waitCommand: string | undefined;
 }
 
 export class MeasuredStore {
   readonly name: string;
   readonly #store: Store;
-  readonly #times: Times;
+  readonly #options: MeasuringOptions;
   /** Rows that differ only in their connections share their objects. */
   readonly #loads = new Map<string, Load>();
 
-  constructor(store: Store, times: Times) {
+  constructor(store: Store, options: MeasuringOptions) {
     this.name = store.name;
     this.#store = store;
-    this.#times = times;
+    this.#options = options;
   }
 
   signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
@@ -88,21 +100,33 @@ export class MeasuredStore {
     }
   }
 
-  /** V8 counts calls, so small requests need the most time, and one connection would be slow. */
+  /** Goes backwards, so that the first rows are the ones that ran last. */
   async #warmUp(rows: readonly Row[]): Promise<void> {
-    for (const [, work] of rows.toReversed()) {
-      const isLarge = (work.rangeBytes ?? work.sizeBytes) >= MIB;
-      const durationMs = this.#times.warmUpMs / (isLarge ? 4 : 1);
-      await (
-        await this.#loadOf(work)
-      )(0, { connections: work.connections === 1 ? 4 : 16, durationMs });
+    const warmed = new Set<Load>();
+    for (const [row, work] of rows.toReversed()) {
+      const load = await this.#loadOf(work);
+      if (warmed.has(load)) continue;
+      warmed.add(load);
+      const wanted = warmUpRequestsOf(work);
+      const beganMs = performance.now();
+      let sent = 0;
+      while (sent < wanted && performance.now() < beganMs + this.#options.warmUpMaxMs)
+        sent += (await inTime(load(0, { durationMs: WARM_UP_STEP_MS }), WARM_UP_STEP_MS)).requests;
+      const outcome =
+        sent < wanted ? `is NOT warm: --warm-up allowed only ${sent} of ${wanted}` : `is warm after ${sent}`;
+      console.error(`${this.name}, ${row}: the store ${outcome} requests in ${secondsSince(beganMs)} s.`);
     }
   }
 
-  /** Waits until the disk is idle, and the store answers without errors and has no background work. */
+  /**
+   * Waits until the disk is idle, and the store answers without errors and has no background work. After a
+   * pause, Predastore's servers may elect leaders and its nodes sweep for lost shards. Low CPU time does not
+   * show that both are over, but `predastore status --wait` as the wait command does.
+   */
   async #settle(): Promise<void> {
     const beganMs = performance.now();
-    await promisify(execFile)('sync');
+    await run('sync');
+    const { waitCommand } = this.#options;
     const probe = this.#optionsOf({ operation: 'mixed', sizeBytes: 4096, objects: 4, connections: 4 });
     let problem = 'it is starting';
     while (problem !== '' && performance.now() < beganMs + SETTLE_MAX_MS) {
@@ -110,12 +134,14 @@ export class MeasuredStore {
         ({ errors, requests }) => (errors.size > 0 || requests === 0 ? 'requests fail or are slow' : ''),
         String,
       );
+      if (problem === '' && waitCommand !== undefined)
+        problem = await run(waitCommand, { timeout: SETTLE_MAX_MS }).then(() => '', String);
       const cpuMs = cpuMsOf(this.#store.pids);
       await sleep(QUIET_MS);
       if (cpuMsOf(this.#store.pids) - cpuMs > QUIET_CPU_SHARE * QUIET_MS) problem ||= 'it is busy';
     }
     const outcome = problem === '' ? 'has settled' : `has not settled (${problem})`;
-    console.error(`${this.name} ${outcome} after ${((performance.now() - beganMs) / 1000).toFixed(1)} s.`);
+    console.error(`${this.name} ${outcome} after ${secondsSince(beganMs)} s.`);
   }
 
   async #measure(work: Work): Promise<Omit<Measurement, 'store' | 'row' | 'round' | `${string}Mib`>> {
@@ -127,10 +153,13 @@ export class MeasuredStore {
     const { identity, bucket, readShare, signedPayload, warmUpMs } = options;
     const common = { identity, bucket, readShare, signedPayload, warmUpMs, durationMs, rangeBytes: 0 };
     const beside = work.beside && (await prepareBeside({ ...common, ...place, ...work.beside }));
-    const used = { cpuMs: 0, mainThreadMs: 0 };
+    const used = { cpuMs: 0, mainThreadMs: 0, mainThreadsMs: 0, v8Ms: 0 };
     const count = (sign: number): void => {
       used.cpuMs += sign * cpuMsOf(pids);
-      used.mainThreadMs += sign * mainThreadMsOf(pids[0]);
+      if (pids[0] !== undefined) used.mainThreadMs += sign * threadMsOf(pids[0], pids[0]);
+      const { mainMs, v8Ms } = threadTimesOf(pids);
+      used.mainThreadsMs += sign * mainMs;
+      used.v8Ms += sign * v8Ms;
     };
     const changes = { connections, onBegin: () => count(-1), onEnd: () => count(1) };
     const before = await this.#metrics();
@@ -147,6 +176,8 @@ export class MeasuredStore {
       p99Ms,
       cpuMs: used.cpuMs / result.exactRequests,
       mainThreadMs: used.mainThreadMs / result.exactRequests,
+      mainThreadsMs: used.mainThreadsMs / result.exactRequests,
+      v8Share: used.v8Ms / used.cpuMs,
       hitRate: growth('hits_total') / (growth('hits_total') + growth('misses_total')),
       besidePerSecond: other === undefined ? 0 : other.requests / other.seconds,
     };
@@ -174,7 +205,7 @@ export class MeasuredStore {
       ca,
       identity,
       bucket,
-      durationMs: this.#times.durationMs,
+      durationMs: this.#options.durationMs,
     };
   }
 
@@ -197,8 +228,13 @@ export class MeasuredStore {
   }
 }
 
-function mainThreadMsOf(pid: string | undefined): number {
-  return pid === undefined ? 0 : parseInt(readFileSync(`/proc/${pid}/schedstat`, 'latin1'), 10) / 1e6;
+function warmUpRequestsOf({ operation, sizeBytes, rangeBytes = sizeBytes }: Work): number {
+  if (operation === 'list' || rangeBytes >= MIB) return WARM_UP_REQUESTS.large;
+  return operation === 'put' ? WARM_UP_REQUESTS.smallWrite : WARM_UP_REQUESTS.smallRead;
+}
+
+function secondsSince(beganMs: number): string {
+  return ((performance.now() - beganMs) / 1000).toFixed(1);
 }
 
 function cacheFigure(metrics: string, name: string): number {

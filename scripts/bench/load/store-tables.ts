@@ -3,7 +3,7 @@
 import type { Measurement, Row } from './measured-store.ts';
 import { median, speedOf, type Work } from './turns.ts';
 
-type Figure = 'perSecond' | 'p50Ms' | 'p99Ms' | 'cpuMs' | 'mainThreadMs' | 'hitRate' | 'besidePerSecond';
+type Figure = Exclude<keyof Measurement, 'store' | 'row' | 'round'>;
 
 const usual = (measurements: readonly Measurement[], figure: Figure): number =>
   median(measurements.map((measurement) => measurement[figure]));
@@ -25,6 +25,14 @@ const TABLES: Readonly<Record<string, Cell>> = {
   'CPU per request, ms': (own, first) => `${usual(own, 'cpuMs').toFixed(2)}${ratio(own, first, 'cpuMs')}`,
   'main thread of the first process, µs': (own, first) =>
     `${(1000 * usual(own, 'mainThreadMs')).toFixed(0)}${ratio(own, first, 'mainThreadMs')}`,
+  'main threads of all nodes, µs': (own, first) => {
+    const ms = usual(own, 'mainThreadsMs');
+    return Number.isNaN(ms) ? '-' : `${(1000 * ms).toFixed(0)}${ratio(own, first, 'mainThreadsMs')}`;
+  },
+  "V8's own threads, share of the CPU time": (own) => {
+    const share = usual(own, 'v8Share');
+    return Number.isNaN(share) ? '-' : `${(100 * share).toFixed(1)} %`;
+  },
   'rate of each round; cache hits': (own) => {
     const hitRate = usual(own, 'hitRate');
     const hits = Number.isNaN(hitRate) ? '' : `; ${Math.round(100 * hitRate)} %`;
