@@ -1,8 +1,12 @@
-// Budgets for the work that three nodes do for a small request, so that no feature slows it down unnoticed.
+// Budgets for the work that the main threads of three nodes do for a request, so that no feature slows it
+// down unnoticed.
 //
-// The test counts promises and Raft monitoring reports instead of measuring time, because a busy machine does
-// not change counts. Each budget for promises is about 15 % above the count at the time it was set. If a
-// change exceeds one, move its work off the common path, or make that work synchronous.
+// The test counts instead of measuring time; request-counts.cjs defines the counts. Budgets for small
+// requests and for copied bytes are about 15 % above the count at the time they were set. The others also
+// allow for background work during a slow transfer, and for a body that arrives in more pieces. If a
+// change exceeds a budget, move its work off the common path, or make that work synchronous.
+//
+// With PRINT_COUNTS=1, the test prints the counts.
 
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -16,17 +20,24 @@ import { nativeCore } from '../../../src/base/native/addon.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 
-interface Counts {
-  readonly promises: number;
-  readonly reports: number;
-}
+const NAMES = ['promises', 'callbacks', 'coreCalls', 'copiedKib', 'reports'] as const;
+type Counts = Readonly<Record<(typeof NAMES)[number], number>>;
+
+const BUDGETS = {
+  range: { promises: 53, reports: 0 },
+  leasedRange: { promises: 47, reports: 0 },
+  smallPut: { promises: 325, reports: 0.7 },
+  largeGet: { promises: 1550, callbacks: 350, coreCalls: 115, copiedKib: 16_600 },
+  largePut: { promises: 3000, callbacks: 1000, coreCalls: 375, copiedKib: 33_000 },
+} satisfies Record<string, Partial<Counts>>;
 
 const NODES = [1, 2, 3];
 const BLOCK_BYTES = 4096;
 const FRAGMENT_BYTES = 8192;
 /** Several times the read cache, so that no read hits it. */
 const OBJECT = randomBytes(8 * 1024 * 1024);
-const SAMPLES_MIN = 40;
+const LARGE_BODY = OBJECT.subarray(0, 4 * 1024 * 1024);
+const SAMPLES_MIN = 24;
 const GOOD_SAMPLES = 8;
 const TRYING_MS = 60_000;
 
@@ -59,10 +70,13 @@ afterAll(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
+function countsOf(count: (name: keyof Counts) => number): Counts {
+  return Object.fromEntries(NAMES.map((name) => [name, count(name)])) as Counts;
+}
+
 async function countsSoFar(): Promise<Counts> {
   const all = await Promise.all(sockets.map((path) => json(connect(path)) as Promise<Counts>));
-  const sum = (name: keyof Counts): number => all.reduce((total, counts) => total + counts[name], 0);
-  return { promises: sum('promises'), reports: sum('reports') };
+  return countsOf((name) => all.reduce((total, counts) => total + counts[name], 0));
 }
 
 type Request = (client: S3Client, sample: number) => Promise<unknown>;
@@ -71,23 +85,31 @@ type Request = (client: S3Client, sample: number) => Promise<unknown>;
  * A sample sends one request to each node, so it does not matter which node leads or has a shard. Background
  * work, new connections and hedged reads inflate samples, so the test goes on until a few are within budget.
  */
-async function expectWithin(budget: Counts, request: Request): Promise<void> {
+async function expectWithinBudget(kind: keyof typeof BUDGETS, request: Request): Promise<void> {
+  const budget: Partial<Counts> = BUDGETS[kind];
+  if (budget.callbacks !== undefined)
+    await Promise.all(sockets.map((path) => json(connect(`${path}.callbacks`))));
   const samples: Counts[] = [];
   const low = (name: keyof Counts): number =>
     (samples.map((sample) => sample[name]).sort((a, b) => a - b)[GOOD_SAMPLES - 1] ?? Infinity) /
     NODES.length;
-  const isOver = (): boolean => low('promises') > budget.promises || low('reports') > budget.reports;
+  const excesses = (): string[] =>
+    NAMES.filter((name) => low(name) > (budget[name] ?? Infinity)).map(
+      (name) => `${name}: ${low(name).toFixed(1)}, but the budget is ${budget[name]}`,
+    );
   const endMs = Date.now() + TRYING_MS;
   let before = await countsSoFar();
-  while (samples.length < SAMPLES_MIN || (isOver() && Date.now() < endMs)) {
+  while (samples.length < SAMPLES_MIN || (excesses().length > 0 && Date.now() < endMs)) {
     for (const client of clients) await request(client, samples.length);
     const after = await countsSoFar();
-    samples.push({ promises: after.promises - before.promises, reports: after.reports - before.reports });
+    samples.push(countsOf((name) => after[name] - before[name]));
     before = after;
   }
-  expect(low('promises')).toBeGreaterThan(0);
-  expect(low('promises')).toBeLessThanOrEqual(budget.promises);
-  expect(low('reports')).toBeLessThanOrEqual(budget.reports);
+  if (process.env['PRINT_COUNTS'] === '1')
+    process.stderr.write(`${kind}: ${NAMES.map((name) => `${name} ${low(name).toFixed(1)}`).join(', ')}\n`);
+  // A counter that no longer counts would keep every budget.
+  expect(NAMES.filter((name) => (budget[name] ?? 0) >= 1 && low(name) === 0)).toEqual([]);
+  expect(excesses()).toEqual([]);
 }
 
 async function rangesOf(Bucket: string): Promise<Request> {
@@ -108,7 +130,7 @@ const withCore = nativeCore === null ? test.skip : test;
 withCore(
   'an uncached range of 4 KiB',
   async () => {
-    await expectWithin({ promises: 53, reports: 0 }, await rangesOf('usual'));
+    await expectWithinBudget('range', await rangesOf('usual'));
   },
   3 * TRYING_MS,
 );
@@ -116,7 +138,7 @@ withCore(
 withCore(
   'an uncached range of 4 KiB with a lease and a full copy',
   async () => {
-    await expectWithin({ promises: 47, reports: 0 }, await rangesOf('leased'));
+    await expectWithinBudget('leasedRange', await rangesOf('leased'));
   },
   3 * TRYING_MS,
 );
@@ -126,8 +148,32 @@ withCore(
   async () => {
     let written = 0;
     const Body = OBJECT.subarray(0, BLOCK_BYTES);
-    await expectWithin({ promises: 325, reports: 0.7 }, (client) =>
+    await expectWithinBudget('smallPut', (client) =>
       client.send(new PutObjectCommand({ Bucket: 'usual', Key: `small/${written++}`, Body })),
+    );
+  },
+  3 * TRYING_MS,
+);
+
+withCore(
+  'a GET of 4 MiB',
+  async () => {
+    const object = { Bucket: 'usual', Key: 'image' };
+    await clients[0].send(new PutObjectCommand({ ...object, Body: LARGE_BODY }));
+    await expectWithinBudget('largeGet', async (client) => {
+      const { Body } = await client.send(new GetObjectCommand(object));
+      expect(LARGE_BODY.equals(await Body!.transformToByteArray())).toBe(true);
+    });
+  },
+  3 * TRYING_MS,
+);
+
+withCore(
+  'a PUT of 4 MiB',
+  async () => {
+    let written = 0;
+    await expectWithinBudget('largePut', (client) =>
+      client.send(new PutObjectCommand({ Bucket: 'usual', Key: `large/${written++}`, Body: LARGE_BODY })),
     );
   },
   3 * TRYING_MS,
