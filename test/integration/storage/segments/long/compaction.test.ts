@@ -37,6 +37,8 @@ async function expectShards(shards: ShardStore, numbers: Iterable<number>): Prom
   for (const number of numbers) {
     const key = keyOf(number);
     expect((await load(shards, key))?.equals(bytesOf(key, SIZE))).toBe(true);
+    const short = await shards.readShort(key, { start: 0, end: SIZE });
+    expect(bytesOf(key, SIZE).equals(short.bytes)).toBe(true);
     expect(Buffer.from((await shards.record(key))!)).toEqual(recordOf(key));
     expect((await shards.verify(key)).kind).toBe('whole');
   }
@@ -57,7 +59,10 @@ describe('compaction', () => {
     await inTemporaryDirectory(async (directory) => {
       let shards = await openStore(directory, TEN);
       await fill(shards, 0, 25);
+      // These reads leave the old locations in the cache of the index.
+      await expectShards(shards, [0, 5]);
       await shards.delete(keysOf(0, 1, 2, 3, 4, 6, 8));
+      expect(await shards.readShort(keyOf(0), { start: 0, end: 1 })).toBeUndefined();
       expect(await shards.compact()).toEqual({
         segments: 1,
         shards: 3,
