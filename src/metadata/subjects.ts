@@ -23,6 +23,7 @@ import { assert } from '../base/core/assert.ts';
 import { PredastoreError } from '../base/core/errors.ts';
 import { isVersionId, NULL_VERSION, type NodeId, type WriteId } from '../base/core/ids.ts';
 import { MULTIPART_PARTS_MAX, OBJECT_KEY_BYTES_MAX } from '../base/core/limits.ts';
+import { bytesOfText } from '../base/core/text.ts';
 
 export const METADATA_STREAM = 'KV_s3';
 export const METADATA_SUBJECTS = '$KV.s3.>';
@@ -97,9 +98,6 @@ const UPLOAD_ID_PATTERN = /^[0-9a-f]{32}$/;
 const PART_NUMBER_PATTERN = /^[1-9][0-9]{0,4}$/;
 const SNAPSHOT_NUMBER_PATTERN = /^[1-9][0-9]{0,9}$/;
 const PLAIN_SEGMENT = /^[A-Za-z0-9_-]+$/;
-/** One ASCII character that is not written as it is, or a run of other characters. */
-const NOT_PLAIN = /[\u0080-\uffff]+|[^A-Za-z0-9_-]/g;
-const ASCII_END = 0x80;
 const LONE_SURROGATE = /\p{Surrogate}/u;
 const SLASH = 0x2f;
 const DOT = 0x2e;
@@ -373,24 +371,26 @@ export function encodeName(name: string): string {
 let lastName = { plain: 'a', encoded: 'a' };
 
 function encodedName(name: string): string {
-  if (LONE_SURROGATE.test(name)) throw new PredastoreError('internal', 'a name is not well-formed Unicode');
-  const bytes = Buffer.byteLength(name);
-  if (bytes === 0 || bytes > OBJECT_KEY_BYTES_MAX) {
+  const bytes = bytesOfText(name);
+  if (bytes.length !== name.length && LONE_SURROGATE.test(name))
+    throw new PredastoreError('internal', 'a name is not well-formed Unicode');
+  if (bytes === '' || bytes.length > OBJECT_KEY_BYTES_MAX) {
     throw new PredastoreError(
       'internal',
-      `a name must have 1 to ${OBJECT_KEY_BYTES_MAX} bytes, not ${bytes}`,
+      `a name must have 1 to ${OBJECT_KEY_BYTES_MAX} bytes, not ${bytes.length}`,
     );
   }
-  return name.replace(NOT_PLAIN, encodedCharacter);
-}
-
-function encodedCharacter(character: string, at: number, name: string): string {
-  if (character === '/') return `${at === 0 ? '=' : ''}.${(name[at + 1] ?? '/') === '/' ? '=' : ''}`;
-  const code = character.charCodeAt(0);
-  if (code < ASCII_END) return BYTE_TEXT[code] ?? '';
-  let text = '';
-  for (const byte of Buffer.from(character, 'utf8')) text += BYTE_TEXT[byte] ?? '';
-  return text;
+  let text = bytes.startsWith('/') ? '=' : '';
+  let plainFrom = 0;
+  for (let at = 0; at < bytes.length; at += 1) {
+    const byte = bytes.charCodeAt(at);
+    const written = BYTE_TEXT[byte] ?? '';
+    if (written.length === 1 && byte !== SLASH) continue;
+    text += bytes.slice(plainFrom, at) + written;
+    plainFrom = at + 1;
+    if (byte === SLASH && (plainFrom === bytes.length || bytes[plainFrom] === '/')) text += '=';
+  }
+  return text + bytes.slice(plainFrom);
 }
 
 /** The bytes of an encoded name; `undefined` for anything `encodeName` does not write. */
