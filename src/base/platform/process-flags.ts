@@ -41,7 +41,7 @@ export const restartProgram =
  */
 export function applyProcessSettings(): void {
   const { execArgv } = process;
-  if (execArgv[0] === EARLIER_FLAG)
+  if (execArgv[0] === EARLIER_FLAG && !NODE_PROCESS_FLAGS.every((flag) => execArgv.includes(flag)))
     restartProgram?.([...NODE_PROCESS_FLAGS, ...execArgv.slice(1)], process.env);
   for (const flag of v8FlagsFor(process.versions.node)) setFlagsFromString(flag);
   Buffer.poolSize = SHARED_BUFFER_BYTES;
