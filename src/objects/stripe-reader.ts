@@ -135,8 +135,7 @@ export async function readOnlyStripe(
 ): Promise<OnlyStripe> {
   const { k, m, sizeBytes } = shape;
   const stripe = stripeAt(shape, 0);
-  const columns = storedCellBytes(shape, stripe, 0);
-  const allBytes = sizeBytes + (k === 1 ? 0 : m * columns);
+  const allBytes = sizeBytes + (k === 1 ? 0 : m * storedCellBytes(shape, stripe, 0));
   let filled = 0;
   let body: Buffer | undefined;
   for await (const chunk of bytes) {
@@ -148,7 +147,16 @@ export async function readOnlyStripe(
     filled += chunk.length;
   }
   if (filled < sizeBytes || body === undefined) throw incomplete();
-  const buffer = body.length === allBytes ? body : movedInto(bodyBuffers.take(allBytes), body);
+  return laidOut(
+    shape,
+    stripe,
+    body.length === allBytes ? body : movedInto(bodyBuffers.take(allBytes), body),
+  );
+}
+
+function laidOut(shape: BlobShape, stripe: Stripe, buffer: Buffer): OnlyStripe {
+  const { k, m, sizeBytes } = shape;
+  const columns = storedCellBytes(shape, stripe, 0);
   const data: Uint8Array[] = [];
   const parity: Uint8Array[] = [];
   for (let index = 0; index < k + m; index += 1) {

@@ -76,7 +76,7 @@ export interface OutgoingBody {
   readonly lengthBytes: number;
   readonly bytes: BodyBytes;
   /**
-   * Used in place of `bytes`: resolves with at most `limitBytes` of the next bytes, which the reader releases.
+   * Used in place of `bytes`: resolves with the next `limitBytes` or fewer, which the reader releases.
    * The last byte comes only after the source has ended without an error. A reader that stops early calls
    * `return()` of `bytes`.
    */

@@ -255,8 +255,8 @@ export interface NativeCore {
   crc64nvme(checksum: Checksum, bytes: Uint8Array, sum: Uint8Array): void;
   /**
    * On the thread pool: deals the bytes of `parts` out to the `k` shards of `data` in cells, pads them with
-   * zeros, and writes one shard of `parity` for each row of `matrix`. With a `key`, the bytes are encrypted as
-   * those from `offset` on (AES-256-CTR). `digests` get them before that.
+   * zeros, and writes one shard of `parity` for each row of `matrix`. With a `key`, the bytes are encrypted
+   * as those from `offset` on (AES-256-CTR). `digests` get them before that.
    */
   encodeRun(
     parts: readonly Uint8Array[],
@@ -314,8 +314,8 @@ export interface NativeCore {
   /** Stops passing input to the socket. Returns how many bytes the socket has got in all, or GONE. */
   frontDivert(front: Front, line: number): number;
   /**
-   * Has the diverted input written into a buffer, which the caller must not touch until RECEIVED. That follows
-   * when it is full, unless the result, a FrontInput value or 0, is GONE.
+   * Has the diverted input written into a buffer, which the caller must not touch until RECEIVED. That
+   * follows when it is full, unless the result, a FrontInput value or 0, is GONE.
    */
   frontLend(front: Front, line: number, buffer: Uint8Array): number;
   /** Makes RECEIVED follow now, if a buffer is lent. */

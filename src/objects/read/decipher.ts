@@ -10,7 +10,7 @@ import { SEND_WINDOW_BYTES } from '../transfer-memory.ts';
 
 const NOTHING = Buffer.alloc(0);
 
-/** `bytes` is that range of the blob with the origin `write`. A chunk is valid until the next is requested. */
+/** `bytes` is that range of the blob with the origin `write`. Each chunk is valid until the next. */
 export async function* decipher(
   bytes: AsyncIterable<Uint8Array>,
   cipher: ObjectCipher,

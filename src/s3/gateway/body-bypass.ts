@@ -2,7 +2,7 @@
 //
 // Node's HTTP parser remains the only judge of where a request ends: it gets every byte of the connection, in
 // order. With Content-Length it skips over the bytes without reading or copying them, because its callback
-// for bodies is removed meanwhile. With Transfer-Encoding it extracts the body as usual, at the cost of a copy.
+// for bodies is removed meanwhile. With Transfer-Encoding it copies the body out as usual.
 //
 // Invariants:
 //   1. A buffer is lent only when the parser has read all that the socket still delivers.
@@ -32,6 +32,13 @@ export interface BypassReader {
   readonly take: (chunk: Uint8Array) => void;
 }
 
+interface BypassOptions {
+  /** The length of the body without any framing. */
+  readonly payloadBytes: number;
+  readonly clock: Clock;
+  readonly reader: BypassReader;
+}
+
 /** What Node's HTTP server adds to a socket. It is not documented, so each use checks for it. */
 interface ParsedSocket extends SecuredSocket {
   readonly parser?:
@@ -57,10 +64,14 @@ export class BodyBypass {
   #isOver = false;
   #timer: Timer | undefined;
 
-  private constructor(request: IncomingMessage, payloadBytes: number, clock: Clock, reader: BypassReader) {
+  private constructor(
+    request: IncomingMessage,
+    socket: ParsedSocket,
+    { payloadBytes, clock, reader }: BypassOptions,
+  ) {
     const { 'content-length': length, 'transfer-encoding': encoding } = request.headers;
     this.#request = request;
-    this.#socket = request.socket as ParsedSocket;
+    this.#socket = socket;
     this.#clock = lagFree(clock);
     this.#reader = reader;
     this.#contentLength = encoding === undefined ? Number(length ?? 0) : undefined;
@@ -69,15 +80,10 @@ export class BodyBypass {
   }
 
   /** Keeps the rest of a large body out of the socket, until `start` or `end`. Undefined if it cannot. */
-  static hold(
-    request: IncomingMessage,
-    payloadBytes: number,
-    clock: Clock,
-    reader: BypassReader,
-  ): BodyBypass | undefined {
-    const isWorthwhile = payloadBytes >= BYPASSED_BYTES_MIN && !request.complete;
+  static hold(request: IncomingMessage, options: BypassOptions): BodyBypass | undefined {
+    const isWorthwhile = options.payloadBytes >= BYPASSED_BYTES_MIN && !request.complete;
     if (!isWorthwhile || !(request.socket instanceof SecuredSocket)) return undefined;
-    return new BodyBypass(request, payloadBytes, clock, reader);
+    return new BodyBypass(request, request.socket, options);
   }
 
   start(sender: SenderSpeed): void {
@@ -169,7 +175,7 @@ export class BodyBypass {
     return true;
   }
 
-  /** The parser copies the body out of the bytes. Slices limit what it can make of bytes after the request. */
+  /** The parser copies the body out of the bytes. Slices limit how far it parses beyond the request. */
   #parse(bytes: Buffer): void {
     const socket = this.#socket;
     for (let at = 0; at < bytes.length && !socket.destroyed; at += REQUEST_BUFFER_BYTES_MAX) {

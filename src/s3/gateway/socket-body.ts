@@ -77,11 +77,12 @@ export class SocketBody implements AsyncIterableIterator<Uint8Array> {
   /** Announces that the body will be read, and has at least this length. */
   expect(payloadBytes: number): void {
     if (this.#started) return;
-    this.#bypass ??= BodyBypass.hold(this.#request, payloadBytes, this.#options.clock, {
+    const reader = {
       receivedBytes: () => this.#receivedBytes,
       hasRoom: () => this.#queuedBytes < REQUEST_BUFFER_BYTES_MAX,
       take: this.#onData,
-    });
+    };
+    this.#bypass ??= BodyBypass.hold(this.#request, { payloadBytes, clock: this.#options.clock, reader });
   }
 
   /** See `BodyBytes`. */
