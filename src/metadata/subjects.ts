@@ -380,7 +380,7 @@ function encodedName(name: string): string {
       `a name must have 1 to ${OBJECT_KEY_BYTES_MAX} bytes, not ${bytes.length}`,
     );
   }
-  let text = bytes.startsWith('/') ? '=' : '';
+  let text = isEmptySegmentAt(bytes, 0) ? '=' : '';
   let plainFrom = 0;
   for (let at = 0; at < bytes.length; at += 1) {
     const byte = bytes.charCodeAt(at);
@@ -388,9 +388,13 @@ function encodedName(name: string): string {
     if (written.length === 1 && byte !== SLASH) continue;
     text += bytes.slice(plainFrom, at) + written;
     plainFrom = at + 1;
-    if (byte === SLASH && (plainFrom === bytes.length || bytes[plainFrom] === '/')) text += '=';
+    if (byte === SLASH && isEmptySegmentAt(bytes, plainFrom)) text += '=';
   }
   return text + bytes.slice(plainFrom);
+}
+
+function isEmptySegmentAt(name: string, at: number): boolean {
+  return at === name.length || name.charCodeAt(at) === SLASH;
 }
 
 /** The bytes of an encoded name; `undefined` for anything `encodeName` does not write. */
