@@ -17,7 +17,7 @@ import { silentLogger } from '../../src/base/platform/log.ts';
 import { openTlsFront } from '../../src/base/platform/tls-front.ts';
 import { PipeNetwork } from '../support/pipe-transport.ts';
 import { inTemporaryDirectory } from '../support/segment-stores.ts';
-import { echo, newTransport, readAll } from '../support/transport-pair.ts';
+import { echo, newTransport, readAll, sendPooled } from '../support/transport-pair.ts';
 
 const HERE = '127.0.0.1';
 const RUNS = {
@@ -178,7 +178,10 @@ function echoOverTls(port, length, { maxVersion, silenceMs = 0 }) {
     const property = fc.asyncProperty(changes, lengths, async (these, length) => {
       change = changing(these);
       const stream = await connection.openStream();
-      const [reply] = await Promise.all([readAll(stream), stream.end(BODY.subarray(0, length))]);
+      const [reply] = await Promise.all([
+        readAll(stream),
+        sendPooled(stream, BODY.subarray(0, length), 400_000),
+      ]);
       expect(reply.equals(BODY.subarray(0, length))).toBe(true);
     });
     await fc.assert(property, RUNS).finally(async () => {

@@ -1,6 +1,7 @@
 // Two members of a little cluster, connected by one kind of transport; everything is closed at the end.
 
 import { createHash } from 'node:crypto';
+import { bodyBuffers } from '../../src/base/core/buffer-pool.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';
 import { createTransport } from '../../src/net/transport/create-transport.ts';
@@ -56,6 +57,22 @@ export async function readAll(stream: TransportStream): Promise<Buffer> {
   const parts: Uint8Array[] = [];
   for (let part = await stream.read(); part !== null; part = await stream.read()) parts.push(part);
   return Buffer.concat(parts);
+}
+
+/** Sends from pooled buffers, and overwrites whatever the pool hands out next, as another request would. */
+export async function sendPooled(
+  stream: TransportStream,
+  body: Uint8Array,
+  chunkBytes: number,
+): Promise<void> {
+  for (let at = 0; at < body.length; at += chunkBytes) {
+    const chunk = bodyBuffers.take(Math.min(chunkBytes, body.length - at));
+    chunk.set(body.subarray(at, at + chunk.length));
+    await stream.write(chunk);
+    bodyBuffers.give(chunk);
+    bodyBuffers.give(bodyBuffers.take(chunk.length).fill(0));
+  }
+  await stream.end();
 }
 
 export function sha256(bytes: Uint8Array): string {

@@ -63,6 +63,14 @@ export const QuicOrder = {
   ALLOW_LOOKUPS: 10,
   /** Sends a question, whose number takes the place of the stream. ANSWERED follows unless it is lost. */
   LOOK_UP: 11,
+  /** Like READ, for a stream of frames between nodes. The DATA frames of long messages arrive as PAYLOAD. */
+  READ_FRAMES: 12,
+  /** Sends a buffer as DATA frames, without a copy. RETURNED follows when the peer has them, or never will. */
+  LEND: 13,
+  /** Like LEND, but the endpoint's thread copies the buffer, and returns it at once. */
+  LEND_BRIEFLY: 14,
+  /** Lends an empty buffer for PAYLOAD, and needs no flush. FILLED follows, or RETURNED if it is not needed. */
+  STOCK: 15,
 } as const;
 
 export const QuicEvent = {
@@ -86,6 +94,12 @@ export const QuicEvent = {
   STOPPED: 9,
   /** Carries the answer to LOOK_UP, which is empty if the peer has none. */
   ANSWERED: 10,
+  /** Like DATA, for the payload of DATA frames without their headers. After FILLED there is nothing to fetch. */
+  PAYLOAD: 11,
+  /** The bytes of the next PAYLOAD are in the buffer whose ticket takes the place of the connection. */
+  FILLED: 12,
+  /** The core no longer uses the buffer whose ticket takes the place of the connection. */
+  RETURNED: 13,
 } as const;
 
 export type QuicListener = (
@@ -189,7 +203,7 @@ export const FrontInput = {
 export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
 
 /** The version of the interface below. It must equal the one in `core/src/lib.rs`. */
-const EDITION = 14;
+const EDITION = 15;
 
 export interface NativeCore {
   edition(): number;
@@ -350,19 +364,22 @@ export interface NativeCore {
   quicConnect(endpoint: QuicEndpoint, ip: string, port: number, name: string): number;
   /** Sets the certificates and key that a host presents to new clients. Empty: their handshakes fail. */
   quicSecure(endpoint: QuicEndpoint, certificates: Uint8Array, key: Uint8Array): void;
-  /** Queues a command with at most four buffers. The next `quicFlush` executes it at the latest. */
+  /**
+   * Queues a command with at most four buffers. The next `quicFlush` executes it at the latest. A command that
+   * lends a buffer returns its ticket; the caller must not change that buffer until the ticket is reported.
+   */
   quicOrder(
     endpoint: QuicEndpoint,
     order: number,
     connection: number,
     stream: number,
     ...bytes: readonly Uint8Array[]
-  ): void;
+  ): number;
   /** Executes the queued commands, on this thread unless the endpoint has or recently had `heavy` work. */
   quicFlush(endpoint: QuicEndpoint, heavy: 0 | 1): void;
   /** Sets the one question that the endpoint answers by itself. It applies when the call returns. */
   quicPublish(endpoint: QuicEndpoint, question: Uint8Array, answer: Uint8Array): void;
-  /** Fills `into` with the next bytes of the current DATA event. */
+  /** Fills `into` with the next bytes of the current DATA or PAYLOAD event. */
   quicTake(endpoint: QuicEndpoint, into: Uint8Array): void;
   /**
    * Reads from position `high` × 2³² + `low` as far as the file is cached. Returns -1 if the file system

@@ -9,12 +9,8 @@ import { QuicRole, type NativeCore } from '../../../base/native/addon.ts';
 import type { TlsMaterial } from '../../../net/pki/served-certificate.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { supervise } from '../../../base/platform/task.ts';
-import {
-  CoreEndpoint,
-  numbersOf,
-  type CoreConnection,
-  type CorePipe,
-} from '../../../net/transport/quic/quic-core.ts';
+import { CoreEndpoint, numbersOf, type CoreConnection } from '../../../net/transport/quic/quic-core.ts';
+import type { CorePipe } from '../../../net/transport/quic/core-pipe.ts';
 import type { QuicLimits } from '../../../net/transport/quic/quic-library.ts';
 
 const ALPN = 'mulga-repl-v1';

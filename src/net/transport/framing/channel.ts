@@ -29,6 +29,8 @@ import type { RawPipe, RawSink } from './raw-pipe.ts';
 
 /** Consumed bytes are given back as credit in portions of this size. */
 const GRANT_BYTES = TRANSPORT_CREDIT_BYTES / 4;
+/** Within this time of the last grant the portion is twice as large, because each one wakes four threads. */
+const FAST_GRANT_MS = 50;
 
 /**
  * Why a channel ended: its `pipe` failed or was closed by the peer, this end `retired` it, or there was a
@@ -71,6 +73,7 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
   #credit = TRANSPORT_CREDIT_BYTES;
   #allowance = TRANSPORT_CREDIT_BYTES;
   #consumed = 0;
+  #grantedMs = -Infinity;
 
   #stream: FramedStream | undefined;
   #unreported: FramedStream | undefined;
@@ -131,13 +134,13 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
 
   accept(bytes: Uint8Array, fin: boolean): number {
     if (!this.#sending || this.#state !== 'open') return 0;
-    const taken = Math.min(bytes.length, this.#credit, this.#writer.roomBytes, TRANSPORT_FRAME_BYTES_MAX);
+    const allowed = this.#withinCredit(bytes);
+    const taken = allowed.length === 0 ? 0 : this.#writer.data(allowed, fin && allowed === bytes);
     const last = fin && taken === bytes.length;
     if (taken === 0 && !last) return 0;
     this.#announce();
     this.#credit -= taken;
     if (taken === 0) this.#control(frame.controlFrame(frame.FIN, 0));
-    else this.#writer.data(taken === bytes.length ? bytes : bytes.subarray(0, taken), last);
     if (last) {
       this.#sending = false;
       this.#overWhenBothEnded();
@@ -145,9 +148,18 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
     return taken;
   }
 
+  /** Cuts only at whole frames, so that the receiver's pieces keep their alignment to cells and fragments. */
+  #withinCredit(bytes: Uint8Array): Uint8Array {
+    if (bytes.length <= this.#credit) return bytes;
+    return bytes.subarray(0, this.#credit - (this.#credit % TRANSPORT_FRAME_BYTES_MAX));
+  }
+
   consumed(bytes: number): void {
     this.#consumed += bytes;
     if (this.#consumed < GRANT_BYTES || this.#state !== 'open') return;
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#consumed < 2 * GRANT_BYTES && nowMs - this.#grantedMs < FAST_GRANT_MS) return;
+    this.#grantedMs = nowMs;
     this.#allowance += this.#consumed;
     this.#control(frame.controlFrame(frame.WINDOW, this.#consumed));
     this.#consumed = 0;
@@ -227,9 +239,18 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
   // ----------------------------------------------------------------------------
 
   receive(bytes: Uint8Array): void {
+    this.#parse(bytes, false);
+  }
+
+  receivePayload(payload: Uint8Array): void {
+    this.#parse(payload, true);
+  }
+
+  #parse(bytes: Uint8Array, isPayload: boolean): void {
     if (this.#state !== 'open') return;
     try {
-      this.#parser.push(bytes);
+      if (isPayload) this.#parser.pushPayload(bytes);
+      else this.#parser.push(bytes);
       bodyBuffers.give(bytes);
     } catch (error) {
       this.#violated(wrapError('internal', 'a frame could not be handled', error));

@@ -4,6 +4,7 @@
 // parser is unusable. Payload is delivered as views of the input buffer and never copied, so the parser holds
 // only one header, preface or ABORT payload (about 1 KiB).
 
+import { assert } from '../../../base/core/assert.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { TRANSPORT_CREDIT_BYTES, TRANSPORT_FRAME_BYTES_MAX } from '../../../base/core/limits.ts';
 import * as frame from './frame.ts';
@@ -36,6 +37,13 @@ export class FrameParser {
   push(bytes: Uint8Array): void {
     let offset = 0;
     while (offset < bytes.length) offset = this.#step(bytes, offset);
+  }
+
+  /** Takes the payload of DATA frames whose headers the pipe has checked and removed. */
+  pushPayload(payload: Uint8Array): void {
+    assert(this.#phase === 'header' && this.#scratchBytes === 0, 'a payload follows a whole frame');
+    this.#handler.beginData(payload.length);
+    this.#handler.data(payload);
   }
 
   /** Consumes at least one byte and returns the offset behind what it consumed. */

@@ -3,7 +3,7 @@
 // A write costs 20–50 µs regardless of its size, and copying 64 KiB costs 8 µs. The writer therefore copies
 // frames into one buffer, and sends everything that arrives during a write as the next write. The copy also
 // lets the caller reuse its chunk immediately. A pipe that coalesces by itself (`RawPipe.copy`) receives the
-// data directly.
+// data directly, and may borrow a large payload instead of copying it (`RawPipe.lend`).
 //
 // Invariants:
 //   W1. At most one write is in flight.
@@ -53,36 +53,42 @@ export class FrameWriter {
     this.#events = events;
   }
 
-  /** The payload bytes that `data` accepts right now. */
-  get roomBytes(): number {
+  /**
+   * Sends as much of `payload` as there is room for, and returns that length. With `fin`, a FIN follows once
+   * all of it is sent.
+   */
+  data(payload: Uint8Array, fin: boolean): number {
     if (this.#stopped) return 0;
+    if (!this.#busy && this.#pipe.canLend?.(payload) === true) {
+      this.#busy = this.#pipe.lend?.(payload, fin ? FIN : undefined, this.#written) === false;
+      return payload.length;
+    }
+    const taken = Math.min(payload.length, this.#roomBytes);
+    if (taken === payload.length) this.#frame(payload, fin);
+    else if (taken > 0) this.#frame(payload.subarray(0, taken), false);
+    return taken;
+  }
+
+  get #roomBytes(): number {
     if (this.#pipe.copy !== undefined) return this.#busy ? 0 : TRANSPORT_FRAME_BYTES_MAX;
     const payload = BATCH_PAYLOAD_BYTES - this.#batchPayloadBytes;
     const whole = BATCH_DATA_BYTES - this.#batchBytes - frame.FRAME_HEADER_BYTES;
     return Math.max(0, Math.min(payload, whole));
   }
 
-  /**
-   * Sends one DATA frame (none when `payload` is empty), and a FIN behind it when `fin`, in one raw write.
-   */
-  data(payload: Uint8Array, fin: boolean): void {
-    if (this.#stopped) return;
-    assert(payload.length <= this.roomBytes, 'data only where there is room');
-    if (this.#pipe.copy !== undefined && payload.length > 0) {
+  /** Sends one DATA frame, and a FIN behind it when `fin`, in one raw write. */
+  #frame(payload: Uint8Array, fin: boolean): void {
+    assert(payload.length > 0, 'a DATA frame has a payload');
+    if (this.#pipe.copy !== undefined) {
       const header = frame.controlFrame(frame.DATA, payload.length);
       this.#busy = !this.#pipe.copy(fin ? [header, payload, FIN] : [header, payload], fin, this.#written);
       return;
     }
-    const dataBytes = payload.length === 0 ? 0 : frame.FRAME_HEADER_BYTES + payload.length;
-    const totalBytes = dataBytes + (fin ? frame.FRAME_HEADER_BYTES : 0);
+    const totalBytes = payload.length + (fin ? 2 : 1) * frame.FRAME_HEADER_BYTES;
     const buffer = this.#reserve(totalBytes);
-    let offset = this.#batchBytes;
-    if (payload.length > 0) {
-      offset = frame.putHeader(buffer, offset, frame.DATA, payload.length);
-      buffer.set(payload, offset);
-      offset += payload.length;
-    }
-    if (fin) frame.putHeader(buffer, offset, frame.FIN, 0);
+    const offset = frame.putHeader(buffer, this.#batchBytes, frame.DATA, payload.length);
+    buffer.set(payload, offset);
+    if (fin) frame.putHeader(buffer, offset + payload.length, frame.FIN, 0);
     this.#batchBytes += totalBytes;
     this.#batchPayloadBytes += payload.length;
     if (!this.#busy) this.#launch();

@@ -6,10 +6,13 @@
 //   F1. Received bytes go either to a waiting reader, in the same tick, or into the buffer, never to both.
 //   F2. Chunks are sent in the order of the `write` calls, and `end` is sent last.
 //   F3. After a failure, every pending and later call rejects with the same error.
+//   F4. A reader holds at most one frame's worth of bytes that have been credited to the sender. The rest of a
+//       larger piece is credited with the next read.
 
 import { AssertionFailure } from '../../../base/core/assert.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
+import { TRANSPORT_FRAME_BYTES_MAX } from '../../../base/core/limits.ts';
 import { ACCEPTED, type MessageReceiver, type TransportStream } from '../transport.ts';
 
 export interface StreamCarrier {
@@ -46,6 +49,8 @@ export class FramedStream implements TransportStream {
   #receiver: MessageReceiver | undefined;
   #messageBytesMax = Infinity;
   #receivedAll = false;
+  /** Bytes that the reader has, and that are not credited yet (F4). */
+  #uncreditedBytes = 0;
   readonly #outbox: Outgoing[] = [];
   #endCalled = false;
   #resuming = false;
@@ -69,15 +74,24 @@ export class FramedStream implements TransportStream {
   }
 
   read(): Promise<Uint8Array | null> {
-    if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (this.#reader !== undefined) return Promise.reject(new AssertionFailure('two reads at once'));
+    // First, because returning credit can deliver further bytes or fail the stream.
+    this.#credit(0);
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
     const portion = this.#received.shift();
     if (portion !== undefined) {
-      this.#carrier?.consumed(portion.length);
+      this.#credit(portion.length);
       return Promise.resolve(portion);
     }
     if (this.#receivedAll) return Promise.resolve(null);
     return new Promise((resolve, reject) => (this.#reader = { resolve, reject }));
+  }
+
+  /** The reader is done with its last portion, and gets one of `lengthBytes`. */
+  #credit(lengthBytes: number): void {
+    const bytes = this.#uncreditedBytes + Math.min(lengthBytes, TRANSPORT_FRAME_BYTES_MAX);
+    this.#uncreditedBytes = Math.max(0, lengthBytes - TRANSPORT_FRAME_BYTES_MAX);
+    if (bytes > 0) this.#carrier?.consumed(bytes);
   }
 
   readMessage(limitBytes: number, receiver: MessageReceiver): void {
@@ -132,7 +146,7 @@ export class FramedStream implements TransportStream {
       return;
     }
     this.#reader = undefined;
-    this.#carrier?.consumed(portion.length);
+    this.#credit(portion.length);
     reader.resolve(portion);
   }
 
@@ -169,7 +183,8 @@ export class FramedStream implements TransportStream {
     const reader = this.#reader;
     this.#reader = undefined;
     reader?.reject(error);
-    const unread = this.#received.bytes;
+    const unread = this.#received.bytes + this.#uncreditedBytes;
+    this.#uncreditedBytes = 0;
     this.#received.clear();
     if (unread > 0) this.#carrier?.consumed(unread);
     for (const outgoing of this.#outbox.splice(0)) outgoing.reject(error);
@@ -178,10 +193,10 @@ export class FramedStream implements TransportStream {
     receiver?.failed(error);
   }
 
-  /** Detaches the carrier. Unread bytes stay readable; returns their number. */
+  /** Detaches the carrier. Unread bytes stay readable; returns the bytes that are not credited yet. */
   detach(): number {
     this.#carrier = undefined;
-    return this.#received.bytes;
+    return this.#received.bytes + this.#uncreditedBytes;
   }
 
   // --- Sending

@@ -9,6 +9,11 @@ import { settled } from '../../../base/platform/task.ts';
 export interface RawSink {
   /** The bytes belong to the receiver from now on; it may give them to `bodyBuffers`. */
   receive(bytes: Uint8Array): void;
+  /**
+   * Lets a pipe that knows the frames deliver the payload of consecutive DATA frames in one piece, without
+   * their headers. It is owned like the bytes of `receive`, which end with a whole frame before it.
+   */
+  receivePayload?(payload: Uint8Array): void;
   /** The peer ended its direction normally. */
   ended(): void;
   /** The pipe is dead. */
@@ -26,6 +31,13 @@ export interface RawPipe {
    * answer.
    */
   copy?(parts: readonly Uint8Array[], isWhole: boolean, done: (error?: unknown) => void): boolean;
+  /** Whether `lend` takes this payload. */
+  canLend?(payload: Uint8Array): boolean;
+  /**
+   * Sends a payload of any length as DATA frames, and then `last`, which ends the message. The pipe takes a
+   * reference in `bodyBuffers` instead of a copy. The result and `done` are those of `copy`.
+   */
+  lend?(payload: Uint8Array, last: Uint8Array | undefined, done: (error?: unknown) => void): boolean;
   /** Finishes our direction after everything written. */
   end(): void;
   /** Closes both directions at once. Idempotent. */

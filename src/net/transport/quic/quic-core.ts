@@ -9,7 +9,7 @@ import { lookup } from 'node:dns/promises';
 import { isIP, isIPv6 } from 'node:net';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
-import { TRANSPORT_CREDIT_BYTES, TRANSPORT_FRAME_BYTES_MAX } from '../../../base/core/limits.ts';
+import { TRANSPORT_FRAME_BYTES_MAX } from '../../../base/core/limits.ts';
 import { afterTurn } from '../../../base/platform/clock.ts';
 import {
   QuicEvent,
@@ -19,17 +19,12 @@ import {
   type QuicEndpoint,
 } from '../../../base/native/addon.ts';
 import type { NodeKey } from '../node-key.ts';
+import { CorePipe, type PipeOrder } from './core-pipe.ts';
+import { LentBuffers } from './lent-buffers.ts';
 import { certifyForQuic, peerIdFromCertificate, type QuicCertificate } from './quic-identity.ts';
 import type { QuicConnection, QuicLibrary, QuicLimits, QuicServer } from './quic-library.ts';
-import type { RawPipe, RawSink } from '../framing/raw-pipe.ts';
 import type { LookUp, PeerId, PublishedAnswer } from '../transport.ts';
 
-/** Bytes that a writer may send to the core before it waits for a confirmation. */
-const UNCONFIRMED_BYTES_MAX = 512 * 1024;
-/** The same for frames. Credit already limits them, and each confirmation wakes two threads. */
-const UNCONFIRMED_FRAME_BYTES_MAX = TRANSPORT_CREDIT_BYTES + TRANSPORT_FRAME_BYTES_MAX;
-/** This many bytes in one direction mark a bulk transfer, which the endpoint's own thread handles. */
-const HEAVY_BYTES = 160 * 1024;
 /** This many queued bytes are flushed without waiting for the end of the event loop iteration. */
 const FLUSH_BYTES = 256 * 1024;
 /** The most received bytes that are delivered in one buffer: four of the largest frames, with headers. */
@@ -105,6 +100,9 @@ interface EndpointPlace {
 }
 
 export class CoreEndpoint implements QuicServer {
+  readonly lent = new LentBuffers((buffer) =>
+    this.#core.quicOrder(this.#handle, QuicOrder.STOCK, 0, 0, buffer),
+  );
   readonly #core: NativeCore;
   readonly #handle: QuicEndpoint;
   readonly #connections = new Map<number, CoreConnection>();
@@ -118,6 +116,8 @@ export class CoreEndpoint implements QuicServer {
   #hasOrders = false;
   #isHeavy = false;
   #orderedBytes = 0;
+  /** Has the bytes of the next PAYLOAD event. */
+  #filled: Uint8Array | undefined;
 
   constructor(
     core: NativeCore,
@@ -164,13 +164,14 @@ export class CoreEndpoint implements QuicServer {
 
   /**
    * Queues a command. Those of one event loop iteration are flushed together, so they share packets and a
-   * system call.
+   * system call. Returns the ticket of a buffer that the command lends.
    */
-  order(order: number, connection: number, stream: number, ...bytes: readonly Uint8Array[]): void {
-    this.#core.quicOrder(this.#handle, order, connection, stream, ...bytes);
+  order(order: number, connection: number, stream: number, ...bytes: readonly Uint8Array[]): number {
+    const ticket = this.#core.quicOrder(this.#handle, order, connection, stream, ...bytes);
     for (const part of bytes) this.#orderedBytes += part.length;
     this.#flushSoon();
-    if (this.#orderedBytes >= FLUSH_BYTES) this.#flush();
+    if (this.#orderedBytes >= FLUSH_BYTES) this.#flushAfterRunningCode();
+    return ticket;
   }
 
   /**
@@ -178,8 +179,13 @@ export class CoreEndpoint implements QuicServer {
    * returns, so that the peer can start working. Messages that the same code sends share its packet.
    */
   flushFirstMessage(): void {
-    if (!this.#hasFlushedEarly) queueMicrotask(this.#flush);
+    if (!this.#hasFlushedEarly) this.#flushAfterRunningCode();
     this.#hasFlushedEarly = true;
+  }
+
+  #flushAfterRunningCode(): void {
+    this.#orderedBytes = 0;
+    queueMicrotask(this.#flush);
   }
 
   /** Called when a stream carries a large body. */
@@ -207,12 +213,24 @@ export class CoreEndpoint implements QuicServer {
     this.#orderedBytes = 0;
   };
 
-  #receive(id: number, stream: number, lengthBytes: number): void {
-    for (let left = lengthBytes; left > 0; left -= PORTION_BYTES_MAX) {
-      const portion = bodyBuffers.take(Math.min(left, PORTION_BYTES_MAX));
-      this.#core.quicTake(this.#handle, portion);
-      this.#connections.get(id)?.onEvent(QuicEvent.DATA, stream, portion);
-    }
+  #receive(pipe: CorePipe | undefined, lengthBytes: number): void {
+    for (let left = lengthBytes; left > 0; left -= PORTION_BYTES_MAX)
+      pipe?.receive(this.#fetch(Math.min(left, PORTION_BYTES_MAX)));
+  }
+
+  #receivePayload(pipe: CorePipe | undefined, lengthBytes: number): void {
+    const piece = this.#filled?.subarray(0, lengthBytes) ?? this.#fetch(lengthBytes);
+    this.#filled = undefined;
+    this.lent.restock(lengthBytes);
+    if (pipe === undefined) bodyBuffers.give(piece);
+    else pipe.receivePayload(piece);
+  }
+
+  /** Copies the next bytes of the current event. */
+  #fetch(lengthBytes: number): Buffer {
+    const bytes = bodyBuffers.take(lengthBytes);
+    this.#core.quicTake(this.#handle, bytes);
+    return bytes;
   }
 
   #adopt(id: number): CoreConnection {
@@ -222,22 +240,30 @@ export class CoreEndpoint implements QuicServer {
   }
 
   readonly #onEvent = (event: number, id: number, stream: number, payload?: Buffer | number): void => {
-    if (typeof payload === 'number') {
-      this.#receive(id, stream, payload);
+    if (typeof payload !== 'number') {
+      this.#onOtherEvent(event, id, stream, payload);
       return;
     }
+    const pipe = this.#connections.get(id)?.pipe(stream);
+    if (event === QuicEvent.PAYLOAD) this.#receivePayload(pipe, payload);
+    else this.#receive(pipe, payload);
+  };
+
+  #onOtherEvent(event: number, id: number, stream: number, payload: Buffer | undefined): void {
     switch (event) {
+      case QuicEvent.FILLED:
+        this.#filled = this.lent.end(id);
+        return;
+      case QuicEvent.RETURNED:
+        bodyBuffers.give(this.lent.end(id));
+        return;
       case QuicEvent.CLOSED:
         this.#inbound.fail(new PredastoreError('peer-unreachable', 'the socket was closed'));
         this.#settleClosed();
         return;
-      case QuicEvent.CONNECTED: {
-        const isNew = !this.#connections.has(id);
-        const connection = this.#connections.get(id) ?? this.#adopt(id);
-        connection.prove(payload);
-        if (isNew) this.#inbound.push(connection);
+      case QuicEvent.CONNECTED:
+        this.#connected(id, payload);
         return;
-      }
       case QuicEvent.LOST:
         this.#connections.get(id)?.lose(payload);
         this.#connections.delete(id);
@@ -248,7 +274,14 @@ export class CoreEndpoint implements QuicServer {
       default:
         this.#connections.get(id)?.onEvent(event, stream);
     }
-  };
+  }
+
+  #connected(id: number, proof: Buffer | undefined): void {
+    const isNew = !this.#connections.has(id);
+    const connection = this.#connections.get(id) ?? this.#adopt(id);
+    connection.prove(proof);
+    if (isNew) this.#inbound.push(connection);
+  }
 }
 
 export class CoreConnection implements QuicConnection {
@@ -336,15 +369,16 @@ export class CoreConnection implements QuicConnection {
     this.#settleClosed();
   }
 
-  onEvent(event: number, stream: number, payload?: Buffer): void {
+  pipe(stream: number): CorePipe | undefined {
+    return this.#pipes.get(stream);
+  }
+
+  onEvent(event: number, stream: number): void {
     if (event === QuicEvent.ACCEPTED) this.#inbound.push(this.#newPipe(stream));
     else if (event === QuicEvent.OPENED) this.#opened.push(this.#newPipe(stream));
     const pipe = this.#pipes.get(stream);
     if (pipe === undefined) return;
     switch (event) {
-      case QuicEvent.DATA:
-        if (payload !== undefined) pipe.receive(payload);
-        return;
       case QuicEvent.ENDED:
         pipe.ended();
         return;
@@ -364,134 +398,6 @@ export class CoreConnection implements QuicConnection {
     const pipe = new CorePipe(this.#endpoint, order, () => this.#pipes.delete(stream));
     this.#pipes.set(stream, pipe);
     return pipe;
-  }
-}
-
-type PipeOrder = (order: number, ...bytes: readonly Uint8Array[]) => void;
-
-export class CorePipe implements RawPipe {
-  readonly #endpoint: CoreEndpoint;
-  readonly #order: PipeOrder;
-  /** Called when the pipe expects no further events. */
-  readonly #release: () => void;
-  #sink: RawSink | undefined;
-  #unconfirmedBytes = 0;
-  /**
-   * The bytes transferred since the direction last changed: positive for sent ones, negative for received
-   * ones.
-   */
-  #runBytes = 0;
-  #waiting: ((error?: unknown) => void) | undefined;
-  #isFinished = false;
-  #hasEnded = false;
-  /** What every write fails with, once the peer has stopped reading or the stream is dead. */
-  #writeFailure: Error | undefined;
-  /** Kept for a sink that starts later. */
-  #failure: Error | undefined;
-
-  constructor(endpoint: CoreEndpoint, order: PipeOrder, release: () => void) {
-    this.#endpoint = endpoint;
-    this.#order = order;
-    this.#release = release;
-  }
-
-  start(sink: RawSink): void {
-    this.#sink = sink;
-    const failure = this.#failure;
-    if (failure === undefined) this.#order(QuicOrder.READ);
-    else queueMicrotask(() => sink.failed(failure));
-  }
-
-  /** Pauses reading until `resume`. A few more bytes may still be delivered. */
-  pause(): void {
-    this.#order(QuicOrder.PAUSE);
-  }
-
-  resume(): void {
-    this.#order(QuicOrder.READ);
-  }
-
-  write(bytes: Uint8Array, done: (error?: unknown) => void): void {
-    if (this.#send([bytes], UNCONFIRMED_BYTES_MAX, done)) queueMicrotask(done);
-  }
-
-  copy(parts: readonly Uint8Array[], isWhole: boolean, done: (error?: unknown) => void): boolean {
-    const hasRoom = this.#send(parts, UNCONFIRMED_FRAME_BYTES_MAX, done);
-    if (isWhole) this.#endpoint.flushFirstMessage();
-    return hasRoom;
-  }
-
-  /** False: `done` is called when there is room again. */
-  #send(parts: readonly Uint8Array[], unconfirmedBytesMax: number, done: (error?: unknown) => void): boolean {
-    if (this.#writeFailure !== undefined) {
-      queueMicrotask(() => done(this.#writeFailure));
-      return false;
-    }
-    const bytes = parts.reduce((sum, part) => sum + part.length, 0);
-    this.#unconfirmedBytes += bytes;
-    this.#countBytes(bytes);
-    const hasRoom = this.#unconfirmedBytes < unconfirmedBytesMax;
-    this.#order(hasRoom ? QuicOrder.WRITE : QuicOrder.WRITE_AND_NOTIFY, ...parts);
-    if (!hasRoom) this.#waiting = done;
-    return hasRoom;
-  }
-
-  #countBytes(bytes: number): void {
-    this.#runBytes = bytes * this.#runBytes > 0 ? this.#runBytes + bytes : bytes;
-    if (Math.abs(this.#runBytes) >= HEAVY_BYTES) this.#endpoint.markBulkTransfer();
-  }
-
-  end(): void {
-    if (this.#isFinished) return;
-    this.#isFinished = true;
-    this.#order(QuicOrder.FINISH);
-    if (this.#hasEnded) this.#release();
-  }
-
-  destroy(): void {
-    this.#order(this.#isFinished ? QuicOrder.STOP : QuicOrder.RESET);
-    this.#release();
-  }
-
-  // --- What the connection reports ---
-
-  receive(bytes: Buffer): void {
-    this.#countBytes(-bytes.length);
-    this.#sink?.receive(bytes);
-  }
-
-  ended(): void {
-    this.#hasEnded = true;
-    if (this.#isFinished) this.#release();
-    this.#sink?.ended();
-  }
-
-  written(): void {
-    const done = this.#waiting;
-    this.#waiting = undefined;
-    this.#unconfirmedBytes = 0;
-    done?.();
-  }
-
-  /**
-   * STOP_SENDING ends only our direction (RFC 9000 section 3.5): what the peer has sent is still delivered.
-   */
-  stopped(): void {
-    this.#failWrites(new PredastoreError('peer-unreachable', 'the other end stopped reading the stream'));
-  }
-
-  fail(error: Error): void {
-    this.#release();
-    this.#failure = error;
-    this.#failWrites(error);
-    this.#sink?.failed(error);
-  }
-
-  #failWrites(error: Error): void {
-    const done = this.#waiting;
-    this.#waiting = undefined;
-    this.#writeFailure = error;
-    done?.(error);
   }
 }
 

@@ -7,7 +7,7 @@
 import { Duplex } from 'node:stream';
 import { messageOf } from '../../../base/core/errors.ts';
 import { lagFree, afterTurn, type Clock, type Timer } from '../../../base/platform/clock.ts';
-import type { CorePipe } from './quic-core.ts';
+import type { CorePipe } from './core-pipe.ts';
 
 /** The same as for the sockets of a listening server. It reduces the number of reads for large bodies. */
 const HIGH_WATER_MARK_BYTES = 256 * 1024;

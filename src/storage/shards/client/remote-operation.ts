@@ -84,9 +84,9 @@ export class RemoteOperation {
   /**
    * Opens a stream synchronously if one is available, so that the peer can work while the caller continues.
    */
-  openAtOnce(): Exchange | undefined {
+  openAtOnce(watchReads = true): Exchange | undefined {
     const stream = this.#link.tryOpenStream();
-    return stream && this.#startExchange(stream, true);
+    return stream && this.#startExchange(stream, watchReads);
   }
 
   /** Runs the whole operation. With an idle stream at hand, it creates no promise. */

@@ -353,7 +353,7 @@ class RemoteUpload implements ShardUpload {
   }
 
   async #open(): Promise<Exchange> {
-    this.#exchange = await this.#operation.open(false);
+    this.#exchange = this.#operation.openAtOnce(false) ?? (await this.#operation.open(false));
     return this.#exchange;
   }
 

@@ -8,7 +8,7 @@ import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { generateNodeKey } from '../../../../src/net/transport/node-key.ts';
 import { createQuicTransport } from '../../../../src/net/transport/quic/quic-transport.ts';
-import { echo, readAll, sha256 } from '../../../support/transport-pair.ts';
+import { echo, readAll, sendPooled, sha256 } from '../../../support/transport-pair.ts';
 
 const MIB = 1024 * 1024;
 
@@ -39,8 +39,7 @@ const ways = [
         const body = randomBytes(length);
         const stream = await connection.openStream();
         const reply = readAll(stream);
-        for (let at = 0; at < length; at += 65_536) await stream.write(body.subarray(at, at + 65_536));
-        await stream.end();
+        await sendPooled(stream, body, length > 5 * MIB ? MIB : 65_536);
         expect(sha256(await reply)).toBe(sha256(body));
       }),
     );

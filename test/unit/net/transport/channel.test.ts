@@ -137,6 +137,48 @@ describe('a channel between well-behaved peers', () => {
     await tick();
     expect(pipe.bytes).toEqual(header(frame.WINDOW, TRANSPORT_CREDIT_BYTES / 4));
   });
+
+  test('a fast reader returns credit half as often as a slow one', async () => {
+    const clock = new TestClock();
+    const { pipe, streams } = rig('acceptor', clock);
+    pipe.push(PREFACE);
+    const grantsFor = async (frames, pauseMs) => {
+      await tick();
+      pipe.written.length = 0;
+      for (let i = 0; i < frames; i += 1) {
+        pipe.push(data(Buffer.alloc(TRANSPORT_FRAME_BYTES_MAX)));
+        await clock.advance(pauseMs);
+        await streams[0]!.read();
+      }
+      await tick();
+      return pipe.bytes.length / frame.FRAME_HEADER_BYTES;
+    };
+    expect(await grantsFor(CREDIT_FRAMES, 100)).toBe(4);
+    expect(await grantsFor(CREDIT_FRAMES, 0)).toBe(2);
+  });
+
+  test.each([
+    ['asks for more', (stream) => void stream.read()],
+    ['aborts', (stream) => stream.abort(new PredastoreError('cancelled', 'enough'))],
+  ])('a large piece is credited only when its reader %s', async (_what, finish) => {
+    const { pipe, channel, streams } = rig('acceptor');
+    pipe.push(PREFACE);
+    channel.receivePayload(Buffer.alloc(TRANSPORT_CREDIT_BYTES / 2));
+    await streams[0]!.read();
+    await tick();
+    const grant = header(frame.WINDOW, TRANSPORT_CREDIT_BYTES / 2);
+    expect(pipe.bytes.includes(grant)).toBe(false);
+    finish(streams[0]);
+    await tick();
+    expect(pipe.bytes.includes(grant)).toBe(true);
+  });
+
+  test('pieces without frame headers count against the credit', () => {
+    const { pipe, channel, log } = rig('acceptor');
+    pipe.push(PREFACE);
+    for (let i = 0; i < 3; i += 1) channel.receivePayload(Buffer.alloc(TRANSPORT_CREDIT_BYTES / 2));
+    expect(log.at(-1)).toBe('gone violation peer-protocol');
+  });
 });
 
 describe('a channel whose other end breaks the protocol', () => {

@@ -22,7 +22,7 @@ mod runs;
 use napi_sys as sys;
 
 /// `addon.ts` takes no core with another number. It grows with every change of an entry point.
-const EDITION: f64 = 14.0;
+const EDITION: f64 = 15.0;
 
 fn edition(call: &mut node::Call) -> node::Answer {
     call.answer(EDITION)

@@ -4,7 +4,7 @@
 //! of up to 64 KiB, events all at once. It never waits; turns.rs says which thread takes it.
 
 use std::collections::VecDeque;
-use std::io::{self, IoSliceMut};
+use std::io;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::os::fd::{AsRawFd, RawFd};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -20,6 +20,9 @@ use quinn_proto::{
 use quinn_udp::{RecvMeta, UdpSocketState};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
+use super::datagram_buffers::{DatagramBuffers, DATAGRAMS_AT_ONCE};
+use super::frames::{self, Decoder, Part};
+use super::loans::{Loan, Loans};
 use super::lookups::{self, Published};
 use crate::bridge::Notifier;
 use crate::panics::{contain, lock, Site};
@@ -34,15 +37,17 @@ const PACKET_BYTES_MAX: u16 = (BURST_BYTES / 4) as u16;
 const PROBE_AFTER_LOSS: Duration = Duration::from_millis(100);
 /// Probes are lost in full queues, too. None is sent where packets are as large as the link.
 const PROBE_AGAIN: Duration = Duration::from_secs(10);
-const DATAGRAM_BYTES: usize = BURST_BYTES + 29;
-/// One system call receives so many datagrams. The kernel joins packets into one (GRO) only on some links.
-const DATAGRAMS_AT_ONCE: usize = 16;
-const RECEIVED_BYTES: usize = DATAGRAMS_AT_ONCE * DATAGRAM_BYTES;
+/// The thread of JavaScript first asks for only so many datagrams, because they may be the start of a bulk transfer.
+const FIRST_DATAGRAMS_AT_HOME: usize = 4;
 const RECEIVES_AT_ONCE: usize = 2;
 const BURSTS_AT_ONCE: usize = 32;
 const JOINED_AMONG: usize = 64;
 /// Received bytes that wait for JavaScript; above that, nothing more is read from any stream.
 const BACKLOG_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// The longest time that received payload waits for the rest of its piece. Reads take a shard for stalled after 200 ms.
+const GATHER_TIME: Duration = Duration::from_millis(40);
+/// The longest time that a returned loan waits for an event.
+const RETURN_DELAY: Duration = Duration::from_millis(20);
 
 /// With more connections than these, who comes has to prove its address before anything is computed for it.
 const UNPROVEN_MAX: usize = 256;
@@ -69,6 +74,10 @@ pub enum Order {
     Open(ConnectionId),
     /// Begin to read.
     Read(ConnectionId, StreamId),
+    /// The same for a stream of frames, whose bulk payload then comes as `Event::Payload`.
+    ReadFrames(ConnectionId, StreamId),
+    /// Send as DATA frames; `true`: from a copy, so that the loan ends at once and not with the acknowledgement.
+    WriteFrames(ConnectionId, StreamId, Loan, bool),
     /// Send; `true`: tell when all of it, and all before, has been taken.
     Write(ConnectionId, StreamId, Bytes, bool),
     Finish(ConnectionId, StreamId),
@@ -96,7 +105,9 @@ impl Order {
             | Order::AllowLookups(id)
             | Order::LookUp(id, ..)
             | Order::Read(id, _)
+            | Order::ReadFrames(id, _)
             | Order::Write(id, ..)
+            | Order::WriteFrames(id, ..)
             | Order::Finish(id, _)
             | Order::Reset(id, _)
             | Order::Stop(id, _)
@@ -116,6 +127,10 @@ pub enum Event {
     /// We did.
     Opened(ConnectionId, StreamId),
     Data(ConnectionId, StreamId, Vec<Bytes>),
+    /// The payload of DATA frames, for which the stock had no buffer.
+    Payload(ConnectionId, StreamId, Vec<Bytes>),
+    /// The same in a buffer of the stock, with its length.
+    Filled(ConnectionId, StreamId, Loan, usize),
     Ended(ConnectionId, StreamId),
     /// The peer has reset its direction (RESET_STREAM).
     Failed(ConnectionId, StreamId),
@@ -141,6 +156,7 @@ pub struct Shared {
     /// The bytes of the event that JavaScript is being told.
     pub arrived: Mutex<VecDeque<Bytes>>,
     pub published: Published,
+    pub loans: Loans,
 }
 
 impl Shared {
@@ -154,6 +170,7 @@ impl Shared {
             is_heavy: AtomicBool::new(false),
             arrived: Mutex::default(),
             published: Published::default(),
+            loans: Loans::default(),
         })
     }
 
@@ -201,6 +218,29 @@ impl Shared {
         std::mem::take(&mut *lock(&self.events))
     }
 
+    /// After the last turn: ends the loans that no turn will see.
+    pub fn end_loans(&self) {
+        lock(&self.orders).clear();
+        self.loans.clear_stock();
+    }
+
+    /// The event for received bytes, which count as backlog until they are `taken`.
+    fn event_of(&self, connection: ConnectionId, stream: StreamId, part: Part) -> Event {
+        let (Part::Raw(chunks) | Part::Payload(chunks)) = &part;
+        let bytes = length_of(chunks);
+        self.backlog.fetch_add(bytes, Ordering::SeqCst);
+        match part {
+            Part::Raw(chunks) => Event::Data(connection, stream, chunks),
+            Part::Payload(chunks) => {
+                self.is_heavy.store(true, Ordering::SeqCst);
+                match self.loans.fill(&chunks, bytes) {
+                    Some(loan) => Event::Filled(connection, stream, loan, bytes),
+                    None => Event::Payload(connection, stream, chunks),
+                }
+            }
+        }
+    }
+
     /// JavaScript has taken received bytes.
     pub fn taken(&self, bytes: usize) {
         let before = self.backlog.fetch_sub(bytes, Ordering::SeqCst);
@@ -208,6 +248,10 @@ impl Shared {
             self.wake();
         }
     }
+}
+
+pub fn length_of(chunks: &[Bytes]) -> usize {
+    chunks.iter().map(Bytes::len).sum()
 }
 
 /// Streams take turns packet by packet, and JavaScript pays for each event: bytes join those of their stream that wait.
@@ -218,6 +262,11 @@ fn join(events: &mut Vec<Event>, mut new: Event) {
             match event {
                 Event::Data(its, id, earlier) if its == connection && id == stream => {
                     return earlier.append(chunks)
+                }
+                Event::Payload(its, id, _) | Event::Filled(its, id, ..)
+                    if its == connection && id == stream =>
+                {
+                    break
                 }
                 _ => {}
             }
@@ -255,6 +304,7 @@ struct Peer {
     id: ConnectionId,
     quic: Connection,
     reading: HashSet<StreamId>,
+    decoders: HashMap<StreamId, Decoder>,
     outgoing: HashMap<StreamId, Outgoing>,
     /// Streams that JavaScript has asked for and the peer does not allow yet.
     wanted: usize,
@@ -326,7 +376,11 @@ pub struct Driver {
     postponed: Vec<ConnectionHandle>,
     events: Vec<Event>,
     packet: Vec<u8>,
-    received: Vec<u8>,
+    buffers: DatagramBuffers,
+    /// Streams with an unfinished piece, and when it ends at the latest.
+    gathering: HashMap<(ConnectionHandle, StreamId), Instant>,
+    buffers_expire: Option<Instant>,
+    returns_due: Option<Instant>,
     /// A burst that the socket had no room for, and the connections that wait behind it.
     unsent: Option<(Transmit, Vec<u8>)>,
     stalled: HashSet<ConnectionHandle>,
@@ -356,7 +410,10 @@ impl Driver {
             postponed: Vec::new(),
             events: Vec::new(),
             packet: Vec::with_capacity(BURST_BYTES),
-            received: vec![0; RECEIVED_BYTES],
+            buffers: DatagramBuffers::new(),
+            gathering: HashMap::default(),
+            buffers_expire: None,
+            returns_due: None,
             unsent: None,
             stalled: HashSet::default(),
             closing: false,
@@ -374,9 +431,7 @@ impl Driver {
         self.obey(now);
         let mut has_more = false;
         if turn != Turn::Send {
-            let mut memory = std::mem::take(&mut self.received);
-            has_more = self.receive(&mut now, &mut memory);
-            self.received = memory;
+            has_more = self.receive(&mut now, turn);
             self.expire(now);
         }
         self.release_held();
@@ -384,7 +439,9 @@ impl Driver {
         for handle in std::mem::take(&mut self.busy) {
             self.guard(Site::QuicConnection, handle, |driver| driver.attend(now, handle, turn));
         }
+        self.end_late_pieces(now);
         self.shared.publish(&mut self.events, notifier);
+        self.release_buffers(now, notifier);
         self.shared.is_heavy.fetch_or(has_more, Ordering::SeqCst);
         has_more || !self.busy.is_empty()
     }
@@ -392,7 +449,6 @@ impl Driver {
     /// After a panic that no single connection accounts for. Any of them may have lost bytes, so all are closed.
     /// The socket stays open and peers connect again.
     pub fn restart(&mut self, notifier: &Notifier) {
-        self.received.resize(RECEIVED_BYTES, 0);
         self.say_goodbye(PANICKED);
         self.shared.publish(&mut self.events, notifier);
     }
@@ -417,7 +473,12 @@ impl Driver {
     }
 
     pub fn next_timeout(&self) -> Option<Instant> {
-        self.peers.values().filter_map(|peer| peer.timeout).min()
+        let timeouts = self.peers.values().filter_map(|peer| peer.timeout);
+        timeouts
+            .chain(self.gathering.values().copied())
+            .chain(self.buffers_expire)
+            .chain(self.returns_due)
+            .min()
     }
 
     pub fn is_closing(&self) -> bool {
@@ -479,6 +540,24 @@ impl Driver {
                 if let Some((handle, peer, _)) = self.peer(id) {
                     peer.reading.insert(stream);
                     self.read(handle, stream);
+                }
+            }
+            Order::ReadFrames(id, stream) => {
+                if let Some((_, peer, _)) = self.peer(id) {
+                    peer.decoders.entry(stream).or_default();
+                    self.carry_out(now, Order::Read(id, stream));
+                }
+            }
+            Order::WriteFrames(id, stream, loan, is_copied) => {
+                if let Some((_, peer, events)) = self.peer(id) {
+                    let payload = if is_copied {
+                        Bytes::copy_from_slice(loan.as_ref())
+                    } else {
+                        Bytes::from_owner(loan)
+                    };
+                    peer.acks.unsent += payload.len();
+                    frames::encode(payload, &mut peer.outgoing.entry(stream).or_default().chunks);
+                    peer.send(stream, events);
                 }
             }
             Order::Write(id, stream, bytes, tell) => {
@@ -545,6 +624,7 @@ impl Driver {
             id,
             quic,
             reading: HashSet::default(),
+            decoders: HashMap::default(),
             outgoing: HashMap::default(),
             wanted: 0,
             taken: 0,
@@ -575,12 +655,14 @@ impl Driver {
     // --- Packets -----------------------------------------------------------------------------------------------------
 
     /// True when there may be more.
-    fn receive(&mut self, now: &mut Instant, memory: &mut [u8]) -> bool {
-        for _ in 0..RECEIVES_AT_ONCE {
+    fn receive(&mut self, now: &mut Instant, turn: Turn) -> bool {
+        let is_home = turn == Turn::ReceiveAtHome;
+        let first = is_home.then_some(FIRST_DATAGRAMS_AT_HOME);
+        let mut bytes = 0;
+        for wanted in first.into_iter().chain([DATAGRAMS_AT_ONCE; RECEIVES_AT_ONCE]) {
             let mut metas = [RecvMeta::default(); DATAGRAMS_AT_ONCE];
-            let mut rooms = memory.chunks_exact_mut(DATAGRAM_BYTES).map(IoSliceMut::new);
-            let mut rooms: [_; DATAGRAMS_AT_ONCE] = std::array::from_fn(|_| rooms.next().expect("a buffer"));
-            let count = match self.state.recv((&self.socket).into(), &mut rooms, &mut metas) {
+            let rooms = &mut self.buffers.rooms()[..wanted];
+            let count = match self.state.recv((&self.socket).into(), rooms, &mut metas) {
                 Ok(count) => count,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return false,
                 // What an earlier packet of ours met on its way.
@@ -588,16 +670,20 @@ impl Driver {
             };
             // The thread may have waited for a processor: by an earlier time the round trip would look shorter than the line is.
             *now = Instant::now();
-            for (meta, room) in metas.iter().zip(&rooms).take(count) {
-                let mut packets = BytesMut::from(&room[..meta.len]);
+            for (at, meta) in metas.iter().enumerate().take(count) {
+                bytes += meta.len;
+                let mut packets = self.buffers.take(at, meta.len, *now);
                 while !packets.is_empty() {
                     let packet = packets.split_to(meta.stride.clamp(1, packets.len()));
                     self.handle(*now, meta, packet);
                 }
             }
             // The socket is empty. If more has arrived meanwhile, it is reported as readable again.
-            if count < DATAGRAMS_AT_ONCE {
+            if count < wanted {
                 return false;
+            }
+            if is_home && bytes > frames::BULK_BYTES {
+                break;
             }
         }
         true
@@ -839,22 +925,59 @@ impl Driver {
             }
         };
         let _ = chunks.finalize();
-        if !data.is_empty() {
-            let bytes = data.iter().map(Bytes::len).sum();
-            self.shared.backlog.fetch_add(bytes, Ordering::SeqCst);
-            if !peer.is_wide {
-                peer.taken += bytes as u64;
-                if peer.taken >= self.settings.first_window && self.wide < WIDE_MAX {
-                    peer.is_wide = true;
-                    self.wide += 1;
-                    peer.quic.set_receive_window(self.settings.window);
-                }
+        if !peer.is_wide {
+            peer.taken += length_of(&data) as u64;
+            if peer.taken >= self.settings.first_window && self.wide < WIDE_MAX {
+                peer.is_wide = true;
+                self.wide += 1;
+                peer.quic.set_receive_window(self.settings.window);
             }
-            self.events.push(Event::Data(peer.id, id, data));
         }
+        let (mut parts, mut is_gathering) = (Vec::new(), false);
+        if let Some(decoder) = peer.decoders.get_mut(&id) {
+            parts = decoder.decode(data);
+            parts.extend(end.as_ref().and_then(|_| decoder.end_piece()));
+            is_gathering = decoder.is_gathering();
+        } else if !data.is_empty() {
+            parts.push(Part::Raw(data));
+        }
+        if parts.iter().any(|part| matches!(part, Part::Payload(_))) {
+            self.gathering.remove(&(handle, id));
+        }
+        if is_gathering {
+            self.gathering.entry((handle, id)).or_insert_with(|| Instant::now() + GATHER_TIME);
+            self.shared.is_heavy.store(true, Ordering::SeqCst);
+        }
+        self.events.extend(parts.into_iter().map(|part| self.shared.event_of(peer.id, id, part)));
         if let Some(end) = end {
             peer.reading.remove(&id);
+            peer.decoders.remove(&id);
             self.events.push(end);
+        }
+    }
+
+    /// Hands on the pieces whose frames arrive slowly, so that the timeouts of JavaScript see progress.
+    fn end_late_pieces(&mut self, now: Instant) {
+        self.gathering.retain(|(handle, id), until| {
+            if now < *until {
+                return true;
+            }
+            if let Some(peer) = self.peers.get_mut(handle) {
+                let piece = peer.decoders.get_mut(id).and_then(Decoder::end_piece);
+                self.events.extend(piece.map(|piece| self.shared.event_of(peer.id, *id, piece)));
+            }
+            false
+        });
+    }
+
+    /// Lets go of the buffers that are no longer needed. JavaScript takes returned loans with its next events, and is woken
+    /// for them only if none come.
+    fn release_buffers(&mut self, now: Instant, notifier: &Notifier) {
+        let loans = &self.shared.loans;
+        self.buffers_expire = loans.expire_stock(now).into_iter().chain(self.buffers.expire(now)).min();
+        self.returns_due = loans.has_returned().then(|| self.returns_due.unwrap_or(now + RETURN_DELAY));
+        if self.returns_due.take_if(|due| *due <= now).is_some() {
+            notifier.notify();
         }
     }
 
@@ -934,6 +1057,7 @@ impl Peer {
 
     fn stop(&mut self, id: StreamId) {
         self.reading.remove(&id);
+        self.decoders.remove(&id);
         // It may have ended long ago.
         let _ = self.quic.recv_stream(id).stop(VarInt::from_u32(0));
     }

@@ -1,7 +1,10 @@
 //! QUIC endpoints for JavaScript: orders are carried out, and events come back, in batches (`addon.ts` has the protocol).
 
 mod congestion;
+mod datagram_buffers;
 mod endpoint;
+mod frames;
+mod loans;
 mod lookups;
 mod tls;
 mod turns;
@@ -23,7 +26,7 @@ use crate::bridge::{Bridge, Payload, Source, Teller};
 use crate::home::Home;
 use crate::node::{Answer, Call, Refusal};
 use crate::panics::lock;
-use endpoint::{ConnectionId, Driver, Event, Order, Settings, Shared, ACK_DELAY, FIRST_STREAMS};
+use endpoint::{length_of, ConnectionId, Driver, Event, Order, Settings, Shared, ACK_DELAY, FIRST_STREAMS};
 use turns::Turns;
 
 pub struct QuicEndpoint {
@@ -153,10 +156,11 @@ pub fn connect(call: &mut Call) -> Answer {
     call.answer(id.into())
 }
 
-/// `quicOrder(endpoint, order, connection, stream, ...bytes)`
+/// `quicOrder(endpoint, order, connection, stream, ...bytes)`: the ticket of a buffer that the order borrows, else 0.
 pub fn order(call: &mut Call) -> Answer {
     let (order, connection) = (call.number(1)?, call.number(2)?);
     let stream = StreamId::from(VarInt::from_u64(call.large_number(3)?).map_err(|error| error.to_string())?);
+    let shared = &QuicEndpoint::of(call, 0)?.shared;
     let order = match order {
         0 => Order::Close,
         1 => Order::Disconnect(connection),
@@ -169,9 +173,19 @@ pub fn order(call: &mut Call) -> Answer {
         9 => Order::Pause(connection, stream),
         10 => Order::AllowLookups(connection),
         11 => Order::LookUp(connection, stream.into(), gathered(call, 4)?),
+        12 => Order::ReadFrames(connection, stream),
+        13..=15 => {
+            let loan = shared.loans.borrow(call.lend(4)?);
+            let ticket = loan.ticket;
+            match order {
+                15 => shared.loans.add_to_stock(loan),
+                _ => shared.order(Order::WriteFrames(connection, stream, loan, order == 14)),
+            }
+            return call.answer(ticket.into());
+        }
         _ => return Err("there is no such order".into()),
     };
-    QuicEndpoint::of(call, 0)?.shared.order(order);
+    shared.order(order);
     call.answer(0.0)
 }
 
@@ -255,9 +269,25 @@ impl Source for Shared {
             teller.tell(event, connection, u64::from(stream) as f64, payload);
         };
         let none = VarInt::from_u32(0).into();
+        let tell_bytes = |event: u32, connection: ConnectionId, stream: StreamId, chunks: Vec<Bytes>| {
+            let bytes = length_of(&chunks);
+            self.taken(bytes);
+            *lock(&self.arrived) = chunks.into();
+            tell(event, connection, stream, Payload::Number(bytes));
+            lock(&self.arrived).clear();
+        };
+        let tell_returned = || {
+            for (ticket, memory) in self.loans.take_returned() {
+                teller.release(memory);
+                tell(13, ticket, none, Payload::None);
+            }
+        };
+        tell_returned();
         for event in self.take_events() {
             match event {
                 Event::Closed => {
+                    self.end_loans();
+                    tell_returned();
                     tell(0, 0, none, Payload::None);
                     return true;
                 }
@@ -265,12 +295,16 @@ impl Source for Shared {
                 Event::Lost(id, reason) => tell(2, id, none, Payload::Bytes(reason.as_bytes())),
                 Event::Accepted(id, stream) => tell(3, id, stream, Payload::None),
                 Event::Opened(id, stream) => tell(4, id, stream, Payload::None),
-                Event::Data(id, stream, chunks) => {
-                    let bytes = chunks.iter().map(Bytes::len).sum();
+                Event::Data(id, stream, chunks) => tell_bytes(5, id, stream, chunks),
+                Event::Payload(id, stream, chunks) => tell_bytes(11, id, stream, chunks),
+                Event::Filled(id, stream, loan, bytes) => {
                     self.taken(bytes);
-                    *lock(&self.arrived) = chunks.into();
-                    tell(5, id, stream, Payload::Number(bytes));
-                    lock(&self.arrived).clear();
+                    let ticket = loan.ticket;
+                    if let Some(memory) = loan.into_memory() {
+                        teller.release(memory);
+                    }
+                    tell(12, ticket, none, Payload::None);
+                    tell(11, id, stream, Payload::Number(bytes));
                 }
                 Event::Ended(id, stream) => tell(6, id, stream, Payload::None),
                 Event::Failed(id, stream) => tell(7, id, stream, Payload::None),
