@@ -113,7 +113,7 @@ export class BodyBypass {
   #advance(): void {
     if (this.#isLent || this.#isOver) return;
     const [request, socket] = [this.#request, this.#socket];
-    const position = this.#reader.receivedBytes() + request.readableLength;
+    const position = this.#position();
     const leftBytes = this.#expectedBytes - position;
     if (request.complete || socket.destroyed || leftBytes <= 0) this.end();
     else if (this.#sender?.isSlow !== false) this.#restore();
@@ -124,6 +124,11 @@ export class BodyBypass {
       // The last bytes in the socket may be framing, of which the reader hears nothing.
       else this.#afterWait(() => this.#advance());
     }
+  }
+
+  /** The bytes of the body that have reached the request or its reader. */
+  #position(): number {
+    return this.#reader.receivedBytes() + this.#request.readableLength;
   }
 
   #lend(position: number): void {
@@ -149,10 +154,12 @@ export class BodyBypass {
 
   /** Gives the bytes to the parser and, through it or directly, to the reader. Drops their reference. */
   #deliver(bytes: Buffer, isAll: boolean): void {
+    const position = this.#position();
     const isSkipped = bytes.length > 0 && this.#skip(bytes);
     if (!isSkipped) this.#parse(bytes);
     else if (this.#request.complete !== isAll) this.#socket.destroy();
-    else if (!this.#isOver) {
+    // A parser that has delivered the bytes nevertheless must not cause them to be read twice.
+    else if (!this.#isOver && this.#position() === position) {
       this.#reader.take(bytes);
       return;
     }
@@ -166,11 +173,17 @@ export class BodyBypass {
     if (this.#contentLength === undefined || destroyed || !parser || typeof slot !== 'number') return false;
     const onBody = parser[slot];
     if (typeof onBody !== 'function') return false;
+    // The latest releases of Node.js 24 remember the callback. It then gets a copy, and drops that because
+    // of this flag.
+    const request: IncomingMessage & { _dumped?: boolean | undefined } = this.#request;
+    const wasDumped = request._dumped;
+    request._dumped = true;
     parser[slot] = null;
     try {
       this.#socket.emit('data', bytes);
     } finally {
       parser[slot] = onBody;
+      request._dumped = wasDumped;
     }
     return true;
   }
