@@ -86,11 +86,12 @@ test('a blob is written and read with a yield after each chunk', async () => {
   const layout = { k: 2, m: 1, floor: 2 };
   const write = { bucket: 'b', key: 'k', layout, body: bodyOf(bytes), signal: new AbortController().signal };
   const { blob } = await writeBlob(context, write, () => Buffer.from('record'));
-  expect(waits).toBe(7);
+  // An upload moves a run of stripes, which is two portions, at a time.
+  expect(waits).toBe(3);
   const portions = [];
   for await (const portion of (await openBlob(context, blob, { start: 0, end: LONG })).bytes)
     portions.push(Buffer.from(portion));
-  expect(waits).toBe(14);
+  expect(waits).toBe(10);
   expect(Buffer.concat(portions).equals(bytes)).toBe(true);
 });
 
