@@ -27,13 +27,20 @@ export type FileAccess = 'read' | 'write';
 /** Keeps the file open while the job runs. Resolves with its number, or rejects with its system error. */
 export type FileJobRunner = (access: FileAccess, job: FileJob) => Promise<number>;
 
-/** Direct I/O on a file. */
-export interface DirectWrites {
-  /** Like `runJob`, for a job that writes whole pages from page-aligned memory. */
-  write(job: FileJob): Promise<number>;
+/** Direct I/O on a file. Writes must be whole pages, from page-aligned memory. */
+export type DirectWrites = {
   /** How many bytes of `memory` lie before its first page. */
   toNextPage(memory: Uint8Array): number;
-}
+} & (
+  | {
+      /** Like `runJob`. The job preallocates and writes; `pwrite` must not be used. */
+      write(job: FileJob): Promise<number>;
+    }
+  | {
+      /** Preallocates disk space for `pwrite`, in a file that runs no jobs, such as a simulated one. */
+      allocate(position: number, lengthBytes: number): Promise<void>;
+    }
+);
 
 export interface SpaceStat {
   readonly totalBytes: number;
@@ -56,8 +63,8 @@ export interface OpenFile {
   /** Absent without the native core, and for a file that has no descriptor. */
   readonly runJob?: FileJobRunner | undefined;
   /**
-   * Makes all later writes bypass the page cache. Afterwards this handle must not be read, and is written
-   * only through the result. Returns undefined if direct I/O is unavailable.
+   * Makes all later writes bypass the page cache. This handle must not be read afterwards. Returns undefined
+   * if direct I/O is unavailable.
    */
   beginDirect?(): DirectWrites | undefined;
   /** Makes written data, and what is needed to find it again, survive power loss. */

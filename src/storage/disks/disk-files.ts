@@ -196,12 +196,11 @@ export class DiskFiles implements Files {
         : this.#watch(path, write, { isRead: false, holds: [] });
     const beginDirect = (): DirectWrites | undefined => {
       const direct = file.beginDirect?.();
-      return (
-        direct && {
-          write: (job) => runDirect(() => direct.write(job)),
-          toNextPage: (memory) => direct.toNextPage(memory),
-        }
-      );
+      if (direct === undefined) return undefined;
+      const toNextPage = (memory: Uint8Array): number => direct.toNextPage(memory);
+      return 'write' in direct
+        ? { toNextPage, write: (job) => runDirect(() => direct.write(job)) }
+        : { toNextPage, allocate: (at, bytes) => this.run(path, () => direct.allocate(at, bytes)) };
     };
     const { runJob } = file;
     return {

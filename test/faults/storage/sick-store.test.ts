@@ -82,7 +82,7 @@ describe.each([
     expect(nodes.client.condition(place)).toBe('up');
   });
 
-  test.each([100, 1_000_000])('corruption found while %i bytes are read', async (lengthBytes) => {
+  test.each([100, 3_000_000])('corruption found while %i bytes are read', async (lengthBytes) => {
     nodes = await ShardNodes.start({ wrapStore: corrupt });
     await putShard(nodes.client, place, keyOf(1), lengthBytes);
     const reading = getShard(nodes.client, place, keyOf(1), { start: 0, end: lengthBytes });

@@ -86,7 +86,14 @@ class DirectIoSink implements WindowSink {
       const lengthBytes = from + filled === this.#bytes ? memory.length : filled - (filled % PAGE_BYTES);
       const position = this.#extent.offset + from;
       const allocationBytes = from + lengthBytes > this.#allocatedBytes ? this.#allocateFrom(from) : 0;
-      await direct.write(this.#runs.writeJob(run, { memory, runAt, lengthBytes, position, allocationBytes }));
+      if ('write' in direct) {
+        const target = { memory, runAt, lengthBytes, position, allocationBytes };
+        await direct.write(this.#runs.writeJob(run, target));
+      } else {
+        this.#runs.seal(run, memory.subarray(runAt));
+        if (allocationBytes > 0) await direct.allocate(position, allocationBytes);
+        await handlesOf(this.#segment).data.pwrite(memory.subarray(0, lengthBytes), position);
+      }
       this.#carried = Buffer.from(memory.subarray(lengthBytes, filled));
     } finally {
       bodyBuffers.give(memory);
