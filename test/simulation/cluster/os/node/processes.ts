@@ -3,6 +3,7 @@
 import { EventEmitter } from 'node:events';
 import { Readable } from 'node:stream';
 import { promisify } from 'node:util';
+import { constants } from 'node:os';
 import type { Launch, OsProcess } from '../os-process.ts';
 import { systemError } from './net.ts';
 
@@ -97,6 +98,7 @@ export function osOf({ machine }: OsProcess): object {
     totalmem: () => MEMORY_BYTES,
     freemem: () => MEMORY_BYTES / 2,
     availableParallelism: () => 2,
+    constants,
     ...{ type: () => 'Linux', release: () => '6.12.0', arch: () => 'x64' },
   };
 }
