@@ -65,11 +65,15 @@ export const QuicOrder = {
   LOOK_UP: 11,
   /** Like READ, for a stream of frames between nodes. The DATA frames of long messages arrive as PAYLOAD. */
   READ_FRAMES: 12,
-  /** Sends a buffer as DATA frames, without a copy. RETURNED follows when the peer has them, or never will. */
+  /**
+   * Sends a buffer as DATA frames, without a copy. RETURNED follows when the peer has them, or never will.
+   */
   LEND: 13,
   /** Like LEND, but the endpoint's thread copies the buffer, and returns it at once. */
   LEND_BRIEFLY: 14,
-  /** Lends an empty buffer for PAYLOAD, and needs no flush. FILLED follows, or RETURNED if it is not needed. */
+  /**
+   * Lends an empty buffer for PAYLOAD, and needs no flush. FILLED follows, or RETURNED if it is not needed.
+   */
   STOCK: 15,
 } as const;
 
@@ -94,7 +98,9 @@ export const QuicEvent = {
   STOPPED: 9,
   /** Carries the answer to LOOK_UP, which is empty if the peer has none. */
   ANSWERED: 10,
-  /** Like DATA, for the payload of DATA frames without their headers. After FILLED there is nothing to fetch. */
+  /**
+   * Like DATA, for the payload of DATA frames without their headers. After FILLED there is nothing to fetch.
+   */
   PAYLOAD: 11,
   /** The bytes of the next PAYLOAD are in the buffer whose ticket takes the place of the connection. */
   FILLED: 12,
@@ -365,8 +371,9 @@ export interface NativeCore {
   /** Sets the certificates and key that a host presents to new clients. Empty: their handshakes fail. */
   quicSecure(endpoint: QuicEndpoint, certificates: Uint8Array, key: Uint8Array): void;
   /**
-   * Queues a command with at most four buffers. The next `quicFlush` executes it at the latest. A command that
-   * lends a buffer returns its ticket; the caller must not change that buffer until the ticket is reported.
+   * Queues a command with at most four buffers. The next `quicFlush` executes it at the latest. A command
+   * that lends a buffer returns its ticket; the caller must not change that buffer until the ticket is
+   * reported.
    */
   quicOrder(
     endpoint: QuicEndpoint,

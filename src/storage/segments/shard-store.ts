@@ -39,8 +39,8 @@ export interface ShardReader {
   readonly stat: ShardStat;
   /**
    * The authenticated bytes of the requested range. Each chunk is valid only until the next one is requested,
-   * unless the caller takes a reference to it in `bodyBuffers`. Ending the iteration early releases the extent.
-   * Call once.
+   * unless the caller takes a reference to it in `bodyBuffers`. Ending the iteration early releases the
+   * extent. Call once.
    */
   bytes(): AsyncIterable<Uint8Array>;
   /** Releases the extent without reading. Harmless after `bytes` was drained. */

@@ -1,7 +1,7 @@
 // The bytes that a shard writer has accepted and not yet passed on, as a list of pieces. A piece is either a
 // part of the sender's pooled buffer, or a buffer into which consecutive short chunks were copied.
 //
-// Invariant: every piece holds one reference in `bodyBuffers`. Whoever takes the piece gives it back.
+// Invariant: every piece holds one reference in `bodyBuffers`. The caller of `take` gives it back.
 
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 

@@ -2,9 +2,9 @@
 // in memory until the committer writes it with its row. The committer makes the shard durable and visible.
 //
 // Fragments are written in batches called windows. While the bytes of one window are being collected, at most
-// one other is being encrypted and written, which bounds memory and provides backpressure. Large pooled chunks
-// are collected by reference, so the main thread need not touch their bytes. Calls to a writer must not
-// overlap.
+// one other is being encrypted and written, which bounds memory and provides backpressure. Large pooled
+// chunks are collected by reference, so the main thread need not touch their bytes. Calls to a writer must
+// not overlap.
 
 import { assert } from '../../../base/core/assert.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';

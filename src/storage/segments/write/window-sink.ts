@@ -100,7 +100,9 @@ class DirectIoSink implements WindowSink {
     }
   }
 
-  /** Returns the bytes to preallocate. Writes to preallocated space run in parallel; others are serialized. */
+  /**
+   * Returns the bytes to preallocate. Writes to preallocated space run in parallel; others are serialized.
+   */
   #allocateFrom(from: number): number {
     this.#allocatedBytes = Math.min(from + ALLOCATION_BYTES, wholePages(this.#bytes));
     return this.#allocatedBytes - from;

@@ -1,5 +1,5 @@
 // Large shards are encrypted, written, read and decrypted by jobs on other threads: with the same stored bytes
-// and errors as without jobs, in few hand-overs, and on buffers that nobody else gets meanwhile.
+// and errors as without jobs, in few hand-overs, and on buffers that the pool does not reuse meanwhile.
 
 import { open, readdir, readFile, truncate } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -86,7 +86,7 @@ describe.each(WAYS)('%s', (way) => {
   expect(window.equals(sealed)).toBe(true);
 });
 
-(nativeCore === null ? test.skip : test)('jobs write what the twin seals, and read it back', () =>
+(nativeCore === null ? test.skip : test)('jobs write what the fallback seals, and read it back', () =>
   inTemporaryDirectory(async (directory) => {
     const [core, file] = [runs(nativeCore), await systemFiles.open(join(directory, 'file'), 'create')];
     const [data, stored] = [text.subarray(0, -100), sealed.subarray(0, COUNT * FRAGMENT_BYTES - 100)];
