@@ -6,8 +6,8 @@
 //   F1. Received bytes go either to a waiting reader, in the same tick, or into the buffer, never to both.
 //   F2. Chunks are sent in the order of the `write` calls, and `end` is sent last.
 //   F3. After a failure, every pending and later call rejects with the same error.
-//   F4. A reader holds at most one frame's worth of bytes that have been credited to the sender. The rest of a
-//       larger piece is credited with the next read.
+//   F4. A reader holds at most one frame's worth of bytes that have been credited to the sender. The rest of
+//       a larger piece is credited with the next read.
 
 import { AssertionFailure } from '../../../base/core/assert.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';

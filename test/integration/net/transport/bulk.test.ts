@@ -35,11 +35,12 @@ function countedCore() {
         },
         ...rest,
       ),
-    quicOrder: (endpoint, order, connection, stream, ...bytes) => {
+    quicOrder: (...values) => {
+      const [, order, , , ...bytes] = values;
       if (LOANS.includes(order)) counts.loans += 1;
       else for (const part of bytes) counts.writtenBytes += part.length;
       if (order === QuicOrder.LEND_BRIEFLY) counts.briefLoans += 1;
-      return nativeCore.quicOrder(endpoint, order, connection, stream, ...bytes);
+      return nativeCore.quicOrder(...values);
     },
     quicTake: (endpoint, into) => {
       counts.fetchedBytes += into.length;
