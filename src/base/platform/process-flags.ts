@@ -3,18 +3,32 @@
 
 import { setFlagsFromString } from 'node:v8';
 
+/** The default of Node.js 20 and 22. That of 24 takes 96 MiB more, and saves no CPU time. */
+const YOUNG_GENERATION_FLAG = '--max-semi-space-size=16';
+/** The options with which an operator sizes the young generation. Node.js also accepts underscores. */
+const YOUNG_GENERATION_OPTIONS = /max.(semi.space|heap).size/;
+
 /** V8 reads these before any code of the process runs. `bin/s3d` repeats them. Sizes are in MiB. */
 export const NODE_PROCESS_FLAGS = [
   // V8 counts new body buffers towards the limit that triggers a full garbage collection. With its own limit,
   // a node that receives 25 MiB/s collects twice a second. The limit is now 128 MiB, or twice the live heap.
   '--initial-old-space-size=128',
   '--heap-growing-percent=100',
-  // The default of Node.js 20 and 22. That of 24 takes 96 MiB more, and saves no CPU time.
-  '--max-semi-space-size=16',
+  YOUNG_GENERATION_FLAG,
   // In a quiet process, V8's memory reducer frees the hidden classes that have no instance, and with them the
   // optimized code of the request paths. `MemoryRelease` returns memory without that loss.
   '--no-memory-reducer',
 ] as const;
+
+/**
+ * The flags for an `s3d` with this environment. The command line takes precedence over `NODE_OPTIONS`, so it
+ * must leave out what the operator has set there. V8 also aborts if it gets the sizes of the heap and of both
+ * its generations.
+ */
+export function processFlagsFor(environment: NodeJS.ProcessEnv): readonly string[] {
+  const isSized = YOUNG_GENERATION_OPTIONS.test(environment['NODE_OPTIONS'] ?? '');
+  return NODE_PROCESS_FLAGS.filter((flag) => !isSized || flag !== YOUNG_GENERATION_FLAG);
+}
 
 /** The only flag that the launchers of earlier releases pass. */
 const EARLIER_FLAG = '--initial-old-space-size=256';
@@ -41,8 +55,9 @@ export const restartProgram =
  */
 export function applyProcessSettings(): void {
   const { execArgv } = process;
-  if (execArgv[0] === EARLIER_FLAG && !NODE_PROCESS_FLAGS.every((flag) => execArgv.includes(flag)))
-    restartProgram?.([...NODE_PROCESS_FLAGS, ...execArgv.slice(1)], process.env);
+  const flags = processFlagsFor(process.env);
+  if (execArgv[0] === EARLIER_FLAG && !flags.every((flag) => execArgv.includes(flag)))
+    restartProgram?.([...flags, ...execArgv.slice(1)], process.env);
   for (const flag of v8FlagsFor(process.versions.node)) setFlagsFromString(flag);
   Buffer.poolSize = SHARED_BUFFER_BYTES;
 }

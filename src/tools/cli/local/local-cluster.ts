@@ -9,7 +9,7 @@ import { nodeOf, processNodes, type Config, type NodeConfig } from '../../../con
 import { invalidConfig, PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
-import { NODE_PROCESS_FLAGS } from '../../../base/platform/process-flags.ts';
+import { processFlagsFor } from '../../../base/platform/process-flags.ts';
 import { createMasterKey, loadMasterKey } from '../../../base/platform/master-key.ts';
 import { PRIVATE_MODE } from '../../../base/platform/atomic-file.ts';
 import { certificateFilesIn, type CertificateFiles } from '../../../net/pki/certificate-files.ts';
@@ -49,7 +49,7 @@ export interface LocalClusterOptions extends Pick<Runtime, 'clock' | 'random'> {
    * `config.file`.
    */
   readonly configFileOf?: (id: NodeId) => string;
-  /** How `node` is started for an s3d. Default NODE_PROCESS_FLAGS. */
+  /** How `node` is started for an s3d. The default is that of `processFlagsFor`. */
   readonly processFlags?: readonly string[];
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly logLevel?: string;
@@ -148,7 +148,7 @@ export class LocalCluster {
     if ((await this.pidOf(id)) !== undefined) return false;
     const environment = { UV_THREADPOOL_SIZE: NODE_POOL_THREADS, ...this.#options.environment };
     for (const name of OWN_VARIABLES) Reflect.deleteProperty(environment, name);
-    const { processFlags = NODE_PROCESS_FLAGS } = this.#options;
+    const { processFlags = processFlagsFor(environment) } = this.#options;
     const log = await open(this.logFile(id), 'a', PRIVATE_MODE);
     try {
       const child = spawn(process.execPath, [...processFlags, this.#options.entry, ...this.#flags(id)], {

@@ -19,7 +19,7 @@ import { CommandError, EXIT } from '../command.ts';
 import { accessOfNode } from '../commands/cluster-access.ts';
 import { probeOverNats } from '../commands/node-readiness.ts';
 import { probeEndpoint, READY_PATH, type ProbeOutcome } from '../local/endpoint-probe.ts';
-import { NODE_PROCESS_FLAGS } from '../../../base/platform/process-flags.ts';
+import { processFlagsFor } from '../../../base/platform/process-flags.ts';
 import { lastMessageOf, NODE_POOL_THREADS } from '../local/local-cluster.ts';
 import { settingVariables } from '../s3d-flags.ts';
 
@@ -107,11 +107,12 @@ async function startDetached(plan: StartPlan): Promise<Started> {
   const log = await open(logOf(plan), LOG_FLAGS, PRIVATE_MODE);
   try {
     if (owner !== undefined) await log.chown(owner.uid, owner.gid);
-    const child = spawn(process.execPath, [...NODE_PROCESS_FLAGS, S3D, '--config-dir', node.directory], {
+    const env = environmentFor(plan, owner);
+    const child = spawn(process.execPath, [...processFlagsFor(env), S3D, '--config-dir', node.directory], {
       stdio: ['ignore', log.fd, log.fd],
       detached: true,
       cwd: '/',
-      env: environmentFor(plan, owner),
+      env,
       ...(owner && { uid: owner.uid, gid: owner.gid }),
     });
     await new Promise((resolve, reject) => child.once('error', reject).once('spawn', resolve));

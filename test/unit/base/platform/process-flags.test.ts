@@ -15,9 +15,9 @@ applyProcessSettings();
 const report = (value) => console.log('result ' + JSON.stringify(value));
 `;
 
-function run(program, flags: readonly string[] = NODE_PROCESS_FLAGS) {
+function run(program, flags: readonly string[] = NODE_PROCESS_FLAGS, env = process.env) {
   const args = [...flags, '--trace-gc', '--input-type=module', '--eval', PRELUDE + program];
-  const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+  const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8', env });
   expect(stderr).toBe('');
   const count = (pattern) => stdout.match(pattern)?.length ?? 0;
   return {
@@ -82,6 +82,21 @@ testWithExecve(
   () => {
     const { result } = run('report(process.execArgv);', ['--initial-old-space-size=256', '--no-warnings']);
     expect(result.slice(0, NODE_PROCESS_FLAGS.length + 1)).toEqual([...NODE_PROCESS_FLAGS, '--no-warnings']);
+  },
+  60_000,
+);
+
+testWithExecve(
+  'that start keeps the size of the young generation that NODE_OPTIONS sets',
+  () => {
+    const env = { ...process.env, NODE_OPTIONS: '--max-semi-space-size=64' };
+    const { result } = run(
+      'report(process.execArgv);',
+      ['--initial-old-space-size=256', '--no-warnings'],
+      env,
+    );
+    expect(result).toContain('--no-memory-reducer');
+    expect(result.join(' ')).not.toContain('semi-space');
   },
   60_000,
 );

@@ -5,7 +5,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
-import { NODE_PROCESS_FLAGS } from '../../../../src/base/platform/process-flags.ts';
+import { NODE_PROCESS_FLAGS, processFlagsFor } from '../../../../src/base/platform/process-flags.ts';
 import { NODE_POOL_THREADS } from '../../../../src/tools/cli/local/local-cluster.ts';
 
 interface Package {
@@ -48,9 +48,28 @@ test('the package carries the native core, where it was built', () => {
   );
 });
 
+/** Runs `bin/s3d` with a `node` that prints its arguments. */
+function flagsOfLauncher(NODE_OPTIONS: string): readonly string[] {
+  writeFileSync(join(launchers, 'node'), '#!/bin/sh\nprintf "%s\\n" "$@"\n', { mode: 0o755 });
+  const env = { PATH: `${launchers}:${process.env['PATH']}`, NODE_OPTIONS };
+  const args = execFileSync(join(launchers, 's3d'), { env, encoding: 'utf8' }).split('\n');
+  return args.slice(0, args.indexOf('--require'));
+}
+
+test.each([
+  ['--max-semi-space-size=64', false],
+  ['--no-warnings --max_semi_space_size=2', false],
+  ['--max-heap-size=600 --max-old-space-size=500', false],
+  ['--max-old-space-size=500', true],
+])('with NODE_OPTIONS=%s, s3d sizes the young generation: %s', (NODE_OPTIONS, isSized) => {
+  const flags = flagsOfLauncher(NODE_OPTIONS);
+  expect(flags.some((flag) => flag.startsWith('--max-semi-space-size'))).toBe(isSized);
+  expect(flags).toEqual(processFlagsFor({ NODE_OPTIONS }));
+});
+
 test('an s3d started by hand is the same process as one that `predastore up` starts', () => {
   const launcher = readFileSync(join(launchers, 's3d'), 'utf8');
-  expect(launcher).toContain(`exec node ${NODE_PROCESS_FLAGS.join(' ')} `);
+  expect(flagsOfLauncher('')).toEqual(NODE_PROCESS_FLAGS);
   expect(launcher).toContain(`export UV_THREADPOOL_SIZE="\${UV_THREADPOOL_SIZE:-${NODE_POOL_THREADS}}"`);
 });
 
