@@ -38,7 +38,9 @@ export class NodeComponents implements Components {
     this.#settings = settings;
     this.#runtime = runtime;
     const startsAlone = startAloneReader(resources.directory, runtime.clock);
-    this.#resources = { ...resources, endpoint: new S3Endpoint(gate, runtime.clock), startsAlone };
+    const endpoint = new S3Endpoint(gate, runtime.clock);
+    resources.load.onMemoryRelease(() => endpoint.releaseMemory());
+    this.#resources = { ...resources, endpoint, startsAlone };
     this.#keys = keys;
   }
 

@@ -21,6 +21,8 @@ export interface RunningAdmission {
   readonly readCache: FragmentCache;
   /** Adds the load of this node to what `others` says about its readiness. */
   readiness(others: () => Promise<Readiness>): Promise<Readiness>;
+  /** Calls `listener` whenever the main thread collects its garbage, so that other threads can follow. */
+  onMemoryRelease(listener: () => void): void;
   stop(): void;
 }
 
@@ -37,6 +39,7 @@ export function startAdmission(config: Config, { clock, logger, metrics }: Runti
     metrics,
     logger: logger.child({ part: 'read cache' }),
   });
+  const releaseListeners: (() => void)[] = [];
   const release = new MemoryRelease({
     reservedBytes: (): number => admission.reservedBytes,
     utilization: loopUtilizationMeter(),
@@ -44,6 +47,7 @@ export function startAdmission(config: Config, { clock, logger, metrics }: Runti
       if (isNearLimit) readCache.clear();
       bodyBuffers.clear();
       supervise(collectGarbage(), logger, 'collecting garbage');
+      for (const listener of releaseListeners) listener();
     },
     trim: () => nativeCore?.trimMemory(),
   });
@@ -72,6 +76,7 @@ export function startAdmission(config: Config, { clock, logger, metrics }: Runti
       if (pressure !== undefined) return { ready: false, reason: `under pressure: ${pressure}` };
       return withRefusal(await others(), admission.recentRefusal);
     },
+    onMemoryRelease: (listener) => void releaseListeners.push(listener),
     stop: () => watch.stop(),
   };
 }

@@ -70,6 +70,10 @@ export class S3Endpoint {
     return { stop: () => (this.isRestarting ? Promise.resolve() : this.close()) };
   }
 
+  releaseMemory(): void {
+    this.#workers?.releaseMemory();
+  }
+
   async close(): Promise<void> {
     const open = this.#open;
     this.#open = this.#workers = undefined;

@@ -9,6 +9,7 @@ import { X509Certificate } from 'node:crypto';
 import { ConfiguredCredentials } from '../../auth/credentials.ts';
 import { SessionTokens } from '../../auth/sessions/session-tokens.ts';
 import { present } from '../../base/core/assert.ts';
+import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { ConsolePages } from '../gateway/console-pages.ts';
 import { createGateway, type GatewayOptions } from '../gateway/gateway.ts';
 import type { Listener } from '../gateway/listener.ts';
@@ -16,7 +17,9 @@ import { RequestGate } from '../gateway/request-gate.ts';
 import { TrafficMeter } from '../gateway/traffic-meter.ts';
 import { startTracing, type Tracing } from '../../base/platform/tracing/start-tracing.ts';
 import { settledWithin, type Timer } from '../../base/platform/clock.ts';
+import { collectGarbage } from '../../base/platform/garbage-collection.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { openTlsFront } from '../../base/platform/tls-front.ts';
 import type { Channel } from './channel.ts';
 import type {
@@ -91,6 +94,11 @@ export class WorkerGateway implements WorkerMethods {
     const release = this.#releaseGate;
     this.#releaseGate = isHeld ? this.#gate.hold() : undefined;
     release?.();
+  }
+
+  releaseMemory(): void {
+    bodyBuffers.clear();
+    supervise(collectGarbage(), this.#runtime.logger, 'collecting garbage');
   }
 
   drain(limitMs: number): Promise<boolean> {

@@ -92,6 +92,11 @@ export class WorkerPool implements GateFollower {
     for (const { channel } of this.#threads) channel.tell('setHeld', isHeld);
   }
 
+  /** Each worker has its own heap and buffer pool, and V8 starts no collection in a quiet thread. */
+  releaseMemory(): void {
+    for (const { channel } of this.#serving) channel.tell('releaseMemory', undefined);
+  }
+
   async drain(limitMs: number): Promise<boolean> {
     const late = (): Error => new PredastoreError('internal', 'a gateway worker does not answer');
     const answers = [...this.#threads].map(({ channel }) =>

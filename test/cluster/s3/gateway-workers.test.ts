@@ -2,7 +2,7 @@
 
 import { createHash, randomBytes, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { get } from 'node:https';
 import { tmpdir } from 'node:os';
@@ -39,13 +39,29 @@ const CRASH_HOOK = `if (require('node:worker_threads').workerData?.worker !== un
   setInterval(() => {
     if (require('node:fs').existsSync(${JSON.stringify(crashFile)})) throw new Error('injected bug');
   }, 50).unref();`;
+const growthFile = join(directory, 'grow');
+/**
+ * While the file exists, the main thread grows by 10 MiB a second. Each worker then drops an object, which
+ * only a full collection finalizes, and reports that with a file of its own.
+ */
+const GARBAGE_HOOK = `{
+  const [fs, { isMainThread, workerData }] = [require('node:fs'), require('node:worker_threads')];
+  const file = ${JSON.stringify(growthFile)};
+  const registry = new FinalizationRegistry((worker) => fs.writeFileSync(file + worker, ''));
+  const held = [];
+  setInterval(() => {
+    if (!fs.existsSync(file)) held.length = 0;
+    else if (isMainThread) held.push(Buffer.alloc(1024 * 1024, 1));
+    else registry.register({}, workerData?.worker);
+  }, 100).unref();
+}`;
 
 let cluster: TestCluster;
 let wire: S3Wire;
 
 beforeAll(async () => {
   const hook = join(directory, 'hook.cjs');
-  writeFileSync(hook, CRASH_HOOK);
+  writeFileSync(hook, CRASH_HOOK + GARBAGE_HOOK);
   process.env['NODE_OPTIONS'] = `${process.env['NODE_OPTIONS'] ?? ''} --require ${hook}`;
   const config = `[access_log]\nfile = "${accessLog}"`;
   const shape = { nodes: 1, dataShards: 1, parityShards: 0 };
@@ -225,6 +241,16 @@ if (nativeCore === null) {
     expect(await cluster.log(1)).toContain('[s3] workers has no effect without the native core');
   });
 } else {
+  test('a node that has grown and is calm collects the garbage of its workers too', async () => {
+    writeFileSync(growthFile, '');
+    try {
+      await until(() => [1, 2].every((worker) => existsSync(growthFile + worker)), 50_000);
+    } finally {
+      rmSync(growthFile);
+    }
+    expect(await metric('predastore_s3_worker_failures_total')).toBe(0);
+  }, 60_000);
+
   describe('with the native core', () => {
     test('connections are spread over the workers', async () => {
       const own = cluster.wire(1, { silenceMs: 60_000 });
