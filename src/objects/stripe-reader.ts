@@ -105,11 +105,10 @@ class RunFiller implements StripeRun {
     const { bytes, first, stripes } = this;
     const fullBytes = stripes * first.dataBytes;
     let next: RunFiller | undefined;
-    for (const part of bytes.slices(fullBytes, bytes.length)) {
-      next ??= new RunFiller(this.#shape, stripeAt(this.#shape, first.number + stripes), this.#clock, true);
-      next.bytes.add(part);
+    if (bytes.length > fullBytes) {
+      next = new RunFiller(this.#shape, stripeAt(this.#shape, first.number + stripes), this.#clock, true);
+      bytes.moveEnd(fullBytes, next.bytes);
     }
-    bytes.truncate(fullBytes);
     if (stripes === 0) bytes.release();
     return next;
   }

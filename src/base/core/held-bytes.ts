@@ -1,4 +1,4 @@
-// Collects consecutive chunks of a body without copying them, so that they can be passed on together.
+// Collects consecutive chunks of a body or shard without copying them, so that they are passed on together.
 //
 // A chunk is valid only until the next one is requested, but sources reuse memory only through `bodyBuffers`.
 // A reference therefore keeps a chunk. It also keeps the whole buffer that the chunk is a part of, so chunks
@@ -20,7 +20,8 @@ export class HeldBytes {
   readonly parts: Uint8Array[] = [];
   length = 0;
   readonly #capacityBytes: number;
-  #spareBytes: number;
+  readonly #pinnedBytesMax: number;
+  #pinnedBytes = 0;
   /** One part of every buffer that this instance has a reference to. */
   readonly #buffers = new Map<ArrayBufferLike, Uint8Array>();
   /** The unused end of the buffer for copies. */
@@ -29,7 +30,12 @@ export class HeldBytes {
   /** With a `pinnedBytesMax` of 0, every chunk is copied. */
   constructor(capacityBytes: number, pinnedBytesMax: number) {
     this.#capacityBytes = capacityBytes;
-    this.#spareBytes = pinnedBytesMax;
+    this.#pinnedBytesMax = pinnedBytesMax;
+  }
+
+  /** The size of the sources' buffers that this instance keeps alive, with their other contents. */
+  get pinnedBytes(): number {
+    return this.#pinnedBytes;
   }
 
   /** The memory that the instances keep alive together. */
@@ -39,10 +45,27 @@ export class HeldBytes {
   }
 
   add(chunk: Uint8Array): void {
-    assert(this.length + chunk.length <= this.#capacityBytes, 'the bytes fit their capacity');
+    this.#assertRoom(chunk);
     if (chunk.length === 0) return;
     if (this.parts.length < PARTS_MAX && this.#pin(chunk)) this.#append(chunk);
-    else this.#copy(chunk);
+    else this.addCopy(chunk);
+  }
+
+  /** Like `add`, for a chunk that must not be kept. Copies are collected in buffers of about a cell. */
+  addCopy(chunk: Uint8Array): void {
+    this.#assertRoom(chunk);
+    for (let rest = chunk; rest.length > 0;) {
+      if (this.#room === undefined || this.#room.length === 0) {
+        const wanted = Math.min(Math.max(CELL_BYTES, rest.length), this.#capacityBytes - this.length);
+        this.#room = bodyBuffers.take(wanted);
+        this.#buffers.set(this.#room.buffer, this.#room);
+      }
+      const copy = this.#room.subarray(0, rest.length);
+      copy.set(rest.subarray(0, copy.length));
+      this.#append(copy);
+      this.#room = this.#room.subarray(copy.length);
+      rest = rest.subarray(copy.length);
+    }
   }
 
   /** The parts that make up the bytes from `start` to `end`. */
@@ -58,8 +81,10 @@ export class HeldBytes {
     return slices;
   }
 
-  /** Drops the bytes from `length` on. Nothing is added afterwards. */
-  truncate(length: number): void {
+  /** Moves the bytes from `length` on to `next`, as a copy. Nothing is added here afterwards. */
+  moveEnd(length: number, next: HeldBytes): void {
+    if (length === this.length) return;
+    for (const part of this.slices(length, this.length)) next.addCopy(part);
     this.parts.splice(0, Infinity, ...this.slices(0, length));
     this.length = length;
   }
@@ -77,32 +102,23 @@ export class HeldBytes {
     for (const part of this.#buffers.values()) bodyBuffers.give(part);
     this.#buffers.clear();
     this.parts.length = 0;
+    this.length = 0;
+    this.#pinnedBytes = 0;
     this.#room = undefined;
   }
 
   #pin(chunk: Uint8Array): boolean {
     const { buffer } = chunk;
     if (this.#buffers.has(buffer)) return true;
-    if (buffer.byteLength > this.#spareBytes) return false;
-    this.#spareBytes -= buffer.byteLength;
+    if (this.#pinnedBytes + buffer.byteLength > this.#pinnedBytesMax) return false;
+    this.#pinnedBytes += buffer.byteLength;
     bodyBuffers.share(chunk);
     this.#buffers.set(buffer, chunk);
     return true;
   }
 
-  #copy(chunk: Uint8Array): void {
-    for (let rest = chunk; rest.length > 0;) {
-      if (this.#room === undefined || this.#room.length === 0) {
-        const wanted = Math.min(Math.max(CELL_BYTES, rest.length), this.#capacityBytes - this.length);
-        this.#room = bodyBuffers.take(wanted);
-        this.#buffers.set(this.#room.buffer, this.#room);
-      }
-      const copy = this.#room.subarray(0, rest.length);
-      copy.set(rest.subarray(0, copy.length));
-      this.#append(copy);
-      this.#room = this.#room.subarray(copy.length);
-      rest = rest.subarray(copy.length);
-    }
+  #assertRoom(chunk: Uint8Array): void {
+    assert(this.length + chunk.length <= this.#capacityBytes, 'the bytes fit their capacity');
   }
 
   /** Extends the last part if the bytes follow it in memory. */

@@ -9,6 +9,7 @@
 import { assert } from '../../../base/core/assert.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
+import { HeldBytes } from '../../../base/core/held-bytes.ts';
 import { FRAGMENT_BODY_BYTES, SHARD_RECORD_BYTES_MAX } from '../../../base/core/limits.ts';
 import { shardKeyText } from '../../../base/core/shard-key.ts';
 import type { Clock, Timer } from '../../../base/platform/clock.ts';
@@ -24,9 +25,8 @@ import {
   type Format2Extent,
   type ShardIdentity,
 } from '../format/extent.ts';
-import { FragmentRuns, type PlainRun } from '../format/fragment-runs.ts';
+import { FragmentRuns } from '../format/fragment-runs.ts';
 import type { WatchedWriter } from './open-writers.ts';
-import { PendingBytes, giveBack } from './pending-bytes.ts';
 import type { Reservation } from './segment-set.ts';
 import { createWindowSink, type WindowSink } from './window-sink.ts';
 
@@ -60,7 +60,12 @@ export interface WriterParts<Receipt> {
   readonly release: (unused: boolean) => void;
 }
 
-type FullWindow = Omit<PlainRun, 'nonce'>;
+/** The data of fragments `first` … `first + count - 1`. */
+interface FullWindow {
+  readonly first: number;
+  readonly count: number;
+  readonly bytes: HeldBytes;
+}
 
 export class SegmentShardWriter<Receipt> implements WatchedWriter {
   readonly #parts: WriterParts<Receipt>;
@@ -72,7 +77,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   /** A call of the owner is running. */
   #busy = false;
   /** The bytes of the next window, which begins with fragment `#first`. */
-  readonly #pending: PendingBytes;
+  #pending: HeldBytes;
   #first = 0;
   /** The encrypted fragments of an inline shard. */
   #inlineFragments: Buffer | undefined;
@@ -100,7 +105,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
     this.#runs = new FragmentRuns(key, identity, this.#extent);
     this.#outlet = createWindowSink(segment, this.#extent, this.#runs);
     this.#isDirect = segment.handles?.direct !== undefined;
-    this.#pending = new PendingBytes(lengthBytes);
+    this.#pending = new HeldBytes(lengthBytes, Infinity);
   }
 
   async write(chunk: Uint8Array): Promise<void> {
@@ -131,7 +136,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   }
 
   async #write(chunk: Uint8Array, isShared: boolean): Promise<void> {
-    const [pending, { lengthBytes }] = [this.#pending, this.#extent];
+    const { lengthBytes } = this.#extent;
     if (this.#received + chunk.length > lengthBytes) {
       throw new PredastoreError(
         'body-too-long',
@@ -140,21 +145,21 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
     }
     this.#received += chunk.length;
     for (let at = 0; at < chunk.length;) {
-      const windowBytes = this.#windowBytes(isShared);
+      const [pending, windowBytes] = [this.#pending, this.#windowBytes(isShared)];
       const part = chunk.subarray(at, at + windowBytes - pending.length);
-      if (isShared) pending.share(part);
-      else pending.copy(part);
+      if (isShared) pending.add(part);
+      else pending.addCopy(part);
       at += part.length;
-      if (pending.length === windowBytes || pending.sharedMemoryBytes >= SHARED_MEMORY_BYTES_MAX)
+      if (pending.length === windowBytes || pending.pinnedBytes >= SHARED_MEMORY_BYTES_MAX)
         await this.#flush();
     }
     // The record may follow much later, and the sender's buffers should not wait for it.
-    if (this.#received === lengthBytes && pending.sharedMemoryBytes > 0) await this.#flush();
+    if (this.#received === lengthBytes && this.#pending.pinnedBytes > 0) await this.#flush();
   }
 
   /** Large for a fast sender, and for direct I/O, where every write waits for the disk. */
   #windowBytes(isChunkShared: boolean): number {
-    const isFast = isChunkShared || this.#pending.sharedMemoryBytes > 0;
+    const isFast = isChunkShared || this.#pending.pinnedBytes > 0;
     const isLarge = this.#isDirect || (isFast && this.#parts.hasRoom);
     return isLarge ? LARGE_WINDOW_BYTES : WINDOW_FRAGMENTS * FRAGMENT_BODY_BYTES;
   }
@@ -163,7 +168,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   commitInline(bytes: Uint8Array, record: Uint8Array): Promise<Receipt> {
     assert(this.#extent.isInline && bytes.length === this.#extent.lengthBytes, 'a whole inline shard');
     // `commit` encrypts them before it returns.
-    this.#pending.share(bytes);
+    this.#pending.add(bytes);
     this.#received = bytes.length;
     return this.commit(record);
   }
@@ -244,22 +249,29 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   #sealInline(): Buffer | undefined {
     const full = this.#detachWindow();
     if (full === undefined) return undefined;
-    const { first, count, pieces } = full;
+    const { first, count, bytes } = full;
     this.#inlineFragments = bodyBuffers.take(extentBytes(this.#extent));
-    this.#runs.seal({ first, count, pieces, nonce: this.#parts.nonces() }, this.#inlineFragments);
-    giveBack(pieces);
+    this.#runs.seal(
+      { first, count, pieces: bytes.parts, nonce: this.#parts.nonces() },
+      this.#inlineFragments,
+    );
+    bytes.release();
     return this.#inlineFragments;
   }
 
-  /** Takes the pending fragments that are complete. */
+  /** Takes the complete fragments. The rest is copied, so that no buffer of the sender stays behind. */
   #detachWindow(): FullWindow | undefined {
-    const [first, { length }] = [this.#first, this.#pending];
-    const isLast = first * FRAGMENT_BODY_BYTES + length === this.#extent.lengthBytes;
-    const bytes = isLast ? length : length - (length % FRAGMENT_BODY_BYTES);
-    const pieces = this.#pending.take(bytes);
-    if (bytes === 0) return undefined;
-    this.#first += fragmentsOf(bytes);
-    return { first, count: fragmentsOf(bytes), pieces };
+    const [first, bytes] = [this.#first, this.#pending];
+    const leftBytes = this.#extent.lengthBytes - first * FRAGMENT_BODY_BYTES;
+    const length = bytes.length - (bytes.length === leftBytes ? 0 : bytes.length % FRAGMENT_BODY_BYTES);
+    this.#pending = new HeldBytes(leftBytes - length, Infinity);
+    bytes.moveEnd(length, this.#pending);
+    if (length === 0) {
+      bytes.release();
+      return undefined;
+    }
+    this.#first += fragmentsOf(length);
+    return { first, count: fragmentsOf(length), bytes };
   }
 
   /** Writes the window after the previous write has completed. */
@@ -276,23 +288,23 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
     settled(this.#writing, 'the next flush or the commit awaits it');
   }
 
-  async #writeWindow({ first, count, pieces }: FullWindow): Promise<void> {
+  async #writeWindow({ first, count, bytes }: FullWindow): Promise<void> {
     this.#isWriting = true;
     try {
-      await this.#outlet.write({ first, count, pieces, nonce: this.#parts.nonces() });
+      await this.#outlet.write({ first, count, pieces: bytes.parts, nonce: this.#parts.nonces() });
     } catch (error) {
       this.#failure ??= error;
       throw diskError('writing a segment', error);
     } finally {
       this.#isWriting = false;
-      giveBack(pieces);
+      bytes.release();
     }
   }
 
   /** Releases the extent. No write to it may be in flight. */
   #end(unused: boolean): void {
     this.#idleTimer?.cancel();
-    giveBack(this.#pending.take(this.#pending.length));
+    this.#pending.release();
     if (this.#inlineFragments !== undefined) bodyBuffers.give(this.#inlineFragments);
     this.#parts.release(unused);
   }
