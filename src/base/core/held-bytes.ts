@@ -97,13 +97,11 @@ export class HeldBytes {
     }
   }
 
-  /** Call it when nothing reads the parts any more. An error path may skip it. */
+  /** Call it when nothing reads the parts any more. `length` stays valid. An error path may skip it. */
   release(): void {
     for (const part of this.#buffers.values()) bodyBuffers.give(part);
     this.#buffers.clear();
     this.parts.length = 0;
-    this.length = 0;
-    this.#pinnedBytes = 0;
     this.#room = undefined;
   }
 
