@@ -13,6 +13,7 @@ import { commandHelp } from '../tools/cli/help.ts';
 import { S3D_COMMANDS, parseS3dFlags, s3dHelp } from '../tools/cli/s3d-flags.ts';
 import { messageOf, isPredastoreError } from '../base/core/errors.ts';
 import { isJournal, withPriority } from '../base/platform/journal.ts';
+import { replaceEarlierFlags } from '../base/platform/process-flags.ts';
 import { releaseText, RUNNING_RELEASE } from '../base/platform/version.ts';
 
 const MISUSES: readonly string[] = ['invalid-config', 'invalid-key-file'];
@@ -29,6 +30,7 @@ async function commandLineOf(line: readonly string[]): Promise<CommandLine> {
 }
 
 async function main(line: readonly string[]): Promise<number> {
+  replaceEarlierFlags();
   const { args, notices } = await commandLineOf(line);
   const [name, command] = Object.entries(S3D_COMMANDS).find(([word]) => word === args[0]) ?? [];
   const flags = parseS3dFlags(args.slice(command === undefined ? 0 : 1), command?.options);

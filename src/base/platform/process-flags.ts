@@ -50,14 +50,18 @@ export const restartProgram =
     execve(process.execPath, [process.execPath, ...flags, ...process.argv.slice(1)], environment));
 
 /**
- * Call this before the node starts. An earlier release that restarts into this one passes its own flags on.
- * The call then does not return, because the program starts again with the right ones.
+ * An earlier release that restarts into this one passes its own flags on. The call then does not return,
+ * because the program starts again with the right ones. Call it before anything changes the environment.
  */
-export function applyProcessSettings(): void {
+export function replaceEarlierFlags(): void {
   const { execArgv } = process;
   const flags = processFlagsFor(process.env);
   if (execArgv[0] === EARLIER_FLAG && !flags.every((flag) => execArgv.includes(flag)))
     restartProgram?.([...flags, ...execArgv.slice(1)], process.env);
+}
+
+/** Call this before the node starts. */
+export function applyProcessSettings(): void {
   for (const flag of v8FlagsFor(process.versions.node)) setFlagsFromString(flag);
   Buffer.poolSize = SHARED_BUFFER_BYTES;
 }

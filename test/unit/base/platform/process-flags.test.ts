@@ -2,7 +2,9 @@
 // counts and sizes, and hold on every supported release of Node.js.
 
 import { spawnSync } from 'node:child_process';
-import { resolve } from 'node:path';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { NODE_PROCESS_FLAGS } from '../../../../src/base/platform/process-flags.ts';
 
@@ -10,7 +12,8 @@ const MIB = 1024 * 1024;
 const PRELUDE = `
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises';
-import { applyProcessSettings } from ${JSON.stringify(resolve('dist/src/base/platform/process-flags.js'))};
+import { applyProcessSettings, replaceEarlierFlags } from ${JSON.stringify(resolve('dist/src/base/platform/process-flags.js'))};
+replaceEarlierFlags();
 applyProcessSettings();
 const report = (value) => console.log('result ' + JSON.stringify(value));
 `;
@@ -97,6 +100,37 @@ testWithExecve(
     );
     expect(result).toContain('--no-memory-reducer');
     expect(result.join(' ')).not.toContain('semi-space');
+  },
+  60_000,
+);
+
+testWithExecve(
+  's3d starts again before its setup removes variables from the environment',
+  () => {
+    const volume = mkdtempSync(join(tmpdir(), 'predastore-restart-'));
+    const probe = `if (process.execArgv.includes('--no-memory-reducer')) {
+      console.log(process.env.PREDASTORE_BUCKETS);
+      process.exit();
+    }`;
+    const flags = [
+      '--initial-old-space-size=256',
+      '--import',
+      `data:text/javascript,${encodeURIComponent(probe)}`,
+    ];
+    const command = [resolve('dist/src/bin/s3d.cjs'), '--auto-setup', '--base-path', volume];
+    const env = {
+      ...process.env,
+      PREDASTORE_ACCESS_KEY_ID: 'FIRSTKEY1234',
+      PREDASTORE_SECRET_ACCESS_KEY: 'the first secret',
+      PREDASTORE_BUCKETS: 'photos',
+    };
+    const { stdout } = spawnSync(process.execPath, [...flags, ...command], {
+      env,
+      encoding: 'utf8',
+      timeout: 50_000,
+    });
+    rmSync(volume, { recursive: true });
+    expect(stdout).toBe('photos\n');
   },
   60_000,
 );
