@@ -5,7 +5,7 @@
 //   promises    that the thread creates
 //   callbacks   that the event loop runs: I/O, timers, immediates and events of the native core
 //   coreCalls   of functions of the native core
-//   copiedKib   by `set`, `copy` and `concat`, by Node's HTTP parser, and by calls into the core that copy
+//   copiedKib   by `set`, `copy` and `concat`, by Node's HTTP parser for a reader, and by calls into the core
 //   reports     Raft monitoring reports (RAFTZ) that the node requests from NATS
 
 const { createHook, executionAsyncResource } = require('node:async_hooks');

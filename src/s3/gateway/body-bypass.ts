@@ -1,8 +1,8 @@
 // Receives a large request body from the native TLS front in buffers of 1 MiB, instead of through the socket.
 //
 // Node's HTTP parser remains the only judge of where a request ends: it gets every byte of the connection, in
-// order. With Content-Length it skips over the bytes without reading or copying them, because its callback
-// for bodies is removed meanwhile. With Transfer-Encoding it copies the body out as usual.
+// order, and pushes a copy of the body to the request. With Content-Length the reader gets the buffer itself,
+// and the copy is freed at once. With Transfer-Encoding the reader gets the copy, which has no framing.
 //
 // Invariants:
 //   1. A buffer is lent only when the parser has read all that the socket still delivers.
@@ -28,7 +28,7 @@ export interface BypassReader {
   /** The bytes of the HTTP body that the reader has been given. */
   readonly receivedBytes: () => number;
   readonly hasRoom: () => boolean;
-  /** Takes bytes that the parser has skipped, with one reference to their buffer. */
+  /** Takes bytes that the parser has counted as body, with one reference to their buffer. */
   readonly take: (chunk: Uint8Array) => void;
 }
 
@@ -39,11 +39,8 @@ interface BypassOptions {
   readonly reader: BypassReader;
 }
 
-/** What Node's HTTP server adds to a socket. It is not documented, so each use checks for it. */
 interface ParsedSocket extends SecuredSocket {
-  readonly parser?:
-    (Record<number, unknown> & { readonly constructor: { readonly kOnBody?: unknown } }) | null;
-  /** The parser must get no input. */
+  /** The parser must get no input. Node's HTTP server adds this member, and does not document it. */
   readonly _paused?: boolean;
 }
 
@@ -62,6 +59,8 @@ export class BodyBypass {
   #isLent = false;
   #isDue = false;
   #isOver = false;
+  /** The bytes that the parser has pushed for the current buffer. Undefined while its copies are read. */
+  #discardedBytes: number | undefined;
   #timer: Timer | undefined;
 
   private constructor(
@@ -88,6 +87,7 @@ export class BodyBypass {
 
   start(sender: SenderSpeed): void {
     this.#sender = sender;
+    if (this.#contentLength !== undefined) this.#interceptCopies();
     this.proceed();
   }
 
@@ -154,38 +154,31 @@ export class BodyBypass {
 
   /** Gives the bytes to the parser and, through it or directly, to the reader. Drops their reference. */
   #deliver(bytes: Buffer, isAll: boolean): void {
-    const position = this.#position();
-    const isSkipped = bytes.length > 0 && this.#skip(bytes);
-    if (!isSkipped) this.#parse(bytes);
-    else if (this.#request.complete !== isAll) this.#socket.destroy();
-    // A parser that has delivered the bytes nevertheless must not cause them to be read twice.
-    else if (!this.#isOver && this.#position() === position) {
-      this.#reader.take(bytes);
-      return;
+    this.#discardedBytes = 0;
+    this.#parse(bytes);
+    const discardedBytes = this.#discardedBytes;
+    this.#discardedBytes = undefined;
+    // Otherwise the parser has delivered the bytes itself, or the request is no longer read.
+    if (discardedBytes > 0) {
+      if (discardedBytes !== bytes.length || this.#request.complete !== isAll) this.#socket.destroy();
+      else if (!this.#isOver) {
+        this.#reader.take(bytes);
+        return;
+      }
     }
     bodyBuffers.give(bytes);
   }
 
-  /** Lets the parser count bytes of the body. False if it has to deliver them itself. */
-  #skip(bytes: Buffer): boolean {
-    const { parser, destroyed } = this.#socket;
-    const slot = parser?.constructor.kOnBody;
-    if (this.#contentLength === undefined || destroyed || !parser || typeof slot !== 'number') return false;
-    const onBody = parser[slot];
-    if (typeof onBody !== 'function') return false;
-    // The latest releases of Node.js 24 remember the callback. It then gets a copy, and drops that because
-    // of this flag.
-    const request: IncomingMessage & { _dumped?: boolean | undefined } = this.#request;
-    const wasDumped = request._dumped;
-    request._dumped = true;
-    parser[slot] = null;
-    try {
-      this.#socket.emit('data', bytes);
-    } finally {
-      parser[slot] = onBody;
-      request._dumped = wasDumped;
-    }
-    return true;
+  /** Keeps the parser's copies of lent buffers from reaching the reader. */
+  #interceptCopies(): void {
+    const request = this.#request;
+    const push = request.push.bind(request);
+    request.push = (chunk: unknown, encoding): boolean => {
+      if (this.#discardedBytes === undefined || !Buffer.isBuffer(chunk)) return push(chunk, encoding);
+      this.#discardedBytes += chunk.length;
+      freeCopy(chunk);
+      return true;
+    };
   }
 
   /** The parser copies the body out of the bytes. Slices limit how far it parses beyond the request. */
@@ -212,4 +205,13 @@ export class BodyBypass {
     if (this.#room !== undefined) bodyBuffers.give(this.#room);
     this.#room = undefined;
   }
+}
+
+/**
+ * Frees the memory now, so that the next copy reuses it while it is in the CPU cache. Left to the garbage
+ * collector, each copy takes new pages, which costs five times as much. Node.js 20 cannot free it early.
+ */
+function freeCopy(copy: Uint8Array): void {
+  const memory: ArrayBufferLike & { transfer?: (lengthBytes: number) => unknown } = copy.buffer;
+  if (memory.byteLength === copy.length && !bodyBuffers.has(copy)) memory.transfer?.(0);
 }

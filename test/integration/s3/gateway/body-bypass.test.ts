@@ -28,7 +28,7 @@ let seen;
 /** Reads as a PUT does. The headers that begin with `x-` say how. */
 async function handle(request, response) {
   const { headers } = request;
-  const entry = { url: request.url, bytes: 0, chunks: 0 };
+  const entry = { url: request.url, bytes: 0, chunks: 0, copies: [] };
   seen.push(entry);
   const onFirstRead = () => expectsContinue(request) && response.writeContinue();
   const idleTimeoutMs = Number(headers['x-idle-ms'] ?? 60_000);
@@ -42,6 +42,7 @@ async function handle(request, response) {
       hash.update(chunk);
       entry.bytes += chunk.length;
       entry.chunks += 1;
+      if (entry.chunks === 1) recordCopies(request, entry.copies);
       if (headers['x-flaps'] !== undefined) sender.isSlow = entry.chunks % 5 < 2;
       if (entry.bytes >= limit) break;
     }
@@ -53,6 +54,15 @@ async function handle(request, response) {
   await body.return();
   response.writeHead(200, { 'Content-Length': 5 }).write('done.');
   await endAfterDraining(request, response, systemClock, false);
+}
+
+/** Collects what the parser pushes from now on. */
+function recordCopies(request, copies) {
+  const push = request.push.bind(request);
+  request.push = (chunk) => {
+    if (chunk !== null) copies.push(chunk);
+    return push(chunk);
+  };
 }
 
 function requestOf(url, length, { isChunked = false, headers = {}, chunkBytes = 100_000 } = {}) {
@@ -98,6 +108,10 @@ const outcomes = () => seen.map(({ url, outcome }) => [url, outcome]);
     await until(() => client.replies() === 1);
     expect(outcomes()).toEqual([['/a', md5(4 * MIB)]]);
     expect(seen[0].socketBytes).toBeLessThan(1000);
+    // A copy that was freed has no length. Node.js 20 cannot free one.
+    const keptBytes = seen[0].copies.reduce((sum, copy) => sum + copy.length, 0);
+    expect(seen[0].copies.length).toBeGreaterThan(0);
+    expect(keptBytes < 1000).toBe(!isChunked && 'transfer' in ArrayBuffer.prototype);
     client.socket.destroy();
   });
 
