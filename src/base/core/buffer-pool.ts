@@ -57,7 +57,9 @@ export class BufferPool {
   /** Adds a reference to the buffer that contains `part`. Like `give`, it ignores memory from elsewhere. */
   share(part: Uint8Array): void {
     const block = this.#blocks.get(part.buffer);
-    if (block !== undefined) block.holders += 1;
+    if (block === undefined) return;
+    assert(block.holders > 0, 'a buffer is shared only before it is given back');
+    block.holders += 1;
   }
 
   /** Drops a reference to the buffer that contains `part`. */

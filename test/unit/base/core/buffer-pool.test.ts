@@ -27,6 +27,13 @@ test('foreign memory is never handed out, and a double release is a bug', () => 
   expect(() => pool.give(own)).toThrow('given back once');
 });
 
+test('a reference to a released buffer is a bug, because the next request may overwrite its bytes', () => {
+  const pool = new BufferPool();
+  const released = pool.take(65_536);
+  pool.give(released);
+  expect(() => pool.share(released)).toThrow('shared only before it is given back');
+});
+
 test('buffers of a burst are not kept, and do not block buffers of another size', () => {
   const pool = new BufferPool();
   const reused = (count, bytes) => {
