@@ -141,6 +141,19 @@ test.each([
   expect(HeldBytes.memoryOf([held])).toBeLessThan(3 * MIB);
 });
 
+test('the end of held bytes moves on as a copy, and the rest keeps its length after the release', () => {
+  const [held, next] = [new HeldBytes(MIB, 3 * MIB), new HeldBytes(MIB, 3 * MIB)];
+  const chunk = bodyBuffers.take(MIB / 2).fill('abc');
+  const end = Buffer.from(chunk.subarray(400_000));
+  held.add(chunk);
+  bodyBuffers.give(chunk);
+  held.moveEnd(400_000, next);
+  held.release();
+  const reused = bodyBuffers.take(MIB / 2).fill(0xee);
+  expect([reused.buffer === chunk.buffer, held.length, next.pinnedBytes]).toEqual([true, 400_000, 0]);
+  expect(Buffer.concat(next.parts).equals(end)).toBe(true);
+});
+
 test.each([false, true])('full copies are not computed (slow sender: %s)', async (isSlow) => {
   const shape = { k: 1, m: 2, cellBytes: CELL, sizeBytes: 9 * CELL + 5 };
   const kernel = { multiply: jest.fn() };

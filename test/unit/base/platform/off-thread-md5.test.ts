@@ -1,4 +1,4 @@
-// The thread that hashes bodies gives the MD5 that everybody gives, however many bodies it has and however they come.
+// The threads that hash bodies compute the standard MD5, however many bodies they have and however those are cut.
 
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
@@ -28,6 +28,33 @@ const expected = (parts) => createHash('md5').update(Buffer.concat(parts)).diges
         expect(await Promise.all(all.map(hashOf))).toEqual(all.map(expected));
       }),
       { seed: 1321, numRuns: 60 },
+    );
+  });
+
+  // A process starts one thread for four cores, so most test machines would never run a second one.
+  test('keeps the order of every body on several threads', async () => {
+    const waiting = new Map();
+    const threads = nativeCore.md5Start((ticket) => waiting.get(ticket)(), 4);
+    const update = (hash, parts) =>
+      new Promise((resolve) => {
+        waiting.set(waiting.size, resolve);
+        nativeCore.md5Update(threads, hash, waiting.size - 1, parts);
+      });
+    const digestOf = async (runs) => {
+      const [hash, digest] = [nativeCore.md5New(), Buffer.alloc(16)];
+      await Promise.all(runs.map((parts) => update(hash, parts)));
+      nativeCore.md5Finish(hash, digest);
+      return digest.toString('hex');
+    };
+    const run = fc.array(fc.oneof(fc.nat(200), fc.nat(150_000)), { maxLength: 3, size: 'max' });
+    const bodies = fc.array(fc.array(run, { maxLength: 4 }), { maxLength: 60, size: 'max' });
+    await fc.assert(
+      fc.asyncProperty(bodies, async (lengths) => {
+        let seed = 0;
+        const all = lengths.map((runs) => runs.map((parts) => parts.map((part) => bytesOf(seed++, part))));
+        expect(await Promise.all(all.map(digestOf))).toEqual(all.map((runs) => expected(runs.flat())));
+      }),
+      { seed: 1322, numRuns: 20 },
     );
   });
 
