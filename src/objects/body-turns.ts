@@ -11,7 +11,7 @@ import { afterTurn, type Clock } from '../base/platform/clock.ts';
 
 const SHORT_BYTES_MAX = 256 * 1024;
 /** The size of one reply window. A run of stripes is usually longer, and so is a portion by itself. */
-const PORTION_BYTES = 512 * 1024;
+export const PORTION_BYTES = 512 * 1024;
 /** After a short body begins, further short bodies are expected for this long. */
 const EXPECTED_MS = 1_000;
 /** The longest wait of a large transfer, so that none starves when the event loop is busy. */

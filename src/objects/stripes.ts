@@ -87,6 +87,13 @@ export function cellColumns(stripe: Stripe, index: number, range: ByteRange): By
   return start < end ? { start: start - cellStart, end: end - cellStart } : { start: 0, end: 0 };
 }
 
+/** The data cell that holds a byte of the object, and the position in the object where that cell ends. */
+export function cellAt(shape: BlobShape, position: number): { readonly index: number; readonly end: number } {
+  const { start, cellBytes, dataBytes } = stripeAt(shape, Math.floor(position / (shape.k * shape.cellBytes)));
+  const index = Math.floor((position - start) / cellBytes);
+  return { index, end: start + Math.min(dataBytes, (index + 1) * cellBytes) };
+}
+
 /** The stripes that a non-empty range of the object touches, first and last. */
 export function stripesOf(
   shape: BlobShape,

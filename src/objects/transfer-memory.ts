@@ -12,6 +12,8 @@ const COPIES = 4;
 
 /** Each write to a socket wakes two threads, so fast clients get large windows. */
 export const SEND_WINDOW_BYTES = 512 * KIB;
+/** For a client that takes several MiB a second, while the budget has plenty of room. */
+export const LARGE_SEND_WINDOW_BYTES = 2 * MIB;
 export const ON_DEMAND_BYTES = REQUEST_BYTES + CELL_BYTES;
 
 /**
@@ -24,6 +26,11 @@ export function sendWindowsBytes(lengthBytes: number, pinnedBytes: number): numb
 
 export function readAheadBytes(lengthBytes: number): number {
   return Math.min(FULL_SPEED_BYTES, ON_DEMAND_BYTES + 2 * lengthBytes);
+}
+
+/** Two large windows keep one more buffer of each data shard than two usual ones. */
+export function largeWindowsBytes(lengthBytes: number): number {
+  return readAheadBytes(lengthBytes) + LARGE_SEND_WINDOW_BYTES;
 }
 
 export function uploadBytes(lengthBytes: number): number {

@@ -81,8 +81,8 @@ export interface OutgoingBody {
    * `return()` of `bytes`.
    */
   readonly take?: (limitBytes: number) => Promise<HeldBytes>;
-  /** The next `limitBytes` that the body's memory reservation covers. */
-  readonly windowBytes?: () => number;
+  /** The next `limitBytes` that the body's memory reservation covers. It may grow for a fast client. */
+  readonly windowBytes?: (isClientFast?: boolean) => number;
   /** Keeps that reservation after the last `take`, until the returned function is called. */
   readonly retain?: () => () => void;
 }
@@ -91,6 +91,16 @@ export interface OutgoingBody {
 export interface ByteRange {
   readonly start: number;
   readonly end: number;
+}
+
+/** One chunk, or several consecutive ones that a source delivers in one step. */
+export type Portion = Uint8Array | readonly Uint8Array[];
+
+export async function* chunksOf(portions: AsyncIterable<Portion>): AsyncGenerator<Uint8Array> {
+  for await (const portion of portions) {
+    if (portion instanceof Uint8Array) yield portion;
+    else for (const chunk of portion) yield chunk;
+  }
 }
 
 /** Wraps a buffer as a body without digest claims. */
@@ -108,8 +118,8 @@ export async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
  * Wraps a generator so that `release` also runs if the consumer stops before the first byte, because a
  * generator that never started skips its `finally`. `release` may run twice.
  */
-export function releasing(bytes: AsyncGenerator<Uint8Array>, release: () => void): AsyncIterable<Uint8Array> {
-  const iterator: AsyncIterator<Uint8Array> = {
+export function releasing<T>(bytes: AsyncGenerator<T>, release: () => void): AsyncIterable<T> {
+  const iterator: AsyncIterator<T> = {
     next: () => bytes.next(),
     return: () => {
       release();
@@ -119,26 +129,37 @@ export function releasing(bytes: AsyncGenerator<Uint8Array>, release: () => void
   return { [Symbol.asyncIterator]: () => iterator };
 }
 
+/** A large window may begin in one buffer of each shard, and end in another. */
+const PINNED_FACTOR = 3;
+
 /** A body read from borrowed buffers: the source reuses each one as soon as the next is requested. */
 export class BorrowedBufferBody implements OutgoingBody {
   readonly lengthBytes: number;
   readonly bytes: BodyBytes;
-  readonly #portions: AsyncIterator<Uint8Array>;
-  #rest: Uint8Array = NOTHING;
+  readonly #portions: AsyncIterator<Portion>;
+  /** The unread chunks of the last portion, in reverse order. */
+  #rest: Uint8Array[] = [];
   #leftBytes: number;
   #hasEnded = false;
 
-  constructor(lengthBytes: number, portions: AsyncIterable<Uint8Array>) {
+  constructor(lengthBytes: number, portions: AsyncIterable<Portion>) {
     this.lengthBytes = lengthBytes;
     this.#leftBytes = lengthBytes;
     this.#portions = portions[Symbol.asyncIterator]();
     let isBorrowed = false;
     const copies: AsyncIterator<Uint8Array> = {
       next: async () => {
-        const step = await this.#portions.next();
-        return step.done === true || isBorrowed ? step : { done: false, value: Buffer.from(step.value) };
+        for (;;) {
+          const chunk = this.#rest.pop();
+          if (chunk !== undefined) return { done: false, value: isBorrowed ? chunk : Buffer.from(chunk) };
+          if (!this.#accept(await this.#portions.next())) return { done: true, value: undefined };
+        }
       },
-      return: async () => (await this.#portions.return?.()) ?? { done: true, value: undefined },
+      return: async () => {
+        this.#rest = [];
+        await this.#portions.return?.();
+        return { done: true, value: undefined };
+      },
     };
     this.bytes = { [Symbol.asyncIterator]: () => copies, borrow: () => void (isBorrowed = true) };
   }
@@ -146,23 +167,31 @@ export class BorrowedBufferBody implements OutgoingBody {
   /** Up to a cell is copied into one buffer, so that a slow reader holds no more than that. */
   readonly take = async (limitBytes: number): Promise<HeldBytes> => {
     const wanted = Math.min(limitBytes, this.#leftBytes);
-    const held = new HeldBytes(wanted, limitBytes > CELL_BYTES ? PINNED_BYTES_MAX : 0);
-    while (held.length < wanted) {
-      if (this.#rest.length === 0) this.#rest = await this.#next();
-      const room = wanted - held.length;
-      const part = this.#rest.length <= room ? this.#rest : this.#rest.subarray(0, room);
-      held.add(part);
-      this.#leftBytes -= part.length;
-      this.#rest = part === this.#rest ? NOTHING : this.#rest.subarray(room);
-    }
+    const pinnedBytesMax = Math.max(PINNED_BYTES_MAX, PINNED_FACTOR * limitBytes);
+    const held = new HeldBytes(wanted, limitBytes > CELL_BYTES ? pinnedBytesMax : 0);
+    while (!this.#fill(held, wanted))
+      if (!this.#accept(await this.#portions.next())) throw new RangeError('a body is shorter than it said');
+    this.#leftBytes -= wanted;
     if (this.#leftBytes === 0) await this.#end();
     return held;
   };
 
-  async #next(): Promise<Uint8Array> {
-    const step = await this.#portions.next();
-    if (step.done === true) throw new RangeError('a body is shorter than it said');
-    return step.value;
+  /** Returns false if the unread chunks end before `held` has `lengthBytes`. */
+  #fill(held: HeldBytes, lengthBytes: number): boolean {
+    for (let room = lengthBytes - held.length; room > 0; room = lengthBytes - held.length) {
+      const chunk = this.#rest.pop();
+      if (chunk === undefined) return false;
+      if (chunk.length > room) this.#rest.push(chunk.subarray(room));
+      held.add(chunk.length > room ? chunk.subarray(0, room) : chunk);
+    }
+    return true;
+  }
+
+  /** Returns false at the end of the source. */
+  #accept(step: IteratorResult<Portion>): boolean {
+    if (step.done === true) return false;
+    this.#rest = step.value instanceof Uint8Array ? [step.value] : step.value.toReversed();
+    return true;
   }
 
   async #end(): Promise<void> {
@@ -207,8 +236,6 @@ export async function* lend(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   yield await Promise.resolve(bytes);
   bodyBuffers.give(bytes);
 }
-
-const NOTHING = new Uint8Array(0);
 
 /** Collects a body that is known to be small; refuses to grow past `limitBytes`. */
 export async function collect(source: AsyncIterable<Uint8Array>, limitBytes: number): Promise<Buffer> {

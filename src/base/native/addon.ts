@@ -159,6 +159,8 @@ export const FrontEvent = {
   RECEIVED: 6,
   /** Like RECEIVED, and the client sends no more. The socket ends after `frontRestore`. */
   RECEIVED_LAST: 7,
+  /** A slow client has taken a further 512 KiB of a longer write. */
+  PROGRESSED: 8,
 } as const;
 
 /** Why a TLS handshake failed, in the order of the core's numbers. */
@@ -329,7 +331,7 @@ export interface NativeCore {
    * Node.js gets the connections.
    */
   frontSecure(front: Front, certificates: Uint8Array, key: Uint8Array, version: number): void;
-  /** Sends at most 576 KiB to a client, one write at a time. Returns a FrontWrite value. */
+  /** Sends at most 2 MiB after a short head, one write at a time. Returns a FrontWrite value. */
   frontWrite(front: Front, line: number, head: Uint8Array, body: readonly Uint8Array[]): number;
   /** Stops passing input to the socket. Returns how many bytes the socket has got in all, or GONE. */
   frontDivert(front: Front, line: number): number;

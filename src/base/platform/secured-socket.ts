@@ -7,18 +7,25 @@
 
 import { Socket } from 'node:net';
 import { FrontInput, FrontWrite } from '../native/addon.ts';
+import type { TimeoutClock } from './clock.ts';
 
 /** The connection inside the core. */
 export interface FrontConnection {
   /** Returns a FrontWrite value. */
   write(head: Uint8Array, body: readonly Uint8Array[]): number;
-  /** Registers the callback for a write that returned LENT: the core still reads its buffers. */
-  whenWritten(lender: (isSent: boolean) => void): void;
+  /** Registers the callbacks for a write that returned LENT: the core still reads its buffers. */
+  whenWritten(lender: Lender): void;
   /** These four are `frontDivert`, `frontLend`, `frontRecall` and `frontRestore` of the core. */
   divert(): number;
   lend(buffer: Uint8Array, onReceived: Received): number;
   recall(): void;
   restore(): number;
+}
+
+export interface Lender {
+  written(isSent: boolean): void;
+  /** See `FrontEvent.PROGRESSED`. */
+  progressed(): void;
 }
 
 /** The core has released a buffer that holds `count` bytes. `isLast`: the client sends no more. */
@@ -37,8 +44,12 @@ const HIGH_WATER_MARK_BYTES = 256 * 1024;
 const PAUSED_BYTES_MAX = 64 * 1024;
 /** The size limits of one write to the core. */
 const HEAD_BYTES_MAX = 16 * 1024;
-const BODY_BYTES_MAX = 512 * 1024;
+const BODY_BYTES_MAX = 2 * 1024 * 1024;
 const BODY_PARTS_MAX = 512;
+/** A client is fast after it has taken so many bytes in a row, which socket buffers alone do not … */
+const FAST_BYTES = 2 * 1024 * 1024;
+/** … at this rate. A write of BODY_BYTES_MAX then takes 0.4 s. */
+const FAST_BYTES_PER_MS = 5 * 1024;
 const NOTHING = Buffer.alloc(0);
 const WAKE_BYTE = '.';
 
@@ -48,12 +59,19 @@ export class SecuredSocket extends Socket {
   readonly tlsVersion: '1.2' | '1.3';
   override readonly remoteAddress: string;
   override readonly remotePort: number;
+  /** Whether the last writes were long, and the client has taken them quickly. */
+  isFast = false;
   readonly #line: FrontConnection;
+  readonly #clock: TimeoutClock;
+  #fastBytes = 0;
+  #progressedMs = 0;
+  /** The chunks from `gather` that are not written yet, with their parts. */
+  #gathered: Map<Chunk['chunk'], readonly Uint8Array[]> | undefined;
   /** While the input is diverted: the value at which `bytesRead` stops. */
   #divertedAtBytes: number | undefined;
 
   /** `peer` has the format of FrontEvent.ARRIVED. */
-  constructor(descriptor: number, peer: string, line: FrontConnection) {
+  constructor(descriptor: number, peer: string, clock: TimeoutClock, line: FrontConnection) {
     super({
       fd: descriptor,
       readable: true,
@@ -66,7 +84,23 @@ export class SecuredSocket extends Socket {
     this.remoteAddress = address;
     this.remotePort = Number(port);
     this.#line = line;
+    this.#clock = clock;
     this.once('end', () => this.#destroyIfAborted());
+  }
+
+  /** The time since the pending write began, or since the client last took 512 KiB of it. */
+  get stalledMs(): number {
+    return this.#clock.monotonicMs() - this.#progressedMs;
+  }
+
+  /**
+   * Returns a chunk that this socket replaces with `parts` when it is written, so that they pass through
+   * Node's streams as one. Nothing on the way may depend on its length, as chunked encoding does.
+   */
+  gather(parts: readonly Uint8Array[]): Buffer {
+    const chunk = Buffer.allocUnsafe(1);
+    (this.#gathered ??= new Map()).set(chunk, parts);
+    return chunk;
   }
 
   /** The core stops passing input to the descriptor. What it has passed already is read as usual. */
@@ -120,26 +154,61 @@ export class SecuredSocket extends Socket {
 
   override _writev(chunks: readonly Chunk[], done: Done): void {
     const parts: Uint8Array[] = [];
-    for (const { chunk, encoding } of chunks)
-      if (chunk.length > 0) parts.push(typeof chunk === 'string' ? Buffer.from(chunk, encoding) : chunk);
+    for (const { chunk, encoding } of chunks) {
+      const gathered = this.#gathered?.get(chunk);
+      if (gathered !== undefined) parts.push(...gathered);
+      else if (chunk.length > 0) parts.push(typeof chunk === 'string' ? Buffer.from(chunk, encoding) : chunk);
+      this.#gathered?.delete(chunk);
+    }
     this.#send(parts.reverse(), done);
   }
 
   /** `parts` is in reverse order: the last element is sent first. */
   #send(parts: Uint8Array[], done: Done): void {
-    // A write resets the idle timeout.
-    if (this.timeout) this.setTimeout(this.timeout);
+    this.#resetIdleTimeout();
     let outcome: number = FrontWrite.SENT;
-    while (parts.length > 0 && outcome === FrontWrite.SENT)
-      outcome = this.destroyed ? FrontWrite.GONE : this.#line.write(takeHead(parts), takeBody(parts));
+    let body: readonly Uint8Array[] = parts;
+    while (parts.length > 0 && outcome === FrontWrite.SENT) {
+      const head = takeHead(parts);
+      body = takeBody(parts);
+      outcome = this.destroyed ? FrontWrite.GONE : this.#line.write(head, body);
+      // After short writes the connection returns to this thread, which must not encrypt a long one.
+      if (outcome === FrontWrite.SENT) this.#setFastBytes(0);
+    }
     if (outcome !== FrontWrite.LENT) {
       done(outcome === FrontWrite.SENT ? null : brokenPipe());
       return;
     }
-    this.#line.whenWritten((isSent) => (isSent ? this.#send(parts, done) : done(brokenPipe())));
+    const bytes = body.reduce((sum, { length }) => sum + length, 0);
+    this.#awaitWrite(bytes, (isSent) => (isSent ? this.#send(parts, done) : done(brokenPipe())));
+  }
+
+  #awaitWrite(bytes: number, onWritten: Lender['written']): void {
+    const begunMs = this.#clock.monotonicMs();
+    this.#progressedMs = begunMs;
+    this.#line.whenWritten({
+      written: (isSent) => {
+        const isQuick = bytes >= FAST_BYTES_PER_MS * (this.#clock.monotonicMs() - begunMs);
+        this.#setFastBytes(isQuick ? this.#fastBytes + bytes : 0);
+        onWritten(isSent);
+      },
+      progressed: () => {
+        this.#progressedMs = this.#clock.monotonicMs();
+        this.#resetIdleTimeout();
+      },
+    });
     super._write(WAKE_BYTE, 'latin1', (error) => {
       if (error) this.destroy(error);
     });
+  }
+
+  #setFastBytes(bytes: number): void {
+    this.#fastBytes = bytes;
+    this.isFast = bytes >= FAST_BYTES;
+  }
+
+  #resetIdleTimeout(): void {
+    if (this.timeout) this.setTimeout(this.timeout);
   }
 }
 

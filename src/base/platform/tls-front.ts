@@ -18,7 +18,8 @@ import {
   type NativeCore,
 } from '../native/addon.ts';
 import type { Runtime } from './runtime.ts';
-import { SecuredSocket, type Received } from './secured-socket.ts';
+import { lagFree } from './clock.ts';
+import { SecuredSocket, type Lender, type Received } from './secured-socket.ts';
 import { TlsFallback } from './tls-fallback.ts';
 
 /** `certificate`: the client rejected ours. `closed`: the client hung up during the handshake. */
@@ -64,7 +65,7 @@ export class TlsFront {
   readonly #options: FrontOptions;
   readonly #fallback: TlsFallback;
   /** The callbacks of pending writes, by connection. */
-  readonly #lenders = new Map<number, (isSent: boolean) => void>();
+  readonly #lenders = new Map<number, Lender>();
   /** The callbacks of the buffers that are lent for input, by connection. */
   readonly #receivers = new Map<number, Received>();
   /** Why the core rejected the current certificate; logged once. */
@@ -101,6 +102,9 @@ export class TlsFront {
       case FrontEvent.WRITTEN:
         this.#written(line, value === 1);
         return;
+      case FrontEvent.PROGRESSED:
+        this.#lenders.get(line)?.progressed();
+        return;
       case FrontEvent.RECEIVED:
       case FrontEvent.RECEIVED_LAST:
         this.#received(line, value, event === FrontEvent.RECEIVED_LAST);
@@ -132,7 +136,7 @@ export class TlsFront {
   };
 
   #socketOf(line: number, descriptor: number, peer: string): SecuredSocket {
-    return new SecuredSocket(descriptor, peer, {
+    return new SecuredSocket(descriptor, peer, lagFree(this.#options.clock), {
       write: (head, body) => this.#core.frontWrite(this.#front, line, head, body),
       whenWritten: (lender) => void this.#lenders.set(line, lender),
       divert: () => this.#core.frontDivert(this.#front, line),
@@ -155,7 +159,7 @@ export class TlsFront {
   #written(line: number, isSent: boolean): void {
     const lender = this.#lenders.get(line);
     this.#lenders.delete(line);
-    lender?.(isSent);
+    lender?.written(isSent);
   }
 
   get port(): number {

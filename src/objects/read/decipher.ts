@@ -1,7 +1,13 @@
 // Decrypts a range of a blob that is encrypted with SSE-C or SSE-KMS. The native core does that for a long
 // range, on another thread.
 
-import { BorrowedBufferBody, releaseBody, type ByteRange } from '../../base/core/body.ts';
+import {
+  BorrowedBufferBody,
+  chunksOf,
+  releaseBody,
+  type ByteRange,
+  type Portion,
+} from '../../base/core/body.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { bulkCoreFor, inBulk } from '../../base/platform/bulk-work.ts';
@@ -12,14 +18,14 @@ const NOTHING = Buffer.alloc(0);
 
 /** `bytes` is that range of the blob with the origin `write`. Each chunk is valid until the next. */
 export async function* decipher(
-  bytes: AsyncIterable<Uint8Array>,
+  bytes: AsyncIterable<Portion>,
   cipher: ObjectCipher,
   { write, range }: { readonly write: WriteId; readonly range: ByteRange },
   core = bulkCoreFor(range.end - range.start),
 ): AsyncGenerator<Uint8Array> {
   if (core === null) {
     const stream = cipher.stream(write, range.start);
-    for await (const chunk of bytes) yield stream.update(chunk);
+    for await (const chunk of chunksOf(bytes)) yield stream.update(chunk);
     return;
   }
   const key = cipher.keyOf(write);

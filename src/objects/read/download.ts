@@ -23,7 +23,14 @@ import { PredastoreError } from '../../base/core/errors.ts';
 import { CELL_BYTES, RECLAIM_GRACE_MIN_MS, STREAM_PROGRESS_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { lagFree, type TimeoutClock, type Timer } from '../../base/platform/clock.ts';
 import { settled } from '../../base/platform/task.ts';
-import { ON_DEMAND_BYTES, readAheadBytes, SEND_WINDOW_BYTES, sendWindowsBytes } from '../transfer-memory.ts';
+import {
+  LARGE_SEND_WINDOW_BYTES,
+  largeWindowsBytes,
+  ON_DEMAND_BYTES,
+  readAheadBytes,
+  SEND_WINDOW_BYTES,
+  sendWindowsBytes,
+} from '../transfer-memory.ts';
 import type { FollowedBlobs } from './followed-blobs.ts';
 import type { CachedReads } from './cache/cached-reads.ts';
 import {
@@ -171,7 +178,14 @@ class Download implements OutgoingBody {
     this.#timer = this.#watch();
   }
 
-  readonly windowBytes = (): number => (this.#source?.readsAhead === true ? SEND_WINDOW_BYTES : CELL_BYTES);
+  readonly windowBytes = (isClientFast = false): number => {
+    if (this.#source?.readsAhead !== true) return CELL_BYTES;
+    if (!isClientFast) return SEND_WINDOW_BYTES;
+    const { reservation } = this.#parts;
+    const bytes = largeWindowsBytes(this.lengthBytes);
+    const hasRoom = reservation.bytes >= bytes || reservation.tryGrow(bytes, 'speculative');
+    return hasRoom ? LARGE_SEND_WINDOW_BYTES : SEND_WINDOW_BYTES;
+  };
 
   readonly retain = (): (() => void) => {
     this.#isRetained = true;

@@ -11,9 +11,10 @@ import {
   releasing,
   type ByteRange,
   type OutgoingBody,
+  type Portion,
 } from '../../base/core/body.ts';
 import { decipher } from './decipher.ts';
-import { openBlob, type FindSuccessor, type OpenOutcome } from './read-blob.ts';
+import { openBlob, type FindSuccessor, type OpenedBlob } from './read-blob.ts';
 import type { BlobBytes } from './short-read.ts';
 import type { FollowedBlobs } from './followed-blobs.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
@@ -50,7 +51,7 @@ export function openRange(
 }
 
 type BlobSource<Outcome> = (blob: BlobRecord, range: ByteRange, findSuccessor?: FindSuccessor) => Outcome;
-type BlobOpener = BlobSource<Promise<OpenOutcome>>;
+type BlobOpener = BlobSource<Promise<Omit<OpenedBlob, 'bytes'> | { readonly kind: 'gone' }>>;
 export type BlobReader = BlobSource<MaybePromise<BlobBytes>>;
 
 /** Like `openRange`, for a short range. It reads the part of each blob into one buffer. */
@@ -82,7 +83,7 @@ function openerOf(reader: BlobReader): BlobOpener {
     if (outcome.kind === 'gone') return outcome;
     return {
       kind: 'open',
-      bytes: lend(outcome.bytes),
+      portions: lend(outcome.bytes),
       degradedShards: outcome.degradedShards,
       close: nothing,
     };
@@ -107,7 +108,7 @@ async function openRangeWith(
   }
   const { close, degradedShards } = opened;
   const read = (cipher: ObjectCipher | undefined): WindowedBody => {
-    const plain = deciphered(opened.bytes, first, cipher);
+    const plain = deciphered(opened.portions, first, cipher);
     const all =
       others.length === 0 ? plain : chain(open, plain, { others, cipher, followed, end: range.end });
     return new BorrowedBufferBody(lengthBytes, releasing(all, close));
@@ -164,9 +165,9 @@ interface LaterParts {
 
 async function* chain(
   open: BlobOpener,
-  first: AsyncIterable<Uint8Array> | readonly [],
+  first: AsyncIterable<Portion> | readonly [],
   { others, cipher, followed, end }: LaterParts,
-): AsyncGenerator<Uint8Array> {
+): AsyncGenerator<Portion> {
   yield* first;
   for (const [at, part] of others.entries()) {
     followed?.followRenames();
@@ -180,14 +181,14 @@ async function* chain(
       yield* chain(open, [], { others: rest, cipher, followed: longer, end });
       return;
     }
-    yield* deciphered(opened.bytes, part, cipher);
+    yield* deciphered(opened.portions, part, cipher);
   }
 }
 
 function deciphered(
-  bytes: AsyncGenerator<Uint8Array>,
+  bytes: AsyncGenerator<Portion>,
   { blob, range }: BlobPart,
   cipher: ObjectCipher | undefined,
-): AsyncGenerator<Uint8Array> {
+): AsyncGenerator<Portion> {
   return cipher === undefined ? bytes : decipher(bytes, cipher, { write: originOf(blob), range });
 }

@@ -14,7 +14,7 @@ import { bulkCoreFor } from '../../base/platform/bulk-work.ts';
 import { lagFree, settledWithin, type Clock } from '../../base/platform/clock.ts';
 import { ShardSource } from './shard-source.ts';
 import {
-  cellColumns,
+  cellAt,
   rebuildShardRange,
   runStripes,
   stripeAt,
@@ -27,20 +27,24 @@ import { columnsOf, emptyCells, rebuiltCells, storedBytes } from './rebuilt-cell
 import { rebuiltRun } from './rebuilt-run.ts';
 import { ShardChoice } from './shard-choice.ts';
 import type { BlobContext } from '../object-context.ts';
-import type { Progress } from '../body-turns.ts';
+import { PORTION_BYTES, type Progress } from '../body-turns.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
-import type { ByteRange } from '../../base/core/body.ts';
+import { chunksOf, type ByteRange, type Portion } from '../../base/core/body.ts';
 import type { PeerLatency } from '../../storage/shards/client/peer-latency.ts';
 
+export interface OpenedBlob {
+  readonly kind: 'open';
+  /** Each chunk stays valid until the reader asks for the next one. */
+  readonly bytes: AsyncGenerator<Uint8Array>;
+  /** Used in place of `bytes`: the same, with many cells in one step. */
+  readonly portions: AsyncGenerator<Portion>;
+  readonly degradedShards: number;
+  /** Cancels the downloads. Call it if the bytes are abandoned before their first chunk. */
+  readonly close: () => void;
+}
+
 export type OpenOutcome =
-  | {
-      readonly kind: 'open';
-      /** Each chunk stays valid until the reader asks for the next one. */
-      readonly bytes: AsyncGenerator<Uint8Array>;
-      readonly degradedShards: number;
-      /** Cancels the downloads. Call it if `bytes` is abandoned before its first chunk. */
-      readonly close: () => void;
-    }
+  | OpenedBlob
   /** So many nodes lack their shard that the blob was probably replaced. */
   | { readonly kind: 'gone' };
 
@@ -68,16 +72,18 @@ export async function openChosen(
   const moved = context.bodyTurns.begin(range.end - range.start);
   const session = await reading.open(range);
   if (session === 'gone') return { kind: 'gone' };
+  const portions = reading.stream(session, range, moved);
   return {
     kind: 'open',
-    bytes: reading.stream(session, range, moved),
+    bytes: chunksOf(portions),
+    portions,
     degradedShards: session.plan.degradedShards,
     close: () => reading.close(),
   };
 }
 
-/** Yields the bytes of a range in order, or a shard or a job to wait for. Most cells need no promise. */
-type Run = Generator<Uint8Array | ShardSource | Promise<unknown>, void>;
+/** Yields the bytes of a range in order, or a shard or a job to wait for. */
+type Run = Generator<Uint8Array[] | ShardSource | Promise<unknown>, void>;
 
 class BlobReading {
   readonly #context: BlobContext;
@@ -165,7 +171,7 @@ class BlobReading {
     );
   }
 
-  async *stream(first: Session, range: ByteRange, moved: Progress): AsyncGenerator<Uint8Array> {
+  async *stream(first: Session, range: ByteRange, moved: Progress): AsyncGenerator<Portion> {
     let session = first;
     let position = range.start;
     try {
@@ -174,13 +180,14 @@ class BlobReading {
         const run =
           session.plan.kind === 'direct' ? this.#direct(session, rest) : this.#rebuild(session, rest);
         for (const step of run) {
-          if (!(step instanceof Uint8Array)) {
+          if (!Array.isArray(step)) {
             if (await this.#waitFor(step)) continue;
             break;
           }
-          position += step.length;
+          const bytes = step.reduce((sum, { length }) => sum + length, 0);
+          position += bytes;
           yield step;
-          const turn = moved(step.length);
+          const turn = moved(bytes);
           if (turn !== undefined) await turn;
         }
         if (position >= range.end) {
@@ -212,24 +219,25 @@ class BlobReading {
   }
 
   *#direct(session: Session, range: ByteRange): Run {
-    const { first, last } = stripesOf(this.#shape, range);
+    const shape = this.#shape;
     // With one data shard, any shard may stand in for it.
-    const byIndex = new Map(
-      session.sources.map((source) => [this.#shape.k === 1 ? 0 : source.index, source]),
-    );
-    for (let number = first; number <= last; number += 1) {
-      const stripe = stripeAt(this.#shape, number);
-      for (let index = 0; index < this.#shape.k; index += 1) {
-        const columns = cellColumns(stripe, index, range);
-        for (let left = columns.end - columns.start; left > 0;) {
-          const source = present(byIndex.get(index), 'source of a planned shard');
-          if (source.isDry) yield source;
-          const part = source.some(left);
-          left -= part.length;
-          yield part;
-        }
+    const byIndex = new Map(session.sources.map((source) => [shape.k === 1 ? 0 : source.index, source]));
+    let parts: Uint8Array[] = [];
+    for (let at = range.start, yielded = at; at < range.end;) {
+      const { index, end } = cellAt(shape, at);
+      const source = present(byIndex.get(index), 'source of a planned shard');
+      // A refill ends the validity of the source's earlier parts.
+      if (parts.length > 0 && (source.isDry || at - yielded >= PORTION_BYTES)) {
+        yield parts;
+        parts = [];
+        yielded = at;
       }
+      if (source.isDry) yield source;
+      const part = source.some(Math.min(end, range.end) - at);
+      parts.push(part);
+      at += part.length;
     }
+    yield parts;
   }
 
   *#rebuild(session: Session, range: ByteRange): Run {
@@ -250,7 +258,8 @@ class BlobReading {
       const stripe = stripeAt(this.#shape, number);
       const columns = columnsOf(stripe, rebuilt);
       const cells = yield* this.#gather(session, stripe, columns);
-      yield* rebuiltCells(this.#context, this.#shape, { stripe, columns, cells }, range);
+      for (const cell of rebuiltCells(this.#context, this.#shape, { stripe, columns, cells }, range))
+        yield [cell];
     }
   }
 

@@ -21,12 +21,12 @@ interface RunToRebuild {
   readonly stripes: number;
 }
 
-/** Yields the bytes of the run that lie in the range, and before them what it has to wait for. */
+/** Yields the bytes of the run that lie in the range at once, and before them what it has to wait for. */
 export function* rebuiltRun(
   core: NativeCore,
   { shape, code, sources, first, stripes }: RunToRebuild,
   range: ByteRange,
-): Generator<Uint8Array | ShardSource | Promise<unknown>, void> {
+): Generator<Uint8Array[] | ShardSource | Promise<unknown>, void> {
   const { k, m, cellBytes } = shape;
   const pitch = stripes * cellBytes;
   const shards = Array.from<HeldBytes | undefined>({ length: k + m });
@@ -38,6 +38,7 @@ export function* rebuiltRun(
     const matrix = code.rebuildCoefficients(shards, wanted);
     yield inBulk(() => core.multiplyRun(parts, rebuilt, k, matrix));
   }
+  const cells: Uint8Array[] = [];
   for (let number = 0; number < stripes; number += 1) {
     const stripe = stripeAt(shape, first + number);
     for (let index = 0; index < k; index += 1) {
@@ -45,9 +46,11 @@ export function* rebuiltRun(
       if (start === end) continue;
       const held = shards[index];
       const at = number * cellBytes + (held === undefined ? wanted.indexOf(index) * pitch : 0);
-      yield* held?.slices(at + start, at + end) ?? [rebuilt.subarray(at + start, at + end)];
+      if (held === undefined) cells.push(rebuilt.subarray(at + start, at + end));
+      else cells.push(...held.slices(at + start, at + end));
     }
   }
+  yield cells;
   for (const { index } of sources) present(shards[index], 'the bytes of a source').release();
   bodyBuffers.give(rebuilt);
 }

@@ -67,7 +67,8 @@ async function sendWindows(
     let leaving: Promise<void> | undefined;
     while (left > 0) {
       if (windowBytes() < WINDOW_BYTES) await leaving;
-      const window = await take(Math.min(left, windowBytes()));
+      const isFast = left > WINDOW_BYTES && nativeSocketOf(exchange)?.isFast === true;
+      const window = await take(Math.min(left, windowBytes(isFast)));
       await leaving;
       left -= window.length;
       // A window whose write never completes is not returned to the pool, because the socket may still read
@@ -119,12 +120,23 @@ function readInOrder(socket: Socket): void {
 
 const inOrder = new WeakSet<Socket>();
 
-/** Returns the last part. Node.js passes the writes of one tick to the socket together. */
-function writeAllButLast({ response, onSent }: HttpExchange, parts: readonly Uint8Array[]): Uint8Array {
-  for (const part of parts.slice(0, -1)) {
-    response.write(part);
-    onSent(part.length);
-  }
+/** A response has no socket while it waits behind another one of its connection. */
+function nativeSocketOf({ response }: HttpExchange): SecuredSocket | undefined {
+  return response.socket instanceof SecuredSocket ? response.socket : undefined;
+}
+
+/**
+ * Writes and counts the parts, except for a last chunk, which it returns. Node.js passes the writes of one
+ * tick to the socket together.
+ */
+function writeAllButLast(exchange: HttpExchange, parts: readonly Uint8Array[]): Uint8Array {
+  const { response, onSent } = exchange;
+  const others = parts.slice(0, -1);
+  const socket = nativeSocketOf(exchange);
+  if (socket === undefined || response.chunkedEncoding || others.length < 2)
+    for (const part of others) response.write(part);
+  else response.write(socket.gather(others));
+  onSent(others.reduce((sum, { length }) => sum + length, 0));
   return present(parts.at(-1), 'the last part of a window');
 }
 
@@ -142,10 +154,17 @@ function written(exchange: HttpExchange, parts: readonly Uint8Array[]): Promise<
       settle();
       reject(wentAway());
     };
-    const timer = lagFree(clock).after(timeoutMs, () => {
+    const onTimeout = (): void => {
+      // The native front reports the progress within a window of more than WINDOW_BYTES.
+      const leftMs = timeoutMs - (nativeSocketOf(exchange)?.stalledMs ?? timeoutMs);
+      if (leftMs > 0) {
+        timer = lagFree(clock).after(leftMs, onTimeout);
+        return;
+      }
       settle();
       reject(new PredastoreError('cancelled', `the client stalled reading the reply for ${timeoutMs} ms`));
-    });
+    };
+    let timer = lagFree(clock).after(timeoutMs, onTimeout);
     response.on('close', onClose);
     const last = writeAllButLast(exchange, parts);
     exchange.onSent(last.length);

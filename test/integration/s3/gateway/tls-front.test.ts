@@ -412,3 +412,62 @@ test('a small reply is one TLS record, so its headers and body arrive together',
     expect(first.toString()).toMatch(/served$/);
   });
 });
+
+/** Connects a client that reads nothing yet, and passes both ends to `work`. */
+async function withPausedClient(clock, work) {
+  const options = { ...certificates.first, minVersion: 'TLSv1.2', clock, logger: silentLogger };
+  const limits = { host: '127.0.0.1', port: 0, connectionsMax: 1, refusal: Buffer.alloc(0) };
+  const front = await openTlsFront({ ...options, ...limits, onRefused: () => undefined });
+  const accepted = new Promise((resolve) => (front.onSocket = resolve));
+  const client = connect({ host: '127.0.0.1', port: front.port, rejectUnauthorized: false });
+  const socket = await accepted;
+  try {
+    await work(socket, client);
+  } finally {
+    socket.destroy();
+    client.destroy();
+    front.end('now');
+    await front.closed;
+  }
+}
+
+withCore('gathered parts arrive in order, and only long, quick writes mark a client as fast', async () => {
+  let nowMs = 0;
+  await withPausedClient({ monotonicMs: () => nowMs, after: systemClock.after }, async (socket, client) => {
+    const [sent, received] = [[], []];
+    client.on('data', (part) => received.push(part));
+    const isFastAfter = async (lengths, durationMs = 0) => {
+      const parts = lengths.map((length) => randomBytes(length));
+      sent.push(...parts);
+      const writing = new Promise((resolve) => socket.write(socket.gather(parts), resolve));
+      nowMs += durationMs;
+      await writing;
+      return socket.isFast;
+    };
+    expect(await isFastAfter([MIB / 2, MIB / 2])).toBe(false);
+    expect(await isFastAfter([MIB, 1, MIB, 70_000])).toBe(true);
+    expect(await isFastAfter([MIB, MIB], 1_000)).toBe(false);
+    const all = Buffer.concat(sent);
+    await until(() => Buffer.concat(received).length === all.length);
+    expect(Buffer.concat(received).equals(all)).toBe(true);
+  });
+});
+
+withCore('a client that takes a part of a long write does not count as stalled', async () => {
+  let nowMs = 0;
+  await withPausedClient({ monotonicMs: () => nowMs, after: systemClock.after }, async (socket, client) => {
+    socket.write(Buffer.alloc(2 * MIB));
+    nowMs = 50_000;
+    expect(socket.stalledMs).toBe(50_000);
+    let [stalledMs, receivedBytes] = [socket.stalledMs, 0];
+    client.on('data', ({ length }) => {
+      receivedBytes += length;
+      stalledMs = Math.min(stalledMs, socket.stalledMs);
+      if (stalledMs === 0) return;
+      client.pause();
+      setTimeout(() => client.resume(), 10);
+    });
+    await until(() => receivedBytes === 2 * MIB);
+    expect(stalledMs).toBe(0);
+  });
+});

@@ -73,3 +73,32 @@ test('a write that fails before the response closes ends the request and release
   });
   expect(isReleased).toBe(true);
 });
+
+test('a fast client gets large windows in two writes each, and times out only when it stalls', async () => {
+  const [timers, writes] = [[], []];
+  const clock = {
+    after(delayMs, action) {
+      timers.push({ delayMs, action });
+      return { cancel: () => undefined };
+    },
+  };
+  const socket = Object.create(SecuredSocket.prototype, {
+    isFast: { value: true },
+    stalledMs: { value: 10_000, writable: true },
+    gather: { value: (parts) => Buffer.concat(parts) },
+  });
+  const response = Object.assign(new EventEmitter(), { socket, write: (part) => writes.push(part.length) });
+  const exchange = { request: { socket }, response, clock, idleTimeoutMs: IDLE_MS, onSent: () => 0 };
+  async function* cells() {
+    yield Array.from({ length: 64 }, () => Buffer.alloc(LENGTH_BYTES / 64));
+  }
+  const windowBytes = (isClientFast) => LENGTH_BYTES / (isClientFast ? 2 : 8);
+  const sending = sendBody(exchange, { ...new BorrowedBufferBody(LENGTH_BYTES, cells()), windowBytes });
+  await nextTurn();
+  expect(writes).toEqual([(31 * LENGTH_BYTES) / 64, LENGTH_BYTES / 64]);
+  timers[0].action();
+  expect(timers.map(({ delayMs }) => delayMs)).toEqual([60_000, 50_000]);
+  socket.stalledMs = 60_000;
+  timers[1].action();
+  await expect(sending).rejects.toMatchObject({ code: 'cancelled' });
+});

@@ -31,9 +31,13 @@ const WINDOW_OVERHEAD: usize = 1024;
 /// The longest handshake message with its records is shorter.
 const PARTIAL_MAX: usize = 80 * 1024;
 /// Of one write of JavaScript: a window of a reply, and headers.
-pub const REPLY_MAX: usize = (512 + 64) * 1024;
-/// Records of 16 KiB have 29 bytes more at most.
-pub const SEALED_MAX: usize = REPLY_MAX + REPLY_MAX / 256 + PARTIAL_MAX;
+pub const REPLY_MAX: usize = 2048 * 1024 + HEAD_MAX;
+/// Of the headers in such a write.
+pub const HEAD_MAX: usize = 64 * 1024;
+/// What `Connection::send` encrypts at once.
+const SLICE_MAX: usize = HEAD_MAX + WINDOW;
+/// A record has 29 bytes more at most, and each of the up to 4096 parts of a write begins one.
+pub const SEALED_MAX: usize = SLICE_MAX + SLICE_MAX / 256 + 4096 * 29 + PARTIAL_MAX;
 /// So little is sent by JavaScript itself, whatever else the connection carries.
 const SHORT_REPLY: usize = 16 * 1024;
 const HANDSHAKE_RECORD: u8 = 22;

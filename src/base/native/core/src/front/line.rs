@@ -10,15 +10,21 @@ use std::net::SocketAddr;
 use std::os::unix::net::UnixStream;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::{Duration, Instant};
 
 use rustls::ProtocolVersion;
 
-use super::connection::{guarded, length_of, Connection, Owner, REPLY_MAX, SEALED_MAX};
+use super::connection::{guarded, length_of, Connection, Owner, HEAD_MAX, REPLY_MAX, SEALED_MAX};
 use super::failure::Failure;
 use super::inbox::{Filled, Inbox};
 use super::{Event, Gate};
 use crate::node::{Call, Lent, Refusal};
 use crate::panics::lock;
+
+/// JavaScript hears when a client has taken so much of a longer write. `WINDOW_BYTES` in `send-body.ts` is the same.
+const PROGRESS_BYTES: usize = 512 * 1024;
+/// A write that ends within this time needs no such event.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Bytes for the client, on their way to the worker.
 struct Reply {
@@ -26,6 +32,8 @@ struct Reply {
     body: Vec<Lent>,
     /// How much of `head` and `body` together has been encrypted.
     done: usize,
+    /// `done` and the time when the write began, or when JavaScript last heard of its progress.
+    reported: (usize, Instant),
 }
 
 /// As `FrontWrite` in `addon.ts`.
@@ -90,7 +98,7 @@ impl Line {
         }
         let parts = call.memories(body)?;
         let length = head.len() + length_of(&parts);
-        if length > REPLY_MAX {
+        if length > REPLY_MAX || head.len() > HEAD_MAX {
             return Err("a write is too long".into());
         }
         let at_hand = self.connection.try_lock().ok();
@@ -105,7 +113,7 @@ impl Line {
                 Ok(_) => {}
             }
         }
-        *reply = Some(Reply { head, body: call.lend_all(body)?, done });
+        *reply = Some(Reply { head, body: call.lend_all(body)?, done, reported: (0, Instant::now()) });
         Ok(Written::Lent)
     }
 
@@ -166,6 +174,11 @@ impl Owner for Line {
         if send(&reply.head, &body, &mut reply.done)? {
             drop(slot);
             self.give_back(true);
+        } else if reply.done - reply.reported.0 >= PROGRESS_BYTES
+            && reply.reported.1.elapsed() >= PROGRESS_INTERVAL
+        {
+            reply.reported = (reply.done, Instant::now());
+            self.gate.tell(Event::Progressed { line: self.number });
         }
         Ok(true)
     }

@@ -263,6 +263,10 @@ enum Event {
         filled: Filled,
         is_last: bool,
     },
+    /// A slow client has taken a further part of a long write.
+    Progressed {
+        line: u32,
+    },
     /// The last one: the threads have ended.
     Closed,
 }
@@ -327,6 +331,7 @@ impl Source for Shared {
                     teller.release(filled.buffer);
                     teller.tell(if is_last { 7 } else { 6 }, line, filled.count as f64, Payload::None);
                 }
+                Event::Progressed { line } => teller.tell(8, line, 0.0, Payload::None),
                 Event::Closed => is_closed = true,
             }
         }
