@@ -2,9 +2,9 @@
 // down unnoticed.
 //
 // The test counts instead of measuring time; request-counts.cjs defines the counts. Budgets for small
-// requests and for copied bytes are about 15 % above the count at the time they were set. The others also
-// allow for background work during a slow transfer, and for a body that arrives in more pieces. If a
-// change exceeds a budget, move its work off the common path, or make that work synchronous.
+// reads are about 15 % above the count at the time they were set. The others also allow for background work
+// during a slow request, and for a body that arrives in more pieces. One more copy of a whole body exceeds
+// them. If a change exceeds a budget, move its work off the common path, or make that work synchronous.
 //
 // With PRINT_COUNTS=1, the test prints the counts.
 
@@ -26,9 +26,9 @@ type Counts = Readonly<Record<(typeof NAMES)[number], number>>;
 const BUDGETS = {
   range: { promises: 53, reports: 0 },
   leasedRange: { promises: 47, reports: 0 },
-  smallPut: { promises: 325, reports: 0.7 },
+  smallPut: { promises: 375, reports: 0.7 },
   largeGet: { promises: 1550, callbacks: 350, coreCalls: 115, copiedKib: 16_600 },
-  largePut: { promises: 3000, callbacks: 1000, coreCalls: 375, copiedKib: 33_000 },
+  largePut: { promises: 2600, callbacks: 600, coreCalls: 140, copiedKib: 4000 },
 } satisfies Record<string, Partial<Counts>>;
 
 const NODES = [1, 2, 3];
