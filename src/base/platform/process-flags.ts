@@ -1,5 +1,5 @@
-// The Node.js flags of an `s3d`, and the memory settings that it applies once it runs. Together they bound
-// the garbage that a node holds, and keep its optimized code (docs/decisions/0060-v8-settings.md).
+// The Node.js flags of an `s3d`, and the settings that it applies once it runs. They bound the garbage that a
+// node holds, and make V8 optimize code early and keep it (docs/decisions/0060-v8-settings.md).
 
 import { setFlagsFromString } from 'node:v8';
 
@@ -67,12 +67,23 @@ export function applyProcessSettings(): void {
 }
 
 /**
+ * Makes V8's first optimizing compiler, Maglev, take a function after about 40 calls instead of 500. Large
+ * requests are few, and would run unoptimized code for the first several GiB.
+ */
+const EARLY_OPTIMIZATION_FLAGS = [
+  '--invocation-count-for-feedback-allocation=2',
+  '--invocation-count-for-maglev=40',
+  '--minimum-invocations-after-ic-update=40',
+];
+
+/**
  * Makes V8 free short-lived buffers in the young generation, before 64 MiB of them trigger a full collection.
  * Node.js 20 and 22 do so after 32 MiB. A release does not start with a flag that it does not know.
  */
 function v8FlagsFor(version: string): readonly string[] {
   // V8 waits for four times this many MiB of new buffers, whatever `--max-semi-space-size` says.
-  if (version.startsWith('24.')) return ['--scavenger-max-new-space-capacity-mb=8'];
+  if (version.startsWith('24.'))
+    return ['--scavenger-max-new-space-capacity-mb=8', ...EARLY_OPTIMIZATION_FLAGS];
   // Here that threshold is fixed, so the full collection has to come later.
   return /^2[56]\./.test(version) ? ['--external-memory-accounted-in-global-limit'] : [];
 }

@@ -78,6 +78,19 @@ test('a short buffer keeps at most 8 KiB alive', () => {
   expect(result).toBeLessThan(9 * 1024);
 }, 60_000);
 
+(process.versions.node.startsWith('24.') ? test : test.skip)(
+  'Node.js 24 optimizes a function that has run 200 times',
+  () => {
+    const program = `
+      const sumOf = (point) => point.x + point.y;
+      for (let count = 0; count < 200; count += 1) Reflect.apply(sumOf, null, [{ x: count, y: 1 }]);
+      report(%ActiveTierIsMaglev(sumOf));`;
+    const flags = [...NODE_PROCESS_FLAGS, '--allow-natives-syntax', '--no-concurrent-recompilation'];
+    expect(run(program, flags).result).toBe(true);
+  },
+  60_000,
+);
+
 const testWithExecve = 'execve' in process ? test : test.skip;
 
 testWithExecve(
