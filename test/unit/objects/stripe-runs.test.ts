@@ -199,7 +199,7 @@ test.each([false, true])('full copies are not computed (slow sender: %s)', async
       const run = { shape, code: createErasureCode(k, m), sources, first: 1, stripes: 2 };
       const parts = [];
       for (const step of rebuiltRun(nativeCore, run, range))
-        if (step instanceof Uint8Array) parts.push(Buffer.from(step));
+        if (Array.isArray(step)) parts.push(Buffer.concat(step));
         else await (step instanceof ShardSource ? step.refill() : step);
       expect(Buffer.concat(parts).equals(BODY.subarray(range.start, range.end))).toBe(true);
     });
