@@ -44,11 +44,13 @@ const HIGH_WATER_MARK_BYTES = 256 * 1024;
 const PAUSED_BYTES_MAX = 64 * 1024;
 /** The size limits of one write to the core. */
 const HEAD_BYTES_MAX = 16 * 1024;
-const BODY_BYTES_MAX = 2 * 1024 * 1024;
+const BODY_BYTES_MAX = 512 * 1024;
+/** Other connections may still be on the main thread, which would encrypt the whole write. */
+const FAST_BODY_BYTES_MAX = 2 * 1024 * 1024;
 const BODY_PARTS_MAX = 512;
 /** A client is fast after it has taken so many bytes in a row, which socket buffers alone do not … */
 const FAST_BYTES = 2 * 1024 * 1024;
-/** … at this rate. A write of BODY_BYTES_MAX then takes 0.4 s. */
+/** … at this rate. A write of FAST_BODY_BYTES_MAX then takes 0.4 s. */
 const FAST_BYTES_PER_MS = 5 * 1024;
 const NOTHING = Buffer.alloc(0);
 const WAKE_BYTE = '.';
@@ -170,7 +172,7 @@ export class SecuredSocket extends Socket {
     let body: readonly Uint8Array[] = parts;
     while (parts.length > 0 && outcome === FrontWrite.SENT) {
       const head = takeHead(parts);
-      body = takeBody(parts);
+      body = takeBody(parts, this.isFast ? FAST_BODY_BYTES_MAX : BODY_BYTES_MAX);
       outcome = this.destroyed ? FrontWrite.GONE : this.#line.write(head, body);
       // After short writes the connection returns to this thread, which must not encrypt a long one.
       if (outcome === FrontWrite.SENT) this.#setFastBytes(0);
@@ -218,9 +220,9 @@ function takeHead(parts: Uint8Array[]): Uint8Array {
   return (isShort ? parts.pop() : undefined) ?? NOTHING;
 }
 
-function takeBody(parts: Uint8Array[]): Uint8Array[] {
+function takeBody(parts: Uint8Array[], limitBytes: number): Uint8Array[] {
   const body: Uint8Array[] = [];
-  for (let room = BODY_BYTES_MAX; room > 0 && parts.length > 0 && body.length < BODY_PARTS_MAX;) {
+  for (let room = limitBytes; room > 0 && parts.length > 0 && body.length < BODY_PARTS_MAX;) {
     const part = parts.pop() ?? NOTHING;
     if (part.length > room) parts.push(part.subarray(room));
     body.push(part.length > room ? part.subarray(0, room) : part);

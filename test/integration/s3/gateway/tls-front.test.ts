@@ -456,6 +456,7 @@ withCore('gathered parts arrive in order, and only long, quick writes mark a cli
 withCore('a client that takes a part of a long write does not count as stalled', async () => {
   let nowMs = 0;
   await withPausedClient({ monotonicMs: () => nowMs, after: systemClock.after }, async (socket, client) => {
+    socket.isFast = true;
     socket.write(Buffer.alloc(2 * MIB));
     nowMs = 50_000;
     expect(socket.stalledMs).toBe(50_000);
