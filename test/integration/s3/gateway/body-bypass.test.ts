@@ -42,7 +42,7 @@ async function handle(request, response) {
       hash.update(chunk);
       entry.bytes += chunk.length;
       entry.chunks += 1;
-      if (entry.chunks === 1) recordCopies(request, entry.copies);
+      recordCopies(request, entry);
       if (headers['x-flaps'] !== undefined) sender.isSlow = entry.chunks % 5 < 2;
       if (entry.bytes >= limit) break;
     }
@@ -56,8 +56,9 @@ async function handle(request, response) {
   await endAfterDraining(request, response, systemClock, false);
 }
 
-/** Collects what the parser pushes from now on. */
-function recordCopies(request, copies) {
+/** Collects what the parser pushes after the first chunk. */
+function recordCopies(request, { chunks, copies }) {
+  if (chunks > 1) return;
   const push = request.push.bind(request);
   request.push = (chunk) => {
     if (chunk !== null) copies.push(chunk);
