@@ -115,15 +115,9 @@ export class TlsFront {
       case FrontEvent.HANDED_OVER:
         this.#fallback.accept(value, payload);
         return;
-      case FrontEvent.REFUSED: {
-        const [peer = '', ...words] = payload.toString().split(' ');
-        this.#options.onRefused({
-          peer,
-          reason: HANDSHAKE_REASONS[value] ?? 'internal',
-          detail: words.join(' '),
-        });
+      case FrontEvent.REFUSED:
+        this.#refused(value, payload.toString());
         return;
-      }
       case FrontEvent.ACCEPT_FAILED:
         this.#options.logger.warn('new S3 connections wait because they cannot be accepted', {
           reason: payload.toString(),
@@ -134,6 +128,12 @@ export class TlsFront {
         this.#settleClosed();
     }
   };
+
+  #refused(reason: number, text: string): void {
+    const [peer = '', ...words] = text.split(' ');
+    const detail = words.join(' ');
+    this.#options.onRefused({ peer, reason: HANDSHAKE_REASONS[reason] ?? 'internal', detail });
+  }
 
   #socketOf(line: number, descriptor: number, peer: string): SecuredSocket {
     return new SecuredSocket(descriptor, peer, lagFree(this.#options.clock), {
