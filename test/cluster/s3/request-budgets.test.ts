@@ -27,7 +27,7 @@ const BUDGETS = {
   range: { promises: 53, reports: 0 },
   leasedRange: { promises: 47, reports: 0 },
   smallPut: { promises: 375, reports: 0.7 },
-  largeGet: { promises: 1550, callbacks: 350, coreCalls: 115, copiedKib: 16_600 },
+  largeGet: { promises: 950, callbacks: 280, coreCalls: 90, copiedKib: 16_600 },
   largePut: { promises: 2600, callbacks: 600, coreCalls: 140, copiedKib: 4000 },
 } satisfies Record<string, Partial<Counts>>;
 
