@@ -104,8 +104,15 @@ export const PROCEDURES: Readonly<Record<string, Command>> = {
     LOSSES['the machine is lost']!(context);
     return operator.replace(host, { mustBegin: true });
   },
-  'node retire': ({ site, operator, host, shape }) =>
-    site.hosts.length > Math.max(3, shape.machines)
-      ? site.insist('node', 'retire', String(host.id)).then(() => operator.remove(host))
-      : undefined,
+  'node retire': (context) =>
+    context.site.hosts.length > Math.max(3, context.shape.machines) ? retire(context) : undefined,
 };
+
+/** The command has to refuse if the code has more shards than there would be machines. */
+async function retire({ site, operator, host }: Context): Promise<void> {
+  const command = ['node', 'retire', String(host.id)];
+  const { code, stderr } = await site.run(site.console!, ...command);
+  if (stderr.includes('the node failures tolerated would fall')) return;
+  if (code !== 0) await site.insist(...command);
+  operator.remove(host);
+}
