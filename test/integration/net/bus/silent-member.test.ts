@@ -28,23 +28,24 @@ afterEach(() => Promise.all([own.close(), shared.close()]));
 /** While `isFrozen` is set, the node keeps its subscriptions and handles no message. */
 async function nodeThat(serve) {
   const { control } = await own.bus('node');
-  const node = { isFrozen: false };
+  const node = { isFrozen: false, messagesToIgnore: 0 };
+  const isSilent = () => (node.messagesToIgnore -= 1) >= 0 || node.isFrozen;
   const subscribe = (subject, { queue, onMessage }) =>
-    control.subscribe(subject, { queue, onMessage: (msg) => (node.isFrozen ? undefined : onMessage(msg)) });
+    control.subscribe(subject, { queue, onMessage: (msg) => (isSilent() ? undefined : onMessage(msg)) });
   await serve({ subscribe, publish: control.publish.bind(control) });
   await control.nats.flush();
   return node;
 }
 
-/** The first request reaches only a frozen node. The other node joins the group when that has happened. */
-async function askPastFrozenNode(subject, serve, ask) {
-  (await nodeThat(serve)).isFrozen = true;
-  const observer = await own.plain();
-  let joining;
-  observer.subscribe(subject, { max: 1, callback: () => (joining = nodeThat(serve)) });
-  await observer.flush();
+/**
+ * The first request reaches a frozen node, and the next one a node that answers. NATS picks the member at
+ * random, so one subscription plays both.
+ */
+async function askPastFrozenNode(serve, ask) {
+  const node = await nodeThat(serve);
+  node.messagesToIgnore = 1;
   const answer = await ask(await own.bus('caller'));
-  await joining;
+  expect(node.messagesToIgnore).toBeLessThan(0);
   return answer;
 }
 
@@ -52,7 +53,6 @@ test("a gateway's key lookup is answered", async () => {
   const keys = { get: () => undefined, current: async () => undefined };
   const reader = { read: () => Promise.reject(new Error('no node answered')) };
   const found = await askPastFrozenNode(
-    's3.gateways.key',
     (connection) => serveAccessKeys(connection, keys),
     ({ control }) => new RemoteAccessKeys(control, reader, systemClock).find('unknown'),
   );
@@ -61,7 +61,6 @@ test("a gateway's key lookup is answered", async () => {
 
 test("a tenant's login is checked", async () => {
   const verdicts = await askPastFrozenNode(
-    's3.logins.check',
     (connection) => answerLoginChecks(connection, async () => [{ refusal: 'unknown' }], silentLogger),
     (bus) => askNodes(bus, [{ user: 'user', password: 'password' }]),
   );
