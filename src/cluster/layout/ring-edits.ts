@@ -115,6 +115,6 @@ function requireEnoughNodes(
   const [now, then] = [before.nodeFailures({ k, m }), after.nodeFailures({ k, m })];
   if (then >= now || force) return;
   throw invalidRequest(
-    `without node ${id}, nodes would hold several shards of an object${scope}, and the node failures tolerated would fall from ${now} to ${then}. ${remedy}, or accept that with --force`,
+    `without node ${id}, nodes would hold several shards of an object${scope}, and the node failures tolerated would fall from ${now} to ${then}. ${remedy}, or accept that with "predastore node drain ${id} --force"`,
   );
 }

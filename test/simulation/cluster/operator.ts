@@ -155,8 +155,11 @@ export class Operator {
       throw new Violation(`node replace is refused within the tolerance: ${output.stderr}`);
     if (token() === undefined) return;
     await this.#events.joined(await site.join([], token()));
-    if ((await site.within('node replace ends', outcome)).code !== 0)
-      await site.require(stays, 'node', 'retire', String(host.id), ...force);
+    const { code, stderr } = await site.within('node replace ends', outcome);
+    // With the new machine, a wide code tolerates more failures than it did before the replacement.
+    const remedy = /accept that with "predastore (node drain \d+ --force)"/.exec(stderr)?.[1];
+    if (remedy !== undefined) await site.require(stays, ...remedy.split(' '));
+    if (code !== 0) await site.require(stays, 'node', 'retire', String(host.id), ...force);
     this.remove(host);
   }
 

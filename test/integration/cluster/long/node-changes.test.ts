@@ -87,7 +87,9 @@ test('a drain is judged by the erasure code in force, and by the node failures t
   await two.layout.change((record) => ({ ...record, erasure }));
   await expect(one.answer({ action: 'drain', node: 4 })).rejects.toThrow('data + parity need 4');
   await two.weights.publishCapacity({ capacityBytes: TB, disks: 2 });
-  await expect(one.answer({ action: 'drain', node: 4 })).rejects.toThrow('would fall from 1 to 0');
+  await expect(one.answer({ action: 'drain', node: 4 })).rejects.toThrow(
+    /would fall from 1 to 0.*"predastore node drain 4 --force"/,
+  );
 }, 60_000);
 
 test('a removed node does not start again, whether or not it saw its removal, and its id is not reused', async () => {
