@@ -12,10 +12,12 @@ const EXAMPLES = loadExamples();
 
 export class Clients {
   readonly #site: Site;
+  readonly #onSelfCopy: (path: string) => void;
   #process: OsProcess | undefined;
   #workload: Workload | undefined;
 
-  constructor(site: Site) {
+  constructor(site: Site, onSelfCopy: (path: string) => void) {
+    this.#onSelfCopy = onSelfCopy;
     this.#site = site;
   }
 
@@ -28,7 +30,7 @@ export class Clients {
     const { process, programs } = site.startOutside('clients');
     const options = {
       ...{ seed, natsUrls: site.natsUrls, clusterKey: site.clusterKey, ca: 'not verified' },
-      ...{ classes: [SECOND_CLASS], examples: EXAMPLES },
+      ...{ classes: [SECOND_CLASS], examples: EXAMPLES, onSelfCopy: this.#onSelfCopy },
       note: (text: string) => process.write(text, 'stdout'),
     };
     this.#process = process;

@@ -81,6 +81,10 @@ export class DiskChecks {
     this.#checker.noteOperatorCommand(args);
   }
 
+  noteSelfCopy(path: string): void {
+    this.#checker.noteSelfCopy(path);
+  }
+
   checkVerdict(health: Health, askedAtMs: number): void {
     this.#noteProcesses();
     const down = [...this.#watched.values()].filter(({ downSinceMs = Infinity }) => downSinceMs <= askedAtMs);

@@ -67,7 +67,7 @@ export class Scenario {
     const settings = drawSettings(chance, hasSmallLimits);
     const site = (this.#site = new Site({ ...options, settings, hasSmallLimits, onCommand }));
     const checks = (this.checks = new DiskChecks(site.time, () => site.network.machines.values()));
-    this.#clients = new Clients(site);
+    this.#clients = new Clients(site, (path) => checks.noteSelfCopy(path));
     this.#operator = new Operator(site, chance.fork('operator'), {
       verdict: (health, askedAtMs) => checks.checkVerdict(health, askedAtMs),
       remedy: (name) => this.#note(`remedy: ${name}`),

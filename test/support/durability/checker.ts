@@ -79,6 +79,11 @@ export class DurabilityChecker {
     this.#faults.noteCommand(words, this.#options.nowMs());
   }
 
+  /** Call it before a client copies the object `bucket/key` onto itself. */
+  noteSelfCopy(path: string): void {
+    this.#faults.noteSelfCopy(path, this.#options.nowMs());
+  }
+
   /** Inspects the disks. No object may survive fewer failures than at the last inspection. */
   checkProtection(): void {
     const nowMs = this.#options.nowMs();

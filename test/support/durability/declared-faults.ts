@@ -33,6 +33,7 @@ export class DeclaredFaults {
   readonly #forcedNodes = new Set<number>();
   readonly #failingMs = new Map<number, number>();
   readonly #commandMs = new Map<string, number>();
+  readonly #selfCopyMs = new Map<string, number>();
 
   noteDamage(damage: Damage, nowMs: number): void {
     this.#damage.push({
@@ -60,6 +61,15 @@ export class DeclaredFaults {
     const node = hasNode ? words[words.indexOf('--node') + 1] : ANY_NODE;
     const names = [group, `${group} ${action}`, ...(group === 'disk' && isForced ? ['forced disk'] : [])];
     for (const name of names) this.#commandMs.set(`${name} on ${node}`, nowMs);
+  }
+
+  noteSelfCopy(path: string, nowMs: number): void {
+    this.#selfCopyMs.set(path, nowMs);
+  }
+
+  /** Whether the owner may have changed the class of `bucket/key` since that time. */
+  hadSelfCopy(path: string, sinceMs: number): boolean {
+    return (this.#selfCopyMs.get(path) ?? -Infinity) >= sinceMs - NOTICED_WITHIN_MS;
   }
 
   isForcedOut(node: number): boolean {

@@ -114,6 +114,8 @@ class ProtectionCheck {
     const promised = classes.leastParity(holder.storageClass, beforeMs, history.emptyMs);
     const isCopy = holder.heldBy === 'current' && (holder.record as ObjectRecord).upload === undefined;
     if (isRestored || !isCopy || blob.record.m >= promised) return undefined;
+    // A copy within one class and the change of its class may both fall between two inspections.
+    if (this.#at.faults.hadSelfCopy(`${holder.bucket}/${holder.key}`, beforeMs)) return undefined;
     const nameOf = ({ storageClass }: Holder) => classes.current(storageClass)?.name;
     const isForeign = (other: Holder): boolean =>
       nameOf(other) !== nameOf(holder) && (other.bucket !== holder.bucket || other.key !== holder.key);

@@ -49,6 +49,8 @@ export class Caller {
   /** For each operation, the number of calls by outcome: `ok`, `unsent` or an error code. */
   readonly counts: Record<string, Record<string, number>> = {};
   calls = 0;
+  /** Called before an object is copied onto itself, which may change its storage class. */
+  onSelfCopy: ((path: string) => void) | undefined;
   readonly #connections: Pick<Connections, 'pick'>;
   readonly #chance: SeededChance;
   readonly #note: (text: string) => void;
@@ -80,6 +82,9 @@ export class Caller {
     this.calls += 1;
     const by = `#${this.calls} ${name} via ${link.name}`;
     this.#note(`${by} ${JSON.stringify(request)}${sending.body ? ` with ${sending.body.length} bytes` : ''}`);
+    const { Bucket, Key, CopySource } = request as Record<string, unknown>;
+    if (typeof CopySource === 'string' && CopySource.split('?')[0] === `${Bucket}/${Key}`)
+      this.onSelfCopy?.(`${Bucket}/${Key}`);
     const outcome = await this.#send<ReplyOf<Name>>(link.client, name, request, sending);
     const { error } = outcome;
     this.#count(name, error?.code ?? 'ok');

@@ -32,6 +32,7 @@ export interface WorkloadOptions extends ConnectionOptions {
   readonly examples?: Examples;
   /** The mean time between two rounds, in each of which every client draws an operation. Default: 800. */
   readonly roundMs?: number;
+  readonly onSelfCopy?: Caller['onSelfCopy'];
 }
 
 /** Connects to the servers that run. The clients are paused, and create their buckets in the first round. */
@@ -55,14 +56,14 @@ export class Workload {
   #lastUploads: LastUpload[] = [];
   #nextRound: NodeJS.Timeout | undefined;
 
-  constructor({ seed, classes, note, examples, roundMs = 800 }: WorkloadOptions, connections: Connections) {
+  constructor(options: WorkloadOptions, connections: Connections) {
+    const { seed, classes, note, examples, roundMs = 800 } = options;
     const chance = new SeededChance(`workload ${seed}`);
     this.#connections = connections;
-    this.#world = new World(
-      chance.fork('requests'),
-      new Caller(connections, chance.fork('calls'), note),
-      classes,
-    );
+    const requests = chance.fork('requests');
+    const caller = new Caller(connections, chance.fork('calls'), note);
+    caller.onSelfCopy = options.onSelfCopy;
+    this.#world = new World(requests, caller, classes);
     const all = [
       ...Object.values(MODELS).flat(),
       ...(examples === undefined ? [] : [exampleModel(examples)]),
