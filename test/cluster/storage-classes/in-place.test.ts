@@ -90,6 +90,8 @@ test(
     const [writesBefore, bytesBefore] = [await writes(), await usedBytesOnSsds()];
     const announced = await change('apply', 'ssd');
     expect(await writes()).toEqual(writesBefore);
+    // A node deletes the old copy in the background, after it has verified the new one.
+    await until(async () => (await site.shardsByKind()).hdd === 0, WAIT_MS);
     expect(await site.shardsByKind()).toEqual({ ssd: shards, hdd: 0 });
     expect(((await usedBytesOnSsds()) / bytesBefore) * ssd).toBeCloseTo(shards, 0);
     expect(announced.bytes / Body.length).toBeCloseTo(hdd / 2, 0);

@@ -298,7 +298,7 @@ test('a rebuilt shard has other bytes', async () => {
       const code = context.erasureCode(k, m);
       const encode: typeof code.encode = (cells, bytes, into) =>
         code.encode([...cells].reverse(), bytes, into);
-      return { ...bound(code), encode };
+      return { ...bound(code), k, m, encode };
     },
   });
   const faults = ['crash', 'rot', 'new-disk'] as const;

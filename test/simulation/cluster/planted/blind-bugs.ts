@@ -17,7 +17,7 @@ export const BLIND_BUGS: Readonly<Record<string, readonly SourceEdit[]>> = {
   ],
   /** With M of 2 or more, a later parity shard is rebuilt with the bytes of the first: silent corruption. */
   'repair-rebuilds-first-parity': [
-    ['src/objects/repair/rebuild-shard.ts', 'parity)[index - k]', 'parity)[0]'],
+    ['src/objects/repair/rebuild-shard.ts', 'shards[index]', 'shards[Math.min(index, shape.k)]'],
   ],
   /** A node whose disk was replaced rebuilds only shards listed as missing, so protection never returns. */
   'repair-sweep-skips-absent-shards': [

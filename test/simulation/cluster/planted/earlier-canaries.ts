@@ -153,10 +153,10 @@ const BACKGROUND_TASKS: Bugs = {
   // No node repairs.
   'no-repair': [withoutTask('repair'), [MAINTENANCE, 'plan.repair.enabled ?', 'false ?']],
   // A parity shard is rebuilt from the data shards in the wrong order.
-  'repair-with-wrong-parity': [[REBUILD_SHARD, '.encode(data,', '.encode([...data].reverse(),']],
+  'repair-with-wrong-parity': [[REBUILD_SHARD, 'shards[index]', 'shards[index < shape.k ? index : 0]']],
   // A shard is rebuilt with the bytes of the previous shard that its node has rebuilt.
   'repair-with-other-write': [
-    before(REBUILD_SHARD, 'const NO_DIGESTS', 'let previous;'),
+    before(REBUILD_SHARD, 'export interface ShardRebuild', 'let previous;'),
     [
       REBUILD_SHARD,
       'await upload.write(cells);',
