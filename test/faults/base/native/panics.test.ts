@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { connect } from 'node:tls';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { nativeCore, PANIC_SITES } from '../../../../src/base/native/addon.ts';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { OffThreadMd5 } from '../../../../src/base/platform/off-thread-md5.ts';
 import { reportNativeCore } from '../../../../src/base/platform/native-status.ts';
@@ -31,7 +32,8 @@ async function expectReported(site) {
 
 async function echoingFront(connectionsMax) {
   const options = { host: HERE, port: 0, connectionsMax, refusal: Buffer.alloc(0), logger: silentLogger };
-  const front = await openTlsFront({ ...options, key: certificate, cert: certificate, onRefused() {} });
+  const keys = { key: certificate, cert: certificate };
+  const front = await openTlsFront({ ...options, ...keys, clock: systemClock, onRefused() {} });
   front.onSocket = (socket) => socket.on('error', () => {}).pipe(socket);
   cleanups.push(() => (front.end('now'), front.closed));
   return () => connect({ host: HERE, port: front.port, rejectUnauthorized: false }).on('error', () => {});
