@@ -27,7 +27,7 @@ import { PROJECT_DIRECTORY } from '../../src/base/platform/version.ts';
 import type { CpuProfile } from './flame-graph.ts';
 import { prepareLoad, type LoadOptions, type LoadResult } from './load/workload.ts';
 import { partsOf } from './node-cpu/profile-parts.ts';
-import { MAIN_THREAD, threadTimesOf, timesSince, type ThreadTimes } from './node-cpu/thread-times.ts';
+import { MAIN_THREAD, threadTimesOf, timesSince, type ThreadTimes } from './load/thread-times.ts';
 
 const KIB = 1024;
 const CASES: Readonly<

@@ -24,7 +24,7 @@ import { nodeId } from '../../src/base/core/ids.ts';
 import { LoadConnection } from './load/connection.ts';
 import { ACCOUNT, clusterIn, IDENTITY } from './load/one-node.ts';
 import { signedHead } from './load/signer.ts';
-import { threadTimesOf } from './node-cpu/thread-times.ts';
+import { threadTimesOf } from './load/thread-times.ts';
 
 const NODE = nodeId(1);
 const READY_LIMIT_MS = 60_000;

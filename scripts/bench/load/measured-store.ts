@@ -11,7 +11,7 @@ import { promisify } from 'node:util';
 import { signalProcess } from '../../../src/storage/data-directory/process-record.ts';
 import { prepareBeside } from './beside.ts';
 import { summarise } from './report.ts';
-import { threadMsOf, threadTimesOf } from './thread-times.ts';
+import { nodeThreadTimesOf, threadMsOf } from './thread-times.ts';
 import { BUCKET, cpuMsOf, type Store, type Work } from './turns.ts';
 import { prepareLoad, runLoad, type Load, type LoadOptions } from './workload.ts';
 
@@ -157,7 +157,7 @@ export class MeasuredStore {
     const count = (sign: number): void => {
       used.cpuMs += sign * cpuMsOf(pids);
       if (pids[0] !== undefined) used.mainThreadMs += sign * threadMsOf(pids[0], pids[0]);
-      const { mainMs, v8Ms } = threadTimesOf(pids);
+      const { mainMs, v8Ms } = nodeThreadTimesOf(pids);
       used.mainThreadsMs += sign * mainMs;
       used.v8Ms += sign * v8Ms;
     };
