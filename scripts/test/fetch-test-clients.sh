@@ -9,7 +9,7 @@ need() { command -v "$1" >/dev/null || missing+=("$2"); } # PROGRAM PACKAGE
 need curl curl
 need git git
 need openssl openssl
-# For the AWS CLI and boto3. pip also needs the certificates.
+# For the AWS CLI, boto3 and minio-py. pip also needs the certificates.
 python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv ca-certificates)
 need rclone rclone
 need restic restic
@@ -42,7 +42,7 @@ install_aws_clients() {
     timeout 300 "$folder/bin/python" -I -m pip install --quiet --disable-pip-version-check \
       --no-deps --only-binary :all: --requirement "$pins" &&
     cp "$pins" "$folder/requirements.txt" ||
-    echo 'the AWS CLI and boto3 could not be installed: they need Python 3.10 with venv, and PyPI' >&2
+    echo 'the AWS CLI, boto3 and minio-py could not be installed: they need Python 3.10 with venv, and PyPI' >&2
 }
 install_aws_clients
 
@@ -67,6 +67,16 @@ fetch_from_conda() { # PROGRAM PACKAGE
 fetch_from_conda vault vault
 fetch_from_conda minio minio-server
 fetch_from_conda garage garage
+
+# MinIO's client. It stays in .cache, because the `mc` of a system may be Midnight Commander.
+fetch_mc() {
+  [ -x .cache/bin/mc ] && return
+  type -P micromamba >/dev/null || return
+  timeout 300 micromamba create -y -q -p "$PWD/.cache/minio-client" -c conda-forge minio-client >/dev/null 2>&1 &&
+    mkdir -p .cache/bin && ln -sf ../minio-client/bin/mc .cache/bin/mc ||
+    echo 'tests skip what could not be had: mc' >&2
+}
+fetch_mc
 
 # The Go client for the NodeStatus tests. Its modules are fetched here, because tests talk only to loopback.
 build_node_status_client() {

@@ -8,7 +8,7 @@ import { runClient } from '../outside-client.ts';
 const DIRECTORY = fileURLToPath(new URL('../../../.cache/aws-clients', import.meta.url));
 const MISSING = 'the AWS CLI and boto3 of the tests are not installed: run `make test-tools`';
 
-/** The Python that has boto3. */
+/** The Python that has boto3 and minio-py. */
 export const PYTHON = `${DIRECTORY}/bin/python`;
 
 /** The installation ends by copying requirements.txt. */
