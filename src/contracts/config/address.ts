@@ -7,6 +7,7 @@ import type { Check } from './schema.ts';
 const HOST_NAME =
   /^(?=.{1,253}$)[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?)*$/;
 const LOOKS_LIKE_IPV4 = /^[0-9.]+$/;
+const ENDPOINT_EXAMPLE = 'Write it like "https://s3.example.org" or "http://10.0.0.7:9000".';
 export const PORT = { min: 1, max: 65_535 };
 
 export function isWildcard(host: string): boolean {
@@ -41,3 +42,19 @@ export const dialHost: Check = (host) =>
   isWildcard(host)
     ? [`"${host}" is a wildcard address`, 'Use the address that other nodes connect to.']
     : listenHost(host);
+
+/** The host of a valid URL, without the brackets of an IPv6 address. */
+export function hostOfUrl(url: string): string {
+  return new URL(url).hostname.replaceAll(/[[\]]/g, '');
+}
+
+/** The URL of an S3 endpoint. The message does not repeat a value that may hold a password. */
+export const endpointUrl: Check = (url) => {
+  if (/^https?:\/\/[\w.:[\]-]+\/?$/.test(url) && URL.canParse(url)) return dialEndpoint(hostOfUrl(url));
+  return ['is not an http or https URL without a path or a login', ENDPOINT_EXAMPLE];
+};
+
+function dialEndpoint(host: string): ReturnType<Check> {
+  const [problem] = dialHost(host) ?? [];
+  return problem === undefined ? undefined : [problem, ENDPOINT_EXAMPLE];
+}

@@ -13,6 +13,7 @@ import { adaptHostFile, isHostFile } from './host-file.ts';
 import {
   type ConfigOverrides,
   type ConfigSource,
+  isTable,
   pathIn,
   refuseConfig,
   refuseUnknownKeys,
@@ -92,6 +93,7 @@ export function parseConfig(text: string, source: ConfigSource, readExtra?: Read
   if (!isHostFile(main)) refuseUnknownKeys(main, SETTINGS);
   const root = isHostFile(main) ? readHostFile(main, readExtra) : main;
   if (!root.has('version')) root.refuse('version', 'is missing', 'Write version = 1.');
+  insertPublicEndpoint(root, source.overrides);
   const config = CONFIG_FILE.read(root);
   // These checks concern several settings, which may be in either file.
   checkTopology(
@@ -104,6 +106,13 @@ export function parseConfig(text: string, source: ConfigSource, readExtra?: Read
     overrides: { ...source.overrides },
   };
   return deepFreeze({ ...config, input, notices: [...root.notices, ...noticesOfNodes(config)] });
+}
+
+/** Changes the parsed table only. Earlier releases refuse a file with this key, so a rollback would fail. */
+function insertPublicEndpoint({ table }: Section, { publicEndpoint }: ConfigOverrides): void {
+  const s3 = table['s3'] ?? {};
+  if (publicEndpoint === undefined || !isTable(s3)) return;
+  Object.assign(table, { s3: Object.assign(s3, { public_endpoint: publicEndpoint }) });
 }
 
 /** Adapts a file with `[[host]]` entries, and merges its extra file into it. */

@@ -80,6 +80,8 @@ export interface ConfigOverrides {
   readonly bindHost?: string;
   /** Restricts Spinifex's system key to its `policy` and its account. */
   readonly bindSystemKey?: boolean;
+  /** Counts as the file's `[s3] public_endpoint`, so a value that the cluster stores replaces it. */
+  readonly publicEndpoint?: string;
 }
 
 export interface ConfigSource {

@@ -9,7 +9,7 @@ const REDACTED = '[redacted]';
 const SHOWN = new Set([
   ...['host', 'file', 'region', 'name', 'domain', 'domains', 'transport', 'trust', 'kind', 'queueGroup'],
   ...['clusterId', 'accountId', 'notices', 'minTlsVersion', 'validateNotifications', 'objectOwnership'],
-  ...['signatureV2', 'pathStyleHosts', 'trustedProxies'],
+  ...['signatureV2', 'pathStyleHosts', 'trustedProxies', 'publicEndpoint', 'defaultCorsOrigins'],
 ]);
 const SHOWN_PATH = /(File|Directory)$/;
 const SECRET_NAME = /secret|passw|token|seed|jwt/i;

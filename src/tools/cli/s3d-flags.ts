@@ -5,6 +5,8 @@
 // NODE), and then to the variables of Spinifex's systemd unit.
 
 import { nearestWord } from '../../base/core/nearest-word.ts';
+import { endpointUrl } from '../../contracts/config/address.ts';
+import type { ConfigOverrides } from '../../contracts/config/schema.ts';
 import { namesOf, parseOptions, suggest, misuse, type Flags, type FlagsOf, type Options } from './command.ts';
 import { SETUP_VARIABLES } from './container/variable-names.ts';
 import { columns, commandList } from './help.ts';
@@ -155,10 +157,11 @@ export function sourcesOf(flags: Flags, environment: Environment): readonly Sour
 }
 
 /**
- * Variables of the native core and of the `predastore` command, and those that Kubernetes sets for a service.
+ * Variables without a flag: those of the native core and of the `predastore` command, the public endpoint,
+ * and those that Kubernetes sets for a service.
  */
 const OTHER_VARIABLE =
-  /^PREDASTORE_(NATIVE|ACCOUNT|CA|JSON|NATS|NKEY|QUIC|SIGN|(\w+_)?(SERVICE_HOST|SERVICE_PORT\w*|PORT|PORT_\d\w*))$/;
+  /^PREDASTORE_(NATIVE|ACCOUNT|CA|JSON|NATS|NKEY|PUBLIC_ENDPOINT|QUIC|SIGN|(\w+_)?(SERVICE_HOST|SERVICE_PORT\w*|PORT|PORT_\d\w*))$/;
 
 /** Spinifex's units also set `BASE_PATH`, which has no flag of its own. */
 const SETTING_VARIABLE = /^(PREDASTORE_|SPINIFEX_PREDASTORE_(?!BASE_PATH$))/;
@@ -179,6 +182,16 @@ export function unknownVariables(environment: Environment): readonly string[] {
       const meant = nearestWord(name, [...known, ...SETUP_VARIABLES]);
       return `${name} has no effect: ${meant === undefined ? 'see s3d --help' : `did you mean ${meant}?`}`;
     });
+}
+
+/** Reads PREDASTORE_PUBLIC_ENDPOINT from the first environment that sets it. */
+export function publicEndpointOverride(...environments: readonly Environment[]): ConfigOverrides {
+  const name = 'PREDASTORE_PUBLIC_ENDPOINT';
+  const url = environments.map((environment) => environment[name]?.trim() ?? '').find((text) => text !== '');
+  if (url === undefined) return {};
+  const failure = endpointUrl(url);
+  if (failure !== undefined) throw misuse(`${name}: ${failure.join('. ')}`);
+  return { publicEndpoint: url };
 }
 
 /** Parses a switch, which a variable may also set to off. */

@@ -13,6 +13,7 @@ import { misuse, type Flags } from './command.ts';
 import {
   firstOf,
   isOn,
+  publicEndpointOverride,
   sourcesOf,
   unknownVariables,
   type Environment,
@@ -54,6 +55,7 @@ export function resolveSettings(
     ...(s3Port === undefined ? {} : { s3Port }),
     ...(bindHost === undefined ? {} : { bindHost }),
     bindSystemKey: isOn(textOf('bind-system-key')),
+    ...publicEndpointOverride(environment, ofNode),
   });
   const node = chooseNode(config, integerOf(firstOf(sources, numberOfNode)), machineNames);
   const shared = chooseSharedNats(

@@ -3,7 +3,7 @@
 import { LOCK_DAYS_MAX } from '../../snapshot-schedules.ts';
 import { operationNames, operations } from '../../operations.ts';
 import { parseIpRange } from '../../../base/core/ip-range.ts';
-import { isLoopback, listenHost, PORT } from '../address.ts';
+import { endpointUrl, isLoopback, listenHost, PORT } from '../address.ts';
 import {
   type Check,
   choice,
@@ -30,6 +30,12 @@ export const DOMAIN = each(
 const HOST_PATTERN = /^(\*|[a-z0-9_]([a-z0-9._-]*[a-z0-9_])?)$/;
 /** The characters of RFC 6750. Nothing limits guesses, so short tokens are refused. */
 const BEARER_TOKEN = /^[A-Za-z0-9._~+/=-]{16,1024}$/;
+
+export const CORS_ORIGIN = each(
+  /^(?=.{1,255}$)([\w.+*-]+:\/\/[\w.:*[\]-]+|[\w.:*-]*\*[\w.:*-]*|null)$/,
+  'an origin',
+  'Write it like "https://app.example.org", "https://*.example.org" or "*", without a path.',
+);
 
 const ipRange: Check = (value) =>
   parseIpRange(value) === undefined
@@ -63,6 +69,10 @@ const SETTINGS = {
         'Write it like "s3.example.org", without a port.',
       ),
     },
+  ),
+  public_endpoint: text(
+    'URL by which clients reach the store, such as that of a load balancer (docs/proxies.md). PREDASTORE_PUBLIC_ENDPOINT replaces the value of the file.',
+    { check: endpointUrl },
   ),
   http_port: integer('Additional plain HTTP port, for a reverse proxy.', PORT),
   http_host: text(
@@ -124,6 +134,15 @@ const SETTINGS = {
     'Where Signature V2 is accepted: "none", "presigned" (URLs and forms only) or "all".',
     ['none', 'presigned', 'all'],
     { default: 'all' },
+  ),
+  any_region: flag('Accept any region in signatures and in CreateBucket, as MinIO does.', { default: false }),
+  default_cors_origins: list(
+    'Origins that browsers may use with buckets that have no CORS rules. "*" matches any text.',
+    { default: [], check: CORS_ORIGIN },
+  ),
+  ignore_canned_acls: flag(
+    'Accept canned ACLs without effect on uploads, copies and new buckets, as MinIO does.',
+    { default: false },
   ),
   plain_customer_keys: flag('Accept SSE-C keys over plain HTTP.', {
     defaultText: 'true only if tls is false',
