@@ -1,8 +1,9 @@
 // Says whether a node that has started is still catching up, for `/-/readyz?caught-up`. An orchestrator that
-// uses this probe does not stop the next node before this one has its shards again.
+// uses this probe does not stop the next node before this one has its shards again. It also
+// does not report a new cluster as installed while its metadata grows to three members.
 //
 // Invariants:
-//   1. Once the node has had all its shards, it is never reported as catching up again.
+//   1. Once the node has caught up, it is never reported as catching up again.
 //   2. Of the nodes that serve, the one that started first is never reported, so one always gets requests.
 //   3. No node is reported while another one is down. That node may be needed for the repair, and its own
 //      probe already keeps the orchestrator from stopping more.
@@ -17,6 +18,7 @@ import type { Membership } from './verdict.ts';
 
 /** The probe needs no signature, so its callers must not decide how often the nodes are asked. */
 const CHECK_INTERVAL_MS = 1_000;
+const MEMBERS_CHANGING = 'The metadata members are changing.';
 
 export interface CatchUpParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly self: NodeId;
@@ -47,9 +49,16 @@ export class FirstCatchUp {
   async #check(): Promise<void> {
     const { self, statuses, membership, clock } = this.#parts;
     const { faults, unknowns } = shardStateOf(await statuses.observe(self), membership());
-    const [lack] = [...faults, ...unknowns];
+    const lack = faults[0] ?? unknowns[0] ?? (await this.#changeOfMembers());
     this.#reason = lack !== undefined && (await this.#othersServe()) ? lack : undefined;
     if (lack !== undefined) this.#nextCheckMs = clock.monotonicMs() + CHECK_INTERVAL_MS;
+  }
+
+  /** Every node is asked, because only the single member knows that the metadata is about to grow. */
+  async #changeOfMembers(): Promise<string | undefined> {
+    const { statuses, members } = this.#parts;
+    const reports = await statuses.ofAll(members().map(({ id }) => id));
+    return [...reports.values()].some((status) => status?.metadata_changing) ? MEMBERS_CHANGING : undefined;
   }
 
   async #othersServe(): Promise<boolean> {

@@ -7,10 +7,14 @@ import type { AskNode } from '../../../src/cluster/health/observe.ts';
 import { StatusCache } from '../../../src/cluster/health/status-cache.ts';
 
 /** Three nodes that started in the order of their ids. A node without an entry in `missing` is down. */
-function probeOf(self: number, missing: Record<number, number>) {
+function probeOf(self: number, missing: Record<number, number>, changing = new Set<number>()) {
   let nowMs = 0;
-  const ask = (id: number) =>
-    Promise.resolve(id in missing ? { ready: true, shards_missing: missing[id] } : undefined);
+  const statusOf = (id: number) => ({
+    ready: true,
+    shards_missing: missing[id],
+    metadata_changing: changing.has(id),
+  });
+  const ask = (id: number) => Promise.resolve(id in missing ? statusOf(id) : undefined);
   const clock = Object.assign(Object.create(systemClock) as typeof systemClock, { monotonicMs: () => nowMs });
   const catchUp = new FirstCatchUp({
     self: nodeId(self),
@@ -36,6 +40,16 @@ test('a node catches up until it has had all its shards once', async () => {
   expect(await probe()).toBeUndefined();
   missing[3] = 1;
   expect(await probe()).toBeUndefined();
+});
+
+test('a node that has joined waits until the metadata has grown, and the first node takes requests', async () => {
+  const [missing, changing] = [{ 1: 0, 2: 0, 3: 0 }, new Set([1])];
+  const [first, third] = [probeOf(1, missing, changing), probeOf(3, missing, changing)];
+  expect([await first(), await third()]).toEqual([undefined, 'The metadata members are changing.']);
+  changing.clear();
+  expect(await third()).toBeUndefined();
+  changing.add(1);
+  expect(await third()).toBeUndefined();
 });
 
 test('when all nodes lack shards, the one that started first takes requests', async () => {
