@@ -285,7 +285,15 @@ export class NodeServices {
     const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
     const reencoding = await this.#startReencoding({ statuses, firstCode, ...stored });
     const { mayHaveBlobsOn } = reencoding;
-    disks.connect({ config, self, metadata, ring, maintenance, coverage: sweeps.coverage, mayHaveBlobsOn });
+    await disks.connect({
+      config,
+      self,
+      metadata,
+      ring,
+      maintenance,
+      coverage: sweeps.coverage,
+      mayHaveBlobsOn,
+    });
     const layoutLag = (position: ViewPosition) => layoutLagOf(position, { metadata, disks, clock });
     const load = observeLoad({ ...stored, statuses });
     const reported = { ...sources, layoutLag, load, members, features, reencoding: reencoding.status };

@@ -6,8 +6,9 @@ import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Scheduler } from '../../base/scheduler/scheduler.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
+import { isS3Error } from '../../contracts/s3-errors.ts';
 import { DISK_KINDS, type DiskKind, type DiskChoice } from '../../base/core/disk-kind.ts';
-import { wrapError } from '../../base/core/errors.ts';
+import { invalidConfig, messageOf, wrapError } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
@@ -40,7 +41,7 @@ import { highestParity } from '../../storage/placement/wanted-layout.ts';
 const CACHED_BURST_SHARE = 1 / 16;
 
 export interface DisksPlan
-  extends Pick<NodeSettings, 'config' | 'node'>, Pick<DiskMetadataPlan, 'scannedDisks'> {
+  extends Pick<NodeSettings, 'config' | 'node' | 'namedDisks'>, Pick<DiskMetadataPlan, 'scannedDisks'> {
   readonly directory: DataDirectory;
   readonly keys: NodeKeys;
   readonly weights: CapacityPublisher;
@@ -66,7 +67,8 @@ export interface RunningDisks {
   /** Whether the ring has the last change of the disks. */
   readonly arePublished: () => boolean;
   readonly answer: DiskAdmin['answer'];
-  connect(parts: ConnectedParts): void;
+  /** It also adds the named disks. One of them may hold shards, which only the cluster can take in. */
+  connect(parts: ConnectedParts): Promise<void>;
   stop(): Promise<void>;
 }
 
@@ -139,6 +141,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
       connected = parts;
       disks.attach(clusterLink(parts, disks, runtime.clock));
       void disks.storeDetectedKinds();
+      return addNamedDisks(plan, disks, admin);
     },
     stop: async () => {
       unwatch();
@@ -147,6 +150,19 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
       await disks.store.close();
     },
   };
+}
+
+/** A listed disk that has failed stays failed: an empty directory in its place may be a missing mount. */
+async function addNamedDisks(
+  { namedDisks = [] }: DisksPlan,
+  disks: NodeDisks,
+  admin: DiskAdmin,
+): Promise<void> {
+  for (const path of namedDisks.filter((named) => !disks.all.some((disk) => disk.path === named))) {
+    await admin.answer({ action: 'add', node: disks.plan.owner.node, path }).catch((error: unknown) => {
+      throw isS3Error(error) ? invalidConfig(`PREDASTORE_DISKS: ${messageOf(error)}`) : error;
+    });
+  }
 }
 
 /** A blob can get or lose its kind after its shards were written, so its records take precedence. */

@@ -29,6 +29,8 @@ export interface NodeSettings {
   readonly initialBuckets?: { readonly names: readonly string[]; readonly account: string };
   /** The erasure code to set once the cluster has enough machines, unless one was set before. */
   readonly firstCode?: { readonly k: number; readonly m: number } | undefined;
+  /** Directories to add as disks at the start, unless they are disks of the node already. */
+  readonly namedDisks?: readonly string[];
   /** Another NATS system on which the node serves S3 operations. */
   readonly sharedNats?: SharedNatsSettings;
   /** The certificate of the S3 endpoint. Absent: a local CA issues one in the data directory. */
