@@ -1,5 +1,6 @@
-// Merges the extra file into a file with `[[host]]` entries. Spinifex parses that file too and refuses our
-// settings in it (spinifex-keys.ts), so they go into `NAME.extra.toml` beside `NAME.toml`.
+// Merges the extra file, `NAME.extra.toml`, into `NAME.toml`. Two kinds of file have one. Spinifex parses a
+// file with `[[host]]` entries too, and refuses our settings in it (spinifex-keys.ts). And a container keeps
+// the settings that it was given apart from the file that its setup has generated.
 //
 // Invariants:
 //   1. The extra file wins, and every value that it replaces causes a notice. An error would stop the node
@@ -25,8 +26,7 @@ export function extraFileOf(file: string): string {
 /** Returns the top level of both files together. It starts with the notices of both. */
 export function mergeExtraFile(main: Section, extra: Section): Section {
   refuseUnknownKeys(extra, SETTINGS);
-  for (const key of ['db', 'storage', 'gateway'].filter((name) => extra.has(name)))
-    extra.refuse(key, `conflicts with [[host]] in ${main.source.file}`, 'Describe the node as a [[host]].');
+  refuseOtherNodes(main, extra);
   const merger = new Merger(main.source.file);
   const table = merger.tables(main.table, extra, SETTINGS);
   const originOf = (merged: TomlTable, key: string): Section | undefined => {
@@ -38,6 +38,15 @@ export function mergeExtraFile(main: Section, extra: Section): Section {
   const root = new Section({ ...main.source, originOf }, table);
   root.notices.push(...main.notices, ...merger.notices);
   return root;
+}
+
+function refuseOtherNodes(main: Section, extra: Section): void {
+  const { file } = main.source;
+  for (const key of ['db', 'storage', 'gateway', 'host'].filter((name) => extra.has(name))) {
+    if (!main.has('host')) extra.refuse(key, `conflicts with the node in ${file}`, 'Remove it.');
+    if (key !== 'host')
+      extra.refuse(key, `conflicts with [[host]] in ${file}`, 'Describe the node as a [[host]].');
+  }
 }
 
 class Merger {
