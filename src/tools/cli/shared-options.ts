@@ -3,15 +3,17 @@
 /** Every command accepts this option. */
 export const JSON_OPTION = { '--json': 'print JSON' } as const;
 
-const CONFIG_DIR_OPTION = {
+const CLUSTER_OPTIONS = {
   '--config-dir DIR': 'node on this machine; default /etc/predastore (PREDASTORE_CONFIG_DIR)',
+  '--encryption-key-file FILE': 'encryption key of the nodes (PREDASTORE_ENCRYPTION_KEY_FILE)',
+  '--cluster-key-file FILE': 'cluster key, if the nodes use a separate one (PREDASTORE_CLUSTER_KEY_FILE)',
 } as const;
 
 /** The options of the object commands. */
 export const STORE = {
   options: {
-    ...CONFIG_DIR_OPTION,
-    '--nats URL[,URL]': 'NATS servers (NATS_URL)',
+    ...CLUSTER_OPTIONS,
+    '--nats URL[,URL]': 'NATS servers (NATS_URL, or else PREDASTORE_NATS)',
     '--nkey FILE': 'NKEY seed file, mode 0600 (NATS_NKEY)',
     '--creds FILE': 'credentials file, mode 0600 (NATS_CREDS; or NATS_TOKEN, NATS_USER, NATS_PASSWORD)',
     '--ca FILE': 'CA certificate of the servers (NATS_CA)',
@@ -22,7 +24,8 @@ export const STORE = {
     '--json': 'print results as JSON lines',
     '-q, --quiet': 'suppress messages and progress bars',
   },
-  details: `Object commands connect over NATS only. \`predastore client-key FILE\` writes a key and prints these
+  details: `Object commands connect over NATS only. Without --nats or NATS_URL, they find the cluster as
+\`predastore status\` does. For another machine, \`predastore client-key FILE\` writes a key and prints these
 variables. Without such a login, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN log
 in to the embedded servers. --sign needs the same variables and AWS_REGION.
 Exit codes: 0 success, 1 failure, 2 usage error, 3 not found, 4 access denied, 5 unavailable.`,
@@ -31,9 +34,7 @@ Exit codes: 0 success, 1 failure, 2 usage error, 3 not found, 4 access denied, 5
 /** The options that say how to reach a cluster as an operator. */
 export const ACCESS = {
   options: {
-    ...CONFIG_DIR_OPTION,
-    '--encryption-key-file FILE': 'encryption key of the nodes (PREDASTORE_ENCRYPTION_KEY_FILE)',
-    '--cluster-key-file FILE': 'cluster key, if the nodes use a separate one (PREDASTORE_CLUSTER_KEY_FILE)',
+    ...CLUSTER_OPTIONS,
     '--nkey FILE': 'operator key, instead of the two keys above (PREDASTORE_NKEY)',
     '--nats URL[,URL]': 'NATS servers, instead of the configured ones (PREDASTORE_NATS)',
     '--ca FILE': 'additional CA certificates to trust (PREDASTORE_CA)',

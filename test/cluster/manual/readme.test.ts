@@ -76,6 +76,8 @@ function scriptOfClone(directory: string): string {
       kill -0 $! || { cat ${directory}/dev.log; exit 1; }
       sleep 0.5
     done
+    # Object commands find this cluster without a variable.
+    ./bin/predastore ls || echo 'FAILED: predastore ls' >&2
     ${secondTerminal}
     echo '${DONE}'
     wait`;

@@ -1,6 +1,7 @@
 // Translates between the names and the ids of accounts for the command line. Nodes receive only ids.
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
+import { withoutUndefined } from '../../../contracts/config/schema.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
 import type { Environment } from '../../../net/client/environment.ts';
 import { misuse, notFound, suggest } from '../command.ts';
@@ -62,10 +63,12 @@ export async function accountIdsAt(input: AccessInput): Promise<(name: string) =
  * operator commands find, so that must be the same cluster.
  */
 export function operatorOfStore(
-  { 'config-dir': configDir, nats }: { readonly 'config-dir'?: string; readonly nats?: string },
+  { 'config-dir': configDir, nats, ...others }: AccessInput['flags'],
   environment: Environment,
 ): AccessInput {
-  const input = { flags: configDir === undefined ? {} : { 'config-dir': configDir }, cluster: undefined };
+  const { 'encryption-key-file': encryptionKey, 'cluster-key-file': clusterKey } = others;
+  const keys = withoutUndefined({ 'encryption-key-file': encryptionKey, 'cluster-key-file': clusterKey });
+  const input = { flags: { ...keys, ...withoutUndefined({ 'config-dir': configDir }) }, cluster: undefined };
   const given = nats ?? (configDir === undefined ? environment['NATS_URL'] : undefined) ?? '';
   const addressOf = (url: string): string => url.trim().replace(/^\w+:\/\//, '');
   if (given === '' || !hasClusterLogin(input)) return input;

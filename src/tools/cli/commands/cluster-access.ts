@@ -1,5 +1,5 @@
 // Finds the addresses, credentials and CA certificates that a command needs to connect to a running cluster,
-// from one of its nodes or from any other machine.
+// from one of its nodes or from any other machine. Operator commands and object commands both use it.
 //
 // There are four sources: the directory of `predastore up` or `dev`, which contains everything; the
 // configuration and key that `s3d` was started with; on machines that should hold neither, the NATS addresses
@@ -29,7 +29,7 @@ import {
 import type { LocalCluster } from '../local/local-cluster.ts';
 import type { Input } from '../command-table.ts';
 import { misuse } from '../command.ts';
-import { chosenDirectory, clusterDirectory, clusterNamed } from './clusters.ts';
+import { chosenDirectory, clusterDirectory, clusterNamed, isUsualClusterRunning } from './clusters.ts';
 import { clusterOfNode, defaultNode } from './default-node.ts';
 
 const ACCESS_OPTIONS = ['encryption-key-file', 'cluster-key-file', 'nkey', 'nats', 'ca'] as const;
@@ -126,6 +126,12 @@ export class ClusterAccess {
     return hasOwnServers || this.nkeyFile !== undefined || existsSync(this.clusterKeyFile);
   }
 
+  /** Whether a key file is named, or a configuration says where to look for one. */
+  get hasKeySource(): boolean {
+    const { 'encryption-key-file': encryptionKey, 'cluster-key-file': clusterKey } = this.#given;
+    return (this.local ?? encryptionKey ?? clusterKey) !== undefined;
+  }
+
   /** The key file from which the cluster's logins and CAs are derived. */
   get clusterKeyFile(): string {
     const named = this.#given['cluster-key-file'];
@@ -151,7 +157,7 @@ async function requireKeyFile(file: string): Promise<void> {
     if (file === join(clusterDirectory(), NODE_FILES.encryptionKey) && chosenDirectory() === undefined)
       throw refusal(
         'no node is set up on this machine',
-        'Run `predastore init` or `predastore join`, or `predastore up` for a development cluster.',
+        'Run `predastore init` or `predastore join`, or `predastore up` for a development cluster. For a cluster elsewhere, set the variables that `predastore client-key` prints there.',
         error,
       );
     const remedy =
@@ -166,18 +172,36 @@ export function refusal(problem: string, remedy: string, cause?: unknown): Preda
 }
 
 /** Reads the connection options from the command line, or else from the environment. */
-export function clusterAccess({ flags, cluster: named }: AccessInput): ClusterAccess {
+export function clusterAccess(
+  { flags, cluster: named }: AccessInput,
+  environment: Variables = process.env,
+): ClusterAccess {
   const { 'config-dir': configDir } = flags;
   if (configDir !== undefined && named !== undefined)
     throw misuse(`--config-dir and ${named} both name a cluster. Keep one of them.`);
-  const cluster = named ?? variable('config');
-  const given = ACCESS_OPTIONS.map((option) => [option, flags[option] ?? variable(option)] as const);
+  const cluster = named ?? variable('config', environment);
+  const given = ACCESS_OPTIONS.map((option) => [option, flags[option] ?? variable(option, environment)]);
   const known = Object.fromEntries(given.filter(([, value]) => value !== undefined)) as AccessValues;
   if ((cluster ?? configDir) === undefined && known.nats !== undefined)
     return new ClusterAccess(undefined, known);
-  const node = defaultNode({ configDir, cluster, environment: process.env });
-  if (node === undefined) return new ClusterAccess(clusterNamed(cluster), known);
-  return accessOfNode({ ...node, basePath: variable('base-path') ?? node.basePath }, known);
+  const node = defaultNode({ configDir, cluster, environment });
+  if (node !== undefined)
+    return accessOfNode({ ...node, basePath: variable('base-path', environment) ?? node.basePath }, known);
+  return (
+    (cluster === undefined ? accessOfNatsUrl(known, environment) : undefined) ??
+    new ClusterAccess(clusterNamed(cluster), known)
+  );
+}
+
+/**
+ * NATS_URL is also the variable of clients and of the `nats` program. It gives an operator the servers only
+ * beside an operator key, and only if this machine has no cluster.
+ */
+function accessOfNatsUrl(known: AccessValues, environment: Variables): ClusterAccess | undefined {
+  const nats = environment['NATS_URL'] ?? '';
+  const hasCluster = chosenDirectory() !== undefined || isUsualClusterRunning();
+  if (nats === '' || known.nkey === undefined || hasCluster) return undefined;
+  return new ClusterAccess(undefined, { ...known, nats });
 }
 
 /** Whether this user has a key for the cluster. A tenant who works on a node has none. */

@@ -1,50 +1,56 @@
-// Connects the object commands on a node without variables: to the NATS servers of the node's cluster, with
-// the client role, as the account of the first access key in the configuration.
+// Connects the object commands to the cluster that operator commands find (cluster-access.ts): with the
+// client role, as the account of the first access key in the configuration.
 
 import { deriveNkey } from '../../../net/bus/nkey.ts';
 import { CLIENT_INBOX_PREFIX, type Environment, type FoundOptions } from '../../../net/client/environment.ts';
-import type { Config } from '../../../contracts/config/config.ts';
 import { withoutUndefined } from '../../../contracts/config/schema.ts';
+import { INBOX_PREFIX } from '../../../cluster/nats-server/nats-permissions.ts';
 import { busAuthOf } from '../../../cluster/nats-server/start-bus.ts';
 import { silentLogger } from '../../../base/platform/log.ts';
-import { accessOfNode, variable, type ClusterAccess } from '../commands/cluster-access.ts';
-import { defaultNode } from '../commands/default-node.ts';
+import { readPrivateText } from '../../../base/platform/text-file.ts';
+import {
+  accessOfNode,
+  clusterAccess,
+  type AccessInput,
+  type ClusterAccess,
+} from '../commands/cluster-access.ts';
 
-/**
- * Undefined if no node is installed, or if the environment names another cluster. The caller's flags and
- * variables override each option.
- */
+/** The caller's own login, account and CA override each option. */
 export async function nodeStoreOptions(
-  configDir: string | undefined,
+  flags: AccessInput['flags'],
   environment: Environment,
-): Promise<FoundOptions | undefined> {
-  if (configDir === undefined && variable('nats', environment) !== undefined) return undefined;
-  const node = defaultNode({ configDir, cluster: variable('config', environment), environment });
-  const access = node && accessOfNode(node);
-  if (access?.config === undefined) return undefined;
-  const { credentials, nats, region } = access.config;
-  const [credential] = credentials;
-  const signing = credential && { region, credentials: credential };
+): Promise<FoundOptions> {
+  const found = clusterAccess({ flags, cluster: undefined }, environment);
+  // A shell may hold the operator's variables of another cluster. They must not divert these commands from
+  // a node whose own files are complete.
+  const own = found.node && accessOfNode(found.node, flags);
+  const access = own?.hasLogin === true ? own : found;
+  const { config, natsUrls: servers } = access;
+  const [credential] = config?.credentials ?? [];
+  const signing = config && credential && { region: config.region, credentials: credential };
   return {
-    servers: access.natsUrls,
-    ...(await loginFor(access, access.config)),
+    servers,
+    ...(await loginFor(access)),
     ...withoutUndefined({
       accountId: credential?.accountId,
-      signing: nats.trust === 'signed' ? signing : undefined,
+      signing: config?.nats.trust === 'signed' ? signing : undefined,
     }),
   };
 }
 
-async function loginFor(
-  access: ClusterAccess,
-  { nats }: Config,
-): Promise<Pick<FoundOptions, 'auth' | 'tls' | 'inboxPrefix'>> {
-  if (nats.urls.length > 0)
-    return withoutUndefined({
-      auth: busAuthOf(nats.login, silentLogger),
-      tls: nats.tls,
-      inboxPrefix: nats.inboxPrefix,
-    });
+async function loginFor(access: ClusterAccess): Promise<Pick<FoundOptions, 'auth' | 'tls' | 'inboxPrefix'>> {
+  const { config, nkeyFile, caFile } = access;
+  if (config !== undefined && config.nats.urls.length > 0) {
+    const { login, tls, inboxPrefix } = config.nats;
+    return withoutUndefined({ auth: busAuthOf(login, silentLogger), tls, inboxPrefix });
+  }
+  const namedCa = caFile === undefined ? {} : { tls: { caFile } };
+  if (nkeyFile !== undefined) {
+    const auth = { kind: 'nkey', seed: readPrivateText(nkeyFile) } as const;
+    return { auth, inboxPrefix: INBOX_PREFIX.operator, ...(access.natsEncrypted && namedCa) };
+  }
+  // Only the servers are known. The caller may have a login of its own.
+  if (!access.hasKeySource) return access.natsEncrypted ? namedCa : {};
   const seed = await access.withClusterKey((key) => deriveNkey(key, 'client').seed);
   const tls = access.natsEncrypted ? { tls: { ca: (await access.authorities('nats')).join('') } } : {};
   return { auth: { kind: 'nkey', seed }, inboxPrefix: CLIENT_INBOX_PREFIX, ...tls };

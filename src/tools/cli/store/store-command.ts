@@ -87,7 +87,10 @@ const CONNECT_TIMEOUT_MS = 5_000;
 
 type ConnectionOptions = Omit<Input<'mb'>['flags'], 'json' | 'quiet'>;
 
-type VariableOption = Exclude<keyof ConnectionOptions, 'config-dir'>;
+/** The options that ask for the cluster's own files, even if NATS_URL is set. */
+const CLUSTER_OPTIONS = ['config-dir', 'encryption-key-file', 'cluster-key-file'] as const;
+
+type VariableOption = Exclude<keyof ConnectionOptions, (typeof CLUSTER_OPTIONS)[number]>;
 
 const VARIABLES: Readonly<Record<VariableOption, string>> = {
   nats: 'NATS_URL',
@@ -105,19 +108,20 @@ export async function openStore(options: ConnectionOptions, environment: Environ
   return connectStore({ attempts: 4, ...(await connectionOf(options, environment)) });
 }
 
-/** Without a NATS address, the node on this machine supplies the defaults. */
+/** Without a NATS address, the cluster that operator commands find supplies the defaults. */
 export async function connectionOf(
   options: ConnectionOptions,
   environment: Environment,
 ): Promise<FoundOptions> {
-  const { 'config-dir': configDir, nats } = options;
-  const hasAddress = (nats ?? environment['NATS_URL'] ?? '') !== '' && configDir === undefined;
-  const ofNode = hasAddress
-    ? undefined
-    : await (await import('./node-store-options.ts')).nodeStoreOptions(configDir, environment);
-  const servers = ofNode && { NATS_URL: ofNode.servers.join(',') };
-  const given = storeOptionsOf(options, { ...environment, ...servers });
-  return { ...ofNode, ...given };
+  const named = CLUSTER_OPTIONS.flatMap((name) =>
+    options[name] === undefined ? [] : [[name, options[name]] as const],
+  );
+  const address = options.nats ?? environment['NATS_URL'] ?? '';
+  if (address !== '' && named.length === 0) return storeOptionsOf(options, environment);
+  const servers = address !== '' && options['config-dir'] === undefined && { nats: address };
+  const { nodeStoreOptions } = await import('./node-store-options.ts');
+  const found = await nodeStoreOptions({ ...Object.fromEntries(named), ...servers }, environment);
+  return { ...found, ...storeOptionsOf(options, { ...environment, NATS_URL: found.servers.join(',') }) };
 }
 
 /**

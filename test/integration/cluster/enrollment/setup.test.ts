@@ -5,7 +5,8 @@ import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { clusterOfNode, defaultNode } from '../../../../src/tools/cli/commands/default-node.ts';
 import { resolveSettings } from '../../../../src/tools/cli/s3d-settings.ts';
-import { nodeStoreOptions } from '../../../../src/tools/cli/store/node-store-options.ts';
+import { clusterNamed } from '../../../../src/tools/cli/commands/clusters.ts';
+import { connectionOf } from '../../../../src/tools/cli/store/store-command.ts';
 import { natsEncrypted, natsUrls } from '../../../../src/contracts/config/config.ts';
 import { FILE_KEY } from '../../../../src/contracts/config/node-config-file.ts';
 import { Section, type Settings } from '../../../../src/contracts/config/schema.ts';
@@ -213,16 +214,31 @@ describe('an installed node', () => {
     expect(defaultNode({ ...withUp, configDir: plan.configDirectory })).toMatchObject({ id: 1 });
   });
 
-  test('is not used by object commands when the environment names another cluster', async () => {
-    const optionsWith = (more: Record<string, string>) =>
-      nodeStoreOptions(undefined, { ...environment, ...more });
+  test('is found by object commands as by operator commands', async () => {
+    const optionsWith = (more: Record<string, string>, flags = {}) =>
+      connectionOf(flags, { ...environment, ...more });
     const own = { servers: [`nats://${host}:4222`] };
     expect(await optionsWith({})).toMatchObject(own);
     expect(
       await optionsWith({ PREDASTORE_CONFIG: join(plan.configDirectory, 'cluster.toml') }),
     ).toMatchObject(own);
-    expect(await optionsWith({ PREDASTORE_CONFIG: join(directory, 'other.toml') })).toBeUndefined();
-    expect(await optionsWith({ PREDASTORE_NATS: `tls://${host}:4223` })).toBeUndefined();
+    await expect(optionsWith({ PREDASTORE_CONFIG: join(directory, 'other.toml') })).rejects.toThrow(
+      'other.toml',
+    );
+
+    const { auth } = await optionsWith({});
+    const [other, key] = [`tls://${host}:4223`, join(plan.configDirectory, 'encryption.key')];
+    const remote = { PREDASTORE_NATS: other, PREDASTORE_ENCRYPTION_KEY_FILE: key };
+    expect(await optionsWith(remote)).toMatchObject({ servers: [other], auth });
+    expect(await optionsWith({}, { nats: other, 'encryption-key-file': key })).toMatchObject({ auth });
+    expect(await optionsWith({ PREDASTORE_NATS: other })).not.toHaveProperty('auth');
+    const dev = await optionsWith({ PREDASTORE_CONFIG: '3node', PREDASTORE_ENCRYPTION_KEY_FILE: key });
+    expect(dev).toMatchObject({ servers: natsUrls(clusterNamed('3node').config), auth });
+
+    // A tenant who names the servers does not get the node's key, and --config-dir overrides the variables.
+    expect(await optionsWith({ ...remote, NATS_URL: other })).not.toHaveProperty('auth');
+    const stray = { ...remote, NATS_URL: other, PREDASTORE_ENCRYPTION_KEY_FILE: join(directory, 'none') };
+    expect(await optionsWith(stray, { 'config-dir': plan.configDirectory })).toMatchObject({ ...own, auth });
   });
 
   test('enters the ring once, and tries again after a conflict', async () => {
