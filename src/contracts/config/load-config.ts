@@ -1,5 +1,5 @@
 // Loads a TOML file into a validated, frozen Config, or throws one `invalid-config` error that says what to
-// fix. A file with `[[host]]` entries may have an extra file beside it (extra-file.ts).
+// fix. A file with `[[host]]` entries or a `cluster_id` may have an extra file beside it (extra-file.ts).
 //
 // Loading never uses the network. src/bin handles flags and environment variables, and passes overrides.
 
@@ -90,8 +90,7 @@ export function parseConfig(text: string, source: ConfigSource, readExtra?: Read
     return secret;
   };
   const main = new Section({ ...source, readSecret }, parseToml(text, source.file));
-  if (!isHostFile(main)) refuseUnknownKeys(main, SETTINGS);
-  const root = isHostFile(main) ? readHostFile(main, readExtra) : main;
+  const root = isHostFile(main) ? readHostFile(main, readExtra) : readOwnFile(main, readExtra);
   if (!root.has('version')) root.refuse('version', 'is missing', 'Write version = 1.');
   insertPublicEndpoint(root, source.overrides);
   const config = CONFIG_FILE.read(root);
@@ -119,6 +118,15 @@ function insertPublicEndpoint({ table }: Section, { publicEndpoint }: ConfigOver
 function readHostFile(main: Section, readExtra: ReadExtra | undefined): Section {
   main.notices.push(...spinifexNotices(main));
   adaptHostFile(main);
+  return withExtraFile(main, readExtra);
+}
+
+function readOwnFile(main: Section, readExtra: ReadExtra | undefined): Section {
+  refuseUnknownKeys(main, SETTINGS);
+  return main.has('cluster_id') ? withExtraFile(main, readExtra) : main;
+}
+
+function withExtraFile(main: Section, readExtra: ReadExtra | undefined): Section {
   const file = extraFileOf(main.source.file);
   const text = readExtra?.(file);
   if (text === undefined) return main;

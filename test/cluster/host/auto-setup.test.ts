@@ -122,12 +122,15 @@ test(
 
     const secretFile = join(directory, 'secret');
     await writeFile(secretFile, 'second-secret-0123456789\n');
+    const disk = await newVolume();
     const second = await serve(volume, {
       ...at(2),
       PREDASTORE_ACCESS_KEY_ID: 'second',
       PREDASTORE_SECRET_ACCESS_KEY_FILE: secretFile,
       PREDASTORE_TLS: 'on',
       PREDASTORE_BUCKETS: 'later',
+      PREDASTORE_DISKS: `${disk}/`,
+      PREDASTORE_SETTINGS: '[access_log]\nfile = "requests.log"',
     });
     expect(second.log).toContain('the first key is now second');
     expect(second.log).not.toContain('has no effect');
@@ -136,6 +139,9 @@ test(
     expect(await bucketsOf(s3)).toEqual(['later', 'minio']);
     expect(await (await s3.send(new GetObjectCommand(object))).Body?.transformToString()).toBe('an object');
     expect(await refusal(bucketsOf(clientOf(secure, 'first', SECRET, ca)))).toBe('403 InvalidAccessKeyId');
+
+    expect(await readdir(disk)).toContain('label.json');
+    expect(existsSync(join(volume, 'config/requests.log'))).toBe(true);
 
     // It is an ordinary node: commands find it, and another machine can join.
     const { output } = await start(volume, {}, ['token', 'create', '--json'], PREDASTORE).ended;

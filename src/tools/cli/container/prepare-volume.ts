@@ -17,6 +17,7 @@ import { EXIT, misuse, type Flags } from '../command.ts';
 import { resolveSettings, type ResolvedSettings } from '../s3d-settings.ts';
 import { applyVariables, requireOwnAddress } from './apply-variables.ts';
 import { peerSetupOf } from './peers/peer-setup.ts';
+import { applySettings } from './settings-variable.ts';
 import { SETUP_VARIABLES } from './variable-names.ts';
 import { NEW_SECRET, readVariables, type SetupVariables } from './variables.ts';
 import { checkVolume, explainFullVolume } from './volume-checks.ts';
@@ -41,6 +42,7 @@ export async function prepareVolume(
     const ofVolume = await checkVolume(volume);
     const variables = readVariables(flags, environment);
     const ofSetup = await setUp(volume, variables);
+    await applySettings(volume.configDirectory, variables.settings);
     // Child processes do not need the secret.
     for (const name of [...SETUP_VARIABLES, 'MINIO_ROOT_PASSWORD', 'MINIO_SECRET_KEY'])
       Reflect.deleteProperty(environment, name);
@@ -51,6 +53,7 @@ export async function prepareVolume(
         ...settings,
         initialBuckets: { names: variables.buckets, account: FIRST_KEY.account_id },
         firstCode: variables.erasureCode,
+        namedDisks: variables.disks,
       },
       notices: [...ofVolume, ...variables.notices, ...ofSetup, ...unused, ...notices],
       logLevel,

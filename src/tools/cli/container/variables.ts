@@ -1,6 +1,7 @@
 // Reads and validates the variables from which `s3d --auto-setup` sets up a node. MinIO's names for the key
 // and the region are fallbacks. No message quotes a secret.
 
+import { isAbsolute, resolve } from 'node:path';
 import { bucketNameProblem } from '../../../base/core/bucket-name.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
 import { BUCKETS_PER_ACCOUNT_MAX, SHARDS_MAX } from '../../../base/core/limits.ts';
@@ -37,6 +38,9 @@ export interface SetupVariables {
   readonly peers: readonly string[] | undefined;
   readonly peerService: string | undefined;
   readonly erasureCode: BlobLayout | undefined;
+  readonly disks: readonly string[];
+  /** TOML. Unlike the other variables, it leaves nothing behind when it is removed. */
+  readonly settings: string | undefined;
   /** For the log: variables that have no effect. */
   readonly notices: readonly string[];
 }
@@ -62,6 +66,8 @@ export function readVariables(flags: Flags, environment: Environment): SetupVari
     peers: listOf(variable('PREDASTORE_PEERS'), dialHost),
     peerService: checked(variable('PREDASTORE_PEER_SERVICE'), dialHost)?.text,
     erasureCode: erasureCodeOf(variable('PREDASTORE_ERASURE_CODE')),
+    disks: disksOf(variable('PREDASTORE_DISKS')),
+    settings: variable('PREDASTORE_SETTINGS')?.text,
     notices: Object.keys(environment)
       .filter((name) => name.startsWith('MINIO_') && !used.includes(name))
       .map((name) => `${name} has no effect: docs/containers.md lists the variables of this image`),
@@ -122,6 +128,13 @@ function listOf(given: Given | undefined, check: Check): readonly string[] | und
   const items = given.text.split(',').flatMap((item) => item.trim() || []);
   for (const text of items) checked({ ...given, text }, check);
   return [...new Set(items)];
+}
+
+function disksOf(given: Given | undefined): readonly string[] {
+  const paths = listOf(given, (path) =>
+    isAbsolute(path) ? undefined : [`"${path}" is not an absolute path`, 'Separate directories with commas.'],
+  );
+  return [...new Set(paths?.map((path) => resolve(path)))];
 }
 
 function erasureCodeOf(given: Given | undefined): BlobLayout | undefined {
