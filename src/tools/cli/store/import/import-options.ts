@@ -2,8 +2,6 @@
 
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { homedir } from 'node:os';
-import { join } from 'node:path';
 import { matchesUnits, patternUnits } from '../../../../base/core/wildcard.ts';
 import type { ConnectOptions } from '../../../../net/client/connect-client.ts';
 import type { Config } from '../../../../contracts/config/config.ts';
@@ -16,6 +14,7 @@ import { trustedAuthorities } from '../../../../base/platform/trusted-authoritie
 import type { Environment } from '../../../../net/client/environment.ts';
 import type { Input } from '../../command-table.ts';
 import { misuse } from '../../command.ts';
+import { journalDirectory } from '../journal-directory.ts';
 import { OBJECT_ACL } from './object-acls.ts';
 import { S3Source } from './s3-source.ts';
 import { SETTINGS } from './setting-table.ts';
@@ -112,9 +111,7 @@ export function stateDirectory(
   { state, endpoint }: ImportOptions,
   target: ConnectOptions,
   environment: Environment,
-): string {
-  if (state !== undefined) return state;
-  const root = environment['XDG_STATE_HOME'] ?? join(homedir(), '.local', 'state');
+): Promise<string> {
   const pair = createHash('sha256').update(`${endpoint.origin} ${target.servers.join()}`).digest('hex');
-  return join(root, 'predastore', `import-${endpoint.hostname}-${pair.slice(0, 8)}`);
+  return journalDirectory(`import-${endpoint.hostname}-${pair.slice(0, 8)}`, state, environment);
 }

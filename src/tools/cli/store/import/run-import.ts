@@ -40,7 +40,7 @@ export async function runImport({ flags, environment, output: outputFor }: Input
   const target = await connectionOf(options, environment);
   const source = await openSource(options, environment);
   const connected = await connectClient(target);
-  const journal = await Journal.open(stateDirectory(options, target, environment));
+  const journal = await Journal.open(await stateDirectory(options, target, environment));
   try {
     const buckets = await planBuckets(source, options, target);
     const { origin } = options.endpoint;
