@@ -41,6 +41,7 @@ const ASYMMETRIC = 'AWS4-ECDSA-P256-SHA256';
 const TIMESTAMP_PATTERN = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/;
 /** AWS: seven days. */
 const EXPIRES_MAX_S = 604_800;
+const REGION_CHARACTERS_MAX = 64;
 
 /** Reads the claim; `undefined` for a request that carries none and is therefore anonymous. */
 export function claimOf(
@@ -286,6 +287,8 @@ type ErrorFactory = (what: string, fields?: Readonly<Record<string, string>>) =>
 export interface ExpectedRegions {
   readonly region: string;
   readonly other?: string | undefined;
+  /** `[s3] any_region`. */
+  readonly any?: boolean | undefined;
   /** The service, if it is not S3. It is global, so its clients may sign for any region. */
   readonly globalService?: string;
 }
@@ -317,14 +320,22 @@ function judgeScope(
     throw errorFor(`incorrect terminal "${terminator}". This endpoint uses "aws4_request".`);
   const ours = expected.globalService ?? 's3';
   if (service !== ours) throw errorFor(`incorrect service "${service}". This endpoint belongs to "${ours}".`);
-  if (ours === 's3' && region !== expected.region && region !== expected.other)
-    throw errorFor(`the region "${region}" is wrong; expecting "${expected.region}"`, {
-      Region: expected.region,
-    });
+  if (ours === 's3' && region !== expected.region) judgeOtherRegion(region, expected, errorFor);
   if (!/^\d{8}$/.test(date))
     throw errorFor(
       `incorrect date format "${date}". This date in the credential must be in the format "yyyyMMdd".`,
     );
+}
+
+function judgeOtherRegion(region: string, expected: ExpectedRegions, errorFor: ErrorFactory): void {
+  const { other, any = false } = expected;
+  if (region === other || (any && region.length <= REGION_CHARACTERS_MAX)) return;
+  const remedy = any
+    ? `A region has at most ${REGION_CHARACTERS_MAX} characters.`
+    : 'To accept every region, the operator can set s3.any_region.';
+  throw errorFor(`the region "${region}" is wrong; expecting "${expected.region}". ${remedy}`, {
+    Region: expected.region,
+  });
 }
 
 function parseSignedHeaders(text: string, errorFor: ErrorFactory): readonly string[] {

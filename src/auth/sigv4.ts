@@ -77,6 +77,8 @@ export type Authentication =
 export interface SignatureVerifierOptions {
   readonly credentials: CredentialSource;
   readonly region: string;
+  /** Accepts signatures for every other region too. */
+  readonly anyRegion?: boolean;
   readonly clock: Clock;
   /** Where Signature Version 2 is accepted. Default: nowhere. */
   readonly signatureV2?: SignatureV2Use;
@@ -89,6 +91,8 @@ export const UNSIGNED_PAYLOAD = 'UNSIGNED-PAYLOAD';
 export class SignatureVerifier {
   readonly #options: SignatureVerifierOptions;
   readonly #signingKeys = new SigningKeyCache();
+  /** A client can invent regions, and must not displace the keys for the region of the store with them. */
+  readonly #otherSigningKeys = new SigningKeyCache();
 
   constructor(options: SignatureVerifierOptions) {
     this.#options = options;
@@ -106,7 +110,8 @@ export class SignatureVerifier {
     requireOneMechanism(request.headers, query);
     const old = versionTwoClaimOf(request, query, this.#versionTwoUse);
     if (old !== undefined) return this.#authenticateVersionTwo(request, old);
-    const claim = claimOf(request.headers, query, { region: this.#options.region, other: otherRegion });
+    const { region, anyRegion: any } = this.#options;
+    const claim = claimOf(request.headers, query, { region, other: otherRegion, any });
     if (claim === undefined) {
       return { kind: 'anonymous', payload: request.headers.get('x-amz-content-sha256') ?? UNSIGNED_PAYLOAD };
     }
@@ -161,7 +166,7 @@ export class SignatureVerifier {
     const legacy = legacyFormClaim(fields);
     if (legacy !== undefined && this.#versionTwoUse === 'none') throw versionTwoRefused();
     if (legacy !== undefined) return this.#authenticateLegacyForm(legacy, policy);
-    const claim = formClaim(fields, { region: this.#options.region });
+    const claim = formClaim(fields, { region: this.#options.region, any: this.#options.anyRegion });
     this.#checkTime(claim);
     const credential = await this.#ownerOf(claim);
     if (isHmacOf(this.#keyOf(credential, claim), policy, claim.signature)) return credential;
@@ -198,7 +203,8 @@ export class SignatureVerifier {
   }
 
   #keyOf({ accessKeyId, secretAccessKey }: Credential, { date, region }: SignatureClaim): Buffer {
-    return this.#signingKeys.keyFor(accessKeyId, secretAccessKey, date, region);
+    const keys = region === this.#options.region ? this.#signingKeys : this.#otherSigningKeys;
+    return keys.keyFor(accessKeyId, secretAccessKey, date, region);
   }
 
   #ownerOf(claim: Pick<SignatureClaim, 'accessKeyId' | 'sessionToken'>): MaybePromise<Credential> {

@@ -5,6 +5,7 @@
 //   1. The checks end within a bounded time, even if a disk hangs.
 //   2. A check that hangs on a disk is not started again, so repeated runs cannot use up the thread pool.
 
+import { fixedNamesOf } from '../../contracts/config/config.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
@@ -85,7 +86,7 @@ export class MachineChecks {
     if (!config.s3.tls || node.gateway === undefined) return [];
     const plan = {
       ...(tls ?? certificateFilesIn(directory.certificates)),
-      names: [node.host, ...config.s3.domains],
+      names: [node.host, ...new Set([...config.s3.domains, ...fixedNamesOf(config)])],
     };
     return this.#onDisk('certificates', plan.certFile, () =>
       checkCertificate(plan, this.#runtime.clock.nowMs()),

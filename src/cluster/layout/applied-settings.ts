@@ -128,7 +128,9 @@ export class AppliedSettings {
     const replaced = Object.entries(applied).flatMap(([key, value]) => {
       const own = valueAt(this.#file.input.table, key);
       if (own === undefined || valueText(own) === valueText(value)) return [];
-      return `${nameInFile(key)} = ${JSON.stringify(own)} in ${this.#file.file} has no effect, because the cluster sets ${key}`;
+      const kept = key === 's3.domains' ? '. These names stay valid for path-style requests' : '';
+      const where = key === 's3.domains' ? ' on virtual-hosted requests' : '';
+      return `${nameInFile(key)} = ${JSON.stringify(own)} in ${this.#file.file} has no effect${where}, because the cluster sets ${key}${kept}`;
     });
     const isIdle = (key: string): boolean =>
       /^ratelimit\.(?!enabled)/.test(key) && config.rateLimit === undefined;

@@ -5,7 +5,7 @@
 
 import { invalidConfig } from '../../base/core/errors.ts';
 import type { ClassDefinition } from '../storage-classes.ts';
-import { isLoopback } from './address.ts';
+import { hostOfUrl, isLoopback } from './address.ts';
 import type { ConfigSource, TomlTable, ValueOf } from './schema.ts';
 import type { CONFIG_FILE } from './settings/config-file.ts';
 
@@ -55,6 +55,11 @@ export function plainListenerOf(
   const neighbours = nodes.filter(({ host, gateway }) => gateway !== undefined && isLoopback(host));
   const usual = neighbours.length > 1 && isLoopback(own) ? own : '127.0.0.1';
   return { host: usual, ...s3.http };
+}
+
+/** Names of the store itself that no value of `s3.domains` takes from the certificate or gives to a bucket. */
+export function fixedNamesOf({ s3 }: Pick<Config, 's3'>): readonly string[] {
+  return s3.publicEndpoint === undefined ? s3.fileDomains : [...s3.fileDomains, hostOfUrl(s3.publicEndpoint)];
 }
 
 /** The nodes that can be started as an `s3d` process. */

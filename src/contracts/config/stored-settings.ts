@@ -103,7 +103,8 @@ function configWith(file: Config, values: StoredSettings): Config {
   for (const [key, value] of Object.entries(values)) table = withValue(table, key.split('.'), value);
   const [before, after] = [read(input.table), read(table)];
   const added = after.notices.filter((notice) => !before.notices.includes(notice));
-  return deepFreeze({ ...after, notices: [...file.notices, ...added] });
+  const s3 = { ...after.s3, fileDomains: file.s3.fileDomains };
+  return deepFreeze({ ...after, s3, notices: [...file.notices, ...added] });
 }
 
 function withValue(table: TomlTable, [name = '', ...rest]: readonly string[], value: unknown): TomlTable {

@@ -79,7 +79,7 @@ export const createBucket = operation('CreateBucket', {
     Bucket: bucket,
     CreateBucketConfiguration: object(
       {
-        LocationConstraint: text(64, 'Region; must be the one of this store.')
+        LocationConstraint: text(64, 'Region; must be the one of this store, unless `s3.any_region` is set.')
           .trimmed()
           .emptyIsNone()
           .optional(),

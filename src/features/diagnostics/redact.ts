@@ -9,7 +9,14 @@ const REDACTED = '[redacted]';
 const SHOWN = new Set([
   ...['host', 'file', 'region', 'name', 'domain', 'domains', 'transport', 'trust', 'kind', 'queueGroup'],
   ...['clusterId', 'accountId', 'notices', 'minTlsVersion', 'validateNotifications', 'objectOwnership'],
-  ...['signatureV2', 'pathStyleHosts', 'trustedProxies', 'publicEndpoint', 'defaultCorsOrigins'],
+  ...[
+    'signatureV2',
+    'pathStyleHosts',
+    'trustedProxies',
+    'fileDomains',
+    'publicEndpoint',
+    'defaultCorsOrigins',
+  ],
 ]);
 const SHOWN_PATH = /(File|Directory)$/;
 const SECRET_NAME = /secret|passw|token|seed|jwt/i;

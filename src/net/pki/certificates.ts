@@ -16,7 +16,7 @@ import { isIP } from 'node:net';
 import { join } from 'node:path';
 import * as x509 from '@peculiar/x509';
 import { isWildcard } from '../../contracts/config/address.ts';
-import type { Config, NodeConfig } from '../../contracts/config/config.ts';
+import { fixedNamesOf, type Config, type NodeConfig } from '../../contracts/config/config.ts';
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -51,7 +51,7 @@ export function endpointNames(
   // Buckets are the first label of a domain.
   const ofWebsites = website?.tls === true ? website.domains : [];
   const domains = [...s3.domains, ...ofWebsites].flatMap((domain) => [domain, `*.${domain}`]);
-  return [...hosts.filter((host) => !isWildcard(host)), ...domains];
+  return [...hosts.filter((host) => !isWildcard(host)), ...domains, ...fixedNamesOf({ s3 })];
 }
 
 /** The CA that signs the server certificate. */

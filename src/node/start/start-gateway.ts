@@ -3,6 +3,7 @@
 import { X509Certificate } from 'node:crypto';
 import type { CredentialSource } from '../../auth/credentials.ts';
 import type { AccountDirectory, IdentitySource } from '../../auth/identity.ts';
+import { fixedNamesOf } from '../../contracts/config/config.ts';
 import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
 import { ConsolePages } from '../../s3/gateway/console-pages.ts';
 import type { GatewayOptions } from '../../s3/gateway/gateway.ts';
@@ -36,6 +37,9 @@ export function gatewayOptionsOf(plan: GatewayPlan, runtime: Runtime): GatewayOp
     client: plan.client,
     credentials: plan.credentials,
     region: config.region,
+    anyRegion: config.s3.anyRegion,
+    defaultCorsOrigins: config.s3.defaultCorsOrigins,
+    publicEndpoint: config.s3.publicEndpoint,
     ...hostNamesOf(plan),
     clock,
     random: runtime.random,
@@ -64,7 +68,7 @@ function hostNamesOf({
 }: GatewayPlan): Pick<GatewayOptions, 'domains' | 'pathStyleHosts' | 'nodeHosts' | 'isCertified'> {
   return {
     domains: config.s3.domains,
-    pathStyleHosts: config.s3.pathStyleHosts,
+    pathStyleHosts: [...config.s3.pathStyleHosts, ...fixedNamesOf(config)],
     nodeHosts: () => config.nodes.map(({ host }) => host),
     isCertified: (name) =>
       certificate !== undefined &&
@@ -84,6 +88,7 @@ function forOperators(
     console: new ConsolePages({
       directory: CONSOLE_DIRECTORY,
       region: config.region,
+      publicEndpoint: config.s3.publicEndpoint,
       ca: certificate?.clusterCa,
       random,
     }),

@@ -121,6 +121,9 @@ function servicePartsOf(plan: ServicePlan, runtime: Runtime): ServiceParts {
     accounts: plan.identities.accounts,
     nowMs: () => runtime.clock.nowMs(),
     region: config.region,
+    anyRegion: config.s3.anyRegion,
+    defaultCorsOrigins: config.s3.defaultCorsOrigins,
+    ignoresCannedAcls: config.s3.ignoreCannedAcls,
     nodesKnowCrcEtags: () => missingSupport(plan.metadata.members) === undefined,
     blockPublicAccess: config.s3.blockPublicAccess,
     blockCustomerKeys: config.s3.blockCustomerKeys,
@@ -169,6 +172,7 @@ function pipelineOf(
       viewedBucket: (name) => metadata.viewedBucket(name),
       storageClasses: () => config.storageClasses,
       runsLifecycle: config.maintenance.lifecycle.enabled,
+      ignoresCannedAcls: parts.ignoresCannedAcls,
       servesWebsites: config.website !== undefined,
       clock: runtime.clock,
       logger: runtime.logger,
@@ -301,7 +305,8 @@ export function principalsWith(
 }
 
 function verifierOf({ config, identities }: ServerPlan, { clock }: Runtime): SignatureVerifier {
-  return new SignatureVerifier({ credentials: identities.credentials, region: config.region, clock });
+  const { credentials } = identities;
+  return new SignatureVerifier({ credentials, region: config.region, anyRegion: config.s3.anyRegion, clock });
 }
 
 function openIdempotencyStores({ self, bus, metadata }: ServicePlan, runtime: Runtime): IdempotencyStores {

@@ -150,6 +150,7 @@ export class WorkerGateway implements WorkerMethods {
       consoleDirectory: directory,
       clusterCa: ca,
     } = this.#settings;
+    const { region, publicEndpoint } = options;
     const { random } = this.#runtime;
     const main = this.#main;
     const client = new WorkerClient(main, this.#uploads);
@@ -158,7 +159,7 @@ export class WorkerGateway implements WorkerMethods {
     return {
       ...options,
       ...this.#runtime,
-      ...(hasConsole && { console: new ConsolePages({ directory, region: options.region, ca, random }) }),
+      ...(hasConsole && { console: new ConsolePages({ directory, region, publicEndpoint, ca, random }) }),
       client,
       credentials: {
         find: (id, sessionToken) =>

@@ -23,6 +23,7 @@ const TYPES: Readonly<Record<string, string>> = {
 const DOCUMENT_NAMES = /^(sign-in\/[^/.]+)?$/;
 const NONCE = /\{\{nonce\}\}/g;
 const NONCE_BYTES = 18;
+const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'x-forwarded-proto'];
 
 interface Page {
   readonly type: string;
@@ -35,6 +36,8 @@ export interface ConsoleOptions {
   readonly directory: string;
   /** Requests of the page are signed for it. */
   readonly region: string;
+  /** The page hands it out with new keys and links. */
+  readonly publicEndpoint?: string | undefined;
   /** The CA certificate that the page offers with a new key. Absent if another CA signed the endpoint's. */
   readonly ca?: string | undefined;
   readonly random: Random;
@@ -53,7 +56,10 @@ export class ConsolePages {
     if (request.method !== 'GET' && request.method !== 'HEAD') {
       this.#send(response, 405, { Allow: 'GET, HEAD' }, 'only GET\n');
     } else if (name === 'endpoint.json') {
-      const text = JSON.stringify({ region: this.#options.region, ca: this.#options.ca });
+      const { region, publicEndpoint, ca } = this.#options;
+      // A proxy that adds headers has ended the TLS connection, with a certificate of its own.
+      const isProxied = PROXY_HEADERS.some((header) => request.headers[header] !== undefined);
+      const text = JSON.stringify({ region, publicEndpoint, ca: isProxied ? undefined : ca });
       this.#send(response, 200, { 'Content-Type': 'application/json' }, text);
     } else {
       this.#pages ??= readPages(this.#options.directory);

@@ -3,6 +3,7 @@
 // Error replies carry the headers too. Without them, a browser hides the cause of the error from the script.
 
 import type { IncomingHttpHeaders } from 'node:http';
+import { allowedByDefault } from '../../contracts/default-cors.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { headerValue } from './header-text.ts';
@@ -21,6 +22,7 @@ export const STS_CROSS_ORIGIN: CrossOriginHeaders = {
   'Access-Control-Expose-Headers': 'x-amzn-RequestId, Date, Retry-After',
 };
 const STS_PREFLIGHT_SECONDS = 86_400;
+const SERVICE_METHODS = ['GET', 'POST'];
 
 /**
  * Fetches the CORS headers for a reply. Resolves with none if the bucket allows nothing or the lookup fails.
@@ -32,7 +34,7 @@ export async function crossOriginHeadersOf(
   { method, target }: { readonly method: string; readonly target: RequestTarget },
 ): Promise<CrossOriginHeaders> {
   const origin = headerValue(headers, 'origin');
-  if (origin === undefined || target.level === 'service') return NONE;
+  if (origin === undefined) return NONE;
   const question = {
     Bucket: target.bucket,
     Origin: origin,
@@ -47,6 +49,17 @@ export async function crossOriginHeadersOf(
     // Without CORS headers the browser hides the reply from the script, which is safe. The request continues.
     return NONE;
   }
+}
+
+/** The headers of a request without a bucket, such as ListBuckets, and of its preflight. */
+export function serviceCrossOriginHeaders(
+  defaultOrigins: readonly string[],
+  headers: IncomingHttpHeaders,
+): CrossOriginHeaders {
+  // The preflight itself answers with the headers that it was asked for.
+  const request = { origin: headerValue(headers, 'origin') ?? '', method: 'GET', headers: [] };
+  const allowed = allowedByDefault(defaultOrigins, request);
+  return allowed === undefined ? NONE : crossOriginHeaders({ ...allowed, AllowMethods: SERVICE_METHODS });
 }
 
 export async function optionsObject(request: GatewayRequest): Promise<GatewayReply> {
@@ -66,11 +79,11 @@ export async function optionsObject(request: GatewayRequest): Promise<GatewayRep
   return { status: 200, headers: crossOriginHeaders(result) };
 }
 
-/** The answer to a preflight at `/`. Only the replies of STS are then readable, not those of S3 or IAM. */
+/** The answer to a preflight at `/`. It makes no reply of S3 or IAM readable; those of STS always are. */
 export function optionsOfSts({ headers }: GatewayRequest): Promise<GatewayReply> {
   const allowed = {
     ...STS_CROSS_ORIGIN,
-    'Access-Control-Allow-Methods': 'GET, POST',
+    ...list('Access-Control-Allow-Methods', SERVICE_METHODS),
     ...list('Access-Control-Allow-Headers', requestedHeaders(headers)),
     'Access-Control-Max-Age': String(STS_PREFLIGHT_SECONDS),
     Vary: 'Access-Control-Request-Headers',

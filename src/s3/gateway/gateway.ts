@@ -25,7 +25,7 @@ import type { PressureGauge } from '../../base/platform/pressure.ts';
 import type { Random } from '../../base/platform/random.ts';
 import type { SpanAttributes, Tracer } from '../../base/platform/tracer.ts';
 import { supervise } from '../../base/platform/task.ts';
-import { crossOriginHeadersOf, STS_CROSS_ORIGIN, type CrossOriginHeaders } from './cross-origin.ts';
+import { crossOriginHeadersOf, serviceCrossOriginHeaders, STS_CROSS_ORIGIN } from './cross-origin.ts';
 import { messageClassesOf } from './express-messages.ts';
 import { accessRecordOf, type AccessRecord } from './access-record.ts';
 import { GatewayMetrics, type InFlight, InFlightWatch, RequestIds } from './running-requests.ts';
@@ -63,6 +63,11 @@ import type { TrafficMeter } from './traffic-meter.ts';
 export interface GatewayOptions extends HostNameOptions, NodeRouteOptions {
   readonly credentials: CredentialSource;
   readonly region: string;
+  readonly anyRegion?: boolean;
+  /** The origins that may list buckets. The store decides about requests to a bucket. */
+  readonly defaultCorsOrigins?: readonly string[];
+  /** For the console of a gateway worker. */
+  readonly publicEndpoint?: string | undefined;
   readonly random: Random;
   readonly bodyIdleTimeoutMs?: number;
   /**
@@ -239,9 +244,7 @@ class RequestHandler {
     const headers = readableHeaders(request.headers, request.rawHeaders, target.query);
     const operation = this.#operationOf(entry, target, headers);
     if (operation.namesRegion === true) response.setHeader(REGION_HEADER, this.#options.region);
-    if (operation.unsigned !== true && operation.ofOperators !== true && headers.origin !== undefined) {
-      exchange.crossOrigin = this.#crossOrigin(exchange, target);
-    }
+    if (operation.ofOperators !== true) this.#addCrossOrigin(exchange, operation, target);
     const verified = operation.unsigned === true ? UNSIGNED : this.#authenticate(request, target);
     return whenResolved(verified, (authentication) => {
       if (authentication.kind === 'signed') {
@@ -285,7 +288,7 @@ class RequestHandler {
     const target = site.targetOf(url, headers.host);
     const operation = site.operationOf(entry.method);
     Object.assign(entry, { operation: operation.name, bucket: target.bucket, key: target.key });
-    if (operation.unsigned !== true) exchange.crossOrigin = this.#crossOrigin(exchange, target);
+    this.#addCrossOrigin(exchange, operation, target);
     const anonymous = contextOf(exchange, UNSIGNED, this.#options.clock.nowMs());
     const context = { ...anonymous, origin: { ...anonymous.origin, website: true } } as const;
     await this.#perform(exchange, entry, operation, {
@@ -368,12 +371,19 @@ class RequestHandler {
     throw new PredastoreError('overloaded', `the node is not accepting requests: ${reason}`);
   }
 
-  /** Runs concurrently with the request itself; never rejects. */
-  #crossOrigin(exchange: HttpExchange, target: RequestTarget): Promise<CrossOriginHeaders> {
-    const { request } = exchange;
-    const method = request.method ?? 'GET';
-    const context = contextOf(exchange, UNSIGNED, this.#options.clock.nowMs());
-    return crossOriginHeadersOf(this.#options.client, context, request.headers, { method, target });
+  /** The lookup of a bucket's rules runs concurrently with the request itself. A preflight makes its own. */
+  #addCrossOrigin(exchange: HttpExchange, { unsigned }: Operation, target: RequestTarget): void {
+    const { headers, method = 'GET' } = exchange.request;
+    const { client, clock, defaultCorsOrigins: origins } = this.#options;
+    // Otherwise a browser answers a script from the cached reply to an <img>, which has no CORS headers.
+    if (origins?.[0] !== undefined) exchange.response.setHeader('Vary', 'Origin');
+    if (headers.origin === undefined) return;
+    if (target.level === 'service')
+      exchange.crossOrigin = Promise.resolve(serviceCrossOriginHeaders(origins ?? [], headers));
+    else if (unsigned !== true) {
+      const context = contextOf(exchange, UNSIGNED, clock.nowMs());
+      exchange.crossOrigin = crossOriginHeadersOf(client, context, headers, { method, target });
+    }
   }
 
   #authenticate(request: IncomingMessage, target: RequestTarget): MaybePromise<Authentication> {

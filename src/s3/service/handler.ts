@@ -78,6 +78,12 @@ export interface ServiceParts {
   readonly nowMs: () => number;
   /** The one region of this store. */
   readonly region: string;
+  /** Requests may name any region, which then stands for `region`. */
+  readonly anyRegion: boolean;
+  /** The origins that may use buckets without CORS rules. */
+  readonly defaultCorsOrigins: readonly string[];
+  /** See acl/ignored-acls.ts. */
+  readonly ignoresCannedAcls: boolean;
   /**
    * Accounts whose listings without `MaxKeys` are returned as one page of up to `LIST_KEYS_UNLIMITED_MAX`
    * entries. This serves programs that never paginate and treat missing keys as deleted.

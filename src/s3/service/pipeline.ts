@@ -13,6 +13,7 @@ import {
   withCapacityCheck,
 } from './access/guards.ts';
 import { requireValidSessions } from './access/session-guard.ts';
+import { withoutCannedAcls } from './acl/ignored-acls.ts';
 import { withHeldReplies } from './fast-reads/held-replies.ts';
 import type { OperationTable, ServiceParts } from './handler.ts';
 import { withIdempotency, type IdempotencyStores } from './idempotency/idempotent.ts';
@@ -51,6 +52,8 @@ export function requestPipeline(parts: ServiceParts, own: PipelineParts): readon
     ['key use', (table) => own.keyUses.tracking(table)],
     // Adds a header to a successful reply if a part of the request had no effect.
     ['no-effect warning', (table) => withNoEffectWarnings(table, own.warnings)],
+    // After the warning, which reports the ACL. Before every access check, so that it needs no permission.
+    ['canned ACL', (table) => withoutCannedAcls(parts, table)],
     // Before the barrier, so that a read that is repeated on a newer view counts once.
     ['rate limit', (table) => parts.rateLimits.limiting(table)],
     // Refuses anonymous callers. This reads no metadata, so it needs neither a barrier nor a hold.

@@ -157,18 +157,19 @@ export function sourcesOf(flags: Flags, environment: Environment): readonly Sour
 }
 
 /**
- * Variables without a flag: those of the native core and of the `predastore` command, the public endpoint,
- * and those that Kubernetes sets for a service.
+ * Variables of the native core and of the `predastore` command, and those that Kubernetes sets for a service.
  */
 const OTHER_VARIABLE =
-  /^PREDASTORE_(NATIVE|ACCOUNT|CA|JSON|NATS|NKEY|PUBLIC_ENDPOINT|QUIC|SIGN|(\w+_)?(SERVICE_HOST|SERVICE_PORT\w*|PORT|PORT_\d\w*))$/;
+  /^PREDASTORE_(NATIVE|ACCOUNT|CA|JSON|NATS|NKEY|QUIC|SIGN|(\w+_)?(SERVICE_HOST|SERVICE_PORT\w*|PORT|PORT_\d\w*))$/;
 
 /** Spinifex's units also set `BASE_PATH`, which has no flag of its own. */
 const SETTING_VARIABLE = /^(PREDASTORE_|SPINIFEX_PREDASTORE_(?!BASE_PATH$))/;
 
-/** The names of all variables that stand for a flag. */
+export const PUBLIC_ENDPOINT_VARIABLE = 'PREDASTORE_PUBLIC_ENDPOINT';
+
+/** The names of all variables that stand for a flag or a setting. */
 export function settingVariables(): readonly string[] {
-  return (namesOf(S3D_OPTIONS) as Flag[]).flatMap(variablesOf);
+  return [...(namesOf(S3D_OPTIONS) as Flag[]).flatMap(variablesOf), PUBLIC_ENDPOINT_VARIABLE];
 }
 
 /** One sentence for each variable that looks like a setting of `s3d` and is none. */
@@ -186,7 +187,7 @@ export function unknownVariables(environment: Environment): readonly string[] {
 
 /** Reads PREDASTORE_PUBLIC_ENDPOINT from the first environment that sets it. */
 export function publicEndpointOverride(...environments: readonly Environment[]): ConfigOverrides {
-  const name = 'PREDASTORE_PUBLIC_ENDPOINT';
+  const name = PUBLIC_ENDPOINT_VARIABLE;
   const url = environments.map((environment) => environment[name]?.trim() ?? '').find((text) => text !== '');
   if (url === undefined) return {};
   const failure = endpointUrl(url);

@@ -77,8 +77,12 @@ export interface Login {
 /** `ca` is the PEM of the cluster CA, if that has signed the endpoint's certificate. */
 export interface Endpoint {
   readonly region: string;
+  readonly publicEndpoint?: string;
   readonly ca?: string;
 }
+
+/** Only pods can resolve the name of a Kubernetes Service, so it is useless in a link for a person. */
+const SERVICE_NAME = /^[^.]+\.[^.]+\.svc(\.|$)/;
 
 /** A revoked session gets `AccessDenied`, as at AWS. Only the message differs from a missing permission. */
 function isEndOfSession(error: unknown): boolean {
@@ -93,6 +97,8 @@ export class Session {
   readonly keys: Keys;
   readonly role: Login['role'];
   readonly region: string;
+  /** The URL that applications should use. */
+  readonly endpoint: URL;
   readonly ca: string | undefined;
   /** When the user has to sign in again. */
   readonly endsMs: number;
@@ -101,10 +107,11 @@ export class Session {
   /** How far the clock of this computer is behind that of the store. */
   readonly #behindMs: number;
 
-  constructor({ keys, role, endsMs }: Login, { region, ca }: Endpoint, behindMs: number) {
+  constructor({ keys, role, endsMs }: Login, { region, publicEndpoint, ca }: Endpoint, behindMs: number) {
     this.keys = keys;
     this.role = role;
     this.region = region;
+    this.endpoint = new URL(publicEndpoint ?? location.origin);
     this.ca = ca;
     this.endsMs = endsMs ?? this.expiresMs;
     this.#behindMs = behindMs;
@@ -145,8 +152,20 @@ export class Session {
     return parseXml((await this.#send('/', { method: 'POST', headers, body }, 'iam')).text);
   }
 
-  /** Returns a presigned link to an object. */
-  linkTo(bucket: string, key: string, lifeS: number, query: Readonly<Record<string, string>> = {}): string {
+  /** Whether applications reach the store through a Kubernetes Service. */
+  get hasServiceEndpoint(): boolean {
+    return SERVICE_NAME.test(this.endpoint.hostname);
+  }
+
+  /** Returns a presigned link to an object, for other people. */
+  shareLinkTo(bucket: string, key: string, lifeS: number): string {
+    const { origin, host } = this.hasServiceEndpoint ? location : this.endpoint;
+    const request = { method: 'GET', path: pathOf(bucket, key), query: {} };
+    return origin + presigned(request, { ...this.#signer, host }, lifeS);
+  }
+
+  /** Returns a presigned link to an object, for this browser. */
+  linkTo(bucket: string, key: string, lifeS: number, query: Readonly<Record<string, string>>): string {
     const request = { method: 'GET', path: pathOf(bucket, key), query };
     return location.origin + presigned(request, this.#signer, lifeS);
   }

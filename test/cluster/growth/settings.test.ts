@@ -1,9 +1,16 @@
 // `predastore config` with real processes: a first node, a second one and a gateway without storage.
 
+import { once } from 'node:events';
+import { createServer } from 'node:https';
 import { appendFile, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CreateBucketCommand, GetPublicAccessBlockCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
+import { ensureCertificates } from '../../../src/net/pki/certificates.ts';
+import { openS3Authority } from '../../../src/net/pki/s3-authority.ts';
+import { sdkClientOf } from '../../support/cluster.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { followRemedy, systemctlOf } from '../../support/remedies.ts';
 import { until } from '../../support/until.ts';
@@ -95,12 +102,44 @@ test('a stored value ends a difference, and unset ends a pending restart', async
 
 test('a rolling restart applies what was pending', async () => {
   await config('set', 's3.domains', 's3.example.org');
+  await config('set', 's3.public_endpoint', gateway.endpoint);
+  await config('set', 's3.any_region', 'true');
   await followRemedy(first, 'status', '"predastore restart"', ({ run }) => run('predastore restart'));
   await followRemedy(first, 'status', '"systemctl restart predastore" on its machine', ({ run }) =>
     run('systemctl', { on: systemctlOf(gateway) }),
   );
   await until(async () => (await config('check')).code === 0, 60_000);
   expect(await valuesOf('s3.signature_v2')).toEqual([{ value: 'none', source: 'cluster', nodes: [1, 2, 3] }]);
+});
+
+test('commands hand out the public endpoint, with the CA that verifies it', async () => {
+  const ca = join(first.configDir, 'ca.pem');
+  const added = await first.json('user', 'add', 'app', '--bucket', 'app');
+  expect(added).toMatchObject({ endpoint: gateway.endpoint, ca_file: ca });
+  expect(await second.json('key', 'create', '--bucket', 'app')).toMatchObject({ endpoint: gateway.endpoint });
+  const { environment } = await first.json('env');
+  expect(environment).toMatchObject({ AWS_ENDPOINT_URL: gateway.endpoint, AWS_CA_BUNDLE: ca });
+  // The gateway without storage accepts another region, too.
+  const { ca: pem, accessKeyId, secretAccessKey } = gateway.access;
+  const credentials = { accessKeyId, secretAccessKey };
+  const client = sdkClientOf(pem, { endpoint: gateway.endpoint, region: 'auto', credentials });
+  await client.send(new CreateBucketCommand({ Bucket: 'anywhere' })).finally(() => client.destroy());
+});
+
+test('clients of a proxy with a certificate of its own do not get the CA', async () => {
+  const request = { directory: join(machines.directory, 'proxy'), hosts: [], clock: systemClock };
+  const authority = await openS3Authority(Buffer.alloc(32, 1));
+  const { certFile, keyFile } = await ensureCertificates({ ...request, authority, random: systemRandom });
+  const tls = { cert: await readFile(certFile), key: await readFile(keyFile) };
+  const proxy = createServer(tls, (_, response) => response.end()).listen(0, '127.0.0.1');
+  await once(proxy, 'listening');
+  const url = `https://127.0.0.1:${proxy.address().port}`;
+  await config('set', 's3.public_endpoint', url);
+  const { stdout, stderr } = await first.predastore('env').finally(() => proxy.close());
+  expect(stdout).toContain(`AWS_ENDPOINT_URL=${url}`);
+  expect(stdout).not.toContain('AWS_CA_BUNDLE');
+  expect(stderr).toContain('no CA certificate from Predastore');
+  await config('set', 's3.public_endpoint', gateway.endpoint);
 });
 
 test("the unit's checks need no running node, and fail with an invalid file", async () => {

@@ -10,6 +10,7 @@ import { AppliedSettings } from '../../../src/cluster/layout/applied-settings.ts
 import { describeFile, fileDifferences } from '../../../src/cluster/layout/file-differences.ts';
 import { settingsHandlers } from '../../../src/cluster/settings/settings-admin.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
+import { endpointNames } from '../../../src/net/pki/certificates.ts';
 import { loadConfig, parseConfig } from '../../../src/contracts/config/load-config.ts';
 import { keyRefusal, settingKey } from '../../../src/contracts/config/setting-keys.ts';
 import { parseValue } from '../../../src/contracts/config/stored-settings.ts';
@@ -19,8 +20,8 @@ const STORAGE = '[[storage]]\nid = 1\nhost = "192.0.2.1"\nport = 9991\n';
 const GATEWAY = '[[gateway]]\nid = 1\nhost = "192.0.2.1"\n';
 const SECRET = 'secret-of-twenty-chars';
 
-function fileWith(tail = '', node = STORAGE) {
-  const source = { file: 'absent.toml', directory: '/', overrides: {}, readSecret: () => SECRET };
+function fileWith(tail = '', node = STORAGE, overrides = {}) {
+  const source = { file: 'absent.toml', directory: '/', overrides, readSecret: () => SECRET };
   return parseConfig(HEAD + node + tail, source);
 }
 
@@ -68,6 +69,10 @@ describe('a key', () => {
     ['s3.console', 'no', /must be true or false, got "no". Correct it/],
     ['s3.trusted_proxies', '10.0.0.1,x', /"x" is neither/],
     ['s3.signature_v2', 'null', /Use one of/],
+    ['s3.public_endpoint', 's3.example.org', /not an http or https URL/],
+    ['s3.public_endpoint', 'https://s3.example.org/bucket', /without a path/],
+    ['s3.public_endpoint', 'https://0.0.0.0', /wildcard address/],
+    ['s3.default_cors_origins', 'https://app.example.org/', /not an origin/],
   ])('%s refuses %j', (key, text, message) => {
     expect(parseValue(settingKey(key), text).problem).toMatch(message);
   });
@@ -87,6 +92,16 @@ describe('a node', () => {
     });
     expect(settings.problems()).toEqual([]);
     expect(settings.notices()).toEqual([expect.stringMatching(/^\[s3\] domains = \["old.org"\].*no effect/)]);
+  });
+
+  test('keeps the domains of its file and the public endpoint in its certificate', () => {
+    const file = fileWith('[s3]\ndomains = ["s3.ns.svc"]\n', STORAGE, { publicEndpoint: 'https://[::2]:9' });
+    const namesWith = (stored) => endpointNames(applied(file, stored).config, []);
+    expect(namesWith({ 's3.domains': ['a.org'] })).toEqual(['a.org', '*.a.org', 's3.ns.svc', '::2']);
+    expect(namesWith({ 's3.domains': [], 's3.public_endpoint': 'http://b.org' })).toEqual([
+      's3.ns.svc',
+      'b.org',
+    ]);
   });
 
   test('leaves out and reports what it cannot use, and keeps the rest', () => {

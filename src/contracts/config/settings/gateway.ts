@@ -55,10 +55,13 @@ const SETTINGS = {
     ['1.2', '1.3'],
     { default: '1.2' },
   ),
-  domains: list('Base domains for virtual-hosted-style requests (BUCKET.DOMAIN).', {
-    default: [],
-    check: DOMAIN,
-  }),
+  domains: list(
+    'Base domains for virtual-hosted-style requests (BUCKET.DOMAIN). If the cluster sets others, those of the file stay path-style names.',
+    {
+      default: [],
+      check: DOMAIN,
+    },
+  ),
   path_style_hosts: list(
     'Host names that always use path-style requests (docs/proxies.md). "*", the default in files with [[host]] entries, matches all outside `domains`.',
     {
@@ -185,6 +188,8 @@ export const S3 = table('The S3 endpoint of every node.', SETTINGS, (fields, sec
   if (section.has('enable_http2')) section.notices.push('[s3] enable_http2 has no effect in this version');
   return {
     ...rest,
+    /** The `domains` of the file, even if the cluster stores others. */
+    fileDomains: rest.domains,
     minTlsVersion: `TLSv${bySpinifex('min_tls_version') ? '1.3' : rest.minTlsVersion}` as const,
     pathStyleHosts: bySpinifex('path_style_hosts') ? ['*'] : rest.pathStyleHosts,
     // An operator who serves S3 without TLS has a trusted network; `http_port` does not imply one.

@@ -68,15 +68,23 @@ export function requestedAcl(
   return bounded({ owner: subject.owner, grants });
 }
 
-/** Returns the new ACL of a PutBucketAcl or PutObjectAcl request. */
+/**
+ * Returns the new ACL of a PutBucketAcl or PutObjectAcl request. Undefined: nothing changes, because the
+ * request sets the default ACL where ACLs are disabled, and `[s3] ignore_canned_acls` accepts that.
+ */
 export function requiredAcl(
-  parts: Accounts,
+  parts: Accounts & Pick<ServiceParts, 'ignoresCannedAcls'>,
   bucket: BucketRecord,
   request: AclRequest,
   subject: AclSubject,
-): AclRecord {
+): AclRecord | undefined {
   const access = accessOf(parts, bucket);
-  if (!access.aclsEnabled) throw new S3Error('AccessControlListNotSupported');
+  if (!access.aclsEnabled) {
+    const { bucketOwner } = subject;
+    const asked = parts.ignoresCannedAcls && requestedAcl(parts, request, { ...subject, owner: bucketOwner });
+    if (asked && isPlain(asked, bucketOwner)) return undefined;
+    throw aclRefusal('AccessControlListNotSupported', request.ACL === 'private' ? request : {});
+  }
   const acl = requestedAcl(parts, request, subject);
   if (acl === undefined)
     throw new S3Error('MissingSecurityHeader', undefined, { fields: { MissingHeaderName: 'x-amz-acl' } });
@@ -112,7 +120,18 @@ function requireHarmless(request: AclRequest): void {
     throw invalidArgument(undefined, 'x-amz-acl', canned);
   const grants = HEADER_FIELDS.some((field) => (request[field] ?? '') !== '');
   if (grants || (canned !== undefined && !HARMLESS.has(canned)))
-    throw new S3Error('AccessControlListNotSupported');
+    throw aclRefusal('AccessControlListNotSupported', grants ? {} : request);
+}
+
+/** The error for an ACL where ACLs are disabled. For a canned ACL, it names the setting that accepts it. */
+export function aclRefusal(
+  code: 'AccessControlListNotSupported' | 'InvalidBucketAclWithObjectOwnership',
+  { ACL: canned }: AclRequest,
+): S3Error {
+  const error = new S3Error(code);
+  if (canned === undefined) return error;
+  const remedy = 'To accept this ACL without effect, the operator can set s3.ignore_canned_acls.';
+  return new S3Error(code, error.message.replace(/\.?$/, `. ${remedy}`));
 }
 
 /** Whether the ACL equals the default, which is not stored. */

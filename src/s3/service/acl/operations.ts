@@ -14,7 +14,7 @@ export const aclOperations = (parts: ServiceParts) => ({
     PutBucketAcl: (bucket, request) => {
       const { account } = bucket;
       const acl = requiredAcl(parts, bucket, request, { of: 'bucket', owner: account, bucketOwner: account });
-      return storeSetting(parts, bucket, 'acl', acl);
+      return acl === undefined ? {} : storeSetting(parts, bucket, 'acl', acl);
     },
   }),
   ...resultHandlers({
@@ -30,6 +30,7 @@ export const aclOperations = (parts: ServiceParts) => ({
       const { record } = await findVersion(parts, call, { request, action, bucket });
       const owner = record.acl?.owner ?? bucket.account;
       const acl = requiredAcl(parts, bucket, request, { of: 'object', owner, bucketOwner: bucket.account });
+      if (acl === undefined) return versionFieldOf(record, bucket, request.VersionId);
       return reviseVersion(parts, call, { request, action, bucket }, (now) => ({ ...now, acl }));
     },
   }),

@@ -19,7 +19,7 @@ import { decodeToken, encodeToken } from '../listing/listing.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
 import type { BucketSettings } from '../../../contracts/bucket-settings.ts';
 import { OWNERSHIP_DEFAULT } from '../../../auth/bucket-access.ts';
-import { requestedAcl } from '../acl/access-lists.ts';
+import { aclRefusal, requestedAcl } from '../acl/access-lists.ts';
 import { forkRemains } from './unfinished-fork.ts';
 import { checkedBucketTags } from '../tagging/tags.ts';
 import { ENCRYPTION_DEFAULT, ENCRYPTION_WITHOUT_CUSTOMER_KEYS } from '../encryption/rules.ts';
@@ -86,7 +86,7 @@ function listBuckets(parts: ServiceParts): TypedHandler<'ListBuckets'> {
       limit: Math.min(request.MaxBuckets ?? BUCKETS_PER_PAGE_MAX, BUCKETS_PER_PAGE_MAX),
     });
     const last = page.truncated ? page.records.at(-1) : undefined;
-    const region = request.BucketRegion;
+    const region = parts.anyRegion ? undefined : request.BucketRegion;
     const shown = page.records.filter((record) => region === undefined || record.region === region);
     const result = definedFields<ReplyOf<'ListBuckets'>>({
       Buckets: shown.map(({ name, created, region }) => ({
@@ -108,7 +108,7 @@ function createBucket(parts: ServiceParts): TypedHandler<'CreateBucket'> {
     const { Bucket: name } = request;
     const account = await requireAccount(parts, call, 's3:CreateBucket', name);
     requireBucketName(name);
-    requireRegion(parts.region, request.CreateBucketConfiguration?.LocationConstraint ?? '');
+    requireRegion(parts, request.CreateBucketConfiguration?.LocationConstraint ?? '');
     const settings = initialSettings(parts, account, request);
     const outcome = await parts.buckets.create({
       name,
@@ -151,10 +151,12 @@ function arnOf(name: string): string {
   return `arn:aws:s3:::${name}`;
 }
 
-function requireRegion(region: string, asked: string): void {
+function requireRegion({ region, anyRegion }: ServiceParts, asked: string): void {
   // At AWS, us-east-1 is the default location and cannot be named explicitly.
-  if (asked === '' || (asked === region && region !== UNNAMED_REGION)) return;
-  throw new S3Error('InvalidLocationConstraint', undefined, { fields: { LocationConstraint: asked } });
+  if (anyRegion || asked === '' || (asked === region && region !== UNNAMED_REGION)) return;
+  const message =
+    'The specified location constraint is not valid for this region. Omit it, or ask the operator to set s3.any_region.';
+  throw new S3Error('InvalidLocationConstraint', message, { fields: { LocationConstraint: asked } });
 }
 
 /** The requested ownership, else the configured one. Undefined for the default, which is not stored. */
@@ -182,7 +184,7 @@ export function initialSettings(
   const acl = requestedAcl(parts, request, { of: 'bucket', owner: account, bucketOwner: account });
   const grants = acl?.grants.some(({ to }) => to !== account) === true;
   if (grants && (ownership ?? OWNERSHIP_DEFAULT) === OWNERSHIP_DEFAULT) {
-    throw new S3Error('InvalidBucketAclWithObjectOwnership');
+    throw aclRefusal('InvalidBucketAclWithObjectOwnership', request);
   }
   const { Tags: tags = [] } = request.CreateBucketConfiguration ?? {};
   return definedFields<BucketSettings>({

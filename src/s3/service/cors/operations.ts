@@ -3,6 +3,7 @@
 import { onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
 import { type ServiceParts, untyped, definedFields, type TypedHandler } from '../handler.ts';
 import type { BucketSettings, CorsRule } from '../../../contracts/bucket-settings.ts';
+import { allowedByDefault, type CrossOriginRequest } from '../../../contracts/default-cors.ts';
 import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import { CORS_RULES_MAX, RULE_ID_CHARACTERS_MAX } from '../../../base/core/limits.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
@@ -85,23 +86,33 @@ function optionsObject(parts: ServiceParts): TypedHandler<'OptionsObject'> {
     if (!METHODS.has(method))
       throw new S3Error('BadRequest', `Invalid Access-Control-Request-Method: ${method}`);
     const bucket = await resolveReadable(parts, name);
-    if (bucket === undefined) throw noSuchBucket(name);
-    const rules = bucket.settings?.cors?.CORSRules;
-    if (rules === undefined) throw forbidden(request, 'CORSResponse: CORS is not enabled for this bucket.');
+    const rules = bucket?.settings?.cors?.CORSRules;
+    if (rules === undefined) {
+      // Also for a missing bucket, so that a script can create it or read the error.
+      const allowed = allowedByDefault(parts.defaultCorsOrigins, { origin, method, headers });
+      if (allowed !== undefined) return { result: allowed };
+      throw bucket === undefined ? noSuchBucket(name) : forbidden(request, NO_RULES);
+    }
     const rule = matchingRule(rules, { origin, method, headers });
     if (rule === undefined) throw forbidden(request, NOT_ALLOWED);
-    const isAny = rule.AllowedOrigins.includes(ANY_ORIGIN);
-    const result = definedFields<ReplyOf<'OptionsObject'>>({
-      AllowOrigin: isAny ? ANY_ORIGIN : origin,
-      AllowMethods: [...rule.AllowedMethods],
-      AllowHeaders: allowedHeaders(rule, headers),
-      ExposeHeaders: [...(rule.ExposeHeaders ?? [])],
-      MaxAgeSeconds: rule.MaxAgeSeconds,
-      AllowCredentials: !isAny,
-    });
-    return { result };
+    return { result: allowedByRule(rule, { origin, method, headers }) };
   };
 }
+
+function allowedByRule(rule: CorsRule, { origin, headers }: CrossOriginRequest): ReplyOf<'OptionsObject'> {
+  const isAny = rule.AllowedOrigins.includes(ANY_ORIGIN);
+  return definedFields<ReplyOf<'OptionsObject'>>({
+    AllowOrigin: isAny ? ANY_ORIGIN : origin,
+    AllowMethods: [...rule.AllowedMethods],
+    AllowHeaders: allowedHeaders(rule, headers),
+    ExposeHeaders: [...(rule.ExposeHeaders ?? [])],
+    MaxAgeSeconds: rule.MaxAgeSeconds,
+    AllowCredentials: !isAny,
+  });
+}
+
+const NO_RULES =
+  'CORSResponse: CORS is not enabled for this bucket. Give it CORS rules, or ask the operator to add the origin to s3.default_cors_origins.';
 
 /** AWS's message. */
 const NOT_ALLOWED =
@@ -120,13 +131,6 @@ function forbidden(
 
 // Finds the CORS rule for a request: the first one that allows its origin, method and headers. Source: the
 // page "CORS" of the S3 user guide.
-
-export interface CrossOriginRequest {
-  readonly origin: string;
-  readonly method: string;
-  /** The header names that a preflight asks for, in any case. */
-  readonly headers: readonly string[];
-}
 
 function matchingRule(rules: readonly CorsRule[], request: CrossOriginRequest): CorsRule | undefined {
   return rules.find(

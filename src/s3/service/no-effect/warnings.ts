@@ -23,6 +23,7 @@ import {
   unreachableOf,
 } from '../../../contracts/event-types.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
+import { isIgnoredAcl } from '../acl/ignored-acls.ts';
 import { claimedChecksum } from '../objects/checksums.ts';
 import { STORAGE_CLASS_DEFAULT, type ClassDefinition } from '../../../contracts/storage-classes.ts';
 import { classesNamedBy, transitionTargets } from '../../../objects/transitions.ts';
@@ -44,6 +45,9 @@ export function withNoEffectWarnings(table: OperationTable, parts: WarningParts)
     return async (call) => {
       const reply = await handler(call);
       const found = rule(call.parameters, reply.result, parts);
+      const { ACL } = call.parameters;
+      // `private` is what the request gets anyway.
+      if (ACL !== 'private' && isIgnoredAcl(parts, name, ACL)) found['canned-acl'] = true;
       const codes = (Object.keys(found) as NoEffectCode[]).filter((code) => found[code]);
       if (codes.length === 0) return reply;
       for (const code of codes)
@@ -84,6 +88,7 @@ function logNoEffect(logger: Logger, code: NoEffectCode, call: OperationCall, su
 const NO_EFFECT = {
   'aws-exec-read': 'The ACL aws-exec-read grants nothing to EC2 here. It is the same as private.',
   'bucket-key': 'BucketKeyEnabled is stored and returned. Objects are encrypted the same way without it.',
+  'canned-acl': 'The ACL grants nothing, because s3.ignore_canned_acls is set. Use a bucket policy.',
   'document-checksum': 'The checksum of a settings document is verified over HTTP only, not over NATS.',
   'lifecycle-disabled': 'No lifecycle rule is carried out while [lifecycle] enabled = false.',
   'lifecycle-transition':
@@ -115,6 +120,7 @@ interface NoEffectContext {
   readonly viewedBucket: (name: string) => { readonly record: BucketRecord } | undefined;
   readonly storageClasses: () => readonly ClassDefinition[] | undefined;
   readonly runsLifecycle: boolean;
+  readonly ignoresCannedAcls: boolean;
   readonly servesWebsites: boolean;
 }
 

@@ -2,6 +2,8 @@
 
 import { misuse } from '../command.ts';
 import type { ClusterAccess } from './cluster-access.ts';
+import type { NodeCalls } from './node-calls.ts';
+import { caNote, findPublicEndpoint, findServiceEndpoint, type PublicEndpoint } from './public-endpoint.ts';
 import { AWS_FUNCTION, awsVariables, exportLines, type Variables } from './shell-lines.ts';
 
 interface Key {
@@ -10,21 +12,30 @@ interface Key {
   readonly region: string;
 }
 
-interface ClientSettings extends Key {
+interface ClientEndpoint extends Omit<PublicEndpoint, 'endpoint'> {
   /** Undefined without the cluster's configuration, or if no node serves S3 over HTTP. */
   readonly endpoint: string | undefined;
-  readonly ca_file: string | undefined;
 }
+
+type ClientSettings = Key & Omit<ClientEndpoint, 'notes'>;
 
 /** An address that never resolves. Without an endpoint, clients would send their requests to AWS. */
 const UNKNOWN_ENDPOINT = 'https://set-the-endpoint.invalid';
 
-export function clientSettingsOf({ local, caFile, node }: ClusterAccess, key: Key): ClientSettings {
-  const { access_key_id, secret_access_key, region } = key;
-  const { AWS_ENDPOINT_URL: endpoint, AWS_CA_BUNDLE: bundle } = local
+/** The endpoint for an application: the public one, a Kubernetes Service, or else that of this node. */
+export async function clientEndpointOf(access: ClusterAccess, calls: NodeCalls): Promise<ClientEndpoint> {
+  const named = (await findPublicEndpoint(access, calls)) ?? (await findServiceEndpoint(access));
+  if (named !== undefined) return named;
+  const { local, caFile, node } = access;
+  const { AWS_ENDPOINT_URL: endpoint, AWS_CA_BUNDLE: bundle = caFile } = local
     ? awsVariables(local, caFile, node?.id)
     : {};
-  return { access_key_id, secret_access_key, region, endpoint, ca_file: bundle ?? caFile };
+  return { endpoint, ca_file: bundle, notes: notesOfNode(endpoint, bundle) };
+}
+
+export function clientSettingsOf({ endpoint, ca_file }: ClientEndpoint, key: Key): ClientSettings {
+  const { access_key_id, secret_access_key, region } = key;
+  return { access_key_id, secret_access_key, region, endpoint, ca_file };
 }
 
 export const FORMATS = {
@@ -42,16 +53,10 @@ export function formatOf(text: string): keyof typeof FORMATS {
   throw misuse(`--format must be one of ${Object.keys(FORMATS).join(', ')}, got "${text}"`);
 }
 
-/** What the person at the terminal must still do to connect. */
-export function connectionNotes({ endpoint, ca_file: caFile }: ClientSettings): readonly string[] {
+function notesOfNode(endpoint: string | undefined, caFile: string | undefined): readonly string[] {
   if (endpoint === undefined)
     return [`This machine does not know an S3 endpoint. Replace ${UNKNOWN_ENDPOINT} by that of a node.`];
-  if (!endpoint.startsWith('https:')) return [];
-  return [
-    caFile === undefined
-      ? 'Unless the nodes have public certificates, clients need the CA certificate: predastore ca > ca.pem'
-      : `A client on another machine needs a copy of ${caFile}.`,
-  ];
+  return endpoint.startsWith('https:') ? [caNote(caFile)] : [];
 }
 
 function forAws(settings: ClientSettings): Variables {

@@ -2,7 +2,12 @@
 // reports over NATS with health checks of the S3 endpoints from this machine.
 
 import type { SecureContext } from 'node:tls';
-import { storageNodes, type Config, type NodeConfig } from '../../../contracts/config/config.ts';
+import {
+  fixedNamesOf,
+  storageNodes,
+  type Config,
+  type NodeConfig,
+} from '../../../contracts/config/config.ts';
 import type { OperationName, ReplyOf } from '../../../contracts/operations.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
 import { nodeId, type NodeId } from '../../../base/core/ids.ts';
@@ -170,7 +175,8 @@ export class ClusterWatcher {
   async #probe(endpoint: string | undefined, path: string): Promise<ProbeOutcome | undefined> {
     if (endpoint === undefined) return undefined;
     this.#authorities ??= this.#access.authorities('s3');
-    const names = this.#access.config?.s3.domains ?? [];
+    const { config } = this.#access;
+    const names = config === undefined ? [] : [...config.s3.domains, ...fixedNamesOf(config)];
     const otherCas = (): Promise<SecureContext> => (this.#systemCas ??= trustedContext());
     return probeEndpoint({ endpoint, path, ca: await this.#authorities, otherCas, names });
   }

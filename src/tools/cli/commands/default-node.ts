@@ -24,6 +24,7 @@ import {
 } from '../../../cluster/enrollment/installed-node.ts';
 import { misuse } from '../command.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
+import { publicEndpointOverride } from '../s3d-flags.ts';
 import { isUsualClusterRunning, localCluster } from './clusters.ts';
 
 export interface NodeChoice {
@@ -66,8 +67,11 @@ function readableNode(directory: string): InstalledNode | undefined {
 }
 
 /** The cluster of an installed node, with the machines and settings that the node has last seen. */
-export function clusterOfNode({ configFile, basePath, id: own }: InstalledNode): LocalCluster {
-  const file = loadConfig(configFile);
+export function clusterOfNode(
+  { configFile, basePath, id: own, variables }: InstalledNode,
+  environment: Variables = process.env,
+): LocalCluster {
+  const file = loadConfig(configFile, publicEndpointOverride(environment, variables));
   const ids = processNodes(file).map(({ id }) => id);
   const hasData = (id: (typeof ids)[number]): boolean => existsSync(dataDirectoryOf(basePath, id).path);
   const self = ids.find((id) => id === own) ?? ids.find(hasData) ?? ids[0];

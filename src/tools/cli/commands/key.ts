@@ -10,8 +10,10 @@ import type { Input } from '../command-table.ts';
 import { misuse, notFound, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
+import type { ClusterAccess } from './cluster-access.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
 import { readPolicyFile } from './policy-file.ts';
+import { findPublicEndpoint } from './public-endpoint.ts';
 import { exportLine } from './shell-lines.ts';
 
 type Flags = Input<'key'>['flags'];
@@ -29,7 +31,7 @@ export function key(input: Input<'key'>): Promise<number> {
     throw misuse('--keep-created applies only to key revoke');
   return withCalls(input, async (calls, access) => {
     const account = flags.account ?? access.config?.credentials[0]?.accountId;
-    const asked = { flags, id: args[0] ?? '', account, label: await accountLabels(calls) };
+    const asked = { flags, id: args[0] ?? '', account, access, label: await accountLabels(calls) };
     await { list, create, show, limit, revoke }[subcommand](calls, asked);
     return 0;
   });
@@ -39,10 +41,11 @@ interface Asked {
   readonly flags: Flags;
   readonly id: string;
   readonly account: string | undefined;
+  readonly access: ClusterAccess;
   readonly label: AccountLabel;
 }
 
-async function create(calls: NodeCalls, { flags, account, label }: Asked): Promise<void> {
+async function create(calls: NodeCalls, { flags, account, access, label }: Asked): Promise<void> {
   if (account === undefined) throw misuse('the account is missing: pass --account ACCOUNT');
   const { name, id, 'secret-file': secretFile } = flags;
   const request = {
@@ -51,17 +54,21 @@ async function create(calls: NodeCalls, { flags, account, label }: Asked): Promi
     ...(id !== undefined && { access_key_id: id }),
     ...(secretFile !== undefined && { secret_access_key: readPrivateText(secretFile) }),
   };
+  // First, so that a failure cannot lose the secret.
+  const { notes = [], ...endpoint } = (await findPublicEndpoint(access, calls)) ?? { endpoint: undefined };
   const made = await sendLimits(
     limitsIn(flags),
     (limits) => calls.askAny('AdminCreateKey', { ...request, ...limits }),
     () => Promise.resolve(''),
   );
-  report(flags, made, [
+  report(flags, { ...made, ...endpoint }, [
     exportLine('AWS_ACCESS_KEY_ID', made.access_key_id),
     exportLine('AWS_SECRET_ACCESS_KEY', made.secret_access_key),
   ]);
   // Print this to standard error, because a shell evaluates standard output.
   if (flags.json !== true) printMessage(`${describe(made, label)}. The secret is shown only once.`);
+  if (flags.json !== true && endpoint.endpoint !== undefined)
+    printMessage(`The endpoint is ${endpoint.endpoint}.`, ...notes);
   if (made.is_admin === true) printMessage(...ADMIN_WARNING);
 }
 

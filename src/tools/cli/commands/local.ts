@@ -19,7 +19,8 @@ import {
   clusterNamed,
   endpointsOf,
 } from './clusters.ts';
-import { awsLines, awsVariables } from './shell-lines.ts';
+import { findPublicEndpoint, type PublicEndpoint } from './public-endpoint.ts';
+import { AWS_FUNCTION, awsLines, awsVariables, exportLines, type Variables } from './shell-lines.ts';
 import { clusterAccess } from './cluster-access.ts';
 import { clusterOfNode, defaultNode } from './default-node.ts';
 
@@ -112,8 +113,9 @@ To add the CA certificate to the system trust store:
 }
 
 /** For `eval "$(predastore env)"`. */
-export function env(input: Input<'env'>): number {
-  const { local, caFile, node } = clusterAccess(input);
+export async function env(input: Input<'env'>): Promise<number> {
+  const access = clusterAccess(input);
+  const { local, caFile, node } = access;
   if (local === undefined)
     throw misuse('name the configuration file, which lists the endpoints; see --help.');
   if (input.flags.endpoints === true) {
@@ -122,9 +124,18 @@ export function env(input: Input<'env'>): number {
     return 0;
   }
   const environment = awsVariables(local, caFile, node?.id);
+  const found = await findPublicEndpoint(access);
+  if (found !== undefined) return reportPublicEnvironment(input, environment, found);
   report(input.flags, { environment }, awsLines(local, caFile, node?.id));
   if (local.config.s3.tls && environment['AWS_CA_BUNDLE'] === undefined)
     printMessage(untrusted(caFile ?? local.certificates.caFile));
+  return 0;
+}
+
+function reportPublicEnvironment({ flags }: Input<'env'>, ofNode: Variables, found: PublicEndpoint): number {
+  const environment = { ...ofNode, AWS_ENDPOINT_URL: found.endpoint, AWS_CA_BUNDLE: found.ca_file };
+  report(flags, { environment }, [...exportLines(environment), AWS_FUNCTION]);
+  if (found.ca_file === undefined && found.notes.length > 0) printMessage(...found.notes);
   return 0;
 }
 

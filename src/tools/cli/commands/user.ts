@@ -9,7 +9,7 @@ import { CommandError, EXIT, misuse, notFound, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { tableLines } from '../table.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
-import { clientSettingsOf, connectionNotes, formatOf, FORMATS } from './client-settings.ts';
+import { clientEndpointOf, clientSettingsOf, formatOf, FORMATS } from './client-settings.ts';
 import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
 
 type User = ReplyOf<'AdminRemoveUser'>;
@@ -46,11 +46,13 @@ function add(input: Input<'user'>, named: Filter & { readonly name: string }): P
   const format = formatOf(flags.format ?? 'shell');
   return withCalls(input, async (calls, access) => {
     const request = { ...named, buckets, read_only: readOnly, update, new_key: newKey };
+    // First, so that a failure cannot lose the secret.
+    const endpoint = await clientEndpointOf(access, calls);
     const added = await calls.askAny('AdminAddUser', request);
     warnOfGrants(added, 'this user also has that access, even if it was meant for an earlier one');
     const { secret_access_key: secret } = added;
     if (secret === undefined) return reportWithoutSecret(flags, added);
-    const settings = clientSettingsOf(access, { ...added, secret_access_key: secret });
+    const settings = clientSettingsOf(endpoint, { ...added, secret_access_key: secret });
     report(flags, { ...added, ...settings }, FORMATS[format](settings));
     if (flags.json === true) return EXIT.ok;
     // Print this to standard error, because a shell evaluates standard output.
@@ -65,7 +67,7 @@ function add(input: Input<'user'>, named: Filter & { readonly name: string }): P
           ]
         : []),
       ...additionNotes(added, label),
-      ...connectionNotes(settings),
+      ...endpoint.notes,
     ];
     printMessage(...notes);
     return EXIT.ok;

@@ -21,8 +21,10 @@ import {
 import type { Context, Input } from '../command-table.ts';
 import { misuse, report, type Flags } from '../command.ts';
 import { printMessage } from '../terminal.ts';
+import { clusterOfNode } from '../commands/default-node.ts';
 import { shellWord } from '../commands/shell-lines.ts';
 import { endpointOf } from '../local/endpoint-probe.ts';
+import { PUBLIC_ENDPOINT_VARIABLE } from '../s3d-flags.ts';
 import { resolveSettings } from '../s3d-settings.ts';
 import { logOf, startInstalledNode, type StartPlan } from './start-installed-node.ts';
 
@@ -103,14 +105,23 @@ async function printNode(
   const { node, endpoint, caFile, unit, owner } = plan;
   const started = flags['no-start'] !== true;
   const pid = (await runningNode(plan.directory))?.pid;
+  const publicEndpoint = publicEndpointOf(plan);
   const asOwner = owner === undefined ? '' : `runuser -u ${owner.name} -- `;
   const startCommand = unit?.startCommand ?? `${asOwner}s3d --config-dir ${shellWord(node.directory)}`;
   const document = {
-    ...{ node: node.id, endpoint, region, ca_file: caFile, ...more.document },
+    ...{
+      node: node.id,
+      endpoint,
+      public_endpoint: publicEndpoint,
+      region,
+      ca_file: caFile,
+      ...more.document,
+    },
     ...{ config_dir: node.directory, data_dir: node.basePath, started, pid, start_command: startCommand },
   };
   const rows = [
-    ...[['Endpoint', endpointText(plan)], ['Region', region], ['CA file', caFile], ...more.rows],
+    ...endpointRows(endpoint, publicEndpoint),
+    ...[['Region', region], ['CA file', caFile], ...more.rows],
     ...[['Config', node.directory], ['Data', node.basePath], ...(started ? [['Log', logOf(plan)]] : [])],
   ];
   const detached = `It runs as process ${pid ?? 'unknown'} and will not start at boot. To start it again: ${startCommand}`;
@@ -126,11 +137,22 @@ async function printNode(
   ]);
 }
 
-/** Standard output is reserved for the result. */
-function endpointText({ endpoint }: StartPlan): string {
-  return endpoint ?? 'none: this node serves S3 only over NATS';
+/** Warns if the caller's shell has another one, because its variables do not reach the node. */
+function publicEndpointOf({ node, environment }: StartPlan): string | undefined {
+  const { publicEndpoint } = clusterOfNode(node, {}).config.s3;
+  if (![publicEndpoint, ''].includes(environment[PUBLIC_ENDPOINT_VARIABLE] ?? ''))
+    warn(
+      `${PUBLIC_ENDPOINT_VARIABLE} does not reach the node. Run: predastore config set s3.public_endpoint URL`,
+    );
+  return publicEndpoint;
 }
 
+function endpointRows(ofNode: string | undefined, publicEndpoint: string | undefined): Description['rows'] {
+  const row = ['Endpoint', ofNode ?? 'none: this node serves S3 only over NATS'] as const;
+  return publicEndpoint === undefined ? [row] : [['Public URL', publicEndpoint], row];
+}
+
+/** Standard output is reserved for the result. */
 export function warn(line: string): void {
   printMessage(`predastore: ${line}`);
 }

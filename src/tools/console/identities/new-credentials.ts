@@ -18,13 +18,15 @@ export function showCredentials(session: Session, title: string, key: NewKey): v
   const dialog = openDialog(title, [contentOf(session, key, () => dialog.close())], 'small');
 }
 
-function contentOf({ region, ca: clusterCa }: Session, key: NewKey, close: () => void): Child {
-  const isSecure = location.protocol === 'https:';
-  const ca = isSecure ? clusterCa : undefined;
+function contentOf(session: Session, key: NewKey, close: () => void): Child {
+  const { region, endpoint } = session;
+  const ca = endpoint.protocol === 'https:' ? session.ca : undefined;
+  // The page cannot see the certificate of another origin, which may be that of a proxy.
+  const needsCa = ca !== undefined && (endpoint.origin === location.origin || session.hasServiceEndpoint);
   const variables = {
     AWS_ACCESS_KEY_ID: key.access_key_id,
     AWS_SECRET_ACCESS_KEY: key.secret_access_key,
-    AWS_ENDPOINT_URL: location.origin,
+    AWS_ENDPOINT_URL: endpoint.origin,
     AWS_REGION: region,
     AWS_DEFAULT_REGION: region,
   };
@@ -32,20 +34,23 @@ function contentOf({ region, ca: clusterCa }: Session, key: NewKey, close: () =>
     ...Object.entries(variables).map(
       ([name, value]) => `export ${name}='${value.replaceAll("'", "'\\''")}'\n`,
     ),
-    ...(ca === undefined ? [] : [`export AWS_CA_BUNDLE="$PWD/${CA_FILE}"\n`]),
+    ...(needsCa ? [`export AWS_CA_BUNDLE="$PWD/${CA_FILE}"\n`] : []),
   ];
   const file = `predastore-${key.access_key_id}.env`;
-  const usage =
+  const doubt =
     ca === undefined
-      ? 'To use the credentials in a shell, run:'
-      : 'Clients need the CA certificate to trust the endpoint. In the folder with both files, run:';
+      ? ''
+      : 'Unless the endpoint has a certificate of its own, also set AWS_CA_BUNDLE to the CA certificate. ';
+  const usage = needsCa
+    ? 'Clients need the CA certificate to trust the endpoint. In the folder with both files, run:'
+    : `${doubt}To use the credentials in a shell, run:`;
   return h(
     'div',
     {},
     h('p', {}, 'Save the secret now. The lists of keys do not show it.'),
     copyable('Access key', key.access_key_id),
     copyable('Secret', key.secret_access_key),
-    copyable('Endpoint', location.origin),
+    copyable('Endpoint', endpoint.origin),
     copyable('Region', region),
     h(
       'div',

@@ -85,7 +85,7 @@ function present(opened: Opened): Child {
             button('Delete', remove, { class: 'harmful' }),
           ],
     ),
-    shareForm(session, (lifeS) => session.linkTo(bucket, entry.key, lifeS)),
+    shareForm(session, (lifeS) => session.shareLinkTo(bucket, entry.key, lifeS)),
     isReadOnly
       ? undefined
       : h('details', {}, h('summary', {}, 'Tags'), settingEditor(TAGS_FORM, { session, owner: place })),

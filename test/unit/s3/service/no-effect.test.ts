@@ -14,8 +14,8 @@ let bench, clock, lines;
 
 const DEFINITIONS = [{ name: 'GLACIER_IR' }, { name: 'ONEZONE_IA', pending: true }];
 
-async function start(runsLifecycle, servesWebsites = false) {
-  bench = await benchOn(new ObjectBench(), { sites: memorySites([{ name: 'far' }]) });
+async function start(runsLifecycle, servesWebsites = false, ignoresCannedAcls = false) {
+  bench = await benchOn(new ObjectBench(), { sites: memorySites([{ name: 'far' }]), ignoresCannedAcls });
   clock = new TestClock();
   lines = [];
   const logger = { ...silentLogger, warn: (_message, fields) => lines.push(fields) };
@@ -30,6 +30,7 @@ async function start(runsLifecycle, servesWebsites = false) {
     storageClasses: () => DEFINITIONS,
     runsLifecycle,
     servesWebsites,
+    ignoresCannedAcls,
     clock,
     logger,
   });
@@ -134,6 +135,12 @@ test('every reply has the header, and the log has a line every ten minutes', asy
     ['photos', 0],
     ['photos', 2],
   ]);
+});
+
+test('an ignored canned ACL is reported, unless the object gets it anyway', async () => {
+  await start(true, false, true);
+  expect(await put({ ACL: 'public-read' })).toBe('canned-acl');
+  expect(await put({ ACL: 'private' })).toBeUndefined();
 });
 
 test('a website configuration has no effect without [website], and the log says what to set', async () => {

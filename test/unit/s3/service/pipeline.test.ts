@@ -44,6 +44,7 @@ test('the pipeline has these stages, outermost first', () => {
     'capacity',
     'key use',
     'no-effect warning',
+    'canned ACL',
     'rate limit',
     'account',
     'held reply',
