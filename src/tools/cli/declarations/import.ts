@@ -16,14 +16,16 @@ them all; without it, the key is AWS_ACCESS_KEY_ID with AWS_SECRET_ACCESS_KEY`,
     '--delete': 'delete imported objects and versions that no longer exist at the source',
     '--overwrite': "prefer the source's object, lock or setting if both sides have changed it",
     '--recheck-tags': 'also compare the tags of objects that were copied before; use it in the last run',
-    '--skip SETTING...': 'neither copy nor report this setting, such as policy, object-acl or checksum',
+    '--accept BUCKET:ITEM...': 'do not fail for a difference that an earlier run listed with this flag',
+    '--skip SETTING...': `neither copy nor list this setting in any bucket, such as policy or object-acl;
+versions are still copied, and an outdated policy or lifecycle rule still fails`,
     '--objects-only': 'copy current objects only, with new times, and no bucket settings',
     '--parallel N': 'objects to copy concurrently; default 16, and up to 128 small ones',
     '--state DIR': 'directory for the journal of copied objects',
   },
   details: `It copies bucket settings, versions, delete markers, locks, tags, metadata, times and ETags, and then
 compares both sides. It exits with 1 and a list if it left anything behind, such as SSE-C objects or
-notification targets. Users and keys are not copied. See docs/migrate-from-minio.md.`,
+notification targets. See docs/migrate-from-minio.md and docs/import.md.`,
   shared: STORE,
   load: async () => (await import('../store/import/run-import.ts')).runImport,
 } as const;

@@ -81,7 +81,12 @@ describe('a policy', () => {
         return query === 'policy' ? JSON.stringify({ Statement: [allow, deny] }) : undefined;
       };
       const report = { fail: async ({ Setting }) => failed.push(Setting), countSetting: () => undefined };
-      const settings = new BucketSettings({ source: { setting }, journal, report, skipped: [] }, store, 'b');
+      const items = { list: ({ subject }) => report.fail(subject) };
+      const settings = new BucketSettings(
+        { source: { setting }, journal, report, items, skipped: [] },
+        store,
+        'b',
+      );
       await settings.copyBeforeObjects();
       await settings.copyAfterObjects({ isComplete: true, own: 0, kept: 0 });
       return [JSON.parse(Policy).Statement, failed];

@@ -8,6 +8,8 @@
 //      They wait for --overwrite if this cluster has objects that no import has copied.
 //   3. A policy allows nothing here if copying the Block Public Access that may restrict it has failed.
 //   4. Its Allow statements wait for --overwrite if this cluster may have objects that the source has not.
+//   5. Neither --skip nor --accept hides a failure to copy versioning, or an outdated copy of a policy or of
+//      lifecycle rules. They would lose versions, or allow or delete more than the source does.
 
 import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
@@ -17,6 +19,7 @@ import type { Store } from '../../../../net/client/index.ts';
 import { absent, isTransientFailure, stopIfFatal } from './failures.ts';
 import type { ImportReport } from './import-report.ts';
 import type { Journal, LifecycleRules } from './journal.ts';
+import type { ListedItems } from './listed-items.ts';
 import { allowsAnything } from './portable-policy.ts';
 import type { S3Source } from './s3-source.ts';
 import { SETTINGS, type Parsed, type Setting } from './setting-table.ts';
@@ -26,8 +29,9 @@ export interface SettingsParts {
   readonly source: S3Source;
   readonly journal: Journal;
   readonly report: ImportReport;
+  readonly items: ListedItems;
   readonly overwrites: boolean;
-  /** The names of the settings that are neither copied nor reported. */
+  /** The values of --skip. `whenSkipped` of a setting says what is still done for it. */
   readonly skipped: readonly string[];
 }
 
@@ -45,8 +49,19 @@ interface Wanted extends Parsed<unknown> {
   readonly name: string;
   readonly setting: Setting;
   /** The digest of the source's document. */
-  readonly source: string;
+  readonly document: string;
+  /** What the journal has for a copy of it: as this release notes it, and as earlier ones did. */
+  readonly sources: readonly [string, string];
 }
+
+const BLOCK = 'public-access-block';
+const AWAITS_OBJECTS = 'its rules could delete data, so they wait until all objects are copied';
+const SET_HERE = 'it was set here too, and differs; change it here, or pass --overwrite';
+const PUBLIC_HERE =
+  "the policy that was set here makes the bucket PUBLIC, and is not based on the source's current one; change it here";
+const OUTDATED =
+  'an earlier run copied it, and it may now allow or delete more than at the source; let the import copy it ' +
+  'again (without --skip), or replace it here';
 
 type Known = ReturnType<Journal['setting']>;
 
@@ -66,31 +81,47 @@ export class BucketSettings {
 
   /** A setting of the source, if it has one. Call it after `copyBeforeObjects`. */
   atSource(name: string): unknown {
-    return this.#wanted.find((wanted) => wanted.name === name)?.value;
+    return this.#find(name)?.value;
   }
 
   async copyBeforeObjects(): Promise<void> {
     for (const [name, setting] of Object.entries(SETTINGS)) {
-      if (!this.#parts.skipped.includes(name)) await this.#reporting(name, () => this.#read(name, setting));
+      if (!this.#isSkipped(name) || setting.whenSkipped !== undefined)
+        await this.#reporting(name, () => this.#read(name, setting));
     }
-    for (const wanted of this.#wanted.filter(({ setting }) => setting.precedesObjects === true))
+    for (const wanted of this.#toCopy().filter(({ setting }) => setting.precedesObjects === true))
       await this.#reporting(wanted.name, () => this.#copy(wanted));
     await this.#pauseLifecycle();
   }
 
   /** `objects` is undefined if the comparison did not finish. */
   async copyAfterObjects(objects: ObjectsHere | undefined): Promise<void> {
-    await this.#reporting('lifecycle', () => this.#resumeLifecycle());
-    for (const wanted of this.#wanted.filter(({ setting }) => setting.precedesObjects !== true))
+    await this.#requiring('lifecycle', () => this.#resumeLifecycle());
+    for (const wanted of this.#toCopy().filter(({ setting }) => setting.precedesObjects !== true))
       await this.#reporting(wanted.name, async () =>
         this.#copy(await this.#restricted(wanted, objects), this.#obstacleTo(wanted, objects)),
       );
+    await this.#requiring('lifecycle', () => this.#checkLifecycle());
+    await this.#requiring('policy', () => this.#checkPolicy());
+  }
+
+  #find(name: string): Wanted | undefined {
+    return this.#wanted.find((wanted) => wanted.name === name);
+  }
+
+  #isSkipped(name: string): boolean {
+    return this.#parts.skipped.includes(name);
+  }
+
+  #toCopy(): readonly Wanted[] {
+    return this.#wanted.filter(
+      ({ name, setting }) => !this.#isSkipped(name) || setting.whenSkipped === 'copied',
+    );
   }
 
   #obstacleTo({ name }: Wanted, objects: ObjectsHere | undefined): string | undefined {
     if (name !== 'lifecycle') return undefined;
-    if (objects?.isComplete !== true)
-      return 'its rules could delete data, so they wait until all objects are copied';
+    if (objects?.isComplete !== true) return AWAITS_OBJECTS;
     if (objects.own === 0 || this.#parts.overwrites) return undefined;
     return 'its rules could delete objects that exist only here; --overwrite applies them to those too';
   }
@@ -98,11 +129,8 @@ export class BucketSettings {
   async #restricted(wanted: Wanted, objects: ObjectsHere | undefined): Promise<Wanted> {
     const { name, value } = wanted;
     if (name !== 'policy' || typeof value !== 'string') return wanted;
-    if (this.#failed.has('public-access-block'))
-      return withoutGrants(
-        wanted,
-        'Block Public Access was not copied; correct that, or pass --skip public-access-block',
-      );
+    const missingBlock = await this.#missingBlock();
+    if (missingBlock !== undefined) return withoutGrants(wanted, missingBlock);
     const hasOnlyCopies = objects?.own === 0 && objects.kept === 0;
     if (hasOnlyCopies || this.#parts.overwrites || !allowsAnything(value)) return wanted;
     const here = await this.#get(wanted);
@@ -114,10 +142,20 @@ export class BucketSettings {
     );
   }
 
+  /** Why the source may restrict a public policy in a way that this bucket does not. */
+  async #missingBlock(): Promise<string | undefined> {
+    if (this.#failed.has(BLOCK) && !this.#isSkipped(BLOCK))
+      return `Block Public Access was not copied; correct that, or pass --skip ${BLOCK} if the source has none`;
+    const theirs = this.atSource(BLOCK) as { readonly RestrictPublicBuckets?: boolean } | undefined;
+    if (theirs?.RestrictPublicBuckets !== true || (await this.#isRestrictedHere())) return undefined;
+    return 'Block Public Access restricts them at the source, but not here; set it here too';
+  }
+
   async #read(name: string, setting: Setting): Promise<void> {
     const text = await this.#parts.source.setting(this.#bucket, setting.query);
     const parsed = text === undefined ? { value: undefined } : parse(setting, text);
-    this.#wanted.push({ name, setting, source: digestOf(parsed), ...parsed });
+    const document = digestOf(text === undefined ? text : (setting.normalize?.(text) ?? text));
+    this.#wanted.push({ name, setting, document, sources: [document, digestOf(parsed)], ...parsed });
   }
 
   async #copy(wanted: Wanted, obstacle?: string): Promise<void> {
@@ -140,12 +178,51 @@ export class BucketSettings {
   /** The source may have blocked public access for its whole account, which no bucket setting shows. */
   async #announceIfPublic({ name, value }: Wanted): Promise<void> {
     if (name !== 'policy' || value === undefined) return;
-    const request = { Bucket: this.#bucket };
-    const status = await this.#store.getBucketPolicyStatus(request);
-    if (!status.PolicyStatus.IsPublic) return;
-    const block = await this.#store.getPublicAccessBlock(request).catch(absentSetting);
-    if (block?.PublicAccessBlockConfiguration.RestrictPublicBuckets !== true)
-      this.#parts.report.addPublicBucket(this.#bucket);
+    if (await this.#isPublic()) this.#parts.report.addPublicBucket(this.#bucket);
+  }
+
+  async #isPublic(): Promise<boolean> {
+    const status = await this.#store.getBucketPolicyStatus({ Bucket: this.#bucket });
+    return status.PolicyStatus.IsPublic && !(await this.#isRestrictedHere());
+  }
+
+  async #isRestrictedHere(): Promise<boolean> {
+    const block = await this.#store.getPublicAccessBlock({ Bucket: this.#bucket }).catch(absentSetting);
+    return block?.PublicAccessBlockConfiguration.RestrictPublicBuckets === true;
+  }
+
+  async #checkLifecycle(): Promise<void> {
+    const known = this.#parts.journal.setting(this.#bucket, 'lifecycle');
+    if (known === undefined) return;
+    const here = await this.#lifecycleRules();
+    if (here !== undefined && digestOf(here) === known.here && !this.#isCurrent('lifecycle', here, known))
+      await this.#fail('lifecycle', OUTDATED);
+  }
+
+  async #checkPolicy(): Promise<void> {
+    const known = this.#parts.journal.setting(this.#bucket, 'policy');
+    const wanted = this.#find('policy');
+    // A policy that only this bucket ever had is no difference that the import has caused.
+    if (known === undefined && wanted !== undefined && isEmpty(wanted) && !this.#isSkipped('policy')) return;
+    const here = (await this.#store.getBucketPolicy({ Bucket: this.#bucket }).catch(absentSetting))?.Policy;
+    if (here === undefined || !allowsAnything(here)) return;
+    await this.#checkGrants(here, known, wanted);
+  }
+
+  async #checkGrants(here: string, known: Known, wanted: Wanted | undefined): Promise<void> {
+    const missingBlock = await this.#missingBlock();
+    if (missingBlock === undefined && this.#isCurrent('policy', here, known)) return;
+    if (digestOf(here) === known?.here) return this.#fail('policy', OUTDATED);
+    if (!(await this.#isPublic())) return;
+    const state = [wanted?.document, missingBlock].join('');
+    const subject = { Bucket: this.#bucket, Setting: 'policy' };
+    await this.#parts.items.list({ subject, item: 'policy', state }, PUBLIC_HERE);
+  }
+
+  /** Whether the setting here is, or has replaced, a copy of what the source has now. */
+  #isCurrent(name: string, here: unknown, known: Known): boolean {
+    const wanted = this.#find(name);
+    return wanted !== undefined && (isFrom(wanted, known) || isDeepStrictEqual(here, wanted.value));
   }
 
   #mayReplace({ setting, value, leftOut }: Wanted, here: unknown, known: Known): boolean {
@@ -157,9 +234,10 @@ export class BucketSettings {
   }
 
   /** Keeps a setting that a user made here. That is no failure if they replaced the import's result. */
-  async #keep({ name, source, value, leftOut }: Wanted, known: Known): Promise<void> {
-    if (known?.source === source || (value ?? leftOut) === undefined) return;
-    await this.#leave(name, 'it was set here too, and differs; change it here, or pass --overwrite');
+  async #keep(wanted: Wanted, known: Known): Promise<void> {
+    if (isFrom(wanted, known) || isEmpty(wanted)) return;
+    // `#checkPolicy` lists a public one.
+    if (wanted.name !== 'policy' || !(await this.#isPublic())) await this.#leave(wanted.name, SET_HERE);
   }
 
   async #write(wanted: Wanted, here: unknown): Promise<void> {
@@ -199,7 +277,7 @@ export class BucketSettings {
   async #note(wanted: Wanted, isComplete: boolean): Promise<void> {
     const here = digestOf(await this.#get(wanted));
     await this.#parts.journal.noteSetting(this.#bucket, wanted.name, {
-      source: wanted.source,
+      source: wanted.sources[0],
       here,
       isComplete,
     });
@@ -239,21 +317,52 @@ export class BucketSettings {
     } catch (error) {
       stopIfFatal(error);
       this.#failed.add(name);
-      await this.#leave(name, reasonOf(error));
+      const isRequired = name === 'versioning' || (isTransientFailure(error) && !this.#isSkipped(name));
+      await (isRequired ? this.#fail(name, reasonOf(error)) : this.#leave(name, reasonOf(error)));
     }
   }
 
-  #leave(name: string, reason: string): Promise<void> {
+  /** For work whose failure no flag covers. */
+  async #requiring(name: string, work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+    } catch (error) {
+      stopIfFatal(error);
+      await this.#fail(name, reasonOf(error));
+    }
+  }
+
+  /** Lists a difference that --accept and --skip cover. */
+  async #leave(name: string, reason: string): Promise<void> {
+    const wanted = this.#find(name);
+    const losesVersions = name === 'versioning' && wanted?.value === undefined;
+    // Rules that wait need no decision: the run that completes the objects copies them.
+    if (losesVersions || reason === AWAITS_OBJECTS) return this.#fail(name, reason);
+    if (this.#isSkipped(name)) return;
+    const subject = { Bucket: this.#bucket, Setting: name };
+    await this.#parts.items.list({ subject, item: name, state: wanted?.document ?? '' }, reason);
+  }
+
+  #fail(name: string, reason: string): Promise<void> {
     return this.#parts.report.fail({ Bucket: this.#bucket, Setting: name }, reason);
   }
 }
 
-function withoutGrants({ name, setting, value }: Wanted, reason: string): Wanted {
+function withoutGrants({ name, setting, value, document }: Wanted, reason: string): Wanted {
   const parsed = {
     value: setting.narrow?.(value),
     leftOut: `its Allow statements were left out, because ${reason}`,
   };
-  return { name, setting, source: digestOf(parsed), ...parsed };
+  return { name, setting, document, sources: [digestOf([document, reason]), digestOf(parsed)], ...parsed };
+}
+
+function isEmpty({ value, leftOut }: Wanted): boolean {
+  return (value ?? leftOut) === undefined;
+}
+
+/** Whether the import's last copy was made from this document. */
+function isFrom({ sources }: Wanted, known: Known): boolean {
+  return known !== undefined && sources.includes(known.source);
 }
 
 /** A document that this cluster cannot read counts as no setting, so that an outdated copy is removed. */
@@ -267,9 +376,9 @@ function parse(setting: Setting, text: string): Parsed<unknown> {
 }
 
 /** This cluster may normalize a document, so the journal is asked too. */
-function isWritten({ source, value }: Wanted, here: unknown, known: Known): boolean {
-  const isAsNoted = known?.source === source && known.isComplete && digestOf(here) === known.here;
-  return isAsNoted || isDeepStrictEqual(here, value);
+function isWritten(wanted: Wanted, here: unknown, known: Known): boolean {
+  const isAsNoted = isFrom(wanted, known) && known?.isComplete === true && digestOf(here) === known.here;
+  return isAsNoted || isDeepStrictEqual(here, wanted.value);
 }
 
 function reasonOf(error: unknown): string {

@@ -97,6 +97,13 @@ function adviceForCluster(error: S3Error): Advice | undefined {
   return undefined;
 }
 
+/** The source refuses to send an SSE-C object without its key. */
+export function needsCustomerKey(error: unknown): boolean {
+  return (
+    error instanceof SourceError && error.status === 400 && /Server.Side.Encryption/i.test(error.message)
+  );
+}
+
 export function lacksReplicaPermission(error: S3Error | undefined): boolean {
   return error?.status === 403 && error.message.includes('s3:Replicate');
 }

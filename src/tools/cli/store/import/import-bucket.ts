@@ -2,7 +2,6 @@
 // object that cannot be copied is reported and does not stop the import.
 
 import type { Store } from '../../../../net/client/index.ts';
-import { messageOf } from '../../../../base/core/errors.ts';
 import { NULL_VERSION } from '../../../../base/core/ids.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
 import { Limiter } from '../../../../base/platform/limiter.ts';
@@ -13,14 +12,22 @@ import { AdaptiveLimit } from './adaptive-limit.ts';
 import { BucketSettings, type ObjectsHere, type SettingsParts } from './bucket-settings.ts';
 import { copyObject, knownCopy, objectDifference, type CopierParts } from './copier.ts';
 import { copyVersion, hasCopy, versionDifference } from './copy-version.ts';
-import { absent, retrying, SourceError, SourceUnreachableError, stopIfFatal } from './failures.ts';
+import { handleVanishedCopies, type DeletionParts } from './deleted-at-source.ts';
+import {
+  absent,
+  needsCustomerKey,
+  retrying,
+  SourceError,
+  SourceUnreachableError,
+  stopIfFatal,
+} from './failures.ts';
 import type { Subject } from './import-report.ts';
-import type { Journal, Vanished } from './journal.ts';
-import type { ListedEntry } from './listed-entries.ts';
-import { addTo, LocalListing, localVersion, noTotals, type LocalKey } from './local-listing.ts';
-import { OBJECT_ACL, ObjectAcls } from './object-acls.ts';
+import type { Journal } from './journal.ts';
+import type { ListedEntry, UnreadableEntry } from './listed-entries.ts';
+import { ITEM } from './listed-items.ts';
+import { addTo, LocalListing, noTotals, type LocalKey } from './local-listing.ts';
+import { ObjectAcls } from './object-acls.ts';
 import { abortUpload } from './send-object.ts';
-import { CHECKSUM } from './source-checksum.ts';
 import { targetOf, type Target } from './target.ts';
 import { maySetTimes } from './time-permission.ts';
 import { updateLock, updateTags } from './update-attributes.ts';
@@ -31,11 +38,9 @@ const OBJECTS_ONLY =
   'old versions, times and settings are NOT copied, as with --objects-only, because this key may not set the ' +
   'time of an object. To copy them, import into an empty bucket with a key from `predastore key create --replication`.';
 
-export interface ImportParts extends CopierParts, SettingsParts {
+export interface ImportParts extends CopierParts, SettingsParts, DeletionParts {
   /** How many objects are copied concurrently. At most `min` of them exceed SMALL_BYTES_MAX. */
   readonly atOnce: { readonly min: number; readonly max: number };
-  /** Deletes the objects that were deleted at the source. */
-  readonly deletes: boolean;
   /** Copies no settings, versions or times. */
   readonly objectsOnly: boolean;
   /** Compares the tags of the objects that were copied before. */
@@ -70,6 +75,7 @@ async function openBucket(name: string, store: Store, parts: ImportParts): Promi
   await source.requireBucket(name);
   if ((await store.headBucket({ Bucket: name }).catch(absent)) === undefined)
     await store.createBucket({ Bucket: name }, { idempotencyKey: 'auto' });
+  await parts.journal.noteBucket(name);
   if (parts.objectsOnly || (await maySetTimes(store, source, name))) return parts;
   report.note(`${name}: ${OBJECTS_ONLY}`);
   report.addObjectsOnlyBucket(name);
@@ -89,8 +95,10 @@ async function importObjects(target: Target, parts: ImportParts): Promise<Object
   const { journal, report, atOnce } = parts;
   const failedBefore = report.failedObjects;
   for (const upload of journal.uploads(target.bucket)) await abortUpload(journal, target, upload);
-  const pairs = pairsOf(target, parts, new LocalListing(target));
-  const acls = lists(parts, OBJECT_ACL) ? new ObjectAcls(parts, target.bucket) : undefined;
+  const pairs = pairsOf(target, parts, new LocalListing(target), (entry) =>
+    failUnreadable(target, entry, parts),
+  );
+  const acls = lists(parts, ITEM.objectAcl) ? new ObjectAcls(parts, target.bucket) : undefined;
   const large = new Limiter(atOnce.min, atOnce.max);
   const small = new AdaptiveLimit(systemClock, atOnce.min, atOnce.max);
   await inParallel(
@@ -103,9 +111,7 @@ async function importObjects(target: Target, parts: ImportParts): Promise<Object
     atOnce.max,
   );
   await journal.written();
-  let keptCopies = 0;
-  for (const vanished of journal.vanished(target.bucket, target.copiesVersions))
-    keptCopies += Number(await handleDeletedAtSource(target, vanished, parts));
+  const keptCopies = await handleVanishedCopies(target, parts);
   const surplus = await compare(target, parts);
   const own = Math.max(0, surplus - keptCopies);
   return { isComplete: report.failedObjects === failedBefore, own, kept: keptCopies };
@@ -115,10 +121,26 @@ function lists({ objectsOnly, skipped }: ImportParts, setting: string): boolean 
   return !objectsOnly && !skipped.includes(setting);
 }
 
-async function* pairsOf(target: Target, { source }: ImportParts, here: LocalListing): AsyncGenerator<Pair> {
-  const { bucket, copiesVersions } = target;
-  for await (const entry of copiesVersions ? withIds(source.versions(bucket)) : source.objects(bucket))
-    yield { entry, local: await here.at(entry.key) };
+async function* pairsOf(
+  { bucket, copiesVersions }: Target,
+  { source }: ImportParts,
+  here: LocalListing,
+  onUnreadable: (entry: UnreadableEntry) => Promise<void>,
+): AsyncGenerator<Pair> {
+  const entries = copiesVersions
+    ? withIds(source.versions(bucket, onUnreadable))
+    : source.objects(bucket, onUnreadable);
+  for await (const entry of entries) yield { entry, local: await here.at(entry.key) };
+}
+
+/** The journal keeps --delete from removing the copies of that key. */
+async function failUnreadable(
+  { bucket }: Target,
+  { key, problem }: UnreadableEntry,
+  { journal, report }: ImportParts,
+): Promise<void> {
+  await journal.noteFailed(bucket, key, undefined, 'reported');
+  await report.fail({ Bucket: bucket, Key: key }, `the source lists it ${problem}`);
 }
 
 async function* withLocksChecked(
@@ -137,7 +159,7 @@ async function* withLocksChecked(
 }
 
 async function importEntry(target: Target, pair: Pair, parts: ImportParts): Promise<void> {
-  const { source, report, journal } = parts;
+  const { source, report, journal, items } = parts;
   const { entry } = pair;
   try {
     await retrying(() => copyEntry(target, pair, parts));
@@ -147,8 +169,11 @@ async function importEntry(target: Target, pair: Pair, parts: ImportParts): Prom
     if (error instanceof SourceUnreachableError) await source.requireBucket(target.bucket);
     else stopIfFatal(error);
     await journal.noteFailed(target.bucket, entry.key, nameHereOf(entry), isGone ? 'gone' : 'reported');
+    const subject = subjectOf(target, entry);
     if (isGone) report.count('gone');
-    else await report.fail(subjectOf(target, entry), error);
+    else if (needsCustomerKey(error))
+      await items.list({ subject, item: ITEM.customerKey, state: entry.etag }, error);
+    else await report.fail(subject, error);
   }
 }
 
@@ -159,8 +184,10 @@ async function copyEntry(target: Target, { entry, local }: Pair, parts: ImportPa
       : await copyObject(parts, target, entry, local.current);
   if (outcome.kind === 'unchanged') await updateCopy(target, entry, outcome.versionId, parts);
   else parts.report.countCopied(outcome);
-  if (outcome.kind !== 'marker' && outcome.dropsChecksum && lists(parts, CHECKSUM))
-    await parts.report.fail({ ...subjectOf(target, entry), Setting: CHECKSUM }, CHECKSUM_DROPPED);
+  const item = ITEM.checksum;
+  if (outcome.kind === 'marker' || !outcome.dropsChecksum || !lists(parts, item)) return;
+  const subject = { ...subjectOf(target, entry), Setting: item };
+  await parts.items.list({ subject, item, state: entry.etag }, CHECKSUM_DROPPED);
 }
 
 const CHECKSUM_DROPPED =
@@ -180,32 +207,6 @@ async function updateCopy(
 }
 
 /**
- * Runs only after a complete listing, and only for imported objects that were not overwritten since. Resolves
- * with true if the copy stays here and is no delete marker.
- */
-async function handleDeletedAtSource(
-  target: Target,
-  vanished: Vanished,
-  parts: ImportParts,
-): Promise<boolean> {
-  const { journal, report, deletes } = parts;
-  const { key, versionId, localEtag } = vanished;
-  const object = { Bucket: target.bucket, Key: key, ...given({ VersionId: versionId }) };
-  try {
-    const here = await localVersion(target, key, versionId);
-    const isHere = here?.etag === localEtag;
-    if (isHere && deletes) await target.store.deleteObject(object, { idempotencyKey: 'auto' });
-    if (isHere) report.count(deletes ? 'removed' : 'vanished');
-    if (!isHere || deletes) await journal.forget(vanished);
-    return isHere && !deletes && !here.isMarker;
-  } catch (error) {
-    stopIfFatal(error);
-    await report.fail(object, `it is gone at the source, but cannot be deleted here: ${messageOf(error)}`);
-    return false;
-  }
-}
-
-/**
  * Lists both sides again, and resolves with how many versions here are no copy of what the source lists. An
  * entry whose copy failed in this run was reported already.
  */
@@ -215,7 +216,12 @@ async function compare(target: Target, parts: ImportParts): Promise<number> {
   report.begin(bucket, 'comparing');
   const [here, Source] = [new LocalListing(target), noTotals()];
   let [Differences, copies] = [0, 0];
-  for await (const { entry, local } of pairsOf(target, parts, here)) {
+  const countUnreadable = async (entry: UnreadableEntry): Promise<void> => {
+    Differences += 1;
+    if (journal.failureOf(bucket, entry.key, undefined) !== 'reported')
+      await failUnreadable(target, entry, parts);
+  };
+  for await (const { entry, local } of pairsOf(target, parts, here, countUnreadable)) {
     addTo(Source, entry);
     report.count('compared');
     const difference =

@@ -15,10 +15,9 @@ import type { Environment } from '../../../../net/client/environment.ts';
 import type { Input } from '../../command-table.ts';
 import { misuse } from '../../command.ts';
 import { journalDirectory } from '../journal-directory.ts';
-import { OBJECT_ACL } from './object-acls.ts';
+import { ITEM } from './listed-items.ts';
 import { S3Source } from './s3-source.ts';
 import { SETTINGS } from './setting-table.ts';
-import { CHECKSUM } from './source-checksum.ts';
 import type { Credentials } from '../../../../net/client/request-signer.ts';
 
 const AT_ONCE = { min: 16, max: 128 };
@@ -35,9 +34,10 @@ export interface ImportOptions extends Options {
 
 /** Throws for a mistake on the command line. */
 export function parseImport(options: Options): ImportOptions {
-  const names = [...Object.keys(SETTINGS), OBJECT_ACL, CHECKSUM];
+  const names = [...Object.keys(SETTINGS), ITEM.objectAcl, ITEM.checksum];
   const unknown = options.skip?.find((name) => !names.includes(name));
   if (unknown !== undefined) throw misuse(`--skip ${unknown}: the settings are ${names.join(', ')}`);
+  for (const text of options.accept ?? []) requireAcceptable(text);
   return {
     ...options,
     endpoint: endpointOf(options.from),
@@ -45,6 +45,15 @@ export function parseImport(options: Options): ImportOptions {
     source: options.config === undefined ? undefined : loadConfig(options.config),
     isImmutable: immutableKeys(options.immutable ?? []),
   };
+}
+
+function requireAcceptable(text: string): void {
+  const items = [...Object.keys(SETTINGS), ...Object.values(ITEM)];
+  const [, item = ''] = /^[^:/*\s]+:(.*)$/.exec(text) ?? [];
+  if (!items.includes(item))
+    throw misuse(
+      `--accept ${text}: write BUCKET:ITEM as the import prints it; the items are ${items.join(', ')}`,
+    );
 }
 
 function endpointOf(from: string | undefined): URL {

@@ -8,6 +8,7 @@ import { writeLines, type Output } from '../output.ts';
 import type { Outcome } from './copier.ts';
 import { isTransientFailure } from './failures.ts';
 import type { Totals } from './local-listing.ts';
+import { defaultsLines, type SourceDefaults } from './source-defaults.ts';
 
 /** On a terminal the line is redrawn. Otherwise a line is printed periodically. */
 const DRAWN_EVERY_MS = 200;
@@ -16,6 +17,14 @@ const LOGGED_EVERY_MS = 10_000;
 const SHOWN_FAILURES_MAX = 20;
 const LOCKS_DROPPED =
   'are locked at the source but NOT here: to keep locks, import into a bucket that has Object Lock';
+/** What a comparison of listings does not cover, by its name in the JSON. */
+const NOT_CHECKED = {
+  'hidden-keys':
+    'keys that MinIO hides, such as data/x behind an object or delete marker "data". They are NOT copied. ' +
+    "Before you give up MinIO's disks, search them as in docs/migrate-from-minio.md",
+  versions: 'old versions, delete markers and bucket settings (--objects-only)',
+  tags: 'changed tags of the objects that were here already (--recheck-tags compares them)',
+} as const;
 
 /** What was left behind: a bucket, an object, or a setting of either. */
 export interface Subject {
@@ -50,6 +59,12 @@ export class ImportReport {
   readonly #comparisons: Comparison[] = [];
   readonly #publicBuckets: string[] = [];
   readonly #objectsOnlyBuckets: string[] = [];
+  /** The values of --accept that would cover failures of this run. */
+  readonly #acceptable = new Set<string>();
+  /** The values of --accept that were given, with how many differences each covered. */
+  readonly #accepted = new Map<string, number>();
+  readonly #notChecked: (keyof typeof NOT_CHECKED)[] = [];
+  #defaults: SourceDefaults | undefined;
   #activity = { bucket: '', step: 'copying' };
   #sentBytes = 0;
   #printedMs = systemClock.monotonicMs();
@@ -128,13 +143,32 @@ export class ImportReport {
     this.#comparisons.push(comparison);
   }
 
+  countAccepted(flag: string): void {
+    this.#accepted.set(flag, (this.#accepted.get(flag) ?? 0) + 1);
+  }
+
+  /** Call it after the last bucket. */
+  addNotChecked(what: keyof typeof NOT_CHECKED): void {
+    if (what !== 'tags' || this.#counts.unchanged + this.#counts.updated > 0) this.#notChecked.push(what);
+  }
+
+  setDefaults(defaults: SourceDefaults): void {
+    this.#defaults = defaults;
+  }
+
+  /** The buckets that were listed on both sides. */
+  get comparedBuckets(): readonly string[] {
+    return this.#comparisons.map(({ Bucket }) => Bucket);
+  }
+
   note(line: string): void {
     if (this.#output.isTerminal) this.#output.draw('');
     this.#output.log(line);
   }
 
-  /** `cause` is an error or a text. */
-  async fail(subject: Subject, cause: unknown): Promise<void> {
+  /** `cause` is an error or a text. `Accept` is the value of --accept that covers the failure, if any does. */
+  async fail(subject: Subject, cause: unknown, Accept?: string): Promise<void> {
+    if (Accept !== undefined) this.#acceptable.add(Accept);
     const failed = this.#failed;
     failed.all += 1;
     if (subject.Setting !== undefined) failed.settings += 1;
@@ -143,7 +177,7 @@ export class ImportReport {
     if (subject.Key !== undefined) failed.withKey += 1;
     if (subject.Key === undefined || failed.withKey <= SHOWN_FAILURES_MAX)
       this.note(`not copied: ${subjectText(subject)}: ${Reason}`);
-    await this.#failures.write(`${JSON.stringify({ ...subject, Reason })}\n`);
+    await this.#failures.write(`${JSON.stringify({ ...subject, Reason, Accept })}\n`);
   }
 
   async end(): Promise<void> {
@@ -170,6 +204,10 @@ export class ImportReport {
       MadePublic: this.#publicBuckets,
       ObjectsOnly: this.#objectsOnlyBuckets,
       Comparison: this.#comparisons,
+      Acceptable: [...this.#acceptable],
+      Accepted: [...this.#accepted.keys()],
+      NotChecked: this.#notChecked,
+      SourceDefaults: this.#defaults,
     };
   }
 
@@ -185,15 +223,19 @@ export class ImportReport {
       [counts.vanished, 'are gone there and stay here (--delete removes them)'],
       [copied.droppedLocks, LOCKS_DROPPED],
       [this.#failed.all, `NOT copied: ${this.#failureFile}`],
-      [this.#failed.settings, 'of these are settings: once you have handled one, pass --skip with its name'],
     ] as const;
     return [
       ...this.#comparisons.flatMap(comparisonLines),
       `${copied.objects} objects copied (${bytesText(copied.bytes)})`,
       `${counts.unchanged} were here already`,
       ...others.filter(([count]) => count > 0).map(([count, text]) => `${count} ${text}`),
+      ...(this.#acceptable.size === 0 ? [] : ['Once you have handled an item, accept it with its flag:']),
+      ...[...this.#acceptable].map((flag) => `  --accept ${flag}`),
+      ...[...this.#accepted].map(([flag, count]) => `${count} NOT copied and accepted: ${flag}`),
       ...this.#publicBuckets.map((bucket) => `${bucket} is now PUBLIC`),
       ...this.#objectsOnlyBuckets.map((bucket) => `${bucket}: old versions, times and settings NOT copied`),
+      ...this.#notChecked.map((what) => `Not checked: ${NOT_CHECKED[what]}`),
+      ...(this.#defaults === undefined ? [] : defaultsLines(this.#defaults)),
     ];
   }
 
@@ -236,7 +278,7 @@ function comparisonLines({ Bucket, Source, Here, Differences }: Comparison): rea
   const text = ({ Objects, Versions, DeleteMarkers, Bytes }: Totals): string =>
     `${Objects} objects, ${Versions} versions, ${DeleteMarkers} delete markers, ${bytesText(Bytes)}`;
   return [
-    `${Bucket}: ${Differences === 0 ? 'every object of the source is here' : `${Differences} missing or different`}`,
+    `${Bucket}: ${Differences === 0 ? 'every object that the source lists is here' : `${Differences} missing or different`}`,
     `  source: ${text(Source)}`,
     `  here:   ${text(Here)}`,
   ];

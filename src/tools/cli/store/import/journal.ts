@@ -96,6 +96,10 @@ export class Journal {
   readonly #uploads: Database<Upload, string>;
   /** The entries that this run could not copy. */
   readonly #failed: Database<Failure, string>;
+  /** The state in which a run last listed each difference. */
+  readonly #listed: Database<string, string>;
+  /** The buckets that were imported. */
+  readonly #buckets: Database<true, string>;
   readonly #about: Database<number, string>;
   /** Incremented by every import that completes. */
   readonly #pass: number;
@@ -118,6 +122,8 @@ export class Journal {
     this.#paused = table('paused');
     this.#uploads = table('uploads');
     this.#failed = table('failed');
+    this.#listed = table('listed');
+    this.#buckets = table('buckets');
     this.#about = table('about');
     const last = this.#about.get(PASS) ?? 0;
     this.#pass = this.#about.get(DONE) === last ? last + 1 : last;
@@ -126,7 +132,7 @@ export class Journal {
 
   static async open(directory: string): Promise<Journal> {
     await mkdir(directory, { recursive: true, mode: 0o700 });
-    const root = open({ path: directory, maxDbs: 7, noSubdir: false });
+    const root = open({ path: directory, maxDbs: 9, noSubdir: false });
     const journal = new Journal(root, directory);
     await journal.#about.put(PASS, journal.#pass);
     await journal.#about.put(RUN, journal.#run);
@@ -180,21 +186,58 @@ export class Journal {
     return this.#hasFailures ? this.#failed.get(failureNameOf(bucket, key, name)) : undefined;
   }
 
+  listedState(name: string): string | undefined {
+    return this.#listed.get(digestOf(name));
+  }
+
+  noteListed(name: string, state: string): Promise<void> {
+    return this.#inBackground(() => this.#listed.put(digestOf(name), state));
+  }
+
+  noteBucket(bucket: string): Promise<void> {
+    return this.#inBackground(() => this.#buckets.put(nameOf(bucket, ''), true));
+  }
+
+  /** The buckets that earlier runs imported. Earlier releases noted only their contents. */
+  buckets(): readonly string[] {
+    const names = new Set<string>();
+    for (const table of [this.#buckets, this.#objects, this.#versions, this.#settings]) {
+      let [row] = table.getKeys({ limit: 1 });
+      while (row !== undefined) {
+        const bucket = row.slice(0, row.indexOf('/'));
+        names.add(bucket);
+        [row] = table.getKeys({ start: rangeOf(bucket).end, limit: 1 });
+      }
+    }
+    return [...names];
+  }
+
   /** Yields what was copied earlier and what the source did not list in this run. */
   *vanished(bucket: string, withVersions: boolean): Generator<Vanished> {
     const start = nameOf(bucket, '').length;
+    // A failure without a version covers all versions of its key.
+    const hasFailed = (key: string, versionId: string | undefined): boolean =>
+      (this.failureOf(bucket, key, versionId) ?? this.failureOf(bucket, key, undefined)) !== undefined;
     for (const { key: row, value } of this.#objects.getRange(rangeOf(bucket))) {
-      const [key, versionId] = [row.slice(start), withVersions ? NULL_VERSION : undefined];
-      if (value.listedPass !== this.#run && this.failureOf(bucket, key, versionId) === undefined)
+      const [key, versionId] = [unescaped(row.slice(start)), withVersions ? NULL_VERSION : undefined];
+      if (value.listedPass !== this.#run && !hasFailed(key, versionId))
         yield { key, versionId, localEtag: localEtagOf(value), row: ['objects', row] };
     }
     if (!withVersions) return;
     for (const { key: row, value } of this.#versions.getRange(rangeOf(bucket))) {
-      const key = row.slice(start, row.lastIndexOf('/'));
+      const key = unescaped(row.slice(start, row.lastIndexOf('/')));
       const versionId = row.endsWith(`/${NULL_VERSION}`) ? NULL_VERSION : value.id;
-      if (value.listedPass !== this.#run && this.failureOf(bucket, key, versionId) === undefined)
+      if (value.listedPass !== this.#run && !hasFailed(key, versionId))
         yield { key, versionId, localEtag: value.localEtag, row: ['versions', row] };
     }
+  }
+
+  /** Whether the source listed a version of the key in this run. */
+  hasListedVersion(bucket: string, key: string): boolean {
+    const name = nameOf(bucket, key);
+    for (const { key: row, value } of this.#versions.getRange(rangeOf(name)))
+      if (value.listedPass === this.#run && row.lastIndexOf('/') === name.length) return true;
+    return false;
   }
 
   forget({ row: [table, row] }: Vanished): Promise<unknown> {
@@ -268,21 +311,32 @@ export function localEtagOf({ localEtag, md5 }: Copied): string {
   return localEtag ?? md5;
 }
 
+// LMDB's encoding of long keys does not keep U+0000 to U+0004. U+0005 introduces the escape.
+// eslint-disable-next-line no-control-regex -- control characters are what has to be found
+const [NEEDS_ESCAPE, ESCAPE] = [/[\u0000-\u0005]/g, /\u0005(\d)/g];
+
 function nameOf(bucket: string, key: string): string {
-  return `${bucket}/${key}`;
+  return `${bucket}/${key.replace(NEEDS_ESCAPE, (character) => `\u0005${character.charCodeAt(0)}`)}`;
+}
+
+function unescaped(key: string): string {
+  return key.replace(ESCAPE, (_, code: string) => String.fromCharCode(Number(code)));
 }
 
 function versionNameOf(bucket: string, key: string, name: string): string {
-  return `${bucket}/${key}/${name === NULL_VERSION ? name : uniquePartOf(name).toString('base64url')}`;
+  return `${nameOf(bucket, key)}/${name === NULL_VERSION ? name : uniquePartOf(name).toString('base64url')}`;
 }
 
-/** A digest, because the key may be too long for LMDB. */
 function failureNameOf(bucket: string, key: string, name: string | undefined): string {
-  const text = name === undefined ? nameOf(bucket, key) : versionNameOf(bucket, key, name);
-  return createHash('sha256').update(text).digest('base64url');
+  return digestOf(name === undefined ? nameOf(bucket, key) : versionNameOf(bucket, key, name));
+}
+
+/** For a name that may be too long for LMDB. */
+function digestOf(name: string): string {
+  return createHash('sha256').update(name).digest('base64url');
 }
 
 /** `0` is the character after `/`. */
-function rangeOf(bucket: string): { readonly start: string; readonly end: string } {
-  return { start: `${bucket}/`, end: `${bucket}0` };
+function rangeOf(name: string): { readonly start: string; readonly end: string } {
+  return { start: `${name}/`, end: `${name}0` };
 }

@@ -1,8 +1,12 @@
 // Parses a listing of objects or versions as it streams in, because some stores return all keys in a single
 // response.
+//
+// XML cannot carry every key, so a listing asks for URL-encoded keys. They are decoded only if the response
+// says that it has them, which MinIO does after the entries. Until then the entries are held back.
 
-import { PredastoreError } from '../../../../base/core/errors.ts';
+import { instanceOf, PredastoreError, undefinedOn } from '../../../../base/core/errors.ts';
 import { NULL_VERSION } from '../../../../base/core/ids.ts';
+import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import { parseXml } from '../../../../s3/gateway/xml-parser.ts';
 import type { XmlElement } from '../../../../s3/gateway/xml.ts';
 
@@ -18,6 +22,12 @@ export interface ListedEntry {
   readonly timeMs: number;
   /** The same, if it is old enough to show whether the object changes. */
   readonly modifiedMs: number | undefined;
+}
+
+export interface UnreadableEntry {
+  /** The text in the listing, if that cannot be decoded. */
+  readonly key: string;
+  readonly problem: string;
 }
 
 export type Query = Readonly<Record<string, string>>;
@@ -43,7 +53,13 @@ export const VERSION_LISTING: ListingKind = {
   ],
 };
 
+export const URL_ENCODED: Query = { 'encoding-type': 'url' };
+
 const ENTRY = /<(Contents|Version|DeleteMarker)>.*?<\/\1>/gs;
+const KEY = /<Key>(.*?)<\/Key>/s;
+const SAYS_ENCODED = /<EncodingType>\s*url\s*</i;
+/** Ten times the page of S3, and the largest that MinIO sends. */
+const HELD_ENTRIES_MAX = 10_000;
 /** The maximum length of an entry, and of the text around the entries. */
 const ENTRY_CHARS_MAX = 64 * 1024;
 /**
@@ -58,50 +74,98 @@ export class ListedEntries {
   readonly #decoder = new TextDecoder();
   readonly #kind: ListingKind;
   readonly #askedMs: number;
+  readonly #query: Query;
   #text = '';
   /** The text of the listing without its entries. */
   #frame = '';
+  /** Undefined until the response shows whether its keys are encoded. */
+  #isEncoded: boolean | undefined;
+  readonly #held: (readonly [text: string, name: string])[] = [];
 
-  /** `date`: when the source answered, by its own clock. */
-  constructor(kind: ListingKind, date: string | undefined) {
+  /** `query`: that of the request. `date`: when the source answered, by its own clock. */
+  constructor(kind: ListingKind, query: Query, date: string | undefined) {
     this.#kind = kind;
+    this.#query = query;
     this.#askedMs = Date.parse(date ?? '');
+    this.#isEncoded = 'encoding-type' in query ? undefined : false;
   }
 
-  *take(piece: Uint8Array): Generator<ListedEntry> {
+  /** Too many entries are held back, and none was returned. The page must be requested without encoding. */
+  get isUndecided(): boolean {
+    return this.#held.length > HELD_ENTRIES_MAX;
+  }
+
+  take(piece: Uint8Array): readonly (ListedEntry | UnreadableEntry)[] {
     this.#text += this.#decoder.decode(piece, { stream: true });
     let from = 0;
     for (const { 0: text, 1: name = '', index } of this.#text.matchAll(ENTRY)) {
       this.#frame += this.#text.slice(from, index);
       from = index + text.length;
-      yield this.#entryOf(parseXml(text, name));
+      this.#held.push([text, name]);
     }
     this.#text = this.#text.slice(from);
     if (this.#text.length > ENTRY_CHARS_MAX || this.#frame.length > ENTRY_CHARS_MAX) throw notAListing();
+    if (this.#isEncoded === undefined && SAYS_ENCODED.test(this.#frame)) this.#isEncoded = true;
+    return this.#isEncoded === undefined ? [] : this.#release();
   }
 
-  /** Call it after the last chunk. Returns the query of the next page, if any. */
-  next(): Query | undefined {
-    const root = parseXml(this.#frame + this.#text + this.#decoder.decode(), this.#kind.root);
-    if (root.child('IsTruncated')?.text.trim() !== 'true') return undefined;
-    const markers = this.#kind.markers.map(([name, element]) => [name, textIn(root, element)] as const);
+  /** Call it after the last chunk. Returns the remaining entries, and the query of the next page, if any. */
+  end(): { readonly rest: readonly (ListedEntry | UnreadableEntry)[]; readonly next: Query | undefined } {
+    const frame = this.#frame + this.#text + this.#decoder.decode();
+    const root = parseXml(frame, this.#kind.root);
+    this.#isEncoded ??= SAYS_ENCODED.test(frame);
+    const isTruncated = textIn(root, 'IsTruncated').trim() === 'true';
+    return { rest: this.#release(), next: isTruncated ? this.#nextQuery(root) : undefined };
+  }
+
+  #nextQuery(root: XmlElement): Query {
+    const markers = this.#kind.markers.map(([name, element]) => {
+      // Continuation tokens and version ids are never encoded.
+      const text = textIn(root, element);
+      return [name, name === 'key-marker' ? (this.#decoded(text) ?? '') : text] as const;
+    });
     if (markers[0]?.[1] === '') throw notAListing();
-    return { ...this.#kind.query, ...Object.fromEntries(markers.filter(([, value]) => value !== '')) };
+    return {
+      ...this.#kind.query,
+      ...('encoding-type' in this.#query && URL_ENCODED),
+      ...Object.fromEntries(markers.filter(([, value]) => value !== '')),
+    };
   }
 
-  #entryOf(entry: XmlElement): ListedEntry {
-    const isMarker = entry.name === 'DeleteMarker';
-    const key = textIn(entry, 'Key');
-    const size = isMarker ? 0 : Number(entry.child('Size')?.text ?? Number.NaN);
-    if (key === '' || !Number.isSafeInteger(size) || size < 0) throw notAListing();
-    const isVersion = entry.name !== 'Contents';
+  #release(): readonly (ListedEntry | UnreadableEntry)[] {
+    return this.#held.splice(0).map(([text, name]) => {
+      try {
+        // A parser of XML would turn a carriage return in a key into a line feed.
+        return this.#entryOf(parseXml(text.replaceAll('\r', '&#13;'), name));
+      } catch (error) {
+        if (!isS3Error(error)) throw error;
+        const listed = KEY.exec(text)?.[1] ?? '';
+        return { key: this.#decoded(listed) ?? listed, problem: 'in XML that is not well-formed' };
+      }
+    });
+  }
+
+  /** AWS and MinIO write a space as `+`, and every store writes a plus as `%2B`. Undefined if not UTF-8. */
+  #decoded(text: string): string | undefined {
+    if (this.#isEncoded !== true) return text;
+    return undefinedOn(instanceOf(URIError), () => decodeURIComponent(text.replaceAll('+', ' ')));
+  }
+
+  #entryOf(entry: XmlElement): ListedEntry | UnreadableEntry {
+    const [isMarker, isVersion] = [entry.name === 'DeleteMarker', entry.name !== 'Contents'];
+    const listed = textIn(entry, 'Key');
+    const key = this.#decoded(listed);
+    if (!key) return { key: listed, problem: 'with a key that is empty or not UTF-8' };
+    const sizeBytes = isMarker ? 0 : sizeIn(entry);
+    if (sizeBytes === undefined) return { key, problem: 'without a valid size' };
     const timeMs = Date.parse(textIn(entry, 'LastModified'));
+    if (isVersion && !(timeMs >= 0)) return { key, problem: 'without a valid time' };
     return {
       key,
       versionId: isVersion ? textIn(entry, 'VersionId') || NULL_VERSION : undefined,
       isLatest: !isVersion || textIn(entry, 'IsLatest').trim() === 'true',
       isMarker,
-      sizeBytes: size,
+      sizeBytes,
       etag: isMarker ? '' : textIn(entry, 'ETag').replaceAll('"', ''),
       timeMs,
       modifiedMs: this.#ifReliable(timeMs),
@@ -117,7 +181,12 @@ function textIn(element: XmlElement, name: string): string {
   return element.child(name)?.text ?? '';
 }
 
-export function notAListing(): PredastoreError {
+function sizeIn(entry: XmlElement): number | undefined {
+  const size = Number(entry.child('Size')?.text ?? Number.NaN);
+  return Number.isSafeInteger(size) && size >= 0 ? size : undefined;
+}
+
+function notAListing(): PredastoreError {
   return new PredastoreError('peer-protocol', 'the source answers a listing with something else');
 }
 

@@ -7,16 +7,14 @@
 import { messageOf } from '../../../../base/core/errors.ts';
 import type { XmlElement } from '../../../../s3/gateway/xml.ts';
 import { retrying, SourceError, stopIfFatal } from './failures.ts';
-import type { ImportReport } from './import-report.ts';
+import type { Subject } from './import-report.ts';
 import type { ListedEntry } from './listed-entries.ts';
+import { ITEM, type ListedItems } from './listed-items.ts';
 import { absentAtSource, type S3Source } from './s3-source.ts';
-
-/** The name that --skip takes. */
-export const OBJECT_ACL = 'object-acl';
 
 interface Parts {
   readonly source: S3Source;
-  readonly report: ImportReport;
+  readonly items: ListedItems;
 }
 
 export class ObjectAcls {
@@ -31,18 +29,23 @@ export class ObjectAcls {
   }
 
   async check(entry: ListedEntry): Promise<void> {
-    const { source, report } = this.#parts;
+    const { source } = this.#parts;
     if (entry.isMarker || source.isMinio || !(await (this.#areReadable ??= this.#probe(entry)))) return;
     const reason = await retrying(() => source.acl(this.#bucket, entry))
       .catch(absentAtSource)
       .then((acl) => (acl !== undefined && grantsToOthers(acl) ? GRANTS : undefined), unreadable);
     const { key: Key, versionId: VersionId } = entry;
     const object = { Bucket: this.#bucket, Key, ...(VersionId !== undefined && { VersionId }) };
-    if (reason !== undefined) await report.fail({ ...object, Setting: OBJECT_ACL }, reason);
+    if (reason !== undefined) await this.#list(object, entry.etag, reason);
+  }
+
+  #list(owner: Subject, state: string, reason: string): Promise<void> {
+    const item = ITEM.objectAcl;
+    return this.#parts.items.list({ subject: { ...owner, Setting: item }, item, state }, reason);
   }
 
   async #probe(entry: ListedEntry): Promise<boolean> {
-    const { source, report } = this.#parts;
+    const { source } = this.#parts;
     // A key that may not read this setting may still read the ACLs.
     const ownership = await source.setting(this.#bucket, 'ownershipControls').catch(unreadable);
     if (ownership?.includes('>BucketOwnerEnforced<') === true) return false;
@@ -52,7 +55,7 @@ export class ObjectAcls {
       // This object was deleted meanwhile, which says nothing about the others.
       if (error instanceof SourceError && error.status === 404) return true;
       if (error instanceof SourceError && [400, 405, 501].includes(error.status)) return false;
-      await report.fail({ Bucket: this.#bucket, Setting: OBJECT_ACL }, unreadable(error));
+      await this.#list({ Bucket: this.#bucket }, '', unreadable(error));
       return false;
     }
   }

@@ -38,6 +38,18 @@ export function allowsAnything(text: string): boolean {
   return !statementsOf(text).every(isDeny);
 }
 
+/** The order of actions, resources, principals and the values of a condition has no meaning. */
+export function withSortedLists(text: string): string {
+  const sorted = (_: string, value: unknown): unknown =>
+    Array.isArray(value) && !value.some(isObject) ? value.map((item) => JSON.stringify(item)).sort() : value;
+  try {
+    return JSON.stringify(JSON.parse(text), sorted);
+  } catch (error) {
+    if (error instanceof SyntaxError) return text;
+    throw error;
+  }
+}
+
 function statementsOf(text: string): readonly Statement[] {
   const statements: unknown[] = [documentOf(text)['Statement']].flat();
   if (statements.every(isObject)) return statements;

@@ -9,12 +9,16 @@ import {
 import { storeOver, type Store, type StoreOptions } from '../../../../net/client/store.ts';
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import type { BucketConfig } from '../../../../contracts/config/config.ts';
+import type { Environment } from '../../../../net/client/environment.ts';
 import type { Input } from '../../command-table.ts';
 import { CommandError, EXIT, misuse } from '../../command.ts';
+import { operatorOfStore } from '../../commands/account-names.ts';
+import type { AccessInput } from '../../commands/cluster-access.ts';
 import { connectionOf } from '../store-command.ts';
 import type { Output } from '../output.ts';
+import { reportDeletedBuckets } from './deleted-at-source.ts';
 import { SourceError, stopIfFatal } from './failures.ts';
-import { importBucket } from './import-bucket.ts';
+import { importBucket, type ImportParts } from './import-bucket.ts';
 import {
   openSource,
   parseImport,
@@ -25,15 +29,17 @@ import {
 } from './import-options.ts';
 import { ImportReport } from './import-report.ts';
 import { Journal } from './journal.ts';
+import { ListedItems } from './listed-items.ts';
 import type { S3Source } from './s3-source.ts';
+import { findSourceDefaults } from './source-defaults.ts';
 
 type Target = ConnectOptions & StoreOptions;
 
 const MINIO_NOTE =
-  "MinIO's users, groups, access keys, IAM policies and quotas are not copied, because its S3 API does not " +
-  'show them. Create them here: see docs/migrate-from-minio.md.';
+  "MinIO's S3 API does not show its users, keys and quotas, so this command does not copy them. " +
+  '`predastore import --iam FILE` copies users and keys: see docs/migrate-from-minio.md.';
 
-/** Resolves with the exit code: zero when everything that the source has is here. */
+/** Resolves with the exit code: zero when everything that the source lists is here or was accepted. */
 export async function runImport({ flags, environment, output: outputFor }: Input<'import'>): Promise<number> {
   const options = parseImport(flags);
   const output = outputFor(options.json === true, options.quiet === true);
@@ -46,7 +52,7 @@ export async function runImport({ flags, environment, output: outputFor }: Input
     const { origin } = options.endpoint;
     output.log(`${buckets.length} buckets from ${origin}; what is copied is noted in ${journal.directory}`);
     const stores = storesOf(connected, target);
-    return await copyAll(buckets, stores, { source, options, output, journal });
+    return await copyAll(buckets, stores, { source, options, output, journal, environment });
   } catch (error) {
     stopIfFatal(error);
     if (error instanceof SourceError && !error.retryable) {
@@ -67,12 +73,13 @@ interface Around {
   readonly options: ImportOptions;
   readonly output: Output;
   readonly journal: Journal;
+  readonly environment: Environment;
 }
 
 async function copyAll(
   buckets: readonly PlannedBucket[],
-  storeOf: (bucket: PlannedBucket) => Store,
-  { source, options, output, journal }: Around,
+  storeOf: (bucket: Owned) => Store,
+  { source, options, output, journal, environment }: Around,
 ): Promise<number> {
   const { isImmutable, atOnce } = options;
   const report = await ImportReport.open(output, join(journal.directory, 'not-copied.jsonl'));
@@ -80,6 +87,7 @@ async function copyAll(
     source,
     journal,
     report,
+    items: new ListedItems(journal, report, options.accept ?? []),
     atOnce,
     isImmutable,
     onBytes: (count: number) => report.countSent(count),
@@ -91,7 +99,11 @@ async function copyAll(
   };
   try {
     for (const bucket of buckets) await importBucket(bucket.name, storeOf(bucket), parts);
-    if (source.isMinio) report.note(MINIO_NOTE);
+    const names = buckets.map(({ name }) => name);
+    if (options.bucket === undefined) await reportDeletedBuckets(names, storeOf({}), parts);
+    noteLimits(parts);
+    const operator = (): AccessInput => operatorOfStore(options, environment);
+    report.setDefaults(await findSourceDefaults(source, report.comparedBuckets, operator));
   } finally {
     await report.end();
   }
@@ -99,8 +111,18 @@ async function copyAll(
   return report.failed > 0 ? EXIT.failed : EXIT.ok;
 }
 
+function noteLimits({ source, report, items, objectsOnly, rechecksTags }: ImportParts): void {
+  for (const flag of items.unused) report.note(`--accept ${flag} had no effect: this run lists no such item`);
+  if (source.isMinio) {
+    report.note(MINIO_NOTE);
+    report.addNotChecked('hidden-keys');
+  }
+  if (objectsOnly) report.addNotChecked('versions');
+  if (!rechecksTags) report.addNotChecked('tags');
+}
+
 /** One connection; each bucket is asked for as the account that owns it. */
-function storesOf({ client }: ConnectedClient, options: Target): (bucket: PlannedBucket) => Store {
+function storesOf({ client }: ConnectedClient, options: Target): (bucket: Owned) => Store {
   const stores = new Map<string | undefined, Store>();
   return ({ account }) => {
     const accountId = account ?? options.accountId;
@@ -110,8 +132,11 @@ function storesOf({ client }: ConnectedClient, options: Target): (bucket: Planne
   };
 }
 
-interface PlannedBucket {
+interface PlannedBucket extends Owned {
   readonly name: string;
+}
+
+interface Owned {
   /** Twelve digits. Absent: the caller's own. */
   readonly account?: string;
 }

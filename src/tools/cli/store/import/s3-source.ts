@@ -9,7 +9,7 @@ import type { SigningIdentity } from '../../../../auth/signer.ts';
 import { PredastoreError } from '../../../../base/core/errors.ts';
 import { parseXml } from '../../../../s3/gateway/xml-parser.ts';
 import type { XmlElement } from '../../../../s3/gateway/xml.ts';
-import { readText, unreachable } from '../../../../net/outbound/http.ts';
+import { readText, sendHttp, unreachable } from '../../../../net/outbound/http.ts';
 import { errorIn, pathOf, RemoteStoreClient, type S3Request } from '../../../../s3/remote-store-client.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
 import { retrying, SourceError, SourceUnreachableError } from './failures.ts';
@@ -17,9 +17,11 @@ import {
   compareKeys,
   ListedEntries,
   OBJECT_LISTING,
+  URL_ENCODED,
   VERSION_LISTING,
   type ListedEntry,
   type Query,
+  type UnreadableEntry,
 } from './listed-entries.ts';
 
 export interface SourceOptions extends SigningIdentity {
@@ -36,17 +38,25 @@ const READ_AHEAD_ENTRIES = 2000;
 /** How stores answer for a setting or a subresource that is not set, or that they do not have. */
 const ABSENT_STATUSES = [204, 400, 404, 405, 501];
 const CHECKSUM_MODE = { 'x-amz-checksum-mode': 'ENABLED' };
+/** The owner of every object at MinIO. It identifies MinIO behind a proxy, which replaces `Server`. */
+const MINIO_OWNER = '<ID>02d6176db174dc93cb1b899f7c6078f08654445fe8cf1b6ce98d8855f66bdbf4</ID>';
+/** Enough for the first entry of a listing. */
+const FIRST_ENTRY_CHARS = 16 * 1024;
+const PREFLIGHT_TIMEOUT_MS = 30_000;
 
+type OnUnreadable = (entry: UnreadableEntry) => Promise<void>;
 type ReadRequest = Omit<S3Request, 'method'>;
 type Version = Pick<ListedEntry, 'key' | 'versionId'>;
 
 export class S3Source {
   readonly #client: RemoteStoreClient;
   readonly #agent: HttpAgent;
+  readonly #identity: SigningIdentity;
   #isMinio = false;
 
   constructor({ endpoint, authorities: ca, ...identity }: SourceOptions) {
     this.#client = new RemoteStoreClient(endpoint, identity, systemClock);
+    this.#identity = identity;
     // The number of workers limits the connections. Each needs a second one for the tags of an open object.
     const sockets = { keepAlive: true };
     this.#agent = endpoint.protocol === 'http:' ? new HttpAgent(sockets) : new Agent({ ...sockets, ca });
@@ -54,6 +64,11 @@ export class S3Source {
 
   get isMinio(): boolean {
     return this.#isMinio;
+  }
+
+  /** The region for which requests are signed. */
+  get region(): string {
+    return this.#identity.region;
   }
 
   /** Names of the caller's buckets, or, for a key that may, of another account's. */
@@ -66,10 +81,35 @@ export class S3Source {
 
   /** Throws unless the source answers, and lets the key list the bucket. */
   async requireBucket(bucket: string): Promise<void> {
-    const query = { ...OBJECT_LISTING.query, 'max-keys': '1' };
-    const answer = await retrying(() => this.#send('GET', { bucket, query }));
-    this.#isMinio = answer.headers['server'] === 'MinIO';
-    answer.destroy();
+    await retrying(async () => {
+      const answer = await this.#send('GET', firstKeyOf(bucket));
+      let text = '';
+      for await (const piece of this.#piecesOf<string>(answer.setEncoding('utf8'))) {
+        text += piece;
+        if (text.length > FIRST_ENTRY_CHARS) break;
+      }
+      this.#isMinio ||= answer.headers['server'] === 'MinIO' || text.includes(MINIO_OWNER);
+    });
+  }
+
+  /** Whether the source lists a bucket for a signature with that region. */
+  async acceptsRegion(bucket: string, region: string): Promise<boolean> {
+    const { endpoint } = this.#client;
+    const client = new RemoteStoreClient(endpoint, { ...this.#identity, region }, systemClock);
+    const answer = await client.send({ method: 'GET', ...firstKeyOf(bucket) }, this.#agent);
+    return verdictIn(answer, answer.statusCode === 200);
+  }
+
+  /** Whether the source's answer to a browser's preflight allows that origin to read objects. */
+  async allowsOrigin(bucket: string, origin: string): Promise<boolean> {
+    const answer = await sendHttp(this.#client.endpoint, {
+      agent: this.#agent,
+      method: 'OPTIONS',
+      path: pathOf({ bucket, key: 'key' }),
+      headers: { origin, 'access-control-request-method': 'GET' },
+      timeout: PREFLIGHT_TIMEOUT_MS,
+    });
+    return verdictIn(answer, [origin, '*'].includes(answer.headers['access-control-allow-origin'] ?? ''));
   }
 
   /** The document of a bucket setting such as `cors`. Undefined if the source has none. */
@@ -89,13 +129,15 @@ export class S3Source {
   }
 
   /** Yields all objects of a bucket in the source's order. */
-  async *objects(bucket: string): AsyncGenerator<ListedEntry> {
-    for await (const entries of this.#list(bucket, OBJECT_LISTING)) yield* entries;
+  async *objects(bucket: string, onUnreadable: OnUnreadable): AsyncGenerator<ListedEntry> {
+    for await (const entries of this.#list(bucket, OBJECT_LISTING))
+      yield* await readable(entries, onUnreadable);
   }
 
   /** Yields all versions and delete markers by key, the newest first. */
-  async *versions(bucket: string): AsyncGenerator<ListedEntry> {
-    for await (const entries of this.#list(bucket, VERSION_LISTING)) yield* interleaved(entries);
+  async *versions(bucket: string, onUnreadable: OnUnreadable): AsyncGenerator<ListedEntry> {
+    for await (const entries of this.#list(bucket, VERSION_LISTING))
+      yield* interleaved(await readable(entries, onUnreadable));
   }
 
   /** Returns the response for an object. Its body must be read or destroyed. */
@@ -107,6 +149,18 @@ export class S3Source {
   async head(bucket: string, version: Version, partNumber?: number): Promise<IncomingHttpHeaders> {
     const query = partNumber === undefined ? {} : { partNumber: String(partNumber) };
     return (await this.#send('HEAD', requestFor(bucket, version, query))).resume().headers;
+  }
+
+  /** The current version of a key, whether or not a listing shows it. A delete marker has no ETag. */
+  current(bucket: string, key: string): Promise<Pick<ListedEntry, 'isMarker' | 'etag'> | undefined> {
+    return retrying(async () => {
+      const answer = await this.#request('HEAD', { bucket, key });
+      const { statusCode, headers } = answer;
+      const isMarker = headers['x-amz-delete-marker'] === 'true';
+      if (statusCode !== 200 && statusCode !== 404) throw await this.#refusalIn(answer, { bucket, key });
+      answer.resume();
+      return statusCode === 200 || isMarker ? { isMarker, etag: headers.etag ?? '' } : undefined;
+    });
   }
 
   async tags(bucket: string, version: Version): Promise<ReadonlyMap<string, string>> {
@@ -135,20 +189,28 @@ export class S3Source {
     this.#agent.destroy();
   }
 
-  async *#list(bucket: string, kind: typeof OBJECT_LISTING): AsyncGenerator<ListedEntry[]> {
-    for (let { query } = kind; ;) {
+  async *#list(
+    bucket: string,
+    kind: typeof OBJECT_LISTING,
+  ): AsyncGenerator<(ListedEntry | UnreadableEntry)[]> {
+    for (let query = { ...kind.query, ...URL_ENCODED }; ;) {
       const request = { bucket, query };
       const answer = await retrying(() => this.#send('GET', request));
-      const page = new ListedEntries(kind, answer.headers.date);
-      let entries: ListedEntry[] = [];
+      const page = new ListedEntries(kind, query, answer.headers.date);
+      let entries: (ListedEntry | UnreadableEntry)[] = [];
       for await (const piece of this.#piecesOf<Buffer>(answer)) {
         entries.push(...page.take(piece));
+        if (page.isUndecided) break;
         if (entries.length < READ_AHEAD_ENTRIES) continue;
         yield entries;
         entries = [];
       }
-      const next = page.next();
-      yield entries;
+      if (page.isUndecided) {
+        query = Object.fromEntries(Object.entries(query).filter(([name]) => !(name in URL_ENCODED)));
+        continue;
+      }
+      const { rest, next } = page.end();
+      yield [...entries, ...rest];
       if (next === undefined) return;
       if (JSON.stringify(next) === JSON.stringify(query))
         throw new PredastoreError('peer-protocol', `the listing of ${bucket} never ends`);
@@ -173,16 +235,51 @@ export class S3Source {
   }
 
   async #send(method: 'GET' | 'HEAD', request: ReadRequest): Promise<IncomingMessage> {
-    const { endpoint } = this.#client;
-    const response = await this.#client.send({ method, ...request }, this.#agent).catch((error: unknown) => {
+    const response = await this.#request(method, request);
+    if (response.statusCode === 200 || (method === 'HEAD' && response.statusCode === 206)) return response;
+    throw await this.#refusalIn(response, request);
+  }
+
+  #request(method: 'GET' | 'HEAD', request: ReadRequest): Promise<IncomingMessage> {
+    return this.#client.send({ method, ...request }, this.#agent).catch((error: unknown) => {
       throw new SourceUnreachableError(error);
     });
-    if (response.statusCode === 200 || (method === 'HEAD' && response.statusCode === 206)) return response;
+  }
+
+  async #refusalIn(response: IncomingMessage, request: ReadRequest): Promise<SourceError> {
+    const { endpoint } = this.#client;
     const failed = await readText(endpoint, response, DOCUMENT_BYTES_MAX);
     const { code = String(failed.status), message = '' } = errorIn(failed) ?? {};
     const reason = `${code}${message && ` (${message})`}`;
-    throw new SourceError(failed.status, code, `${endpoint.host}${pathOf(request)} is refused: ${reason}`);
+    return new SourceError(failed.status, code, `${endpoint.host}${pathOf(request)} is refused: ${reason}`);
   }
+}
+
+function firstKeyOf(bucket: string): ReadRequest {
+  return {
+    bucket,
+    query: { ...OBJECT_LISTING.query, ...URL_ENCODED, 'max-keys': '1', 'fetch-owner': 'true' },
+  };
+}
+
+/** Closes the answer to a probe. Throws if the source was too busy to decide. */
+function verdictIn(answer: IncomingMessage, verdict: boolean): boolean {
+  const status = answer.destroy().statusCode ?? 0;
+  const error = new SourceError(status, String(status), `the source answers with ${status}`);
+  if (error.retryable) throw error;
+  return verdict;
+}
+
+async function readable(
+  entries: readonly (ListedEntry | UnreadableEntry)[],
+  onUnreadable: OnUnreadable,
+): Promise<ListedEntry[]> {
+  const found: ListedEntry[] = [];
+  for (const entry of entries) {
+    if ('problem' in entry) await onUnreadable(entry);
+    else found.push(entry);
+  }
+  return found;
 }
 
 /** For `catch`: the source does not have what was asked for, or does not support the request. */

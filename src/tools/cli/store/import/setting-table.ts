@@ -3,7 +3,7 @@
 import { readDeclared } from '../../../../s3/gateway/document-codec.ts';
 import { parseXml } from '../../../../s3/gateway/xml-parser.ts';
 import type { Store } from '../../../../net/client/index.ts';
-import { onlyDenials, portablePolicy } from './portable-policy.ts';
+import { onlyDenials, portablePolicy, withSortedLists } from './portable-policy.ts';
 
 export interface Parsed<T> {
   /** Undefined: there is nothing to copy. */
@@ -17,7 +17,11 @@ export interface Setting<T = unknown> {
   readonly query: string;
   /** It affects how objects are stored. The others could hinder the import, and follow the objects. */
   readonly precedesObjects?: true;
+  /** With --skip, it is still read because other decisions depend on it, or even copied. */
+  readonly whenSkipped?: 'read' | 'copied';
   parse(text: string): Parsed<T>;
+  /** The same text for equal documents. MinIO sends some lists in another order each time. */
+  normalize?(text: string): string;
   /** Resolves with undefined for the default. A setting that cannot be copied has no `get` and no `put`. */
   get?(store: Store, Bucket: string): Promise<T | undefined>;
   put?(store: Store, Bucket: string, value: T): Promise<unknown>;
@@ -37,10 +41,11 @@ function reported(query: string, isSet: RegExp, leftOut: string): Setting {
   return { query, parse: (text) => ({ value: undefined, ...(matches(text) && { leftOut }) }) };
 }
 
-/** By the name that --skip takes, in the order in which they are written. */
+/** By the name that --accept and --skip take, in the order in which they are written. */
 export const SETTINGS: Readonly<Record<string, Setting>> = {
   versioning: setting<'Enabled' | 'Suspended'>({
     query: 'versioning',
+    whenSkipped: 'copied',
     precedesObjects: true,
     parse: (text) => {
       const status = parseXml(text, 'VersioningConfiguration').child('Status')?.text.trim();
@@ -58,6 +63,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   }),
   'object-lock': setting({
     query: 'object-lock',
+    whenSkipped: 'read',
     precedesObjects: true,
     parse: (text) => {
       const root = parseXml(text, 'ObjectLockConfiguration');
@@ -87,6 +93,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   }),
   'public-access-block': setting({
     query: 'publicAccessBlock',
+    whenSkipped: 'read',
     precedesObjects: true,
     parse: (text) => {
       const name = 'PublicAccessBlockConfiguration';
@@ -100,6 +107,11 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   }),
   tags: setting({
     query: 'tagging',
+    normalize: (text) =>
+      text
+        .match(/<Tag>.*?<\/Tag>/gs)
+        ?.sort()
+        .join('') ?? text,
     parse: (text) => {
       const { TagSet } = readDeclared(parseXml(text, 'Tagging'), 'PutBucketTagging', 'Tagging');
       return { value: TagSet.length === 0 ? undefined : TagSet };
@@ -128,6 +140,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   }),
   lifecycle: setting({
     query: 'lifecycle',
+    whenSkipped: 'read',
     parse: (text) => {
       const root = parseXml(text, 'LifecycleConfiguration');
       // MinIO adds the time of the last change.
@@ -149,6 +162,8 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   }),
   policy: setting<string>({
     query: 'policy',
+    whenSkipped: 'read',
+    normalize: withSortedLists,
     parse: portablePolicy,
     get: async (store, Bucket) => (await store.getBucketPolicy({ Bucket })).Policy,
     put: (store, Bucket, Policy) => store.putBucketPolicy({ Bucket, Policy }),

@@ -17,9 +17,6 @@ export interface SourceChecksum {
   readonly type: 'FULL_OBJECT' | 'COMPOSITE';
 }
 
-/** The name that --skip takes. */
-export const CHECKSUM = 'checksum';
-
 const PREFIX = 'x-amz-checksum-';
 const COUNT_OF_PARTS = /-\d+$/;
 /** `ChecksumCRC32` and the like, each with its header. */

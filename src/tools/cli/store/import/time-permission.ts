@@ -13,7 +13,7 @@ export async function maySetTimes(store: Store, source: S3Source, bucket: string
   if (lacksReplicaPermission(refusal)) return false;
   if (refusal?.status !== 403) return true;
   // The caller's policy may cover only the prefixes that the source uses.
-  const first = await source.objects(bucket).next();
+  const first = await source.objects(bucket, () => Promise.resolve()).next();
   return first.done === true || !lacksReplicaPermission(await probe(store, bucket, first.value.key));
 }
 

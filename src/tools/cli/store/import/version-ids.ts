@@ -12,7 +12,7 @@ import {
   versionIdBytes,
   versionIdTimeMs,
 } from '../../../../base/core/ids.ts';
-import { notAListing, type ListedEntry } from './listed-entries.ts';
+import type { ListedEntry } from './listed-entries.ts';
 
 export interface SourceVersion extends ListedEntry {
   readonly versionId: string;
@@ -45,7 +45,6 @@ export async function* withIds(entries: AsyncIterable<ListedEntry>): AsyncGenera
 async function* byKeyAndTime(entries: AsyncIterable<ListedEntry>): AsyncGenerator<readonly ListedEntry[]> {
   let tied: ListedEntry[] = [];
   for await (const entry of entries) {
-    if (!(entry.timeMs >= 0)) throw notAListing();
     if (tied[0]?.key !== entry.key || tied[0].timeMs !== entry.timeMs || tied.length === TIED_MAX) {
       yield tied;
       tied = [];

@@ -1,0 +1,122 @@
+// Handles the copies and the buckets whose originals the source no longer lists.
+//
+// Invariants:
+//   1. A copy is deleted only with --delete, after a complete listing, and if it was not overwritten since.
+//   2. MinIO stops listing `data/x` once there is an object or a delete marker `data`. The copies of a key
+//      that MinIO still has are kept.
+//   3. A bucket is never deleted.
+
+import { messageOf } from '../../../../base/core/errors.ts';
+import { isS3Error } from '../../../../contracts/s3-errors.ts';
+import type { Store } from '../../../../net/client/index.ts';
+import { given } from '../../../../s3/gateway/header-text.ts';
+import { SourceError, stopIfFatal } from './failures.ts';
+import type { ImportReport } from './import-report.ts';
+import type { Journal, Vanished } from './journal.ts';
+import { ITEM, type ListedItems } from './listed-items.ts';
+import { localVersion } from './local-listing.ts';
+import type { S3Source } from './s3-source.ts';
+import type { Target } from './target.ts';
+
+export interface DeletionParts {
+  readonly source: S3Source;
+  readonly journal: Journal;
+  readonly report: ImportReport;
+  readonly items: ListedItems;
+  /** Deletes the objects that were deleted at the source. */
+  readonly deletes: boolean;
+}
+
+const HIDDEN =
+  'MinIO still has this key but hides it from listings, so the copy here stays and may be outdated; ' +
+  'see "Hidden keys" in docs/import.md';
+
+/** Call it after a complete listing. Resolves with how many copies stay here, without delete markers. */
+export async function handleVanishedCopies(target: Target, parts: DeletionParts): Promise<number> {
+  let kept = 0;
+  // The versions of a key usually follow each other.
+  let last: { readonly key: string; readonly isHidden: Promise<boolean> } | undefined;
+  const isHidden = (key: string): Promise<boolean> => {
+    if (last?.key !== key) last = { key, isHidden: listIfHidden(target, key, parts) };
+    return last.isHidden;
+  };
+  for (const vanished of parts.journal.vanished(target.bucket, target.copiesVersions))
+    kept += Number(await handleCopy(target, vanished, parts, isHidden));
+  return kept;
+}
+
+async function handleCopy(
+  target: Target,
+  vanished: Vanished,
+  { journal, report, deletes }: DeletionParts,
+  isHidden: (key: string) => Promise<boolean>,
+): Promise<boolean> {
+  const { key, versionId, localEtag } = vanished;
+  const object = { Bucket: target.bucket, Key: key, ...given({ VersionId: versionId }) };
+  try {
+    const here = await localVersion(target, key, versionId);
+    if (here?.etag === localEtag) {
+      if (await isHidden(key)) return !here.isMarker;
+      if (deletes) await target.store.deleteObject(object, { idempotencyKey: 'auto' });
+      report.count(deletes ? 'removed' : 'vanished');
+      if (!deletes) return !here.isMarker;
+    }
+    await journal.forget(vanished);
+  } catch (error) {
+    stopIfFatal(error);
+    await report.fail(object, `it is gone at the source, but cannot be deleted here: ${messageOf(error)}`);
+  }
+  return false;
+}
+
+async function listIfHidden(
+  { bucket, copiesVersions }: Target,
+  key: string,
+  { source, journal, items }: DeletionParts,
+): Promise<boolean> {
+  if (!source.isMinio || !key.includes('/') || journal.hasListedVersion(bucket, key)) return false;
+  const current = await source.current(bucket, key);
+  if (current === undefined || (current.isMarker && !copiesVersions)) return false;
+  const reason = current.isMarker ? `${HIDDEN}. Its current version there is a delete marker` : HIDDEN;
+  await items.list(
+    { subject: { Bucket: bucket, Key: key }, item: ITEM.hiddenKey, state: current.etag },
+    reason,
+  );
+  return true;
+}
+
+/** `listed`: the buckets that the source has listed in this run. */
+export async function reportDeletedBuckets(
+  listed: readonly string[],
+  store: Store,
+  { source, journal, report, items, deletes }: DeletionParts,
+): Promise<void> {
+  for (const Bucket of journal.buckets().filter((name) => !listed.includes(name))) {
+    if (!(await isDeleted(source, Bucket)) || !(await exists(store, Bucket))) continue;
+    const reason = `the bucket was deleted at the source, and stays here; \`predastore rb --force ${Bucket}\` removes it with all its objects`;
+    if (deletes) await items.list({ subject: { Bucket }, item: ITEM.deletedBucket, state: '' }, reason);
+    else report.note(`${Bucket}: ${reason}`);
+  }
+}
+
+/** A bucket of another account is in no listing either, so the source has to confirm it. */
+async function isDeleted(source: S3Source, bucket: string): Promise<boolean> {
+  try {
+    await source.requireBucket(bucket);
+    return false;
+  } catch (error) {
+    if (!(error instanceof SourceError) || error.retryable) throw error;
+    return error.status === 404;
+  }
+}
+
+/** A refusal means that the bucket belongs to another account. */
+async function exists(store: Store, Bucket: string): Promise<boolean> {
+  try {
+    await store.headBucket({ Bucket });
+    return true;
+  } catch (error) {
+    if (!isS3Error(error) || ![403, 404].includes(error.status)) throw error;
+    return error.status === 403;
+  }
+}
