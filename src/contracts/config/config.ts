@@ -57,7 +57,7 @@ export function plainListenerOf(
   return { host: usual, ...s3.http };
 }
 
-/** Names of the store itself that no value of `s3.domains` takes from the certificate or gives to a bucket. */
+/** The names that stay in the certificate and stay path style, whatever `s3.domains` says. */
 export function fixedNamesOf({ s3 }: Pick<Config, 's3'>): readonly string[] {
   return s3.publicEndpoint === undefined ? s3.fileDomains : [...s3.fileDomains, hostOfUrl(s3.publicEndpoint)];
 }

@@ -5,8 +5,6 @@
 // NODE), and then to the variables of Spinifex's systemd unit.
 
 import { nearestWord } from '../../base/core/nearest-word.ts';
-import { endpointUrl } from '../../contracts/config/address.ts';
-import type { ConfigOverrides } from '../../contracts/config/schema.ts';
 import { namesOf, parseOptions, suggest, misuse, type Flags, type FlagsOf, type Options } from './command.ts';
 import { SETUP_VARIABLES } from './container/variable-names.ts';
 import { columns, commandList } from './help.ts';
@@ -183,16 +181,6 @@ export function unknownVariables(environment: Environment): readonly string[] {
       const meant = nearestWord(name, [...known, ...SETUP_VARIABLES]);
       return `${name} has no effect: ${meant === undefined ? 'see s3d --help' : `did you mean ${meant}?`}`;
     });
-}
-
-/** Reads PREDASTORE_PUBLIC_ENDPOINT from the first environment that sets it. */
-export function publicEndpointOverride(...environments: readonly Environment[]): ConfigOverrides {
-  const name = PUBLIC_ENDPOINT_VARIABLE;
-  const url = environments.map((environment) => environment[name]?.trim() ?? '').find((text) => text !== '');
-  if (url === undefined) return {};
-  const failure = endpointUrl(url);
-  if (failure !== undefined) throw misuse(`${name}: ${failure.join('. ')}`);
-  return { publicEndpoint: url };
 }
 
 /** Parses a switch, which a variable may also set to off. */

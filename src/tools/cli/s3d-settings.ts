@@ -10,10 +10,10 @@ import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import { findInstalledNode } from '../../cluster/enrollment/installed-node.ts';
 import type { LogLevel } from '../../base/platform/log.ts';
 import { misuse, type Flags } from './command.ts';
+import { publicEndpointOverride } from './public-endpoint-variable.ts';
 import {
   firstOf,
   isOn,
-  publicEndpointOverride,
   sourcesOf,
   unknownVariables,
   type Environment,

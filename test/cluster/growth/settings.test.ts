@@ -75,10 +75,13 @@ test('a node that was down serves with the change, and the others report the pen
   await second.s3(5).send(new CreateBucketCommand({ Bucket: 'blocked' }));
   const block = await second.s3(5).send(new GetPublicAccessBlockCommand({ Bucket: 'blocked' }));
   expect(block.PublicAccessBlockConfiguration.BlockPublicPolicy).toBe(true);
+  // The gateway reports its conflicts to the storage nodes only from time to time.
+  const ofGateway = 'restart to apply s3.block_public_access.';
+  await until(async () => (await first.predastore('status')).stdout.includes(ofGateway), 60_000);
   for (const command of [['config', 'check'], ['status'], ['doctor']]) {
     const said = (await first.predastore(...command)).stdout;
     expect(said).toContain('restart to apply s3.block_public_access, s3.signature_v2.');
-    expect(said).toContain('restart to apply s3.block_public_access.');
+    expect(said).toContain(ofGateway);
     expect(said).toContain('differs in [scrub] period_days');
   }
 });

@@ -24,7 +24,7 @@ import {
 } from '../../../cluster/enrollment/installed-node.ts';
 import { misuse } from '../command.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
-import { publicEndpointOverride } from '../s3d-flags.ts';
+import { publicEndpointOverride } from '../public-endpoint-variable.ts';
 import { isUsualClusterRunning, localCluster } from './clusters.ts';
 
 export interface NodeChoice {

@@ -35,7 +35,7 @@ export async function findPublicEndpoint(
   return url === undefined ? undefined : withCertificateAdvice(access, new URL(url));
 }
 
-/** The Kubernetes Service among the domains of the file. Unlike a pod, it stays reachable during a restart. */
+/** The Kubernetes Service among the domains of the file. It stays reachable while a pod restarts. */
 export async function findServiceEndpoint(access: ClusterAccess): Promise<PublicEndpoint | undefined> {
   const { config } = access;
   const name = config?.s3.fileDomains.find((domain) => SERVICE_NAME.test(domain));
