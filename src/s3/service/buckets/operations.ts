@@ -137,8 +137,10 @@ function existingBucketReply(
   const { name } = record;
   const fields = { BucketName: name };
   if (record.account !== asked.account) throw new S3Error('BucketAlreadyExists', undefined, { fields });
-  // AWS would reset the bucket's ACL. This store refuses a creation that would change it.
-  const isSame = isDeepStrictEqual(asked.settings.acl, record.settings?.acl);
+  // AWS would reset the bucket's ACL. This store refuses a creation that would change it, and one that
+  // asks for an Object Lock that the bucket does not have.
+  const lacksLock = asked.settings.objectLock !== undefined && record.settings?.objectLock === undefined;
+  const isSame = isDeepStrictEqual(asked.settings.acl, record.settings?.acl) && !lacksLock;
   if (region === UNNAMED_REGION && isSame && !isUnfinishedFork(record)) return bucketFields(name);
   throw new S3Error('BucketAlreadyOwnedByYou', undefined, { fields });
 }

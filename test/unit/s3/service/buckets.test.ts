@@ -37,12 +37,16 @@ describe('CreateBucket', () => {
     expect(other).toBe('BucketAlreadyExists');
   });
 
-  test('a second time in us-east-1 succeeds, unless it asks for a different ACL', async () => {
+  test('a second time in us-east-1 succeeds, unless it asks for a different ACL or a missing lock', async () => {
     const first = new ServiceBench({ region: 'us-east-1' });
     const made = await first.ask('CreateBucket', { Bucket: 'logs' });
     expect((await first.ask('CreateBucket', { Bucket: 'logs' })).result).toEqual(made.result);
     const other = { Bucket: 'logs', ACL: 'public-read', ObjectOwnership: 'ObjectWriter' };
     expect(await first.refusalCode('CreateBucket', other)).toBe('BucketAlreadyOwnedByYou');
+    const locked = { Bucket: 'logs', ObjectLockEnabledForBucket: true };
+    expect(await first.refusalCode('CreateBucket', locked)).toBe('BucketAlreadyOwnedByYou');
+    await first.ask('CreateBucket', { ...locked, Bucket: 'vault' });
+    expect((await first.ask('CreateBucket', { ...locked, Bucket: 'vault' })).result.Location).toBe('/vault');
     const forOtherAccount = await first.refusalCode(
       'CreateBucket',
       { Bucket: 'logs' },
