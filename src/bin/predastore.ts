@@ -29,7 +29,7 @@ for (const stream of [process.stdout, process.stderr]) {
 async function main(): Promise<number> {
   // In a container, commands find the node on the volume.
   if (process.env['PREDASTORE_AUTO_SETUP'] !== undefined)
-    (await import('../tools/cli/container/volume-location.ts')).selectVolume({}, process.env);
+    await (await import('../tools/cli/container/volume-location.ts')).selectVolume({}, process.env);
   return runCommand(process.argv.slice(2), { environment: process.env, output: processOutput });
 }
 

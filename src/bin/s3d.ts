@@ -7,7 +7,7 @@
 
 import { EXIT, say } from '../tools/cli/command.ts';
 import { textFor } from '../tools/cli/terminal.ts';
-import { flagsOfFirstProcess } from '../tools/cli/container/first-process.ts';
+import { flagsOfFirstProcess } from '../tools/cli/container/running-s3d.ts';
 import type { CommandLine } from '../tools/cli/container/minio-command.ts';
 import { commandHelp } from '../tools/cli/help.ts';
 import { S3D_COMMANDS, parseS3dFlags, s3dHelp } from '../tools/cli/s3d-flags.ts';
@@ -31,7 +31,7 @@ async function commandLineOf(line: readonly string[]): Promise<CommandLine> {
 
 async function main(line: readonly string[]): Promise<number> {
   replaceEarlierFlags();
-  const { args, notices } = await commandLineOf(line);
+  const { args, notices, isOfMinio } = await commandLineOf(line);
   const [name, command] = Object.entries(S3D_COMMANDS).find(([word]) => word === args[0]) ?? [];
   const flags = parseS3dFlags(args.slice(command === undefined ? 0 : 1), command?.options);
   const details = 'It also takes the options of s3d, which select the node; see s3d --help.';
@@ -40,7 +40,7 @@ async function main(line: readonly string[]): Promise<number> {
   else if (flags['version'] === true) say(`s3d ${releaseText(RUNNING_RELEASE)}`);
   else {
     const { selectVolume } = await import('../tools/cli/container/volume-location.ts');
-    const volume = selectVolume(flags, process.env);
+    const volume = await selectVolume(flags, process.env, isOfMinio);
     const { resolveSettings } = await import('../tools/cli/s3d-settings.ts');
     if (command !== undefined)
       return (await command.load())(resolveSettings(flags, process.env).settings, flags);

@@ -13,6 +13,7 @@ import {
   PutBucketPolicyCommand,
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
+import { parse } from 'smol-toml';
 import { ENTRY, PREDASTORE, natsServerPath, sdkClientOf } from '../../support/cluster.ts';
 import { reserveNetwork } from '../../support/reservations.ts';
 import { refusal } from '../../support/sdk.ts';
@@ -68,6 +69,9 @@ function clientOf(endpoint: string, accessKeyId: string, secretAccessKey: string
   return sdkClientOf(ca, { endpoint, region: 'us-east-1', credentials, maxAttempts: 1 });
 }
 
+const s3TableOf = async (volume: string) =>
+  parse(await readFile(join(volume, 'config/cluster.toml'), 'utf8')).s3;
+
 const bucketsOf = async (s3: ReturnType<typeof clientOf>) =>
   (await s3.send(new ListBucketsCommand({}))).Buckets?.map(({ Name }) => Name);
 
@@ -81,7 +85,12 @@ test(
     await writeFile(join(volume, 'config/setup.json'), '{"v":1,"comm');
     await writeFile(join(volume, 'config/encryption.key'), '');
 
-    const minio = { MINIO_ROOT_USER: 'first', MINIO_ROOT_PASSWORD: SECRET, MINIO_BROWSER: 'on' };
+    await mkdir(join(volume, 'of-mkdir/prefix'), { recursive: true });
+
+    const minio = {
+      ...{ MINIO_ROOT_USER: 'first', MINIO_ROOT_PASSWORD: SECRET, MINIO_BROWSER: 'on' },
+      ...{ MINIO_DOMAIN: 'files.test', MINIO_SERVER_URL: 'http://files.test:9000' },
+    };
     const command = ['server', volume, '--console-address', ':9001'];
     const first = await serve(volume, { ...minio, ...at(1), PREDASTORE_BUCKETS: 'minio, spare' }, command);
     expect(first.log).toContain('MINIO_BROWSER has no effect');
@@ -89,7 +98,11 @@ test(
     const endpoint = `http://${network}.1:9000`;
     const get = async (path: string) => (await fetch(`${endpoint}${path}`)).text();
     const plain = clientOf(endpoint, 'first', SECRET);
-    expect(await bucketsOf(plain)).toEqual(['minio', 'spare']);
+    expect(await bucketsOf(plain)).toEqual(['minio', 'of-mkdir', 'spare']);
+    expect(await s3TableOf(volume)).toMatchObject({
+      ...{ any_region: true, default_cors_origins: ['*'], ignore_canned_acls: true },
+      ...{ domains: ['files.test'], public_endpoint: 'http://files.test:9000' },
+    });
     await plain.send(new DeleteBucketCommand({ Bucket: 'spare' }));
     expect(await get('/-/console')).toContain('<html');
 
@@ -136,7 +149,7 @@ test(
     expect(second.log).not.toContain('has no effect');
     const [ca, secure] = [await readFile(join(volume, 'config/ca.pem')), `https://${network}.2:9000`];
     const s3 = clientOf(secure, 'second', 'second-secret-0123456789', ca);
-    expect(await bucketsOf(s3)).toEqual(['later', 'minio']);
+    expect(await bucketsOf(s3)).toEqual(['later', 'minio', 'of-mkdir']);
     expect(await (await s3.send(new GetObjectCommand(object))).Body?.transformToString()).toBe('an object');
     expect(await refusal(bucketsOf(clientOf(secure, 'first', SECRET, ca)))).toBe('403 InvalidAccessKeyId');
 
@@ -155,6 +168,37 @@ test(
   2 * LIMIT_MS,
 );
 
+/** Sets up the volume, and stops before the node serves. Resolves with the log. */
+async function prepare(volume: string, variables: Variables, args: string[]) {
+  const { child, ended, output } = start(volume, { ...at(5), ...variables, NATS_SERVER_BIN: '/none' }, args);
+  await until(() => output().includes('"starting"') || child.exitCode !== null, LIMIT_MS);
+  child.kill();
+  return (await ended).output;
+}
+
+test(
+  "only a store that was set up with MinIO's command follows MinIO's variables",
+  async () => {
+    const [earlier, lenient] = [await newVolume(), await newVolume()];
+    const variables = { MINIO_DOMAIN: 'a.test,b.test', MINIO_API_CORS_ALLOW_ORIGIN: 'https://*.a.test' };
+    await prepare(earlier, { ...KEY, PREDASTORE_PORT: '9000', PREDASTORE_TLS: 'off' }, []);
+    const before = await s3TableOf(earlier);
+    expect(await prepare(earlier, variables, ['server', earlier])).toContain(
+      'MINIO_DOMAIN has no effect on this store: use PREDASTORE_DOMAINS',
+    );
+    expect(await s3TableOf(earlier)).toEqual(before);
+
+    const forTests = { PREDASTORE_ALLOW_MINIOADMIN: 'on', MINIO_SITE_REGION: 'eu-west-1' };
+    expect(await prepare(lenient, forTests, ['server', lenient])).toContain('can log in with minioadmin');
+    await prepare(lenient, variables, ['minio', 'server', lenient]);
+    expect(await s3TableOf(lenient)).toMatchObject({
+      ...{ any_region: false, ignore_canned_acls: true },
+      ...{ domains: ['a.test', 'b.test'], default_cors_origins: ['https://*.a.test'] },
+    });
+  },
+  LIMIT_MS,
+);
+
 test.each<[string, Variables, RegExp, string[]]>([
   ['no key', {}, /needs an access key\. Set PREDASTORE_ACCESS_KEY_ID/, []],
   ['half a key', { MINIO_ROOT_USER: 'first' }, /PREDASTORE_SECRET_ACCESS_KEY is not\. Set both/, []],
@@ -167,13 +211,19 @@ test.each<[string, Variables, RegExp, string[]]>([
   [
     "MinIO's default",
     { MINIO_ROOT_USER: 'first', MINIO_ROOT_PASSWORD: 'minioadmin' },
-    /MINIO_ROOT_PASSWORD is MinIO's/,
+    /MINIO_ROOT_PASSWORD is MinIO's.*PREDASTORE_ALLOW_MINIOADMIN=on/,
     [],
   ],
   [
     'a bad bucket name',
     { ...KEY, PREDASTORE_BUCKETS: 'good,Bad' },
     /PREDASTORE_BUCKETS: "Bad" must consist/,
+    [],
+  ],
+  [
+    "a secret that equals its ID, although MinIO's default is allowed",
+    { MINIO_ROOT_USER: SECRET, MINIO_ROOT_PASSWORD: SECRET, PREDASTORE_ALLOW_MINIOADMIN: 'on' },
+    /equals the access key ID/,
     [],
   ],
   ['a bad switch', { ...KEY, PREDASTORE_TLS: 'plain' }, /PREDASTORE_TLS must be "on" or "off"/, []],
@@ -200,4 +250,15 @@ test.each([
     output: expect.stringMatching(message),
   });
   expect(await readdir(volume)).toEqual([entry]);
+});
+
+test('a directory with files is not taken for a bucket, because they would not become objects', async () => {
+  const volume = await newVolume();
+  await mkdir(join(volume, 'photos/2026'), { recursive: true });
+  await writeFile(join(volume, 'photos/2026/cat.jpg'), 'meow');
+  expect(await start(volume, { ...KEY, ...at(4) }, ['server', volume]).ended).toEqual({
+    code: 2,
+    output: expect.stringContaining('holds photos, but no configuration'),
+  });
+  expect(await readdir(volume)).toEqual(['photos']);
 });

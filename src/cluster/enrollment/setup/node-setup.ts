@@ -37,7 +37,7 @@ const PRIVATE_DIRECTORY_MODE = 0o700;
 export const LOG_FILE = 's3d.log';
 /** What a new file system, a home directory or a package may have left in an empty directory. */
 export const HARMLESS_ENTRY = /^(lost\+found|cache|\..*)$/;
-const NODE_DIRECTORY = /^node-\d+$/;
+export const NODE_DIRECTORY = /^node-\d+$/;
 /** What a setup writes into the directory of a node, including temporary files. */
 const SETUP_ENTRY = /^(node\.key|cluster\.json|joining\.json|recovery$)/;
 /** The variables of `s3d` that say where a node has its configuration, its keys and its data. */
@@ -63,6 +63,8 @@ export interface SetupPlan {
   readonly owner: Owner | undefined;
   /** Key files that the node gets from elsewhere, and that must not be stored beside its data. */
   readonly omittedFiles?: readonly string[];
+  /** Entries that the data directory may hold already. The setup leaves them alone. */
+  readonly keptEntries?: readonly string[];
 }
 
 export interface NewNode {
@@ -103,10 +105,7 @@ export class NodeSetup {
     const foreign = entries.find((name) => name !== NODE_FILES.environment && !HARMLESS_ENTRY.test(name));
     if (!isOurs && foreign !== undefined) throw notEmpty(configDirectory, foreign, '--config-dir');
     if (!isOurs) requireNoOtherLocations(plan);
-    for (const name of await entriesOf(dataDirectory, configDirectory, '--data-dir')) {
-      const isLeftOver = isOurs && (await isUnstartedNode(dataDirectory, name));
-      if (!isLeftOver && !HARMLESS_ENTRY.test(name)) throw notEmpty(dataDirectory, name, '--data-dir');
-    }
+    await requireEmptyData(plan, isOurs);
     await requireStartupSpace(systemFiles, [dataDirectory]);
     return new NodeSetup(plan, earlier, false);
   }
@@ -244,6 +243,16 @@ function requireNoOtherLocations({ configDirectory, dataDirectory }: SetupPlan):
       `${join(configDirectory, NODE_FILES.environment)} sets ${name}, so it may belong to another node`,
       'Remove that line if it does not, or choose another directory with --config-dir',
     );
+  }
+}
+
+/** `isContinued`: an interrupted setup may have written a node. */
+async function requireEmptyData(plan: SetupPlan, isContinued: boolean): Promise<void> {
+  const { configDirectory, dataDirectory, keptEntries = [] } = plan;
+  for (const name of await entriesOf(dataDirectory, configDirectory, '--data-dir')) {
+    if (HARMLESS_ENTRY.test(name) || keptEntries.includes(name)) continue;
+    if (!isContinued || !(await isUnstartedNode(dataDirectory, name)))
+      throw notEmpty(dataDirectory, name, '--data-dir');
   }
 }
 

@@ -1,5 +1,5 @@
-// Creates the buckets of PREDASTORE_BUCKETS before a node serves HTTP. Unlike `[[bucket]]` entries they are
-// ordinary buckets, which their owner can list and delete.
+// Creates the buckets that a container names, such as in PREDASTORE_BUCKETS, before a node serves HTTP.
+// Unlike `[[bucket]]` entries they are ordinary buckets, which their owner can list and delete.
 //
 // Invariant: an existing bucket is never changed.
 
@@ -22,11 +22,11 @@ export async function createInitialBuckets(
     const outcome = await withStartupRetry(runtime, 'creating buckets', () =>
       parts.buckets.create({ name, account, region: parts.region, settings }),
     );
-    if (outcome.kind === 'created') logger.info('created a bucket of PREDASTORE_BUCKETS', { bucket: name });
+    if (outcome.kind === 'created') logger.info('created an initial bucket', { bucket: name });
     else if (outcome.kind === 'too-many' || outcome.record.account !== account) {
       const reason =
         outcome.kind === 'too-many' ? 'the account has too many' : 'another account has that name';
-      logger.warn('a bucket of PREDASTORE_BUCKETS was not created', { bucket: name, reason });
+      logger.warn('an initial bucket was not created', { bucket: name, reason });
     }
   }
 }

@@ -13,6 +13,7 @@ import { FIRST_KEY } from '../../../cluster/enrollment/setup/first-node.ts';
 import { findAddressProblem } from '../../../cluster/free-addresses.ts';
 import { ConfigDocument } from '../../../contracts/config/config-document.ts';
 import { misuse } from '../command.ts';
+import { writeMinioDefaults } from './minio-store.ts';
 import type { SetupVariables } from './variables.ts';
 
 /** Resolves with a sentence for each change. Throws `invalid-config` before it changes anything. */
@@ -48,12 +49,16 @@ function requireRegion(stored: string, region: SetupVariables['region']): void {
 }
 
 /** Returns a sentence for each change, and false for each setting that stays. */
-function applyEndpoint(document: ConfigDocument, { port, tls, domains }: SetupVariables): (string | false)[] {
+function applyEndpoint(document: ConfigDocument, variables: SetupVariables): (string | false)[] {
+  const { port, tls, domains, corsOrigins, serverUrl } = variables;
+  if (variables.minioStore === 'new') writeMinioDefaults(document, variables.region !== undefined);
   const s3 = document.table('s3');
   return [
     document.set(s3, 'port', port) && `the S3 port is now ${String(port)}`,
     document.set(s3, 'tls', tls, true) && `the S3 port now serves ${tls === true ? 'HTTPS' : 'plain HTTP'}`,
     document.set(s3, 'domains', domains) && `the domains are now ${String(domains)}`,
+    document.set(s3, 'default_cors_origins', corsOrigins) && `the origins are now ${String(corsOrigins)}`,
+    document.set(s3, 'public_endpoint', serverUrl) && `the public endpoint is now ${String(serverUrl)}`,
   ];
 }
 

@@ -5,7 +5,6 @@
 //   1. Nothing is written before the variables and the volume have been checked.
 //   2. An interrupted first start continues at the next one (node-setup.ts).
 
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { loadMasterKey } from '../../../base/platform/master-key.ts';
@@ -16,12 +15,13 @@ import { NodeSetup } from '../../../cluster/enrollment/setup/node-setup.ts';
 import { EXIT, misuse, type Flags } from '../command.ts';
 import { resolveSettings, type ResolvedSettings } from '../s3d-settings.ts';
 import { applyVariables, requireOwnAddress } from './apply-variables.ts';
+import { bucketDirectoriesOf, minioStoreOn } from './minio-store.ts';
 import { peerSetupOf } from './peers/peer-setup.ts';
 import { applySettings } from './settings-variable.ts';
 import { SETUP_VARIABLES } from './variable-names.ts';
-import { NEW_SECRET, readVariables, type SetupVariables } from './variables.ts';
+import { ALLOW_DEFAULT_KEY, NEW_SECRET, readVariables, type SetupVariables } from './variables.ts';
 import { checkVolume, explainFullVolume } from './volume-checks.ts';
-import type { Volume } from './volume-location.ts';
+import { isNewVolume, type Volume } from './volume-location.ts';
 import { lockVolume } from './volume-lock.ts';
 
 /** Every container has this address, so a single node does not depend on the one that the engine assigns. */
@@ -39,9 +39,10 @@ export async function prepareVolume(
   const exit = (): never => process.exit(EXIT.ok);
   for (const signal of STOP_SIGNALS) process.on(signal, exit);
   try {
-    const ofVolume = await checkVolume(volume);
-    const variables = readVariables(flags, environment);
-    const ofSetup = await setUp(volume, variables);
+    const directories = volume.hasMinioCommand ? await bucketDirectoriesOf(volume) : [];
+    const ofVolume = await checkVolume(volume, directories);
+    const variables = readVariables(flags, environment, minioStoreOn(volume));
+    const ofSetup = await setUp(volume, variables, directories);
     await applySettings(volume.configDirectory, variables.settings);
     // Child processes do not need the secret.
     for (const name of [...SETUP_VARIABLES, 'MINIO_ROOT_PASSWORD', 'MINIO_SECRET_KEY'])
@@ -51,7 +52,7 @@ export async function prepareVolume(
     return {
       settings: {
         ...settings,
-        initialBuckets: { names: variables.buckets, account: FIRST_KEY.account_id },
+        initialBuckets: { names: bucketsOf(volume, variables, directories), account: FIRST_KEY.account_id },
         firstCode: variables.erasureCode,
         namedDisks: variables.disks,
       },
@@ -66,14 +67,24 @@ export async function prepareVolume(
   }
 }
 
+function bucketsOf({ path }: Volume, variables: SetupVariables, directories: readonly string[]): string[] {
+  const { buckets, disks, minioStore } = variables;
+  // A new disk is an empty directory too.
+  const isDisk = (name: string): boolean =>
+    disks.some((disk) => `${disk}/`.startsWith(`${join(path, name)}/`));
+  const made = minioStore === 'none' ? [] : directories.filter((name) => !isDisk(name));
+  return [...new Set([...buckets, ...made])];
+}
+
 /** Resolves with notices for the log. */
 async function setUp(
-  { path, configDirectory }: Volume,
+  volume: Volume,
   variables: SetupVariables,
+  bucketDirectories: readonly string[],
 ): Promise<readonly string[]> {
-  const has = (name: string): boolean => existsSync(join(configDirectory, name));
-  const isNew = !has(NODE_FILES.config) || has(NODE_FILES.setup);
-  if (isNew && variables.key === undefined) throw missingKey(path);
+  const { path, configDirectory } = volume;
+  const isNew = isNewVolume(volume);
+  if (isNew && variables.key === undefined) throw missingKey(volume);
   const peers = peerSetupOf(variables);
   const notices = await lockVolume(path);
   await peers?.untilNamesAreCurrent();
@@ -84,6 +95,7 @@ async function setUp(
     configDirectory,
     dataDirectory: path,
     owner: undefined,
+    keptEntries: bucketDirectories,
     omittedFiles: variables.encryptionKeyFile === undefined ? [] : [NODE_FILES.encryptionKey],
   } as const;
   const setup = await NodeSetup.open(plan);
@@ -104,9 +116,10 @@ async function writeNode(setup: NodeSetup, variables: SetupVariables): Promise<v
   await setUpFirstNode(setup, { ...DEFAULT_NODE, host, region, s3Port, key }, runtime);
 }
 
-function missingKey(volume: string): Error {
+function missingKey({ path, hasMinioCommand }: Volume): Error {
   const file = join(SYSTEM_DIRECTORIES.config, NODE_FILES.config);
+  const other = hasMinioCommand ? ALLOW_DEFAULT_KEY : `mount a configuration at ${file}`;
   return misuse(
-    `${volume} holds no node yet, and a new one needs an access key. Set PREDASTORE_ACCESS_KEY_ID to a name and PREDASTORE_SECRET_ACCESS_KEY to ${NEW_SECRET}; or mount a configuration at ${file}.`,
+    `${path} holds no node yet, and a new one needs an access key. Set PREDASTORE_ACCESS_KEY_ID to a name and PREDASTORE_SECRET_ACCESS_KEY to ${NEW_SECRET}; or ${other}.`,
   );
 }

@@ -1,27 +1,36 @@
-// Reads and validates the variables from which `s3d --auto-setup` sets up a node. MinIO's names for the key
-// and the region are fallbacks. No message quotes a secret.
+// Reads and validates the variables from which `s3d --auto-setup` sets up a node. MinIO's names are
+// fallbacks. No message quotes a secret.
 
 import { isAbsolute, resolve } from 'node:path';
 import { bucketNameProblem } from '../../../base/core/bucket-name.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
 import { BUCKETS_PER_ACCOUNT_MAX, SHARDS_MAX } from '../../../base/core/limits.ts';
 import { readSecretFile } from '../../../base/platform/text-file.ts';
-import { dialHost } from '../../../contracts/config/address.ts';
+import { dialHost, endpointUrl } from '../../../contracts/config/address.ts';
 import type { Check } from '../../../contracts/config/schema.ts';
 import { ACCESS_KEY_ID } from '../../../contracts/config/settings/access.ts';
 import { REGION_NAME } from '../../../contracts/config/settings/config-file.ts';
-import { DOMAIN } from '../../../contracts/config/settings/gateway.ts';
+import { CORS_ORIGIN, DOMAIN } from '../../../contracts/config/settings/gateway.ts';
 import type { BlobLayout } from '../../../storage/placement/blob-layout.ts';
 import { misuse, type Flags } from '../command.ts';
 import { firstOf, sourcesOf, type Environment, type Given } from '../s3d-flags.ts';
 import { portOf } from '../setup/run-setup.ts';
+import type { MinioStore } from './minio-store.ts';
 
 const ID_NAMES = ['PREDASTORE_ACCESS_KEY_ID', 'MINIO_ROOT_USER', 'MINIO_ACCESS_KEY'];
 const SECRET_NAMES = ['PREDASTORE_SECRET_ACCESS_KEY', 'MINIO_ROOT_PASSWORD', 'MINIO_SECRET_KEY'];
 const REGION_NAMES = ['PREDASTORE_REGION', 'MINIO_SITE_REGION', 'MINIO_REGION_NAME', 'MINIO_REGION'];
 /** The same as for a key that `predastore key create` imports. */
 const SECRET_LENGTH = { min: 8, max: 128 };
-const MINIO_DEFAULT_SECRET = 'minioadmin';
+const MINIO_DEFAULT_KEY = { id: 'minioadmin', secret: 'minioadmin' };
+export const ALLOW_DEFAULT_KEY = 'set PREDASTORE_ALLOW_MINIOADMIN=on to allow minioadmin, for tests only';
+const DEFAULT_KEY_NOTICE = 'anyone who reaches this store can log in with minioadmin. Use it for tests only';
+/** The variables that only a store of `minio-store.ts` reads, and what other stores use instead. */
+const MINIO_SETTINGS: Readonly<Record<string, string | undefined>> = {
+  MINIO_DOMAIN: 'PREDASTORE_DOMAINS',
+  MINIO_API_CORS_ALLOW_ORIGIN: '`predastore config set s3.default_cors_origins`',
+  MINIO_SERVER_URL: 'PREDASTORE_PUBLIC_ENDPOINT',
+};
 export const NEW_SECRET = 'a random secret, such as the output of `openssl rand -hex 20`';
 
 /** Undefined: the variable is not set, so the node keeps what it has. */
@@ -33,6 +42,9 @@ export interface SetupVariables {
   readonly address: string | undefined;
   readonly port: number | undefined;
   readonly domains: readonly string[] | undefined;
+  readonly corsOrigins: readonly string[] | undefined;
+  readonly serverUrl: string | undefined;
+  readonly minioStore: MinioStore;
   readonly encryptionKeyFile: string | undefined;
   /** The containers that form a cluster with this one. */
   readonly peers: readonly string[] | undefined;
@@ -41,37 +53,73 @@ export interface SetupVariables {
   readonly disks: readonly string[];
   /** TOML. Unlike the other variables, it leaves nothing behind when it is removed. */
   readonly settings: string | undefined;
-  /** For the log: variables that have no effect. */
+  /** For the log: variables that have no effect or are unsafe. */
   readonly notices: readonly string[];
 }
 
 /** Throws `invalid-config` with one line that names the variable and says what to change. */
-export function readVariables(flags: Flags, environment: Environment): SetupVariables {
+export function readVariables(
+  flags: Flags,
+  environment: Environment,
+  minioStore: MinioStore,
+): SetupVariables {
   const sources = sourcesOf(flags, environment);
   const variable = (name: string): Given | undefined => variableOf(environment, name);
   const id = firstOf(ID_NAMES, (name) => variableOrFile(environment, name));
   const secret = firstOf(SECRET_NAMES, (name) => variableOrFile(environment, name));
   const region = checked(firstOf(REGION_NAMES, variable), REGION_NAME);
   const port = firstOf(sources, (source) => source('port'));
-  const used = [id, secret, region].map((given) => given?.from);
+  const { domains, origins, url } = endpointVariables(environment, minioStore);
+  const used = [id, secret, region, domains, origins, url].map((given) => given?.from);
+  const allowsDefault = switchOf(variable('PREDASTORE_ALLOW_MINIOADMIN')) === true;
+  const key =
+    keyOf(id, secret, allowsDefault) ??
+    (allowsDefault && minioStore === 'new' ? MINIO_DEFAULT_KEY : undefined);
   return {
-    key: keyOf(id, secret),
+    key,
     buckets: bucketsOf(variable('PREDASTORE_BUCKETS')),
     tls: switchOf(variable('PREDASTORE_TLS')),
     region,
     address: checked(variable('PREDASTORE_ADDRESS'), dialHost)?.text,
     port: port && portOf(port.from, port.text),
-    domains: listOf(variable('PREDASTORE_DOMAINS'), DOMAIN),
+    domains: listOf(domains, DOMAIN),
+    corsOrigins: listOf(origins, CORS_ORIGIN),
+    serverUrl: checked(url, endpointUrl)?.text,
+    minioStore,
     encryptionKeyFile: firstOf(sources, (source) => source('encryption-key-file'))?.text,
     peers: listOf(variable('PREDASTORE_PEERS'), dialHost),
     peerService: checked(variable('PREDASTORE_PEER_SERVICE'), dialHost)?.text,
     erasureCode: erasureCodeOf(variable('PREDASTORE_ERASURE_CODE')),
     disks: disksOf(variable('PREDASTORE_DISKS')),
     settings: variable('PREDASTORE_SETTINGS')?.text,
-    notices: Object.keys(environment)
-      .filter((name) => name.startsWith('MINIO_') && !used.includes(name))
-      .map((name) => `${name} has no effect: docs/containers.md lists the variables of this image`),
+    notices: [
+      ...Object.keys(environment)
+        .filter((name) => name.startsWith('MINIO_') && !used.includes(name))
+        .map(unusedNotice),
+      ...(key?.secret === MINIO_DEFAULT_KEY.secret ? [DEFAULT_KEY_NOTICE] : []),
+    ],
   };
+}
+
+function endpointVariables(
+  environment: Environment,
+  minioStore: MinioStore,
+): Readonly<Record<'domains' | 'origins' | 'url', Given | undefined>> {
+  const ofMinio = (name: string): Given | undefined =>
+    minioStore === 'none' ? undefined : variableOf(environment, name);
+  // `s3d` reads this one for every node, and does not write it into the file.
+  const hasEndpoint = variableOf(environment, 'PREDASTORE_PUBLIC_ENDPOINT') !== undefined;
+  return {
+    domains: variableOf(environment, 'PREDASTORE_DOMAINS') ?? ofMinio('MINIO_DOMAIN'),
+    origins: ofMinio('MINIO_API_CORS_ALLOW_ORIGIN'),
+    url: hasEndpoint ? undefined : ofMinio('MINIO_SERVER_URL'),
+  };
+}
+
+function unusedNotice(name: string): string {
+  const other = MINIO_SETTINGS[name];
+  if (other !== undefined) return `${name} has no effect on this store: use ${other}`;
+  return `${name} has no effect: docs/containers.md lists the variables of this image`;
 }
 
 /** An empty variable counts as unset. Secrets of Kubernetes often end with a line break. */
@@ -93,24 +141,34 @@ function variableOrFile(environment: Environment, name: string): Given | undefin
   }
 }
 
-function keyOf(id: Given | undefined, secret: Given | undefined): SetupVariables['key'] {
+function keyOf(
+  id: Given | undefined,
+  secret: Given | undefined,
+  allowsDefault: boolean,
+): SetupVariables['key'] {
   if (id === undefined && secret === undefined) return undefined;
-  if (id === undefined || secret === undefined) {
-    const missing = id === undefined ? ID_NAMES[0] : SECRET_NAMES[0];
-    throw misuse(`${(id ?? secret)?.from ?? ''} is set, but ${missing ?? ''} is not. Set both.`);
-  }
+  if (id === undefined) throw halfKey(secret, ID_NAMES);
+  if (secret === undefined) throw halfKey(id, SECRET_NAMES);
   // The two values may have been swapped, so the id is not quoted either.
   if (ACCESS_KEY_ID.check(id.text) !== undefined)
     throw misuse(`${id.from} is not an access key ID. Use 3 to 128 letters, digits or "._@+-".`);
-  const weakness = weaknessOf(secret.text, id.text);
+  const isDefault = secret.text === MINIO_DEFAULT_KEY.secret;
+  if (isDefault && !allowsDefault)
+    throw misuse(
+      `${secret.from} is MinIO's default password, which attackers try first. Use ${NEW_SECRET}; or ${ALLOW_DEFAULT_KEY}.`,
+    );
+  const weakness = isDefault ? undefined : weaknessOf(secret.text, id.text);
   if (weakness !== undefined) throw misuse(`${secret.from} ${weakness}. Use ${NEW_SECRET}.`);
   return { id: id.text, secret: secret.text };
+}
+
+function halfKey(given: Given | undefined, [missing = '']: readonly string[]): Error {
+  return misuse(`${given?.from ?? ''} is set, but ${missing} is not. Set both.`);
 }
 
 function weaknessOf(secret: string, id: string): string | undefined {
   const { min, max } = SECRET_LENGTH;
   if (secret.length < min || secret.length > max) return `must have ${min} to ${max} characters`;
-  if (secret === MINIO_DEFAULT_SECRET) return "is MinIO's default password, which attackers try first";
   return secret === id ? 'equals the access key ID, which every request and presigned URL shows' : undefined;
 }
 

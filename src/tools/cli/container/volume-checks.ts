@@ -13,18 +13,23 @@ import { MINIO_VOLUME, type Volume } from './volume-location.ts';
 
 const MINIO_METADATA = '.minio.sys';
 const MOUNT_POINT_COLUMN = 4;
+const ROOT_IMAGE = "the image predastore-root, which runs as root like MinIO's";
 
-/** Resolves with notices for the log. Throws `invalid-config` if the volume must not or cannot be used. */
-export async function checkVolume(volume: Volume): Promise<readonly string[]> {
-  const { path, configDirectory } = volume;
-  const isInContainer = [SYSTEM_DIRECTORIES.data, MINIO_VOLUME].includes(path) && !(await isMounted(path));
+/**
+ * Resolves with notices for the log. Throws `invalid-config` if the volume must not or cannot be used.
+ * `buckets` are directories that an empty volume may hold.
+ */
+export async function checkVolume(volume: Volume, buckets: readonly string[]): Promise<readonly string[]> {
+  const { path, configDirectory, hasMinioCommand } = volume;
+  const needsMount = hasMinioCommand || [SYSTEM_DIRECTORIES.data, MINIO_VOLUME].includes(path);
+  const isInContainer = needsMount && !(await isMounted(path));
   // Without a volume of its own, the container was probably meant to use that of MinIO.
   for (const place of isInContainer ? [path, MINIO_VOLUME] : [path]) refuseMinioData(place);
   await requireWritable(volume);
   const hasBegun = [NODE_FILES.config, NODE_FILES.setup].some((name) =>
     existsSync(join(configDirectory, name)),
   );
-  if (!hasBegun) await requireEmpty(volume);
+  if (!hasBegun) await requireEmpty(volume, buckets);
   if (!isInContainer) return [];
   return [`no volume is mounted at ${path}, so removing this container deletes all objects. Mount one there`];
 }
@@ -44,15 +49,16 @@ function refuseMinioData(path: string): void {
   throw misuse(`${problem}. Nothing was changed. ${remedy}.`);
 }
 
-async function requireWritable({ path, configDirectory }: Volume): Promise<void> {
+async function requireWritable({ path, configDirectory, hasMinioCommand }: Volume): Promise<void> {
   const user = process.getuid?.() ?? 0;
   try {
     await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
   } catch (error) {
+    const asRoot = hasMinioCommand ? `, or use ${ROOT_IMAGE}` : '';
     const remedies: Readonly<Record<string, string>> = {
-      ENOENT: 'Mount a volume there',
+      ENOENT: hasMinioCommand ? `Mount a writable volume there${asRoot}` : 'Mount a volume there',
       EROFS: 'Mount a volume there, without "ro"',
-      EACCES: `Run \`chown -R ${user} DIRECTORY\` on the host, or run the container as the directory's owner with --user`,
+      EACCES: `Run \`chown -R ${user} DIRECTORY\` on the host, or run the container as the directory's owner with --user${asRoot}`,
     };
     const remedy = remedies[systemCodeOf(error) ?? ''] ?? 'Check the volume';
     throw misuse(`user ${user} cannot write to ${path} (${messageOf(error)}). ${remedy}.`, error);
@@ -65,9 +71,9 @@ async function requireWritable({ path, configDirectory }: Volume): Promise<void>
   );
 }
 
-async function requireEmpty({ path, configDirectory }: Volume): Promise<void> {
+async function requireEmpty({ path, configDirectory }: Volume, buckets: readonly string[]): Promise<void> {
   const isForeign = (name: string): boolean =>
-    !HARMLESS_ENTRY.test(name) && join(path, name) !== configDirectory;
+    !HARMLESS_ENTRY.test(name) && !buckets.includes(name) && join(path, name) !== configDirectory;
   const entry = (await readdir(path)).find(isForeign);
   if (entry === undefined) return;
   const remedy = entry.startsWith('node-')
@@ -77,8 +83,10 @@ async function requireEmpty({ path, configDirectory }: Volume): Promise<void> {
 }
 
 /** Whether the path is on another mount than the root. True where that cannot be known. */
-async function isMounted(path: string): Promise<boolean> {
+export async function isMounted(path: string): Promise<boolean> {
   const mounts = await ifExists(readFile('/proc/self/mountinfo', 'utf8'));
   const points = mounts?.split('\n').flatMap((line) => line.split(' ')[MOUNT_POINT_COLUMN] ?? []);
-  return points?.some((point) => `${path}/`.startsWith(`${point}/`)) ?? true;
+  // The kernel writes white space and backslashes as octal escapes.
+  const escaped = path.replace(/[ \t\n\\]/g, (one) => `\\${one.charCodeAt(0).toString(8).padStart(3, '0')}`);
+  return points?.some((point) => `${escaped}/`.startsWith(`${point}/`)) ?? true;
 }

@@ -10,21 +10,28 @@ import { join, resolve } from 'node:path';
 import { NODE_FILES, SYSTEM_DIRECTORIES } from '../../../cluster/enrollment/installed-node.ts';
 import type { Flags } from '../command.ts';
 import { firstOf, isOn, sourcesOf, type Flag } from '../s3d-flags.ts';
+import { directoriesOfServers } from './running-s3d.ts';
 
-/** Where compose files for MinIO mount their volume. */
+/** Where most compose files for MinIO mount their volume. */
 export const MINIO_VOLUME = '/data';
 const CONFIG_DIRECTORY = 'config';
 
 export interface Volume {
   readonly path: string;
   readonly configDirectory: string;
+  /** Whether this process was started as `server DIRECTORY`. */
+  readonly hasMinioCommand: boolean;
 }
 
 /**
  * Returns the volume if `--auto-setup` applies, and then changes `environment` so that it names the node
  * there, as if `predastore init` had set it up.
  */
-export function selectVolume(flags: Flags, environment: NodeJS.ProcessEnv): Volume | undefined {
+export async function selectVolume(
+  flags: Flags,
+  environment: NodeJS.ProcessEnv,
+  hasMinioCommand = false,
+): Promise<Volume | undefined> {
   const textOf = (flag: Flag, from = environment): string | undefined =>
     firstOf(sourcesOf(flags, from), (source) => source(flag))?.text;
   if (!isOn(textOf('auto-setup'))) return undefined;
@@ -35,12 +42,18 @@ export function selectVolume(flags: Flags, environment: NodeJS.ProcessEnv): Volu
   const cleared = Object.fromEntries(unmounted.map(([name]) => [name, '']));
   if (textOf('config', { ...environment, ...cleared }) !== undefined) return undefined;
   const named = resolve(textOf('base-path') ?? SYSTEM_DIRECTORIES.data);
-  const isElsewhere = named === SYSTEM_DIRECTORIES.data && !hasNode(named) && hasNode(MINIO_VOLUME);
-  const path = isElsewhere ? MINIO_VOLUME : named;
+  const isOpen = named === SYSTEM_DIRECTORIES.data && !hasNode(named);
+  const path = (isOpen ? [...(await directoriesOfServers()), MINIO_VOLUME] : []).find(hasNode) ?? named;
   const configDirectory = resolve(textOf('config-dir') ?? join(path, CONFIG_DIRECTORY));
   for (const [name] of unmounted) Reflect.deleteProperty(environment, name);
   Object.assign(environment, { PREDASTORE_BASE_PATH: path, PREDASTORE_CONFIG_DIR: configDirectory });
-  return { path, configDirectory };
+  return { path, configDirectory, hasMinioCommand };
+}
+
+/** Also true after an interrupted first start. */
+export function isNewVolume({ configDirectory }: Volume): boolean {
+  const has = (name: string): boolean => existsSync(join(configDirectory, name));
+  return !has(NODE_FILES.config) || has(NODE_FILES.setup);
 }
 
 export function hasNode(volume: string): boolean {
