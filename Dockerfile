@@ -30,6 +30,9 @@ RUN npm prune --omit=dev --ignore-scripts \
  && find node_modules dist/src -type f '(' -name '*.map' -o -name '*.ts' -o -name '*.md' ')' -delete
 
 FROM node:24-trixie-slim AS root
+# For the health checks of compose files that were written for MinIO.
+RUN apt-get update && apt-get install --yes --no-install-recommends curl && rm -rf /var/lib/apt/lists/*
+COPY scripts/package/mc.sh /usr/bin/mc
 COPY --from=build /usr/local/bin/nats-server /usr/local/bin/
 WORKDIR /opt/predastore
 COPY --from=build /build/package.json ./
@@ -40,6 +43,7 @@ COPY --from=build /build/dist/src dist/src
 COPY --from=core /native dist/native
 # New volumes take their owner and mode from these directories. Any user may create its private directories there.
 RUN ln -s /opt/predastore/bin/s3d /opt/predastore/bin/predastore /usr/local/bin/ \
+ && ln -s /opt/predastore/bin/s3d /usr/bin/minio && ln -s /opt/predastore/bin/s3d /usr/bin/docker-entrypoint.sh \
  && install -d -o node -g node -m 0755 /etc/predastore \
  && install -d -o node -g node -m 1777 /var/lib/predastore /data
 

@@ -9,8 +9,15 @@ import { filesIn, run, write } from './tools.ts';
 
 const PRODUCT = 'opt/predastore';
 const USER_ID = 1000;
-/** For the launchers, for compose.yaml, and for an operator who looks around or backs up the keys. */
-const TOOLS = 'sh base64 cat chmod cp df dirname du env head id ls mkdir mv readlink rm sleep tar'.split(' ');
+/** For the launchers, for compose files, and for an operator who looks around or backs up the keys. */
+const TOOLS = [
+  ...'sh bash base64 cat chmod cp df dirname du env head id ls mkdir mv readlink rm sleep tar timeout'
+    .split(' ')
+    .map((name) => `/bin/${name}`),
+  '/usr/bin/curl',
+];
+/** Compose files for MinIO start it by these names. */
+const MINIO_PROGRAMS = ['usr/bin/minio', 'usr/bin/docker-entrypoint.sh'];
 const LINKS = {
   s3d: 'bin/s3d',
   predastore: 'bin/predastore',
@@ -46,11 +53,14 @@ export function writeImageRoot({ tarball, root, archive }: ImageRootPlan): void 
   for (const [name, path] of Object.entries(LINKS))
     symlinkSync(`/${PRODUCT}/${path}`, join(root, 'usr/local/bin', name));
   for (const [path, text] of Object.entries(FILES)) write(join(root, path), text);
-  const tools = TOOLS.map((name) => `/bin/${name}`);
+  write(join(root, 'usr/bin/mc'), readFileSync('scripts/package/mc.sh'), 0o755);
+  for (const path of MINIO_PROGRAMS) symlinkSync(`/${PRODUCT}/${LINKS.s3d}`, join(root, path));
+  const missing = TOOLS.find((path) => !existsSync(path));
+  if (missing !== undefined) throw new Error(`there is no ${missing} to copy into the image. Install it.`);
   const addons = filesIn(product).filter((name) => name.endsWith('.node'));
-  const libraries = librariesOf([...tools, ...[LINKS.node, ...addons].map((name) => join(product, name))]);
-  for (const path of [...tools, ...libraries]) write(join(root, path), readFileSync(path), 0o755);
-  for (const path of licencesOf([...tools, ...libraries])) write(join(root, path), readFileSync(path));
+  const libraries = librariesOf([...TOOLS, ...[LINKS.node, ...addons].map((name) => join(product, name))]);
+  for (const path of [...TOOLS, ...libraries]) write(join(root, path), readFileSync(path), 0o755);
+  for (const path of licencesOf([...TOOLS, ...libraries])) write(join(root, path), readFileSync(path));
   const ownedBy = (id: number): string[] => [`--owner=${id}`, `--group=${id}`, '--numeric-owner'];
   for (const [path, mode] of Object.entries(USER_DIRECTORIES)) {
     mkdirSync(join(root, path), { recursive: true });

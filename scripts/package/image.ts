@@ -3,12 +3,12 @@
 // Usage: node dist/scripts/package/image.js [--package FILE] [--tag NAME] [--engine podman|buildah|docker]
 //
 // The last stage of the Dockerfile defines the image. Here it follows a root file system that is made from the
-// package, instead of one that is built on a base image.
+// package, instead of one that is built on a base image. The image NAME-root is built on top of it.
 
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { messageOf } from '../../src/base/core/errors.ts';
 import { predastoreVersion } from '../../src/base/platform/version.ts';
@@ -16,6 +16,7 @@ import { writeImageRoot } from './image-root.ts';
 import { write } from './tools.ts';
 
 const ENGINES = ['podman', 'buildah', 'docker'];
+const ROOT_DOCKERFILE = 'scripts/package/root.Dockerfile';
 const LAST_STAGE = '\nFROM root\n';
 
 function buildImage(work: string): void {
@@ -37,12 +38,15 @@ function buildImage(work: string): void {
   const context = join(work, 'context');
   write(join(context, 'Dockerfile'), `FROM scratch\nADD root.tar /\n${lastStage}`);
   writeImageRoot({ tarball: values.package, root: join(work, 'root'), archive: join(context, 'root.tar') });
+  build(engine, ['--tag', values.tag, context]);
+  const asRoot = ['--file', ROOT_DOCKERFILE, '--build-arg', `IMAGE=${values.tag}`, dirname(ROOT_DOCKERFILE)];
+  build(engine, ['--tag', `${values.tag}-root`, ...asRoot]);
+}
+
+function build(engine: string, args: readonly string[]): void {
   // The OCI format, which is the default of podman and buildah, has no health check.
   const env = { ...process.env, BUILDAH_FORMAT: 'docker', BUILDAH_LAYERS: 'false' };
-  const { status, error } = spawnSync(engine, ['build', '--tag', values.tag, context], {
-    env,
-    stdio: 'inherit',
-  });
+  const { status, error } = spawnSync(engine, ['build', ...args], { env, stdio: 'inherit' });
   if (status !== 0) throw new Error(`${engine} build failed: ${error?.message ?? 'see its output above'}`);
 }
 

@@ -1,11 +1,13 @@
 // Runs the container image. `make test-image` builds it and names it in TEST_IMAGE; otherwise these tests are
 // skipped. CONTAINER_ENGINE selects the engine, and CONTAINER_RUN_FLAGS adds flags to `run`.
 //
-// The containers have no network, so the clients run inside them.
+// The containers have no network, so the clients run inside them. Testcontainers needs one, and gets a network
+// namespace of its own.
 
 import { execFile, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { chmod, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { chmod, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -18,7 +20,10 @@ const ENGINE =
 const RUN = ['run', '--pull=never', '--network=none', ...CONTAINER_RUN_FLAGS.split(' ').filter(Boolean)];
 const SECRET = 'first-secret-0123456789';
 const KEY = ['-e', 'PREDASTORE_ACCESS_KEY_ID=first', '-e', `PREDASTORE_SECRET_ACCESS_KEY=${SECRET}`];
+const MINIO_KEY = ['-e', 'MINIO_ROOT_USER=first', '-e', `MINIO_ROOT_PASSWORD=${SECRET}`];
 const RESTRICTED = ['--read-only', '--cap-drop=ALL', '--security-opt=no-new-privileges'];
+const canRunTestcontainers =
+  ENGINE === 'podman' && process.getuid?.() === 0 && existsSync('.cache/testcontainers/requirements.txt');
 const LIMIT_MS = 240_000;
 const cleanups: string[][] = [];
 let directory: string;
@@ -49,9 +54,9 @@ function newContainer(): string {
   return name;
 }
 
-async function serve(flags: string[], args: string[] = []) {
+async function serve(flags: string[], args: string[] = [], image = IMAGE) {
   const name = newContainer();
-  await succeeds(...RUN, '--detach', '--name', name, ...flags, IMAGE, ...args);
+  await succeeds(...RUN, '--detach', '--name', name, ...flags, image, ...args);
   return whenServing(name);
 }
 
@@ -133,15 +138,91 @@ async function whenServing(name: string) {
     test(
       "the command and the variables of a compose file for MinIO start a store on MinIO's port",
       async () => {
-        const key = ['-e', 'MINIO_ROOT_USER=first', '-e', `MINIO_ROOT_PASSWORD=${SECRET}`];
         const node = await serve(
-          [...key, '-v', `${newVolume()}:/data`],
+          [...MINIO_KEY, '-v', `${newVolume()}:/data`],
           ['server', '/data', '--console-address', ':9001'],
         );
         expect(await node.exec('id', '-u')).toBe('1000');
         expect(await node.get('http://127.0.0.1:9000/minio/health/live')).toBe('ok');
         expect(await node.exec('predastore', 'status')).toContain('node 1  ready');
+        expect(await node.exec('mc', 'ready', 'local')).toBe('ready');
+        expect(await node.exec('curl', '-fs', 'http://localhost:9000/minio/health/live')).toBe('ok');
+        expect(await engine('exec', node.name, 'mc', 'mb', 'local/photos')).toEqual({
+          code: 2,
+          output: expect.stringContaining('only `mc ready local`'),
+        });
         await node.stop();
+      },
+      LIMIT_MS,
+    );
+
+    test(
+      'a shell makes buckets and starts `minio` in a directory that only root may write',
+      async () => {
+        const host = await mkdtemp(join(directory, 'host-'));
+        await chmod(host, 0o755);
+        const flags = [...MINIO_KEY, '-v', `${host}:/srv/objects:z`];
+        expect(await engine(...RUN, '--rm', ...flags, IMAGE, 'server', '/srv/objects')).toEqual({
+          code: 2,
+          output: expect.stringContaining('use the image predastore-root'),
+        });
+        // The last command keeps the shell as the first process.
+        const script = 'mkdir -p /srv/objects/logs && minio server /srv/objects; exit';
+        const { exec } = await serve([...flags, '--entrypoint=sh'], ['-euc', script], `${IMAGE}-root`);
+        expect(await exec('mc', 'ready', 'local')).toBe('ready');
+        expect(await exec('predastore', 'status')).toContain('node 1  ready');
+        expect(await exec('predastore', 'ls')).toBe('logs');
+      },
+      LIMIT_MS,
+    );
+
+    test(
+      'a directory without a volume needs no root, also after a restart',
+      async () => {
+        const { name, exec, log, stop } = await serve(MINIO_KEY, ['minio', 'server', '/export']);
+        expect(await log()).toContain('removing this container deletes all objects');
+        await exec('predastore', 'mb', 'kept');
+        await stop();
+        await succeeds('start', name);
+        expect(await exec('mc', 'ready', 'local')).toMatch(/ready$/m);
+        expect(await exec('predastore', 'ls')).toBe('kept');
+      },
+      LIMIT_MS,
+    );
+
+    test(
+      'with a read-only root and the key off the volume, import runs and keeps its journal on the volume',
+      async () => {
+        const keys = `--volume=${newVolume()}:/etc/predastore`;
+        await succeeds(
+          ...RUN,
+          '--rm',
+          keys,
+          '--entrypoint=predastore',
+          IMAGE,
+          'keygen',
+          '/etc/predastore/encryption.key',
+        );
+        const flags = [...RESTRICTED, ...MINIO_KEY, keys, '-v', `${newVolume()}:/data`];
+        const { exec } = await serve(flags, ['server', '/data/minio']);
+        // The store is its own source.
+        await exec('predastore', 'mb', 'photos');
+        const source = ['AWS_ACCESS_KEY_ID=first', `AWS_SECRET_ACCESS_KEY=${SECRET}`];
+        expect(
+          await exec('env', ...source, 'predastore', 'import', '--from', 'http://127.0.0.1:9000'),
+        ).toContain('/data/minio/.state/predastore/import-');
+      },
+      LIMIT_MS,
+    );
+
+    (canRunTestcontainers ? test : test.skip)(
+      "the manual's example for Testcontainers runs (needs Podman, root and the library)",
+      async () => {
+        const [, example] = /```python\n(.*?)```/s.exec(await readFile('docs/containers.md', 'utf8'))!;
+        const file = join(directory, 'example.py');
+        await writeFile(file, example!.replace('"predastore"', JSON.stringify(IMAGE)));
+        const args = ['--net', 'test/support/testcontainers/run.sh', file];
+        expect((await promisify(execFile)('unshare', args)).stdout).toBe('meow\n');
       },
       LIMIT_MS,
     );
