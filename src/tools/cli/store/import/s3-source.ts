@@ -109,7 +109,11 @@ export class S3Source {
       headers: { origin, 'access-control-request-method': 'GET' },
       timeout: PREFLIGHT_TIMEOUT_MS,
     });
-    return verdictIn(answer, [origin, '*'].includes(answer.headers['access-control-allow-origin'] ?? ''));
+    const { statusCode = 0, headers } = answer;
+    // Garage sends the header with its refusals too.
+    const isAllowed =
+      statusCode < 300 && [origin, '*'].includes(headers['access-control-allow-origin'] ?? '');
+    return verdictIn(answer, isAllowed);
   }
 
   /** The document of a bucket setting such as `cors`. Undefined if the source has none. */
