@@ -33,6 +33,8 @@ export class GoLikeStore {
   /** The status of a request for the ACL of an object. Without one, the store sends the object. */
   aclStatus: number | undefined;
   aclRequests = 0;
+  /** Keys that a listing has without their size. */
+  readonly unsized = new Set<string>();
   /** Keys whose connection breaks in the middle, so many times. */
   readonly breaks = new Map<string, number>();
   readonly #server: Server = createServer((request, response) => this.#answer(request, response));
@@ -96,7 +98,7 @@ export class GoLikeStore {
     const entries = [...objects].map(([key, object]) => {
       const time = new Date(this.isPlain ? object.modified : Date.now()).toISOString();
       const tag = this.isPlain ? `<ETag>"${digest('md5', object.body)}"</ETag>` : '';
-      const [name, size] = [escape(key), object.body.length];
+      const [name, size] = [escape(key), this.unsized.has(key) ? '?' : object.body.length];
       return `<Contents><Key>${name}</Key><LastModified>${time}</LastModified>${tag}<Size>${size}</Size></Contents>`;
     });
     response.end(

@@ -28,6 +28,8 @@ export interface OtherStore {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
   readonly client: S3Client;
+  /** The drives of MinIO are `data*` in it. */
+  readonly directory: string;
   stop(): Promise<void>;
 }
 
@@ -46,6 +48,7 @@ function opened(endpoint: string, keys: Keys, child: ChildProcess, directory: st
     endpoint,
     ...keys,
     client,
+    directory,
     stop: async () => {
       client.destroy();
       const ended = child.exitCode === null ? once(child, 'exit') : undefined;
@@ -58,7 +61,8 @@ function opened(endpoint: string, keys: Keys, child: ChildProcess, directory: st
 
 const addressOfItsOwn = (): string => `${reserveNetwork()}.9`;
 
-export async function startMinio(): Promise<OtherStore> {
+/** More than one drive form erasure sets of four. */
+export async function startMinio({ drives = 1 } = {}): Promise<OtherStore> {
   const directory = await mkdtemp(join(tmpdir(), 'predastore-minio-'));
   const [host, port, consolePort] = [addressOfItsOwn(), await freePort(), await freePort()];
   const keys = {
@@ -68,8 +72,11 @@ export async function startMinio(): Promise<OtherStore> {
   };
   const env = { MINIO_ROOT_USER: keys.accessKeyId, MINIO_ROOT_PASSWORD: keys.secretAccessKey };
   const addresses = ['--address', `${host}:${port}`, '--console-address', `${host}:${consolePort}`];
-  const child = spawn(MINIO, ['server', '--quiet', ...addresses, join(directory, 'data')], {
-    env: { ...process.env, HOME: directory, ...ALONE, ...env },
+  const data = join(directory, drives === 1 ? 'data' : `data{1...${drives}}`);
+  // Without MINIO_CI_CD, it refuses several drives on the root file system.
+  const sets = drives > 1 && { MINIO_CI_CD: '1', MINIO_ERASURE_SET_DRIVE_COUNT: '4' };
+  const child = spawn(MINIO, ['server', '--quiet', ...addresses, data], {
+    env: { ...process.env, HOME: directory, ...ALONE, ...env, ...sets },
     stdio: 'ignore',
   });
   const endpoint = `http://${host}:${port}`;

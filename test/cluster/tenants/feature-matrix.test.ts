@@ -310,6 +310,8 @@ describe('import', () => {
     expect(firstRun).toMatchObject({ code: 1, LocksNotCopied: 0, SettingsNotCopied: 0 });
     expect(versionsOf('Here')).toEqual(expected);
     expect(await run(buckets)).toMatchObject({ Copied: 0, Unchanged: Copied, NotCopied });
+    const accepting = firstRun.Acceptable.flatMap((item) => ['--accept', item]);
+    expect(await run(buckets, ...accepting)).toMatchObject({ code: 0, Accepted: firstRun.Acceptable });
   });
 
   test.each(CELLS)('%s, %s', async (encryption, kind) => {

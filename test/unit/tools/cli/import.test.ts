@@ -1,5 +1,7 @@
 // The parts of `predastore import` that decide by themselves: version ids, policies and the local listing.
 
+import { once } from 'node:events';
+import { createServer } from 'node:http';
 import { describe, expect, test } from '@jest/globals';
 import { compareVersionIds, composeVersionId } from '../../../../src/base/core/ids.ts';
 import { S3Error } from '../../../../src/contracts/s3-errors.ts';
@@ -7,6 +9,7 @@ import { BucketSettings } from '../../../../src/tools/cli/store/import/bucket-se
 import { SourceError, stopIfFatal } from '../../../../src/tools/cli/store/import/failures.ts';
 import { LocalListing } from '../../../../src/tools/cli/store/import/local-listing.ts';
 import { portablePolicy } from '../../../../src/tools/cli/store/import/portable-policy.ts';
+import { S3Source } from '../../../../src/tools/cli/store/import/s3-source.ts';
 import { withIds } from '../../../../src/tools/cli/store/import/version-ids.ts';
 
 const TIME_MS = Date.UTC(2020);
@@ -93,6 +96,52 @@ describe('a policy', () => {
     };
     expect(await runImport(false)).toEqual([[deny], ['public-access-block', 'policy']]);
     expect(await runImport(true)).toEqual([[allow, deny], []]);
+  });
+});
+
+describe('a listing of the source', () => {
+  const TIME = `<LastModified>${new Date(TIME_MS).toISOString()}</LastModified>`;
+  const ENCODED = '<EncodingType>url</EncodingType>';
+  const version = (key) => `<Version><Key>${key}</Key>${TIME}<Size>1</Size></Version>`;
+
+  /** `pageFor` gets the query, and returns the content of the page. */
+  async function listed(pageFor) {
+    const server = createServer(({ url }, response) => {
+      const query = Object.fromEntries(new URL(url, 'http://host').searchParams);
+      response.end(`<ListVersionsResult>${pageFor(query)}</ListVersionsResult>`);
+    });
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const endpoint = new URL(`http://127.0.0.1:${server.address().port}`);
+    const source = new S3Source({ endpoint, region: 'r', accessKeyId: 'a', secretAccessKey: 's' });
+    const [keys, unreadable] = [[], []];
+    try {
+      for await (const { key } of source.versions('b', async ({ key }) => unreadable.push(key)))
+        keys.push(key);
+      return { keys, unreadable };
+    } finally {
+      source.close();
+      server.close();
+    }
+  }
+
+  test('has its keys and its key marker decoded if it says so, even at its end', async () => {
+    const more = `<IsTruncated>true</IsTruncated><NextKeyMarker>a+b%2B</NextKeyMarker>
+      <NextVersionIdMarker>v+%41</NextVersionIdMarker>`;
+    const pages = {
+      'undefined undefined': `${more}${version('%FF')}${version('a+b%2B')}${ENCODED}`,
+      'a b+ v+%41': `${ENCODED}${version('c%20%01%2F')}`,
+    };
+    expect(await listed((query) => pages[`${query['key-marker']} ${query['version-id-marker']}`])).toEqual({
+      keys: ['a b+', 'c \u0001/'],
+      unreadable: ['%FF'],
+    });
+  });
+
+  test('that is too long to hold back is requested again without encoding', async () => {
+    const { keys } = await listed((query) =>
+      query['encoding-type'] ? version('a%2B').repeat(10_001) + ENCODED : version('a+').repeat(10_001),
+    );
+    expect([keys.length, ...new Set(keys)]).toEqual([10_001, 'a+']);
   });
 });
 

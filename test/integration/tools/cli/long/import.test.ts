@@ -194,6 +194,10 @@ describe('import', () => {
       expect(await run('--bucket', 'films')).toMatchObject({ code: 1, Copied });
       expect(await leftBehind()).toEqual(['checksum small parts', 'object-acl public', 'object-acl shared']);
     }
+    const accepting = ['--bucket', 'films', '--accept', 'films:object-acl', '--accept', 'films:checksum'];
+    expect((await run(...accepting)).code).toBe(0);
+    source.put('films', 'later', 'v', { grantee: '<URI>AllUsers</URI>' });
+    expect([(await run(...accepting)).code, await leftBehind()]).toEqual([1, ['object-acl later']]);
     expect((await run('--bucket', 'films', '--skip', 'object-acl', '--skip', 'checksum')).code).toBe(0);
   });
 
@@ -251,6 +255,33 @@ describe('import', () => {
     expect(reasons[1]?.Reason).toContain('NoSuchBucket');
   });
 
+  test('fails only the entries of a listing that it cannot read, and keeps their copies', async () => {
+    for (const key of ['Icon\r', 'a+%41', 'sized']) source.put('films', key, 'v');
+    source.put('films', 'b\u0001c', 'v');
+    expect(await run('--bucket', 'films')).toMatchObject({ code: 1, Copied: 3, NotCopied: 1 });
+    expect(await textOf(store, 'films', 'a+%41')).toBe('v');
+    source.unsized.add('sized');
+    expect(await run('--bucket', 'films', '--delete')).toMatchObject({
+      Removed: 0,
+      Comparison: [{ Differences: 2 }],
+    });
+    expect(await leftBehind()).toEqual(['undefined b\u0001c', 'undefined sized']);
+  });
+
+  test('reports a bucket that was deleted at the source, and keeps it', async () => {
+    for (const bucket of ['films', 'going', 'unlisted']) {
+      source.put(bucket, 'k', 'v');
+      source.owners.set(bucket, '000000000000');
+    }
+    await run();
+    for (const bucket of ['going', 'unlisted']) source.owners.delete(bucket);
+    source.buckets.delete('going');
+    expect((await run()).code).toBe(0);
+    expect(await run('--delete')).toMatchObject({ code: 1, Acceptable: ['going:deleted-bucket'] });
+    expect((await run('--delete', '--accept', 'going:deleted-bucket')).code).toBe(0);
+    expect(await textOf(store, 'going', 'k')).toBe('v');
+  });
+
   test('resumes where it was interrupted, and copies again what is missing at the destination', async () => {
     source.put('films', 'first', 'a');
     source.put('films', 'breaks', 'x'.repeat(1000));
@@ -284,6 +315,7 @@ describe('import', () => {
     [['--from', 'https://key:secret@127.0.0.1'], 'keys go into AWS_ACCESS_KEY_ID'],
     [['--parallel', '0'], '--parallel must be'],
     [['--skip', 'polcy'], 'the settings are'],
+    [['--accept', 'policy'], 'write BUCKET:ITEM'],
     [['--bucket', 'films:12'], '12 digits'],
   ])('refuses %j with advice', async (args, words) => {
     await expect(run(...args)).rejects.toThrow(words);
