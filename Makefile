@@ -107,14 +107,16 @@ package: $(NODE_MODULES) ## a tarball and a .deb that install without a network,
 test-package: package ## install both in a bare Debian root without a network, and use them; needs root and debootstrap
 	./scripts/test/test-package.sh dist/packages
 
-image: package ## build the image `predastore` from that package, without a registry; needs podman, buildah or docker
+image: package ## build the images `predastore` and `predastore-root` from that package, without a registry; needs podman, buildah or docker
 	node dist/scripts/package/image.js
 
-test-image: image ## run that image; needs podman or docker; CONTAINER_RUN_FLAGS adds flags to `run`
+test-image: image ## run those images; needs podman or docker; CONTAINER_RUN_FLAGS adds flags to `run`
+	@./scripts/test/fetch-testcontainers.sh
 	TEST_IMAGE=predastore npm test -- test/cluster/host/image -w 1
 
-docker: ## build the same image from the sources, with base images from a registry
+docker: ## build the same images from the sources, with base images from a registry
 	docker build --build-arg PREDASTORE_COMMIT="$$(git rev-parse --short=7 HEAD)" --tag predastore .
+	docker build --file scripts/package/root.Dockerfile --tag predastore-root scripts/package
 
 docker-up: ## run three nodes in containers, and print how to use them
 	docker compose up --detach --wait
