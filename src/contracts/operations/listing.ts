@@ -2,7 +2,7 @@
 
 import { operation } from '../declaration.ts';
 import { identity, isTruncated, listedKeys, namedKeys, ofBucket, requestCharged } from '../members.ts';
-import { text, integer, flag, list, object, INT32_MAX } from '../shape.ts';
+import { text, integer, flag, list, dictionary, object, INT32_MAX } from '../shape.ts';
 import {
   BUCKET_ERRORS,
   timestamp,
@@ -19,6 +19,23 @@ const listingPosition = position('Watch from the position of the first page to g
   .header(POSITION_HEADER)
   .optional();
 
+const includeMetadata = flag(
+  'Adds `UserMetadata` and `UserTags` to each object, as in MinIO. Pages may then be shorter.',
+)
+  .query('metadata')
+  .optional();
+
+const listedDetails = {
+  UserMetadata: dictionary(1100, text(16_384), {
+    about:
+      'With `IncludeMetadata`: content headers and `X-Amz-Meta-` headers, if the caller may read the object without an SSE-C key.',
+  }).optional(),
+  UserTags: text(
+    65_536,
+    'With `IncludeMetadata`: the tags as a URL query, if there are any and the caller may read them.',
+  ).optional(),
+} as const;
+
 const listedObject = object({
   Key: text([1, 16_384], 'Key of the object.'),
   LastModified: timestamp,
@@ -27,6 +44,7 @@ const listedObject = object({
   StorageClass: text(64, 'Storage class.'),
   Owner: owner.optional(),
   ...listedChecksums,
+  ...listedDetails,
 });
 
 const maxKeys = integer(
@@ -66,6 +84,7 @@ export const listObjectsV2 = operation('ListObjectsV2', {
     ContinuationToken: continuationToken.query('continuation-token').optional(),
     MaxKeys: maxKeys,
     FetchOwner: flag('Adds the owner to each object.').query('fetch-owner').optional(),
+    IncludeMetadata: includeMetadata,
   },
   replyDocument: 'ListBucketResult',
   reply: {
@@ -127,6 +146,7 @@ export const listObjectVersions = operation('ListObjectVersions', {
       .query('version-id-marker')
       .optional(),
     MaxKeys: maxKeys,
+    IncludeMetadata: includeMetadata,
   },
   replyDocument: 'ListVersionsResult',
   reply: {
@@ -152,6 +172,7 @@ export const listObjectVersions = operation('ListObjectVersions', {
         StorageClass: text(64, 'Storage class.'),
         ...listedChecksums,
         Owner: owner.optional(),
+        ...listedDetails,
       }),
       'Objects, by key, newest first.',
     )

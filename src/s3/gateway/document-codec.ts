@@ -9,8 +9,9 @@ import type { AnyShape, Members } from '../../contracts/shape.ts';
 import { present } from '../../base/core/assert.ts';
 import { getOrCreate } from '../../base/core/maps.ts';
 import { isRefused, notImplemented } from './field-codec.ts';
+import { sendableMetadata } from './header-text.ts';
 import { tagsOf, XmlWriter, type Tags } from './xml-writer.ts';
-import { malformed, type XmlElement } from './xml.ts';
+import { FOREIGN_TO_XML, leaf, malformed, type XmlElement } from './xml.ts';
 
 type DocumentOf<Name extends OperationName, Member> = NonNullable<
   Member extends keyof RequestOf<Name> ? RequestOf<Name>[Member] : never
@@ -133,11 +134,26 @@ export function writeMembers(out: XmlWriter, message: object, members: Members, 
   }
 }
 
-function writeElement(out: XmlWriter, { tags, members }: Layout, value: unknown, spell?: Spelling): void {
+function writeElement(
+  out: XmlWriter,
+  { tags, members, isDictionary }: Layout,
+  value: unknown,
+  spell?: Spelling,
+): void {
   out.markup(tags.open);
-  if (members === undefined) out.text(String(value));
-  else writeMembers(out, value as object, members, spell);
+  if (members !== undefined) writeMembers(out, value as object, members, spell);
+  else if (isDictionary) writeDictionary(out, value as Readonly<Record<string, string>>);
+  else out.text(String(value));
   out.markup(tags.close);
+}
+
+const ELEMENT_NAME = /^[A-Za-z][\w.-]*$/;
+
+/** Writes an element for each name. What XML cannot carry would make the whole document unreadable. */
+function writeDictionary(out: XmlWriter, dictionary: Readonly<Record<string, string>>): void {
+  for (const [name, text] of Object.entries(dictionary))
+    if (ELEMENT_NAME.test(name))
+      out.rendered(leaf(name, FOREIGN_TO_XML.test(text) ? sendableMetadata(text) : text));
 }
 
 /** How a member appears in a document. For a list, `tags` and `members` are those of each item. */
@@ -145,6 +161,7 @@ interface Layout {
   readonly name: string;
   readonly shape: AnyShape;
   readonly isList: boolean;
+  readonly isDictionary: boolean;
   readonly wrapper: Tags | undefined;
   readonly tags: Tags;
   readonly members: Members | undefined;
@@ -167,6 +184,7 @@ function layoutOf(name: string, shape: AnyShape): Layout {
     name,
     shape,
     isList: parts.items !== undefined,
+    isDictionary: typeof shape.schema['additionalProperties'] === 'object',
     wrapper: place.wrapped === true ? tagsOf(name) : undefined,
     tags: tagsOf(place.element ?? name),
     members: (parts.items ?? shape).parts.members,

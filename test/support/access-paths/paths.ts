@@ -86,7 +86,12 @@ export const DECLARED_READS = Object.values(operations).filter(
 );
 
 function declaredReads(attempt, { call, chance }, Bucket) {
-  const values = { ...REQUIRED_VALUES, Bucket, Key: chance.pick(['a/name-1', 'b/name-3']) };
+  const values = {
+    ...REQUIRED_VALUES,
+    IncludeMetadata: true,
+    Bucket,
+    Key: chance.pick(['a/name-1', 'b/name-3']),
+  };
   return each(chance.shuffled(DECLARED_READS).slice(0, 6), (operation) => {
     const required = membersOf(operation).filter(([name]) => name in values);
     return attempt.ask(

@@ -4,7 +4,7 @@
 // every key.
 
 import { operations, type OperationName, type ReplyOf } from '../../../contracts/operations.ts';
-import { invalidArgument } from '../../../contracts/s3-errors.ts';
+import { invalidArgument, isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
 import { present } from '../../../base/core/assert.ts';
 import { isLaterVersion, isVersionId } from '../../../base/core/ids.ts';
 import { writeMembers, type Spelling } from '../document-codec.ts';
@@ -80,7 +80,7 @@ export async function listObjectsV2(request: GatewayRequest): Promise<GatewayRep
   if (query.get('list-type') !== '2')
     throw invalidArgument('Invalid List Type', 'list-type', query.get('list-type') ?? '');
   const fields = readFields(request, 'ListObjectsV2');
-  const { result } = await request.call('ListObjectsV2', fields);
+  const { result } = await request.call('ListObjectsV2', fields).catch(retryableIfOutdated);
   const echo = { ContinuationToken: query.get('continuation-token'), StartAfter: query.get('start-after') };
   return pageOf('ListObjectsV2', { ...result, ...given({ ...echo, EncodingType: fields.EncodingType }) });
 }
@@ -94,7 +94,7 @@ export async function listObjectVersions(request: GatewayRequest): Promise<Gatew
   if (query.get('version-id-marker') === '' && (query.get('key-marker') ?? '') !== '')
     throw invalidArgument('A version-id marker cannot be empty.', 'version-id-marker', '');
   const fields = readFields(request, 'ListObjectVersions');
-  const { result } = await request.call('ListObjectVersions', fields);
+  const { result } = await request.call('ListObjectVersions', fields).catch(retryableIfOutdated);
   const { Versions, DeleteMarkers, ...page } = result;
   const spell = fields.EncodingType === 'url' ? encodeNames : undefined;
   const entries = { Versions: Versions ?? [], DeleteMarkers: DeleteMarkers ?? [] };
@@ -104,6 +104,13 @@ export async function listObjectVersions(request: GatewayRequest): Promise<Gatew
     spell,
     (out) => writeInOrder(out, entries, spell),
   );
+}
+
+/** A gateway without storage can reach a node of an earlier release. A retry may reach another one. */
+function retryableIfOutdated(error: unknown): never {
+  if (!isS3Error(error) || !error.message.includes('unknown field IncludeMetadata')) throw error;
+  const words = 'The node that answered cannot list metadata until it is upgraded. Try again.';
+  throw new S3Error('ServiceUnavailable', words, {}, error);
 }
 
 const VERSION = { tags: tagsOf('Version'), members: membersOf('Versions') };

@@ -21,8 +21,11 @@ import { storageClassOf } from '../objects/object-headers.ts';
 import { quoted } from '../reading/object-reading.ts';
 import { versionOf } from '../versioning/version-id.ts';
 import { pageLimit } from '../multipart/upload-locator.ts';
+import { withDetails, type Detailed, type ListedKey, type Page } from './listed-details.ts';
 
-type ListingRequest = Readonly<Omit<RequestOf<'ListObjects'>, 'Marker'>>;
+type ListingRequest = Readonly<
+  Omit<RequestOf<'ListObjects'>, 'Marker'> & Pick<RequestOf<'ListObjectsV2'>, 'IncludeMetadata'>
+>;
 
 /** The reply fields that ListObjects and ListObjectsV2 share. */
 type ListingFields = Pick<
@@ -69,7 +72,16 @@ async function listPage(
   const outcome = await parts.objects.list({ bucket, prefix, delimiter, after: view.after, limit });
   if (outcome.kind === 'no-such-bucket') throw noSuchBucket(request.Bucket);
   const found = limit === 0 ? EMPTY_PAGE : outcome.page;
-  const page = isWhole ? found : fitting(found, nameOf);
+  const brief = isWhole ? found : fitting(found, nameOf);
+  const page =
+    request.IncludeMetadata === true
+      ? await withDetails<ListEntry>(parts, call, brief, {
+          bucket,
+          objectOf: (entry) =>
+            entry.kind === 'object' ? { Key: entry.object.key, isCurrent: true } : undefined,
+          bytesOf: (entry) => entryBytes(nameOf(entry)),
+        })
+      : brief;
   if (page.entries.length > LIST_KEYS_MAX) parts.unlimitedPages.add(1);
   const fields = fieldsOf(request, page, limit, view.withOwner ? ownerIn(parts, bucket) : undefined);
   const last = page.entries.at(-1);
@@ -89,15 +101,14 @@ function positionOf(
 }
 
 function isUnlimited(parts: ServiceParts, { context }: OperationCall, request: ListingRequest): boolean {
-  if (request.MaxKeys !== undefined) return false;
+  if (request.MaxKeys !== undefined || request.IncludeMetadata === true) return false;
   const { accountId, principalArn } = context;
   if (accountId !== undefined && parts.unlimitedListAccounts.has(accountId)) return true;
   return principalArn !== undefined && parts.unlimitedListPrincipals.has(principalArn);
 }
 
-interface Page<Entry> {
-  readonly entries: readonly Entry[];
-  readonly truncated: boolean;
+function entryBytes(name: string): number {
+  return ENTRY_BYTES + Buffer.byteLength(JSON.stringify(name));
 }
 
 /** Cuts a page before the first entry that does not fit into one message. */
@@ -109,7 +120,7 @@ export function fitting<Entry>(page: Page<Entry>, name: (entry: Entry) => string
   if (mostBytes + page.entries.length * ENTRY_BYTES <= LIST_PAGE_BYTES_MAX) return page;
   let sizeBytes = 0;
   const end = page.entries.findIndex((entry) => {
-    sizeBytes += ENTRY_BYTES + Buffer.byteLength(JSON.stringify(name(entry)));
+    sizeBytes += entryBytes(name(entry));
     return sizeBytes > LIST_PAGE_BYTES_MAX;
   });
   return end < 0 ? page : { entries: page.entries.slice(0, end), truncated: true };
@@ -140,7 +151,7 @@ function fieldsOf(
   };
 }
 
-function contentOf(entry: ListEntry & { kind: 'object' }, ownerOf: OwnerOf | undefined): Content {
+function contentOf(entry: Detailed<ListEntry> & { kind: 'object' }, ownerOf: OwnerOf | undefined): Content {
   const { key, record } = entry.object;
   const content: Content = {
     Key: key,
@@ -149,7 +160,7 @@ function contentOf(entry: ListEntry & { kind: 'object' }, ownerOf: OwnerOf | und
     Size: record.size,
     StorageClass: storageClassOf(record),
   };
-  Object.assign(content, listedChecksumsOf(record));
+  Object.assign(content, listedChecksumsOf(record), entry.details);
   if (ownerOf !== undefined) content.Owner = ownerOf(record);
   return content;
 }
@@ -217,7 +228,7 @@ export function decodeToken(token: string): string {
 // ListObjectVersions lists versions and delete markers by key, newest first.
 
 type BriefEntry = VersionEntry<ListedFields>;
-type Listed = BriefEntry & { readonly kind: 'version' };
+type Listed = Detailed<BriefEntry> & { readonly kind: 'version' };
 type Versions = NonNullable<ReplyOf<'ListObjectVersions'>['Versions']>;
 type Markers = NonNullable<ReplyOf<'ListObjectVersions'>['DeleteMarkers']>;
 
@@ -232,7 +243,15 @@ export function listObjectVersions(parts: ServiceParts): TypedHandler<'ListObjec
     const outcome = await parts.objects.listVersionsBriefly({ bucket, ...range, limit });
     if (outcome.kind === 'no-such-bucket') throw noSuchBucket(request.Bucket);
     const found = limit === 0 ? EMPTY_PAGE : outcome.page;
-    const page = fitting(found, (entry) => (entry.kind === 'prefix' ? entry.prefix : entry.version.key));
+    const brief = fitting(found, versionKeyOf);
+    const page =
+      request.IncludeMetadata === true
+        ? await withDetails<BriefEntry>(parts, call, brief, {
+            bucket,
+            objectOf: listedVersionOf,
+            bytesOf: (entry) => entryBytes(versionKeyOf(entry)),
+          })
+        : brief;
     return {
       result: {
         ...echoOf(request, range),
@@ -244,6 +263,16 @@ export function listObjectVersions(parts: ServiceParts): TypedHandler<'ListObjec
       },
     };
   };
+}
+
+function versionKeyOf(entry: BriefEntry): string {
+  return entry.kind === 'prefix' ? entry.prefix : entry.version.key;
+}
+
+function listedVersionOf(entry: BriefEntry): ListedKey | undefined {
+  if (entry.kind === 'prefix' || entry.version.record.deleteMarker === true) return undefined;
+  const { key, record, isLatest } = entry.version;
+  return { Key: key, VersionId: versionName(record), isCurrent: isLatest };
 }
 
 type Range = Pick<VersionQuery, 'prefix' | 'delimiter' | 'keyMarker' | 'versionMarker'>;
@@ -328,6 +357,6 @@ function versionContentOf(entry: Listed, ownerOf: OwnerOf): Versions[number] {
     Size: record.size,
     StorageClass: storageClassOf(record),
   };
-  Object.assign(content, listedChecksumsOf(record));
+  Object.assign(content, listedChecksumsOf(record), entry.details);
   return content;
 }

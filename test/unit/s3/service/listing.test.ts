@@ -164,6 +164,58 @@ describe('the size of a page', () => {
   });
 });
 
+test('a listing shows metadata and tags only where the caller may read them', async () => {
+  const keys = ['both', 'metadata', 'neither', 'tags'];
+  for (const Key of keys) await bench.ask('PutObject', { ...BUCKET, Key, Tagging: 'a=b' }, { body: '' });
+  const allow = (Action, ...paths) => {
+    return {
+      Effect: 'Allow',
+      Principal: '*',
+      Action,
+      Resource: paths.map((path) => `arn:aws:s3:::photos${path}`),
+    };
+  };
+  const Statement = [
+    allow('s3:ListBucket', ''),
+    allow('s3:GetObject', '/both', '/metadata'),
+    allow('s3:GetObjectTagging', '/both', '/tags'),
+  ];
+  await bench.ask('PutBucketPolicy', {
+    ...BUCKET,
+    Policy: JSON.stringify({ Version: '2012-10-17', Statement }),
+  });
+  const { result } = await bench.ask(
+    'ListObjectsV2',
+    { ...BUCKET, IncludeMetadata: true },
+    { account: undefined },
+  );
+  const having = (member) => result.Contents.filter((one) => member in one).map(({ Key }) => Key);
+  expect(['Size', 'UserMetadata', 'UserTags'].map(having)).toEqual([
+    keys,
+    ['both', 'metadata'],
+    ['both', 'tags'],
+  ]);
+});
+
+test('pages with metadata fit into one message, and together list every object with its own', async () => {
+  const keys = Array.from({ length: 450 }, (_, at) => String(1000 + at));
+  const valueOf = (Key) => Key.repeat(500);
+  for (const Key of keys)
+    await bench.ask('PutObject', { ...BUCKET, Key, Metadata: { a: valueOf(Key) } }, { body: '' });
+  const asked = { ...BUCKET, IncludeMetadata: true };
+  const { result: first } = await bench.ask('ListObjectsV2', asked);
+  const { result: last } = await bench.ask('ListObjectsV2', {
+    ...asked,
+    ContinuationToken: first.NextContinuationToken,
+  });
+  expect([first.IsTruncated, last.IsTruncated]).toEqual([true, false]);
+  expect(JSON.stringify(first).length).toBeLessThan(LIST_PAGE_BYTES_MAX);
+  const values = [...first.Contents, ...last.Contents].map(
+    ({ UserMetadata }) => UserMetadata['X-Amz-Meta-A'],
+  );
+  expect(values).toEqual(keys.map(valueOf));
+});
+
 describe('ListObjects', () => {
   test('always shows the owner and the marker', async () => {
     await fill(['a', 'b']);
