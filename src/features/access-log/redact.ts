@@ -1,7 +1,14 @@
 // Removes credentials from text that a client chose, so that no log contains a working presigned URL.
 
-/** The endings of the names of query parameters whose values are secret. */
-const SECRET_NAMES = ['signature', 'security-token', 'customer-key', 'webidentitytoken'];
+/** The endings of the names of query parameters whose values are secret. MinIO's SDKs send the last two. */
+const SECRET_NAMES = [
+  'signature',
+  'security-token',
+  'customer-key',
+  'webidentitytoken',
+  'ldappassword',
+  '&token',
+];
 /**
  * A value ends at a literal `&`. In a URL that is encoded inside another one, that is the end of the inner
  * URL.

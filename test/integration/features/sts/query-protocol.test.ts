@@ -204,6 +204,12 @@ test('a web identity token in a URL is removed from access logs', () => {
   expect(redacted('/?WebIdentityToken=a.b.c&RoleArn=r')).toBe('/?WebIdentityToken=XXXX&RoleArn=r');
 });
 
+test("the password and the token that MinIO's SDKs put into a URL are removed from access logs", () => {
+  expect(redacted('/?Action=A&LDAPPassword=p&Token=t&continuation-token=c')).toBe(
+    '/?Action=A&LDAPPassword=XXXX&Token=XXXX&continuation-token=c',
+  );
+});
+
 describe('a web page', () => {
   const origin = 'https://notebook.example.org';
   const allowedOrigin = async (request) => (await send(await request)).headers['access-control-allow-origin'];
