@@ -69,10 +69,12 @@ export function requireReachable(
   const usable = webhooks.arnsFor(bucket.account);
   requireOwnArns(notification, usable);
   if (skipsValidation || validation === 'never') return;
-  if (validation === 'with-webhooks' && usable.length === 0) return;
+  // An ARN of MinIO names a target of the server itself, so it is never a placeholder for a queue elsewhere.
+  const checksAll = validation === 'always' || usable.length > 0;
   const stored = unreachableOf(bucket.settings?.notification);
   const added = unreachableOf(notification).find(
-    ({ Id, arn }) => !stored.some((one) => one.Id === Id && one.arn === arn),
+    ({ Id, arn }) =>
+      (checksAll || arn.startsWith('arn:minio:')) && !stored.some((one) => one.Id === Id && one.arn === arn),
   );
   if (added === undefined) return;
   const remedy = source.isFinalized()

@@ -75,6 +75,12 @@ test.each([
   expect(await put(queue(THUMBS))).toBe(outcome);
 });
 
+test('an ARN of MinIO is refused also where the account has no webhook yet', async () => {
+  const { state, put } = await start({ validateNotifications: 'with-webhooks' });
+  state.names = [];
+  expect(await put(queue('arn:minio:sqs::thumbs:webhook'))).toBe('InvalidArgument');
+});
+
 test('the default events of mc are accepted, but not its reads alone', async () => {
   const { put } = await start();
   const wanting = (...names) => ({ QueueConfigurations: [{ QueueArn: THUMBS, Events: names }] });
