@@ -4,7 +4,7 @@
 
 export interface Traffic {
   readonly requests: number;
-  /** Requests that were answered with 5xx. */
+  /** Requests that were answered with 5xx, except 501, which is no failure of the node. */
   readonly errors: number;
   readonly receivedBytes: number;
   readonly sentBytes: number;
@@ -29,7 +29,7 @@ export class TrafficMeter {
 
   finished(status: number, elapsedMs: number): void {
     this.#requests += 1;
-    if (status >= 500) this.#errors += 1;
+    if (status >= 500 && status !== 501) this.#errors += 1;
     this.#busyMs += elapsedMs;
   }
 
