@@ -1,6 +1,7 @@
-// rclone, restic, s3cmd, s3fs and boto3 against a cluster over TLS, as their users run them. What is not installed is skipped loudly;
-// `make test` installs it where it may (scripts/test/fetch-test-clients.sh).
+// rclone, restic, s3cmd, s3fs, boto3, mc and minio-py against a cluster over TLS, as their users run them. What is not
+// installed is skipped loudly; `make test` installs it where it may (scripts/test/fetch-test-clients.sh).
 
+import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,8 +10,10 @@ import { CreateBucketCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { hasAwsClients, PYTHON } from '../support/aws-clients/pinned-clients.ts';
 import { TEST_CREDENTIALS, TEST_KEYS, TEST_REGION } from '../support/cluster.ts';
+import { hasMc, hasMinioPy, mcEnvironment } from '../support/minio-clients.ts';
 import { sharedCluster, type SharedCluster } from '../support/shared-cluster.ts';
 import { CLIENT_LIMIT_MS, follow, isInstalled, runClient } from '../support/outside-client.ts';
+import { until } from '../support/until.ts';
 import { verifiableBytes } from '../support/verifiable-bytes.ts';
 
 let cluster: SharedCluster;
@@ -139,6 +142,80 @@ testIf(isInstalled('s3cmd', '--version'))(
     expect(await follow(link.trim(), authority)).toBe('200 hello');
     await s3cmd('del', '--recursive', '--force', 's3://from-s3cmd');
     await s3cmd('rb', 's3://from-s3cmd');
+  },
+  CLIENT_LIMIT_MS,
+);
+
+testIf(hasMc())(
+  "mc: waits, mirrors, finds by tags and metadata, and is told what replaces MinIO's extensions",
+  async () => {
+    const environment = mcEnvironment(directory, authority);
+    const mc = (line: string) => run('mc', line.split(' '), environment);
+    const refusalOf = (line: string) => mc(line).catch((error) => error.stderr);
+    const found = async (words: string) => (await mc(`find preda/from-mc ${words}`)).trim().split('\n');
+    const keys = 'printf "%s\\n" "$AWS_ACCESS_KEY_ID" "$AWS_SECRET_ACCESS_KEY"';
+    await run('sh', ['-c', `${keys} | mc alias set preda ${cluster.endpoint(1)}`], environment);
+    expect(await mc('ready preda')).toContain('is ready');
+    await mc(`mb --region ${TEST_REGION} preda/from-mc`);
+    await mc('version enable preda/from-mc');
+    const mirror = `mirror --preserve ${directory}/source preda/from-mc`;
+    expect(await mc(mirror)).toContain('deep/large');
+    expect(await mc(mirror)).not.toContain('deep/large');
+
+    const marked = `cp --tags keep=yes --attr my-colour=blue ${directory}/source/empty preda/from-mc/marked`;
+    await mc(marked);
+    expect(await found('--tags keep=yes')).toEqual(['preda/from-mc/marked']);
+    expect(await found('--metadata my-colour=blue')).toEqual(['preda/from-mc/marked']);
+    await mc(marked.replace('keep=yes', 'keep=no'));
+    expect(await found('--tags keep=')).toHaveLength(files.size);
+    expect(await found('--versions --tags keep=yes')).toEqual([expect.stringContaining('marked')]);
+
+    expect(await refusalOf('rm --force --purge preda/from-mc/deep/')).toContain('Nothing was deleted');
+    expect(await refusalOf('cat --zip preda/from-mc/a.zip/x')).toContain('Download the archive');
+    expect(await refusalOf('admin info preda')).toContain("MinIO's admin API. Use `predastore status`");
+    expect(await refusalOf('event add preda/from-mc arn:minio:sqs::a:webhook --event get')).toContain(
+      'access log',
+    );
+
+    const watching = spawn('mc', ['mirror', '--watch', 'preda/from-mc', join(directory, 'watched')], {
+      env: { ...process.env, ...environment },
+      stdio: 'ignore',
+    });
+    try {
+      await until(() => expectFiles('watched').then(() => true));
+      await mc(`cp ${directory}/source/empty preda/from-mc/later`);
+      await until(async () => existsSync(join(directory, 'watched/later')));
+    } finally {
+      watching.kill();
+    }
+    expect(await mc('rb --force preda/from-mc')).toContain('Removed');
+  },
+  CLIENT_LIMIT_MS,
+);
+
+const MINIO_PY = `
+import io, os, sys
+from minio import Minio, S3Error
+from minio.commonconfig import SnowballObject, Tags
+keys = dict(access_key=os.environ['AWS_ACCESS_KEY_ID'], secret_key=os.environ['AWS_SECRET_ACCESS_KEY'])
+s3 = Minio(endpoint=sys.argv[1].removeprefix('https://'), region=os.environ['AWS_DEFAULT_REGION'], **keys)
+s3.make_bucket('from-minio-py')
+tags = Tags(for_object=True)
+tags['keep'] = 'yes'
+s3.put_object('from-minio-py', 'k', io.BytesIO(b'x'), 1, metadata={'colour': 'blue'}, tags=tags)
+try:
+    s3.upload_snowball_objects('from-minio-py', [SnowballObject('packed', data=io.BytesIO(b'x'), length=1)])
+except S3Error as error:
+    print(error.code)
+for one in s3.list_objects('from-minio-py', include_user_meta=True):
+    print(one.object_name, one.metadata['X-Amz-Meta-Colour'], one.tags['keep'])
+`;
+
+testIf(hasMinioPy())(
+  'minio-py: lists metadata and tags, and is refused a snowball upload',
+  async () => {
+    const said = await run(PYTHON, ['-I', '-c', MINIO_PY, cluster.endpoint(1)], { SSL_CERT_FILE: authority });
+    expect(said).toBe('NotImplemented\nk blue yes\n');
   },
   CLIENT_LIMIT_MS,
 );

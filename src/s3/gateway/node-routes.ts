@@ -16,6 +16,7 @@ import { isS3Error } from '../../contracts/s3-errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { isAdminCall } from './admin-calls.ts';
 import { CONSOLE_PATH, type ConsolePages } from './console-pages.ts';
+import { MINIO_PROBES, minioProbeOf } from './minio/health-checks.ts';
 import type { S3Client } from './s3-client.ts';
 import { isSignInCall } from './sign-in-calls.ts';
 
@@ -58,7 +59,6 @@ export interface NodeRouteOptions extends Pick<Runtime, 'logger' | 'metrics'> {
 
 const BEARER = /^Bearer(?: +|$)(.*)$/i;
 const PROBE_URL = /^\/-\/(healthz|readyz|metrics)$/;
-export const MINIO_PROBES = { live: '/minio/health/live', ready: '/minio/health/ready' } as const;
 /** Not a pattern with a parameter, which Express would percent-decode. */
 const CONSOLE_PATHS = /^\/-\/console(?:\/|$)/;
 const JOIN_PATHS = /^\/-\/join\//;
@@ -77,7 +77,7 @@ export class NodeRoutes {
   mayAnswer(request: IncomingMessage): boolean {
     const { url = '/' } = request;
     if (url === '/') return this.#options.console !== undefined && isBrowserVisit(request);
-    if (url === MINIO_PROBES.live || url === MINIO_PROBES.ready) return isAnonymousRead(request);
+    if (minioProbeOf(request) !== undefined) return true;
     return url.startsWith('/-/') && !isAdminCall(url, undefined) && !isSignInCall(url, undefined);
   }
 
@@ -97,9 +97,10 @@ export class NodeRoutes {
   }
 
   /** The bucket alone does not decide: any tenant could create it, and the probes would then fail. */
-  async #isPublicObject({ url = '/' }: IncomingMessage): Promise<boolean> {
-    if (!url.startsWith('/minio/')) return false;
-    const object = { Bucket: 'minio', Key: url.slice('/minio/'.length) };
+  async #isPublicObject(request: IncomingMessage): Promise<boolean> {
+    const path = minioProbeOf(request);
+    if (path === undefined) return false;
+    const object = { Bucket: 'minio', Key: path.slice('/minio/'.length) };
     try {
       await this.#options.client.call('HeadObject', object, { context: { requestId: 'probe' } });
       return true;
@@ -129,8 +130,9 @@ function routerFor(options: NodeRouteOptions): Router {
   const router = Router({ caseSensitive: true, strict: true });
   // Express would cut a fragment off and match the rest.
   router.use(({ url }, _, next) => next(FRAGMENT_IN_PATH.test(url) ? 'router' : undefined));
-  router.all(['/-/healthz', MINIO_PROBES.live], (_, response) => sendText(response, 200, 'ok\n'));
-  router.all(['/-/readyz', MINIO_PROBES.ready], async ({ url }, response) => {
+  const { live, ...ofReadiness } = MINIO_PROBES;
+  router.all(['/-/healthz', live], (_, response) => sendText(response, 200, 'ok\n'));
+  router.all(['/-/readyz', ...Object.values(ofReadiness)], async ({ url }, response) => {
     const { ready, reason, lacks } = await readiness();
     if (lacks !== undefined && url.endsWith('?caught-up')) sendText(response, 503, `${lacks}\n`);
     else sendText(response, ready ? 200 : 503, `${reason ?? (ready ? 'ready' : 'not ready')}\n`);
@@ -148,10 +150,6 @@ function routerFor(options: NodeRouteOptions): Router {
       .end();
   });
   return router;
-}
-
-export function isAnonymousRead({ method, headers }: IncomingMessage): boolean {
-  return (method === 'GET' || method === 'HEAD') && headers.authorization === undefined;
 }
 
 /** A user typed the address of the endpoint into a browser. AWS also redirects such requests to a page. */

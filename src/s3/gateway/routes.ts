@@ -1,10 +1,12 @@
 // The route table, which selects an operation by method, level and sub-resource. There is no fallback route:
 // an unsupported sub-resource is rejected by name, so it is never treated as a listing or as CreateBucket.
 
+import type { IncomingHttpHeaders } from 'node:http';
 import { operationNames, operations, type OperationName } from '../../contracts/operations.ts';
 import { invalidArgument, invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { optionsObject, optionsOfSts } from './cross-origin.ts';
 import { declaredHandler } from './declared-operation.ts';
+import { withMinioExtensions } from './minio/refusals.ts';
 import type { Handler, Operation } from './operation.ts';
 import { aclReader, aclWriter } from './operations/acl.ts';
 import { getBucketLocation, listBuckets, getBucketPolicy, putBucketPolicy } from './operations/buckets.ts';
@@ -144,11 +146,12 @@ const INDIFFERENT_PARAMETER = /^(x-.*|AWSAccessKeyId|Signature|Expires|content-t
 /**
  * Finds the operation of a request. Without a route, it returns an operation that fails after authentication.
  */
-export function routeOf(
-  method: string,
-  target: RequestTarget,
-  headers: Readonly<Record<string, unknown>> = {},
-): Operation {
+export function routeOf(method: string, target: RequestTarget, headers: IncomingHttpHeaders = {}): Operation {
+  const operation = s3RouteOf(method, target, headers);
+  return withMinioExtensions(operation, { operation: operation.name, method, target, headers });
+}
+
+function s3RouteOf(method: string, target: RequestTarget, headers: IncomingHttpHeaders): Operation {
   const { level, query } = target;
   const preflight = method === 'OPTIONS' ? preflightOf(level, headers) : undefined;
   if (preflight !== undefined) return preflight;

@@ -6,7 +6,7 @@ import { createServer, type RequestListener, type Server } from 'node:http';
 import { createServer as createSecureServer, type ServerOptions } from 'node:https';
 import type { Socket } from 'node:net';
 import { lagFree, type Clock } from '../../base/platform/clock.ts';
-import { isAnonymousRead, MINIO_PROBES } from './node-routes.ts';
+import { MINIO_PROBES, minioProbeOf } from './minio/health-checks.ts';
 import { refuseAsWaiting } from './request-gate.ts';
 
 /** Every connection carries one request. */
@@ -27,7 +27,7 @@ export async function listenWhileWaiting(options: WaitingListenerOptions): Promi
   const { host, port, tls, reason, clock } = options;
   const answer: RequestListener = (request, response) => {
     const { url } = request;
-    const isLiveProbe = url === '/-/healthz' || (url === MINIO_PROBES.live && isAnonymousRead(request));
+    const isLiveProbe = url === '/-/healthz' || minioProbeOf(request) === MINIO_PROBES.live;
     const headers = { 'Content-Type': 'text/plain', Connection: 'close' };
     if (isLiveProbe) response.writeHead(200, headers).end('ok\n');
     else if (url === '/-/readyz') response.writeHead(503, headers).end(`${reason()}\n`);

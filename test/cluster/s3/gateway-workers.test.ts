@@ -172,6 +172,11 @@ test('an error keeps its code and its fields', async () => {
   expect(reply.body.toString()).toMatch(/<Code>BadDigest<.*<CalculatedDigest>/);
 });
 
+test("an error of the store that stands for an extension of MinIO becomes the extension's refusal", async () => {
+  const headers = { 'x-minio-force-delete': 'true' };
+  expect((await wire.send({ method: 'DELETE', path: `/${Bucket}`, headers })).status).toBe(501);
+});
+
 test('metrics and the access log count the requests of all threads', async () => {
   const series = 'predastore_s3_requests_total{operation="HeadObject",status="200"}';
   const before = await metric(series);

@@ -12,6 +12,7 @@ import { CHECKSUM_KINDS } from '../checksum-headers.ts';
 import { readDeclared } from '../document-codec.ts';
 import { readFields, replyHeaders } from '../field-codec.ts';
 import { receivedText } from '../header-text.ts';
+import { refuseMinioFields } from '../minio/refusals.ts';
 import { boundaryOf, fileOf, readFormHead, type FormHead } from '../multipart-form.ts';
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
 import { checkKey } from '../request-target.ts';
@@ -36,6 +37,7 @@ export async function postObject(request: GatewayRequest): Promise<GatewayReply>
   }
   const source = request.bytes[Symbol.asyncIterator]();
   const form = await readFormHead(source, boundary);
+  refuseMinioFields(form.fields);
   const fields = textFields(form, request.bucket);
   const { signed, policy } = await authorized(request.markedAs('isForm'), fields);
   const headers = formHeaders(form.fields);

@@ -15,6 +15,7 @@ import { deniedBecause, S3Error } from '../../../contracts/s3-errors.ts';
 import { present } from '../../../base/core/assert.ts';
 import { collect } from '../../../base/core/body.ts';
 import type { HttpExchange } from '../http-exchange.ts';
+import { refuseMinioSts } from '../minio/refusals.ts';
 import type { Operation } from '../operation.ts';
 import { signedHeaders } from '../request-headers.ts';
 import { parseTarget, type RequestTarget } from '../request-target.ts';
@@ -56,6 +57,7 @@ export async function readQueryCall(
   const target = parseTarget(request.url ?? '/');
   const queryAt = target.raw.indexOf('?');
   const parameters = parseForms(queryAt < 0 ? '' : target.raw.slice(queryAt + 1), form.toString('latin1'));
+  refuseMinioSts(parameters);
   const action = actionOf(parameters, signedFor);
   entry.operation = action.name;
   const authentication = await authenticate({ request, target, form }, action, verifier);

@@ -203,7 +203,9 @@ function checkedNoncurrent(
 }
 
 function checkedClass(name: string | undefined): string {
-  if (name === undefined || !CLASSES.has(name)) throw new S3Error('MalformedXML');
+  if (name === undefined) throw new S3Error('MalformedXML');
+  if (!CLASSES.has(name))
+    throw new S3Error('MalformedXML', undefined, { fields: { Element: 'StorageClass' } });
   return name;
 }
 
