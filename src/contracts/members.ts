@@ -399,9 +399,10 @@ export const storedChecksums = { ...checksums('Computed %, base64.') } as const;
 
 /** The members that select the keys of a listing. */
 export const namedKeys = {
-  Prefix: text(16_384, 'Only keys that start with this.').query('prefix').optional(),
+  Prefix: text(16_384, 'Only keys that start with this.').query('prefix').keepsEmpty().optional(),
   Delimiter: text(1024, 'Groups keys by its first occurrence after the prefix.')
     .query('delimiter')
+    .keepsEmpty()
     .optional(),
   EncodingType: encodingType,
   RequestPayer: requestPayer,

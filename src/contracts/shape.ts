@@ -25,6 +25,8 @@ export interface Place {
   readonly trimmed?: true;
   /** An empty value counts as absent. */
   readonly emptyIsNone?: true;
+  /** An empty query parameter is passed on, because policies distinguish it from an absent one. */
+  readonly keepsEmpty?: true;
   /** A value that is rejected as unsupported. With `true`, every value is. */
   readonly refused?: string | true;
   /** Child elements that AWS supports and this store rejects by name. */
@@ -90,6 +92,10 @@ export class Shape<T, Needed extends boolean = true> {
 
   emptyIsNone(): Shape<T, Needed> {
     return this.#at({ ...this.place, emptyIsNone: true });
+  }
+
+  keepsEmpty(): Shape<T, Needed> {
+    return this.#at({ ...this.place, keepsEmpty: true });
   }
 
   refused(refused: string | true = true): Shape<T, Needed> {
