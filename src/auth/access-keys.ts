@@ -12,7 +12,7 @@
 //   3. A credential depends only on the key's own record, so that a gateway needs no other. Only the identity
 //      shows whether the key's user still exists.
 
-import { userIdOf } from '../contracts/iam.ts';
+import { importedKeyOf, userIdOf } from '../contracts/iam.ts';
 import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import type { AssumedRole } from '../contracts/sessions.ts';
@@ -127,7 +127,9 @@ export class AccessKeys implements CredentialSource, IdentitySource {
     const expiry = expires !== undefined && { keyExpiresMs: Date.parse(expires) };
     const tags = record.iam && { tags: record.iam.tags };
     const user = { caller, userName, userId, userRecordId: id, ...expiry, ...tags };
-    return policy === undefined ? user : { ...user, policies: this.#policies(id, policy) };
+    if (policy === undefined) return user;
+    const policies = this.#policies(id, policy);
+    return importedKeyOf(record) === undefined ? { ...user, policies } : withMinioRules(user, policies);
   }
 
   #hasExpired({ expires }: AccessKeyRecord): boolean {
@@ -166,6 +168,11 @@ export class AccessKeys implements CredentialSource, IdentitySource {
       return NOTHING;
     }
   }
+}
+
+/** MinIO applies a bucket policy to anonymous requests only. As a boundary, the user's policy must allow all. */
+function withMinioRules(user: Identity, policies: readonly Policy[]): Identity {
+  return { ...user, policies: policies.map((one) => ({ ...one, boundary: 'identity' })), isFromMinio: true };
 }
 
 /**

@@ -15,6 +15,7 @@ import type { SecretCipher } from '../auth/secret-cipher.ts';
 import { personIn } from '../auth/sessions/holders.ts';
 import { assumedRecord, roleKeyExpiryMs, type RoleTables } from '../auth/sessions/role-identity.ts';
 import { SECRET_REPEAT_MINUTES } from '../contracts/accounts.ts';
+import { importedKeyOf } from '../contracts/iam.ts';
 import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import { deniedBecause, invalidRequest, S3Error } from '../contracts/s3-errors.ts';
@@ -111,7 +112,7 @@ export class UserKeys implements UserKeyStore {
       const isRecent = Math.abs(clock.nowMs() - Date.parse(newest.created)) < SECRET_REPEAT_MINUTES * 60_000;
       return { id: newest.id, isNew: false, ...(isRecent && { secret }) };
     }
-    const key = await this.#create(grantedUser(record, lineageAfter(record.id, undefined)), async () => {
+    const key = await this.#create(userOfOperator(record), async () => {
       if ((await keys.current(record.id))?.created !== record.created)
         throw new S3Error('NoSuchEntity', `The user ${record.name} was removed meanwhile.`);
     });
@@ -282,7 +283,10 @@ export class UserKeys implements UserKeyStore {
   }
 
   #requireRoom(user: User, others: readonly AccessKeyRecord[]): void {
-    const created = others.filter(({ derived }) => derived !== undefined);
+    const { keys } = this.#parts;
+    const created = others.filter(
+      ({ id, derived }) => derived !== undefined && importedKeyOf(keys.get(derived.user)) !== id,
+    );
     if (created.filter((record) => this.#isOf(user, record)).length >= KEYS_PER_USER_MAX)
       throw new S3Error(
         'LimitExceeded',
@@ -345,6 +349,11 @@ function isOwnedBy(account: string | undefined, owner: string | undefined): bool
 function grantedUser({ id, account, created }: AccessKeyRecord, { root, creators, omitted }: Lineage): User {
   const grantedBy = creators.at(-1) ?? root;
   return { account, derived: { user: id, userCreated: created, root, creators, omitted, grantedBy } };
+}
+
+/** For a key that an operator gives to a user from CreateUser. The user's record stands as its creator. */
+export function userOfOperator(record: AccessKeyRecord): Pick<User, 'account' | 'derived'> {
+  return grantedUser(record, lineageAfter(record.id, undefined));
 }
 
 /** Whether the key has other permissions than `creator`, which assumed a role or named another user. */

@@ -6,6 +6,14 @@ export const USERS_PER_PAGE_MAX = 200;
 export const USER_BUCKETS_MAX = 10;
 /** For this long a repeated addition returns the secret of its key, because the first reply may be lost. */
 export const SECRET_REPEAT_MINUTES = 10;
+export const USER_NAME_CHARACTERS_MAX = 64;
+/** Of an account. They do not count towards the limits on what its tenant creates. */
+export const IMPORTED_USERS_MAX = 5000;
+export const IMPORTED_POLICY_BYTES_MAX = 16_384;
+/** With the policies that its account adds. Their sum must remain a policy that nodes can read. */
+export const IMPORTED_USER_POLICIES_BYTES_MAX = 20_000;
+export const IMPORTED_KEY_ID = '^[A-Za-z0-9._@+-]{3,128}$';
+export const IMPORTED_SECRET_CHARACTERS_MAX = 128;
 
 /** It begins with a letter, so that it cannot be mistaken for an id. */
 export const ACCOUNT_NAME = '^[a-z][a-z0-9-]{0,62}$';

@@ -10,9 +10,11 @@ export const IAM_NAME = '[A-Za-z0-9_+=,.@-]+';
 export const ROLE_DESCRIPTION = '^[^\\u0000-\\u0008\\u000b\\u000c\\u000e-\\u001f\\u007f]*$';
 export const IAM_TAGS_MAX = 50;
 export const CLIENT_IDS_MAX = 100;
+/** It has a space, so it does not begin the id of a key. */
+const IMPORT_CREATOR = 'import ';
 
 const common = {
-  /** The id of the access key that created it. */
+  /** The id of the access key that created it, or the command that did. */
   createdBy: text,
   tags: list(fields({ Key: text, Value: text }, {})),
 };
@@ -34,6 +36,17 @@ export const iamProviderFields = fields({ ...common, thumbprints: list(text) }, 
  */
 export function userRecordId(account: string, name: string): string {
   return idOf(`${account}/${name.toLowerCase()}`);
+}
+
+/** The `createdBy` of the user that `predastore import --iam` creates for an access key of MinIO. */
+export function importCreatorOf(accessKeyId: string): string {
+  return IMPORT_CREATOR + accessKeyId;
+}
+
+/** The inverse of `importCreatorOf`. Undefined for every record but that of an imported user. */
+export function importedKeyOf(record: { readonly iam?: IamIdentity } | undefined): string | undefined {
+  const creator = record?.iam?.createdBy;
+  return creator?.startsWith(IMPORT_CREATOR) === true ? creator.slice(IMPORT_CREATOR.length) : undefined;
 }
 
 /** The `UserId` and `aws:userid` of a user. A later user of the same name has another. */

@@ -4,14 +4,18 @@ import {
   ACCOUNT_ID,
   ACCOUNT_NAME,
   ACCOUNTS_PER_PAGE_MAX,
+  IMPORTED_KEY_ID,
+  IMPORTED_POLICY_BYTES_MAX,
+  IMPORTED_SECRET_CHARACTERS_MAX,
   NAMED_BUCKETS_MAX,
   SECRET_REPEAT_MINUTES,
   USER_BUCKETS_MAX,
+  USER_NAME_CHARACTERS_MAX,
   USERS_PER_PAGE_MAX,
 } from '../accounts.ts';
 import { operation } from '../declaration.ts';
 import { IAM_NAME } from '../iam.ts';
-import { counter, flag, list, object, text } from '../shape.ts';
+import { counter, flag, list, object, oneOf, text } from '../shape.ts';
 
 const account = text([12, 12], 'The id of the account: twelve digits.', ACCOUNT_ID);
 const after = text(128, 'Page cursor: `next` of the previous page.').optional();
@@ -26,7 +30,7 @@ const accountEntry = {
   roles: counter('Its roles.'),
 };
 
-const userName = text([1, 64], 'The name of the user.', `^${IAM_NAME}$`);
+const userName = text([1, USER_NAME_CHARACTERS_MAX], 'The name of the user.', `^${IAM_NAME}$`);
 const buckets = list([1, USER_BUCKETS_MAX], text([1, 255]), 'The buckets that the user may use.');
 const readOnly = flag('The user may only read.');
 const userEntry = {
@@ -39,6 +43,10 @@ const userEntry = {
     'What AdminAddUser has granted. Absent if all its policies were written through IAM.',
   ).optional(),
   other_policies: counter('Its inline policies that were written through IAM.'),
+  imported_key: text(
+    128,
+    'For a user from AdminImportUser: the id of the key that it was created for.',
+  ).optional(),
 };
 
 const grantedBy = list(
@@ -140,6 +148,50 @@ export const adminAddUser = operation('AdminAddUser', {
     granting_buckets: grantedBy,
     is_new_user: flag('This request created the user.'),
     is_new_key: flag('This request created the key.'),
+  },
+});
+
+export const adminImportUser = operation('AdminImportUser', {
+  kind: 'change',
+  grantsAccess: true,
+  about:
+    'Creates or updates the IAM user for one access key of MinIO. As at MinIO, bucket policies grant that user nothing, and ListBuckets shows it the buckets that it may use. It changes no other user or key, and a repeated request changes nothing.',
+  subject: 's3.admin.importuser',
+  errors: [
+    'AccessDenied',
+    'EntityAlreadyExists',
+    'InsufficientStorage',
+    'InvalidRequest',
+    'LimitExceeded',
+    'MalformedPolicyDocument',
+    'NoSuchEntity',
+    'ServiceUnavailable',
+  ],
+  request: {
+    account,
+    access_key_id: text([3, 128], 'The id of the key.', IMPORTED_KEY_ID),
+    user: object(
+      {
+        name: text(
+          [1, USER_NAME_CHARACTERS_MAX],
+          'The name for a new user. It gets a suffix if another imported user has it.',
+          `^${IAM_NAME}$`,
+        ),
+        secret_access_key: text([1, IMPORTED_SECRET_CHARACTERS_MAX], 'The secret of the key.'),
+        is_active: flag('The key may be used.'),
+        policy: text([1, IMPORTED_POLICY_BYTES_MAX], 'The inline policy `minio-import`, as JSON.'),
+        expires: text([1, 64], 'When the user expires, ISO 8601. Absent: never.').optional(),
+      },
+      'Absent: only deactivate the key, which an earlier request has imported.',
+    ).optional(),
+    dry_run: flag('Check the request and report its outcome, but change nothing.').optional(),
+  },
+  reply: {
+    name: userName,
+    outcome: oneOf(
+      ['created', 'updated', 'unchanged', 'revoked'],
+      '`revoked`: the key was revoked in this cluster after an earlier import, and is not created again.',
+    ),
   },
 });
 

@@ -6,7 +6,7 @@
 //   2. An addition changes only a user that an addition has created, and only its own inline policy.
 
 import { NAMED_BUCKETS_MAX, USERS_PER_PAGE_MAX } from '../../contracts/accounts.ts';
-import { userRecordId } from '../../contracts/iam.ts';
+import { importedKeyOf, userRecordId } from '../../contracts/iam.ts';
 import { isFirstKeyOf } from '../../contracts/key-derivation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
@@ -196,7 +196,7 @@ function lacksPolicy(
   if (iam?.createdBy !== CREATOR)
     throw new S3Error(
       'EntityAlreadyExists',
-      `Account ${account} has created a user ${name} through IAM. Choose another name.`,
+      `Account ${account} has a user ${name} from IAM or from an import. Choose another name.`,
     );
   const stored = iam.policies.find((policy) => policy.name === USER_POLICY_NAME)?.document;
   if (stored === undefined || stored === document || update === true) return stored !== document;
@@ -233,6 +233,7 @@ function cursorOf({ account, name }: AccessKeyRecord): string {
 function describe(user: AccessKeyRecord, keys: readonly AccessKeyRecord[]): User {
   const { name, account, created, iam } = user;
   const scope = iam && scopeOfUser(iam);
+  const importedKey = importedKeyOf(user);
   return {
     name,
     account,
@@ -240,5 +241,6 @@ function describe(user: AccessKeyRecord, keys: readonly AccessKeyRecord[]): User
     access_key_ids: keys.filter((key) => isFirstKeyOf(key, user)).map(({ id }) => id),
     ...(scope !== undefined && { scope }),
     other_policies: (iam?.policies.length ?? 0) - (scope === undefined ? 0 : 1),
+    ...(importedKey !== undefined && { imported_key: importedKey }),
   };
 }

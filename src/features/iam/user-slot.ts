@@ -7,7 +7,7 @@ import type { Administrator } from './administrator.ts';
 import { alreadyExists, type Slot } from './entities.ts';
 
 /** How the ids of this store's keys, sessions, roles and users begin. */
-const RESERVED_NAME = /^PDS[KSRU][A-Z0-9]{16}/i;
+export const RESERVED_NAME = /^PDS[KSRU][A-Z0-9]{16}/i;
 
 export function userSlot({ iam: { keys }, account }: Administrator, name: string): Slot<AccessKeyRecord> {
   const id = userRecordId(account, name);

@@ -3,8 +3,12 @@
 
 import { principalArnOf } from '../../auth/credentials.ts';
 import type { OperationCall } from '../../net/bus/rpc/operation.ts';
-import { NAMED_BUCKETS_MAX } from '../../contracts/accounts.ts';
-import { userIdOf, userRecordId } from '../../contracts/iam.ts';
+import {
+  IMPORTED_USER_POLICIES_BYTES_MAX,
+  IMPORTED_USERS_MAX,
+  NAMED_BUCKETS_MAX,
+} from '../../contracts/accounts.ts';
+import { importedKeyOf, userIdOf, userRecordId } from '../../contracts/iam.ts';
 import { isFirstKeyOf } from '../../contracts/key-derivation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
@@ -59,8 +63,14 @@ export const iamUserOperations = (parts: Parts) => ({
     ListUsers: (request, caller) =>
       pageOf('Users', usersOf(caller).map(described), (user) => user.UserName, request),
     DeleteUser: ({ UserName }, caller) => deleteUser(caller, UserName),
-    PutUserPolicy: (request, caller) =>
-      putPolicy(userSlot(caller, request.UserName), request, POLICY_BYTES_MAX),
+    PutUserPolicy: (request, caller) => {
+      const slot = userSlot(caller, request.UserName);
+      return putPolicy(
+        slot,
+        request,
+        isImported(slot.get()) ? IMPORTED_USER_POLICIES_BYTES_MAX : POLICY_BYTES_MAX,
+      );
+    },
     GetUserPolicy: ({ UserName, PolicyName }, caller) => ({
       UserName,
       ...getPolicy(userSlot(caller, UserName), PolicyName),
@@ -97,9 +107,9 @@ export async function createUser(
   if (await isNameOfOtherUser(caller, name)) throw alreadyExists(slot.title);
   await createEntity(caller, slot, user, {
     noun: 'users',
-    accountMax: USERS_PER_ACCOUNT_MAX,
+    accountMax: isImported(user) ? IMPORTED_USERS_MAX : USERS_PER_ACCOUNT_MAX,
     clusterMax: CLUSTER_RECORDS_MAX,
-    inAccount: () => usersOf(caller).length,
+    inAccount: () => usersOf(caller).filter((other) => isImported(other) === isImported(user)).length,
     inCluster: () => iam.keys.count(),
   });
   const buckets = grantingBuckets(caller, user).map((bucket) => bucket.name);
@@ -175,6 +185,10 @@ async function getLastUse(
 
 function usersOf({ iam, account }: Administrator): readonly AccessKeyRecord[] {
   return iam.keys.ofAccount(account).filter((record) => record.iam !== undefined);
+}
+
+function isImported(user: AccessKeyRecord | undefined): boolean {
+  return importedKeyOf(user) !== undefined;
 }
 
 function described(user: AccessKeyRecord): ReplyOf<'GetUser'>['User'] {

@@ -64,6 +64,7 @@ const ADMIN_REQUESTS = {
   AdminCreateAccount: ({ site }) => ({ name: site.toLowerCase() }),
   AdminDeleteAccount: ({ created }) => ({ account: created.account }),
   AdminAddUser: ({ site }) => userRequest(`${site}-more`),
+  AdminImportUser: ({ site }) => ({ ...exampleOf(operations.AdminImportUser), access_key_id: site }),
   AdminRemoveUser: ({ site }) => ({ account: OWNER.accountId, name: site }),
   AdminAddSite: ({ site }) => siteRequest(`${site}-more`),
   AdminCreateKey: () => ({ account: OWNER.accountId }),

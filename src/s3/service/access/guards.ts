@@ -11,7 +11,7 @@ import { deniedBecause, isS3Error, S3Error } from '../../../contracts/s3-errors.
 import { isReadableBucketName } from '../../../contracts/snapshot-buckets.ts';
 import { type ServiceParts, mapHandlers, type OperationTable } from '../handler.ts';
 import { resolveReadable } from '../snapshot-reads/snapshot-names.ts';
-import { concealed, type Hidden } from './access.ts';
+import { concealed, identityOf, type Hidden } from './access.ts';
 
 /** Rejects anonymous callers of the operations that declare `needsAccount`. */
 export function requireCallers(table: OperationTable): OperationTable {
@@ -86,7 +86,7 @@ function keyToConceal({ parameters }: OperationCall): Hidden | undefined {
   return typeof key === 'string' ? { bucketName, key } : { bucketName };
 }
 
-/** Turns a 404 for a key into a 403 for callers who may not list the bucket, as AWS does. */
+/** Turns a 404 for a key into a 403 for callers who may not list the bucket, as AWS does. MinIO does not. */
 export function concealKeys(parts: ServiceParts, table: OperationTable): OperationTable {
   return mapHandlers(
     table,
@@ -97,7 +97,9 @@ export function concealKeys(parts: ServiceParts, table: OperationTable): Operati
         async (error) => {
           if (!isS3Error(error) || !REVEALING_CODES.has(error.code)) throw error;
           const hidden = keyToConceal(call);
-          throw hidden === undefined ? error : await concealed(parts, call, hidden, error);
+          if (hidden === undefined || (await identityOf(parts, call.context))?.isFromMinio === true)
+            throw error;
+          throw await concealed(parts, call, hidden, error);
         },
       ),
   );

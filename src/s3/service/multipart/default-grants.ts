@@ -8,8 +8,10 @@
 //   2. A Deny prevails, and a VPC endpoint's policy must allow the action.
 //   3. A session counts as the initiator only while it may write the key. Callers choose the names of their
 //      sessions, so sessions with different policies can have one ARN.
+//   4. A user from MinIO has none of these permissions, because MinIO has no such rule.
 
 import { denialOf, type AccessRequest, type Denial } from '../../../auth/authorize.ts';
+import type { Identity } from '../../../auth/identity.ts';
 import type { BucketRecord, UploadRecord } from '../../../contracts/records.ts';
 import { isSnapshotBucket } from '../../../contracts/snapshot-buckets.ts';
 import { MULTIPART_PARTS_MAX } from '../../../base/core/limits.ts';
@@ -22,6 +24,10 @@ const NOT_FORBIDDEN: ReadonlySet<Denial> = new Set(['ungranted', 'identity-silen
 interface UploadQuestion {
   readonly bucket: BucketRecord;
   readonly request: Readonly<Record<string, unknown>>;
+}
+
+interface CallerQuestion extends UploadQuestion {
+  readonly identity: Identity | undefined;
 }
 
 export function hasDefaultGrants(action: string): boolean {
@@ -41,12 +47,12 @@ export async function namedUpload(
 /** `refusal`: the check that no policy has passed. */
 export async function isGrantedByDefault(
   parts: Pick<ServiceParts, 'multipart'>,
-  question: UploadQuestion,
+  question: CallerQuestion,
   refusal: AccessRequest,
   mayWrite: () => Promise<boolean>,
 ): Promise<boolean> {
   const { caller } = refusal;
-  if (caller.accountId === undefined || isSnapshotBucket(question.bucket)) return false;
+  if (caller.accountId === undefined || isExempt(question)) return false;
   const denial = denialOf(refusal);
   if (refusal.access?.policy === 'unreadable' || !NOT_FORBIDDEN.has(denial)) return false;
   const upload = await namedUpload(parts, question);
@@ -55,6 +61,10 @@ export async function isGrantedByDefault(
   if (denial === 'ungranted' && [upload.account, question.bucket.account].includes(caller.accountId))
     return true;
   return isInitiator(refusal, upload) && (!isOfSession(refusal) || mayWrite());
+}
+
+function isExempt({ bucket, identity }: CallerQuestion): boolean {
+  return isSnapshotBucket(bucket) || identity?.isFromMinio === true;
 }
 
 function isInitiator({ caller }: AccessRequest, { initiator }: UploadRecord): boolean {

@@ -151,6 +151,7 @@ export const WITHOUT_MODEL = {
     'AdminCreateAccount',
     'AdminDeleteAccount',
     'AdminAddUser',
+    'AdminImportUser',
     'AdminRemoveUser',
     'AdminCreateKey',
     'AdminLimitKey',
