@@ -62,13 +62,14 @@ describe('a policy', () => {
     expect(keptOf(allow, { ...deny, ...naming })).toEqual([[{ ...deny, ...naming }], true]);
   });
 
-  test('allows nothing until the Block Public Access of the source can be read', async () => {
+  test('allows nothing while the Block Public Access of the source is unreadable, or skipped', async () => {
     let Policy;
     const noted = new Map();
     const store = {
       getBucketPolicy: async () => ({ Policy }),
       putBucketPolicy: async (request) => ({ Policy } = request),
       getBucketLifecycleConfiguration: async () => ({}),
+      getPublicAccessBlock: () => Promise.reject(new S3Error('NoSuchPublicAccessBlockConfiguration')),
       getBucketPolicyStatus: async () => ({ PolicyStatus: { IsPublic: false } }),
     };
     const journal = {
@@ -76,17 +77,18 @@ describe('a policy', () => {
       noteSetting: async (_, name, copied) => noted.set(name, copied),
       paused: () => undefined,
     };
-    const runImport = async (isBlockReadable) => {
+    const runImport = async (isBlockReadable, block, skipped = []) => {
       const failed = [];
       const setting = async (_, query) => {
         if (query === 'publicAccessBlock' && !isBlockReadable)
           throw new SourceError(403, 'AccessDenied', 'denied');
+        if (query === 'publicAccessBlock') return block;
         return query === 'policy' ? JSON.stringify({ Statement: [allow, deny] }) : undefined;
       };
       const report = { fail: async ({ Setting }) => failed.push(Setting), countSetting: () => undefined };
       const items = { list: ({ subject }) => report.fail(subject) };
       const settings = new BucketSettings(
-        { source: { setting }, journal, report, items, skipped: [] },
+        { source: { setting }, journal, report, items, skipped },
         store,
         'b',
       );
@@ -96,6 +98,9 @@ describe('a policy', () => {
     };
     expect(await runImport(false)).toEqual([[deny], ['public-access-block', 'policy']]);
     expect(await runImport(true)).toEqual([[allow, deny], []]);
+    const restricts = '<RestrictPublicBuckets>true</RestrictPublicBuckets>';
+    const block = `<PublicAccessBlockConfiguration>${restricts}</PublicAccessBlockConfiguration>`;
+    expect(await runImport(true, block, ['public-access-block'])).toEqual([[deny], ['policy']]);
   });
 });
 

@@ -166,7 +166,7 @@ export class ImportReport {
     this.#output.log(line);
   }
 
-  /** `cause` is an error or a text. `Accept` is the value of --accept that covers the failure, if any does. */
+  /** `cause` is an error or a text. `Accept` is the value of --accept that would cover the failure. */
   async fail(subject: Subject, cause: unknown, Accept?: string): Promise<void> {
     if (Accept !== undefined) this.#acceptable.add(Accept);
     const failed = this.#failed;

@@ -18,7 +18,7 @@ export const ITEM = {
   deletedBucket: 'deleted-bucket',
 } as const;
 
-export interface Difference {
+interface Difference {
   readonly subject: Subject;
   readonly item: string;
   /** Changes when the setting or the object changes at the source. */

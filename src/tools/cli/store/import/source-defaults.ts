@@ -50,8 +50,8 @@ const SOME_ORIGINS: Difference = {
   Setting: ORIGINS,
   Evidence: 'inferred',
   Reason:
-    'it allows browsers only from origins that S3 does not reveal; set s3.default_cors_origins to what ' +
-    '`mc admin config get ALIAS api` or MINIO_API_CORS_ALLOW_ORIGIN has as cors_allow_origin',
+    'it allows browsers only from origins that S3 does not reveal; set s3.default_cors_origins to its ' +
+    'MINIO_API_CORS_ALLOW_ORIGIN, or else to cors_allow_origin in `mc admin config get ALIAS api`',
 };
 const CANNED_ACLS: Difference = {
   Setting: 's3.ignore_canned_acls',
