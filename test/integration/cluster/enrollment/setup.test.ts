@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { clusterOfNode, defaultNode } from '../../../../src/tools/cli/commands/default-node.ts';
 import { resolveSettings } from '../../../../src/tools/cli/s3d-settings.ts';
+import { clusterAccess } from '../../../../src/tools/cli/commands/cluster-access.ts';
 import { clusterNamed } from '../../../../src/tools/cli/commands/clusters.ts';
 import { connectionOf } from '../../../../src/tools/cli/store/store-command.ts';
 import { natsEncrypted, natsUrls } from '../../../../src/contracts/config/config.ts';
@@ -239,6 +240,14 @@ describe('an installed node', () => {
     expect(await optionsWith({ ...remote, NATS_URL: other })).not.toHaveProperty('auth');
     const stray = { ...remote, NATS_URL: other, PREDASTORE_ENCRYPTION_KEY_FILE: join(directory, 'none') };
     expect(await optionsWith(stray, { 'config-dir': plan.configDirectory })).toMatchObject({ ...own, auth });
+  });
+
+  test('comes before NATS_URL, which an operator key uses only on a machine without a cluster', () => {
+    const [NATS_URL, input] = [`tls://${host}:4223`, { flags: { nkey: 'operator.nk' }, cluster: undefined }];
+    expect(clusterAccess(input, { ...environment, NATS_URL }).natsUrls).toEqual([`nats://${host}:4222`]);
+    const bare = { PREDASTORE_CONFIG_DIR: join(directory, 'none'), NATS_URL };
+    expect(clusterAccess(input, bare).natsUrls).toEqual([NATS_URL]);
+    expect(clusterAccess({ ...input, flags: {} }, bare).natsUrls).not.toContain(NATS_URL);
   });
 
   test('enters the ring once, and tries again after a conflict', async () => {
