@@ -20,6 +20,7 @@ import type { BucketRecord } from '../../../contracts/records.ts';
 import type { BucketSettings } from '../../../contracts/bucket-settings.ts';
 import { OWNERSHIP_DEFAULT } from '../../../auth/bucket-access.ts';
 import { aclRefusal, requestedAcl } from '../acl/access-lists.ts';
+import { bucketListerFor } from './bucket-lister.ts';
 import { forkRemains } from './unfinished-fork.ts';
 import { checkedBucketTags } from '../tagging/tags.ts';
 import { ENCRYPTION_DEFAULT, ENCRYPTION_WITHOUT_CUSTOMER_KEYS } from '../encryption/rules.ts';
@@ -76,10 +77,10 @@ async function deleteBucket(
 
 function listBuckets(parts: ServiceParts): TypedHandler<'ListBuckets'> {
   return async (request, call) => {
-    const own = await requireAccount(parts, call, 's3:ListAllMyBuckets');
+    const { own, list } = await bucketListerFor(parts, call);
     const account = accountAskedFor(parts, call, own, request.OwnerAccountId);
     const token = request.ContinuationToken ?? '';
-    const page = await parts.buckets.list({
+    const page = await list({
       account,
       prefix: request.Prefix ?? '',
       after: token === '' ? '' : decodeToken(token),
