@@ -5,7 +5,11 @@ import { STORE } from '../shared-options.ts';
 export const IMPORT = {
   summary: 'migrate from another S3 store; later runs copy only changes',
   options: {
-    '--from URL': 'S3 endpoint to copy from; required',
+    '--from URL': 'S3 endpoint to copy buckets from',
+    '--iam FILE': `copy users and keys instead, from the archive of "mc admin cluster iam export";
+- is standard input. See docs/import-identities.md`,
+    '--root-user NAME': "with --iam: MinIO's root user, so that its service accounts are copied",
+    '--dry-run': 'with --iam: report what would change, and change nothing',
     '--config FILE': `configuration of the source, for its buckets, accounts and a key that may read
 them all; without it, the key is AWS_ACCESS_KEY_ID with AWS_SECRET_ACCESS_KEY`,
     '--bucket NAME[:ID]...': 'copy only this bucket, into account ID',
@@ -27,5 +31,5 @@ versions are still copied, and an outdated policy or lifecycle rule still fails`
 compares both sides. It exits with 1 and a list if it left anything behind, such as SSE-C objects or
 notification targets. See docs/migrate-from-minio.md and docs/import.md.`,
   shared: STORE,
-  load: async () => (await import('../store/import/run-import.ts')).runImport,
+  load: async () => (await import('../store/import/import-command.ts')).importCommand,
 } as const;

@@ -1,0 +1,162 @@
+// Says which of MinIO's actions decides each action here. An action that is not listed is never granted, so a
+// wildcard such as `s3:*` gains nothing that MinIO lacks: snapshots, ACLs, websites, replicas or access keys.
+
+import type { ConditionText } from '../../../../../auth/policy/condition.ts';
+import type { ActionRules, Clause, Level, Rule } from './action-rules.ts';
+import { DIFFERENCES, type ListDifference } from './differences.ts';
+
+export interface Grant extends Rule {
+  /** The names here, with their service. */
+  readonly actions: readonly string[];
+  /** The actions have no bucket or object as their resource. */
+  readonly isGlobal?: boolean;
+}
+
+const isAbsent = (key: string, value: boolean): ConditionText => ({
+  operator: 'Null',
+  key,
+  wanted: [String(value)],
+});
+/** Only uploads and copies have a value for this key. */
+const UPLOAD_KEY = 's3:ObjectCreationOperation';
+/** A bucket that is being created has no value for this key. */
+const OWNER_KEY = 'aws:ResourceAccount';
+/** It grants nothing, and many clients send it with every upload. */
+const PRIVATE_ACL = { operator: 'StringEquals', key: 's3:x-amz-acl', wanted: ['private'] };
+
+/** Each entry is an action of MinIO, followed by those that it decides here if they differ. */
+const PLAIN: readonly (readonly [Level, readonly string[]])[] = [
+  [
+    'object',
+    [
+      'AbortMultipartUpload',
+      'BypassGovernanceRetention',
+      'DeleteObject',
+      'DeleteObjectTagging DeleteObjectTagging DeleteObjectVersionTagging',
+      'GetObject GetObject GetObjectVersion',
+      'GetObjectAttributes',
+      'GetObjectLegalHold',
+      'GetObjectRetention',
+      'ListMultipartUploadParts',
+      'PutObject',
+      'PutObjectLegalHold',
+      'PutObjectRetention',
+      'RestoreObject',
+    ],
+  ],
+  [
+    'bucket',
+    [
+      'CreateBucket',
+      'DeleteBucket',
+      'DeleteBucketPolicy',
+      'GetBucketCors',
+      'GetBucketLocation',
+      'GetBucketNotification',
+      'GetBucketObjectLockConfiguration',
+      'GetBucketPolicy GetBucketPolicy GetBucketAcl GetBucketLogging GetBucketWebsite',
+      'GetBucketPolicy GetAccelerateConfiguration GetBucketRequestPayment',
+      'GetBucketPolicyStatus',
+      'GetBucketTagging',
+      'GetBucketVersioning',
+      'GetEncryptionConfiguration',
+      'GetLifecycleConfiguration',
+      'GetReplicationConfiguration',
+      'ListBucket',
+      'ListBucketMultipartUploads',
+      'PutBucketCors',
+      'PutBucketNotification',
+      'PutBucketObjectLockConfiguration',
+      'PutBucketPolicy',
+      'PutBucketTagging',
+      'PutBucketVersioning',
+      'PutEncryptionConfiguration',
+      'PutLifecycleConfiguration',
+    ],
+  ],
+  ['objects-of-bucket', ['GetBucketPolicy GetObjectAcl GetObjectVersionAcl']],
+];
+
+/** Throws TooComplex. */
+export function grantsOf(rules: ActionRules, list: ListDifference): readonly Grant[] {
+  const plain = PLAIN.flatMap(([level, entries]) =>
+    entries.map((entry) => {
+      const [theirs = '', ...ours] = entry.split(' ');
+      return grant(ours.length === 0 ? [theirs] : ours, rules.of(theirs, level));
+    }),
+  );
+  const listing = { ...grant(['ListAllMyBuckets'], rules.of('ListAllMyBuckets', 'service')), isGlobal: true };
+  const all = [...plain, listing, ...ofVersions(rules, list), ...ofTagsAndAcls(rules), ...implied(rules)];
+  return all.filter(({ allows }) => allows.length > 0);
+}
+
+function ofVersions(rules: ActionRules, list: ListDifference): readonly Grant[] {
+  // MinIO needs no Allow of s3:DeleteObjectVersion, but obeys a Deny.
+  const { allows, denies } = rules.of('DeleteObject', 'object');
+  const deletion = { allows, denies: [...denies, ...rules.of('DeleteObjectVersion', 'object').denies] };
+  const listing = rules.either(
+    rules.of('ListBucketVersions', 'bucket'),
+    rules.of('ListBucket', 'bucket'),
+    () => list(DIFFERENCES.versionListing),
+  );
+  const attributes = rules.both(
+    rules.of('GetObjectVersionAttributes', 'object'),
+    rules.of('GetObjectVersion', 'object'),
+  );
+  return [
+    grant(['DeleteObjectVersion'], deletion),
+    grant(['ListBucketVersions'], listing),
+    grant(['GetObjectVersionAttributes'], attributes),
+  ];
+}
+
+/** Their Deny statements must not apply to the creations for which `implied` grants the same actions. */
+function ofTagsAndAcls(rules: ActionRules): readonly Grant[] {
+  const [noUpload, ownedBucket] = [isAbsent(UPLOAD_KEY, true), isAbsent(OWNER_KEY, false)];
+  const limited = (
+    { allows, denies }: Rule,
+    ofDenies: ConditionText,
+    ...ofAllows: ConditionText[]
+  ): Rule => ({
+    allows: withConditions(allows, ofAllows),
+    denies: withConditions(denies, [ofDenies]),
+  });
+  return [
+    ...['Get', 'Put'].map((verb) =>
+      grant(
+        [`${verb}ObjectTagging`, `${verb}ObjectVersionTagging`],
+        limited(rules.of(`${verb}ObjectTagging`, 'object'), noUpload),
+      ),
+    ),
+    grant(['PutObjectAcl'], limited(rules.of('PutBucketPolicy', 'objects-of-bucket'), noUpload, PRIVATE_ACL)),
+    grant(['PutBucketAcl'], limited(rules.of('PutBucketPolicy', 'bucket'), ownedBucket, PRIVATE_ACL)),
+  ];
+}
+
+/**
+ * MinIO needs no permission for the tags, the private ACL or the KMS key of a request that it allows. These
+ * grants have no effect without the request's own action.
+ */
+function implied(rules: ActionRules): readonly Grant[] {
+  const along = (rule: Rule, ...conditions: ConditionText[]): Rule => ({
+    allows: rule.allows.length === 0 ? [] : [{ resource: '*', except: [], conditions }],
+    denies: [],
+  });
+  const [read, write] = [rules.of('GetObject', 'object'), rules.of('PutObject', 'object')];
+  const [upload, newBucket] = [isAbsent(UPLOAD_KEY, false), isAbsent(OWNER_KEY, true)];
+  return [
+    grant(['GetObjectTagging', 'GetObjectVersionTagging', 'PutObjectTagging'], along(write, upload)),
+    grant(['PutObjectAcl'], along(write, upload, PRIVATE_ACL)),
+    grant(['PutBucketAcl'], along(rules.of('CreateBucket', 'bucket'), newBucket, PRIVATE_ACL)),
+    { actions: ['kms:Decrypt'], isGlobal: true, ...along(read) },
+    { actions: ['kms:Decrypt', 'kms:GenerateDataKey'], isGlobal: true, ...along(write) },
+  ];
+}
+
+function grant(names: readonly string[], rule: Rule): Grant {
+  return { actions: names.map((name) => `s3:${name}`), ...rule };
+}
+
+function withConditions(clauses: readonly Clause[], added: readonly ConditionText[]): readonly Clause[] {
+  return clauses.map((clause) => ({ ...clause, conditions: [...clause.conditions, ...added] }));
+}

@@ -1,0 +1,129 @@
+// Brings the imported users of an account to the planned state.
+//
+// Invariants:
+//   1. The cluster checks every identity before the first one is changed.
+//   2. A key that was imported earlier, and is not imported now, ends before anything is granted.
+
+import type { ReplyOf } from '../../../../../contracts/operations.ts';
+import { isS3Error } from '../../../../../contracts/s3-errors.ts';
+import { CommandError, EXIT, misuse } from '../../../command.ts';
+import type { NodeCalls } from '../../../commands/node-calls.ts';
+import { listUsers } from '../../../commands/user.ts';
+import { quoted } from './archived-json.ts';
+import { DIFFERENCES, type Difference } from './differences.ts';
+import type { IdentityReport } from './identity-report.ts';
+import type { PlannedIdentity } from './plan-identities.ts';
+
+type User = ReplyOf<'AdminRemoveUser'>;
+
+const NAMED_REFUSALS_MAX = 10;
+
+export interface Application {
+  readonly calls: NodeCalls;
+  readonly account: string;
+  readonly report: IdentityReport;
+  readonly isDryRun: boolean;
+  /** Remove the users that are no longer in the archive, instead of deactivating their keys. */
+  readonly deletes: boolean;
+  readonly knowsRootUser: boolean;
+}
+
+export async function applyIdentities(planned: readonly PlannedIdentity[], run: Application): Promise<void> {
+  const users = await listUsers(run.calls, { account: run.account });
+  const earlier = new Map(
+    users.flatMap((one) => (one.imported_key ? [[one.imported_key, one] as const] : [])),
+  );
+  if (!run.knowsRootUser) requireKnownParents(planned, earlier);
+  const checked = await checkAll(planned, run);
+  const inArchive = new Set(planned.map(({ id }) => id));
+  for (const [id, user] of earlier) if (!inArchive.has(id)) await endAbsent(id, user, run);
+  for (const { id, differences } of planned.filter(({ user }) => user === undefined)) {
+    const user = earlier.get(id);
+    if (user !== undefined) await deactivate(id, user, differences, run);
+    else run.report.add({ access_key_id: id, outcome: 'not-imported', is_active: false }, differences);
+  }
+  for (const identity of planned)
+    await put(identity, checked.get(identity.id), earlier.get(identity.id), run);
+}
+
+/** Otherwise a forgotten option would deactivate the service accounts of the root user. */
+function requireKnownParents(planned: readonly PlannedIdentity[], earlier: ReadonlyMap<string, User>): void {
+  const { id, unknownParent } = planned.find((one) => one.unknownParent && earlier.has(one.id)) ?? {};
+  if (unknownParent === undefined) return;
+  throw misuse(
+    `the service account ${id} was imported before, but its parent ${quoted(unknownParent)} is not in the archive. Name MinIO's root user with --root-user. Nothing was changed.`,
+  );
+}
+
+/** Returns what each import would do. Throws one error for all the identities that the cluster refuses. */
+async function checkAll(
+  planned: readonly PlannedIdentity[],
+  { calls, account }: Application,
+): Promise<ReadonlyMap<string, ReplyOf<'AdminImportUser'>>> {
+  const replies = new Map<string, ReplyOf<'AdminImportUser'>>();
+  const refusals: { readonly id: string; readonly message: string }[] = [];
+  for (const { id, user } of planned) {
+    if (user === undefined) continue;
+    try {
+      replies.set(
+        id,
+        await calls.askAny('AdminImportUser', { account, access_key_id: id, user, dry_run: true }),
+      );
+    } catch (error) {
+      if (!(error instanceof CommandError) || !isS3Error(error.cause) || error.cause.status !== 409)
+        throw error;
+      refusals.push({ id, message: error.message });
+    }
+  }
+  const [first, ...others] = refusals;
+  if (first === undefined) return replies;
+  const named = others.slice(0, NAMED_REFUSALS_MAX).map(({ id }) => id);
+  const more =
+    others.length === 0 ? '' : ` The cluster refuses ${others.length} more, such as ${named.join(', ')}.`;
+  throw new CommandError(
+    EXIT.failed,
+    `${first.id} cannot be imported. ${first.message}${more} Nothing was changed.`,
+  );
+}
+
+async function put(
+  { id, user, differences }: PlannedIdentity,
+  checked: ReplyOf<'AdminImportUser'> | undefined,
+  earlier: User | undefined,
+  { calls, account, report, isDryRun }: Application,
+): Promise<void> {
+  if (user === undefined || checked === undefined) return;
+  const { name, outcome } =
+    isDryRun || checked.outcome === 'unchanged'
+      ? checked
+      : await calls.askAny('AdminImportUser', { account, access_key_id: id, user });
+  const isRevoked = outcome === 'revoked';
+  report.add({ access_key_id: id, user: name, outcome, is_active: user.is_active && !isRevoked }, [
+    ...differences,
+    ...(isRevoked ? [DIFFERENCES.revoked] : []),
+    ...(user.is_active ? [] : survivingKeys(id, earlier)),
+  ]);
+}
+
+async function endAbsent(id: string, user: User, run: Application): Promise<void> {
+  const { calls, account, report } = run;
+  if (!run.deletes) return deactivate(id, user, [DIFFERENCES.absent], run);
+  if (!run.isDryRun) await calls.askAny('AdminRemoveUser', { account, name: user.name });
+  report.add({ access_key_id: id, user: user.name, outcome: 'removed', is_active: false }, []);
+}
+
+async function deactivate(
+  id: string,
+  user: User,
+  reasons: readonly Difference[],
+  { calls, account, report, isDryRun }: Application,
+): Promise<void> {
+  if (!isDryRun && user.access_key_ids.includes(id))
+    await calls.askAny('AdminImportUser', { account, access_key_id: id });
+  const row = { access_key_id: id, user: user.name, outcome: 'deactivated', is_active: false } as const;
+  report.add(row, [...reasons, ...survivingKeys(id, user)]);
+}
+
+function survivingKeys(id: string, user: User | undefined): readonly Difference[] {
+  return user?.access_key_ids.some((other) => other !== id) === true ? [DIFFERENCES.otherKeys] : [];
+}

@@ -1,0 +1,73 @@
+// The differences from MinIO that an import of identities lists, each with its remedy.
+
+export interface Difference {
+  readonly message: string;
+  /** An application may fail because of it. The command then exits with 1. */
+  readonly isLoss: boolean;
+}
+
+export type ListDifference = (difference: Difference) => void;
+
+export const loss = (message: string): Difference => ({ message, isLoss: true });
+export const note = (message: string): Difference => ({ message, isLoss: false });
+
+const NEW_KEY = 'Give the application another key: predastore user add NAME --bucket BUCKET';
+const REWRITE = 'Change the policy at MinIO and import again';
+
+export const DIFFERENCES = {
+  keyId: loss(`Not imported: an access key id here has 3 to 128 letters, digits and ._@+- only. ${NEW_KEY}`),
+  secret: loss(`Not imported: the secret is longer than 128 characters. ${NEW_KEY}`),
+  external: loss(
+    `Not imported: the parent signs in through LDAP or OpenID Connect, which could no longer end this key. ${NEW_KEY}`,
+  ),
+  unknownParent: (parent: string) =>
+    loss(
+      `Not imported: the parent ${parent} is not in the archive. If that is MinIO's root user, run this again with --root-user ${parent}. Otherwise the key has no rights at MinIO; remove it there.`,
+    ),
+  tooLarge: loss(
+    `Not imported: the policies are too large or too complex for one inline policy. ${REWRITE}, for example with patterns instead of lists of buckets.`,
+  ),
+  refused: (reason: string) => loss(`Not imported: ${reason} ${REWRITE}.`),
+  droppedAllow: (policy: string, part: string) =>
+    loss(
+      `An Allow of ${policy} grants less or nothing, because ${part} does not mean the same here. Grant the access with aws iam put-user-policy.`,
+    ),
+  widenedDeny: (policy: string, part: string) =>
+    loss(`A Deny of ${policy} applies more widely, because ${part} does not mean the same here. ${REWRITE}.`),
+  notResource: loss(
+    `A NotResource became a Deny, which also overrides the other Allow statements for those resources. ${REWRITE}.`,
+  ),
+  versionListing: note(
+    `A Deny of s3:ListBucket or s3:ListBucketVersions refuses listings of versions here, which MinIO allowed through the other action. If they are needed: ${REWRITE.toLowerCase()}.`,
+  ),
+  questionMark: note(
+    'A ? in a resource matches one character here, and one byte at MinIO. Review the policy if keys have characters outside ASCII.',
+  ),
+  sourceIp: note(
+    'A condition on aws:SourceIp is kept. MinIO believed the header X-Forwarded-For, so check which addresses the nodes see behind a proxy.',
+  ),
+  administration: note(
+    'The admin:, kms: and sts: actions are not imported, and no imported user is an administrator. For one, run: predastore key create',
+  ),
+  replication: note(
+    'The rights to configure replication and to write replicas are not imported. For a replicating site, run: predastore key create --replication',
+  ),
+  missingPolicy: (policy: string) =>
+    note(`The attached policy ${policy} does not exist, and is ignored as at MinIO.`),
+  disabledGroup: (group: string) =>
+    note(`No rights: as at MinIO, the disabled group ${group} suspends all policies of its members.`),
+  noRights: note('No rights, as at MinIO. To grant some, use aws iam put-user-policy.'),
+  externalUsers: note(
+    'The archive attaches policies to users of LDAP or OpenID Connect, which are not imported. Create roles for them: see docs/roles.md.',
+  ),
+  bucketPolicies: note(
+    'A Deny in a bucket policy also applies to the imported users here. MinIO applied it to anonymous requests only.',
+  ),
+  revoked: note(
+    'The key was revoked here, and is not created again. To import it anyway, run predastore user remove for its user first.',
+  ),
+  absent: note('No longer in the archive, so the key is inactive. Add --delete to remove its user.'),
+  otherKeys: loss(
+    'The user has further keys that were created here, and they still work. Revoke them with predastore key revoke, or remove the user.',
+  ),
+} as const;

@@ -1,0 +1,107 @@
+// Runs `predastore import --iam`: reads MinIO's export, and imports its identities as an operator.
+
+import { createReadStream } from 'node:fs';
+import { messageOf } from '../../../../../base/core/errors.ts';
+import { ACCOUNT_ID } from '../../../../../contracts/accounts.ts';
+import type { Environment } from '../../../../../net/client/environment.ts';
+import type { Input } from '../../../command-table.ts';
+import { CommandError, EXIT, misuse } from '../../../command.ts';
+import { clusterAccess, type ClusterAccess } from '../../../commands/cluster-access.ts';
+import { NodeCalls } from '../../../commands/node-calls.ts';
+import { ACCESS } from '../../../shared-options.ts';
+import { applyIdentities } from './apply-identities.ts';
+import { DIFFERENCES } from './differences.ts';
+import { IdentityReport } from './identity-report.ts';
+import { ARCHIVE_BYTES_MAX, readExport, type MinioExport } from './minio-export.ts';
+import { planIdentities } from './plan-identities.ts';
+import { ArchiveProblem } from './zip-archive.ts';
+
+type Flags = Input<'import'>['flags'];
+
+const OPTIONS = [
+  ...['iam', 'root-user', 'dry-run', 'delete', 'account', 'json', 'quiet'],
+  ...Object.keys(ACCESS.options).map((syntax) => syntax.replace(/^--| .*/g, '')),
+];
+
+/** Resolves with the exit code: zero if no application loses access. */
+export async function importIdentities(
+  file: string,
+  { flags, environment }: Input<'import'>,
+): Promise<number> {
+  const other = Object.keys(flags).find((option) => !OPTIONS.includes(option));
+  if (other !== undefined)
+    throw misuse(`--${other} does not apply to --iam. Import buckets and identities with separate commands.`);
+  const found = await exportIn(file);
+  const rootUser = flags['root-user'];
+  if (rootUser !== undefined && found.users.has(rootUser))
+    throw misuse(
+      `--root-user: ${rootUser} is an ordinary user in the archive. Give MinIO's MINIO_ROOT_USER.`,
+    );
+  const planned = planIdentities(found, rootUser);
+  const access = operatorAccess(flags, environment);
+  const account = accountOf(flags, environment, access);
+  const report = new IdentityReport();
+  const calls = await NodeCalls.connect(access);
+  try {
+    const [isDryRun, deletes] = [flags['dry-run'] === true, flags.delete === true];
+    const knowsRootUser = rootUser !== undefined;
+    await applyIdentities(planned, { calls, account, report, isDryRun, deletes, knowsRootUser });
+  } finally {
+    await calls.close();
+  }
+  if (found.externalPolicies.size > 0) report.list(DIFFERENCES.externalUsers);
+  if (planned.length > 0) report.list(DIFFERENCES.bucketPolicies);
+  return report.print(flags, account);
+}
+
+async function exportIn(file: string): Promise<MinioExport> {
+  try {
+    return readExport(await bytesIn(file));
+  } catch (error) {
+    if (!(error instanceof ArchiveProblem)) throw error;
+    throw new CommandError(
+      EXIT.failed,
+      `${file === '-' ? 'the standard input' : file} is not a usable export of MinIO's identities: ${error.message}. Create one with "mc admin cluster iam export ALIAS". Nothing was changed.`,
+    );
+  }
+}
+
+async function bytesIn(file: string): Promise<Buffer> {
+  if (file === '-' && process.stdin.isTTY)
+    throw misuse('--iam - reads the archive from a pipe. With kubectl or docker, use exec -i without -t.');
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  try {
+    for await (const chunk of (file === '-'
+      ? process.stdin
+      : createReadStream(file)) as AsyncIterable<Buffer>) {
+      bytes += chunk.length;
+      if (bytes > ARCHIVE_BYTES_MAX) break;
+      chunks.push(chunk);
+    }
+  } catch (error) {
+    throw misuse(`--iam ${file}: ${messageOf(error)}`, error);
+  }
+  if (bytes > ARCHIVE_BYTES_MAX) throw new ArchiveProblem(`it is larger than ${ARCHIVE_BYTES_MAX} bytes`);
+  return Buffer.concat(chunks);
+}
+
+/** Throws if NATS_URL would send the buckets to another cluster than the one that an operator finds. */
+function operatorAccess(flags: Flags, environment: Environment): ClusterAccess {
+  const access = clusterAccess({ flags, cluster: undefined }, environment);
+  const given = (flags.nats ?? flags['config-dir']) === undefined ? (environment['NATS_URL'] ?? '') : '';
+  const addressOf = (url: string): string => url.trim().replace(/^\w+:\/\//, '');
+  const known = access.natsUrls.map(addressOf);
+  if (given === '' || given.split(',').some((url) => known.includes(addressOf(url)))) return access;
+  throw misuse(
+    '--iam needs an operator of the cluster that NATS_URL names. Run it on a node of that cluster, or add --nats and the --nkey of an operator.',
+  );
+}
+
+/** The account that an import of buckets uses. */
+function accountOf(flags: Flags, environment: Environment, { config }: ClusterAccess): string {
+  const given = flags.account ?? environment['PREDASTORE_ACCOUNT'] ?? '';
+  const account = given === '' ? config?.credentials[0]?.accountId : given;
+  if (account !== undefined && new RegExp(ACCOUNT_ID).test(account)) return account;
+  throw misuse('--iam needs the account that owns the buckets: pass --account with a name or twelve digits');
+}

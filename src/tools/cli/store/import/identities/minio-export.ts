@@ -1,0 +1,127 @@
+// Reads and validates the archive of `mc admin cluster iam export`. Fields and entries that it does not need
+// are ignored. Go writes an empty list or map as null.
+
+import { IMPORTED_USERS_MAX } from '../../../../../contracts/accounts.ts';
+import {
+  anyFields,
+  fields,
+  is,
+  list,
+  mapOf,
+  oneOf,
+  text,
+  that,
+  type Check,
+  type TypeOf,
+} from '../../../../../contracts/stored-fields.ts';
+import { isPlainName, membersOf, quoted } from './archived-json.ts';
+import { ArchiveProblem, openZip } from './zip-archive.ts';
+
+export const ARCHIVE_BYTES_MAX = 32 * 1024 * 1024;
+const FOLDER = 'iam-assets/';
+/** MinIO's own minimum. */
+const SECRET_BYTES_MIN = 8;
+const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)$/;
+
+type Many<T> = T | readonly T[] | null;
+
+function orNull<T>(check: Check<T>): Check<T | null> {
+  return (value) => (value === null ? undefined : check(value));
+}
+
+/** One value or a list of them. */
+function many<T>(check: Check<T>): Check<Many<T>> {
+  return orNull((value) => (Array.isArray(value) ? list(check)(value) : check(value)));
+}
+
+export function allOf<T>(value: Many<T> | undefined): readonly T[] {
+  return value === undefined || value === null ? [] : ([value].flat() as T[]);
+}
+
+const name = that(text, isPlainName);
+const secretKey = that(text, (secret) => Buffer.byteLength(secret) >= SECRET_BYTES_MIN);
+const time = that(text, (value) => TIME.test(value) && !Number.isNaN(Date.parse(value)));
+const scalar: Check<string | number | boolean> = is((value) => typeof value !== 'object');
+
+const STATEMENT_FIELDS = {
+  Sid: text,
+  Action: many(text),
+  NotAction: many(text),
+  Resource: many(text),
+  NotResource: many(text),
+  Condition: orNull(mapOf(mapOf(many(scalar)))),
+};
+// An unknown field may restrict the statement, so it cannot be ignored.
+const statement = that(
+  fields({ Effect: oneOf('Allow', 'Deny') }, STATEMENT_FIELDS),
+  (value) =>
+    Object.keys(value).every((field) => field === 'Effect' || Object.hasOwn(STATEMENT_FIELDS, field)) &&
+    allOf(value.Action).length + allOf(value.NotAction).length > 0,
+);
+const policy = fields({ Statement: many(statement) }, { Version: text, ID: text });
+const user = fields({ secretKey, status: oneOf('enabled', 'disabled') }, {});
+const group = fields({ status: oneOf('enabled', 'disabled'), members: orNull(list(name)) }, {});
+/** The names of policies, separated by commas. */
+const mapping = fields({ policy: that(text, (names) => names.split(',').every(isPlainName)) }, {});
+const serviceAccount = that(
+  fields(
+    {
+      parent: name,
+      accessKey: name,
+      secretKey,
+      status: oneOf('on', 'off', 'enabled', 'disabled'),
+      claims: anyFields,
+      sessionPolicy: orNull(policy),
+    },
+    { groups: orNull(list(name)), expiration: orNull(time) },
+  ),
+  ({ claims, sessionPolicy, parent }) =>
+    claims['parent'] === parent &&
+    claims['sa-policy'] === (sessionPolicy === null ? 'inherited-policy' : 'embedded-policy'),
+);
+
+export type MinioStatement = TypeOf<typeof statement>;
+export type MinioPolicy = TypeOf<typeof policy>;
+export type ServiceAccount = TypeOf<typeof serviceAccount>;
+type Named<C> = ReadonlyMap<string, TypeOf<C>>;
+
+export interface MinioExport {
+  readonly policies: Named<typeof policy>;
+  readonly users: Named<typeof user>;
+  readonly groups: Named<typeof group>;
+  readonly serviceAccounts: Named<typeof serviceAccount>;
+  readonly userPolicies: Named<typeof mapping>;
+  readonly groupPolicies: Named<typeof mapping>;
+  /** Of the users of LDAP and OpenID Connect. */
+  readonly externalPolicies: Named<typeof mapping>;
+}
+
+/** Throws ArchiveProblem. */
+export function readExport(archive: Buffer): MinioExport {
+  const entryNamed = openZip(archive, ARCHIVE_BYTES_MAX);
+  const read = <T>(file: string, check: Check<T>): ReadonlyMap<string, T> => {
+    const bytes = entryNamed(FOLDER + file);
+    if (bytes === undefined) throw new ArchiveProblem(`it has no ${FOLDER}${file}`);
+    return membersOf(file, bytes, check);
+  };
+  const found = {
+    policies: read('policies.json', policy),
+    users: read('users.json', user),
+    groups: read('groups.json', group),
+    serviceAccounts: read('svcaccts.json', serviceAccount),
+    userPolicies: read('user_mappings.json', mapping),
+    groupPolicies: read('group_mappings.json', mapping),
+    externalPolicies: read('stsuser_mappings.json', mapping),
+  };
+  requireDistinctKeys(found);
+  return found;
+}
+
+function requireDistinctKeys({ users, serviceAccounts }: MinioExport): void {
+  if (users.size + serviceAccounts.size > IMPORTED_USERS_MAX)
+    throw new ArchiveProblem(`it has more than ${IMPORTED_USERS_MAX} users and service accounts`);
+  for (const [id, { accessKey }] of serviceAccounts) {
+    if (users.has(id)) throw new ArchiveProblem(`${quoted(id)} is both a user and a service account`);
+    if (accessKey !== id) throw new ArchiveProblem(`the service account ${quoted(id)} has two ids`);
+  }
+}

@@ -1,0 +1,218 @@
+// Decides which user each identity of a MinIO export becomes. A service account becomes a user of its own,
+// because all keys of a user have the same rights and the same expiry.
+
+import { hash } from 'node:crypto';
+import { PolicyProblem } from '../../../../../auth/policy/document.ts';
+import { openEnforceable } from '../../../../../auth/policy/enforceable.ts';
+import { refuseDerivedNames } from '../../../../../auth/policy/snapshot-names.ts';
+import { getOrCreate } from '../../../../../base/core/maps.ts';
+import {
+  IMPORTED_KEY_ID,
+  IMPORTED_SECRET_CHARACTERS_MAX,
+  USER_NAME_CHARACTERS_MAX,
+} from '../../../../../contracts/accounts.ts';
+import type { RequestOf } from '../../../../../contracts/operations.ts';
+import type { PolicyLayers } from './action-rules.ts';
+import { quoted } from './archived-json.ts';
+import { DIFFERENCES, type Difference, type ListDifference } from './differences.ts';
+import { inlinePolicyOf } from './inline-policy.ts';
+import type { MinioCaller } from './minio-conditions.ts';
+import { allOf, type MinioExport, type MinioPolicy, type ServiceAccount } from './minio-export.ts';
+import { resolveStatement } from './resolve-statements.ts';
+import { TooComplex } from './resource-patterns.ts';
+
+/** The policies of one identity together, as JSON. */
+const POLICY_CHARACTERS_MAX = 256 * 1024;
+const NEVER = '0001-01-01T00:00:00Z';
+const KEY_ID = new RegExp(IMPORTED_KEY_ID);
+/** MinIO copies these from the session of an LDAP or OpenID Connect user to its service accounts. */
+const EXTERNAL_CLAIMS = ['ldapUser', 'ldapUsername', 'iss', 'sub', 'roleArn'];
+const ROOT_POLICY: MinioPolicy = {
+  Statement: { Effect: 'Allow', Action: ['s3:*', 'admin:*'], Resource: '*' },
+};
+
+export interface PlannedIdentity {
+  readonly id: string;
+  /** Absent if it cannot be imported. */
+  readonly user?: NonNullable<RequestOf<'AdminImportUser'>['user']>;
+  /** Set for a service account whose parent is neither in the archive nor the named root user. */
+  readonly unknownParent?: string;
+  readonly differences: readonly Difference[];
+}
+
+/** By their titles in messages. */
+type Policies = ReadonlyMap<string, MinioPolicy>;
+
+interface Candidate {
+  readonly id: string;
+  readonly name: string;
+  readonly secret: string;
+  readonly isActive: boolean;
+  readonly expires?: string | undefined;
+  readonly caller: MinioCaller;
+  /** Each layer must allow a request. */
+  readonly layers: (list: ListDifference) => readonly Policies[];
+}
+
+interface Translation {
+  readonly policy?: string;
+  readonly differences: readonly Difference[];
+}
+
+/** `rootUser` is the name of MinIO's root user, which the archive does not tell. */
+export function planIdentities(found: MinioExport, rootUser: string | undefined): readonly PlannedIdentity[] {
+  const planner = new Planner(found, rootUser);
+  return [
+    ...[...found.users].map(([id, { secretKey, status }]) =>
+      planner.user(id, secretKey, status === 'enabled'),
+    ),
+    ...[...found.serviceAccounts.values()].map((account) => planner.serviceAccount(account)),
+  ];
+}
+
+class Planner {
+  readonly #found: MinioExport;
+  readonly #rootUser: string | undefined;
+  readonly #groupsOfUser = new Map<string, string[]>();
+  readonly #sizes = new Map<MinioPolicy, number>();
+  /** By the resolved statements, which many identities share. */
+  readonly #translations = new Map<string, Translation>();
+
+  constructor(found: MinioExport, rootUser: string | undefined) {
+    this.#found = found;
+    this.#rootUser = rootUser;
+    for (const [group, { members }] of found.groups)
+      for (const member of new Set(members)) getOrCreate(this.#groupsOfUser, member, () => []).push(group);
+  }
+
+  user(id: string, secret: string, isActive: boolean): PlannedIdentity {
+    const caller = { userName: id, type: 'User', groups: [] } as const;
+    return this.#plan({
+      id,
+      name: id,
+      secret,
+      isActive,
+      caller,
+      layers: (list) => [this.#attached(caller, list)],
+    });
+  }
+
+  serviceAccount(account: ServiceAccount): PlannedIdentity {
+    const { accessKey: id, parent, claims } = account;
+    const { users, externalPolicies } = this.#found;
+    const parentUser = users.get(parent);
+    const isOfRoot = parentUser === undefined && parent === this.#rootUser;
+    if (EXTERNAL_CLAIMS.some((claim) => claim in claims)) return { id, differences: [DIFFERENCES.external] };
+    if (parentUser === undefined && !isOfRoot)
+      return externalPolicies.has(parent)
+        ? { id, differences: [DIFFERENCES.external] }
+        : { id, unknownParent: parent, differences: [DIFFERENCES.unknownParent(quoted(parent))] };
+    const type = isOfRoot ? 'Account' : 'AssumedRole';
+    const caller = { userName: parent, type, groups: allOf(account.groups) } as const;
+    return this.#plan({
+      id,
+      name: nameOf(account),
+      secret: account.secretKey,
+      isActive: ['on', 'enabled'].includes(account.status) && parentUser?.status !== 'disabled',
+      expires: expiryOf(account),
+      caller,
+      layers: (list) => [
+        isOfRoot ? new Map([['the root user', ROOT_POLICY]]) : this.#attached(caller, list),
+        ...ownLayersOf(account),
+      ],
+    });
+  }
+
+  #plan({ id, name, secret, isActive, expires, caller, layers }: Candidate): PlannedIdentity {
+    if (!KEY_ID.test(id)) return { id, differences: [DIFFERENCES.keyId] };
+    if (secret.length > IMPORTED_SECRET_CHARACTERS_MAX) return { id, differences: [DIFFERENCES.secret] };
+    const listed: Difference[] = [];
+    const list: ListDifference = (difference) => void listed.push(difference);
+    const { policy, differences } = this.#translate(layers(list), caller, list);
+    if (policy === undefined) return { id, differences };
+    const user = {
+      name: name.slice(0, USER_NAME_CHARACTERS_MAX),
+      secret_access_key: secret,
+      is_active: isActive,
+      policy,
+      ...(expires !== undefined && { expires }),
+    };
+    return { id, user, differences: [...listed, ...differences] };
+  }
+
+  /** The policies of a user and of its groups. */
+  #attached({ userName, groups: claimed }: MinioCaller, list: ListDifference): Policies {
+    const { groups, policies, userPolicies, groupPolicies } = this.#found;
+    const own = this.#groupsOfUser.get(userName) ?? [];
+    const isEnabled = (group: string): boolean => groups.get(group)?.status === 'enabled';
+    const disabled = own.find((group) => !isEnabled(group));
+    if (disabled !== undefined) {
+      list(DIFFERENCES.disabledGroup(quoted(disabled)));
+      return new Map();
+    }
+    const ofGroups = [...own, ...claimed.filter(isEnabled)].map((group) => groupPolicies.get(group));
+    const names = [userPolicies.get(userName), ...ofGroups].flatMap((one) => one?.policy.split(',') ?? []);
+    const attached = new Map<string, MinioPolicy>();
+    for (const name of new Set(names.filter((one) => one.trim() !== '').sort())) {
+      const policy = policies.get(name);
+      if (policy === undefined) list(DIFFERENCES.missingPolicy(quoted(name)));
+      else attached.set(`the policy ${JSON.stringify(name)}`, policy);
+    }
+    return attached;
+  }
+
+  #translate(layers: readonly Policies[], caller: MinioCaller, list: ListDifference): Translation {
+    const characters = layers
+      .flatMap((layer) => [...layer.values()])
+      .reduce((sum, one) => sum + getOrCreate(this.#sizes, one, () => JSON.stringify(one).length), 0);
+    if (characters > POLICY_CHARACTERS_MAX) return { differences: [DIFFERENCES.tooLarge] };
+    if (layers.every((layer) => [...layer.values()].some(allowsAdministration)))
+      list(DIFFERENCES.administration);
+    const resolved = layers.map((layer) =>
+      [...layer].flatMap(([title, { Statement }]) =>
+        allOf(Statement).flatMap((statement) => resolveStatement(statement, { caller, title, list })),
+      ),
+    );
+    return getOrCreate(this.#translations, hash('sha256', JSON.stringify(resolved)), () =>
+      translate(resolved),
+    );
+  }
+}
+
+function translate(layers: PolicyLayers): Translation {
+  const differences = new Set<Difference>();
+  try {
+    const policy = inlinePolicyOf(layers, (difference) => void differences.add(difference));
+    openEnforceable(policy);
+    refuseDerivedNames(policy);
+    return { policy, differences: [...differences] };
+  } catch (error) {
+    if (error instanceof TooComplex) return { differences: [DIFFERENCES.tooLarge] };
+    if (error instanceof PolicyProblem) return { differences: [DIFFERENCES.refused(error.message)] };
+    throw error;
+  }
+}
+
+function allowsAdministration({ Statement }: MinioPolicy): boolean {
+  return allOf(Statement).some(
+    ({ Effect, Action }) =>
+      Effect === 'Allow' && allOf(Action).some((one) => /^(admin:|kms:|sts:|\*$)/.test(one)),
+  );
+}
+
+/** `PARENT=ID` keeps a service account beside its parent in a list. No id at MinIO has that sign. */
+function nameOf({ parent, accessKey }: ServiceAccount): string {
+  return KEY_ID.test(parent) ? `${parent}=${accessKey}` : accessKey;
+}
+
+/** MinIO writes the year 1 or the start of 1970 for a key that never expires. */
+function expiryOf({ expiration }: ServiceAccount): string | undefined {
+  const timeMs = Date.parse(expiration ?? NEVER);
+  return timeMs === 0 || timeMs === Date.parse(NEVER) ? undefined : new Date(timeMs).toISOString();
+}
+
+/** MinIO's console stores a policy without any field for a service account that has its parent's rights. */
+function ownLayersOf({ sessionPolicy: policy }: ServiceAccount): readonly Policies[] {
+  if (policy === null || (policy.Statement === null && !policy.Version && !policy.ID)) return [];
+  return [new Map([["the service account's policy", policy]])];
+}
