@@ -56,7 +56,10 @@ export function resolveStatement(
 }
 
 /** Whether the statement is about MinIO's action `s3:NAME`. Case matters there. */
-export function namesMinioAction({ actions, notActions }: ResolvedStatement, name: string): boolean {
+export function namesMinioAction(
+  { actions, notActions }: Pick<ResolvedStatement, 'actions' | 'notActions'>,
+  name: string,
+): boolean {
   const matches = (pattern: string): boolean =>
     matchesWildcard(pattern, `s3:${name}`) || (pattern === 's3:GetObjectVersion' && name === 'GetObject');
   return (actions.length === 0 || actions.some(matches)) && !notActions.some(matches);
