@@ -8,6 +8,7 @@ import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { BucketSettings } from '../../../../src/tools/cli/store/import/bucket-settings.ts';
 import { SourceError, stopIfFatal } from '../../../../src/tools/cli/store/import/failures.ts';
 import { LocalListing } from '../../../../src/tools/cli/store/import/local-listing.ts';
+import { withMinioMeaning } from '../../../../src/tools/cli/store/import/minio-bucket-policy.ts';
 import { portablePolicy } from '../../../../src/tools/cli/store/import/portable-policy.ts';
 import { S3Source } from '../../../../src/tools/cli/store/import/s3-source.ts';
 import { withIds } from '../../../../src/tools/cli/store/import/version-ids.ts';
@@ -60,6 +61,42 @@ describe('a policy', () => {
   ])('loses an Allow with %j, and every Allow if a Deny has it', (naming) => {
     expect(keptOf(allow, { ...allow, ...naming })).toEqual([[allow], true]);
     expect(keptOf(allow, { ...deny, ...naming })).toEqual([[{ ...deny, ...naming }], true]);
+  });
+
+  describe('from MinIO', () => {
+    const translated = (...Statement) =>
+      JSON.parse(withMinioMeaning(JSON.stringify({ Statement })) ?? '{}').Statement;
+    const only = (Effect, actions) => ({ Effect, Principal: '*', Resource: '*', ...actions });
+
+    test('stays as it is if it only allows', () => {
+      const text = JSON.stringify({ Statement: [allow, { ...allow, Action: 's3:*' }] }, undefined, 1);
+      expect(withMinioMeaning(text)).toBe(text);
+    });
+
+    test('with a Deny applies to anonymous requests only, and keeps its conditions', () => {
+      const anonymous = { 'aws:PrincipalType': 'Anonymous' };
+      const Condition = { StringEquals: { 'aws:Referer': 'a' }, Bool: { 'aws:SecureTransport': 'true' } };
+      expect(translated({ ...allow, Condition }, deny).map((one) => one.Condition)).toEqual([
+        { ...Condition, StringEquals: { 'aws:Referer': 'a', ...anonymous } },
+        { StringEquals: anonymous },
+      ]);
+    });
+
+    test.each([
+      ['Deny', { Action: 's3:GetObject' }, { Action: ['s3:GetObject', 's3:GetObjectVersion'] }],
+      ['Deny', { Action: ['s3:GetObjectVersion'] }, { Action: ['s3:GetObjectVersion', 's3:GetObject'] }],
+      ['Deny', { Action: 's3:Del*Object' }, { Action: ['s3:Del*Object', 's3:DeleteObjectVersion'] }],
+      ['Deny', { NotAction: 's3:DeleteObjectVersion' }, { Action: ['s3:*'] }],
+      ['Allow', { NotAction: 's3:GetObject' }, { NotAction: ['s3:GetObject', 's3:GetObjectVersion'] }],
+      ['Allow', { Action: ['s3:DeleteObjectVersion', 's3:GetObject'] }, { Action: ['s3:GetObject'] }],
+    ])('opens no version that MinIO refuses: %s %j', (Effect, written, here) => {
+      const [{ Condition: _, ...statement }] = translated(only(Effect, written));
+      expect(statement).toEqual(only(Effect, here));
+    });
+
+    test('is not copied if it has no effect there', () => {
+      expect(translated(only('Allow', { Action: 's3:DeleteObjectVersion' }))).toBeUndefined();
+    });
   });
 
   test('allows nothing while the Block Public Access of the source is unreadable, or skipped', async () => {

@@ -152,8 +152,9 @@ export class BucketSettings {
   }
 
   async #read(name: string, setting: Setting): Promise<void> {
-    const text = await this.#parts.source.setting(this.#bucket, setting.query);
-    const parsed = text === undefined ? { value: undefined } : parse(setting, text);
+    const { source } = this.#parts;
+    const text = await source.setting(this.#bucket, setting.query);
+    const parsed = text === undefined ? { value: undefined } : parse(setting, text, source);
     const document = digestOf(text === undefined ? text : (setting.normalize?.(text) ?? text));
     this.#wanted.push({ name, setting, document, sources: [document, digestOf(parsed)], ...parsed });
   }
@@ -366,9 +367,11 @@ function isFrom({ sources }: Wanted, known: Known): boolean {
 }
 
 /** A document that this cluster cannot read counts as no setting, so that an outdated copy is removed. */
-function parse(setting: Setting, text: string): Parsed<unknown> {
+function parse(setting: Setting, text: string, { isMinio }: S3Source): Parsed<unknown> {
   try {
-    return setting.parse(text);
+    const parsed = setting.parse(text);
+    if (!isMinio || parsed.value === undefined || setting.fromMinio === undefined) return parsed;
+    return { ...parsed, value: setting.fromMinio(parsed.value) };
   } catch (error) {
     if (!isS3Error(error)) throw error;
     return { value: undefined, leftOut: reasonOf(error) };

@@ -6,7 +6,7 @@
 
 import { S3Error } from '../../../../contracts/s3-errors.ts';
 
-type Statement = Readonly<Record<string, unknown>>;
+export type Statement = Readonly<Record<string, unknown>>;
 
 /** Policy variables, and the condition keys that describe the caller or its network at AWS. */
 const ABOUT_CALLER = /\$\{|"(aws:(user|principal|source(acc|arn|owner|org|vpc))|jwt:|ldap:|sts:|svc:)/i;
@@ -50,7 +50,7 @@ export function withSortedLists(text: string): string {
   }
 }
 
-function statementsOf(text: string): readonly Statement[] {
+export function statementsOf(text: string): readonly Statement[] {
   const statements: unknown[] = [documentOf(text)['Statement']].flat();
   if (statements.every(isObject)) return statements;
   throw new S3Error('MalformedPolicy', 'The policy has no valid statements.');
@@ -66,19 +66,19 @@ function documentOf(text: string): Statement {
   return isObject(document) ? document : {};
 }
 
-function withStatements(text: string, statements: readonly Statement[]): string | undefined {
+export function withStatements(text: string, statements: readonly Statement[]): string | undefined {
   return statements.length === 0 ? undefined : JSON.stringify({ ...documentOf(text), Statement: statements });
 }
 
-function isObject(value: unknown): value is Statement {
+export function isObject(value: unknown): value is Statement {
   return typeof value === 'object' && value !== null;
 }
 
-function isDeny({ Effect }: Statement): boolean {
+export function isDeny({ Effect }: Statement): boolean {
   return Effect === 'Deny';
 }
 
-function namesCaller(statement: Statement): boolean {
+export function namesCaller(statement: Statement): boolean {
   const principal = JSON.stringify(statement['Principal'] ?? null);
   const isEverybody = ['"*"', '{"AWS":"*"}', '{"AWS":["*"]}'].includes(principal);
   return !isEverybody || ABOUT_CALLER.test(JSON.stringify(statement));
