@@ -177,11 +177,16 @@ describe('an import', () => {
       status,
       replica,
       ['DELETE /lacking?website'],
+      ['POST /?snapshots&buckets=lacking'],
       ['DELETE /lacking?publicAccessBlock'],
     ]) {
       expect((await send(here, keyOf('almighty'), request)).status).toBe(403);
       expect((await send(here, owner, request)).status).toBeLessThan(300);
     }
+    const snapshot = await send(here, owner, ['POST /?snapshots&buckets=lacking']);
+    const [name] = /lacking-snap-[^<]+/.exec(snapshot.body);
+    const reads = [owner, keyOf('almighty')].map((key) => statusOf(key, `GET /${name}/a`));
+    expect(await Promise.all(reads)).toEqual([200, 403]);
     const publicRead = ['PUT /lacking/a?acl', { 'x-amz-acl': 'public-read' }];
     expect((await send(here, keyOf('almighty'), publicRead)).status).toBe(403);
   });

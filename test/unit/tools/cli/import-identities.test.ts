@@ -228,6 +228,6 @@ test('an identity that cannot be imported is listed with its remedy', () => {
     },
   });
   expect(planned.filter(({ user }) => user !== undefined)).toEqual([]);
-  const reasons = [/access key id/, /secret is longer/, /LDAP/, /OpenID/, /--root-user "gone"/];
+  const reasons = [/access key id/, /secret is longer/, /LDAP/, /OpenID/, /"gone".*--root-user/];
   expect(planned.map(messagesOf)).toEqual(reasons.map((reason) => expect.stringMatching(reason)));
 });

@@ -4,7 +4,9 @@
 //   1. The cluster checks every identity before the first one is changed.
 //   2. A key that was imported earlier, and is not imported now, ends before anything is granted.
 
-import type { ReplyOf } from '../../../../../contracts/operations.ts';
+import { getOrCreate } from '../../../../../base/core/maps.ts';
+import { inParallel } from '../../../../../base/platform/parallel.ts';
+import type { ReplyOf, RequestOf } from '../../../../../contracts/operations.ts';
 import { isS3Error } from '../../../../../contracts/s3-errors.ts';
 import { CommandError, EXIT, misuse } from '../../../command.ts';
 import type { NodeCalls } from '../../../commands/node-calls.ts';
@@ -15,8 +17,13 @@ import type { IdentityReport } from './identity-report.ts';
 import type { PlannedIdentity } from './plan-identities.ts';
 
 type User = ReplyOf<'AdminRemoveUser'>;
+type Reply = ReplyOf<'AdminImportUser'>;
+/** By the id of the key. */
+type Replies = ReadonlyMap<string, Reply>;
 
 const NAMED_REFUSALS_MAX = 10;
+/** Each import waits for several commits. */
+const CONCURRENT_IMPORTS = 16;
 
 export interface Application {
   readonly calls: NodeCalls;
@@ -42,8 +49,9 @@ export async function applyIdentities(planned: readonly PlannedIdentity[], run: 
     if (user !== undefined) await deactivate(id, user, differences, run);
     else run.report.add({ access_key_id: id, outcome: 'not-imported', is_active: false }, differences);
   }
+  const replies = run.isDryRun ? checked : new Map([...checked, ...(await putAll(planned, checked, run))]);
   for (const identity of planned)
-    await put(identity, checked.get(identity.id), earlier.get(identity.id), run);
+    reportImport(identity, replies.get(identity.id), earlier.get(identity.id), run);
 }
 
 /** Otherwise a forgotten option would deactivate the service accounts of the root user. */
@@ -59,8 +67,8 @@ function requireKnownParents(planned: readonly PlannedIdentity[], earlier: Reado
 async function checkAll(
   planned: readonly PlannedIdentity[],
   { calls, account }: Application,
-): Promise<ReadonlyMap<string, ReplyOf<'AdminImportUser'>>> {
-  const replies = new Map<string, ReplyOf<'AdminImportUser'>>();
+): Promise<Replies> {
+  const replies = new Map<string, Reply>();
   const refusals: { readonly id: string; readonly message: string }[] = [];
   for (const { id, user } of planned) {
     if (user === undefined) continue;
@@ -86,17 +94,34 @@ async function checkAll(
   );
 }
 
-async function put(
+/** Imports what is not up to date. Identities that compete for one user name follow each other. */
+async function putAll(
+  planned: readonly PlannedIdentity[],
+  checked: Replies,
+  { calls, account }: Application,
+): Promise<Replies> {
+  const byName = new Map<string, RequestOf<'AdminImportUser'>[]>();
+  for (const { id, user } of planned) {
+    if (user === undefined || checked.get(id)?.outcome === 'unchanged') continue;
+    getOrCreate(byName, user.name.toLowerCase(), () => []).push({ account, access_key_id: id, user });
+  }
+  const replies = new Map<string, Reply>();
+  const put = async (requests: readonly RequestOf<'AdminImportUser'>[]): Promise<void> => {
+    for (const request of requests)
+      replies.set(request.access_key_id, await calls.askAny('AdminImportUser', request));
+  };
+  await inParallel([...byName.values()], put, CONCURRENT_IMPORTS);
+  return replies;
+}
+
+function reportImport(
   { id, user, differences }: PlannedIdentity,
-  checked: ReplyOf<'AdminImportUser'> | undefined,
+  reply: Reply | undefined,
   earlier: User | undefined,
-  { calls, account, report, isDryRun }: Application,
-): Promise<void> {
-  if (user === undefined || checked === undefined) return;
-  const { name, outcome } =
-    isDryRun || checked.outcome === 'unchanged'
-      ? checked
-      : await calls.askAny('AdminImportUser', { account, access_key_id: id, user });
+  { report }: Application,
+): void {
+  if (user === undefined || reply === undefined) return;
+  const { name, outcome } = reply;
   const isRevoked = outcome === 'revoked';
   report.add({ access_key_id: id, user: name, outcome, is_active: user.is_active && !isRevoked }, [
     ...differences,

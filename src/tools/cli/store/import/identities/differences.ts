@@ -22,7 +22,7 @@ export const DIFFERENCES = {
   ),
   unknownParent: (parent: string) =>
     loss(
-      `Not imported: the parent ${parent} is not in the archive. If that is MinIO's root user, run this again with --root-user ${parent}. Otherwise the key has no rights at MinIO; remove it there.`,
+      `Not imported: the parent ${parent} is not in the archive. If that is MinIO's root user, name it with --root-user. Otherwise the key has no rights at MinIO; remove it there.`,
     ),
   tooLarge: loss(
     `Not imported: the policies are too large or too complex for one inline policy. ${REWRITE}, for example with patterns instead of lists of buckets.`,
@@ -58,7 +58,7 @@ export const DIFFERENCES = {
     note(`No rights: as at MinIO, the disabled group ${group} suspends all policies of its members.`),
   noRights: note('No rights, as at MinIO. To grant some, use aws iam put-user-policy.'),
   externalUsers: note(
-    'The archive attaches policies to users of LDAP or OpenID Connect, which are not imported. Create roles for them: see docs/roles.md.',
+    'The archive attaches policies to users or groups of LDAP or OpenID Connect, which are not imported. Create roles for them: see docs/roles.md.',
   ),
   bucketPolicies: note(
     'A Deny in a bucket policy also applies to the imported users here. MinIO applied it to anonymous requests only.',

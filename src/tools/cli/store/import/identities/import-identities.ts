@@ -32,11 +32,7 @@ export async function importIdentities(
   if (other !== undefined)
     throw misuse(`--${other} does not apply to --iam. Import buckets and identities with separate commands.`);
   const found = await exportIn(file);
-  const rootUser = flags['root-user'];
-  if (rootUser !== undefined && found.users.has(rootUser))
-    throw misuse(
-      `--root-user: ${rootUser} is an ordinary user in the archive. Give MinIO's MINIO_ROOT_USER.`,
-    );
+  const rootUser = rootUserOf(flags, found);
   const planned = planIdentities(found, rootUser);
   const access = operatorAccess(flags, environment);
   const account = accountOf(flags, environment, access);
@@ -49,9 +45,16 @@ export async function importIdentities(
   } finally {
     await calls.close();
   }
-  if (found.externalPolicies.size > 0) report.list(DIFFERENCES.externalUsers);
+  const hasExternalGroups = [...found.groupPolicies.keys()].some((group) => !found.groups.has(group));
+  if (found.externalPolicies.size > 0 || hasExternalGroups) report.list(DIFFERENCES.externalUsers);
   if (planned.length > 0) report.list(DIFFERENCES.bucketPolicies);
   return report.print(flags, account);
+}
+
+function rootUserOf({ 'root-user': name }: Flags, { users }: MinioExport): string | undefined {
+  if (name === undefined || (name !== '' && !users.has(name))) return name;
+  const problem = name === '' ? 'the name is empty' : `${name} is an ordinary user in the archive`;
+  throw misuse(`--root-user: ${problem}. Give the value of MinIO's MINIO_ROOT_USER, or omit the option.`);
 }
 
 async function exportIn(file: string): Promise<MinioExport> {

@@ -1,0 +1,75 @@
+// AdminImportUser with a table that fails after any number of writes.
+
+import { randomBytes } from 'node:crypto';
+import { expect, test } from '@jest/globals';
+import { SecretCipher } from '../../../../src/auth/secret-cipher.ts';
+import { silentLogger as logger } from '../../../../src/base/platform/log.ts';
+import { systemRandom as random } from '../../../../src/base/platform/random.ts';
+import { ImportedUsers } from '../../../../src/features/accounts/imported-users.ts';
+import { allow, policyOf } from '../../../support/tenants/iam-callers.ts';
+
+const account = '111122223333';
+const userOf = (action, more) => ({ name: 'app', is_active: true, policy: policyOf(allow(action)), ...more });
+const FIRST = userOf('s3:GetObject', { secret_access_key: 'first-secret' });
+const SECOND = userOf('s3:PutObject', {
+  secret_access_key: 'later-secret',
+  expires: '2099-01-01T00:00:00.000Z',
+});
+
+function bench() {
+  const records = new Map();
+  const limit = { writes: Infinity };
+  const write = (record) => {
+    if ((limit.writes -= 1) < 0) throw new Error('interrupted');
+    records.set(record.id, record);
+    return record;
+  };
+  const keys = {
+    catchUp: async () => {},
+    get: (id) => records.get(id),
+    count: () => records.size,
+    ofAccount: () => [...records.values()],
+    add: async (record) => !records.has(record.id) && write(record) === record,
+    change: async (id, changed) => (records.has(id) ? write(changed(records.get(id))) : undefined),
+  };
+  const cipher = new SecretCipher(randomBytes(32));
+  const iam = { keys, random, logger, isFinalized: () => true, requireCapacity: () => {}, buckets: () => [] };
+  const service = { nowMs: () => 0, identities: { identityOf: () => undefined } };
+  const users = new ImportedUsers({
+    keys,
+    cipher,
+    iam,
+    service,
+    logger,
+    credentials: { find: () => undefined },
+  });
+  /** The secret that works, and what it may do. */
+  const usable = () => {
+    const key = records.get('app');
+    if (key === undefined || key.status !== undefined) return undefined;
+    const { policy, expires } = records.get(key.derived.user);
+    return { ...FIRST, secret_access_key: cipher.decrypt('app', key.secret), policy, expires };
+  };
+  return { limit, usable, put: (user) => users.put({ account, access_key_id: 'app', user }) };
+}
+
+test.each([
+  ['creation', undefined, 4],
+  ['change', FIRST, 3],
+])(
+  'an interrupted %s pairs no secret with other rights, and a repetition completes it',
+  async (_, before, steps) => {
+    for (let writes = 0; writes < steps; writes += 1) {
+      const { limit, usable, put } = bench();
+      if (before !== undefined) await put(before);
+      limit.writes = writes;
+      await expect(put(SECOND)).rejects.toThrow('interrupted');
+      expect(usable()).toEqual(writes === 0 ? before : undefined);
+      limit.writes = Infinity;
+      await put(SECOND);
+      expect(usable()).toEqual(SECOND);
+      limit.writes = 0;
+      expect((await put(SECOND)).outcome).toBe('unchanged');
+    }
+  },
+);
