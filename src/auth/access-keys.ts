@@ -170,7 +170,7 @@ export class AccessKeys implements CredentialSource, IdentitySource {
   }
 }
 
-/** MinIO applies a bucket policy to anonymous requests only. As a boundary, the user's policy must allow all. */
+/** MinIO applies bucket policies to anonymous requests only, so the user's own policy is a boundary. */
 function withMinioRules(user: Identity, policies: readonly Policy[]): Identity {
   return { ...user, policies: policies.map((one) => ({ ...one, boundary: 'identity' })), isFromMinio: true };
 }

@@ -33,8 +33,8 @@ export interface Identity {
   /** It cannot use the admin API, whatever its account and its policies are. */
   readonly neverOperator?: true;
   /**
-   * A user that was imported from MinIO, whose rules it keeps: only its own policies grant it anything, it may
-   * list the buckets that it can use, and it is told that a key which it may read does not exist.
+   * A user that was imported from MinIO, whose rules it keeps: only its own policies grant it anything, it
+   * may list the buckets that it can use, and it is told that a key which it may read does not exist.
    */
   readonly isFromMinio?: true;
   /** The identity that signed the request, if it acts here as another account. */
