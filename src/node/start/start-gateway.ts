@@ -40,6 +40,7 @@ export function gatewayOptionsOf(plan: GatewayPlan, runtime: Runtime): GatewayOp
     anyRegion: config.s3.anyRegion,
     defaultCorsOrigins: config.s3.defaultCorsOrigins,
     publicEndpoint: config.s3.publicEndpoint,
+    nodesInProcess: 1 + config.nodes.filter(({ runBy }) => runBy === plan.node.id).length,
     ...hostNamesOf(plan),
     clock,
     random: runtime.random,

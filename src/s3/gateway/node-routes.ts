@@ -16,8 +16,8 @@ import { isS3Error } from '../../contracts/s3-errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { isAdminCall } from './admin-calls.ts';
 import { CONSOLE_PATH, type ConsolePages } from './console-pages.ts';
-import { MINIO_PROBES, minioProbeOf } from './minio/health-checks.ts';
-import type { S3Client } from './s3-client.ts';
+import { asksForMaintenance, MINIO_PROBES, minioProbeOf } from './minio/health-checks.ts';
+import { MaintenanceCheck, type MaintenanceOptions } from './minio/maintenance-check.ts';
 import { isSignInCall } from './sign-in-calls.ts';
 
 export interface Readiness {
@@ -43,8 +43,7 @@ export interface JoinHttpResponse {
 
 export type JoinHandler = (request: JoinHttpRequest, response: JoinHttpResponse) => Promise<boolean>;
 
-export interface NodeRouteOptions extends Pick<Runtime, 'logger' | 'metrics'> {
-  readonly client: S3Client;
+export interface NodeRouteOptions extends MaintenanceOptions, Pick<Runtime, 'logger' | 'metrics'> {
   /** Serve `/-/metrics`. */
   readonly exposeMetrics: boolean;
   /** The bearer token for metrics that identify tenants; without it they are not served. */
@@ -63,6 +62,7 @@ const PROBE_URL = /^\/-\/(healthz|readyz|metrics)$/;
 const CONSOLE_PATHS = /^\/-\/console(?:\/|$)/;
 const JOIN_PATHS = /^\/-\/join\//;
 const FRAGMENT_IN_PATH = /^[^?]*#/;
+const CANNOT_STOP = 'The cluster cannot spare this node now. "predastore status" says why.\n';
 
 export class NodeRoutes {
   readonly #options: NodeRouteOptions;
@@ -131,10 +131,13 @@ function routerFor(options: NodeRouteOptions): Router {
   // Express would cut a fragment off and match the rest.
   router.use(({ url }, _, next) => next(FRAGMENT_IN_PATH.test(url) ? 'router' : undefined));
   const { live, ...ofReadiness } = MINIO_PROBES;
+  const maintenance = new MaintenanceCheck(options);
   router.all(['/-/healthz', live], (_, response) => sendText(response, 200, 'ok\n'));
   router.all(['/-/readyz', ...Object.values(ofReadiness)], async ({ url }, response) => {
     const { ready, reason, lacks } = await readiness();
     if (lacks !== undefined && url.endsWith('?caught-up')) sendText(response, 503, `${lacks}\n`);
+    else if (ready && asksForMaintenance(url) && !(await maintenance.mayStop()))
+      sendText(response, 412, CANNOT_STOP);
     else sendText(response, ready ? 200 : 503, `${reason ?? (ready ? 'ready' : 'not ready')}\n`);
   });
   if (options.exposeMetrics)

@@ -283,13 +283,6 @@ const OF_SERVER: readonly Extension[] = [
     alternative: 'Scrape /-/metrics, which has other metric names.',
     path: /^(?:v2\/metrics|metrics\/v3|prometheus\/metrics)(?:\/|$)/,
   },
-  {
-    // node-routes.ts answers the other health checks.
-    feature: 'maintenance check',
-    alternative:
-      'Use `predastore status` to see what may fail, or `predastore restart`, which waits for that.',
-    path: /^health\/cluster$/,
-  },
 ];
 
 export const EXTENSIONS: readonly Extension[] = [

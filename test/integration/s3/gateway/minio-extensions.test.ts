@@ -1,5 +1,6 @@
 // A request that only MinIO knows works, or gets 501 with its alternative and changes nothing.
 
+import { createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import {
   CreateBucketCommand,
@@ -10,6 +11,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { SignatureV4 } from '@smithy/signature-v4';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { EXTENSIONS } from '../../../../src/s3/gateway/minio/extensions.ts';
 import { BenchClient } from '../../../support/bench-client.ts';
@@ -142,7 +144,6 @@ test.each([
   ['GET /minio/kms/v1/key/list', { region: '' }, 'predastore kms'],
   ['GET /minio/v2/metrics/cluster', { signer: null, headers: { authorization: 'Bearer t' } }, '/-/metrics'],
   ['GET /minio/metrics/v3', { signer: null }, '/-/metrics'],
-  ['GET /minio/health/cluster?maintenance=true', { signer: null }, 'predastore restart'],
 ])('%s is refused with its alternative (%#)', async (line, options, words) => {
   await expectRefusal(send(line, options), words);
   expect(await keys()).toEqual(['a.zip']);
@@ -211,6 +212,44 @@ test.each(['cluster', 'cluster/read', 'cluster?distributed=true'])(
     expect(await statusOf(`GET /minio/health/${path}`, { signer: null, gateway })).toBe(503);
   },
 );
+
+describe('the maintenance check', () => {
+  const SPARE = { caught_up: true, failures_tolerated: 1 };
+  const ask = (gateway) => statusOf('GET /minio/health/cluster?maintenance=true', { signer: null, gateway });
+
+  async function gatewayWith(health, options = {}) {
+    const rounds = [];
+    const call = async (operation) => {
+      if (operation !== 'AdminHealth') throw new S3Error('NoSuchBucket');
+      rounds.push(operation);
+      if (health === undefined) throw new S3Error('ServiceUnavailable');
+      return { result: health };
+    };
+    return { rounds, ...(await addGateway({ client: { call }, ...options })) };
+  }
+
+  test.each([
+    [200, SPARE, {}],
+    [412, SPARE, { nodesInProcess: 2 }],
+    [412, { ...SPARE, failures_tolerated: 0 }, {}],
+    [412, { ...SPARE, caught_up: false }, {}],
+    [412, { caught_up: true }, {}],
+    [412, undefined, {}],
+    [503, SPARE, { readiness: () => ({ ready: false }) }],
+  ])('answers %i for %j and %j', async (status, health, options) => {
+    expect(await ask(await gatewayWith(health, options))).toBe(status);
+  });
+
+  test('asks the cluster at most once a second', async () => {
+    let nowMs = 0;
+    const clock = Object.create(systemClock, { monotonicMs: { value: () => nowMs } });
+    const gateway = await gatewayWith(SPARE, { clock });
+    await Promise.all([ask(gateway), ask(gateway)]);
+    nowMs += 1000;
+    await ask(gateway);
+    expect(gateway.rounds).toHaveLength(2);
+  });
+});
 
 test('a bucket named minio keeps its objects, and an admin client never writes into it', async () => {
   const paths = ['admin/v3/info', 'v2/metrics/cluster', 'health/cluster'];
