@@ -4,7 +4,7 @@
 // every key.
 
 import { operations, type OperationName, type ReplyOf } from '../../../contracts/operations.ts';
-import { invalidArgument, isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, invalidArgument, isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
 import { present } from '../../../base/core/assert.ts';
 import { isLaterVersion, isVersionId } from '../../../base/core/ids.ts';
 import { writeMembers, type Spelling } from '../document-codec.ts';
@@ -80,6 +80,7 @@ export async function listObjectsV2(request: GatewayRequest): Promise<GatewayRep
   if (query.get('list-type') !== '2')
     throw invalidArgument('Invalid List Type', 'list-type', query.get('list-type') ?? '');
   const fields = readFields(request, 'ListObjectsV2');
+  if (fields.IncludeMetadata === true) refuseVersionTwoUrl(request);
   const { result } = await request.call('ListObjectsV2', fields).catch(retryableIfOutdated);
   const echo = { ContinuationToken: query.get('continuation-token'), StartAfter: query.get('start-after') };
   return pageOf('ListObjectsV2', { ...result, ...given({ ...echo, EncodingType: fields.EncodingType }) });
@@ -94,6 +95,7 @@ export async function listObjectVersions(request: GatewayRequest): Promise<Gatew
   if (query.get('version-id-marker') === '' && (query.get('key-marker') ?? '') !== '')
     throw invalidArgument('A version-id marker cannot be empty.', 'version-id-marker', '');
   const fields = readFields(request, 'ListObjectVersions');
+  if (fields.IncludeMetadata === true) refuseVersionTwoUrl(request);
   const { result } = await request.call('ListObjectVersions', fields).catch(retryableIfOutdated);
   const { Versions, DeleteMarkers, ...page } = result;
   const spell = fields.EncodingType === 'url' ? encodeNames : undefined;
@@ -104,6 +106,12 @@ export async function listObjectVersions(request: GatewayRequest): Promise<Gatew
     spell,
     (out) => writeInOrder(out, entries, spell),
   );
+}
+
+/** Such a signature does not cover `metadata`, so whoever holds the URL of a listing could add it. */
+function refuseVersionTwoUrl({ authentication }: GatewayRequest): void {
+  if (authentication.kind === 'signed' && authentication.version === 2 && authentication.presigned)
+    throw deniedBecause('A presigned URL for a listing with metadata needs Signature Version 4.');
 }
 
 /** A gateway without storage can reach a node of an earlier release. A retry may reach another one. */

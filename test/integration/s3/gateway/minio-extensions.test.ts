@@ -197,6 +197,14 @@ describe('a listing with metadata', () => {
     expect(detailsIn(await send('GET /photos?list-type=2'))).toEqual([]);
   });
 
+  test.each(['list-type=2', 'versions'])('cannot be added to a Signature V2 URL for ?%s', async (kind) => {
+    const text = `GET\n\n\n9999999999\n/photos?${kind}`;
+    const Signature = createHmac('sha1', SECRET_KEY).update(text).digest('base64');
+    const signed = new URLSearchParams({ AWSAccessKeyId: ACCESS_KEY, Expires: '9999999999', Signature });
+    const statusWith = (more) => statusOf(`GET /photos?${kind}&${signed}${more}`, { signer: null });
+    expect([await statusWith(''), await statusWith('&metadata=true')]).toEqual([200, 403]);
+  });
+
   test('can be retried if a node of an earlier release answers', async () => {
     const call = () => Promise.reject(new S3Error('ValidationError', 'unknown field IncludeMetadata'));
     const gateway = await addGateway({ client: { call } });
