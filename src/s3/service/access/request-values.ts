@@ -127,7 +127,7 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['s3:prefix', parameter('Prefix')],
   ['s3:delimiter', parameter('Delimiter')],
   ['s3:max-keys', parameter('MaxKeys')],
-  ['s3:x-amz-acl', parameter('ACL')],
+  ['s3:x-amz-acl', (sources) => parameter('ACL')(sources) ?? parameter('IgnoredACL')(sources)],
   ['s3:x-amz-grant-read', parameter('GrantRead')],
   ['s3:x-amz-grant-write', parameter('GrantWrite')],
   ['s3:x-amz-grant-read-acp', parameter('GrantReadACP')],

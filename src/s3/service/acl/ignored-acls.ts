@@ -1,7 +1,9 @@
 // Implements `[s3] ignore_canned_acls` for the requests that create an object or a bucket.
 //
-// Invariant: the ACL is removed before the request is authorized. It therefore needs no permission and grants
-// nothing, whatever the settings of the bucket are.
+// Invariants:
+//   1. The ACL is removed before the request is authorized. It therefore needs no permission and grants
+//      nothing, whatever the settings of the bucket are.
+//   2. Conditions on `s3:x-amz-acl` still see it, as `IgnoredACL`, so the setting changes none of them.
 
 import type { OperationName } from '../../../contracts/operations.ts';
 import { mapHandlers, type OperationTable, type ServiceParts } from '../handler.ts';
@@ -15,8 +17,8 @@ const CREATIONS: readonly OperationName[] = [
   'PutObject',
 ];
 
-/** It needs no permission and admits only the bucket's owner, whose policy may require it. */
-const KEPT_ACL = 'bucket-owner-full-control';
+/** They admit only the bucket's owner, who may need them to read what another account uploads. */
+const KEPT_ACLS: readonly unknown[] = ['bucket-owner-full-control', 'bucket-owner-read'];
 
 export function withoutCannedAcls(parts: Setting, table: OperationTable): OperationTable {
   if (!parts.ignoresCannedAcls) return table;
@@ -24,13 +26,13 @@ export function withoutCannedAcls(parts: Setting, table: OperationTable): Operat
     if (!CREATIONS.includes(name)) return handler;
     return (call) => {
       if (!isIgnoredAcl(parts, name, call.parameters['ACL'])) return handler(call);
-      const { ACL: _, ...parameters } = call.parameters;
-      return handler({ ...call, parameters });
+      const { ACL, ...others } = call.parameters;
+      return handler({ ...call, parameters: { IgnoredACL: ACL, ...others } });
     };
   });
 }
 
 export function isIgnoredAcl({ ignoresCannedAcls }: Setting, name: OperationName, acl: unknown): boolean {
   if (!ignoresCannedAcls || acl === undefined || !CREATIONS.includes(name)) return false;
-  return acl !== KEPT_ACL || name === 'CreateBucket';
+  return !KEPT_ACLS.includes(acl) || name === 'CreateBucket';
 }

@@ -132,6 +132,8 @@ describe('default_cors_origins', () => {
 });
 
 describe('ignore_canned_acls', () => {
+  const WRITES = { Principal: '*', Action: 's3:PutObject*', Resource: 'arn:aws:s3:::photos/*' };
+
   test.each(['BucketOwnerEnforced', 'ObjectWriter'])(
     'makes nothing public with %s',
     async (ObjectOwnership) => {
@@ -156,6 +158,34 @@ describe('ignore_canned_acls', () => {
     const asked = { account: ACCOUNT, principalArn, body: 'meow' };
     await bench.ask('PutObject', { ...AT, ACL: 'public-read' }, asked);
     expect(await bench.refusalCode('PutObject', { ...AT, GrantRead: 'id=1' }, asked)).toBe('AccessDenied');
+  });
+
+  test.each([
+    ['StringEquals', 'public-read', 'public-read', 'private'],
+    ['StringNotEquals', 'private', 'public-read', 'private'],
+  ])('keeps the verdict of a Deny with %s %s', async (operator, value, refused, allowed) => {
+    await start(ON);
+    await put();
+    const Condition = { [operator]: { 's3:x-amz-acl': value } };
+    const Statement = [{ Effect: 'Deny', ...WRITES, Condition }];
+    await bench.ask('PutBucketPolicy', { Bucket, Policy: JSON.stringify({ Statement }) });
+    const writesWith = (ACL) => [
+      put({ ACL }),
+      s3.send(new S3.CopyObjectCommand({ Bucket, ACL, Key: 'copy', CopySource: 'photos/k' })),
+      s3.send(new S3.CreateMultipartUploadCommand({ ...AT, ACL })),
+    ];
+    await Promise.all(writesWith(allowed));
+    expect(await Promise.all(writesWith(refused).map(refusal))).toEqual(Array(3).fill('403 AccessDenied'));
+  });
+
+  test("lets the bucket's owner read what another account uploads with bucket-owner-read", async () => {
+    await start(ON);
+    const OwnershipControls = { Rules: [{ ObjectOwnership: 'ObjectWriter' }] };
+    await bench.ask('PutBucketOwnershipControls', { Bucket, OwnershipControls });
+    const Statement = [{ Effect: 'Allow', ...WRITES }];
+    await bench.ask('PutBucketPolicy', { Bucket, Policy: JSON.stringify({ Statement }) });
+    await bench.ask('PutObject', { ...AT, ACL: 'bucket-owner-read' }, { account: '999999999999', body: 'x' });
+    expect((await s3.send(new S3.HeadObjectCommand(AT))).ContentLength).toBe(1);
   });
 
   test('accepts the default ACL on its own, and refuses every other change', async () => {
