@@ -288,9 +288,12 @@ class RequestHandler {
     const target = site.targetOf(url, headers.host);
     const operation = site.operationOf(entry.method);
     Object.assign(entry, { operation: operation.name, bucket: target.bucket, key: target.key });
-    this.#addCrossOrigin(exchange, operation, target);
     const anonymous = contextOf(exchange, UNSIGNED, this.#options.clock.nowMs());
     const context = { ...anonymous, origin: { ...anonymous.origin, website: true } } as const;
+    if (operation.unsigned !== true) {
+      const asked = { method: entry.method, target };
+      exchange.crossOrigin = crossOriginHeadersOf(this.#options.client, context, headers, asked);
+    }
     await this.#perform(exchange, entry, operation, {
       target,
       headers,

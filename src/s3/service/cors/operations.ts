@@ -6,6 +6,7 @@ import type { BucketSettings, CorsRule } from '../../../contracts/bucket-setting
 import { allowedByDefault, type CrossOriginRequest } from '../../../contracts/default-cors.ts';
 import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import { CORS_RULES_MAX, RULE_ID_CHARACTERS_MAX } from '../../../base/core/limits.ts';
+import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { isSnapshotBucketName } from '../../../contracts/snapshot-buckets.ts';
 import { noSuchBucket, requireBucketName } from '../access/access.ts';
@@ -80,7 +81,7 @@ const ANY_ORIGIN = '*';
 
 /** The preflight needs no authentication, because browsers do not sign it. */
 function optionsObject(parts: ServiceParts): TypedHandler<'OptionsObject'> {
-  return async (request) => {
+  return async (request, call) => {
     const { Bucket: name, Origin: origin, RequestMethod: method, RequestHeaders: headers = [] } = request;
     if (!isSnapshotBucketName(name)) requireBucketName(name);
     if (!METHODS.has(method))
@@ -89,9 +90,10 @@ function optionsObject(parts: ServiceParts): TypedHandler<'OptionsObject'> {
     const rules = bucket?.settings?.cors?.CORSRules;
     if (rules === undefined) {
       // Also for a missing bucket, so that a script can create it or read the error.
-      const allowed = allowedByDefault(parts.defaultCorsOrigins, { origin, method, headers });
+      const { origins, refusal } = defaultsFor(parts, call);
+      const allowed = allowedByDefault(origins, { origin, method, headers });
       if (allowed !== undefined) return { result: allowed };
-      throw bucket === undefined ? noSuchBucket(name) : forbidden(request, NO_RULES);
+      throw bucket === undefined ? noSuchBucket(name) : forbidden(request, refusal);
     }
     const rule = matchingRule(rules, { origin, method, headers });
     if (rule === undefined) throw forbidden(request, NOT_ALLOWED);
@@ -111,8 +113,17 @@ function allowedByRule(rule: CorsRule, { origin, headers }: CrossOriginRequest):
   });
 }
 
-const NO_RULES =
-  'CORSResponse: CORS is not enabled for this bucket. Give it CORS rules, or ask the operator to add the origin to s3.default_cors_origins.';
+const NO_RULES = 'CORSResponse: CORS is not enabled for this bucket.';
+const NO_DEFAULT = `${NO_RULES} Give it CORS rules, or ask the operator to add the origin to s3.default_cors_origins.`;
+
+/** MinIO has no websites, and a proxy may protect one with a cookie, which the default origins could send. */
+function defaultsFor(
+  { defaultCorsOrigins }: ServiceParts,
+  { context }: OperationCall,
+): { readonly origins: readonly string[]; readonly refusal: string } {
+  if (context.origin?.website === true) return { origins: [], refusal: NO_RULES };
+  return { origins: defaultCorsOrigins, refusal: NO_DEFAULT };
+}
 
 /** AWS's message. */
 const NOT_ALLOWED =

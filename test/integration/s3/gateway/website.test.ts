@@ -185,6 +185,15 @@ test('a deleted key looks like one that never existed', async () => {
   }
 });
 
+test("the default origins for MinIO's clients do not apply", async () => {
+  jest.replaceProperty(access.bench.parts, 'defaultCorsOrigins', ['*']);
+  const origin = 'https://app.test';
+  await ask('OptionsObject', { Origin: origin, RequestMethod: 'GET' });
+  expect(await visit('/', { origin })).not.toHaveProperty('access-control-allow-origin');
+  const preflight = { origin, method: 'OPTIONS', 'access-control-request-method': 'GET' };
+  expect(await visit('/', preflight)).toMatchObject({ status: 403 });
+});
+
 test('CORS rules apply', async () => {
   const CORSRules = [{ AllowedOrigins: ['*'], AllowedMethods: ['GET'] }];
   await ask('PutBucketCors', { CORSConfiguration: { CORSRules } });
