@@ -20,13 +20,12 @@ import { peerSetupOf } from './peers/peer-setup.ts';
 import { applySettings } from './settings-variable.ts';
 import { SETUP_VARIABLES } from './variable-names.ts';
 import { ALLOW_DEFAULT_KEY, NEW_SECRET, readVariables, type SetupVariables } from './variables.ts';
-import { checkVolume, explainFullVolume } from './volume-checks.ts';
+import { checkVolume, explainFullVolume, unmountedDisks } from './volume-checks.ts';
 import { isNewVolume, type Volume } from './volume-location.ts';
 import { lockVolume } from './volume-lock.ts';
 
 /** Every container has this address, so a single node does not depend on the one that the engine assigns. */
 const LOOPBACK = '127.0.0.1';
-const NO_BUCKETS = 'PREDASTORE_BUCKETS has no effect on a node without storage: give it to a storage node';
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 
 /** Resolves with the settings of the node. Removes the variables of the setup from `environment`. */
@@ -48,13 +47,15 @@ export async function prepareVolume(
     for (const name of [...SETUP_VARIABLES, 'MINIO_ROOT_PASSWORD', 'MINIO_SECRET_KEY'])
       Reflect.deleteProperty(environment, name);
     const { settings, notices, logLevel, reload } = resolveSettings(flags, environment);
-    const unused = settings.node.storage === undefined && variables.buckets.length > 0 ? [NO_BUCKETS] : [];
+    const unmounted = await unmountedDisks(volume.path, variables.disks);
+    const unused =
+      settings.node.storage === undefined ? noticesWithoutStorage(variables) : unmounted.map(unmountedNotice);
     return {
       settings: {
         ...settings,
         initialBuckets: { names: bucketsOf(volume, variables, directories), account: FIRST_KEY.account_id },
         firstCode: variables.erasureCode,
-        namedDisks: variables.disks,
+        namedDisks: variables.disks.filter((path) => !unmounted.includes(path)),
       },
       notices: [...ofVolume, ...variables.notices, ...ofSetup, ...unused, ...notices],
       logLevel,
@@ -65,6 +66,17 @@ export async function prepareVolume(
   } finally {
     for (const signal of STOP_SIGNALS) process.off(signal, exit);
   }
+}
+
+function noticesWithoutStorage({ buckets, disks }: SetupVariables): readonly string[] {
+  return Object.entries({ PREDASTORE_BUCKETS: buckets, PREDASTORE_DISKS: disks })
+    .filter(([, values]) => values.length > 0)
+    .map(([name]) => `${name} has no effect on a node without storage: give it to a storage node`);
+}
+
+/** The node still starts, because it may know the disk already, and then counts it as failed. */
+function unmountedNotice(path: string): string {
+  return `no volume is mounted at ${path}, so PREDASTORE_DISKS does not add it as a disk. Mount one there`;
 }
 
 function bucketsOf({ path }: Volume, variables: SetupVariables, directories: readonly string[]): string[] {

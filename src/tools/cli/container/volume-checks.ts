@@ -82,6 +82,13 @@ async function requireEmpty({ path, configDirectory }: Volume, buckets: readonly
   throw misuse(`${path} holds ${entry}, but no configuration. Nothing was changed. ${remedy}.`);
 }
 
+/** The disks that the container's own file system would hold, so that they vanish while the volume stays. */
+export async function unmountedDisks(volume: string, disks: readonly string[]): Promise<readonly string[]> {
+  if (!(await isMounted(volume))) return [];
+  const mounted = await Promise.all(disks.map(isMounted));
+  return disks.filter((_, at) => mounted[at] !== true);
+}
+
 /** Whether the path is on another mount than the root. True where that cannot be known. */
 export async function isMounted(path: string): Promise<boolean> {
   const mounts = await ifExists(readFile('/proc/self/mountinfo', 'utf8'));
