@@ -1,7 +1,8 @@
 // Rewrites a bucket policy of MinIO where the same text would decide differently here.
 //
 // MinIO applies a bucket policy to anonymous requests only, and has no separate permission for the versions
-// of an object. Unchanged, a Deny of s3:GetObject would stop its users, but not an anonymous `?versionId=null`.
+// of an object. Unchanged, a Deny of s3:GetObject would stop its users, but not an anonymous request
+// with `?versionId=null`.
 //
 // Invariant: the result allows no request that MinIO refuses.
 

@@ -60,9 +60,6 @@ export const DIFFERENCES = {
   externalUsers: note(
     'The archive attaches policies to users or groups of LDAP or OpenID Connect, which are not imported. Create roles for them: see docs/roles.md.',
   ),
-  bucketPolicies: note(
-    'A Deny in a bucket policy also applies to the imported users here. MinIO applied it to anonymous requests only.',
-  ),
   revoked: note(
     'The key was revoked here, and is not created again. To import it anyway, run predastore user remove for its user first.',
   ),

@@ -47,7 +47,6 @@ export async function importIdentities(
   }
   const hasExternalGroups = [...found.groupPolicies.keys()].some((group) => !found.groups.has(group));
   if (found.externalPolicies.size > 0 || hasExternalGroups) report.list(DIFFERENCES.externalUsers);
-  if (planned.length > 0) report.list(DIFFERENCES.bucketPolicies);
   return report.print(flags, account);
 }
 
