@@ -1,5 +1,5 @@
 // A site leaves a real MinIO by the commands of docs/migrate-from-minio.md, and only its host name moves. Its
-// applications keep their settings, and every identity may do exactly what it could before.
+// applications keep their settings, and every request that MinIO refused is still refused.
 //
 // The tests are the steps of one migration, so each needs those before it.
 
@@ -22,6 +22,16 @@ import { isInstalled } from '../../support/outside-client.ts';
 const LIMIT_MS = 300_000;
 const chromium = findBrowser();
 const hasPrograms = hasMinio && hasMc() && hasMinioPy() && isInstalled('restic', 'version') && chromium;
+
+/** docs/import-identities.md names the first three, and docs/import.md the others. */
+const STRICTER_HERE = [
+  'dropbox: write with a legal hold',
+  'root-audit: shorten a retention',
+  'root-audit: write with a legal hold',
+  'anonymous: delete a version in photos/shared',
+  'anonymous: read a version in photos/shared',
+  'anonymous: write with tags in uploads/inbox',
+];
 
 let machines;
 let minio;
@@ -180,10 +190,10 @@ function printedBelow(title, output) {
     await expectBrowserToWork(links, 'with a new link');
   });
 
-  step('no identity has gained or lost a right', async () => {
+  step('nobody has gained a right, and only those that the manual names are lost', async () => {
     const allowed = await allowedRequests(endpoint, node.access, minio);
     const gained = allowed.filter((line) => !before.allowed.includes(line));
-    const lost = before.allowed.filter((line) => !allowed.includes(line));
+    const lost = before.allowed.filter((line) => !allowed.includes(line) && !STRICTER_HERE.includes(line));
     expect({ gained, lost }).toEqual({ gained: [], lost: [] });
   });
 

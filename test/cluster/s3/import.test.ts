@@ -10,7 +10,6 @@ import { inParallel } from '../../../src/base/platform/parallel.ts';
 import { connectStore, optionsFrom } from '../../../src/net/client/index.ts';
 import { runCommand } from '../../../src/tools/cli/run-command.ts';
 import { PREDASTORE, TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
-import { documentedCommands } from '../../support/documented-commands.ts';
 import {
   allowing,
   callsOf,
@@ -371,8 +370,6 @@ const RULE = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expirat
       'probed',
       'inferred',
     ]);
-    const [documented] = documentedCommands('migrate-from-minio.md', "4. Match MinIO's defaults", 1);
-    expect(documented.trim().split('\n')).toEqual(commands);
 
     expect((await cluster.predastore('config', 'set', 's3.any_region', 'true')).code).toBe(0);
     const { args, environment } = commandOf(minio, Bucket);

@@ -38,7 +38,16 @@ const READ = [
   ...['website/index.html', 'press/news', 'uploads/public-read', 'uploads/table/part-1'],
   ...['homes/alice/missing', 'records/missing'],
 ];
-const FOLDERS = ['photos', 'photos/originals', 'homes/alice', 'homes/bob', 'backups/other', 'website'];
+const PHOTO_FOLDERS = ['photos', 'photos/originals', 'photos/shared'];
+const FOLDERS = [
+  ...PHOTO_FOLDERS,
+  'homes/alice',
+  'homes/bob',
+  'backups/other',
+  'website',
+  'vault',
+  'uploads/inbox',
+];
 
 const each = (verb: string, paths: string[], request: (path: string) => Request) =>
   Object.fromEntries(paths.map((path) => [`${verb} ${path}`, request(path)]));
@@ -48,7 +57,7 @@ const REQUESTS: Record<string, Request> = {
   ...each('read a version of', VERSIONED, (path) => onOldestVersion('GetObject', path)),
   ...each('write in', FOLDERS, (folder) => plain('PutObject', `${folder}/probe`, { Body })),
   ...each('delete in', FOLDERS, (folder) => plain('DeleteObject', `${folder}/probe`)),
-  ...each('delete a version in', FOLDERS.slice(0, 2), (folder) => onNewVersion('DeleteObject', folder)),
+  ...each('delete a version in', PHOTO_FOLDERS, (folder) => onNewVersion('DeleteObject', folder)),
   ...each('list', ['photos', 'homes', 'backups', 'website'], (bucket) => plain('ListObjectsV2', bucket)),
   ...each('list homes of', ['alice', 'bob'], (name) =>
     plain('ListObjectsV2', 'homes', { Prefix: `${name}/` }),
@@ -58,6 +67,34 @@ const REQUESTS: Record<string, Request> = {
   ),
   'delete the locked records/governance': onOldestVersion('DeleteObject', 'records/governance'),
   'bypass a retention': onNewVersion('DeleteObject', 'records', BYPASS, GOVERNANCE),
+  'shorten a retention': onNewVersion(
+    'PutObjectRetention',
+    'records',
+    { ...BYPASS, Retention: { Mode: 'GOVERNANCE', RetainUntilDate: new Date(Date.now() + 3_600_000) } },
+    GOVERNANCE,
+  ),
+  'write with a retention': plain('PutObject', 'records/probe', { Body, ...GOVERNANCE }),
+  'write with a legal hold': plain('PutObject', 'records/probe', { Body, ObjectLockLegalHoldStatus: 'ON' }),
+  'start an upload in vault': plain('CreateMultipartUpload', 'vault/probe'),
+  'copy into vault': plain('CopyObject', 'vault/copy', { CopySource: 'photos/cat.jpg' }),
+  'read attributes': plain('GetObjectAttributes', 'photos/cat.jpg', { ObjectAttributes: ['ETag'] }),
+  ...each('list', ['photos/shared', 'photos/shared/'], (path) =>
+    plain('ListObjectsV2', 'photos', { Prefix: at(path).Key }),
+  ),
+  ...each('delete several in', PHOTO_FOLDERS, (folder) =>
+    plain('DeleteObjects', 'photos', { Delete: { Objects: [{ Key: at(`${folder}/probe`).Key }] } }),
+  ),
+  'read a version in photos/shared': onNewVersion('GetObject', 'photos/shared'),
+  'write with tags in uploads/inbox': plain('PutObject', 'uploads/inbox/probe', { Body, Tagging: 'a=b' }),
+  'write a private object in uploads/inbox': plain('PutObject', 'uploads/inbox/probe', {
+    Body,
+    ACL: 'private',
+  }),
+  'copy a part of an original': async (admin) => {
+    const part = { ...at('homes/alice/parts'), PartNumber: 1, CopySource: 'photos/originals/cat.raw' };
+    return ['UploadPartCopy', { ...part, UploadId: (await admin('CreateMultipartUpload', part)).UploadId }];
+  },
+  'read the lifecycle': plain('GetBucketLifecycleConfiguration', 'uploads'),
   'read a retention': plain('GetObjectRetention', 'records/compliance'),
   'set a legal hold': plain('PutObjectLegalHold', 'records/held', { LegalHold: { Status: 'ON' } }),
   'copy an original home': plain('CopyObject', 'homes/alice/copy', {
@@ -94,10 +131,10 @@ const SIGNERS = {
 };
 
 /** Throws for an error that is no decision about access. */
-async function isAllowed(reply: Promise<unknown>, title: string): Promise<boolean> {
+async function isAllowed(reply: ReturnType<Call>, title: string): Promise<boolean> {
   try {
-    await reply;
-    return true;
+    // DeleteObjects reports a refusal in its reply.
+    return (await reply).Errors === undefined;
   } catch (cause) {
     if (cause.name === 'NoSuchKey' && title.endsWith('/missing')) return true;
     // MinIO refuses to delete a locked version with 400.

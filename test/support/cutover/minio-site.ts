@@ -8,7 +8,19 @@ import { runClient } from '../outside-client.ts';
 import { untilValue } from '../until.ts';
 import { at, callsOf, GOVERNANCE, TOMORROW, type Call } from './s3-calls.ts';
 
-const BUCKETS = ['backups', 'documents', 'homes', 'photos', 'press', 'records', 'uploads', 'website'];
+const BUCKETS = [
+  'backups',
+  'documents',
+  'homes',
+  'photos',
+  'press',
+  'records',
+  'uploads',
+  'vault',
+  'website',
+];
+
+const LOCKED_BUCKETS = ['records', 'vault'];
 
 const statement = (Effect: string, actions: string, ...resources: string[]) => ({
   Effect,
@@ -40,7 +52,9 @@ const POLICIES = {
     statement('Allow', 'ListBucket GetBucketLocation', 'backups', 'photos'),
     statement('Allow', 'GetObject PutObject DeleteObject', 'backups/restic/*', 'photos/*'),
   ],
-  audit: [statement('Allow', 'GetObject GetObjectRetention', 'records/*')],
+  audit: [
+    statement('Allow', 'GetObject PutObject GetObjectRetention PutObjectRetention', 'records/*', 'vault/*'),
+  ],
 };
 
 /** MinIO applies it to anonymous requests only, and its s3:GetObject also decides about versions. */
@@ -103,7 +117,10 @@ async function storeData(call: Call): Promise<void> {
   // MinIO reports that it is ready before it serves requests.
   await untilValue(() => call('ListBuckets', {}));
   for (const Bucket of BUCKETS)
-    await call('CreateBucket', { Bucket, ...(Bucket === 'records' && { ObjectLockEnabledForBucket: true }) });
+    await call('CreateBucket', {
+      Bucket,
+      ...(LOCKED_BUCKETS.includes(Bucket) && { ObjectLockEnabledForBucket: true }),
+    });
   await call('PutBucketVersioning', { Bucket: 'photos', VersioningConfiguration: { Status: 'Enabled' } });
   await call('PutObject', { ...at('photos/cat.jpg'), Body: 'an earlier cat' });
   for (const path of OBJECTS) await call('PutObject', { ...at(path), Body: path });
@@ -119,6 +136,10 @@ async function storeData(call: Call): Promise<void> {
 
 const SETTINGS = [
   'mc anonymous set download minio/website',
+  'mc anonymous set upload minio/uploads/inbox',
+  'mc anonymous set public minio/photos/shared',
+  'mc retention set --default governance 1d minio/vault',
+  'mc ilm rule add --prefix inbox/ --expire-days 7 minio/uploads',
   'mc anonymous set-json press.json minio/press',
   // Only MinIO has excluded prefixes, so the import lists this setting.
   'mc version enable minio/documents --excluded-prefixes "tmp/*"',
