@@ -108,7 +108,7 @@ export async function listObjectVersions(request: GatewayRequest): Promise<Gatew
   );
 }
 
-/** Such a signature does not cover `metadata`, so whoever holds the URL of a listing could add it. */
+/** Such a signature does not cover `metadata`, so a client that holds the URL of a listing could add it. */
 function refuseVersionTwoUrl({ authentication }: GatewayRequest): void {
   if (authentication.kind === 'signed' && authentication.version === 2 && authentication.presigned)
     throw deniedBecause('A presigned URL for a listing with metadata needs Signature Version 4.');
