@@ -29,6 +29,8 @@ export class S3Endpoint {
   #open: (RunningGateway & { readonly gateway: Gateway }) | undefined;
   #workers: WorkerPool | undefined;
   #waiting: string | undefined;
+  /** Whether the last probe before requests were held found the node ready and caught up. */
+  #wasCaughtUp = false;
   #closeWaitingListener: (() => Promise<void>) | undefined;
 
   constructor(gate: RequestGate, clock: Clock) {
@@ -55,7 +57,7 @@ export class S3Endpoint {
   /** Opens the listeners, or connects the open ones to the components of `plan`. */
   async serve(plan: EndpointPlan, given: GatewayOptions, runtime: Runtime): Promise<RunningGateway> {
     await this.#endWaiting();
-    const readiness = async (): Promise<Readiness> => this.#readinessWhileHeld() ?? plan.readiness();
+    const readiness = async (): Promise<Readiness> => this.#readinessWhileHeld() ?? this.#probe(plan);
     this.#workers ??= createGatewayWorkers(
       plan,
       { gate: this.gate, consoleDirectory: CONSOLE_DIRECTORY },
@@ -87,11 +89,21 @@ export class S3Endpoint {
     await close?.();
   }
 
-  /** All nodes hold requests at the same time, so a load balancer must not take them out. */
+  async #probe(plan: EndpointPlan): Promise<Readiness> {
+    const readiness = await plan.readiness();
+    this.#wasCaughtUp = readiness.ready && readiness.lacks === undefined;
+    return readiness;
+  }
+
+  /**
+   * All nodes hold requests at the same time, so a load balancer must not take them out. A node that has just
+   * joined does not catch up by holding them.
+   */
   #readinessWhileHeld(): Readiness | undefined {
     if (this.#waiting !== undefined) return { ready: false, reason: this.#waiting };
     const { state } = this.gate;
     if (state === 'open') return undefined;
-    return { ready: state === 'holding', reason: 'requests wait while the metadata members change' };
+    const reason = 'requests wait while the metadata members change';
+    return { ready: state === 'holding', reason, ...(!this.#wasCaughtUp && { lacks: reason }) };
   }
 }
