@@ -13,7 +13,7 @@ import { PROBE_FILE_PREFIX } from './fsync-latency.ts';
 /** A store may have millions of files, so the check takes a sample from every directory. */
 const ENTRIES_PER_DIRECTORY_MAX = 200;
 const ENTRIES_MAX = 2_000;
-const [READ, SEARCH] = [constants.R_OK, constants.X_OK];
+const [READ, WRITE, SEARCH] = [constants.R_OK, constants.W_OK, constants.X_OK];
 
 export interface Account {
   readonly uid: number;
@@ -73,17 +73,20 @@ export async function checkDirectory(path: string, user: Account): Promise<Check
     );
   const closed = await closedParent(path, user);
   if (closed !== undefined) return closed;
+  // The root of a Kubernetes volume belongs to root, and the node writes to it through its group.
+  const rights = await Promise.all([READ, WRITE, SEARCH].map((bit) => permits(path, user, bit)));
+  const isShared = top.uid !== user.uid && rights.every(Boolean);
   let count = 0;
   for await (const [entry, found] of sampleOf(path, top)) {
     count += 1;
-    const problem = problemOf(found, user);
+    const problem = entry === path && isShared ? undefined : problemOf(found, user);
     if (problem === undefined) continue;
     const remedy = `Run \`chown -R ${user.name} ${shellQuoted(path)} && chmod -R u+rwX ${shellQuoted(path)}\`.`;
     return failed('files', `${entry} ${problem}.`, remedy);
   }
   if ((top.mode & 0o002) !== 0)
     return warning('files', `Every user can write to ${path}.`, `Run \`chmod 700 ${shellQuoted(path)}\`.`);
-  return ok('files', `User ${user.name} owns the ${count} entries of ${path} that were sampled.`);
+  return ok('files', `User ${user.name} can use the ${count} entries of ${path} that were sampled.`);
 }
 
 function problemOf(found: Stats, user: Account): string | undefined {

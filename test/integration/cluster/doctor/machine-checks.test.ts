@@ -154,6 +154,17 @@ describe('files', () => {
       });
     },
   );
+
+  (self.uid === 0 ? test : test.skip)('a mount point of root is usable if its group may write', async () => {
+    const path = dirname(await put('volume/label.json', ''));
+    await chown(join(path, 'label.json'), other.uid, other.uid);
+    await chown(path, 0, other.uid);
+    const user = { ...other, gids: [other.uid] };
+    await chmod(path, 0o2775);
+    expect(await checkDirectory(path, user)).toMatchObject({ result: 'ok' });
+    await chmod(path, 0o2755);
+    expect(await checkDirectory(path, user)).toMatchObject({ result: 'failed' });
+  });
 });
 
 describe('the printed remedy works for', () => {
