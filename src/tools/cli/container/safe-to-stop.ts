@@ -1,6 +1,8 @@
 // `s3d wait-safe-to-stop` waits until the node on this machine can stop without making
 // objects unavailable. It is the hook that a supervisor runs before it stops the node.
 
+import { lookup } from 'node:dns/promises';
+import { systemCodeOf } from '../../../base/core/errors.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { isReady } from '../../../cluster/health/shard-state.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
@@ -29,7 +31,7 @@ export async function waitSafeToStop(
     const cluster = await watcher.assess();
     const nowMs = systemClock.monotonicMs();
     if (serves(id, cluster)) servedMs = nowMs;
-    const isSafe = toleratesStop(cluster) || nowMs - servedMs >= NOT_SERVING_MS;
+    const isSafe = toleratesStop(cluster) || nowMs - servedMs >= NOT_SERVING_MS || (await isUninstalled());
     reason = isSafe ? undefined : [cluster.health.summary, ...cluster.health.reasons.slice(0, 1)].join(' ');
     return reason === undefined || nowMs >= endMs ? undefined : `Waiting. ${reason}`;
   };
@@ -42,6 +44,19 @@ export async function waitSafeToStop(
 /** Waiting does not help a cluster that lacks nothing, even if it tolerates no failure. */
 function toleratesStop({ health }: ClusterState): boolean {
   return health.caught_up || (health.failures_tolerated ?? 0) > 0;
+}
+
+/**
+ * An uninstall deletes the name of the peers together with the containers. The nodes then count each other as
+ * unreachable, however long they wait. A name service that does not answer proves nothing.
+ */
+async function isUninstalled(): Promise<boolean> {
+  const service = process.env['PREDASTORE_PEER_SERVICE']?.trim() ?? '';
+  if (service === '') return false;
+  return lookup(service).then(
+    () => false,
+    (error: unknown) => systemCodeOf(error) === 'ENOTFOUND',
+  );
 }
 
 function serves(id: number, { nodes }: ClusterState): boolean {
