@@ -19,11 +19,19 @@ region: us-east-1
 buckets: []
 # Names that clients use, besides those of the Service. The certificates contain them.
 domains: []
+# The URL that `user add`, `env` and the console give to clients. Default: that of the Ingress if there is
+# one, or else that of the Service.
+publicEndpoint: ''
+# Tables of docs/configuration.md, such as { access_log: { file: '-' }, website: { port: 8081 } }. Name
+# secrets by files of `extraVolumes`: everybody who may read the pods can read these values.
+settings: {}
 
 keys:
   # A Secret of yours with `encryption-key` (32 raw bytes), `access-key-id` and `secret-access-key`.
   # Without it the chart generates one, and keeps it across upgrades and after an uninstall.
   existingSecret: ''
+  # A Secret of yours with `access-key-id` and `secret-access-key`, which replace those above.
+  adminSecret: ''
 
 tls:
   # false serves plain HTTP, and needs `replicas: 1`: pods join through TLS.
@@ -36,10 +44,49 @@ service:
   port: 8443
   annotations: {}
 
+ingress:
+  enabled: false
+  # Required, such as s3.example.org.
+  host: ''
+  # Also route BUCKET.HOST, for clients that do not use path-style requests.
+  virtualHosts: false
+  className: ''
+  annotations: {}
+  # A Secret of the type kubernetes.io/tls for the controller. Without it the public endpoint is http://HOST.
+  tlsSecret: ''
+  # HTTP opens the plain port 8080 of the pods, and works with every controller. HTTPS uses the Service,
+  # and needs the annotations that make your controller connect with TLS.
+  backendProtocol: HTTP
+
+metrics:
+  # A Secret of yours with `token`. Metrics that name a bucket or an account are served only with it.
+  tokenSecret: ''
+  # It needs the Prometheus Operator.
+  serviceMonitor:
+    enabled: false
+    # Those by which your Prometheus selects its ServiceMonitors.
+    labels: {}
+    interval: 30s
+    # Default: trust `ca.crt` of the ConfigMap NAME-ca, which you create. Required with tls.existingSecret.
+    tlsConfig: {}
+
+# It limits the connections to the pods, not those from them. The pods always reach each other.
+networkPolicy:
+  enabled: false
+  # Who may reach S3, the console, the metrics and websites, in the form of `from`. Default: everybody.
+  clients: []
+  # Who may reach the plain port for the Ingress controller. Default: the clients.
+  proxies: []
+  # Further rules, such as one for clients of the NATS API on port 4222.
+  extraRules: []
+
+# Kubernetes refuses a change of these in a StatefulSet. docs/kubernetes.md shows how to make one.
 persistence:
   size: 100Gi
   # Default: that of the Kubernetes cluster.
   storageClass: ''
+  # Further disks of every pod, such as [{ name: big, size: 4Ti, storageClass: hdd }], each at /mnt/NAME.
+  disks: []
 
 # `required` puts every pod on a machine of its own. With `preferred`, the failure of one machine may
 # cost several nodes.
@@ -71,3 +118,6 @@ tolerations: []
 priorityClassName: ''
 # Further variables of s3d, such as [{ name: PREDASTORE_LOG_LEVEL, value: debug }].
 extraEnv: []
+# Further volumes of the pods, and their mounts, in the form of `volumes` and `volumeMounts`.
+extraVolumes: []
+extraVolumeMounts: []

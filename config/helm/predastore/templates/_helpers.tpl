@@ -1,3 +1,8 @@
+{{/*
+`helm upgrade --reuse-values` also reuses the defaults of the earlier chart. Values that it lacked are
+therefore read as `(.Values.ingress).enabled`, which tolerates a missing table.
+*/}}
+
 {{/* Kubernetes appends up to 11 characters to the name of a StatefulSet in a label. */}}
 {{- define "predastore.name" -}}
 {{- $name := contains "predastore" .Release.Name | ternary .Release.Name (printf "%s-predastore" .Release.Name) -}}
@@ -25,6 +30,48 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ .Values.keys.existingSecret | default (printf "%s-keys" (include "predastore.name" .)) }}
 {{- end }}
 
+{{- define "predastore.adminSecret" -}}
+{{ .Values.keys.adminSecret | default (include "predastore.keysSecret" .) }}
+{{- end }}
+
+{{- define "predastore.serviceHost" -}}
+{{ include "predastore.name" . }}.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{- define "predastore.publicEndpoint" -}}
+{{- if .Values.publicEndpoint -}}
+{{ .Values.publicEndpoint }}
+{{- else if (.Values.ingress).enabled -}}
+{{ empty .Values.ingress.tlsSecret | ternary "http" "https" }}://{{ .Values.ingress.host }}
+{{- else -}}
+{{ .Values.tls.enabled | ternary "https" "http" }}://{{ include "predastore.serviceHost" . }}:{{ .Values.service.port }}
+{{- end -}}
+{{- end }}
+
+{{/* Not empty if the Ingress controller connects to a plain port beside the one with TLS. */}}
+{{- define "predastore.hasPlainBackend" -}}
+{{- if and (.Values.ingress).enabled .Values.tls.enabled (ne (.Values.ingress).backendProtocol "HTTPS") }}true{{ end -}}
+{{- end }}
+
+{{/* `settings` with those that other values imply, as YAML. */}}
+{{- define "predastore.settings" -}}
+{{- $s3 := dict -}}
+{{- if (.Values.metrics).tokenSecret }}{{ $_ := set $s3 "metrics_token_file" "/run/metrics/token" }}{{ end -}}
+{{- if include "predastore.hasPlainBackend" . }}{{ $s3 = merge $s3 (dict "http_port" 8080 "http_host" "0.0.0.0") }}{{ end -}}
+{{- mergeOverwrite (empty $s3 | ternary (dict) (dict "s3" $s3)) (deepCopy (.Values.settings | default dict)) | toYaml -}}
+{{- end }}
+
+{{/* The volume claims of each pod, as YAML under `claims`. */}}
+{{- define "predastore.claims" -}}
+{{- with .Values.persistence -}}
+claims:
+  - { name: data, path: /var/lib/predastore, size: {{ quote .size }}, class: {{ .storageClass | default "" | quote }} }
+  {{- range .disks }}
+  - { name: disk-{{ .name }}, path: /mnt/{{ .name }}, size: {{ quote .size }}, class: {{ .storageClass | default $.Values.persistence.storageClass | default "" | quote }} }
+  {{- end }}
+{{- end }}
+{{- end }}
+
 {{- define "predastore.container" -}}
 {{- $repository := required "image.repository is missing. Push the image of `make image` to a registry, and name it with --set image.repository=NAME." .Values.image.repository -}}
 image: {{ printf "%s:%s" $repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
@@ -35,22 +82,4 @@ securityContext:
   readOnlyRootFilesystem: true
   capabilities:
     drop: [ALL]
-{{- end }}
-
-{{- define "predastore.validate" -}}
-{{- $replicas := int .Values.replicas -}}
-{{- if eq $replicas 2 -}}
-{{ fail "Two pods tolerate no failure, because the metadata needs a majority. Set replicas to 1, or to 3 or more." }}
-{{- end -}}
-{{- if and (not .Values.tls.enabled) (gt $replicas 1) -}}
-{{ fail "Pods join through TLS. Set tls.enabled to true, or replicas to 1." }}
-{{- end -}}
-{{- if and (not .Values.tls.enabled) .Values.tls.existingSecret -}}
-{{ fail "tls.existingSecret has no effect without tls.enabled. Remove one of them." }}
-{{- end -}}
-{{- $code := splitList "+" .Values.erasureCode -}}
-{{- $shards := add (atoi (first $code)) (atoi (last $code)) -}}
-{{- if and (gt $replicas 1) (lt $replicas $shards) -}}
-{{ fail (printf "The erasure code %s needs %d pods. Raise replicas, or choose a narrower erasureCode." .Values.erasureCode $shards) }}
-{{- end -}}
 {{- end }}

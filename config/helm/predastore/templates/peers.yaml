@@ -19,6 +19,7 @@ kind: Service
 metadata:
   name: {{ $name }}-peers
   labels: {{- include "predastore.labels" . | nindent 4 }}
+    app.kubernetes.io/component: peers
 spec:
   clusterIP: None
   # No pod becomes ready before it has reached the others.

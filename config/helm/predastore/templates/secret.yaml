@@ -3,7 +3,7 @@
 {{- $stored := (lookup "v1" "Secret" .Release.Namespace $name).data }}
 {{- if not $stored }}
 {{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
-{{- if regexMatch (printf "^data-%s-[0-9]+$" (include "predastore.name" $)) .metadata.name }}
+{{- if regexMatch (printf "^(data|disk-[a-z0-9]+)-%s-[0-9]+$" (include "predastore.name" $)) .metadata.name }}
 {{- fail (printf "The Secret %s is missing, and a new key would not open the data in %s. Restore the Secret from your backup, set keys.existingSecret, or delete the volumes." $name .metadata.name) }}
 {{- end }}
 {{- end }}

@@ -11,3 +11,6 @@ spec:
   selector: {{- include "predastore.selector" . | nindent 4 }}
   ports:
     - { name: s3, port: {{ .Values.service.port }}, targetPort: s3 }
+    {{- with ((.Values.settings).website).port }}
+    - { name: website, port: {{ int . }}, targetPort: website }
+    {{- end }}

@@ -2,12 +2,25 @@
 {{- $name := include "predastore.name" . }}
 {{- $scheme := .Values.tls.enabled | ternary "HTTPS" "HTTP" }}
 {{- $inNamespace := printf "%s.%s" $name .Release.Namespace }}
-{{- $serviceNames := list $name $inNamespace (printf "%s.svc" $inNamespace) (printf "%s.svc.%s" $inNamespace .Values.clusterDomain) }}
+{{- $names := list $name $inNamespace (printf "%s.svc" $inNamespace) (printf "%s.svc.%s" $inNamespace .Values.clusterDomain) }}
+{{- $names = concat $names .Values.domains }}
+{{- if (.Values.ingress).enabled }}{{ $names = append $names .Values.ingress.host | uniq }}{{ end }}
+{{- $settings := include "predastore.settings" . | fromYaml }}
+{{- $claims := (include "predastore.claims" . | fromYaml).claims }}
+{{- $disks := list }}
+{{- range rest $claims }}{{ $disks = append $disks .path }}{{ end }}
+{{- $claimsDigest := toJson $claims | sha256sum }}
+{{- $installed := (((lookup "apps/v1" "StatefulSet" .Release.Namespace $name).metadata).annotations) | default dict }}
+{{- if ne (get $installed "checksum/claims" | default $claimsDigest) $claimsDigest }}
+{{- fail "`persistence` has changed, and Kubernetes cannot change the claims of a StatefulSet. Follow \"Grow a volume\" or \"Add a disk\" in docs/kubernetes.md." }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "predastore.labels" . | nindent 4 }}
+  annotations:
+    checksum/claims: {{ quote $claimsDigest }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-peers
@@ -84,7 +97,9 @@ spec:
             - name: PREDASTORE_ADDRESS
               value: $(POD_NAME).{{ include "predastore.peerService" . }}
             - name: PREDASTORE_DOMAINS
-              value: {{ concat $serviceNames .Values.domains | join "," | quote }}
+              value: {{ join "," $names | quote }}
+            - name: PREDASTORE_PUBLIC_ENDPOINT
+              value: {{ include "predastore.publicEndpoint" . | quote }}
             - name: PREDASTORE_REGION
               value: {{ quote .Values.region }}
             - name: PREDASTORE_ERASURE_CODE
@@ -107,6 +122,14 @@ spec:
             - name: PREDASTORE_BUCKETS
               value: {{ join "," . | quote }}
             {{- end }}
+            {{- with $disks }}
+            - name: PREDASTORE_DISKS
+              value: {{ join "," . | quote }}
+            {{- end }}
+            {{- with $settings }}
+            - name: PREDASTORE_SETTINGS
+              value: {{ toToml . | replace "$" "$$" | quote }}
+            {{- end }}
             {{- with .Values.extraEnv }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -115,6 +138,12 @@ spec:
             - { name: nats, containerPort: 4222 }
             - { name: nats-routes, containerPort: 6222 }
             - { name: shards, containerPort: 9991, protocol: UDP }
+            {{- with ($settings.s3).http_port }}
+            - { name: http, containerPort: {{ int . }} }
+            {{- end }}
+            {{- with ($settings.website).port }}
+            - { name: website, containerPort: {{ int . }} }
+            {{- end }}
           # An hour, for loading much metadata or fetching it from another pod.
           startupProbe:
             httpGet: { path: /-/readyz, port: s3, scheme: {{ $scheme }} }
@@ -141,12 +170,20 @@ spec:
                   - -c
                   - s3d wait-safe-to-stop --timeout {{ int .Values.safeStopWaitSeconds }}s; sleep 10
           volumeMounts:
-            - { name: data, mountPath: /var/lib/predastore }
-            - { name: keys, mountPath: /run/keys, readOnly: true }
+            {{- range $claims }}
+            - { name: {{ .name }}, mountPath: {{ .path }} }
+            {{- end }}
+            - { name: admin, mountPath: /run/keys, readOnly: true }
             - { name: private, mountPath: /run/private, readOnly: true }
             - { name: tmp, mountPath: /tmp }
             {{- if .Values.tls.existingSecret }}
             - { name: tls, mountPath: /run/tls, readOnly: true }
+            {{- end }}
+            {{- if (.Values.metrics).tokenSecret }}
+            - { name: metrics, mountPath: /run/metrics, readOnly: true }
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
         - name: keys
@@ -155,6 +192,11 @@ spec:
             defaultMode: 0440
             items:
               - { key: encryption-key, path: encryption-key }
+        - name: admin
+          secret:
+            secretName: {{ include "predastore.adminSecret" . | quote }}
+            defaultMode: 0440
+            items:
               - { key: access-key-id, path: access-key-id }
               - { key: secret-access-key, path: secret-access-key }
         - name: private
@@ -167,14 +209,27 @@ spec:
             secretName: {{ quote . }}
             defaultMode: 0440
         {{- end }}
+        {{- with (.Values.metrics).tokenSecret }}
+        - name: metrics
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 0440
+            items:
+              - { key: token, path: token }
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
   volumeClaimTemplates:
+    {{- range $claims }}
     - metadata:
-        name: data
+        name: {{ .name }}
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.persistence.storageClass }}
+        {{- with .class }}
         storageClassName: {{ quote . }}
         {{- end }}
         resources:
           requests:
-            storage: {{ quote .Values.persistence.size }}
+            storage: {{ quote .size }}
+    {{- end }}
