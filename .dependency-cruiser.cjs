@@ -1,4 +1,4 @@
-// The import rules of src/. docs/architecture.md shows the same layers.
+// The import rules of src/. docs/internals/architecture.md shows the same layers.
 
 /** Lowest first. A layer may import itself and the layers before it. */
 const LAYERS = 'base contracts auth net storage metadata objects s3 cluster features node tools bin'.split(

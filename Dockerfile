@@ -1,4 +1,4 @@
-# The image of one node, for linux/amd64 and linux/arm64 (docs/containers.md). compose.yaml runs three of them.
+# The image of one node, for linux/amd64 and linux/arm64 (docs/guide/containers.md). compose.yaml runs three of them.
 #
 # `make docker` builds every stage. `make image` needs no registry: it puts the last stage on a root file system
 # that it makes from the offline package (scripts/package/image.ts). That stage must therefore run no command.

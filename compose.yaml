@@ -1,5 +1,5 @@
 # Three nodes on this machine: https://localhost:8443, :8444 and :8445. `make docker-up` starts them and prints how to use them.
-# They die together with the machine. Where data matters every node has one of its own: docs/deploy.md.
+# They die together with the machine. Where data matters every node has one of its own: docs/guide/deploy.md.
 name: predastore
 
 x-node: &node

@@ -1,4 +1,4 @@
-# Alerts for a Predastore cluster. What repairs itself within an hour raises none. See docs/monitoring.md.
+# Alerts for a Predastore cluster. What repairs itself within an hour raises none. See docs/guide/monitoring.md.
 groups:
   - name: predastore
     rules:
@@ -48,13 +48,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'Node {{ $labels.instance }} is fenced and rejects requests: its metadata stream lost acknowledged records.'
-          action: 'Follow docs/recovery.md, "Recover a node or a cluster". Do not remove anything first.'
+          action: 'Follow docs/guide/recovery.md, "Recover a node or a cluster". Do not remove anything first.'
       - alert: PredastoreMetadataViewRotten
         expr: max by (instance) (predastore_metadata_view_rotten) == 1
         labels: { severity: warning }
         annotations:
           summary: 'The metadata view of node {{ $labels.instance }} is corrupt or differs from the majority.'
-          action: 'Check that disk. If the alert stays, follow docs/recovery.md, "Damaged views".'
+          action: 'Check that disk. If the alert stays, follow docs/guide/recovery.md, "Damaged views".'
       - alert: PredastoreMetadataViewsDiffer
         # The series appears with its first increment, which increase() does not see.
         expr: >-

@@ -1,8 +1,8 @@
 // Where the main thread spends its time in a case of segments.ts: a table of hot functions, and a flame
 // graph.
 //
-//   npm run build && node dist/scripts/bench/profile.js append-alone docs/profiles/append.svg
-//   node dist/scripts/bench/profile.js read-alone docs/profiles/read.svg
+//   npm run build && node dist/scripts/bench/profile.js append-alone docs/internals/profiles/append.svg
+//   node dist/scripts/bench/profile.js read-alone docs/internals/profiles/read.svg
 //
 // V8's sampling profile sees one thread: what libuv's threads do (pwrite, fdatasync, pread) is in no stack;
 // `(program)` is native code without a JavaScript frame, `(garbage collector)` what it took of this thread.

@@ -17,7 +17,7 @@ import {
 
 const INTRODUCTION =
   'Every subject, header, reply and error. A request is a JSON object with AWS names; `null` means absent; an error is ' +
-  'exactly `{"Code","Message"}`. docs/nats-api.md tells how it all fits together, with a client in Go.';
+  'exactly `{"Code","Message"}`. docs/reference/nats-api.md tells how it all fits together, with a client in Go.';
 
 interface Reference {
   readonly root: string;

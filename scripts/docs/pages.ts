@@ -10,10 +10,10 @@ import { operationNames, operations } from '../../src/contracts/operations.ts';
 export async function renderPages(root: string): Promise<ReadonlyMap<string, string>> {
   const { host, meta, ...own } = SETTINGS;
   const parts = {
-    'docs/configuration.md': { settings: settingLists(own) },
-    'docs/go-settings.md': { settings: settingLists({ host, meta }) },
-    'docs/metrics.md': { metrics: await metricList(root) },
-    'docs/s3-compatibility.md': { operations: operationLists() },
+    'docs/reference/configuration.md': { settings: settingLists(own) },
+    'docs/reference/go-settings.md': { settings: settingLists({ host, meta }) },
+    'docs/reference/metrics.md': { metrics: await metricList(root) },
+    'docs/reference/s3-compatibility.md': { operations: operationLists() },
   };
   const pages = Object.entries(parts).map(async ([file, texts]): Promise<[string, string]> => {
     let page = await readFile(join(root, file), 'utf8');

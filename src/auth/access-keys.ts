@@ -2,7 +2,7 @@
 // change their records.
 //
 // A key that a tenant created signs under its own ARN, and resolves to the identity of its user: that of the
-// user's first key, or of a role (docs/decisions/0049-user-keys.md).
+// user's first key, or of a role (docs/internals/decisions/0049-user-keys.md).
 //
 // Invariants:
 //   1. A key that is no longer valid, cannot be read, or was encrypted for another cluster is treated as

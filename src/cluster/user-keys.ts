@@ -1,4 +1,5 @@
-// Stores the access keys that tenants create, and finds a user's keys (docs/decisions/0049-user-keys.md).
+// Stores the access keys that tenants create, and finds a user's keys
+// (docs/internals/decisions/0049-user-keys.md).
 //
 // Invariants:
 //   1. A new key copies no permissions. It refers to its user: a key's record, a configured key or a role.

@@ -68,11 +68,14 @@ interface Fields extends OwnTraits {
   readonly kind: keyof typeof KINDS;
   /** AWS's message, if anonymous callers are refused first, whatever policies and ACLs allow. */
   readonly needsAccount?: string | false;
-  /** A gateway calls the node in its own process without a message (docs/decisions/0006-direct-calls.md). */
+  /**
+   * A gateway calls the node in its own process without a message
+   * (docs/internals/decisions/0006-direct-calls.md).
+   */
   readonly direct?: true;
   /** One sentence that describes the operation to callers. */
   readonly about: string;
-  /** A note for docs/s3-compatibility.md. `partly` says what is missing. */
+  /** A note for docs/reference/s3-compatibility.md. `partly` says what is missing. */
   readonly support?: { readonly remark: string } | { readonly partly: string };
   /** Default: `s3.<name>`. */
   readonly subject?: string;

@@ -1,5 +1,5 @@
 // Declares the part of an access key's record that binds a key that a tenant created to its user, and that
-// names its creators (docs/decisions/0049-user-keys.md).
+// names its creators (docs/internals/decisions/0049-user-keys.md).
 
 import { assumedRoleFields } from './sessions.ts';
 import { count, fields, list, text, that, type TypeOf } from './stored-fields.ts';

@@ -217,7 +217,7 @@ async function proofOfLeader({
   if (servers === 1) return undefined;
   if (system !== undefined) return new LeaderProof(system, await accountOf(connection), clock);
   logger.warn(
-    'no NATS system account is configured, so every metadata read waits for a disk sync (docs/configuration.md, nats)',
+    'no NATS system account is configured, so every metadata read waits for a disk sync (docs/reference/configuration.md, nats)',
   );
   return undefined;
 }

@@ -281,7 +281,7 @@ async function requireNoEarlierData({ earlierData, peers = [] }: StreamsOptions)
   // Another node may be about to restore the metadata.
   if (peers.length > 0) throw new MetadataLoss(cause);
   const remedy =
-    'Mount the disk with the metadata, or run "predastore recover" if it is lost (docs/recovery.md)';
+    'Mount the disk with the metadata, or run "predastore recover" if it is lost (docs/guide/recovery.md)';
   throw invalidConfig(`${cause}. It does not start as an empty store. ${remedy}.`);
 }
 
@@ -347,7 +347,7 @@ function refusalIfDamaged(view: View, { id, isRequired, stored }: PeerAnswer): s
 class MetadataLoss extends PredastoreError {
   constructor(what: string) {
     const remedy =
-      'keep every data directory, stop every node, and run "predastore recover" on each (docs/recovery.md)';
+      'keep every data directory, stop every node, and run "predastore recover" on each (docs/guide/recovery.md)';
     super('metadata-unavailable', `${what}: ${remedy}`);
   }
 }

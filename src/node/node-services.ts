@@ -183,7 +183,7 @@ export class NodeServices {
     const self = node.id;
     const { logger } = this.#runtime;
     logger.error(
-      'metadata is fenced: this node serves nothing until the stream is restored (docs/recovery.md)',
+      'metadata is fenced: this node serves nothing until the stream is restored (docs/guide/recovery.md)',
     );
     const membership = new ClusterMembership(config, metadata.members);
     const { layout, certificate, statusPort } = this.#resources;

@@ -3,7 +3,7 @@
 //
 // A body is encrypted with AES-256-CTR before it is split into shards, so sizes, ranges and parts do not
 // change. Integrity comes from the encryption at rest that every fragment gets in addition
-// (docs/decisions/0011-customer-keys.md).
+// (docs/internals/decisions/0011-customer-keys.md).
 //
 // Invariants:
 //   1. The client's key encrypts no data itself. Every blob has its own key, derived from the client's key,

@@ -13,7 +13,9 @@ export interface ManualCommand {
 }
 
 export function natsCommandsOfManual(): readonly ManualCommand[] {
-  const pages = readdirSync(join(PROJECT_DIRECTORY, 'docs')).filter((name) => name.endsWith('.md'));
+  const pages = readdirSync(join(PROJECT_DIRECTORY, 'docs'), { recursive: true, encoding: 'utf8' }).filter(
+    (name) => name.endsWith('.md'),
+  );
   return ['README.md', ...pages.map((name) => `docs/${name}`)].flatMap((page) => [...commandsOf(page)]);
 }
 

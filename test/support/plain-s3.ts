@@ -1,4 +1,5 @@
-// A client of the NATS API written from docs/nats-api.md alone, with the plain NATS library: what another program would do.
+// A client of the NATS API written from docs/reference/nats-api.md alone, with the plain NATS library: what
+// another program would do.
 
 import { createInbox, headers, type Msg, type NatsConnection } from '@nats-io/transport-node';
 

@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains how to install, scale and upgrade.
+# docs/guide/kubernetes.md explains how to install, scale and upgrade.
 
 # 1, or 3 and more. Each pod is one node.
 replicas: 3
@@ -22,7 +22,7 @@ domains: []
 # The URL that `user add`, `env` and the console give to clients. Default: that of the Ingress if there is
 # one, or else that of the Service.
 publicEndpoint: ''
-# Tables of docs/configuration.md, such as { access_log: { file: '-' }, website: { port: 8081 } }. Name
+# Tables of docs/reference/configuration.md, such as { access_log: { file: '-' }, website: { port: 8081 } }. Name
 # secrets by files of `extraVolumes`: everybody who may read the pods can read these values.
 settings: {}
 
@@ -80,7 +80,7 @@ networkPolicy:
   # Further rules, such as one for clients of the NATS API on port 4222.
   extraRules: []
 
-# Kubernetes refuses a change of these in a StatefulSet. docs/kubernetes.md shows how to make one.
+# Kubernetes refuses a change of these in a StatefulSet. docs/guide/kubernetes.md shows how to make one.
 persistence:
   size: 100Gi
   # Default: that of the Kubernetes cluster.

@@ -1,5 +1,5 @@
 // Finds, verifies and loads the native core, and declares its types. The core is a Node-API addon built from
-// the Rust crate in `core/` (docs/decisions/0018-native-core.md).
+// the Rust crate in `core/` (docs/internals/decisions/0018-native-core.md).
 //
 // The core is optional. Callers must check `nativeCore` and fall back to an implementation that produces the
 // same bytes. Direct I/O and HTTP over QUIC have no fallback and are unavailable without the core.

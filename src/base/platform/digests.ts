@@ -1,8 +1,8 @@
 // One streaming interface for all digest and checksum algorithms.
 //
 // MD5 and SHA come from Node.js (OpenSSL). CRC32 and CRC32C come from @node-rs/crc32, which is 10–60 times
-// faster than the AWS JavaScript versions (docs/decisions/0012-dependencies.md). CRC64NVME comes from the
-// native core, with hash-wasm as the fallback. The xxHash variants come from hash-wasm.
+// faster than the AWS JavaScript versions (docs/internals/decisions/0012-dependencies.md). CRC64NVME comes
+// from the native core, with hash-wasm as the fallback. The xxHash variants come from hash-wasm.
 
 import { createHash } from 'node:crypto';
 import { crc32, crc32c } from '@node-rs/crc32';

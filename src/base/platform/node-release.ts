@@ -14,7 +14,7 @@ const LAST_DAYS: Readonly<Record<number, string>> = {
 };
 /**
  * Each major with the first and the last minor in which a cipher or an HMAC costs several times as much
- * (docs/benchmarks.md).
+ * (docs/internals/benchmarks.md).
  */
 const SLOW: readonly (readonly [major: number, first: number, last: number])[] = [
   [24, 18, 21],

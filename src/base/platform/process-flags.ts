@@ -1,5 +1,5 @@
 // The Node.js flags of an `s3d`, and the settings that it applies once it runs. They bound the garbage that a
-// node holds, and make V8 optimize code early and keep it (docs/decisions/0060-v8-settings.md).
+// node holds, and make V8 optimize code early and keep it (docs/internals/decisions/0060-v8-settings.md).
 
 import { setFlagsFromString } from 'node:v8';
 

@@ -102,7 +102,7 @@ export async function restoreCarriedStreams(
 export function notCarried(what: string, cause: string): PredastoreError {
   return new PredastoreError(
     'metadata-unavailable',
-    `${what} cannot be carried over to three metadata members: ${cause}. If this persists, see "From one member to three" in docs/cluster.md`,
+    `${what} cannot be carried over to three metadata members: ${cause}. If this persists, see "From one member to three" in docs/guide/cluster.md`,
   );
 }
 

@@ -124,6 +124,6 @@ async function unusedPort(host: string): Promise<number> {
 function refusal(cause: string): PredastoreError {
   return invalidConfig(
     `the metadata of this single NATS server cannot be carried over into a cluster: ${cause}. ` +
-      'Go back to one [[db]] entry, and run "predastore recover" (docs/recovery.md).',
+      'Go back to one [[db]] entry, and run "predastore recover" (docs/guide/recovery.md).',
   );
 }

@@ -1,5 +1,5 @@
-// Plans and applies the recovery of one stopped node (docs/recovery.md). What needs the other nodes is left
-// to the next start (finish-recovery.ts).
+// Plans and applies the recovery of one stopped node (docs/guide/recovery.md). What needs the other nodes is
+// left to the next start (finish-recovery.ts).
 //
 // Invariants:
 //   1. Every refusal comes before the first change.

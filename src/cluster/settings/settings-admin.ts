@@ -98,7 +98,7 @@ class SettingsAdmin {
     // The first record would also fix the list of machines, which Spinifex changes by rewriting its file.
     if (layout.file.hostEntries && layout.record === undefined)
       throw invalidRequest(
-        'files with [[host]] entries describe this cluster, so it stores no settings. Put the setting into the .extra.toml file beside the configuration file of every machine (docs/spinifex.md).',
+        'files with [[host]] entries describe this cluster, so it stores no settings. Put the setting into the .extra.toml file beside the configuration file of every machine (docs/guide/spinifex.md).',
       );
   }
 

@@ -16,7 +16,7 @@ import { readSecretFile } from '../../base/platform/text-file.ts';
 export const FILE_KEY = /_file$|_path$|tls_(ca|cert|key)$/;
 /** The cluster record replaces these. */
 const LAYOUT_KEYS = ['cluster_id', 'ring_epoch', 'rs', 'db', 'storage', 'gateway', 'host'];
-const HEADER = `# The settings of this node; docs/configuration.md lists them all. The machines of the cluster and its
+const HEADER = `# The settings of this node; docs/reference/configuration.md lists them all. The machines of the cluster and its
 # erasure code are in the metadata: see \`predastore node\` and \`predastore rs\`.
 `;
 

@@ -1,6 +1,6 @@
 // The functions that declare settings. A declaration gives the key, type, range, default and description of
 // a setting once. The parser, the check for unknown keys, the TypeScript type and the reference in
-// docs/configuration.md all derive from it.
+// docs/reference/configuration.md all derive from it.
 //
 // Every error names the file, the key, the problem and the remedy.
 

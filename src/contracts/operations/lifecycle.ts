@@ -130,7 +130,8 @@ export const putBucketLifecycleConfiguration = operation('PutBucketLifecycleConf
   kind: 'change',
   about: 'Replaces the lifecycle rules of a bucket.',
   support: {
-    partly: 'transitions move data only to a [class](storage-classes.md) that the operator has applied',
+    partly:
+      'transitions move data only to a [class](../guide/storage-classes.md) that the operator has applied',
   },
   http: 'PUT bucket?lifecycle',
   action: 's3:PutLifecycleConfiguration',

@@ -63,7 +63,7 @@ export const getBucketNotificationConfiguration = operation('GetBucketNotificati
 export const putBucketNotificationConfiguration = operation('PutBucketNotificationConfiguration', {
   kind: 'change',
   about: 'Sets the event notifications of a bucket; an empty configuration disables them.',
-  support: { remark: '[to NATS and webhooks](events.md); others are refused or only stored' },
+  support: { remark: '[to NATS and webhooks](../guide/events.md); others are refused or only stored' },
   http: 'PUT bucket?notification',
   action: 's3:PutBucketNotification',
   errors: BUCKET_RULES_ERRORS,

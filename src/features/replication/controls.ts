@@ -19,7 +19,10 @@ import type { Clock } from '../../base/platform/clock.ts';
 const PAUSED_KEY = 'replication-paused';
 /** Its revision grows with every request for a verification of everything. */
 const VERIFY_KEY = 'replication-doubt';
-/** Lists the requests for a verification of one site or bucket. docs/metadata-formats.md has the format. */
+/**
+ * Lists the requests for a verification of one site or bucket. docs/internals/metadata-formats.md has the
+ * format.
+ */
 const SCOPES_KEY = 'replication-scopes';
 /** A value has at most 4 KiB. */
 const SCOPES_MAX = 20;

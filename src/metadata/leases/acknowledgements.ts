@@ -1,5 +1,5 @@
 // Lets the members tell each other which changes their leased reads include, so that a hold can end before
-// its timeout (docs/decisions/0033-read-leases.md).
+// its timeout (docs/internals/decisions/0033-read-leases.md).
 //
 // Invariants:
 //   1. After a process has acknowledged a position, it begins no leased read on a view that is behind that

@@ -1,5 +1,5 @@
 // Finds the records that this node may serve without a read barrier: the current versions of keys with
-// leases, while its read lease is unexpired (docs/decisions/0033-read-leases.md).
+// leases, while its read lease is unexpired (docs/internals/decisions/0033-read-leases.md).
 
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';

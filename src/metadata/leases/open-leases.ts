@@ -1,4 +1,4 @@
-// Connects the parts that implement read leases on one node (docs/decisions/0033-read-leases.md).
+// Connects the parts that implement read leases on one node (docs/internals/decisions/0033-read-leases.md).
 
 import type { MemberTable } from '../tables/member-table.ts';
 import type { TableParts } from '../tables/table-parts.ts';

@@ -1,5 +1,5 @@
 // Keeps the highest stream sequence that this process may have disclosed, and ensures that every peer proof
-// (peer-proof.ts) finds it. docs/decisions/0009-reads-from-the-view.md has the argument.
+// (peer-proof.ts) finds it. docs/internals/decisions/0009-reads-from-the-view.md has the argument.
 //
 // Invariants:
 //   D1. `highest` covers the view, this node's commits and events, and all that an earlier process disclosed.

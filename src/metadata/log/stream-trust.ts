@@ -3,7 +3,7 @@
 // A stream that was recreated, or that assigns a sequence which the view has already passed, has lost
 // acknowledged records. Its answers must not decide anything: a PUT could overwrite the last trace of an
 // object, and "absent" could permit a deletion. The fence is stored in the view and survives restarts. It is
-// lifted when the stream is restored or put back, or the view is replaced (docs/recovery.md).
+// lifted when the stream is restored or put back, or the view is replaced (docs/guide/recovery.md).
 
 import type { StreamState } from '../../net/bus/jetstream/stream-admin.ts';
 import { PredastoreError } from '../../base/core/errors.ts';

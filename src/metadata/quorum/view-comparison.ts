@@ -146,7 +146,7 @@ export class ViewComparison {
         logger.error('The metadata view differs from that of the majority. This node stops serving.', fields);
         await view.markDiverged(`It differs from the majority of the nodes at revision ${position}`);
       } else if (standing === 'contested' && this.#standing !== standing) {
-        logger.error('The metadata views differ, and none has a majority (docs/recovery.md).', fields);
+        logger.error('The metadata views differ, and none has a majority (docs/guide/recovery.md).', fields);
       }
       this.#last = { generation, position, standing };
       this.#outcomes.add(1, { outcome: rivalVotes >= quorum ? 'diverged' : standing });

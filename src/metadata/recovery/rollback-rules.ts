@@ -1,11 +1,11 @@
 // Decides whose answers a starting node needs before it trusts the metadata stream, and words what it tells
-// the operator meanwhile. All functions are pure. docs/cluster.md gives the reasons.
+// the operator meanwhile. All functions are pure. docs/guide/cluster.md gives the reasons.
 
 import type { NodeId } from '../../base/core/ids.ts';
 import type { StoredData } from './peer-views.ts';
 
 const RECOVER =
-  'Stop every node, run "predastore recover --apply" on each, and start them (docs/recovery.md)';
+  'Stop every node, run "predastore recover --apply" on each, and start them (docs/guide/recovery.md)';
 
 export interface KnownPeer {
   readonly id: NodeId;

@@ -81,7 +81,7 @@ export async function follow(parts: SuccessionParts, state: StreamState | undefi
     throw new PredastoreError(
       'server-unsuitable',
       `the metadata was restored up to change ${found.applied}, but the view of this node goes to ${applied}. ` +
-        'To keep the later changes, stop every node, and recover the others with --replace-view (docs/recovery.md). ' +
+        'To keep the later changes, stop every node, and recover the others with --replace-view (docs/guide/recovery.md). ' +
         'To do without them, run "predastore recover --replace-view --apply" on this node.',
     );
   }
@@ -183,7 +183,7 @@ async function clearWay(parts: RestoreParts, state: StreamState, startSequence: 
     throw new PredastoreError(
       'server-unsuitable',
       `the metadata stream made at ${state.created} holds records already, and they may exist nowhere else. ` +
-        'Stop every node, and run "predastore recover" on each (docs/recovery.md).',
+        'Stop every node, and run "predastore recover" on each (docs/guide/recovery.md).',
     );
   }
   try {

@@ -59,7 +59,7 @@ export function healView(parts: HealerParts): Promise<void> {
       [not, pauseMs] = [[self], LOOK_MS];
     } catch (error) {
       task.noteFailure(messageOf(error));
-      logger.error('Cannot replace the damaged metadata view yet (docs/recovery.md)', {
+      logger.error('Cannot replace the damaged metadata view yet (docs/guide/recovery.md)', {
         reason: messageOf(error),
       });
       // The views of those nodes may have been repaired since.

@@ -1,4 +1,4 @@
-// Encodes one group of rows of the view (docs/metadata-formats.md, "View").
+// Encodes one group of rows of the view (docs/internals/metadata-formats.md, "View").
 //
 // A group covers a range of keys and holds every row of that range. Its checksum covers the table, both
 // bounds of the range and the index; the index holds a checksum of each row's key and value. An intact group

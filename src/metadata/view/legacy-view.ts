@@ -1,4 +1,4 @@
-// Converts a view of formats 4 to 8 into the current format (docs/metadata-formats.md, "View").
+// Converts a view of formats 4 to 8 into the current format (docs/internals/metadata-formats.md, "View").
 //
 // The old file is only read. Records are packed again, so that every node gets the same digest whichever
 // versions wrote its rows. A record that fails its old checksum stays corrupt in the new file.

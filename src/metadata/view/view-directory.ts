@@ -117,7 +117,7 @@ async function takeEarlier(place: ViewDirectoryOptions, name: string): Promise<v
     isOtherStream = current !== undefined && current.state.stream !== state.stream;
     if (!isOtherStream && isAhead(state.position, current)) {
       logger.warn(
-        'Converting the metadata view of an earlier version. That version cannot read the result (docs/upgrade.md).',
+        'Converting the metadata view of an earlier version. That version cannot read the result (docs/guide/upgrade.md).',
         { path },
       );
       await convert();

@@ -1,4 +1,5 @@
-// Keeps the calls of a client away from a node that has gone silent (docs/decisions/0055-silent-nodes.md).
+// Keeps the calls of a client away from a node that has gone silent
+// (docs/internals/decisions/0055-silent-nodes.md).
 //
 // Invariants:
 //   F1. A write is sent only to a node that has just answered a probe, and only once.

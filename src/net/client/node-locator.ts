@@ -1,7 +1,7 @@
 // Finds a node that answers, so that a request is not sent to a silent member of the queue group.
 //
 // A probe is an empty request on the general subject of an operation. The node that receives it names the
-// suffix with which that subject reaches it alone (docs/decisions/0055-silent-nodes.md).
+// suffix with which that subject reaches it alone (docs/internals/decisions/0055-silent-nodes.md).
 //
 // Invariants:
 //   1. A probe never runs an operation. Earlier releases refuse the version in its `S3-Accept`.

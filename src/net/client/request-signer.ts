@@ -1,5 +1,5 @@
-// Signs requests with AWS Signature Version 4 ("Signed requests" in docs/nats-api.md). A signature identifies
-// the caller as the owner of the key, and is required where `[nats] trust = "signed"`.
+// Signs requests with AWS Signature Version 4 ("Signed requests" in docs/reference/nats-api.md). A signature
+// identifies the caller as the owner of the key, and is required where `[nats] trust = "signed"`.
 //
 // Invariants:
 //   1. The signature covers the payload, and those of COVERED_HEADERS that are present. A write token is

@@ -1,5 +1,5 @@
-// Reads and writes the file format of metadata backups (docs/metadata-formats.md). backup-directory.ts
-// manages the files, and backup-loader.ts restores from them.
+// Reads and writes the file format of metadata backups (docs/internals/metadata-formats.md).
+// backup-directory.ts manages the files, and backup-loader.ts restores from them.
 //
 // A backup is a gzip stream of frames. Lengths are big-endian:
 //   kind (1 byte) ‖ subject length (2) ‖ payload length (4) ‖ subject ‖ payload

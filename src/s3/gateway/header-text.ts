@@ -55,8 +55,8 @@ export function given<T extends Record<string, unknown>>(
 }
 
 // Non-ASCII user metadata is encoded in headers with RFC 2047, as at AWS, in both directions. Text that is
-// not an encoded word is left unchanged. See docs/decisions/0027-user-metadata.md for the differences from
-// AWS. Sources: https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingMetadata.html,
+// not an encoded word is left unchanged. See docs/internals/decisions/0027-user-metadata.md for the
+// differences from AWS. Sources: https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingMetadata.html,
 // https://www.rfc-editor.org/rfc/rfc2047.
 
 // eslint-disable-next-line no-control-regex -- all of ASCII

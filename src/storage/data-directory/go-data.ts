@@ -12,7 +12,7 @@ import { ifExists } from '../../base/platform/if-exists.ts';
 const NODE_DIRECTORY = /^node-\d+$/;
 /** Where versions before the `[[host]]` entries kept their nodes. */
 const EARLIER_ROOTS = ['distributed/nodes', 'distributed/db'];
-const MOVING = 'docs/from-go-predastore.md';
+const MOVING = 'docs/guide/from-go-predastore.md';
 
 /** Refuses to start a new node next to such data. A node that has run here before is not checked again. */
 export async function rejectGoData(

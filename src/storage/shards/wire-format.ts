@@ -1,5 +1,5 @@
-// Encodes and decodes the requests and replies of shard protocol v1 (docs/protocols.md), and enforces their
-// size limits. exchange.ts handles streams and timeouts.
+// Encodes and decodes the requests and replies of shard protocol v1 (docs/internals/protocols.md), and
+// enforces their size limits. exchange.ts handles streams and timeouts.
 //
 // Invariants:
 //   W1. Whatever bytes a peer sends, decoding either succeeds or throws `peer-protocol`.

@@ -14,7 +14,7 @@ const S3D_OPTIONS = {
   '--config-dir DIR':
     'without --config: run the node that `predastore init` or `join`\nhas set up in DIR; default /etc/predastore',
   '--auto-setup': `without a configuration file: set up a node in --base-path
-from variables, as the image does (docs/containers.md)`,
+from variables, as the image does (docs/guide/containers.md)`,
   '--node N': 'ID of the node to run; default: the node\nwhose address belongs to this machine',
   '--base-path DIR': 'store data in DIR/node-N (alias: --data-dir)',
   '--data-dir DIR': '',

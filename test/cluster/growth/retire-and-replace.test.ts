@@ -1,4 +1,4 @@
-// The commands of docs/maintenance.md on three machines with the erasure code 2+1.
+// The commands of docs/guide/maintenance.md on three machines with the erasure code 2+1.
 
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

@@ -1,8 +1,8 @@
 // Runs the container image. `make test-image` builds it and names it in TEST_IMAGE; otherwise these tests are
 // skipped. CONTAINER_ENGINE selects the engine, and CONTAINER_RUN_FLAGS adds flags to `run`.
 //
-// The containers have no network, so the clients run inside them. Testcontainers needs one, and gets a network
-// namespace of its own.
+// The containers have no network, so the clients run inside them. Testcontainers needs one, and gets a
+// network namespace of its own.
 
 import { execFile, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -218,7 +218,7 @@ async function whenServing(name: string) {
     (canRunTestcontainers ? test : test.skip)(
       "the manual's example for Testcontainers runs (needs Podman, root and the library)",
       async () => {
-        const [, example] = /```python\n(.*?)```/s.exec(await readFile('docs/containers.md', 'utf8'))!;
+        const [, example] = /```python\n(.*?)```/s.exec(await readFile('docs/guide/containers.md', 'utf8'))!;
         const file = join(directory, 'example.py');
         await writeFile(file, example!.replace('"predastore"', JSON.stringify(IMAGE)));
         const args = ['--net', 'test/support/testcontainers/run.sh', file];
@@ -256,7 +256,7 @@ async function whenServing(name: string) {
         for (const [mount, message] of [
           [`--volume=${newVolume()}:/var/lib/predastore:ro`, 'without "ro"'],
           ['--tmpfs=/var/lib/predastore:size=64k,mode=1777', 'is full. Free space'],
-          [`--volume=${minio}:/data:z`, 'docs/migrate-from-minio.md'],
+          [`--volume=${minio}:/data:z`, 'docs/guide/migrate-from-minio.md'],
         ]) {
           const { code, output } = await engine(...RUN, '--rm', ...KEY, mount!, IMAGE);
           const lines = output.split('\n').filter((line) => line.startsWith('s3d: '));

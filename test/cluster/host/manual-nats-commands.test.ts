@@ -20,11 +20,16 @@ import { until } from '../../support/until.ts';
 const NATS = process.env['NATS_CLI_BIN'] ?? 'nats';
 /** The page about Spinifex also has commands for Spinifex's own servers, which need no key of ours. */
 const COMMANDS = natsCommandsOfManual().filter(
-  ({ page, keyLine }) => keyLine !== '' || page !== 'docs/spinifex.md',
+  ({ page, keyLine }) => keyLine !== '' || page !== 'docs/guide/spinifex.md',
 );
 
 test('the commands of the manual are found', () => {
-  const pages = ['README.md', 'docs/events.md', 'docs/nats-api.md', 'docs/troubleshooting.md'];
+  const pages = [
+    'README.md',
+    'docs/guide/events.md',
+    'docs/reference/nats-api.md',
+    'docs/reference/troubleshooting.md',
+  ];
   expect(COMMANDS.map(({ page }) => page)).toEqual(expect.arrayContaining(pages));
 });
 

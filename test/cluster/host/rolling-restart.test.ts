@@ -1,4 +1,4 @@
-// One machine after the other is stopped and started, as docs/deploy.md has it.
+// One machine after the other is stopped and started, as docs/guide/deploy.md has it.
 
 import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-// The commands of docs/maintenance.md on a single machine.
+// The commands of docs/guide/maintenance.md on a single machine.
 
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,5 +1,5 @@
-// A site leaves a real MinIO by the commands of docs/migrate-from-minio.md, and only its host name moves. Its
-// applications keep their settings, and every request that MinIO refused is still refused.
+// A site leaves a real MinIO by the commands of docs/guide/migrate-from-minio.md, and only its host name
+// moves. Its applications keep their settings, and every request that MinIO refused is still refused.
 //
 // The tests are the steps of one migration, so each needs those before it.
 
@@ -23,7 +23,7 @@ const LIMIT_MS = 300_000;
 const chromium = findBrowser();
 const hasPrograms = hasMinio && hasMc() && hasMinioPy() && isInstalled('restic', 'version') && chromium;
 
-/** docs/import-identities.md names the first three, and docs/import.md the others. */
+/** docs/reference/import-identities.md names the first three, and docs/reference/import.md the others. */
 const STRICTER_HERE = [
   'dropbox: write with a legal hold',
   'root-audit: shorten a retention',

@@ -37,7 +37,7 @@ function follow(page: string, heading: string, blocks: number): Promise<string> 
 );
 
 test('the filters of "Expire objects" are accepted', async () => {
-  const cells = [...readFileSync('docs/lifecycle.md', 'utf8').matchAll(/\| `(\{.*\})`/g)];
+  const cells = [...readFileSync('docs/guide/lifecycle.md', 'utf8').matchAll(/\| `(\{.*\})`/g)];
   expect(cells).toHaveLength(5);
   const Rules = cells.map(([, filter]) => ({
     Status: 'Enabled' as const,

@@ -1,13 +1,14 @@
-// OpenTofu and the AWS provider run the example of docs/iam.md, where they are installed. iam.test.ts always
-// makes the same calls with the SDK.
+// OpenTofu and the AWS provider run the example of docs/reference/iam.md, where they are installed.
+// iam.test.ts always makes the same calls with the SDK.
 
 import { once } from 'node:events';
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
 import { TEST_CREDENTIALS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
+import { pageText } from '../../support/documented-commands.ts';
 import { isInstalled, runClient } from '../../support/outside-client.ts';
 import { keysOf } from '../../support/sts-bench.ts';
 import { awsClientsOf } from '../../support/tenants/aws-sdk-clients.ts';
@@ -47,11 +48,11 @@ async function startNameProxy() {
     });
     const project = join(cluster.directory, 'project');
     await mkdir(project);
-    const blockOf = async (page) => /```hcl\n(.*?)```/s.exec(await readFile(`docs/${page}.md`, 'utf8'))[1];
+    const blockOf = (page) => /```hcl\n(.*?)```/s.exec(pageText(`${page}.md`))[1];
     const write = (name, text) => writeFile(join(project, `${name}.tf`), text);
-    const example = await blockOf('iam');
+    const example = blockOf('iam');
     await Promise.all([
-      write('provider', await blockOf('clients')),
+      write('provider', blockOf('clients')),
       write('source', SOURCE),
       write('main', example),
     ]);

@@ -1,5 +1,5 @@
-// Named accounts and the users of applications, on a node that `predastore init` has set up. The tests run the
-// commands of docs/users.md, and follow one cluster in order.
+// Named accounts and the users of applications, on a node that `predastore init` has set up. The tests run
+// the commands of docs/guide/users.md, and follow one cluster in order.
 
 import { once } from 'node:events';
 import { request } from 'node:https';

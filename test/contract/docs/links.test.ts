@@ -66,15 +66,15 @@ test('pages that comments name exist', () => {
 });
 
 test('the sections that alerts name exist', () => {
-  const named = [...text('config/prometheus-rules.yml').matchAll(/(docs\/[\w-]+\.md), "(.*?)"/g)];
+  const named = [...text('config/prometheus-rules.yml').matchAll(/(docs\/[\w/-]+\.md), "(.*?)"/g)];
   expect(named).not.toEqual([]);
   const lost = named.filter(([, page, heading]) => !anchorsOf(page!).has(anchorOf(heading!)));
   expect(lost.map(([reference]) => reference)).toEqual([]);
 });
 
 test('the index of the decisions names each of them', () => {
-  const index = text('docs/decisions/README.md');
-  const missing = readdirSync('docs/decisions').filter(
+  const index = text('docs/internals/decisions/README.md');
+  const missing = readdirSync('docs/internals/decisions').filter(
     (file) => file !== 'README.md' && !index.includes(`](${file})`),
   );
   expect(missing).toEqual([]);

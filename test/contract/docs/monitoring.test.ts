@@ -11,7 +11,7 @@ const metricsIn = (file) => new Set(readFileSync(file, 'utf8').match(/predastore
 test.each(['config/prometheus-rules.yml', 'config/grafana-dashboard.json'])(
   'every metric of %s is exported by nodes',
   (file) => {
-    const known = metricsIn('docs/metrics.md');
+    const known = metricsIn('docs/reference/metrics.md');
     const used = [...metricsIn(file)].map((name) => name.replace(/_bucket$/, ''));
     expect(used.length).toBeGreaterThan(10);
     expect(used.filter((name) => !known.has(name))).toEqual([]);
@@ -34,7 +34,9 @@ const hasPromtool = spawnSync('promtool', ['--version']).status === 0;
   });
 });
 
-/** A case for `promtool test rules`: after seven hours of these constant values, exactly these alerts fire. */
+/**
+ * A case for `promtool test rules`: after seven hours of these constant values, exactly these alerts fire.
+ */
 function alertCase(values, alerts) {
   return {
     interval: '1m',

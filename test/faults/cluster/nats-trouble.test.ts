@@ -1,5 +1,5 @@
-// What a client on NATS sees of a whole cluster whose NATS servers are in trouble: the leader of the metadata dies, the quorum is lost.
-// docs/nats-api.md states these effects ("NATS failures").
+// What a client on NATS sees of a whole cluster whose NATS servers are in trouble: the leader of the metadata
+// dies, the quorum is lost. docs/reference/nats-api.md states these effects ("NATS failures").
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { Bus } from '../../../src/net/bus/connection.ts';

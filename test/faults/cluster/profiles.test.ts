@@ -1,5 +1,6 @@
-// What links of the field do to a cluster: every link between its nodes is shaped, one profile after the other, under clients that check
-// every byte. Long form only (`make test-faults`); docs/reliability.md has its figures.
+// What links of the field do to a cluster: every link between its nodes is shaped, one profile after the
+// other, under clients that check every byte. Long form only (`make test-faults`);
+// docs/internals/reliability.md has its figures.
 
 import { writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';

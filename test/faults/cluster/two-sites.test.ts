@@ -218,7 +218,10 @@ test('large transfers resume when links drop and machines die at either site', a
   expect(line.sentBytes - before - sizeBytes).toBeLessThan(48 * MIB);
 }, 240_000);
 
-/** Both sites write the same keys for some seconds; on a slow machine for longer, so that there is enough to disagree about. */
+/**
+ * Both sites write the same keys for some seconds; on a slow machine for longer, so that there is enough to
+ * disagree about.
+ */
 async function writeAtBoth(forMs) {
   const endsMs = Date.now() + forMs;
   const write = async (cluster) => {
@@ -342,9 +345,11 @@ async function everythingIn(cluster, at) {
   return found;
 }
 
-/** Runs the commands of the manual that fill the empty site `to` from `from`, which reaches it over `link`. */
+/**
+ * Runs the commands of the manual that fill the empty site `to` from `from`, which reaches it over `link`.
+ */
 async function fillAsDocumented({ from, to, link, name }) {
-  const steps = commandsIn('docs/replication.md', 'Failover and disaster recovery');
+  const steps = commandsIn('docs/guide/replication.md', 'Failover and disaster recovery');
   const [atNewSite, atSurvivor, [check]] = steps.map((commands) =>
     commands.map((words) => words.map((word) => word.replace(/^rebuilt$|(?<=:)rebuilt(?=:)/, name))),
   );

@@ -1,4 +1,5 @@
-// Who is believed on the bus: headers, signatures made with the AWS signer, and the seal of gateways. On a real nats-server.
+// Who is believed on the bus: headers, signatures made with the AWS signer, and the seal of gateways. On a
+// real nats-server.
 
 import { createHash } from 'node:crypto';
 import { GetObjectCommand, PutBucketPolicyCommand, PutObjectCommand } from '@aws-sdk/client-s3';
@@ -54,7 +55,7 @@ afterAll(async () => {
   await nats.stop();
 });
 
-/** The headers that the AWS signer makes for a message, as docs/nats-api.md says. */
+/** The headers that the AWS signer makes for a message, as docs/reference/nats-api.md says. */
 async function signed(
   operation: string,
   payload: string,

@@ -1,12 +1,12 @@
-// Losses beyond what the verdict promises to survive, for which the manual says what remains. Each begins in a
-// healthy cluster, and ends when the operator can begin with the remedies.
+// Losses beyond what the verdict promises to survive, for which the manual says what remains. Each begins in
+// a healthy cluster, and ends when the operator can begin with the remedies.
 
 import { join } from 'node:path';
 import type { Context } from './context.ts';
 import { loseShardDisk, loseWhileOff, endOutages, mirrorsOf } from './faults.ts';
 import { DATA_DIRECTORY } from './host.ts';
 
-/** A view or a mirror may lack its last changes for 5 s (docs/recovery.md). */
+/** A view or a mirror may lack its last changes for 5 s (docs/guide/recovery.md). */
 const VIEW_LAG_MS = 6_000;
 /** The recovered nodes get this long before the operator turns to the others. */
 const PARTIAL_RECOVERY_MS = 30_000;

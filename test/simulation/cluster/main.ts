@@ -1,4 +1,4 @@
-// The command line of the simulation (docs/simulation.md). It exits with 1 if a seed has failed.
+// The command line of the simulation (docs/internals/simulation.md). It exits with 1 if a seed has failed.
 
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -43,7 +43,9 @@ function* newSeeds(): Generator<string> {
   while (Date.now() < endMs) yield randomBytes(4).toString('hex');
 }
 
-/** Node.js does not free all that the killed processes of a run have left, so a long search restarts itself. */
+/**
+ * Node.js does not free all that the killed processes of a run have left, so a long search restarts itself.
+ */
 function runInBatches(): void {
   const endMs = Date.now() + 1000 * Number(flags.seconds);
   while (Date.now() < endMs && !(process.exitCode && flags.plant)) {

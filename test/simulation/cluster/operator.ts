@@ -1,5 +1,5 @@
-// The operator, who reads the verdict and the logs after a fault, and runs the remedies that they print. Beyond
-// that, the operator knows only which hardware is permanently lost.
+// The operator, who reads the verdict and the logs after a fault, and runs the remedies that they print.
+// Beyond that, the operator knows only which hardware is permanently lost.
 
 import type { Health } from '../../../src/cluster/health/verdict.ts';
 import type { ListedObject } from '../../support/durability/checker.ts';
@@ -119,7 +119,7 @@ export class Operator {
     }
   }
 
-  /** Steps 1 to 4 of docs/recovery.md. */
+  /** Steps 1 to 4 of docs/guide/recovery.md. */
   async recover(hosts: readonly Host[], ...flags: readonly string[]): Promise<void> {
     const site = this.#site;
     await Promise.all(hosts.map((host) => site.within(`${host.name} stops`, host.stop())));
@@ -134,7 +134,7 @@ export class Operator {
     this.#hasRecovered = true;
   }
 
-  /** Step 5 of docs/recovery.md. */
+  /** Step 5 of docs/guide/recovery.md. */
   async acceptOrphans(): Promise<void> {
     const site = this.#site;
     if (!(await site.insist('orphans')).stdout.includes('HELD')) return;
@@ -142,7 +142,9 @@ export class Operator {
     await site.insist('orphans', 'start', '--accept');
   }
 
-  /** The steps of "Replace a machine" in docs/maintenance.md. `mustBegin`: nothing justifies a refusal. */
+  /**
+   * The steps of "Replace a machine" in docs/guide/maintenance.md. `mustBegin`: nothing justifies a refusal.
+   */
   async replace(host: Host, { mustBegin = false } = {}): Promise<void> {
     const site = this.#site;
     const force = this.lostHosts.has(host) ? ['--force'] : [];
@@ -235,8 +237,9 @@ export class Operator {
   }
 
   /**
-   * Replaces a disk that is lost. One that works again is taken back, if need be by a restart. A node tries its
-   * only disk again within seconds (docs/disks.md), and a restart would hide that it does not recover.
+   * Replaces a disk that is lost. One that works again is taken back, if need be by a restart. A node tries
+   * its only disk again within seconds (docs/guide/disks.md), and a restart would hide that it does not
+   * recover.
    */
   async #repairDisk(disk: string, node: string): Promise<void> {
     const site = this.#site;

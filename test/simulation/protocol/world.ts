@@ -2,7 +2,7 @@
 // maintenance (repair, scrub, orphans) of every node over a simulated network, disk and metadata service,
 // driven from one seed, judged after every step.
 //
-// Invariants that are checked (I1 … of docs/architecture.md):
+// Invariants that are checked (I1 … of docs/internals/architecture.md):
 //   I1  a reader gets exactly the bytes of the write that its record names; a shard never changes.
 //   I2  every committed record is readable: each shard that is not recorded as missing, and that no fault
 //       destroyed, is on its node, K of them are intact, and a restart finds them.
@@ -54,7 +54,10 @@ import { NodeProcess } from './node-process.ts';
 import { withSurvey } from '../../support/survey.ts';
 import { unlimitedScheduler } from '../../support/scheduler.ts';
 
-/** Long enough for two sweeps, a pass of scrubbing, and two looks at orphans a grace apart, whose clocks were wrong before. */
+/**
+ * Long enough for two sweeps, a pass of scrubbing, and two looks at orphans a grace apart, whose clocks were
+ * wrong before.
+ */
 const SETTLE_MS = 220_000;
 const AUDIT_TRIES = 4;
 const AUDIT_PAUSE_MS = 2_000;
@@ -360,7 +363,8 @@ export class World implements PlantedWorld, TroubledWorld {
     });
   }
 
-  // --- Clients --------------------------------------------------------------------------------------------------
+  // --- Clients
+  // --------------------------------------------------------------------------------------------------
 
   async #client(number: number): Promise<void> {
     const chance = this.chance.fork(`client ${number}`);
@@ -504,7 +508,8 @@ export class World implements PlantedWorld, TroubledWorld {
     }
   }
 
-  // --- Judging --------------------------------------------------------------------------------------------------
+  // --- Judging
+  // --------------------------------------------------------------------------------------------------
 
   async #audit(): Promise<void> {
     for (const id of this.ids) {

@@ -1,4 +1,5 @@
-// Runs the commands of docs/migrate-from-minio.md on a machine, with its examples replaced by real values.
+// Runs the commands of docs/guide/migrate-from-minio.md on a machine, with its examples replaced by real
+// values.
 
 import { join } from 'node:path';
 import { documentedSections } from '../documented-commands.ts';
@@ -23,7 +24,9 @@ export class Guide {
     return block;
   }
 
-  /** Runs `commands` until one fails. Exported variables last, as in one terminal. `typed` are lines of input. */
+  /**
+   * Runs `commands` until one fails. Exported variables last, as in one terminal. `typed` are lines of input.
+   */
   try(commands: string, ...typed: readonly string[]): Promise<Outcome> {
     let script = commands;
     for (const [example, value] of Object.entries(this.#examples)) script = script.replaceAll(example, value);

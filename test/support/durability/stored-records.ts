@@ -1,5 +1,5 @@
 // Decodes the records of a view that name blobs, and those that describe the cluster
-// (docs/metadata-formats.md). A row that has not changed keeps its decoded object.
+// (docs/internals/metadata-formats.md). A row that has not changed keeps its decoded object.
 
 import { crc32 } from 'node:zlib';
 import type { ClusterRecord } from '../../../src/contracts/cluster-record.ts';

@@ -1,7 +1,8 @@
-// The procedures of docs/operate.md, docs/deploy.md and docs/troubleshooting.md, carried out on a test cluster.
+// The procedures of docs/guide/operate.md, docs/guide/deploy.md and docs/reference/troubleshooting.md,
+// carried out on a test cluster.
 //
-// The operator decides that the cluster is healthy by `predastore status --caught-up` alone. A node may end only after the test has
-// damaged it; the operator then applies the documented remedies, the mildest first.
+// The operator decides that the cluster is healthy by `predastore status --caught-up` alone. A node may end
+// only after the test has damaged it; the operator then applies the documented remedies, the mildest first.
 
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -108,7 +109,10 @@ export class Operator {
     await run('tar', ['-C', this.cluster.dataOf(node).path, '--sparse', '-cf', archive, '.']);
   }
 
-  /** Unpacks the backup of a stopped node into an empty directory. Resolves with whether that changed the node's key. */
+  /**
+   * Unpacks the backup of a stopped node into an empty directory. Resolves with whether that changed the
+   * node's key.
+   */
   async restore(node: number): Promise<boolean> {
     const { path, nodeKeyFile } = this.cluster.dataOf(node);
     const key = await readFile(nodeKeyFile);
@@ -152,7 +156,10 @@ export class Operator {
     return join(this.cluster.cluster.directory, 'backups', `node-${node}.tar`);
   }
 
-  /** `look` resolves with what is still in the way, or with undefined. Meanwhile the nodes of `tended` are kept running. */
+  /**
+   * `look` resolves with what is still in the way, or with undefined. Meanwhile the nodes of `tended` are
+   * kept running.
+   */
   async #until(
     what: string,
     look: () => Promise<string | undefined>,

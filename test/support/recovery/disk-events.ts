@@ -41,7 +41,7 @@ const FAULTS: Record<string, DiskFault> = {
   },
   'turns read-only': {
     begin: (disk) => disk.turnReadOnly(),
-    // The procedure of docs/troubleshooting.md.
+    // The procedure of docs/reference/troubleshooting.md.
     end: async (disk, machine) => {
       await machine.stop();
       await disk.checkAndMount();

@@ -1,4 +1,5 @@
-// The entry point of scripts/rolling-upgrade.sh: the procedures of docs/upgrade.md under load, between an older build and this one.
+// The entry point of scripts/rolling-upgrade.sh: the procedures of docs/guide/upgrade.md under load, between
+// an older build and this one.
 
 import { equal, match, ok } from 'node:assert/strict';
 import { existsSync } from 'node:fs';
@@ -16,7 +17,10 @@ import { until } from '../until.ts';
 import { superviseRun, tell, type RunReport } from './supervised-run.ts';
 
 const SILENCE_MS = 60_000;
-/** How long clients work on each mixture of versions: long enough for shards to be reclaimed and orphans to be collected. */
+/**
+ * How long clients work on each mixture of versions: long enough for shards to be reclaimed and orphans to be
+ * collected.
+ */
 const STAGE_MS = 3 * GRACE_S * 1000;
 const PART_BYTES = 5 * 1024 * 1024;
 const UPLOAD_BUCKET = '/open-upload';
@@ -186,7 +190,10 @@ async function insist(...args: readonly string[]): Promise<string> {
   return text;
 }
 
-/** Uploads the first part of an object. The result uploads the second one, completes the upload and reads it through every node. */
+/**
+ * Uploads the first part of an object. The result uploads the second one, completes the upload and reads it
+ * through every node.
+ */
 async function beginUpload(): Promise<() => Promise<readonly string[]>> {
   const actor = { by: 'open upload', gateway: 0 };
   const parts = [chance.bytes(PART_BYTES), chance.bytes(1_000)];

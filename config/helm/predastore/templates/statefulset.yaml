@@ -12,7 +12,7 @@
 {{- $claimsDigest := toJson $claims | sha256sum }}
 {{- $installed := (((lookup "apps/v1" "StatefulSet" .Release.Namespace $name).metadata).annotations) | default dict }}
 {{- if ne (get $installed "checksum/claims" | default $claimsDigest) $claimsDigest }}
-{{- fail "`persistence` has changed, and Kubernetes cannot change the claims of a StatefulSet. Follow \"Grow a volume\" or \"Add a disk\" in docs/kubernetes.md." }}
+{{- fail "`persistence` has changed, and Kubernetes cannot change the claims of a StatefulSet. Follow \"Grow a volume\" or \"Add a disk\" in docs/guide/kubernetes.md." }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet

@@ -1,5 +1,5 @@
-// The file format of a metadata mirror (docs/metadata-formats.md): an image of the view, and every later
-// message of the stream. The file is append-only, and changes may lie between the pieces of the image.
+// The file format of a metadata mirror (docs/internals/metadata-formats.md): an image of the view, and every
+// later message of the stream. The file is append-only, and changes may lie between the pieces of the image.
 //
 //   header   "PDMIRROR"  version:4  random id:16
 //   frame    length:4  encrypted (disk-cipher.ts): kind:1  payload        AAD: header ‖ offset of the frame:8

@@ -137,7 +137,7 @@ export const BUCKET = table('Predefined buckets, one entry each.', {
 
 /** The keys are those of the Go version. */
 export const IAM = table(
-  'Spinifex IAM identities (docs/security.md).',
+  'Spinifex IAM identities (docs/reference/security.md).',
   {
     master_key_path: path('File with the key that encrypts the IAM secrets.', {
       required: true,
@@ -245,7 +245,7 @@ export const SITE = table(
     ...SECRET,
     // An empty list allows nothing. Without a list the metadata decides (replication/sites/site-access.ts).
     accounts: list(
-      'Accounts that may use the site, or ["*"]. The default is one account (docs/replication.md).',
+      'Accounts that may use the site, or ["*"]. The default is one account (docs/guide/replication.md).',
       { check: each(/^([0-9]{12}|\*)$/, 'twelve digits or "*"', 'Correct it.') },
     ),
     buckets: list('Source buckets that may use it; patterns with * and ? are allowed.', {

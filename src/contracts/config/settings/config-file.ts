@@ -1,7 +1,7 @@
 // Declares the top level of the configuration file, and combines its tables into a Config.
 //
 // To add a setting, add one entry here or to its table. It becomes a typed field of the Config, and
-// `npm run generate` adds it to docs/configuration.md, in the order of the declarations.
+// `npm run generate` adds it to docs/reference/configuration.md, in the order of the declarations.
 
 import { CLUSTER_ID_PATTERN } from '../../cluster-record.ts';
 import { PORT } from '../address.ts';

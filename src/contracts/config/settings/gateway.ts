@@ -63,7 +63,7 @@ const SETTINGS = {
     },
   ),
   path_style_hosts: list(
-    'Host names that always use path-style requests (docs/proxies.md). "*", the default in files with [[host]] entries, matches all outside `domains`.',
+    'Host names that always use path-style requests (docs/guide/proxies.md). "*", the default in files with [[host]] entries, matches all outside `domains`.',
     {
       default: [],
       check: each(
@@ -74,7 +74,7 @@ const SETTINGS = {
     },
   ),
   public_endpoint: text(
-    'URL by which clients reach the store, such as that of a load balancer (docs/proxies.md). PREDASTORE_PUBLIC_ENDPOINT replaces the value of the file.',
+    'URL by which clients reach the store, such as that of a load balancer (docs/guide/proxies.md). PREDASTORE_PUBLIC_ENDPOINT replaces the value of the file.',
     { check: endpointUrl },
   ),
   http_port: integer('Additional plain HTTP port, for a reverse proxy.', PORT),
@@ -82,20 +82,26 @@ const SETTINGS = {
     'Listen address for `http_port`. Nodes that share a machine default to their own addresses.',
     { check: listenHost, defaultText: '"127.0.0.1"' },
   ),
-  quic_port: integer('UDP port for incoming replication over QUIC (docs/replication.md). 0 disables it.', {
-    ...PORT,
-    min: 0,
-    defaultText: '`port`',
-  }),
+  quic_port: integer(
+    'UDP port for incoming replication over QUIC (docs/guide/replication.md). 0 disables it.',
+    {
+      ...PORT,
+      min: 0,
+      defaultText: '`port`',
+    },
+  ),
   trusted_proxies: list(
-    'Addresses and CIDR ranges whose X-Forwarded-For and -Proto headers are trusted (docs/proxies.md).',
+    'Addresses and CIDR ranges whose X-Forwarded-For and -Proto headers are trusted (docs/guide/proxies.md).',
     { default: [], check: ipRange },
   ),
-  metrics: flag('Serve Prometheus metrics at /-/metrics (docs/monitoring.md).', { default: true }),
+  metrics: flag('Serve Prometheus metrics at /-/metrics (docs/guide/monitoring.md).', { default: true }),
   metrics_token_file: text('File with the bearer token for per-bucket and per-account metrics.', {}),
-  console: flag('Serve the web console at /-/console and the operator API over HTTP (docs/security.md).', {
-    default: true,
-  }),
+  console: flag(
+    'Serve the web console at /-/console and the operator API over HTTP (docs/reference/security.md).',
+    {
+      default: true,
+    },
+  ),
   block_public_access: flag('Enable Block Public Access on new buckets.', { default: false }),
   block_customer_keys: flag('New buckets reject SSE-C until PutBucketEncryption allows it.', {
     default: false,
@@ -105,7 +111,7 @@ const SETTINGS = {
     { default: false },
   ),
   internal_oidc_hosts: list(
-    'Private hosts for OIDC providers of tenants, as [http://]HOST[:PORT] (docs/iam.md).',
+    'Private hosts for OIDC providers of tenants, as [http://]HOST[:PORT] (docs/reference/iam.md).',
     {
       default: [],
       check: each(
@@ -115,7 +121,7 @@ const SETTINGS = {
       ),
     },
   ),
-  ceph_account: text('Account that uses the ARNs and policies of Ceph (docs/ceph.md).', {
+  ceph_account: text('Account that uses the ARNs and policies of Ceph (docs/reference/ceph.md).', {
     check: each(ACCOUNT_ID, 'an account id', 'Write twelve digits in quotes.'),
   }),
   validate_notifications: choice(
@@ -221,7 +227,7 @@ function readMetricsToken(file: string, metrics: boolean, section: Section): str
   section.refuse(key, problem, 'Write the output of `openssl rand -hex 32` into that file.');
 }
 
-export const WEBSITE = table('Static website listener on every gateway (docs/operate.md).', {
+export const WEBSITE = table('Static website listener on every gateway (docs/guide/operate.md).', {
   port: integer('Listen port; must differ from the `[s3]` ports.', { ...PORT, required: true }),
   host: text('Listen address.', { check: listenHost, defaultText: '`[s3] host`' }),
   domains: list('Sites are served at BUCKET.DOMAIN. Any other host name is treated as a bucket name.', {

@@ -4,7 +4,7 @@ import { choice, each, flag, list, table, text } from '../schema.ts';
 import { LOGIN, NATS_URLS, resolveConnection, SUBJECT_TOKEN, TLS } from './nats.ts';
 
 export const SHARED_NATS = table(
-  "If this table is present, nodes also serve S3 operations on another NATS system, such as Spinifex's (docs/spinifex.md).",
+  "If this table is present, nodes also serve S3 operations on another NATS system, such as Spinifex's (docs/guide/spinifex.md).",
   {
     urls: list('Its servers. Without them, nodes use the server, token and CA of `[iam]`.', {
       default: [],

@@ -187,7 +187,7 @@ const ROLE = table(
 );
 
 export const HOST = table(
-  'The node layout of the Go version, an alternative to `db` and `storage` (docs/from-go-predastore.md).',
+  'The node layout of the Go version, an alternative to `db` and `storage` (docs/guide/from-go-predastore.md).',
   {
     id: integer('Node ID.', ID),
     addr: text('Address that other nodes connect to.', DIAL_HOST),

@@ -1,5 +1,5 @@
-// The last complete counts, stored in the cluster so that they outlive the leader. docs/metadata-formats.md
-// has the format.
+// The last complete counts, stored in the cluster so that they outlive the leader.
+// docs/internals/metadata-formats.md has the format.
 
 import type { KvBucket } from '../../../net/bus/jetstream/kv-bucket.ts';
 import { mergeCounts, type Counts, type SiteCounts } from './counts.ts';

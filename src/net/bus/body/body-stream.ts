@@ -1,5 +1,5 @@
-// The body stream protocol, which carries bodies too large for one message over core NATS. docs/nats-api.md
-// specifies it for authors of other clients.
+// The body stream protocol, which carries bodies too large for one message over core NATS.
+// docs/reference/nats-api.md specifies it for authors of other clients.
 //
 // The receiver subscribes to the *data subject*, and the sender to the subjects below its *ack base*:
 //

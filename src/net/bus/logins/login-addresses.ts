@@ -1,5 +1,5 @@
 // Lets a node ask the processes that run the NATS servers from which addresses an access key is logged in. A
-// request that names no address has come from one of them (docs/decisions/0050-nats-logins.md).
+// request that names no address has come from one of them (docs/internals/decisions/0050-nats-logins.md).
 //
 // Invariant: the addresses count only if the node's own server, and every server that an answering one has a
 // route to, has answered after the request arrived. A server that is down has no routes and is not needed.

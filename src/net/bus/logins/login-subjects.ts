@@ -1,5 +1,5 @@
 // Names the subjects of a login: a NATS connection that has authenticated with an access key or a session
-// (docs/decisions/0050-nats-logins.md).
+// (docs/internals/decisions/0050-nats-logins.md).
 //
 // NATS does not tell a subscriber who published a message. Each subject of a login therefore contains its
 // access key id, and the server's permissions keep everyone else away from it. A request subject may

@@ -1,5 +1,5 @@
-// Encodes and decodes the headers and small JSON documents of `s3.*` messages, as docs/nats-api.md specifies
-// them. This module checks syntax only; it does not authenticate the caller that a request names.
+// Encodes and decodes the headers and small JSON documents of `s3.*` messages, as docs/reference/nats-api.md
+// specifies them. This module checks syntax only; it does not authenticate the caller that a request names.
 
 import { headers as newHeaders, type Msg, type MsgHdrs } from '@nats-io/transport-node';
 

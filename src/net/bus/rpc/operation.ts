@@ -1,4 +1,5 @@
-// The decoded form of an `s3.*` call and its reply (docs/nats-api.md), shared by clients and handlers.
+// The decoded form of an `s3.*` call and its reply (docs/reference/nats-api.md), shared by clients and
+// handlers.
 
 import type { BodyAdmission } from '../../../base/core/body-admission.ts';
 import type { IncomingBody, OutgoingBody } from '../../../base/core/body.ts';

@@ -1,5 +1,5 @@
 // Serves the S3 operations and bucket events on a NATS system that other programs share, beside the
-// cluster's own (docs/spinifex.md). It runs a second OperationServer on connections of its own.
+// cluster's own (docs/guide/spinifex.md). It runs a second OperationServer on connections of its own.
 //
 // Invariants:
 //   H1. Nothing waits for that system: not the start of the node, and not a request that came another way.

@@ -1,5 +1,5 @@
-// The wire format and size limits of the DATA, WINDOW, FIN and ABORT frames (docs/protocols.md). This module
-// is stateless; channel.ts enforces the rules that depend on earlier frames.
+// The wire format and size limits of the DATA, WINDOW, FIN and ABORT frames (docs/internals/protocols.md).
+// This module is stateless; channel.ts enforces the rules that depend on earlier frames.
 
 import { TRANSPORT_ABORT_BYTES_MAX } from '../../../base/core/limits.ts';
 import {

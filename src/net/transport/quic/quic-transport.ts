@@ -1,6 +1,6 @@
 // The QUIC transport between nodes, on quinn in the native core or in a third-party addon
-// (docs/decisions/0002-transport.md). It manages endpoints, authenticates peers and limits their connections.
-// channel.ts does the framing.
+// (docs/internals/decisions/0002-transport.md). It manages endpoints, authenticates peers and limits their
+// connections. channel.ts does the framing.
 //
 // A killed peer is detected only by the idle timeout. The ALPN value is libp2p's, so the preface of each
 // channel identifies our protocol.

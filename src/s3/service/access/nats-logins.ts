@@ -1,5 +1,5 @@
 // Identifies the access keys and sessions that connect to NATS as themselves: when they log in, periodically
-// while they are connected, and at each request (docs/decisions/0050-nats-logins.md).
+// while they are connected, and at each request (docs/internals/decisions/0050-nats-logins.md).
 //
 // Invariants:
 //   1. The subject of a request decides who the caller is. Headers can only cause a refusal.

@@ -1,6 +1,6 @@
 // Lets a NATS client cancel a PutObject whose node has gone silent, and learn whether it was stored. The
 // client can then repeat the write without the risk that it is applied twice
-// (docs/decisions/0055-silent-nodes.md).
+// (docs/internals/decisions/0055-silent-nodes.md).
 //
 // A token is a random id and the stream position at which it was issued. Cancelling it puts an orphan mark on
 // that id. The commit of the PutObject is conditional on the absence of that mark, as it is for its shards.

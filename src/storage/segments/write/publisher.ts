@@ -2,8 +2,8 @@
 // fragments and sidecar rows durable before.
 //
 // To save syncs, the index rows of new shards are kept in memory and written in batches
-// (docs/decisions/0015-late-index.md). For each sidecar that takes new shards the index stores a mark: the
-// offset from which crash recovery scans for rows that the index lacks.
+// (docs/internals/decisions/0015-late-index.md). For each sidecar that takes new shards the index stores a
+// mark: the offset from which crash recovery scans for rows that the index lacks.
 //
 // Invariants:
 //   U1. Publications run one at a time, in call order, so their index lookups are still valid when they are

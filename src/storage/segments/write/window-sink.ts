@@ -1,6 +1,6 @@
 // Encrypts the windows of one shard and writes them to its extent, through the page cache or with direct I/O
-// (docs/decisions/0013-direct-io.md). With the native core, one job on another thread does both for a large
-// window.
+// (docs/internals/decisions/0013-direct-io.md). With the native core, one job on another thread does both for
+// a large window.
 //
 // Invariants of direct I/O:
 //   O1. Only whole pages are written, each once, and no page is shared with another extent.

@@ -19,7 +19,7 @@ const OPTIONS = {
   '--json': '',
   '--anonymous': '',
 } as const;
-const REMOVE_COMMAND = `Remove the command, mount one empty volume at ${SYSTEM_DIRECTORIES.data}, and set PREDASTORE_PORT=9000 and PREDASTORE_TLS=off; docs/containers.md has the details, and how to add disks, nodes and certificates`;
+const REMOVE_COMMAND = `Remove the command, mount one empty volume at ${SYSTEM_DIRECTORIES.data}, and set PREDASTORE_PORT=9000 and PREDASTORE_TLS=off; docs/guide/containers.md has the details, and how to add disks, nodes and certificates`;
 
 export interface CommandLine {
   readonly args: readonly string[];

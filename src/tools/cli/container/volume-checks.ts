@@ -45,7 +45,7 @@ export function explainFullVolume({ path }: Volume, error: unknown): unknown {
 function refuseMinioData(path: string): void {
   if (!existsSync(join(path, MINIO_METADATA))) return;
   const problem = `${path} holds the data of MinIO (${MINIO_METADATA}), which Predastore cannot read`;
-  const remedy = `Give this container a new, empty volume, run MinIO beside it on the old one, and copy the buckets with \`predastore import\`: see docs/migrate-from-minio.md`;
+  const remedy = `Give this container a new, empty volume, run MinIO beside it on the old one, and copy the buckets with \`predastore import\`: see docs/guide/migrate-from-minio.md`;
   throw misuse(`${problem}. Nothing was changed. ${remedy}.`);
 }
 

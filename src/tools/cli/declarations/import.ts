@@ -7,7 +7,7 @@ export const IMPORT = {
   options: {
     '--from URL': 'S3 endpoint to copy buckets from',
     '--iam FILE': `copy users and keys instead, from the archive of "mc admin cluster iam export";
-- is standard input. See docs/import-identities.md`,
+- is standard input. See docs/reference/import-identities.md`,
     '--root-user NAME': "with --iam: MinIO's root user, so that its service accounts are copied",
     '--dry-run': 'with --iam: report what would change, and change nothing',
     '--config FILE': `configuration of the source, for its buckets, accounts and a key that may read
@@ -29,7 +29,7 @@ versions are still copied, and an outdated policy or lifecycle rule still fails`
   },
   details: `It copies bucket settings, versions, delete markers, locks, tags, metadata, times and ETags, and then
 compares both sides. It exits with 1 and a list if it left anything behind, such as SSE-C objects or
-notification targets. See docs/migrate-from-minio.md and docs/import.md.`,
+notification targets. See docs/guide/migrate-from-minio.md and docs/reference/import.md.`,
   shared: STORE,
   load: async () => (await import('../store/import/import-command.ts')).importCommand,
 } as const;

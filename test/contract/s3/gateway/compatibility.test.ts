@@ -1,4 +1,4 @@
-// What docs/s3-compatibility.md derives from the declarations is what the gateway serves.
+// What docs/reference/s3-compatibility.md derives from the declarations is what the gateway serves.
 
 import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
@@ -11,6 +11,6 @@ test('every operation of S3 that is declared has a route, and every route is on 
   const unrouted = operationNames.filter((name) => !/^Admin|SignIn/.test(name) && !routed.has(name));
   // S3 Control has its own paths.
   expect(unrouted).toEqual(['TagResource', 'UntagResource', 'ResolveWebsite']);
-  const named = new Set(readFileSync('docs/s3-compatibility.md', 'utf8').match(/\b[A-Z]\w+/g));
+  const named = new Set(readFileSync('docs/reference/s3-compatibility.md', 'utf8').match(/\b[A-Z]\w+/g));
   expect([...routed].filter((name) => !named.has(name))).toEqual([]);
 });

@@ -1,5 +1,5 @@
-// What clients see when NATS is in trouble: a cluster of three real servers, two nodes, and the client library as programs use it.
-// docs/nats-api.md states these effects ("NATS failures").
+// What clients see when NATS is in trouble: a cluster of three real servers, two nodes, and the client
+// library as programs use it. docs/reference/nats-api.md states these effects ("NATS failures").
 
 import { connect as dial, type Socket } from 'node:net';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
@@ -71,7 +71,8 @@ test('servers restarted one after the other: reads do not fail, writes are done 
   await writing;
   const longestMs = Math.max(...(await Promise.all(reads)));
   expect(failures).toEqual([]);
-  // Lost between two servers, a request is noticed by silence alone: once, and not again when all servers are back.
+  // Lost between two servers, a request is noticed by silence alone: once, and not again when all servers are
+  // back.
   expect(longestMs).toBeLessThan(CALL_SILENCE_TIMEOUT_MS + underLoad(4_000));
   const puts = fixture.store.calls
     .map(({ parameters }) => parameters['Key'])
@@ -114,7 +115,8 @@ async function silentReader(url: string): Promise<Socket> {
 test('the server disconnects a client that does not read its replies, and no other client is delayed', async () => {
   fixture.store.objects.set('half', patternBytes(380 * 1024));
   const before = executions();
-  // Beyond what the server keeps there is what the kernel buffers of both ends take: tcp_rmem and tcp_wmem, up to 37 MiB.
+  // Beyond what the server keeps there is what the kernel buffers of both ends take: tcp_rmem and tcp_wmem,
+  // up to 37 MiB.
   const asks = Math.ceil((PENDING_BYTES_MAX * 1.5 + 32 * 1024 * 1024) / (512 * 1024));
   const socket = await silentReader(nats.server.url);
   let isCutOff = false;
@@ -130,7 +132,8 @@ test('the server disconnects a client that does not read its replies, and no oth
     await store.headBucket({ Bucket: 'b' });
     durations.push(performance.now() - startedMs);
   }
-  // Who waited for that client would wait for the server's write deadline, ten seconds; what it asked for is some seconds of work.
+  // Who waited for that client would wait for the server's write deadline, ten seconds; what it asked for is
+  // some seconds of work.
   expect(Math.max(...durations)).toBeLessThan(9_000);
   // The last answers are still on their way to the server: a client that begins to read before it gives up
   // may be in time.

@@ -1,4 +1,4 @@
-// Keys that a real Vault wraps, with the rights that docs/encryption.md gives to the store.
+// Keys that a real Vault wraps, with the rights that docs/guide/encryption.md gives to the store.
 
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
@@ -11,7 +11,7 @@ import { hasVault, TestVault } from '../../../support/vault.ts';
 import { until } from '../../../support/until.ts';
 
 const account = '111122223333';
-const MANUAL = new URL('../../../../docs/encryption.md', import.meta.url);
+const MANUAL = new URL('../../../../docs/guide/encryption.md', import.meta.url);
 const [, policy] = /```hcl\n(path [^`]*)```/.exec(readFileSync(MANUAL, 'utf8')) ?? [];
 let vault;
 

@@ -1,4 +1,4 @@
-// The search for hidden keys in docs/migrate-from-minio.md, on the drives of a real MinIO.
+// The search for hidden keys in docs/guide/migrate-from-minio.md, on the drives of a real MinIO.
 
 import { expect, test } from '@jest/globals';
 import { inParallel } from '../../../../src/base/platform/parallel.ts';

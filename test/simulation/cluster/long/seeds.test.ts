@@ -1,5 +1,5 @@
-// Runs fixed seeds of the simulation (docs/simulation.md). Each run has a process of its own, because the
-// simulation replaces the global timers.
+// Runs fixed seeds of the simulation (docs/internals/simulation.md). Each run has a process of its own,
+// because the simulation replaces the global timers.
 
 import { execFile } from 'node:child_process';
 import { describe, expect, test } from '@jest/globals';
@@ -9,7 +9,9 @@ const LIMIT_MS = 15 * 60_000;
 /** A seed takes half a minute or more, so the shapes that resemble these are left to `make simulate`. */
 const SHAPES = ['one-disk', 'four-disks', 'two-machines', 'three-with-classes', 'five-in-racks'];
 
-/** The faults that a seed has found. Each names its episodes, because any change gives a seed another history. */
+/**
+ * The faults that a seed has found. Each names its episodes, because any change gives a seed another history.
+ */
 const REGRESSIONS = {
   'the verdict names the remedy for a stream that is lost under running nodes': [
     'one-disk',

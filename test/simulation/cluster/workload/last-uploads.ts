@@ -1,4 +1,5 @@
-// Checks the promise of docs/recovery.md that uploads return from their shards when the metadata is lost.
+// Checks the promise of docs/guide/recovery.md that uploads return from their shards when the metadata is
+// lost.
 
 import type { Bucket } from './bucket.ts';
 import type { KeyGroup } from './key-group.ts';

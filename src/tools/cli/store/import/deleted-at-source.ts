@@ -29,7 +29,7 @@ export interface DeletionParts {
 
 const HIDDEN =
   'MinIO still has this key but hides it from listings, so the copy here stays and may be outdated; ' +
-  'see "Hidden keys" in docs/import.md';
+  'see "Hidden keys" in docs/reference/import.md';
 
 /** Call it after a complete listing. Resolves with how many copies stay here, without delete markers. */
 export async function handleVanishedCopies(target: Target, parts: DeletionParts): Promise<number> {

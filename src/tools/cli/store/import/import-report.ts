@@ -21,7 +21,7 @@ const LOCKS_DROPPED =
 const NOT_CHECKED = {
   'hidden-keys':
     'keys that MinIO hides, such as data/x behind an object or delete marker "data". They are NOT copied. ' +
-    "Before you give up MinIO's disks, search them as in docs/migrate-from-minio.md",
+    "Before you give up MinIO's disks, search them as in docs/guide/migrate-from-minio.md",
   versions: 'old versions, delete markers and bucket settings (--objects-only)',
   tags: 'changed tags of the objects that were here already (--recheck-tags compares them)',
 } as const;

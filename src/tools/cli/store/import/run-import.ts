@@ -37,7 +37,7 @@ type Target = ConnectOptions & StoreOptions;
 
 const MINIO_NOTE =
   "MinIO's S3 API does not show its users, keys and quotas, so this command does not copy them. " +
-  '`predastore import --iam FILE` copies users and keys: see docs/migrate-from-minio.md.';
+  '`predastore import --iam FILE` copies users and keys: see docs/guide/migrate-from-minio.md.';
 
 /** Resolves with the exit code: zero when everything that the source lists is here or was accepted. */
 export async function runImport({ flags, environment, output: outputFor }: Input<'import'>): Promise<number> {

@@ -183,12 +183,12 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   notification: reported(
     'notification',
     /<(Queue|Topic|CloudFunction|LambdaFunction|EventBridge)Configuration/,
-    'its targets belong to the source; create them here with `predastore webhook` (docs/events.md)',
+    'its targets belong to the source; create them here with `predastore webhook` (docs/guide/events.md)',
   ),
   replication: reported(
     'replication',
     /<Rule>/,
-    'its destinations belong to the source; add them here with `predastore site` (docs/replication.md)',
+    'its destinations belong to the source; add them here with `predastore site` (docs/guide/replication.md)',
   ),
   logging: reported('logging', /<TargetBucket>[^<]/, 'enable access logging here with PutBucketLogging'),
 };

@@ -1,4 +1,4 @@
-// The wire contract of docs/nats-api.md, spoken by a plain NATS client.
+// The wire contract of docs/reference/nats-api.md, spoken by a plain NATS client.
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import type { NatsConnection } from '@nats-io/transport-node';

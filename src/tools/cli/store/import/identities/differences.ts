@@ -58,7 +58,7 @@ export const DIFFERENCES = {
     note(`No rights: as at MinIO, the disabled group ${group} suspends all policies of its members.`),
   noRights: note('No rights, as at MinIO. To grant some, use aws iam put-user-policy.'),
   externalUsers: note(
-    'The archive attaches policies to users or groups of LDAP or OpenID Connect, which are not imported. Create roles for them: see docs/roles.md.',
+    'The archive attaches policies to users or groups of LDAP or OpenID Connect, which are not imported. Create roles for them: see docs/guide/roles.md.',
   ),
   revoked: note(
     'The key was revoked here, and is not created again. To import it anyway, run predastore user remove for its user first.',
