@@ -9,15 +9,16 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { findBrowser } from '../../support/browser.ts';
 import { allowedRequests } from '../../support/cutover/access-matrix.ts';
 import { installApplications } from '../../support/cutover/applications.ts';
-import { Guide } from '../../support/cutover/guide.ts';
 import { startHostName } from '../../support/cutover/host-name.ts';
 import { setUpSite } from '../../support/cutover/minio-site.ts';
 import { at, callsOf } from '../../support/cutover/s3-calls.ts';
 import { documentedCommands } from '../../support/documented-commands.ts';
+import { GuideBlocks } from '../../support/guide-blocks.ts';
 import { Machines } from '../../support/machines.ts';
 import { hasMc, hasMinioPy, mcEnvironment } from '../../support/minio-clients.ts';
 import { hasMinio, startMinio } from '../../support/other-stores.ts';
 import { isInstalled } from '../../support/outside-client.ts';
+import { Terminal } from '../../support/terminal.ts';
 
 const LIMIT_MS = 300_000;
 const chromium = findBrowser();
@@ -33,11 +34,14 @@ const STRICTER_HERE = [
   'anonymous: write with tags in uploads/inbox',
 ];
 
+const blocks = new GuideBlocks(import.meta.url);
+const take = (heading: string): string => blocks.take('migrate-from-minio.md', heading);
+
 let machines;
 let minio;
 let hostName;
 let node;
-let guide;
+let terminal;
 let applications;
 /** The only address that the applications know. */
 let endpoint;
@@ -54,7 +58,7 @@ async function setUp() {
   node = machines.add({ environment: { ...mcEnvironment(home), HOME: home, XDG_STATE_HOME: home } });
   await Promise.all([node.init(), setUpSite(minio, machines.directory)]);
   applications = await installApplications(endpoint, join(machines.directory, 'applications'), chromium);
-  guide = new Guide(node, {
+  terminal = new Terminal(node, {
     'http://minio.example.com:9000': endpoint,
     'http://predastore.example.com:9000': `http://${node.address}:${port}`,
     '= 9000': `= ${port}`,
@@ -109,27 +113,27 @@ function printedBelow(title, output) {
   });
 
   step('steps 1 and 2 copy the buckets, and list the one setting that only MinIO has', async () => {
-    await guide.run(guide.take('1. Prepare'), minio.accessKeyId, minio.secretAccessKey);
-    firstRun = await guide.try(guide.take('2. Copy the buckets'));
+    await terminal.run(take('1. Prepare'), minio.accessKeyId, minio.secretAccessKey);
+    firstRun = await terminal.try(take('2. Copy the buckets'));
     expect(firstRun).toMatchObject({ code: 1, stdout: expect.stringContaining('1 NOT copied') });
     expect(firstRun.stdout).toContain('Not checked: keys that MinIO hides');
   });
 
   step('step 3 copies the users and keys', async () => {
-    await guide.run(guide.take('3. Copy users and keys'));
+    await terminal.run(take('3. Copy users and keys'));
     const [rootKey] = documentedCommands('import-identities.md', 'The root key', 1);
-    await guide.run('(umask 077 && echo "$AWS_SECRET_ACCESS_KEY" > root-secret)');
-    await guide.run(rootKey.replace('ROOT', minio.accessKeyId));
+    await terminal.run('(umask 077 && echo "$AWS_SECRET_ACCESS_KEY" > root-secret)');
+    await terminal.run(rootKey.replace('ROOT', minio.accessKeyId));
   });
 
   step('step 4 has the commands that the import printed', async () => {
     const commands = printedBelow('To match them, run:', firstRun.stdout);
-    expect(commands).toBe(guide.take("4. Match MinIO's defaults"));
-    await guide.run(commands);
+    expect(commands).toBe(take("4. Match MinIO's defaults"));
+    await terminal.run(commands);
   });
 
   step("step 5 serves MinIO's port", async () => {
-    await guide.run(guide.take("5. Serve MinIO's address") + guide.take("5. Serve MinIO's address"));
+    await terminal.run(take("5. Serve MinIO's address") + take("5. Serve MinIO's address"));
   });
 
   step(
@@ -156,12 +160,12 @@ function printedBelow(title, output) {
   step('step 6 exits with 0, given the flag that the import printed', async () => {
     const flag = printedBelow('Once you have handled an item, accept it with its flag:', firstRun.stdout);
     expect(flag).toBe('--accept documents:versioning\n');
-    await guide.run(guide.take('6. Cut over').replace('--accept photos:notification\n', flag));
+    await terminal.run(take('6. Cut over').replace('--accept photos:notification\n', flag));
   });
 
   step('step 7 copies the key that MinIO hides', async () => {
-    expect(await guide.run(guide.take('7. Copy hidden keys'))).toBe('uploads/table/part-1\n');
-    await guide.run(guide.take('7. Copy hidden keys'), node.access.accessKeyId, node.access.secretAccessKey);
+    expect(await terminal.run(take('7. Copy hidden keys'))).toBe('uploads/table/part-1\n');
+    await terminal.run(take('7. Copy hidden keys'), node.access.accessKeyId, node.access.secretAccessKey);
   });
 
   step('after step 8, mc finds its files unchanged, and its link still works', async () => {
@@ -201,8 +205,8 @@ function printedBelow(title, output) {
     const read = () => callsOf(minio.client)('GetObject', at('photos/albums/after ü+.jpg'));
     await expect(read()).rejects.toMatchObject({ name: 'NoSuchKey' });
     hostName.pointAt(new URL(minio.endpoint).hostname);
-    await guide.run(guide.take('Going back'), node.access.accessKeyId, node.access.secretAccessKey);
+    await terminal.run(take('Going back'), node.access.accessKeyId, node.access.secretAccessKey);
     expect(await read()).toMatchObject({ Body: 'after' });
-    expect([...guide.remaining.keys()]).toEqual([]);
+    expect(blocks.remaining).toEqual([]);
   });
 });

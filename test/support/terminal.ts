@@ -1,27 +1,15 @@
-// Runs the commands of docs/guide/migrate-from-minio.md on a machine, with its examples replaced by real
-// values.
+// Runs commands of the manual on a machine as in one terminal, with their examples replaced by real values.
 
 import { join } from 'node:path';
-import { documentedSections } from '../documented-commands.ts';
-import type { Machine, Outcome } from '../machines.ts';
+import type { Machine, Outcome } from './machines.ts';
 
-export class Guide {
-  /** The blocks of commands that the test has not taken yet, by their heading. */
-  readonly remaining = documentedSections('migrate-from-minio.md');
+export class Terminal {
   readonly #machine: Machine;
   readonly #examples: Readonly<Record<string, string>>;
 
   constructor(machine: Machine, examples: Readonly<Record<string, string>>) {
     this.#machine = machine;
     this.#examples = examples;
-  }
-
-  /** The next block of commands under the heading. */
-  take(heading: string): string {
-    const block = this.remaining.get(heading)?.shift();
-    if (block === undefined) throw new Error(`"${heading}" has no further block of commands`);
-    if (this.remaining.get(heading)?.length === 0) this.remaining.delete(heading);
-    return block;
   }
 
   /**
