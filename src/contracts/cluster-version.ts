@@ -8,7 +8,7 @@ import { PredastoreError } from '../base/core/errors.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import type { NodeRecord } from './records.ts';
 
-/** The version of a cluster that was finalized with this release, 0.4. */
+/** The version of a cluster that was finalized with release 0.4.0 or 0.5.0. */
 export const CLUSTER_VERSION = 4;
 
 /**

@@ -8,6 +8,7 @@ import { ROLE_KEY_SECONDS } from '../../contracts/roles.ts';
 import { nodeId, type NodeId } from '../../base/core/ids.ts';
 import { nodeList } from '../health/phrases.ts';
 import { predastoreVersion } from '../../base/platform/version.ts';
+import { compareVersions } from '../../net/bus/server-version.ts';
 
 export interface NodeRelease {
   readonly id: NodeId;
@@ -24,8 +25,8 @@ export interface UpgradeState {
   readonly nextStep: string | undefined;
 }
 
-const WAY_BACK = 'Until then any node can go back to 4a6b62f.';
-const ROLE_KEYS = `Keys that sessions of roles created with 4a6b62f expire ${ROLE_KEY_SECONDS.default / 86_400} days after you finalize.`;
+const WAY_BACK = 'Until then any node can go back to release 0.3.0 or a later one.';
+const ROLE_KEYS = `Keys that sessions of roles created with release 0.3.0 expire ${ROLE_KEY_SECONDS.default / 86_400} days after you finalize.`;
 
 /** The highest cluster version that a node supports. Earlier releases do not report it. */
 export function supportedVersionOf(status: ReplyOf<'AdminStatus'>): number {
@@ -39,15 +40,18 @@ export function earlierNodesWithoutStorage(nodes: readonly NodeRelease[]): reado
   return [...reported].sort((a, b) => a - b).map((id) => nodeId(id));
 }
 
+/** Negative if the node runs an earlier release than this one. Releases may share a cluster version. */
+function compareRelease(status: ReplyOf<'AdminStatus'>): number {
+  const { version = '' } = status;
+  return supportedVersionOf(status) - CLUSTER_VERSION || compareVersions(version, predastoreVersion());
+}
+
 export function upgradeStateOf(nodes: readonly NodeRelease[]): UpgradeState {
-  const idsOf = (matches: (version: number | undefined) => boolean): readonly NodeId[] =>
-    nodes.filter(({ status }) => matches(status && supportedVersionOf(status))).map(({ id }) => id);
-  const silent = idsOf((version) => version === undefined);
-  const earlier = [
-    ...idsOf((version = CLUSTER_VERSION) => version < CLUSTER_VERSION),
-    ...earlierNodesWithoutStorage(nodes),
-  ];
-  const later = idsOf((version = CLUSTER_VERSION) => version > CLUSTER_VERSION);
+  const idsOf = (matches: (order: number | undefined) => boolean): readonly NodeId[] =>
+    nodes.filter(({ status }) => matches(status && compareRelease(status))).map(({ id }) => id);
+  const silent = idsOf((order) => order === undefined);
+  const earlier = [...idsOf((order = 0) => order < 0), ...earlierNodesWithoutStorage(nodes)];
+  const later = idsOf((order = 0) => order > 0);
   const reports = nodes.flatMap(({ status }) => status ?? []);
   const stored = Math.max(0, ...reports.map((status) => status.cluster_version ?? 0));
   const oldest = silent.length > 0 ? undefined : Math.min(3, ...reports.map(supportedVersionOf));
@@ -60,7 +64,7 @@ export function upgradeStateOf(nodes: readonly NodeRelease[]): UpgradeState {
     return { state: 'later-release', clusterVersion, summary, nextStep };
   }
   if (stored >= CLUSTER_VERSION) {
-    const summary = 'The upgrade is finalized. Earlier releases refuse this cluster.';
+    const summary = 'The upgrade is finalized. Releases before 0.4.0 refuse this cluster.';
     return {
       state: 'finalized',
       clusterVersion,

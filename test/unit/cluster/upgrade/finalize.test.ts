@@ -5,11 +5,12 @@ import { finalizeUpgrade } from '../../../../src/cluster/upgrade/finalize-upgrad
 import { upgradeStateOf } from '../../../../src/cluster/upgrade/upgrade-state.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { predastoreVersion } from '../../../../src/base/platform/version.ts';
 import { StatusCache } from '../../../../src/cluster/health/status-cache.ts';
 
 const OLDEST = { version: '0.1.0' };
 const PREVIOUS = { version: '0.1.0', supports_reencoding: true };
-const OURS = { version: '0.4.0', supports_reencoding: true, cluster_version_max: 4 };
+const OURS = { version: predastoreVersion(), supports_reencoding: true, cluster_version_max: 4 };
 const FINALIZED = { ...OURS, cluster_version: 4 };
 
 test.each([
@@ -21,6 +22,9 @@ test.each([
   [[OURS, undefined], 'unknown', undefined, /Start node 2/],
   [[FINALIZED, OURS, undefined], 'finalized', 4, /^$/],
   [[FINALIZED, PREVIOUS], 'finalized', 4, /Install release .* on node 2,/],
+  [[OURS, { ...OURS, version: '0.4.0' }], 'in-progress', 3, /Install release .* on node 2,/],
+  [[FINALIZED, { ...FINALIZED, version: '0.4.0' }], 'finalized', 4, /Install release .* on node 2,/],
+  [[OURS, { ...OURS, version: '99.0.0' }], 'later-release', 3, /of that release/],
   [[FINALIZED, { ...FINALIZED, cluster_version_max: 5 }], 'later-release', 4, /of that release/],
 ])('the reports %j mean %s', (reports, state, clusterVersion, step) => {
   const found = upgradeStateOf(reports.map((status, at) => ({ id: at + 1, status })));
