@@ -42,7 +42,7 @@ async function goTest(variables) {
       TEST_ACCOUNT: TEST_CREDENTIALS.accountId,
     });
 
-    expect(output).toMatch(/^ok\s+predastore\s/m);
+    expect(output).toMatch(/^ok\s+\S+\/client\/go\s/m);
     expect(output).not.toMatch(/--- SKIP|no tests to run/);
   },
   600_000,

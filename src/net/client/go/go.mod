@@ -1,4 +1,4 @@
-module predastore
+module predastore.example/predastore/src/net/client/go
 
 go 1.25.0
 

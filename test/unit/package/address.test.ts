@@ -1,0 +1,77 @@
+// The project's address is one setting, and every file that repeats it follows that setting.
+
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from '@jest/globals';
+import { projectAddress, renderAddressFiles } from '../../../scripts/release/address.ts';
+import { goModuleTag, writeGoModule } from '../../../scripts/release/go-module.ts';
+import { commitAll, copyOfCheckout } from '../../support/checkout-copy.ts';
+
+const GO_MOD = 'src/net/client/go/go.mod';
+const VALUES = 'config/helm/predastore/values.yaml';
+const PAGE = 'docs/reference/go-client.md';
+const MOVED = {
+  url: 'git+https://git.example.org/Storage/predastore.git',
+  image: 'example.org:5000/s3/store',
+};
+const MOVED_MODULE = 'git.example.org/Storage/predastore/src/net/client/go';
+
+const work = mkdtempSync(join(tmpdir(), 'predastore-address-'));
+afterAll(() => rmSync(work, { recursive: true }));
+
+function checkoutAt(repository) {
+  const checkout = copyOfCheckout(mkdtempSync(join(work, 'checkout-')), [GO_MOD, VALUES, PAGE, 'LICENSE']);
+  writeFileSync(join(checkout, 'package.json'), JSON.stringify({ repository }));
+  return checkout;
+}
+
+test('a new address reaches go.mod, the chart and every mention in the manual', () => {
+  const files = renderAddressFiles(checkoutAt(MOVED));
+
+  expect(files.get(GO_MOD).split('\n')[0]).toBe(`module ${MOVED_MODULE}`);
+  expect(files.get(VALUES)).toContain(`\n  repository: '${MOVED.image}'\n`);
+  expect(files.get(PAGE)).toBe(
+    readFileSync(PAGE, 'utf8').replaceAll(projectAddress().goModule, MOVED_MODULE),
+  );
+  expect(files.get(PAGE)).toContain(`go get ${MOVED_MODULE}@latest`);
+});
+
+test('the chart has no default image under .example, from where no pod could pull it', () => {
+  const checkout = checkoutAt({ ...MOVED, image: 'predastore.example/predastore' });
+
+  expect(renderAddressFiles(checkout).get(VALUES)).toContain("\n  repository: ''\n");
+});
+
+test.each([
+  ['url', undefined],
+  ['url', 'https://predastore/predastore'],
+  ['url', 'https://example.org:8443/predastore'],
+  ['url', 'git@example.org:predastore.git'],
+  ['image', 'predastore'],
+  ['image', 'example.org/Predastore'],
+  ['image', 'example.org/predastore:0.5.0'],
+])('repository.%s cannot be %s', (name, value) => {
+  const checkout = checkoutAt({ ...MOVED, [name]: value });
+
+  expect(() => projectAddress(checkout)).toThrow(`repository.${name} of package.json`);
+});
+
+test('the Go module is written only after go.mod has followed the address', () => {
+  const [checkout, out] = [checkoutAt(MOVED), join(work, 'proxy')];
+  commitAll(checkout);
+  expect(() => writeGoModule(out, '0.5.0', checkout)).toThrow('npm run generate');
+
+  writeFileSync(join(checkout, GO_MOD), renderAddressFiles(checkout).get(GO_MOD));
+  commitAll(checkout);
+
+  expect(writeGoModule(out, '0.5.0', checkout)).toEqual(
+    ['list', 'v0.5.0.info', 'v0.5.0.mod', 'v0.5.0.zip'].map(
+      (name) => `git.example.org/!storage/predastore/src/net/client/go/@v/${name}`,
+    ),
+  );
+});
+
+test.each(['v0.5.0', '0.5', '0.05.0', '2.0.0'])('Go would not accept the version %s', (version) => {
+  expect(() => goModuleTag(version)).toThrow('cannot have the version');
+});
