@@ -218,7 +218,9 @@ async function whenServing(name: string) {
     (canRunTestcontainers ? test : test.skip)(
       "the manual's example for Testcontainers runs (needs Podman, root and the library)",
       async () => {
-        const [, example] = /```python\n(.*?)```/s.exec(await readFile('docs/guide/containers.md', 'utf8'))!;
+        const [, example] = /```python\n(.*?)```/s.exec(
+          await readFile('docs/reference/container-image.md', 'utf8'),
+        )!;
         const file = join(directory, 'example.py');
         await writeFile(file, example!.replace('"predastore"', JSON.stringify(IMAGE)));
         const args = ['--net', 'test/support/testcontainers/run.sh', file];

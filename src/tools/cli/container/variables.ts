@@ -119,7 +119,7 @@ function endpointVariables(
 function unusedNotice(name: string): string {
   const other = MINIO_SETTINGS[name];
   if (other !== undefined) return `${name} has no effect on this store: use ${other}`;
-  return `${name} has no effect: docs/guide/containers.md lists the variables of this image`;
+  return `${name} has no effect: docs/reference/container-image.md lists the variables of this image`;
 }
 
 /** An empty variable counts as unset. Secrets of Kubernetes often end with a line break. */
