@@ -1,6 +1,6 @@
 // Authorizes every use of a snapshot: reads, listings, copies, restores, forks, diffs, locks and deletions.
-// It asks authorize.ts, with less than the live bucket would grant. docs/guide/snapshots.md describes the
-// rules.
+// It asks authorize.ts, with less than the live bucket would grant. The rules are in
+// docs/reference/bucket-features.md.
 //
 // Invariants:
 //   1. A grant to other accounts or to the public applies only if its statement names snapshots.

@@ -73,7 +73,7 @@ test.each(COMMANDS)('$page names a key that fits $command', ({ keyLine, command 
     const { directory } = cluster;
     const script = `predastore() { "${process.execPath}" "${PREDASTORE}" "$@"; }
       nats() { command "${NATS}" --server "\${NATS_URL:?}" --timeout 20s "$@" 2>&1 </dev/null; }
-      ${keyLine.replace('/tmp/', '').replace(/\S+\)"$/, `${join(directory, 'later.toml')})"`)}
+      ${keyLine.replace('/tmp/', '').replace(/( my-cluster| 3node)?\)"$/, ` ${join(directory, 'later.toml')})"`)}
       ${command.replace(/X-Account-ID:\d+/, `X-Account-ID:${TEST_CREDENTIALS.accountId}`)}`;
     const env = { PATH: process.env['PATH'], HOME: directory, PREDA_DIR: directory };
     return (await promisify(execFile)('sh', ['-ec', script], { cwd: directory, env })).stdout;

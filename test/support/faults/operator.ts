@@ -1,4 +1,4 @@
-// The procedures of docs/guide/operate.md, docs/guide/deploy.md and docs/reference/troubleshooting.md,
+// The procedures of docs/guide/disks.md, docs/guide/deploy.md and docs/reference/troubleshooting.md,
 // carried out on a test cluster.
 //
 // The operator decides that the cluster is healthy by `predastore status --caught-up` alone. A node may end

@@ -121,7 +121,7 @@ const SETTINGS = {
       ),
     },
   ),
-  ceph_account: text('Account that uses the ARNs and policies of Ceph (docs/reference/ceph.md).', {
+  ceph_account: text('Account that uses the ARNs and policies of Ceph (docs/reference/policies.md).', {
     check: each(ACCOUNT_ID, 'an account id', 'Write twelve digits in quotes.'),
   }),
   validate_notifications: choice(
@@ -227,7 +227,7 @@ function readMetricsToken(file: string, metrics: boolean, section: Section): str
   section.refuse(key, problem, 'Write the output of `openssl rand -hex 32` into that file.');
 }
 
-export const WEBSITE = table('Static website listener on every gateway (docs/guide/operate.md).', {
+export const WEBSITE = table('Static website listener on every gateway (docs/guide/buckets.md).', {
   port: integer('Listen port; must differ from the `[s3]` ports.', { ...PORT, required: true }),
   host: text('Listen address.', { check: listenHost, defaultText: '`[s3] host`' }),
   domains: list('Sites are served at BUCKET.DOMAIN. Any other host name is treated as a bucket name.', {
