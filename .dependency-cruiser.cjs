@@ -79,8 +79,7 @@ module.exports = {
       name: 'no-cycles',
       severity: 'error',
       from: { pathNot: '^test/simulation/cluster/(os|nats)/' },
-      // A command table imports its handlers on demand, and they take the type of their input from it.
-      to: { circular: true, viaOnly: { pathNot: '^src/tools/cli/(command-table|s3d-flags)\\.ts$' } },
+      to: { circular: true },
     },
     {
       name: 'no-cycles-between-subfolders',

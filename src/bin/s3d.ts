@@ -11,6 +11,7 @@ import { flagsOfFirstProcess } from '../tools/cli/container/running-s3d.ts';
 import type { CommandLine } from '../tools/cli/container/minio-command.ts';
 import { commandHelp } from '../tools/cli/help.ts';
 import { S3D_COMMANDS, parseS3dFlags, s3dHelp } from '../tools/cli/s3d-flags.ts';
+import { S3D_HANDLERS } from '../tools/cli/s3d-handlers.ts';
 import { messageOf, isPredastoreError } from '../base/core/errors.ts';
 import { isJournal, withPriority } from '../base/platform/journal.ts';
 import { replaceEarlierFlags } from '../base/platform/process-flags.ts';
@@ -33,6 +34,7 @@ async function main(line: readonly string[]): Promise<number> {
   replaceEarlierFlags();
   const { args, notices, isOfMinio } = await commandLineOf(line);
   const [name, command] = Object.entries(S3D_COMMANDS).find(([word]) => word === args[0]) ?? [];
+  const load = Object.entries(S3D_HANDLERS).find(([word]) => word === name)?.[1];
   const flags = parseS3dFlags(args.slice(command === undefined ? 0 : 1), command?.options);
   const details = 'It also takes the options of s3d, which select the node; see s3d --help.';
   if (flags['help'] === true)
@@ -42,8 +44,7 @@ async function main(line: readonly string[]): Promise<number> {
     const { selectVolume } = await import('../tools/cli/container/volume-location.ts');
     const volume = await selectVolume(flags, process.env, isOfMinio);
     const { resolveSettings } = await import('../tools/cli/s3d-settings.ts');
-    if (command !== undefined)
-      return (await command.load())(resolveSettings(flags, process.env).settings, flags);
+    if (load !== undefined) return (await load())(resolveSettings(flags, process.env).settings, flags);
     const resolved =
       volume === undefined
         ? resolveSettings(flags, process.env)

@@ -2,7 +2,7 @@
 //
 // `--help` loads this module, so it imports other layers only if an option holds an account.
 
-import type { Context } from './command-table.ts';
+import type { Context } from './input.ts';
 import type { Command, Flags } from './command.ts';
 import { STORE } from './shared-options.ts';
 

@@ -20,6 +20,8 @@ export type Options = Readonly<Record<string, string>>;
 export interface Subcommand {
   /** The positional arguments, with optional ones in brackets: `FILE [CLUSTER]`. */
   readonly args?: string;
+  /** The values that the first argument may have. */
+  readonly choices?: readonly string[];
   readonly summary: string;
   /** The options of a command apply to all of its subcommands, and those of a subcommand only to itself. */
   readonly options?: Options;
@@ -28,11 +30,16 @@ export interface Subcommand {
 export interface Command extends Subcommand {
   /** The first one is the default. Their arguments come before those of the command. */
   readonly subcommands?: Readonly<Record<string, Subcommand>>;
+  /** A subcommand also accepts the options of the others, because released versions did. */
+  readonly sharesOptions?: true;
   /** Follows the options in the help. */
   readonly details?: string;
   /** Options that several commands have in common. The help lists them in a section of their own. */
-  readonly shared?: { readonly options: Options; readonly details: string };
+  readonly shared?: { readonly options: Options };
 }
+
+/** Commands by their words. `bucket add` is a subcommand of `bucket` that has its own options and handler. */
+export type Commands = Readonly<Record<string, Command>>;
 
 type NameOf<Syntax> = Syntax extends `${string}--${infer Rest}`
   ? Rest extends `${infer Name} ${string}`

@@ -1,126 +1,80 @@
-// Generates help text and shell completions from the declarations of commands.
+// Lays out the help of one command from its declaration, for a terminal of 80 columns.
 
-import { misuse, namesOf, optionsOf, type Command, type Options } from './command.ts';
+import type { Command, Options, Subcommand } from './command.ts';
 
-type Commands = Readonly<Record<string, Command>>;
+type Subcommands = Readonly<Record<string, Subcommand>>;
 
-const COLUMN = 32;
+const WIDTH = 80;
+const COLUMN = 30;
+
+/** Joins the lines of a text, and breaks it again between words. */
+function wrap(text: string, width: number): string[] {
+  const lines: string[] = [];
+  for (const word of text.split(/\s+/)) {
+    const longer = `${lines.at(-1) ?? ''} ${word}`;
+    if (lines.length > 0 && longer.length <= width) lines[lines.length - 1] = longer;
+    else lines.push(word);
+  }
+  return lines;
+}
+
+/** An indented line is an example or a table row, and stays as it is. An empty line separates paragraphs. */
+export function paragraphs(text: string): string {
+  return text.replace(/^\S.*(?:\n\S.*)*/gm, (prose) => wrap(prose, WIDTH).join('\n'));
+}
 
 /** Lays out terms and their descriptions in two columns. A long term gets a line of its own. */
-export function columns(rows: Options): string {
-  const newline = `\n${' '.repeat(COLUMN)}`;
+export function columns(rows: Options, column = COLUMN): string {
+  const newline = `\n${' '.repeat(column)}`;
   return Object.entries(rows)
     .filter(([, text]) => text !== '')
     .map(([term, text]) => {
-      const head = `  ${term}  `.length <= COLUMN ? `  ${term}`.padEnd(COLUMN) : `  ${term}${newline}`;
-      return head + text.replaceAll('\n', newline);
+      const head = `  ${term}  `.length <= column ? `  ${term}`.padEnd(column) : `  ${term}${newline}`;
+      return head + wrap(text, WIDTH - column).join(newline);
     })
     .join('\n');
 }
 
-function synopsis(name: string, { subcommands, args }: Command): string {
-  const choices = subcommands && `[${Object.keys(subcommands).join('|')}]`;
-  return [name, choices, args].filter(Boolean).join(' ');
-}
-
-export function commandList(commands: Commands): string {
-  const rows = Object.entries(commands).map(([name, one]) => [synopsis(name, one), one.summary] as const);
+/** Leaves out `[CLUSTER]`, which few users need. The usage line of each command has it. */
+export function commandList(commands: Subcommands): string {
+  const rows = Object.entries(commands).map(
+    ([name, { args = '', summary }]) => [`${name} ${args.replace('[CLUSTER]', '')}`.trim(), summary] as const,
+  );
   return columns(Object.fromEntries(rows));
 }
 
-/** The text of `PROGRAM COMMAND --help`. */
-export function commandHelp(name: string, command: Command): string {
-  const { summary, subcommands = {}, details, shared } = command;
-  const own = Object.entries(optionsOf({ summary, subcommands, options: command.options ?? {} }));
-  const options = own.map(([syntax, text]) => {
-    const owners = Object.keys(subcommands).filter((word) => syntax in (subcommands[word]?.options ?? {}));
-    return [syntax, owners.length === 0 ? text : `${owners.join(', ')}: ${text}`] as const;
-  });
+/** The text of `CALLED --help`. `nested` are the subcommands that are commands of their own. */
+export function commandHelp(called: string, command: Command, nested: Subcommands = {}): string {
+  const { summary, args, options = {}, details, shared } = command;
+  const subcommands = { ...command.subcommands, ...nested };
+  const hasSubcommands = Object.keys(subcommands).length > 0;
+  const title = command.subcommands === undefined ? 'Subcommands' : 'Subcommands (the first is the default)';
   return [
-    `Usage: ${synopsis(name, command)} [options]`,
-    summary,
-    command.subcommands && `Subcommands (the first is the default):\n${commandList(subcommands)}`,
-    options.length > 0 && `Options:\n${columns(Object.fromEntries(options))}`,
-    details,
-    shared && `Common options:\n${columns(shared.options)}\n\n${shared.details}`,
+    ['Usage:', called, hasSubcommands && '[SUBCOMMAND]', args, '[options]'].filter(Boolean).join(' '),
+    paragraphs(summary),
+    section(title, commandList(subcommands)),
+    section('Options', columns(options)),
+    details !== undefined && paragraphs(details),
+    hasSubcommands
+      ? paragraphs(`\`${called} SUBCOMMAND --help\` lists the options of a subcommand.`)
+      : section('Common options', columns(shared?.options ?? {})),
+    shared && '`predastore help connect` explains how a command finds the cluster.',
   ]
     .filter(Boolean)
     .join('\n\n');
 }
 
-/** What can follow a command, or a command and one of its subcommands. */
-interface Completions {
-  readonly name: string;
-  readonly subcommand?: string;
-  readonly words: readonly string[];
-  /** Long options, without the dashes. */
-  readonly flags: readonly string[];
-}
-
-const SHELLS = ['bash', 'zsh', 'fish'];
-
-/** A script that completes commands, subcommands and their options, and otherwise file names. */
-export function completionScript(shell: string | undefined, commands: Commands): string {
-  if (!SHELLS.includes(shell ?? '')) throw misuse(`the shell must be bash, zsh or fish, not "${shell}"`);
-  const names = Object.keys(commands);
-  const rows = [
-    ...Object.entries(commands).flatMap(([name, command]) => completionsOf(name, command)),
-    { name: 'help', words: names, flags: ['help'] },
-  ];
-  const all = [...names, 'help'].join(' ');
-  if (shell === 'fish') return fishScript(all, rows);
-  return (shell === 'zsh' ? 'autoload -U +X bashcompinit && bashcompinit\n' : '') + bashScript(all, rows);
-}
-
-/** The row without a subcommand comes last, and has the options of the default subcommand. */
-function completionsOf(name: string, { subcommands = {}, options, shared, args }: Command): Completions[] {
-  const flagsOf = (own?: Options): string[] => [
-    ...namesOf({ ...own, ...options, ...shared?.options }),
-    'help',
-  ];
-  const entries = Object.entries(subcommands);
-  const words = args === 'SHELL' ? SHELLS : Object.keys(subcommands);
-  return [
-    ...entries.map(([subcommand, one]) => ({ name, subcommand, words: [], flags: flagsOf(one.options) })),
-    { name, words, flags: flagsOf(entries[0]?.[1].options) },
-  ];
-}
-
-function bashScript(names: string, rows: readonly Completions[]): string {
-  const cases = rows.map(
-    ({ name, subcommand = '*', words, flags }) =>
-      `    ${name}:${subcommand}) choices='${words.join(' ')}' flags='--${flags.join(' --')}' ;;`,
-  );
-  return `_predastore() {
-  local word=\${COMP_WORDS[COMP_CWORD]} choices= flags= subcommand=
-  [ "$COMP_CWORD" -le 2 ] || subcommand=\${COMP_WORDS[2]}
-  case \${COMP_WORDS[1]}:$subcommand in
-${cases.join('\n')}
-  esac
-  case $COMP_CWORD:$word in
-    1:*) choices='${names} --help --version' ;;
-    *:-*) choices=$flags ;;
-    2:*) ;;
-    *) choices= ;;
-  esac
-  COMPREPLY=($(compgen -W "$choices" -- "$word"))
-}
-complete -o default -F _predastore predastore`;
-}
-
-function fishScript(names: string, rows: readonly Completions[]): string {
-  const lines = rows.flatMap(({ name, subcommand, words, flags }) => {
-    const isCommand = `contains -- ${name} (commandline -opc)[2]`;
-    const when =
-      subcommand === undefined
-        ? isCommand
-        : `${isCommand}; and contains -- ${subcommand} (commandline -opc)[3]`;
-    return [
-      `complete -c predastore -n '${when}' -l ${flags.join(' -l ')}`,
-      ...(words.length === 0
-        ? []
-        : [`complete -c predastore -f -n '${isCommand}; and __fish_is_nth_token 2' -a '${words.join(' ')}'`]),
-    ];
+/** The text of `CALLED --help` for one of the subcommands that `command` declares. */
+export function subcommandHelp(called: string, command: Command, subcommand: Subcommand): string {
+  const { subcommands: _all, ...common } = command;
+  return commandHelp(called, {
+    ...common,
+    summary: subcommand.summary,
+    args: [subcommand.args, command.args].filter(Boolean).join(' '),
+    options: { ...subcommand.options, ...command.options },
   });
-  return [`complete -c predastore -f -n __fish_use_subcommand -a '${names}'`, ...lines].join('\n');
+}
+
+function section(title: string, rows: string): string {
+  return rows === '' ? '' : `${title}:\n${rows}`;
 }

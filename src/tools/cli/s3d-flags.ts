@@ -77,17 +77,14 @@ export const S3D_COMMANDS = {
   ready: {
     summary: 'exit with 0 if the running node can serve requests, for health checks',
     options: { '--json': 'print JSON' },
-    load: async () => (await import('./container/ready.ts')).ready,
   },
   'wait-safe-to-stop': {
     summary: 'wait until the cluster tolerates a stop of the running node',
     options: { '--timeout TIME': 'then exit with 1; default 10m', '--json': 'print JSON' },
-    load: async () => (await import('./container/safe-to-stop.ts')).waitSafeToStop,
   },
   'rotate-key': {
     summary: 'switch to the new key in the encryption key file',
     options: { '--json': 'print JSON' },
-    load: async () => (await import('./maintenance/rotate-key.ts')).rotate,
   },
   'rebuild-index': {
     summary: 'rebuild the shard index of a stopped node from its sidecars',
@@ -96,22 +93,18 @@ export const S3D_COMMANDS = {
       '--disk ID': 'only this disk',
       '--json': 'print JSON',
     },
-    load: async () => (await import('./maintenance/segment-store.ts')).rebuild,
   },
   'rebuild-metadata': {
     summary: 'recover lost JetStream metadata from a stopped node; a dry run without --apply',
     options: { ...REBUILD_OPTIONS, '--json': 'print JSON' },
-    load: async () => (await import('./maintenance/rebuild-metadata.ts')).rebuildMetadata,
   },
   'export-records': {
     summary: "export a stopped node's shard records, for rebuild-metadata on another machine",
     options: { '--json': 'print the summary, which goes to standard error, as JSON' },
-    load: async () => (await import('./maintenance/rebuild-metadata.ts')).exportRecords,
   },
   segscan: {
     summary: 'show the live, dead and orphaned bytes of every segment',
     options: { '--disk ID': 'only this disk', '--json': 'print JSON' },
-    load: async () => (await import('./maintenance/segment-store.ts')).segscan,
   },
 } as const;
 

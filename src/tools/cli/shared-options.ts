@@ -3,6 +3,17 @@
 /** Every command accepts this option. */
 export const JSON_OPTION = { '--json': 'print JSON' } as const;
 
+export const JSON_LINES_OPTION = { '--json': 'print one line of JSON for each update' } as const;
+
+export const OWNER_OPTION = {
+  '--account ACCOUNT': 'owner account; default: that of the first key in the configuration',
+} as const;
+
+export const TARGET_OPTIONS = {
+  '--bucket NAME': 'select a bucket',
+  '--account ACCOUNT': 'select an account',
+} as const;
+
 const CLUSTER_OPTIONS = {
   '--config-dir DIR': 'node on this machine; default /etc/predastore (PREDASTORE_CONFIG_DIR)',
   '--encryption-key-file FILE': 'encryption key of the nodes (PREDASTORE_ENCRYPTION_KEY_FILE)',
@@ -20,15 +31,11 @@ export const STORE = {
     '--inbox-prefix PREFIX': 'prefix of reply subjects (NATS_INBOX_PREFIX)',
     '--account ACCOUNT': 'account to act as: 12 digits, or on a node its name (PREDASTORE_ACCOUNT)',
     '--sign': 'sign requests, for trust = "signed" (PREDASTORE_SIGN=1)',
-    '--quic': 'has no effect; accepted for existing scripts (PREDASTORE_QUIC=1)',
+    // It has no effect, and is accepted for existing scripts.
+    '--quic': '',
     '--json': 'print results as JSON lines',
     '-q, --quiet': 'suppress messages and progress bars',
   },
-  details: `Object commands connect over NATS only. Without --nats or NATS_URL, they find the cluster as
-\`predastore status\` does. For another machine, \`predastore client-key FILE\` writes a key and prints these
-variables. Without such a login, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN log
-in to the embedded servers. --sign needs the same variables and AWS_REGION.
-Exit codes: 0 success, 1 failure, 2 usage error, 3 not found, 4 access denied, 5 unavailable.`,
 } as const;
 
 /** The options that say how to reach a cluster as an operator. */
@@ -39,10 +46,6 @@ export const ACCESS = {
     '--nats URL[,URL]': 'NATS servers, instead of the configured ones (PREDASTORE_NATS)',
     '--ca FILE': 'additional CA certificates to trust (PREDASTORE_CA)',
   },
-  details: `CLUSTER is the configuration file of the nodes (PREDASTORE_CONFIG). A cluster of \`predastore up\` or \`dev\`
-needs none of these options; PREDA_DIR names its directory. \`predastore client-key --role operator FILE\`
-writes an operator key and prints the variables to set. With that key, neither the configuration nor the
-encryption key has to leave the nodes.`,
 } as const;
 
 /** A command that connects to a running cluster as an operator. */

@@ -5,7 +5,8 @@ import { bytesText } from '../../../base/core/amounts.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
 import { ACCOUNT_ID, ACCOUNT_NAME_RULE, isAccountName } from '../../../contracts/accounts.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
-import type { Input } from '../command-table.ts';
+import type { ACCOUNT } from '../declarations/account.ts';
+import type { Input } from '../input.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
 import { tableLines } from '../table.ts';
 import { accountIds, listAccounts } from './account-names.ts';
@@ -15,16 +16,16 @@ import { accessText, listUsers } from './user.ts';
 
 type Account = ReplyOf<'AdminCreateAccount'>;
 type Outcome = readonly [document: unknown, lines: readonly string[]];
-type Action = (calls: NodeCalls, input: Input<'account'>) => Promise<Outcome>;
+type Action = (calls: NodeCalls, input: Input<typeof ACCOUNT>) => Promise<Outcome>;
 
-export function account(input: Input<'account'>): Promise<number> {
+export function account(input: Input<typeof ACCOUNT>): Promise<number> {
   return withCalls(input, async (calls) => {
     report(input.flags, ...(await ACTIONS[input.subcommand](calls, input)));
     return EXIT.ok;
   });
 }
 
-const ACTIONS: Readonly<Record<Input<'account'>['subcommand'], Action>> = {
+const ACTIONS: Readonly<Record<Input<typeof ACCOUNT>['subcommand'], Action>> = {
   list: async (calls) => {
     const accounts = await listAccounts(calls, {});
     const rows = accounts.map(({ account: id, name, buckets, users, keys, roles }) => [
@@ -33,7 +34,7 @@ const ACTIONS: Readonly<Record<Input<'account'>['subcommand'], Action>> = {
     ]);
     return [{ accounts }, tableLines([['NAME', 'ID', 'BUCKETS', 'USERS', 'KEYS', 'ROLES'], ...rows])];
   },
-  create: async (calls, { args: [name = ''], flags: { id } }) => {
+  add: async (calls, { args: [name = ''], flags: { id } }) => {
     if (id !== undefined && !isId(id)) throw misuse(`--id takes twelve digits, not "${id}"`);
     const request = { name: checkedName(name), ...(id !== undefined && { account: id }) };
     const created = await calls.askAny('AdminCreateAccount', request);
@@ -46,7 +47,7 @@ const ACTIONS: Readonly<Record<Input<'account'>['subcommand'], Action>> = {
     const renamed = await calls.askAny('AdminCreateAccount', request);
     return [renamed, [`Account ${renamed.account} is now named ${name}.`]];
   },
-  delete: async (calls, { args: [wanted = ''] }) => {
+  remove: async (calls, { args: [wanted = ''] }) => {
     const deleted = await calls.askAny('AdminDeleteAccount', {
       account: (await find(calls, wanted)).account,
     });

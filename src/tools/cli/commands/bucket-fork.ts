@@ -5,12 +5,13 @@ import type { ReplyOf } from '../../../contracts/operations.ts';
 import { bytesText } from '../../../base/core/amounts.ts';
 import { present } from '../../../base/core/assert.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
-import type { Input } from '../command-table.ts';
+import type { BUCKET_FORK } from '../declarations/bucket.ts';
+import type { Input } from '../input.ts';
 import { EXIT, misuse, report } from '../command.ts';
 import { parseBucket } from '../store/location.ts';
 import { withSnapshotCalls } from './snapshot-calls.ts';
 
-export function bucketFork(input: Input<'bucket'>): Promise<number> {
+export function bucketFork(input: Input<typeof BUCKET_FORK>): Promise<number> {
   const { flags, args } = input;
   if (flags.snapshot === undefined)
     throw misuse('bucket fork needs --snapshot. `predastore snapshot list` shows the snapshots.');

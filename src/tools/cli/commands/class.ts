@@ -1,10 +1,13 @@
-// `predastore class` lists, defines, applies and removes storage classes, and sets the default of a bucket.
+// `predastore class` lists, defines, applies and removes storage classes, and `bucket class` sets the default
+// of a bucket.
 
 import { DISK_KINDS } from '../../../base/core/disk-kind.ts';
 import { SHARDS_MAX } from '../../../base/core/limits.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { STORAGE_CLASSES, type StorageClassName } from '../../../contracts/storage-classes.ts';
-import type { Input } from '../command-table.ts';
+import type { BUCKET_CLASS } from '../declarations/bucket.ts';
+import type { CLASS } from '../declarations/class.ts';
+import type { Input } from '../input.ts';
 import { EXIT, misuse, report } from '../command.ts';
 import { configFileOf } from '../local/config-file.ts';
 import { amountText, classLines, COUNTING } from './class-text.ts';
@@ -15,11 +18,10 @@ import { waitUntil } from './wait-until.ts';
 
 type Request = RequestOf<'AdminStorageClasses'>;
 type Reply = ReplyOf<'AdminStorageClasses'>;
-type Flags = Input<'class'>['flags'];
+type Flags = Input<typeof CLASS>['flags'];
 
-export function storageClass(input: Input<'class'>): Promise<number> {
+export function storageClass(input: Input<typeof CLASS>): Promise<number> {
   const { subcommand: action, flags } = input;
-  if (action === 'default') return bucketDefault(input);
   const request = requestOf(input);
   return withCalls(input, async (calls) => {
     if (action === 'apply' || action === 'remove') return move(calls, request, flags);
@@ -37,7 +39,7 @@ function isCounted({ classes }: Reply): boolean {
   return classes.every(({ pending, moves, transitions }) => !pending || (moves && transitions) !== undefined);
 }
 
-function bucketDefault(input: Input<'class'>): Promise<number> {
+export function bucketClass(input: Input<typeof BUCKET_CLASS>): Promise<number> {
   const [bucket = '', second] = input.args;
   // Both NAME and CLUSTER are optional.
   const isCluster = input.args.length === 2 && !isClass(second) && configFileOf(second ?? '') !== undefined;
@@ -48,7 +50,7 @@ function bucketDefault(input: Input<'class'>): Promise<number> {
   ]);
 }
 
-function requestOf({ subcommand: action, flags, args: [name = ''] }: Input<'class'>): Request {
+function requestOf({ subcommand: action, flags, args: [name = ''] }: Input<typeof CLASS>): Request {
   if (action === 'list') return {};
   return {
     action,

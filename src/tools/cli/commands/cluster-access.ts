@@ -27,15 +27,16 @@ import {
   type Variables,
 } from '../../../cluster/enrollment/installed-node.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
-import type { Input } from '../command-table.ts';
+import type { OPERATOR } from '../shared-options.ts';
+import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { chosenDirectory, clusterDirectory, clusterNamed, isUsualClusterRunning } from './clusters.ts';
 import { clusterOfNode, defaultNode } from './default-node.ts';
 
 const ACCESS_OPTIONS = ['encryption-key-file', 'cluster-key-file', 'nkey', 'nats', 'ca'] as const;
 
-type AccessValues = Input<'ca'>['flags'];
-export type AccessInput = Pick<Input<'ca'>, 'flags' | 'cluster'>;
+export type AccessInput = Pick<Input<typeof OPERATOR>, 'flags' | 'cluster'>;
+type AccessValues = AccessInput['flags'];
 
 export class ClusterAccess {
   /** Absent if only server addresses are known. The cluster must then list its nodes. */
@@ -168,7 +169,7 @@ async function requireKeyFile(file: string): Promise<void> {
 
 /** Builds a one-line usage error that ends with a pointer to the help. */
 export function refusal(problem: string, remedy: string, cause?: unknown): PredastoreError {
-  return misuse(`${problem}. ${remedy} See predastore status --help.`, cause);
+  return misuse(`${problem}. ${remedy} See predastore help connect.`, cause);
 }
 
 /** Reads the connection options from the command line, or else from the environment. */

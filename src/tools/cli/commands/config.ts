@@ -4,7 +4,8 @@ import { loadConfig } from '../../../contracts/config/load-config.ts';
 import type { Config } from '../../../contracts/config/config.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
-import type { Input } from '../command-table.ts';
+import type { CONFIG } from '../declarations/config.ts';
+import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { configFileOf } from '../local/config-file.ts';
 import { clusterAccess, variable } from './cluster-access.ts';
@@ -22,7 +23,7 @@ import { withCalls, type NodeCalls } from './node-calls.ts';
 
 type Overview = ReplyOf<'AdminSettings'>;
 
-export function config(input: Input<'config'>): Promise<number> {
+export function config(input: Input<typeof CONFIG>): Promise<number> {
   if (input.subcommand === 'check') return check(input);
   const [first = '', value = ''] = input.args;
   // A key may be written as in a file: ratelimit.action."s3:PutObject".rate.
@@ -35,7 +36,7 @@ export function config(input: Input<'config'>): Promise<number> {
   return change(input, input.subcommand === 'set' ? { key, value } : { key });
 }
 
-function get(input: Input<'config'>, key: string): Promise<number> {
+function get(input: Input<typeof CONFIG>, key: string): Promise<number> {
   return withCalls(input, async (calls) => {
     const all = await fromNodes(calls, calls.askAny('AdminSettings', key === '' ? {} : { key }));
     const isShown = ({ stored, values }: Overview['settings'][number]): boolean =>
@@ -47,7 +48,7 @@ function get(input: Input<'config'>, key: string): Promise<number> {
   });
 }
 
-function change(input: Input<'config'>, request: RequestOf<'AdminChangeSetting'>): Promise<number> {
+function change(input: Input<typeof CONFIG>, request: RequestOf<'AdminChangeSetting'>): Promise<number> {
   return withCalls(input, async (calls) => {
     const reply = await fromNodes(calls, calls.askAny('AdminChangeSetting', request));
     report(input.flags, reply, changeLines(reply));
@@ -56,7 +57,7 @@ function change(input: Input<'config'>, request: RequestOf<'AdminChangeSetting'>
 }
 
 /** An invalid file is thrown, with the message that `s3d` would give. */
-async function check(input: Input<'config'>): Promise<number> {
+async function check(input: Input<typeof CONFIG>): Promise<number> {
   const isLocal = input.flags.local === true;
   const own = isLocal ? localFile(input) : clusterAccess(input).config;
   const file = own && { file: own.file, file_notices: own.notices };
@@ -81,7 +82,7 @@ async function check(input: Input<'config'>): Promise<number> {
 }
 
 /** It reads neither the keys nor the data directory, so that a systemd unit can run it before every start. */
-function localFile({ flags, cluster = variable('config') }: Input<'config'>): Config {
+function localFile({ flags, cluster = variable('config') }: Input<typeof CONFIG>): Config {
   const configDir = flags['config-dir'];
   if (configDir === undefined && cluster !== undefined) return clusterNamed(cluster).config;
   const node = defaultNode({ configDir, cluster: undefined, environment: process.env });

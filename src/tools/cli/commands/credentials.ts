@@ -16,12 +16,13 @@ import {
 import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
 import { createMasterKey } from '../../../base/platform/master-key.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
-import type { Input } from '../command-table.ts';
+import type { CA, CLIENT_KEY, KEYGEN, NATS_USERS } from '../declarations/credentials.ts';
+import type { Input } from '../input.ts';
 import { misuse, report } from '../command.ts';
 import { clusterAccess, type ClusterAccess } from './cluster-access.ts';
 import { exportLines, type Variables } from './shell-lines.ts';
 
-export async function clientKey(input: Input<'client-key'>): Promise<number> {
+export async function clientKey(input: Input<typeof CLIENT_KEY>): Promise<number> {
   // Use an absolute path, because the shell may change its directory later.
   const file = resolve(input.args[0] ?? '');
   const role = roleOf(input.flags.role ?? 'client');
@@ -84,7 +85,7 @@ function roleOf(name: string): NatsRole {
   throw misuse(`--role must be one of ${NATS_ROLES.join(', ')}, got "${name}"`);
 }
 
-export async function natsUsers(input: Input<'nats-users'>): Promise<number> {
+export async function natsUsers(input: Input<typeof NATS_USERS>): Promise<number> {
   if (input.flags.nsc === true) {
     const commands = NATS_ROLES.map((role) => nscCommand(role));
     report(
@@ -114,7 +115,7 @@ export async function natsUsers(input: Input<'nats-users'>): Promise<number> {
   return 0;
 }
 
-export async function ca(input: Input<'ca'>): Promise<number> {
+export async function ca(input: Input<typeof CA>): Promise<number> {
   const { s3AuthorityPem } = await import('../../../net/pki/s3-authority.ts');
   const access = clusterAccess(input);
   const pem = await (input.flags['with-nats'] === true
@@ -124,7 +125,7 @@ export async function ca(input: Input<'ca'>): Promise<number> {
   return 0;
 }
 
-export async function keygen({ flags, args: [file = ''] }: Input<'keygen'>): Promise<number> {
+export async function keygen({ flags, args: [file = ''] }: Input<typeof KEYGEN>): Promise<number> {
   await createMasterKey(file, systemRandom);
   report(flags, { file }, [
     `${file}: written. Copy it to every node, and somewhere safe: without it the data cannot be read.`,

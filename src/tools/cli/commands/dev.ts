@@ -4,7 +4,8 @@
 import type { NodeId } from '../../../base/core/ids.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
-import type { Input } from '../command-table.ts';
+import type { DEV } from '../declarations/dev.ts';
+import type { Input } from '../input.ts';
 import { reportEvent } from '../command.ts';
 import { drawLine, printLines } from '../terminal.ts';
 import { ClusterAccess } from './cluster-access.ts';
@@ -18,9 +19,9 @@ import { awsLines, awsVariables } from './shell-lines.ts';
 const TERMINAL_INTERVAL_MS = 1_000;
 const PLAIN_INTERVAL_MS = 30_000;
 
-type Flags = Input<'dev'>['flags'];
+type Flags = Input<typeof DEV>['flags'];
 
-export async function dev({ flags, cluster: name }: Input<'dev'>): Promise<number> {
+export async function dev({ flags, cluster: name }: Input<typeof DEV>): Promise<number> {
   const cluster = clusterNamed(name);
   await cluster.requireSpaceAndAddresses();
   const interrupted = new AbortController();

@@ -9,7 +9,8 @@ import { DISK_KINDS, type DiskKind } from '../../../base/core/disk-kind.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { timeLeftText } from '../durations.ts';
-import type { Input } from '../command-table.ts';
+import type { DISK } from '../declarations/disk.ts';
+import type { Input } from '../input.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import type { ClusterAccess } from './cluster-access.ts';
@@ -20,7 +21,7 @@ type Reply = ReplyOf<'AdminDisks'>;
 /** Taking a disk back can include a rebuild of its index. */
 const CHANGE_TIMEOUT_MS = 120_000;
 
-export async function disk(input: Input<'disk'>): Promise<number> {
+export async function disk(input: Input<typeof DISK>): Promise<number> {
   const { subcommand, flags } = input;
   if (flags.node !== undefined && !/^[1-9]\d{0,4}$/.test(flags.node))
     throw misuse(`--node must be the id of a node, got "${flags.node}".`);
@@ -48,7 +49,7 @@ const DONE = {
   replace: 'was replaced',
 } as const;
 
-function requestOf({ subcommand, flags, args: [name = ''] }: Input<'disk'>): RequestOf<'AdminDisks'> {
+function requestOf({ subcommand, flags, args: [name = ''] }: Input<typeof DISK>): RequestOf<'AdminDisks'> {
   if (subcommand === 'list') return {};
   const path = subcommand === 'add' ? name : flags.path;
   if (path !== undefined && !path.startsWith('/'))
@@ -102,7 +103,7 @@ function failureOf(node: NodeId, reason: string): Error {
 async function list(
   calls: NodeCalls,
   nodes: readonly NodeId[],
-  flags: Input<'disk'>['flags'],
+  flags: Input<typeof DISK>['flags'],
 ): Promise<number> {
   const answers = await Promise.all(nodes.map((id) => calls.ask<Reply>(id, 'AdminDisks', {})));
   const documents = answers.map((answer) =>

@@ -26,7 +26,8 @@ import { checkPorts } from '../../../cluster/doctor/ports.ts';
 import type { InstalledNode } from '../../../cluster/enrollment/installed-node.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
-import type { Input } from '../command-table.ts';
+import type { DOCTOR } from '../declarations/doctor.ts';
+import type { Input } from '../input.ts';
 import { EXIT, report } from '../command.ts';
 import { clusterAccess, variable, type ClusterAccess } from './cluster-access.ts';
 import { defaultNode } from './default-node.ts';
@@ -43,7 +44,7 @@ interface Answers {
   readonly reports: readonly NodeReport[];
 }
 
-export async function doctor(input: Input<'doctor'>): Promise<number> {
+export async function doctor(input: Input<typeof DOCTOR>): Promise<number> {
   const { access, installed, problem } = locate(input);
   const { nodes: local, problems } = localNodes(access, installed, input.flags);
   const { connection, reports } = access === undefined ? notAsked(problem) : await askCluster(access, local);
@@ -67,7 +68,7 @@ export async function doctor(input: Input<'doctor'>): Promise<number> {
 }
 
 /** Unusable files of an installed node are a result. Any other error here is a usage error. */
-function locate(input: Input<'doctor'>): {
+function locate(input: Input<typeof DOCTOR>): {
   access?: ClusterAccess;
   installed: InstalledNode | undefined;
   problem?: unknown;

@@ -6,19 +6,20 @@ import { bytesText } from '../../../base/core/amounts.ts';
 import { firstAnswer } from '../../../cluster/health/observe.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
-import type { Input } from '../command-table.ts';
+import type { BUCKET_FAST_READS } from '../declarations/bucket.ts';
+import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { printReply, withCalls, type NodeCalls } from './node-calls.ts';
 
-type Flags = Input<'fast-reads'>['flags'];
+type Flags = Input<typeof BUCKET_FAST_READS>['flags'];
 type Conversion = ReplyOf<'AdminConvertBucket'>;
 type Request = RequestOf<'AdminFastReads'>;
 
 const POLL_MS = 500;
 const PRINT_INTERVAL_MS = 10_000;
 
-export function fastReads(input: Input<'fast-reads'>): Promise<number> {
+export function fastReads(input: Input<typeof BUCKET_FAST_READS>): Promise<number> {
   if (input.flags.cluster === true) return clusterLeases(input);
   const request = requestOf(input.flags);
   return withCalls(input, async (calls) => {
@@ -34,7 +35,7 @@ export function fastReads(input: Input<'fast-reads'>): Promise<number> {
   });
 }
 
-function clusterLeases(input: Input<'fast-reads'>): Promise<number> {
+function clusterLeases(input: Input<typeof BUCKET_FAST_READS>): Promise<number> {
   const request = clusterRequestOf(input.flags);
   const off = 'the cluster has no read leases for all buckets; a bucket may have its own';
   return printReply(input, 'AdminClusterLeases', request, (reply) => [

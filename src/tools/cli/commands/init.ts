@@ -13,7 +13,8 @@ import {
 import { machineAddress } from '../../../cluster/enrollment/setup/machine-address.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
-import type { Input } from '../command-table.ts';
+import type { INIT } from '../declarations/enrollment.ts';
+import type { Input } from '../input.ts';
 import { EXIT, misuse } from '../command.ts';
 import {
   checkedAddress,
@@ -26,7 +27,7 @@ import {
 
 const CLUSTER_PORT_OFFSET = 2000;
 
-export async function init(input: Input<'init'>): Promise<number> {
+export async function init(input: Input<typeof INIT>): Promise<number> {
   const { flags } = input;
   const { region = DEFAULT_NODE.region } = flags;
   if (!/^[a-z0-9-]{1,64}$/.test(region))
@@ -46,7 +47,7 @@ export async function init(input: Input<'init'>): Promise<number> {
   return EXIT.ok;
 }
 
-function portsOf(flags: Input<'init'>['flags']): Omit<FirstNode, 'host' | 'region'> {
+function portsOf(flags: Input<typeof INIT>['flags']): Omit<FirstNode, 'host' | 'region'> {
   const natsPort = portOf('--nats-port', flags['nats-port']) ?? DEFAULT_NODE.natsPort;
   const clusterPort = portOf('--cluster-port', flags['cluster-port']) ?? natsPort + CLUSTER_PORT_OFFSET;
   if (clusterPort > PORT.max)

@@ -6,7 +6,8 @@ import { requireSameCluster, setUpJoiningNode } from '../../../cluster/enrollmen
 import { decodeJoinToken } from '../../../cluster/enrollment/tokens/join-token.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { readTextFile } from '../../../base/platform/text-file.ts';
-import type { Input } from '../command-table.ts';
+import type { JOIN } from '../declarations/enrollment.ts';
+import type { Input } from '../input.ts';
 import { EXIT, misuse } from '../command.ts';
 import { checkedAddress, portOf, refuseBeside, runSetup, warn } from '../setup/run-setup.ts';
 
@@ -15,7 +16,7 @@ const WEIGHT_MIN = 0.01;
 /** The limit of `s3.admin.membership`. */
 const DOMAIN_LENGTH_MAX = 255;
 
-export async function join(input: Input<'join'>): Promise<number> {
+export async function join(input: Input<typeof JOIN>): Promise<number> {
   const { flags } = input;
   const wanted = {
     host: checkedAddress(flags.address),
@@ -37,7 +38,7 @@ export async function join(input: Input<'join'>): Promise<number> {
   return EXIT.ok;
 }
 
-function onlyRoleOf(flags: Input<'join'>['flags']): 'storage' | 'gateway' | undefined {
+function onlyRoleOf(flags: Input<typeof JOIN>['flags']): 'storage' | 'gateway' | undefined {
   if (flags['no-s3'] === true && flags['no-storage'] === true)
     throw misuse('a node with --no-s3 and --no-storage would do nothing. Keep one of them.');
   refuseBeside('no-s3', ['port'], flags);

@@ -6,7 +6,8 @@ import { isS3Error } from '../../../contracts/s3-errors.ts';
 import { isPredastoreError, messageOf } from '../../../base/core/errors.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { readPrivateText } from '../../../base/platform/text-file.ts';
-import type { Input } from '../command-table.ts';
+import type { KEY } from '../declarations/key.ts';
+import type { Input } from '../input.ts';
 import { misuse, notFound, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
@@ -16,7 +17,7 @@ import { readPolicyFile } from './policy-file.ts';
 import { findPublicEndpoint } from './public-endpoint.ts';
 import { exportLine } from './shell-lines.ts';
 
-type Flags = Input<'key'>['flags'];
+type Flags = Input<typeof KEY>['flags'];
 type Key = ReplyOf<'AdminListKeys'>['keys'][number];
 type Limits = Partial<KeyScope> & { readonly policy?: string; readonly expires?: string };
 
@@ -25,14 +26,14 @@ const ADMIN_WARNING = [
   'For an application, revoke it and run: predastore user add NAME --bucket BUCKET',
 ];
 
-export function key(input: Input<'key'>): Promise<number> {
+export function key(input: Input<typeof KEY>): Promise<number> {
   const { flags, subcommand, args } = input;
-  if (flags['keep-created'] === true && subcommand !== 'revoke')
+  if (flags['keep-created'] === true && subcommand !== 'remove')
     throw misuse('--keep-created applies only to key revoke');
   return withCalls(input, async (calls, access) => {
     const account = flags.account ?? access.config?.credentials[0]?.accountId;
     const asked = { flags, id: args[0] ?? '', account, access, label: await accountLabels(calls) };
-    await { list, create, show, limit, revoke }[subcommand](calls, asked);
+    await { list, add: create, show, limit, remove: revoke }[subcommand](calls, asked);
     return 0;
   });
 }

@@ -5,7 +5,8 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
 import { definedFields } from '../../../s3/service/handler.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
-import type { Input } from '../command-table.ts';
+import type { KMS } from '../declarations/kms.ts';
+import type { Input } from '../input.ts';
 import { report, say } from '../command.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
@@ -23,10 +24,19 @@ Erasure does not reach:
   - blocks that the file system has freed or an SSD has remapped, swap and core dumps
   - damaged or old-format views, damaged metadata copies, and NATS stores that were moved aside
 NATS servers outside the storage nodes are truncated, but their files are not checked.`;
+/** A query has no action. */
+const ACTIONS: Readonly<Partial<Record<Input<typeof KMS>['subcommand'], Request['action']>>> = {
+  add: 'create',
+  rotate: 'rotate',
+  disable: 'disable',
+  enable: 'enable',
+  remove: 'delete',
+  restore: 'restore',
+};
 /** These first count what is encrypted under the key. */
-const COUNTING: ReadonlySet<string> = new Set(['describe', 'show', 'delete']);
+const COUNTING: ReadonlySet<string> = new Set(['describe', 'show', 'remove']);
 
-export function kms(input: Input<'kms'>): Promise<number> {
+export function kms(input: Input<typeof KMS>): Promise<number> {
   const { flags, subcommand, args } = input;
   return withCalls(input, async (calls, access) => {
     const defaultAccount = subcommand === 'list' ? undefined : access.config?.credentials[0]?.accountId;
@@ -44,17 +54,16 @@ export function kms(input: Input<'kms'>): Promise<number> {
       keys.map((one) => ({ ...one, use })),
       linesOf(keys, await accountLabels(calls)),
     );
-    if (subcommand === 'delete' && flags.json !== true) say(...DELETION.split('\n'));
+    if (subcommand === 'remove' && flags.json !== true) say(...DELETION.split('\n'));
     return 0;
   });
 }
 
-function requestOf({ flags, subcommand, args }: Input<'kms'>, account: string | undefined): Request {
+function requestOf({ flags, subcommand, args }: Input<typeof KMS>, account: string | undefined): Request {
   const { alias, description, days } = flags;
-  const isQuery = subcommand === 'list' || subcommand === 'describe' || subcommand === 'show';
   return definedFields<Request>({
-    action: isQuery ? undefined : subcommand,
-    key: subcommand === 'list' || subcommand === 'create' ? undefined : args[0],
+    action: ACTIONS[subcommand],
+    key: subcommand === 'list' || subcommand === 'add' ? undefined : args[0],
     account,
     alias,
     description,

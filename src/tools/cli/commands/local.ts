@@ -9,7 +9,9 @@ import { cacheDirectoryFor } from '../../../cluster/nats-server/cache-directory.
 import { ensureNatsServer } from '../../../cluster/nats-server/nats-binary.ts';
 import type { LogFields, Logger } from '../../../base/platform/log.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
-import type { Input } from '../command-table.ts';
+import type { DEV_CERTS, DEV_CLEAN, DEV_DOWN, DEV_UP } from '../declarations/dev.ts';
+import type { ENV } from '../declarations/credentials.ts';
+import type { Input } from '../input.ts';
 import { misuse, report, say } from '../command.ts';
 import { printLines, printMessage } from '../terminal.ts';
 import {
@@ -24,7 +26,7 @@ import { AWS_FUNCTION, awsLines, awsVariables, exportLines, type Variables } fro
 import { clusterAccess } from './cluster-access.ts';
 import { clusterOfNode, defaultNode } from './default-node.ts';
 
-export async function up({ flags, cluster: name }: Input<'up'>): Promise<number> {
+export async function up({ flags, cluster: name }: Input<typeof DEV_UP>): Promise<number> {
   const cluster = clusterNamed(name);
   await cluster.requireSpaceAndAddresses();
   await prepare(cluster, flags);
@@ -44,7 +46,7 @@ export async function up({ flags, cluster: name }: Input<'up'>): Promise<number>
   return 0;
 }
 
-export async function down({ flags, cluster: name }: Input<'down'>): Promise<number> {
+export async function down({ flags, cluster: name }: Input<typeof DEV_DOWN>): Promise<number> {
   const clusters = name === undefined ? await clusterDirectories() : [clusterNamed(name).files];
   const counts = await Promise.all(clusters.map((cluster) => cluster.stopAll()));
   const stopped = counts.reduce((sum, count) => sum + count, 0);
@@ -78,7 +80,7 @@ async function installedNodeProblem(cluster: string | undefined): Promise<string
   }
 }
 
-export async function clean({ flags, cluster: name }: Input<'clean'>): Promise<number> {
+export async function clean({ flags, cluster: name }: Input<typeof DEV_CLEAN>): Promise<number> {
   const clusters = name === undefined ? await clusterDirectories() : [clusterNamed(name).files];
   // A refusal comes before the first removal.
   for (const cluster of clusters) await cluster.mayRemove();
@@ -97,7 +99,7 @@ export async function clean({ flags, cluster: name }: Input<'clean'>): Promise<n
   return 0;
 }
 
-export async function certs(input: Input<'certs'>): Promise<number> {
+export async function certs(input: Input<typeof DEV_CERTS>): Promise<number> {
   const cluster = clusterNamed(input.cluster);
   await cluster.prepare();
   const { caFile, certFile, keyFile } = cluster.certificates;
@@ -113,7 +115,7 @@ To add the CA certificate to the system trust store:
 }
 
 /** For `eval "$(predastore env)"`. */
-export async function env(input: Input<'env'>): Promise<number> {
+export async function env(input: Input<typeof ENV>): Promise<number> {
   const access = clusterAccess(input);
   const { local, caFile, node } = access;
   if (local === undefined)
@@ -132,7 +134,11 @@ export async function env(input: Input<'env'>): Promise<number> {
   return 0;
 }
 
-function reportPublicEnvironment({ flags }: Input<'env'>, ofNode: Variables, found: PublicEndpoint): number {
+function reportPublicEnvironment(
+  { flags }: Input<typeof ENV>,
+  ofNode: Variables,
+  found: PublicEndpoint,
+): number {
   const environment = { ...ofNode, AWS_ENDPOINT_URL: found.endpoint, AWS_CA_BUNDLE: found.ca_file };
   report(flags, { environment }, [...exportLines(environment), AWS_FUNCTION]);
   if (found.ca_file === undefined && found.notes.length > 0) printMessage(...found.notes);

@@ -5,13 +5,14 @@ import { once } from 'node:events';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { bytesText } from '../../../base/core/amounts.ts';
 import { counted, nodeList } from '../../../cluster/health/phrases.ts';
-import type { Input } from '../command-table.ts';
+import type { LOST } from '../declarations/lost.ts';
+import type { Input } from '../input.ts';
 import { EXIT, misuse } from '../command.ts';
 import { escapedFor, textFor } from '../terminal.ts';
 import { confirm } from './confirm.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
 
-type Flags = Input<'lost'>['flags'];
+type Flags = Input<typeof LOST>['flags'];
 type Listed = ReplyOf<'AdminListLost'>['objects'][number];
 type Entry = Listed & { readonly outcome?: string; readonly reason?: string };
 
@@ -20,7 +21,7 @@ interface Page {
   readonly next: string;
 }
 
-export function lost(input: Input<'lost'>): Promise<number> {
+export function lost(input: Input<typeof LOST>): Promise<number> {
   const { flags, subcommand } = input;
   if (flags.key !== undefined && flags.bucket === undefined) throw misuse('--key needs --bucket.');
   if (subcommand === 'discard' && (flags.all === true) === (flags.bucket !== undefined))

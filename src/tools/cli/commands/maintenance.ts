@@ -1,37 +1,54 @@
-// `predastore repair`, `scrub`, `orphans`, `lifecycle` and `backups` (earlier `copies`) show the status of a
-// background task on every storage node, or start it now.
+// `predastore tasks status NAME` shows the progress of a background task on every storage node, and
+// `tasks start NAME` starts it now.
 
-import type { ReplyOf } from '../../../contracts/operations.ts';
-import type { Input } from '../command-table.ts';
-import { report } from '../command.ts';
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import type { TASKS_START, TASKS_STATUS } from '../declarations/tasks.ts';
+import type { Input } from '../input.ts';
+import { misuse, report } from '../command.ts';
 import { withCalls } from './node-calls.ts';
 
 type Task = 'repair' | 'scrub' | 'orphans' | 'lifecycle' | 'copies';
 
 const MIB = 1024 * 1024;
 
-/** `field` names the report in the JSON output. */
-export function task(name: Task, field: string = name): (input: Input<'orphans'>) => Promise<number> {
-  return (input) =>
-    withCalls(input, async (calls) => {
-      const request =
-        input.subcommand === 'start'
-          ? { start: name, ...(input.flags.accept === true && { accept: true }) }
-          : {};
-      const nodes = await calls.storageNodes();
-      const answers = await Promise.all(
-        nodes.map((id) => calls.ask<ReplyOf<'AdminMaintenance'>>(id, 'AdminMaintenance', request)),
-      );
-      const documents = answers.map(({ node, ...answer }) =>
-        answer.kind === 'answer' ? { node, [field]: answer.result[name] } : { node, problem: answer.reason },
-      );
-      const lines = answers.map(
-        (answer) =>
-          `node ${answer.node}  ${answer.kind === 'answer' ? DESCRIBE[name](answer.result) : answer.reason}`,
-      );
-      report(input.flags, { nodes: documents }, lines);
-      return answers.every(({ kind }) => kind === 'answer') ? 0 : 1;
-    });
+export function taskStatus(input: Input<typeof TASKS_STATUS>): Promise<number> {
+  return askNodes(input, {});
+}
+
+export function startTask(input: Input<typeof TASKS_START>): Promise<number> {
+  const start = taskOf(input);
+  if (input.flags.accept !== true) return askNodes(input, { start });
+  if (start !== 'orphans') throw misuse('--accept applies only to the task orphans.');
+  return askNodes(input, { start, accept: true });
+}
+
+/** The parser has checked the name. The protocol calls backups copies. */
+function taskOf({ args: [name] }: Input<typeof TASKS_STATUS>): Task {
+  return name === 'backups' ? 'copies' : (name as Task);
+}
+
+function askNodes(
+  input: Input<typeof TASKS_STATUS>,
+  request: RequestOf<'AdminMaintenance'>,
+): Promise<number> {
+  const name = taskOf(input);
+  // The JSON output names the report as the command line did.
+  const field = input.typedAs?.startsWith('copies') === true ? 'copies' : (input.args[0] ?? name);
+  return withCalls(input, async (calls) => {
+    const nodes = await calls.storageNodes();
+    const answers = await Promise.all(
+      nodes.map((id) => calls.ask<ReplyOf<'AdminMaintenance'>>(id, 'AdminMaintenance', request)),
+    );
+    const documents = answers.map(({ node, ...answer }) =>
+      answer.kind === 'answer' ? { node, [field]: answer.result[name] } : { node, problem: answer.reason },
+    );
+    const lines = answers.map(
+      (answer) =>
+        `node ${answer.node}  ${answer.kind === 'answer' ? DESCRIBE[name](answer.result) : answer.reason}`,
+    );
+    report(input.flags, { nodes: documents }, lines);
+    return answers.every(({ kind }) => kind === 'answer') ? 0 : 1;
+  });
 }
 
 const DESCRIBE: Readonly<Record<Task, (reply: ReplyOf<'AdminMaintenance'>) => string>> = {

@@ -3,7 +3,8 @@
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { NODE_ID_MAX } from '../../../base/core/ids.ts';
 import { nodeList } from '../../../cluster/health/phrases.ts';
-import type { Input } from '../command-table.ts';
+import type { METADATA } from '../declarations/metadata.ts';
+import type { Input } from '../input.ts';
 import { EXIT, misuse, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
@@ -19,7 +20,7 @@ const REPLICA_WORDS: Readonly<Record<Members['members'][number]['replica'], stri
   unknown: 'state unknown',
 };
 
-export function metadata(input: Input<'metadata'>): Promise<number> {
+export function metadata(input: Input<typeof METADATA>): Promise<number> {
   const request = requestOf(input);
   return withCalls(input, async (calls) => {
     const answer = await calls.askAny('AdminMetadata', request);
@@ -33,7 +34,7 @@ function requestOf({
   subcommand,
   flags,
   args: [first = '', second = ''],
-}: Input<'metadata'>): RequestOf<'AdminMetadata'> {
+}: Input<typeof METADATA>): RequestOf<'AdminMetadata'> {
   if (subcommand === 'list') return {};
   const words = { add: first.split(','), move: [first, second], remove: [first] }[subcommand];
   const [node, to, third] = words.map(idOf);

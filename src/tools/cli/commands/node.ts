@@ -7,7 +7,8 @@ import { MIB, RING_WEIGHT_MAX } from '../../../base/core/limits.ts';
 import type { Membership } from '../../../cluster/health/verdict.ts';
 import { releaseText } from '../../../base/platform/version.ts';
 import { timeLeftText } from '../durations.ts';
-import type { Input } from '../command-table.ts';
+import type { NODE } from '../declarations/node.ts';
+import type { Input } from '../input.ts';
 import { misuse, report } from '../command.ts';
 import { NodeCalls, withCalls, type NodeAnswer } from './node-calls.ts';
 import { askRing, nodeIdOf, untilDrained } from './ring-calls.ts';
@@ -17,7 +18,7 @@ const DOMAIN_PATTERN = /^\P{C}{1,255}$/u;
 /** Counting reads every record: a minute for a million. */
 const COUNTED_OBJECTS_MAX = 100_000;
 
-export async function node(input: Input<'node'>): Promise<number> {
+export async function node(input: Input<typeof NODE>): Promise<number> {
   const { subcommand } = input;
   if (subcommand === 'start-alone') return (await import('./start-alone.ts')).startAlone(input);
   if (subcommand === 'retire' || subcommand === 'replace')
@@ -80,8 +81,8 @@ function requestOf({
   subcommand,
   flags,
   args: [id = ''],
-}: Input<'node'> & {
-  readonly subcommand: Exclude<Input<'node'>['subcommand'], 'start-alone' | 'retire' | 'replace'>;
+}: Input<typeof NODE> & {
+  readonly subcommand: Exclude<Input<typeof NODE>['subcommand'], 'start-alone' | 'retire' | 'replace'>;
 }): RequestOf<'AdminMembership'> {
   if (subcommand === 'list') return {};
   const changed = nodeIdOf(id, `predastore node ${subcommand} ID [CLUSTER]`);

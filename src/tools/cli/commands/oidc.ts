@@ -3,13 +3,14 @@
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { PROVIDER_CA_BYTES_MAX, STATIC_KEYS_BYTES_MAX } from '../../../contracts/web-identity.ts';
 import { readTextFile } from '../../../base/platform/text-file.ts';
-import type { Input } from '../command-table.ts';
+import type { OIDC } from '../declarations/oidc.ts';
+import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
 import { secretIn } from './secret-input.ts';
 
-type Flags = Input<'oidc'>['flags'];
+type Flags = Input<typeof OIDC>['flags'];
 type Request = RequestOf<'AdminSetOidcProvider'>;
 type Description = ReplyOf<'AdminAddOidcProvider'>;
 type Action = (calls: NodeCalls, request: Request) => Promise<Outcome>;
@@ -23,7 +24,7 @@ const UNSET_BY = [
   ['client-secret-file', 'client_secret'],
 ] as const;
 
-export async function oidc(input: Input<'oidc'>): Promise<number> {
+export async function oidc(input: Input<typeof OIDC>): Promise<number> {
   const { flags, subcommand, args } = input;
   const { account = '' } = flags;
   const listsAll = subcommand === 'list' && flags.account === undefined;
@@ -34,7 +35,7 @@ export async function oidc(input: Input<'oidc'>): Promise<number> {
   return printOutcome(input, (calls) => ACTIONS[subcommand](calls, request));
 }
 
-const ACTIONS: Readonly<Record<Input<'oidc'>['subcommand'], Action>> = {
+const ACTIONS: Readonly<Record<Input<typeof OIDC>['subcommand'], Action>> = {
   list: async (calls, { account }) => {
     const json = await calls.askAny('AdminListOidcProviders', account === '' ? {} : { account });
     const label = await accountLabels(calls);

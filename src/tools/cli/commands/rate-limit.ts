@@ -3,16 +3,17 @@
 import { bytesText } from '../../../base/core/amounts.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { RATE_LIMIT_BYTES_MIN } from '../../../base/core/limits.ts';
-import type { Input } from '../command-table.ts';
+import type { BUCKET_RATE_LIMIT } from '../declarations/bucket.ts';
+import type { Input } from '../input.ts';
 import { misuse, report } from '../command.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
 import { numberIn } from './usage.ts';
 
 type Entry = ReplyOf<'AdminRateLimits'>['limits'][number];
-type Flags = Input<'rate-limit'>['flags'];
+type Flags = Input<typeof BUCKET_RATE_LIMIT>['flags'];
 
-export function rateLimit(input: Input<'rate-limit'>): Promise<number> {
+export function rateLimit(input: Input<typeof BUCKET_RATE_LIMIT>): Promise<number> {
   const change = changeOf(input.flags);
   return withCalls(input, async (calls) => {
     if (change !== undefined) await calls.askAny('AdminSetRateLimit', change);

@@ -20,13 +20,14 @@ import { describeCopies, shardMetadataLines } from '../../../cluster/node-recove
 import { presentDisks } from '../maintenance/present-disks.ts';
 import { rebuildModeOf } from '../maintenance/rebuild-metadata.ts';
 import { describeView, reportView, type ViewReport } from '../maintenance/view-report.ts';
-import type { Input } from '../command-table.ts';
+import type { REBUILD_METADATA } from '../declarations/recover.ts';
+import type { Input } from '../input.ts';
 import { misuse, report, say } from '../command.ts';
 import { clusterAccess, variable, type ClusterAccess } from './cluster-access.ts';
 
-type Flags = Input<'rebuild-metadata'>['flags'];
+type Flags = Input<typeof REBUILD_METADATA>['flags'];
 
-export async function rebuildMetadata(input: Input<'rebuild-metadata'>): Promise<number> {
+export async function rebuildMetadata(input: Input<typeof REBUILD_METADATA>): Promise<number> {
   const { flags } = input;
   const access = clusterAccess(input);
   const nodes = nodesOf(access, flags['base-path'] ?? variable('base-path'));

@@ -4,16 +4,17 @@ import { bytesText } from '../../../base/core/amounts.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
-import type { Input } from '../command-table.ts';
+import type { REPLICATION } from '../declarations/replication.ts';
+import type { Input } from '../input.ts';
 import { misuse, notFound, report, say } from '../command.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
 
 const STATES = ['pending', 'failed', 'excluded'] as const;
 const LIST_LIMIT = 1000;
 
-type Flags = Input<'replication'>['flags'];
+type Flags = Input<typeof REPLICATION>['flags'];
 
-export function replication(input: Input<'replication'>): Promise<number> {
+export function replication(input: Input<typeof REPLICATION>): Promise<number> {
   const { flags, subcommand: action } = input;
   if (action === 'status' && flags.site !== undefined && flags['caught-up'] !== true)
     throw usageError('replication status takes --site only with --caught-up');

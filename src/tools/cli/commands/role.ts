@@ -9,7 +9,8 @@ import {
   type NameInAccount,
 } from '../../../contracts/roles.ts';
 import { definedFields } from '../../../s3/service/handler.ts';
-import type { Input } from '../command-table.ts';
+import type { ROLE, SESSION } from '../declarations/role.ts';
+import type { Input } from '../input.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { accountLabels } from './account-names.ts';
@@ -17,13 +18,13 @@ import { allPages, printReply, withCalls, type NodeCalls } from './node-calls.ts
 import { readPolicyFile, readTrustPolicyFile } from './policy-file.ts';
 import { periodSeconds, periodText } from '../durations.ts';
 
-type Flags = Input<'role'>['flags'];
+type Flags = Input<typeof ROLE>['flags'];
 type Role = ReplyOf<'AdminListRoles'>['roles'][number];
 type Settings = Omit<RequestOf<'AdminSetRole'>, keyof NameInAccount>;
 type Trust = NonNullable<Settings['trust']>;
 type Action = (calls: NodeCalls, role: NameInAccount, settings: Settings) => Promise<[Role, string[]]>;
 
-export function role(input: Input<'role'>): Promise<number> {
+export function role(input: Input<typeof ROLE>): Promise<number> {
   const { flags, subcommand, args } = input;
   if (subcommand === 'list') return withCalls(input, (calls) => list(calls, flags));
   const settings = settingsIn(flags);
@@ -32,12 +33,12 @@ export function role(input: Input<'role'>): Promise<number> {
     const target = targetOf(args[0] ?? '', flags.account, config?.credentials[0]?.accountId);
     const [result, lines] = await ACTIONS[subcommand](calls, target, settings);
     report(flags, result, lines);
-    if (subcommand !== 'delete') for (const warning of result.warnings) warn(warning);
+    if (subcommand !== 'remove') for (const warning of result.warnings) warn(warning);
     return EXIT.ok;
   });
 }
 
-export function session(input: Input<'session'>): Promise<number> {
+export function session(input: Input<typeof SESSION>): Promise<number> {
   if (input.subcommand === 'revoke-subject') return revokeSubject(input);
   const [id = ''] = input.args;
   return printReply(input, 'AdminRevokeSession', { access_key_id: id }, (reply) => [
@@ -45,7 +46,7 @@ export function session(input: Input<'session'>): Promise<number> {
   ]);
 }
 
-function revokeSubject(input: Input<'session'>): Promise<number> {
+function revokeSubject(input: Input<typeof SESSION>): Promise<number> {
   const { flags, args } = input;
   const { provider, account } = flags;
   const [subject = ''] = args;
@@ -60,8 +61,8 @@ function revokeSubject(input: Input<'session'>): Promise<number> {
   ]);
 }
 
-const ACTIONS: Readonly<Record<Exclude<Input<'role'>['subcommand'], 'list'>, Action>> = {
-  create: async (calls, target, settings) => {
+const ACTIONS: Readonly<Record<Exclude<Input<typeof ROLE>['subcommand'], 'list'>, Action>> = {
+  add: async (calls, target, settings) => {
     const created = await calls.askAny('AdminCreateRole', { ...target, ...settings });
     return [created, [describe(created)]];
   },
@@ -79,7 +80,7 @@ const ACTIONS: Readonly<Record<Exclude<Input<'role'>['subcommand'], 'list'>, Act
     const changed = await calls.askAny('AdminRevokeRoleSessions', target);
     return [changed, [`${changed.arn}  all sessions are revoked; trusted callers can assume it again`]];
   },
-  delete: async (calls, target) => {
+  remove: async (calls, target) => {
     const deleted = await calls.askAny('AdminDeleteRole', target);
     return [deleted, [`${deleted.arn}  is deleted, and its sessions have ended`]];
   },
@@ -119,7 +120,7 @@ function checkedAccount(account: string | undefined): string {
 function requireSettings(subcommand: string, settings: Settings): void {
   if (subcommand === 'set' && Object.keys(settings).length === 0)
     throw misuse('role set needs a setting to change. See predastore role --help.');
-  if (subcommand !== 'create') return;
+  if (subcommand !== 'add') return;
   if ((settings.policy ?? settings.buckets ?? settings.read_only) === undefined)
     throw misuse("say what the role may do: --bucket NAME ('*' for all), --read-only or --policy FILE");
   if ((settings.trust ?? settings.trust_policy) === undefined) {

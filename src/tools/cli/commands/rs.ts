@@ -7,7 +7,8 @@ import type { NodeId } from '../../../base/core/ids.ts';
 import { SHARDS_MAX } from '../../../base/core/limits.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
-import type { Input } from '../command-table.ts';
+import type { RS } from '../declarations/rs.ts';
+import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { withCalls, type NodeAnswer, type NodeCalls } from './node-calls.ts';
 import { retryDuringOutage, waitUntil } from './wait-until.ts';
@@ -32,7 +33,7 @@ interface Status extends Omit<Reply, 'node_id' | 'reencoded_blobs' | 'reencoded_
   readonly nodes: readonly NodeReport[];
 }
 
-export async function rs(input: Input<'rs'>): Promise<number> {
+export async function rs(input: Input<typeof RS>): Promise<number> {
   const request = requestOf(input);
   const { flags } = input;
   return withCalls(input, async (calls) => {
@@ -48,7 +49,7 @@ export async function rs(input: Input<'rs'>): Promise<number> {
   });
 }
 
-function requestOf({ subcommand, flags, args: [argument = ''] }: Input<'rs'>): Request {
+function requestOf({ subcommand, flags, args: [argument = ''] }: Input<typeof RS>): Request {
   if (subcommand === 'pause' && flags.wait === true)
     throw misuse('rs pause has nothing to wait for. Omit --wait.');
   if (subcommand === 'status') return {};

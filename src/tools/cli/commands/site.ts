@@ -4,25 +4,26 @@ import { text as streamText } from 'node:stream/consumers';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { SITE_CA_BYTES_MAX } from '../../../contracts/sites.ts';
 import { readPrivateText, readTextFile } from '../../../base/platform/text-file.ts';
-import type { Input } from '../command-table.ts';
+import type { REPLICATION_SITE } from '../declarations/replication.ts';
+import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
 
-type Flags = Input<'site'>['flags'];
+type Flags = Input<typeof REPLICATION_SITE>['flags'];
 type Entry = ReplyOf<'AdminAddSite'>;
 type Settings = Omit<RequestOf<'AdminSetSite'>, 'name'>;
 type Action = (calls: NodeCalls, name: string, settings: Settings) => Promise<Outcome>;
 
 const NONE = 'none';
 
-export async function site(input: Input<'site'>): Promise<number> {
+export async function site(input: Input<typeof REPLICATION_SITE>): Promise<number> {
   const { flags, subcommand, args } = input;
   const settings = { ...connectionIn(flags), ...optionsIn(flags), ...(await secretIn(flags)) };
   return printOutcome(input, (calls) => ACTIONS[subcommand](calls, args[0] ?? '', settings));
 }
 
-const ACTIONS: Readonly<Record<Input<'site'>['subcommand'], Action>> = {
+const ACTIONS: Readonly<Record<Input<typeof REPLICATION_SITE>['subcommand'], Action>> = {
   list: async (calls) => {
     const json = await calls.askAny('AdminListSites', {});
     const label = await accountLabels(calls);

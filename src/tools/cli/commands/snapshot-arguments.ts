@@ -7,7 +7,8 @@ import {
   PERIOD_SECONDS_MAX,
   SNAPSHOT_NAME,
 } from '../../../contracts/snapshot-schedules.ts';
-import type { Input } from '../command-table.ts';
+import type { SNAPSHOT } from '../declarations/snapshot.ts';
+import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { parseBucket } from '../store/location.ts';
 import { periodSeconds } from '../durations.ts';
@@ -15,7 +16,7 @@ import { periodSeconds } from '../durations.ts';
 export function scopeIn({
   bucket: names,
   all = false,
-}: Input<'snapshot'>['flags']): Pick<RequestOf<'CreateSnapshot'>, 'Buckets' | 'AllBuckets'> {
+}: Input<typeof SNAPSHOT>['flags']): Pick<RequestOf<'CreateSnapshot'>, 'Buckets' | 'AllBuckets'> {
   if (all === (names !== undefined))
     throw misuse('give either --bucket NAME, once for each bucket, or --all');
   if (names === undefined) return { AllBuckets: true };

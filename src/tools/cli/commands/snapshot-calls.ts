@@ -2,7 +2,7 @@
 
 import type { SnapshotOperation } from '../../../contracts/operations/snapshots.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
-import type { Context } from '../command-table.ts';
+import type { Context } from '../input.ts';
 import { misuse } from '../command.ts';
 import { hasClusterLogin, type AccessInput } from './cluster-access.ts';
 import { withCalls } from './node-calls.ts';

@@ -10,7 +10,8 @@ import { isS3Error } from '../../../contracts/s3-errors.ts';
 import { present } from '../../../base/core/assert.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
-import type { Input } from '../command-table.ts';
+import type { SNAPSHOT } from '../declarations/snapshot.ts';
+import type { Input } from '../input.ts';
 import { EXIT, report, reportEvent } from '../command.ts';
 import { onOneLine, parseLocation, show } from '../store/location.ts';
 import type { Output } from '../store/output.ts';
@@ -30,13 +31,13 @@ interface Result extends Totals {
 
 interface Session {
   readonly ask: Ask<SnapshotOperation>;
-  readonly flags: Input<'snapshot'>['flags'];
+  readonly flags: Input<typeof SNAPSHOT>['flags'];
   readonly output: Output;
   /** The bucket and the prefix, for messages. */
   readonly target: string;
 }
 
-export function restore(input: Input<'snapshot'>): Promise<number> {
+export function restore(input: Input<typeof SNAPSHOT>): Promise<number> {
   const { flags, args } = input;
   const location = parseLocation(args[1], 'bucket');
   const request = {

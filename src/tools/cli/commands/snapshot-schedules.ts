@@ -2,7 +2,8 @@
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { INTERVAL_SECONDS_MIN } from '../../../contracts/snapshot-schedules.ts';
-import type { Input } from '../command-table.ts';
+import type { SNAPSHOT } from '../declarations/snapshot.ts';
+import type { Input } from '../input.ts';
 import { EXIT, misuse, report } from '../command.ts';
 import { nameIn, scopeIn, secondsIn } from './snapshot-arguments.ts';
 import { withSnapshotCalls } from './snapshot-calls.ts';
@@ -11,7 +12,7 @@ import { periodText } from '../durations.ts';
 
 type Schedule = ReplyOf<'ListSnapshotSchedules'>['Schedules'][number];
 
-export function schedule(input: Input<'snapshot'>): Promise<number> {
+export function schedule(input: Input<typeof SNAPSHOT>): Promise<number> {
   const { every, keep, 'keep-for': keepFor, lock } = input.flags;
   if (every === undefined || (keep ?? keepFor) === undefined)
     throw misuse('a schedule needs --every PERIOD, and --keep N or --keep-for PERIOD');
@@ -32,7 +33,7 @@ export function schedule(input: Input<'snapshot'>): Promise<number> {
   });
 }
 
-export function schedules(input: Input<'snapshot'>): Promise<number> {
+export function schedules(input: Input<typeof SNAPSHOT>): Promise<number> {
   return withSnapshotCalls(input, async (ask) => {
     const all: Schedule[] = [];
     for await (const page of pagesOf((cursor) => ask('ListSnapshotSchedules', cursor)))
@@ -42,7 +43,7 @@ export function schedules(input: Input<'snapshot'>): Promise<number> {
   });
 }
 
-export function unschedule(input: Input<'snapshot'>): Promise<number> {
+export function unschedule(input: Input<typeof SNAPSHOT>): Promise<number> {
   const request = { Name: nameIn(input.args[0] ?? '') };
   return withSnapshotCalls(input, async (ask) => {
     await ask('DeleteSnapshotSchedule', request);

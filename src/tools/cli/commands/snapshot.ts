@@ -3,7 +3,8 @@
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
-import type { Input } from '../command-table.ts';
+import type { SNAPSHOT } from '../declarations/snapshot.ts';
+import type { Input } from '../input.ts';
 import { EXIT, misuse, report, reportEvent } from '../command.ts';
 import { onOneLine, parseLocation } from '../store/location.ts';
 import { nameIn, scopeIn, secondsIn } from './snapshot-arguments.ts';
@@ -12,10 +13,10 @@ import { restore } from './snapshot-restore.ts';
 import { schedule, schedules, unschedule } from './snapshot-schedules.ts';
 import { pagesOf } from './tenant-calls.ts';
 
-type SnapshotInput = Input<'snapshot'>;
+type SnapshotInput = Input<typeof SNAPSHOT>;
 type Snapshot = ReplyOf<'CreateSnapshot'>;
 
-const SUBCOMMANDS = { list, create, delete: remove, lock, diff, restore, schedule, schedules, unschedule };
+const SUBCOMMANDS = { list, add: create, remove, lock, diff, restore, schedule, schedules, unschedule };
 const MARKS = { Added: '+', Modified: 'M', Deleted: '-' } as const;
 
 export function snapshot(input: SnapshotInput): Promise<number> {

@@ -19,7 +19,8 @@ import { stopLeftoverServer } from '../../../cluster/nats-server/nats-supervisor
 import { silentLogger } from '../../../base/platform/log.ts';
 import { PRIVATE_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
-import type { Input } from '../command-table.ts';
+import type { NODE } from '../declarations/node.ts';
+import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { clusterAccess, variable } from './cluster-access.ts';
 
@@ -40,7 +41,7 @@ interface LocalNode {
   readonly config: Config;
 }
 
-export async function startAlone(input: Input<'node'>): Promise<number> {
+export async function startAlone(input: Input<typeof NODE>): Promise<number> {
   const node = localNode(input);
   const { id, directory } = node;
   const isRunning = (await runningNode(directory)) !== undefined;
@@ -90,7 +91,7 @@ async function requireMarkerTaken(id: NodeId, marker: string): Promise<void> {
   );
 }
 
-function localNode(input: Input<'node'>): LocalNode {
+function localNode(input: Input<typeof NODE>): LocalNode {
   const { flags } = input;
   const { local, node } = clusterAccess(input);
   if (local === undefined) throw misuse('run this on the machine of the node, without --nats.');

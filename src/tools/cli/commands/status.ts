@@ -2,7 +2,8 @@
 // --wait, it first waits until the cluster has caught up.
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
-import type { Input } from '../command-table.ts';
+import type { STATUS } from '../declarations/monitoring.ts';
+import type { Input } from '../input.ts';
 import { EXIT, misuse, report } from '../command.ts';
 import { accountRemovalLines } from './account-removal-text.ts';
 import { clusterAccess, type ClusterAccess } from './cluster-access.ts';
@@ -17,7 +18,7 @@ export interface StatusFacts extends Omit<StatusFindings, 'featureLines'> {
   readonly removals: ReplyOf<'AdminAccountRemovals'> | string | undefined;
 }
 
-export async function status(input: Input<'status'>): Promise<number> {
+export async function status(input: Input<typeof STATUS>): Promise<number> {
   const { flags } = input;
   const { wait = false, 'allow-unprotected': allowsUnprotected = false } = flags;
   const mustCatchUp = wait || flags['caught-up'] === true;
@@ -40,7 +41,7 @@ export async function status(input: Input<'status'>): Promise<number> {
   }
 }
 
-function waitLimitMsOf({ wait, timeout }: Input<'status'>['flags']): number {
+function waitLimitMsOf({ wait, timeout }: Input<typeof STATUS>['flags']): number {
   if (timeout === undefined) return Infinity;
   if (wait !== true) throw misuse('--timeout needs --wait.');
   return timeoutMsOf(timeout);

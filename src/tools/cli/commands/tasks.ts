@@ -5,7 +5,8 @@ import { bytesText } from '../../../base/core/amounts.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
-import type { Input } from '../command-table.ts';
+import type { TASKS } from '../declarations/tasks.ts';
+import type { Input } from '../input.ts';
 import { report } from '../command.ts';
 import { timeLeftText } from '../durations.ts';
 import { tableLines } from '../table.ts';
@@ -25,7 +26,7 @@ const LIMITS: Readonly<Record<string, string>> = {
   'own-limit': 'rs limit',
 };
 
-export function tasks(input: Input<'tasks'>): Promise<number> {
+export function tasks(input: Input<typeof TASKS>): Promise<number> {
   return withCalls(input, async (calls) => {
     const ask = async (node: NodeId): Promise<NodeTasks> => {
       const answer = await calls.ask<Reply>(node, 'AdminMaintenance', {});

@@ -6,7 +6,8 @@ import type { ReplyOf } from '../../../contracts/operations.ts';
 import { decodeJoinToken } from '../../../cluster/enrollment/tokens/join-token.ts';
 import { timeText } from '../../../cluster/enrollment/tokens/token-rules.ts';
 import { periodSeconds } from '../durations.ts';
-import type { Input } from '../command-table.ts';
+import type { TOKEN } from '../declarations/enrollment.ts';
+import type { Input } from '../input.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { clusterAccess } from './cluster-access.ts';
@@ -19,9 +20,9 @@ const OUTAGE = { limitMs: 20_000, pauseMs: 1_000, notice: 'predastore: waiting f
 
 type TokenReport = ReplyOf<'AdminJoinTokens'>['tokens'][number];
 
-export function token(input: Input<'token'>): Promise<number> {
-  if (input.subcommand === 'create') return create(input);
-  if (input.subcommand === 'revoke') return revoke(input);
+export function token(input: Input<typeof TOKEN>): Promise<number> {
+  if (input.subcommand === 'add') return create(input);
+  if (input.subcommand === 'remove') return revoke(input);
   return withCalls(input, async (calls) => {
     const { tokens } = await calls.askAny('AdminJoinTokens', {});
     report(input.flags, { tokens }, tokens.length === 0 ? ['no tokens'] : tokens.map(lineOf));
@@ -29,7 +30,7 @@ export function token(input: Input<'token'>): Promise<number> {
   });
 }
 
-async function create(input: Input<'token'>): Promise<number> {
+async function create(input: Input<typeof TOKEN>): Promise<number> {
   const ttlMs = ttlOf(input.flags.ttl ?? '1h');
   const uses = usesOf(input.flags.uses ?? '1');
   const draft = await draftFor(clusterAccess(input), ttlMs, uses);
@@ -49,7 +50,7 @@ async function create(input: Input<'token'>): Promise<number> {
   return retryDuringOutage(register, OUTAGE);
 }
 
-function revoke(input: Input<'token'>): Promise<number> {
+function revoke(input: Input<typeof TOKEN>): Promise<number> {
   const [named = ''] = input.args;
   const id = named.startsWith('pdjoin') ? decodeJoinToken(named).id : named;
   if (!/^[0-9a-f]{16}$/.test(id))

@@ -5,7 +5,8 @@ import { bytesText } from '../../../base/core/amounts.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { nodeList } from '../../../cluster/health/phrases.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
-import type { Input } from '../command-table.ts';
+import type { TOP } from '../declarations/monitoring.ts';
+import type { Input } from '../input.ts';
 import { misuse, reportEvent, say } from '../command.ts';
 import { drawScreen } from '../terminal.ts';
 import { clusterAccess } from './cluster-access.ts';
@@ -31,7 +32,7 @@ interface Look {
   readonly atMs: number;
 }
 
-export async function top(input: Input<'top'>): Promise<number> {
+export async function top(input: Input<typeof TOP>): Promise<number> {
   const intervalMs = secondsIn(input.flags.seconds) * 1000;
   const watcher = new ClusterWatcher(clusterAccess(input));
   const interrupted = new AbortController();

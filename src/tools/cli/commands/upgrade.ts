@@ -12,11 +12,12 @@ import {
 } from '../../../cluster/upgrade/upgrade-state.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { releaseText } from '../../../base/platform/version.ts';
-import type { Input } from '../command-table.ts';
+import type { UPGRADE } from '../declarations/upgrade.ts';
+import type { Input } from '../input.ts';
 import { CommandError, EXIT, report } from '../command.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
 
-export function upgrade(input: Input<'upgrade'>): Promise<number> {
+export function upgrade(input: Input<typeof UPGRADE>): Promise<number> {
   return withCalls(input, async (calls) => {
     const nodes = await releasesOf(calls);
     const state = upgradeStateOf(nodes);

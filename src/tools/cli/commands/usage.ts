@@ -5,7 +5,9 @@ import { present } from '../../../base/core/assert.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
 import type { Environment } from '../../../net/client/index.ts';
-import type { Input } from '../command-table.ts';
+import type { BUCKET_QUOTA } from '../declarations/bucket.ts';
+import type { DU } from '../declarations/monitoring.ts';
+import type { Input } from '../input.ts';
 import { misuse, notFound, report } from '../command.ts';
 import { tableLines } from '../table.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
@@ -33,7 +35,7 @@ const COUNT_HINT = '--classes adds up the objects of each class, for which it li
 const SIZE = /^([0-9]+)([KMGTP]?)$/i;
 const POWERS = ['', 'K', 'M', 'G', 'T', 'P'];
 
-export async function du(input: Input<'du'>): Promise<number> {
+export async function du(input: Input<typeof DU>): Promise<number> {
   const { flags, cluster } = input;
   const show = (
     buckets: readonly Row[],
@@ -102,7 +104,7 @@ function explain(error: Error): never {
   );
 }
 
-export function quota(input: Input<'quota'>): Promise<number> {
+export function quota(input: Input<typeof BUCKET_QUOTA>): Promise<number> {
   const { bucket, account, size, objects } = input.flags;
   if ((bucket === undefined) === (account === undefined))
     throw misuse('a quota needs either --bucket NAME or --account ACCOUNT');
@@ -119,7 +121,7 @@ export function quota(input: Input<'quota'>): Promise<number> {
   });
 }
 
-function targetOf({ bucket, account }: Input<'du'>['flags']): { bucket?: string; account?: string } {
+function targetOf({ bucket, account }: Input<typeof DU>['flags']): { bucket?: string; account?: string } {
   return { ...(bucket !== undefined && { bucket }), ...(account !== undefined && { account }) };
 }
 

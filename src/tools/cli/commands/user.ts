@@ -4,7 +4,8 @@ import { counted } from '../../../cluster/health/phrases.ts';
 import { ACCOUNT_ID, SECRET_REPEAT_MINUTES, USER_BUCKETS_MAX } from '../../../contracts/accounts.ts';
 import { IAM_NAME } from '../../../contracts/iam.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import type { Input } from '../command-table.ts';
+import type { USER } from '../declarations/account.ts';
+import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, notFound, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { tableLines } from '../table.ts';
@@ -13,12 +14,12 @@ import { clientEndpointOf, clientSettingsOf, formatOf, FORMATS } from './client-
 import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
 
 type User = ReplyOf<'AdminRemoveUser'>;
-type Flags = Input<'user'>['flags'];
+type Flags = Input<typeof USER>['flags'];
 type Filter = Omit<RequestOf<'AdminUsers'>, 'after'>;
 
 const NAME_CHARACTERS_MAX = 64;
 
-export function user(input: Input<'user'>): Promise<number> {
+export function user(input: Input<typeof USER>): Promise<number> {
   const { flags, subcommand, args } = input;
   const { account } = flags;
   if (account !== undefined && !new RegExp(ACCOUNT_ID).test(account))
@@ -32,7 +33,7 @@ export function user(input: Input<'user'>): Promise<number> {
   return withCalls(input, (calls) => remove(calls, flags, { ...filter, name }));
 }
 
-function add(input: Input<'user'>, named: Filter & { readonly name: string }): Promise<number> {
+function add(input: Input<typeof USER>, named: Filter & { readonly name: string }): Promise<number> {
   const { flags } = input;
   const {
     bucket: buckets = [],

@@ -4,20 +4,21 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { WEBHOOK_CA_BYTES_MAX } from '../../../contracts/webhooks.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
 import { readTextFile } from '../../../base/platform/text-file.ts';
-import type { Input } from '../command-table.ts';
+import type { WEBHOOK } from '../declarations/webhook.ts';
+import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { accountLabels } from './account-names.ts';
 import { printOutcome, type NodeCalls, type Outcome } from './node-calls.ts';
 import { secretIn } from './secret-input.ts';
 import { reportLines, settingLines } from './webhook-text.ts';
 
-type Flags = Input<'webhook'>['flags'];
+type Flags = Input<typeof WEBHOOK>['flags'];
 type Settings = Omit<RequestOf<'AdminSetWebhook'>, 'name'>;
 type Action = (calls: NodeCalls, name: string, settings: Settings) => Promise<Outcome>;
 
 const NONE = 'none';
 
-export async function webhook(input: Input<'webhook'>): Promise<number> {
+export async function webhook(input: Input<typeof WEBHOOK>): Promise<number> {
   const { flags, subcommand, args } = input;
   const [name = ''] = args;
   if (subcommand !== 'list' && !/^[A-Za-z0-9][\w-]{0,62}$/.test(name))
@@ -26,7 +27,7 @@ export async function webhook(input: Input<'webhook'>): Promise<number> {
   return printOutcome(input, (calls) => ACTIONS[subcommand](calls, name, settings));
 }
 
-const ACTIONS: Readonly<Record<Input<'webhook'>['subcommand'], Action>> = {
+const ACTIONS: Readonly<Record<Input<typeof WEBHOOK>['subcommand'], Action>> = {
   list: async (calls) => {
     const json = await calls.askAny('AdminListWebhooks', {});
     const label = await accountLabels(calls);

@@ -7,24 +7,23 @@ export const ACCOUNT = {
   summary: 'manage the accounts that own buckets, users and keys',
   subcommands: {
     list: { summary: 'list the accounts' },
-    create: {
+    add: {
       args: 'NAME',
       summary: 'create an account with a new id',
       options: { '--id DIGITS': 'give the name to this twelve-digit account instead' },
     },
     show: { args: 'ACCOUNT', summary: 'show an account with its buckets, users and quota' },
     rename: { args: 'ACCOUNT NAME', summary: 'change the name of an account' },
-    delete: { args: 'ACCOUNT', summary: 'delete an account that owns nothing' },
+    remove: { args: 'ACCOUNT', summary: 'delete an account that owns nothing' },
   },
   options: JSON_OPTION,
   details: `ACCOUNT is a name or twelve digits, here and in every --account option. A name grants nothing; policies
 and ARNs use the digits. Account 000000000000 is that of the administrators.`,
-  load: async () => (await import('../commands/account.ts')).account,
 } as const;
 
 export const USER = {
   ...OPERATOR,
-  summary: 'give an application a key for its bucket, without admin rights',
+  summary: 'give an application a bucket and a key, without admin rights',
   subcommands: {
     list: { summary: 'list the users with their buckets and keys' },
     add: {
@@ -50,5 +49,4 @@ account of the first key in the configuration`,
 settings, create keys, or use the admin API. Repeating user add prints the same key for ten minutes; after
 that, only --new-key prints one. For example:
   eval "$(predastore user add app --bucket photos)" && aws s3 ls s3://photos`,
-  load: async () => (await import('../commands/user.ts')).user,
 } as const;

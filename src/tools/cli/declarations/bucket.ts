@@ -1,24 +1,95 @@
-// Declares `predastore bucket`.
+// Declares `predastore bucket` and its subcommands.
 
-import { JSON_OPTION, OPERATOR } from '../shared-options.ts';
+import { JSON_OPTION, OPERATOR, STORE, TARGET_OPTIONS } from '../shared-options.ts';
 
 export const BUCKET = {
+  summary: 'list, add, remove or configure buckets',
+  subcommands: { list: { summary: 'list the buckets', options: { '-l, --long': 'show creation times' } } },
+  shared: STORE,
+} as const;
+
+export const BUCKET_ADD = {
+  args: 'BUCKET',
+  summary: 'create a bucket',
+  shared: STORE,
+} as const;
+
+export const BUCKET_REMOVE = {
+  args: 'BUCKET',
+  summary: 'remove a bucket',
+  options: { '-f, --force': 'first delete all its objects and versions' },
+  shared: STORE,
+} as const;
+
+export const BUCKET_QUOTA = {
   ...OPERATOR,
-  summary: 'make a writable bucket from a snapshot, without copying data',
-  subcommands: {
-    fork: {
-      args: 'SOURCE NEW_BUCKET',
-      summary: 'create NEW_BUCKET with the objects that SOURCE has in a snapshot',
-      options: { '--snapshot SNAPSHOT': 'the number or the name of the snapshot; required' },
-    },
-  },
+  summary: 'set or remove the storage quota of a bucket or an account',
   options: {
+    ...TARGET_OPTIONS,
+    '--size SIZE': 'maximum size in bytes, or with a suffix: 500M, 10G, 2T',
+    '--objects N': 'maximum number of objects, including versions',
+    ...JSON_OPTION,
+  },
+  details:
+    'An omitted value is unlimited; omit both to remove the quota. A write over it gets 403 QuotaExceeded.',
+} as const;
+
+export const BUCKET_RATE_LIMIT = {
+  ...OPERATOR,
+  summary: 'limit the requests and bytes per second of a bucket or an account',
+  options: {
+    ...TARGET_OPTIONS,
+    '--requests N': 'requests per second',
+    '--bytes SIZE': 'bytes per second, in both directions together: 64K or more, also as 50M or 1G',
+    '--lift': 'remove the limit',
+    ...JSON_OPTION,
+  },
+  details: `A limit applies to the whole cluster and replaces the previous one. An omitted rate is unlimited.
+A bucket's owner, all other accounts together, and anonymous callers each get the whole limit of the bucket.
+A copy, or the end of an upload, may exceed the limit if its client would otherwise time out.
+New transfers under the same limit are then rejected until the average rate is back within it.
+Without --requests, --bytes and --lift the command lists the limits.`,
+} as const;
+
+export const BUCKET_FAST_READS = {
+  ...OPERATOR,
+  summary: 'show, set or remove the options that shorten the reads of a bucket or of the cluster',
+  options: {
+    '--bucket NAME': 'the bucket; required unless --cluster is given',
+    '--cluster': 'all buckets, including future ones; takes only --leases, --lease-ms and --remove',
+    '--leases': 'read all keys under a lease instead of asking a quorum; this assumes working clocks',
+    '--write-once PATTERN...': 'read only these keys under a lease',
+    '--full-copy PATTERN...': 'keys that are stored as full copies, which need more space',
+    '--lease-ms N': 'the duration of a lease, 20 to 2000; default 100',
+    '--remove': 'remove all options',
+    '--convert': 'then rewrite the stored objects to match --full-copy; Ctrl-C stops, a new run continues',
+    ...JSON_OPTION,
+  },
+  details: `In a pattern, * is any run of characters and ? is one: '*/chunks/*'. The given options replace all
+earlier ones. With only --bucket or --cluster, the command shows them. Every node must run a release that
+has them. Replacing or deleting a key with leases waits for all nodes, or 1.1 leases if one is silent.
+Without --convert, --full-copy and --remove affect only new objects.`,
+} as const;
+
+export const BUCKET_CLASS = {
+  ...OPERATOR,
+  args: 'BUCKET [NAME] [CLUSTER]',
+  summary: 'show or set the storage class of new objects that name none',
+  options: JSON_OPTION,
+  details: 'NAME is a class that `predastore class list` shows. STANDARD removes the default.',
+} as const;
+
+export const BUCKET_FORK = {
+  ...OPERATOR,
+  args: 'SOURCE NEW_BUCKET [CLUSTER]',
+  summary: 'create NEW_BUCKET from a snapshot of SOURCE, without copying data',
+  options: {
+    '--snapshot SNAPSHOT': 'the number or the name of the snapshot; required',
     '--account ACCOUNT': 'as an operator, act for this account',
     '--own': 'use your S3 access key; the default without a cluster key',
     ...JSON_OPTION,
   },
   details: `SOURCE may have been deleted, and NEW_BUCKET may then have its name. The fork belongs to the account of
 SOURCE. It is private, and inherits only the default encryption. It refuses requests until it is complete.
-If the command is interrupted, run it again, or delete the fork with \`predastore rb\`.`,
-  load: async () => (await import('../commands/bucket-fork.ts')).bucketFork,
+If the command is interrupted, run it again, or delete the fork with \`predastore bucket remove\`.`,
 } as const;

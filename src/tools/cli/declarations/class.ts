@@ -27,13 +27,9 @@ export const CLASS = {
       summary: 'remove a definition, so that the class is stored like STANDARD',
       options: { '--apply': 'accept that stored data moves', ...FORCE, ...WAIT },
     },
-    default: {
-      args: 'BUCKET [NAME]',
-      summary: 'show or set the class of new objects that name none; STANDARD removes the default',
-    },
   },
   options: JSON_OPTION,
   details: `NAME is STANDARD, REDUCED_REDUNDANCY, STANDARD_IA, INTELLIGENT_TIERING, ONEZONE_IA or GLACIER_IR.
-class set replaces the whole definition. predastore rs pause, resume and limit control the moves.`,
-  load: async () => (await import('../commands/class.ts')).storageClass,
+class set replaces the whole definition. predastore rs pause, resume and limit control the moves.
+predastore bucket class sets the default class of a bucket.`,
 } as const;

@@ -23,5 +23,4 @@ export const CONFIG = {
 A stored setting overrides the configuration files. set and unset say if the nodes need a restart.
 Addresses, ports, paths and secrets stay in the file of each node.
 check exits with 1 if it finds a problem, with 2 if the file is invalid, and with 5 if no node answers.`,
-  load: async () => (await import('../commands/config.ts')).config,
 } as const;

@@ -32,5 +32,4 @@ export const DISK = {
   },
   options: { '--node ID': 'the node; default: the one on this machine', ...JSON_OPTION },
   details: 'DISK is the id or the path of a disk. Paths are absolute, and on the machine of the node.',
-  load: async () => (await import('../commands/disk.ts')).disk,
 } as const;

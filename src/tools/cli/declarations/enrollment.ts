@@ -27,31 +27,29 @@ export const INIT = {
     ...SETUP_OPTIONS,
   },
   details: SETUP_DETAILS,
-  load: async () => (await import('../commands/init.ts')).init,
 } as const;
 
 export const TOKEN = {
   ...OPERATOR,
-  summary: 'create, list or revoke the tokens with which machines join',
+  summary: 'list, add or remove the tokens with which machines join',
   subcommands: {
     list: { summary: 'list the tokens' },
-    create: {
+    add: {
       summary: 'print the command that joins a machine',
       options: {
         '--ttl TIME': 'how long the token is valid, such as 30m; default 1h, at most 7d',
         '--uses N': 'how many machines may join with it; default 1, at most 64',
       },
     },
-    revoke: { args: 'ID', summary: 'revoke a token' },
+    remove: { args: 'ID', summary: 'revoke a token' },
   },
   options: JSON_OPTION,
   details: "The holder of a token can fetch the cluster's keys. Creating one requires the cluster key.",
-  load: async () => (await import('../commands/token.ts')).token,
 } as const;
 
 export const JOIN = {
   args: '[TOKEN]',
-  summary: 'add this machine to a cluster; TOKEN - reads standard input',
+  summary: 'add this machine to a cluster',
   options: {
     '--token-file FILE': 'read the token from a file; other users can see an argument',
     '--address ADDR': 'address that other nodes connect to; default: the one that reaches the cluster',
@@ -63,6 +61,7 @@ export const JOIN = {
     '--no-storage': 'serve S3, but store neither shards nor metadata',
     ...SETUP_OPTIONS,
   },
-  details: SETUP_DETAILS,
-  load: async () => (await import('../commands/join.ts')).join,
+  details: `\`predastore token add\` on a node prints this command with its TOKEN. With - for TOKEN, it reads the token
+from standard input.
+${SETUP_DETAILS}`,
 } as const;

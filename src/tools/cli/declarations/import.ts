@@ -31,5 +31,4 @@ versions are still copied, and an outdated policy or lifecycle rule still fails`
 compares both sides. It exits with 1 and a list if it left anything behind, such as SSE-C objects or
 notification targets. See docs/guide/migrate-from-minio.md and docs/reference/import.md.`,
   shared: STORE,
-  load: async () => (await import('../store/import/import-command.ts')).importCommand,
 } as const;

@@ -24,5 +24,4 @@ export const LOST = {
   },
   details: `An object is "unavailable" while a node or a disk that may hold its shards does not answer. It is never discarded.
 discard exits with 1 if it kept a lost object.`,
-  load: async () => (await import('../commands/lost.ts')).lost,
 } as const;

@@ -18,5 +18,4 @@ export const METADATA = {
     },
   },
   options: { '--wait': 'return when the change is complete', ...JSON_OPTION },
-  load: async () => (await import('../commands/metadata.ts')).metadata,
 } as const;

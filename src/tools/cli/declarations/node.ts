@@ -44,5 +44,4 @@ export const NODE = {
   options: { ...JSON_OPTION, '--count': 'count the shards of each node even in a large cluster' },
   details: `With drain, --force skips the checks of the room and redundancy that remain.
 You can interrupt retire, replace and drain --wait. The cluster keeps moving shards, and a repeated command continues.`,
-  load: async () => (await import('../commands/node.ts')).node,
 } as const;

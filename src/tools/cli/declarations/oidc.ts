@@ -39,5 +39,4 @@ export const OIDC = {
   details: `ISSUER is the iss claim of the provider's tokens, such as https://token.actions.githubusercontent.com.
 Console sign-in needs --display-name, --client-id and --group-role. A role admits a provider only if its
 trust policy names the provider's ARN.`,
-  load: async () => (await import('../commands/oidc.ts')).oidc,
 } as const;

@@ -1,5 +1,6 @@
-// Declares `predastore recover`.
+// Declares `predastore recover` and `rebuild-metadata`.
 
+import { REBUILD_OPTIONS } from '../s3d-flags.ts';
 import { ACCESS, JSON_OPTION } from '../shared-options.ts';
 
 export const RECOVER = {
@@ -29,5 +30,18 @@ export const RECOVER = {
   details: `Stop the node, or every node if the cluster does not serve. Run this on each, repeat it with --apply, and
 start them. It deletes nothing. If it is interrupted, repeat it. CLUSTER is the configuration file of the nodes
 (PREDASTORE_CONFIG).`,
-  load: async () => (await import('../recover/recover.ts')).recover,
+} as const;
+
+export const REBUILD_METADATA = {
+  args: '[CLUSTER]',
+  summary: 'recover lost JetStream metadata of a stopped cluster; a dry run without --apply',
+  options: {
+    ...REBUILD_OPTIONS,
+    '--base-path DIR': 'base directory of the data (PREDASTORE_BASE_PATH)',
+    '--encryption-key-file FILE': ACCESS.options['--encryption-key-file FILE'],
+    '--previous-encryption-key-file FILE': 'the old key, during key rotation',
+    ...JSON_OPTION,
+  },
+  details: `By default, the metadata is restored from the most recent intact view of a node. For nodes that
+\`predastore up\` did not start, pass the same directory and keys as to \`s3d\`.`,
 } as const;

@@ -25,7 +25,7 @@ export const ROLE = {
   summary: 'manage the roles that keys and OIDC tokens can assume',
   subcommands: {
     list: { summary: 'list the roles of all accounts, or of --account' },
-    create: {
+    add: {
       args: 'NAME',
       summary: 'create a role; say what it may do and who may assume it',
       options: SETTINGS,
@@ -33,7 +33,7 @@ export const ROLE = {
     set: { args: 'NAME', summary: 'change the named settings, and keep the rest', options: SETTINGS },
     show: { args: 'NAME', summary: 'show a role and its policies' },
     'revoke-sessions': { args: 'NAME', summary: 'end all present sessions of a role' },
-    delete: { args: 'NAME', summary: 'delete a role and end its sessions' },
+    remove: { args: 'NAME', summary: 'delete a role and end its sessions' },
   },
   options: {
     '--account ACCOUNT': 'account of the role; default: that of the first key in the configuration',
@@ -41,8 +41,7 @@ export const ROLE = {
   },
   details: `NAME may also be the ARN of a role. With role set, the flags about trust replace the whole trust policy;
 present sessions continue until revoke-sessions. For a Kubernetes service account:
-  predastore role create backup --bucket backups --provider ISSUER --subject system:serviceaccount:ops:backup`,
-  load: async () => (await import('../commands/role.ts')).role,
+  predastore role add backup --bucket backups --provider ISSUER --subject system:serviceaccount:ops:backup`,
 } as const;
 
 export const SESSION = {
@@ -63,5 +62,4 @@ export const SESSION = {
   details: `Sessions are not stored, so there is no list, and any well-formed id is accepted. Sessions that the
 revoked one has obtained from other roles continue until its own expiry; revoke-subject ends those too.
 A subject can sign in with a new token, so first remove it at the provider or from the trust policies.`,
-  load: async () => (await import('../commands/role.ts')).session,
 } as const;

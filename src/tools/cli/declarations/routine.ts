@@ -14,7 +14,6 @@ export const RESTART = {
   details: `Every node first checks its configuration file, keys and certificate. It then restarts inside its process,
 so it needs no service manager. On one or two machines some requests fail meanwhile, and the command says
 which. You can interrupt the command: a node that has begun to restart finishes by itself.`,
-  load: async () => (await import('../routine/restart.ts')).restart,
 } as const;
 
 export const RESET = {
@@ -27,7 +26,6 @@ export const RESET = {
   },
   details: `The command refuses unless the node's copy of the cluster record, or a running node of its cluster, says
 that the node was removed. It stops the node. Afterwards the machine can join a cluster again.`,
-  load: async () => (await import('../routine/reset.ts')).reset,
 } as const;
 
 export const SUPPORT_BUNDLE = {
@@ -39,5 +37,4 @@ export const SUPPORT_BUNDLE = {
   },
   details: `The archive has no keys, secrets, tokens or object data. It does name addresses, paths and buckets, and
 log lines can name objects. What cannot be collected is listed in the archive and on the terminal.`,
-  load: async () => (await import('../routine/support-bundle.ts')).supportBundle,
 } as const;

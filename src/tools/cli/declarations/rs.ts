@@ -24,5 +24,4 @@ export const RS = {
     '--wait': 'wait until every object has the code; fail if re-encoding is paused',
     ...JSON_OPTION,
   },
-  load: async () => (await import('../commands/rs.ts')).rs,
 } as const;

@@ -16,11 +16,11 @@ export const SNAPSHOT = {
       summary: 'list the snapshots, and the bucket names under which S3 clients read them',
       options: { '--bucket NAME...': SCOPE['--bucket NAME...'] },
     },
-    create: {
+    add: {
       summary: 'take a snapshot',
       options: { ...SCOPE, '--name NAME': 'a name that starts with a letter', ...LOCK },
     },
-    delete: { args: 'SNAPSHOT', summary: 'delete a snapshot that is not locked' },
+    remove: { args: 'SNAPSHOT', summary: 'delete a snapshot that is not locked' },
     lock: {
       args: 'SNAPSHOT UNTIL',
       summary: 'protect a snapshot from deletion until a date (2027-01-31) or for a period',
@@ -62,5 +62,4 @@ export const SNAPSHOT = {
 NO ONE CAN SHORTEN OR REMOVE A LOCK, not even an operator.
 For --own, set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_CA_BUNDLE; or
 NATS_URL and the variables of the object commands.`,
-  load: async () => (await import('../commands/snapshot.ts')).snapshot,
 } as const;

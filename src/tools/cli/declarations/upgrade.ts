@@ -12,5 +12,4 @@ export const UPGRADE = {
   options: JSON_OPTION,
   details: `Until the upgrade is finalized, any node can go back to the previous release by installing it.
 finalize changes nothing and exits with 1 unless every node answers and runs this release.`,
-  load: async () => (await import('../commands/upgrade.ts')).upgrade,
 } as const;

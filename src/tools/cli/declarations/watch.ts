@@ -11,5 +11,4 @@ export const WATCH = {
     '--versions': 'report versions and delete markers',
   },
   shared: STORE,
-  load: async () => (await import('../store/watch.ts')).watch,
 } as const;

@@ -40,5 +40,4 @@ export const WEBHOOK = {
   options: JSON_OPTION,
   details: `A bucket selects a webhook with the queue or topic ARN arn:predastore:webhook:::NAME in its notification
 configuration. An account that is taken off the list loses its waiting events.`,
-  load: async () => (await import('../commands/webhook.ts')).webhook,
 } as const;

@@ -11,7 +11,8 @@ import { dataDirectoryOf } from '../../../storage/data-directory/data-directory.
 import { clusterKeyFileOf } from '../../../storage/data-directory/node-keys.ts';
 import { LABEL_FILE } from '../../../storage/disks/disk-records.ts';
 import { withKeyChoice } from '../../../cluster/node-recovery/key-choice.ts';
-import type { Input } from '../command-table.ts';
+import type { RECOVER } from '../declarations/recover.ts';
+import type { Input } from '../input.ts';
 import { misuse, type Flags } from '../command.ts';
 import { variable } from '../commands/cluster-access.ts';
 import { clusterNamed } from '../commands/clusters.ts';
@@ -24,7 +25,7 @@ const DIRECTORY_MODE = 0o700;
 const PARENT_MODE = 0o755;
 
 /** The settings that `s3d` would have, with those of the further blob nodes of each process. */
-export async function localNodes(input: Input<'recover'>): Promise<readonly NodeSettings[]> {
+export async function localNodes(input: Input<typeof RECOVER>): Promise<readonly NodeSettings[]> {
   const disks = input.flags.disk ?? [];
   const processes = await Promise.all(processesOf(input).map((settings) => withKeyChoice(settings, disks)));
   return processes.flatMap((settings) => {
@@ -35,7 +36,7 @@ export async function localNodes(input: Input<'recover'>): Promise<readonly Node
   });
 }
 
-function processesOf({ flags, cluster: named }: Input<'recover'>): readonly NodeSettings[] {
+function processesOf({ flags, cluster: named }: Input<typeof RECOVER>): readonly NodeSettings[] {
   const { 'config-dir': configDir } = flags;
   if (configDir !== undefined && named !== undefined)
     throw misuse(`--config-dir and ${named} both name a cluster. Keep one of them.`);

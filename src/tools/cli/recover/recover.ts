@@ -24,14 +24,15 @@ import { refusal, type RecoverOptions, type Review } from '../../../cluster/node
 import { systemClock } from '../../../base/platform/clock.ts';
 import { silentLogger } from '../../../base/platform/log.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
-import type { Input } from '../command-table.ts';
+import type { RECOVER } from '../declarations/recover.ts';
+import type { Input } from '../input.ts';
 import { EXIT, misuse, report, say } from '../command.ts';
 import { inspectView } from '../maintenance/view-report.ts';
 import { checkIndex, childChecks } from './file-checks.ts';
 import { becomeNodeUser, localNodes } from './local-nodes.ts';
 import type { PeerAddress } from '../../../net/transport/transport.ts';
 
-type Flags = Input<'recover'>['flags'];
+type Flags = Input<typeof RECOVER>['flags'];
 
 const ADDED = `Otherwise the start adds the later objects from their shards, and lists them in ${REPORT_FILE}`;
 const SOURCES = {
@@ -44,7 +45,7 @@ const SOURCES = {
     'chosen when the nodes start: the stream if it is intact, or else the newest view and the shards, or else the newest backup and the shards',
 } as const;
 
-export async function recover(input: Input<'recover'>): Promise<number> {
+export async function recover(input: Input<typeof RECOVER>): Promise<number> {
   const { flags } = input;
   const { 'check-view': view, 'check-index': disk } = flags;
   if (view !== undefined) say(JSON.stringify(await inspectView(view, nodeId(1))));

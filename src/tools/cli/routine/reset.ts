@@ -53,7 +53,8 @@ import {
 } from '../../../storage/disks/disk-records.ts';
 import { STATE_FILE } from '../../../storage/segments/format/state-file.ts';
 import { INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from '../../../storage/segments/store-directory.ts';
-import type { Input } from '../command-table.ts';
+import type { RESET } from '../declarations/routine.ts';
+import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { accessOfNode } from '../commands/cluster-access.ts';
 import { confirm } from '../commands/confirm.ts';
@@ -83,7 +84,7 @@ interface Deletions {
   readonly notes: readonly string[];
 }
 
-export async function reset({ flags, environment }: Input<'reset'>): Promise<number> {
+export async function reset({ flags, environment }: Input<typeof RESET>): Promise<number> {
   const named = flags['config-dir'] ?? environment['PREDASTORE_CONFIG_DIR'];
   const variables = { ...environment, PREDASTORE_CONFIG_DIR: named };
   const interrupted = interruptedDirectory(candidateDirectories(undefined, variables));
@@ -132,7 +133,7 @@ function interruptedDirectory(candidates: readonly string[]): string | undefined
 }
 
 /** It asks nothing, because the operator has confirmed these deletions. */
-async function resume(directory: string, flags: Input<'reset'>['flags']): Promise<number> {
+async function resume(directory: string, flags: Input<typeof RESET>['flags']): Promise<number> {
   const paths = await remainsIn(directory);
   const isDryRun = flags['dry-run'] === true;
   if (!isDryRun) await deleteRemains(directory);

@@ -9,7 +9,8 @@
 import { counted, nodeList } from '../../../cluster/health/phrases.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
-import type { Input } from '../command-table.ts';
+import type { RESTART } from '../declarations/routine.ts';
+import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, notFound, report } from '../command.ts';
 import { ClusterWatcher, type ClusterState, type NodeState } from '../commands/cluster-state.ts';
 import { withCalls, type NodeCalls } from '../commands/node-calls.ts';
@@ -32,7 +33,7 @@ interface NodeProcess {
   readonly startId: string;
 }
 
-export function restart(input: Input<'restart'>): Promise<number> {
+export function restart(input: Input<typeof RESTART>): Promise<number> {
   const { node: named = [], force = false, timeout = '30m' } = input.flags;
   const chosen = named.map((text) => nodeIdOf(text, 'predastore restart --node ID'));
   const timeoutMs = timeoutMsOf(timeout);

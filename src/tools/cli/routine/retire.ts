@@ -11,7 +11,8 @@ import { nodeId, type NodeId } from '../../../base/core/ids.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import type { Health, Membership } from '../../../cluster/health/verdict.ts';
 import { MEMBERS_MIN } from '../../../cluster/members/member-plan.ts';
-import type { Input } from '../command-table.ts';
+import type { NODE } from '../declarations/node.ts';
+import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, notFound, reportEvent } from '../command.ts';
 import type { ClusterAccess } from '../commands/cluster-access.ts';
 import { withCalls, type NodeCalls } from '../commands/node-calls.ts';
@@ -36,7 +37,7 @@ interface Departure {
   readonly isLost: boolean;
 }
 
-export function retire(input: Input<'node'>): Promise<number> {
+export function retire(input: Input<typeof NODE>): Promise<number> {
   const { subcommand, flags } = input;
   const id = nodeIdOf(input.args[0] ?? '', `predastore node ${subcommand} ID [CLUSTER]`);
   return withCalls(input, async (calls, access) => {

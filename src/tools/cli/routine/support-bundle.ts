@@ -23,7 +23,8 @@ import { tailOf } from '../../../cluster/nats-server/log-tail.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { redactedSettings, secretsIn, withoutSecrets } from '../../../features/diagnostics/redact.ts';
 import { DOCTOR, METADATA, STATUS, TASKS, VERSIONS } from '../../../features/diagnostics/safe-fields.ts';
-import type { Input } from '../command-table.ts';
+import type { SUPPORT_BUNDLE } from '../declarations/routine.ts';
+import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, namesOf, report } from '../command.ts';
 import { clusterAccess, variable } from '../commands/cluster-access.ts';
 import { defaultNode } from '../commands/default-node.ts';
@@ -46,7 +47,7 @@ const SECRET_FILE_KEY = /(secret|password|token).*_file$/;
 const LOG_BYTES_MAX = 1024 * 1024;
 const JOURNAL_LINES_MAX = 1000;
 
-type BundleInput = Input<'support-bundle'>;
+type BundleInput = Input<typeof SUPPORT_BUNDLE>;
 
 class Bundle {
   readonly files = new Map<string, string>();

@@ -18,7 +18,8 @@ import {
   thisSystem,
   type SystemService,
 } from '../../../cluster/enrollment/setup/system-service.ts';
-import type { Context, Input } from '../command-table.ts';
+import type { INIT } from '../declarations/enrollment.ts';
+import type { Context, Input } from '../input.ts';
 import { misuse, report, type Flags } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { clusterOfNode } from '../commands/default-node.ts';
@@ -32,7 +33,7 @@ import { logOf, startInstalledNode, type StartPlan } from './start-installed-nod
 const RUN_OPTIONS = ['config-dir', 'no-start', 'json', 'token-file'];
 const LABEL_COLUMNS = 12;
 
-type SetupFlags = Pick<Input<'init'>['flags'], 'config-dir' | 'data-dir' | 'no-start' | 'json'>;
+type SetupFlags = Pick<Input<typeof INIT>['flags'], 'config-dir' | 'data-dir' | 'no-start' | 'json'>;
 
 export interface SetupSteps {
   readonly command: SetupPlan['command'];

@@ -1,13 +1,14 @@
-// `predastore mb` creates a bucket and `rb` deletes one. With --force, `rb` first deletes all its versions.
+// `predastore bucket add` creates a bucket and `bucket remove` deletes one, with --force after its versions.
 
 import { isS3Error } from '../../../contracts/s3-errors.ts';
-import type { Input } from '../command-table.ts';
+import type { BUCKET_ADD, BUCKET_REMOVE } from '../declarations/bucket.ts';
+import type { Input } from '../input.ts';
 import { parseBucket } from './location.ts';
 import { result } from './output.ts';
 import { removeVersionsBelow } from './rm.ts';
 import { withStore } from './store-command.ts';
 
-export function mb(input: Input<'mb'>): Promise<number> {
+export function addBucket(input: Input<typeof BUCKET_ADD>): Promise<number> {
   const bucket = parseBucket(input.args[0]);
   return withStore(input, async ({ store, output }) => {
     await store.createBucket({ Bucket: bucket }, { idempotencyKey: 'auto' });
@@ -21,7 +22,7 @@ function unlessUnfinishedFork(error: unknown): undefined {
   throw error;
 }
 
-export function rb(input: Input<'rb'>): Promise<number> {
+export function removeBucket(input: Input<typeof BUCKET_REMOVE>): Promise<number> {
   const bucket = parseBucket(input.args[0]);
   return withStore(input, async ({ store, output, flags }) => {
     const emptying =

@@ -1,13 +1,14 @@
 // `predastore cp` copies objects on the server, so no object data passes through the client.
 
-import type { Input } from '../command-table.ts';
+import type { CP } from '../declarations/objects.ts';
+import type { Input } from '../input.ts';
 import { folderOf, objectsBelow } from './objects.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
 import { parseLocation, parseObjectLocation, show, targetOf, type Location } from './location.ts';
 import { result } from './output.ts';
 import { withStore, type Session } from './store-command.ts';
 
-export function cp(input: Input<'cp'>): Promise<number> {
+export function cp(input: Input<typeof CP>): Promise<number> {
   const isRecursive = input.flags.recursive === true;
   const source = (isRecursive ? parseLocation : parseObjectLocation)(input.args[0], 'source');
   const target = parseLocation(input.args[1], 'target');

@@ -4,7 +4,8 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, open, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
-import type { Input } from '../command-table.ts';
+import type { GET } from '../declarations/objects.ts';
+import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { folderOf, objectsBelow } from './objects.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
@@ -13,7 +14,7 @@ import { result } from './output.ts';
 import { Progress } from './progress.ts';
 import { withStore, type Session } from './store-command.ts';
 
-export function get(input: Input<'get'>): Promise<number> {
+export function get(input: Input<typeof GET>): Promise<number> {
   const [source, target] = input.args;
   const isRecursive = input.flags.recursive === true;
   const location = isRecursive ? parseLocation(source, 'prefix') : parseObjectLocation(source, 'object');

@@ -2,7 +2,8 @@
 
 import { bytesText } from '../../../base/core/amounts.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
-import type { Input } from '../command-table.ts';
+import type { LS, STAT } from '../declarations/objects.ts';
+import type { Input } from '../input.ts';
 import { pagesOf, versionPagesOf, type ListedObject } from './objects.ts';
 import { parseLocation, show, type Location } from './location.ts';
 import { result, type Output } from './output.ts';
@@ -11,7 +12,7 @@ import { withStore, type Session } from './store-command.ts';
 /** Where the names begin in a long listing. */
 const PREFIX_COLUMN = 36;
 
-export function ls(input: Input<'ls'>): Promise<number> {
+export function ls(input: Input<typeof LS>): Promise<number> {
   const [name] = input.args;
   if (name === undefined) return withStore(input, listBuckets);
   const location = parseLocation(name, 'prefix');
@@ -84,7 +85,7 @@ function inOrder({ Versions = [], DeleteMarkers = [] }: ReplyOf<'ListObjectVersi
   );
 }
 
-export function stat(input: Input<'stat'>): Promise<number> {
+export function stat(input: Input<typeof STAT>): Promise<number> {
   const location = parseLocation(input.args[0], 'bucket or object');
   return withStore(input, async ({ store, output, version }) => {
     const { bucket: Bucket, key: Key } = location;

@@ -5,7 +5,8 @@ import { mkdtemp, open, opendir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join, relative, sep } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import type { Input } from '../command-table.ts';
+import type { PUT } from '../declarations/objects.ts';
+import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { folderOf } from './objects.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
@@ -14,7 +15,7 @@ import { result } from './output.ts';
 import { Progress } from './progress.ts';
 import { withStore, type Session } from './store-command.ts';
 
-export function put(input: Input<'put'>): Promise<number> {
+export function put(input: Input<typeof PUT>): Promise<number> {
   const [file = '', target] = input.args;
   const location = parseLocation(target, 'target');
   return withStore(input, (session) => {

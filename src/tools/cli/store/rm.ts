@@ -3,7 +3,8 @@
 import type { Store } from '../../../net/client/index.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import { S3Error, isS3Error, isS3ErrorCode } from '../../../contracts/s3-errors.ts';
-import type { Input } from '../command-table.ts';
+import type { RM } from '../declarations/objects.ts';
+import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
 import { folderOf, pagesOf, versionPagesOf } from './objects.ts';
 import { parseLocation, parseObjectLocation, show, type Location } from './location.ts';
@@ -17,7 +18,7 @@ type Bypass = Pick<RequestOf<'DeleteObjects'>, 'BypassGovernanceRetention'>;
  */
 const EXISTS_UNREADABLE: ReadonlySet<string> = new Set(['MethodNotAllowed', 'InvalidRequest']);
 
-export function rm(input: Input<'rm'>): Promise<number> {
+export function rm(input: Input<typeof RM>): Promise<number> {
   const { recursive = false, versions = false, 'bypass-governance': bypasses = false } = input.flags;
   const bypass: Bypass = bypasses ? { BypassGovernanceRetention: true } : {};
   if (versions && !recursive) throw misuse('--versions goes with -r; --version-id names one');

@@ -8,11 +8,13 @@ import {
   type FoundOptions,
 } from '../../../net/client/index.ts';
 import { S3Error, isS3Error } from '../../../contracts/s3-errors.ts';
-import type { Context, Input } from '../command-table.ts';
+import type { BUCKET_ADD, BUCKET_REMOVE } from '../declarations/bucket.ts';
+import type { LS, RM } from '../declarations/objects.ts';
+import type { Context, Input } from '../input.ts';
 import { EXIT, misuse } from '../command.ts';
 import type { Output } from './output.ts';
 
-type Flags = Input<'ls'>['flags'] & Input<'rm'>['flags'] & Input<'rb'>['flags'];
+type Flags = Input<typeof LS>['flags'] & Input<typeof RM>['flags'] & Input<typeof BUCKET_REMOVE>['flags'];
 
 export interface Session {
   readonly store: Store;
@@ -85,7 +87,7 @@ function exitCodeOf({ code, status }: S3Error): number {
 
 const CONNECT_TIMEOUT_MS = 5_000;
 
-type ConnectionOptions = Omit<Input<'mb'>['flags'], 'json' | 'quiet'>;
+type ConnectionOptions = Omit<Input<typeof BUCKET_ADD>['flags'], 'json' | 'quiet'>;
 
 /** The options that ask for the cluster's own files, even if NATS_URL is set. */
 const CLUSTER_OPTIONS = ['config-dir', 'encryption-key-file', 'cluster-key-file'] as const;

@@ -5,12 +5,13 @@
 
 import type { MirrorEvent, WatchInput } from '../../../net/client/index.ts';
 import type { S3Error } from '../../../contracts/s3-errors.ts';
-import type { Input } from '../command-table.ts';
+import type { WATCH } from '../declarations/watch.ts';
+import type { Input } from '../input.ts';
 import { parseLocation, show } from './location.ts';
 import { result, type Output } from './output.ts';
 import { withStore } from './store-command.ts';
 
-export function watch(input: Input<'watch'>): Promise<number> {
+export function watch(input: Input<typeof WATCH>): Promise<number> {
   const location = parseLocation(input.args[0], 'bucket or prefix');
   const { since, list, versions } = input.flags;
   const request: WatchInput = {

@@ -12,7 +12,8 @@ import { silentLogger } from '../../../../base/platform/log.ts';
 import { systemRandom } from '../../../../base/platform/random.ts';
 import { trustedAuthorities } from '../../../../base/platform/trusted-authorities.ts';
 import type { Environment } from '../../../../net/client/environment.ts';
-import type { Input } from '../../command-table.ts';
+import type { IMPORT } from '../../declarations/import.ts';
+import type { Input } from '../../input.ts';
 import { misuse } from '../../command.ts';
 import { journalDirectory } from '../journal-directory.ts';
 import { ITEM } from './listed-items.ts';
@@ -23,7 +24,7 @@ import type { Credentials } from '../../../../net/client/request-signer.ts';
 const AT_ONCE = { min: 16, max: 128 };
 const AT_ONCE_MAX = 256;
 
-type Options = Input<'import'>['flags'];
+type Options = Input<typeof IMPORT>['flags'];
 
 export interface ImportOptions extends Options {
   readonly endpoint: URL;

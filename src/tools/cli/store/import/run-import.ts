@@ -10,7 +10,8 @@ import { storeOver, type Store, type StoreOptions } from '../../../../net/client
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import type { BucketConfig } from '../../../../contracts/config/config.ts';
 import type { Environment } from '../../../../net/client/environment.ts';
-import type { Input } from '../../command-table.ts';
+import type { IMPORT } from '../../declarations/import.ts';
+import type { Input } from '../../input.ts';
 import { CommandError, EXIT, misuse } from '../../command.ts';
 import { operatorOfStore } from '../../commands/account-names.ts';
 import type { AccessInput } from '../../commands/cluster-access.ts';
@@ -40,7 +41,11 @@ const MINIO_NOTE =
   '`predastore import --iam FILE` copies users and keys: see docs/guide/migrate-from-minio.md.';
 
 /** Resolves with the exit code: zero when everything that the source lists is here or was accepted. */
-export async function runImport({ flags, environment, output: outputFor }: Input<'import'>): Promise<number> {
+export async function runImport({
+  flags,
+  environment,
+  output: outputFor,
+}: Input<typeof IMPORT>): Promise<number> {
   const options = parseImport(flags);
   const output = outputFor(options.json === true, options.quiet === true);
   const target = await connectionOf(options, environment);

@@ -4,7 +4,8 @@ import { createReadStream } from 'node:fs';
 import { messageOf } from '../../../../../base/core/errors.ts';
 import { ACCOUNT_ID } from '../../../../../contracts/accounts.ts';
 import type { Environment } from '../../../../../net/client/environment.ts';
-import type { Input } from '../../../command-table.ts';
+import type { IMPORT } from '../../../declarations/import.ts';
+import type { Input } from '../../../input.ts';
 import { CommandError, EXIT, misuse } from '../../../command.ts';
 import { clusterAccess, type ClusterAccess } from '../../../commands/cluster-access.ts';
 import { NodeCalls } from '../../../commands/node-calls.ts';
@@ -16,7 +17,7 @@ import { ARCHIVE_BYTES_MAX, readExport, type MinioExport } from './minio-export.
 import { planIdentities } from './plan-identities.ts';
 import { ArchiveProblem } from './zip-archive.ts';
 
-type Flags = Input<'import'>['flags'];
+type Flags = Input<typeof IMPORT>['flags'];
 
 const OPTIONS = [
   ...['iam', 'root-user', 'dry-run', 'delete', 'account', 'json', 'quiet'],
@@ -26,7 +27,7 @@ const OPTIONS = [
 /** Resolves with the exit code: zero if no application loses access. */
 export async function importIdentities(
   file: string,
-  { flags, environment }: Input<'import'>,
+  { flags, environment }: Input<typeof IMPORT>,
 ): Promise<number> {
   const other = Object.keys(flags).find((option) => !OPTIONS.includes(option));
   if (other !== undefined)

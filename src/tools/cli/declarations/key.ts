@@ -1,0 +1,47 @@
+// Declares `predastore key`.
+
+import { JSON_OPTION, OPERATOR, OWNER_OPTION } from '../shared-options.ts';
+
+const LIMITS = {
+  '--bucket NAME...': "restrict the key to this bucket; '*' means all",
+  '--read-only': 'allow only reads',
+  '--read-write': 'the default; with key limit, lets a read-only key write',
+  '--replication': 'the key may write replicas for another site',
+  '--no-replication': 'undo --replication',
+  '--policy FILE': 'an IAM policy, instead of the five flags above; "none" removes the policy',
+  '--expires WHEN': '30d, 12h, 2027-01-31, or "never"',
+} as const;
+
+export const KEY = {
+  ...OPERATOR,
+  summary: 'list, add, restrict or remove S3 access keys',
+  subcommands: {
+    list: { summary: 'list the keys of all accounts, or of --account' },
+    add: {
+      summary: 'print shell exports for a new key; the secret is shown only once',
+      options: {
+        '--name TEXT': 'descriptive name',
+        ...LIMITS,
+        '--id ID': 'import an existing key, with --secret-file',
+        '--secret-file FILE': 'the secret of that key',
+      },
+    },
+    show: { args: 'ID', summary: 'show a key and its policy' },
+    limit: {
+      args: 'ID',
+      summary: 'change the buckets, access, policy or expiry of a key, and keep the rest',
+      options: LIMITS,
+    },
+    remove: {
+      args: 'ID',
+      summary: 'revoke a key and the keys that it created',
+      options: { '--keep-created': 'the keys that it created keep working' },
+    },
+  },
+  sharesOptions: true,
+  options: { ...OWNER_OPTION, ...JSON_OPTION },
+  details: `For an application, use predastore user add. A key of account 000000000000, the default after init, is an
+administrator's unless --bucket, --read-only or its policy restricts it.
+To replace a policy from a file, give --bucket with --read-only or --read-write.
+Changes take effect at once on every node. These commands do not affect keys in the configuration file.`,
+} as const;

@@ -1,0 +1,53 @@
+// Declares the commands for objects: `predastore ls`, `put`, `get`, `cp`, `rm` and `stat`.
+
+import { STORE } from '../shared-options.ts';
+
+const RECURSIVE = { '-r, --recursive': 'apply to a whole directory or prefix' } as const;
+const VERSION = { '--version-id ID': 'a specific version of the object' } as const;
+
+export const LS = {
+  args: '[BUCKET[/PREFIX]]',
+  summary: 'list buckets or objects',
+  options: { ...RECURSIVE, '-l, --long': 'show sizes and times', '--versions': 'list all versions' },
+  shared: STORE,
+} as const;
+
+export const PUT = {
+  args: 'FILE BUCKET[/KEY]',
+  summary: 'upload a file (- is standard input) or a directory',
+  options: RECURSIVE,
+  shared: STORE,
+} as const;
+
+export const GET = {
+  args: 'BUCKET/KEY [FILE]',
+  summary: 'download an object (- is standard output) or a prefix',
+  options: { ...RECURSIVE, ...VERSION },
+  shared: STORE,
+} as const;
+
+export const CP = {
+  args: 'BUCKET/KEY BUCKET[/KEY]',
+  summary: 'copy an object, a version or a prefix on the server',
+  options: { ...RECURSIVE, ...VERSION },
+  shared: STORE,
+} as const;
+
+export const RM = {
+  args: 'BUCKET/KEY',
+  summary: 'delete an object or a prefix, or a version permanently',
+  options: {
+    ...RECURSIVE,
+    ...VERSION,
+    '--versions': 'with -r, delete all versions permanently',
+    '--bypass-governance': 'also delete versions under governance retention',
+  },
+  shared: STORE,
+} as const;
+
+export const STAT = {
+  args: 'BUCKET[/KEY]',
+  summary: 'show the metadata of a bucket or an object',
+  options: VERSION,
+  shared: STORE,
+} as const;

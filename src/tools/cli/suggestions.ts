@@ -1,0 +1,127 @@
+// Guesses which command was meant by a word that is none: a typing error, the word of another tool, or a verb
+// without its noun. A suggestion always has the spelling of the help.
+
+import type { PredastoreError } from '../../base/core/errors.ts';
+import { nearestWord } from '../../base/core/nearest-word.ts';
+import { findCommand, nounsOf, pathsOf, subcommandsAt } from './command-tree.ts';
+import { misuse, type Commands } from './command.ts';
+import { EARLIER_SPELLINGS, VERB_SYNONYMS } from './earlier-spellings.ts';
+
+/** The words of mc, the AWS CLI, s3cmd, rclone, Garage and the shell, by the command that does the same. */
+const OTHER_COMMANDS = byWord({
+  put: 'upload mirror sync pipe',
+  get: 'download cat',
+  cp: 'copy mv',
+  ls: 'dir find tree',
+  'bucket add': 'mkdir',
+  'bucket remove': 'rmdir',
+  status: 'info health ping stats ready',
+  doctor: 'check diagnose',
+  du: 'usage size',
+  'tasks start repair': 'heal',
+  'tasks status lifecycle': 'ilm',
+  replication: 'replicate',
+  node: 'layout decommission',
+  disk: 'drive',
+  key: 'accesskey svcacct',
+  config: 'settings',
+  env: 'alias login configure',
+  init: 'setup install server',
+  import: 'migrate',
+  upgrade: 'update',
+  'support-bundle': 'support logs',
+  'dev down': 'stop',
+});
+
+const OTHER_VERBS = byWord({
+  add: 'create new make mb',
+  remove: 'delete del rm rb revoke',
+  list: 'ls',
+  show: 'info describe get',
+  set: 'edit update',
+  up: 'start',
+  down: 'stop',
+});
+
+/** Other tools put these before a command: `mc admin user`, `aws s3 ls`. */
+const PREFIXES = ['admin', 's3', 's3api', 'cluster', 'object'];
+
+/** Lists more than this many commands only in the help. */
+const SUGGESTIONS_MAX = 4;
+
+function byWord(words: Readonly<Record<string, string>>): ReadonlyMap<string, string> {
+  return new Map(
+    Object.entries(words).flatMap(([meant, others]) =>
+      others.split(' ').map((word) => [word, meant] as const),
+    ),
+  );
+}
+
+/** `a, b or c` */
+export function alternatives(words: readonly string[]): string {
+  return [words.slice(0, -1).join(', '), words.at(-1)].filter(Boolean).join(' or ');
+}
+
+export function unknownCommand(commands: Commands, line: readonly string[]): PredastoreError {
+  const [first = ''] = line;
+  if (first.startsWith('-'))
+    return misuse(`there is no command "${first}". Options follow the command. See predastore --help.`);
+  const words = line.filter((word) => !word.startsWith('-')).map((word) => word.toLowerCase());
+  const hint = question(commandsMeant(commands, words));
+  return misuse(`there is no command "${first}".${hint} See predastore help --all.`);
+}
+
+/** A sentence that names the command that `typed`, a command, and the unknown `word` may mean, or nothing. */
+export function suggestSubcommand(commands: Commands, typed: string, word: string, next?: string): string {
+  const meant = subcommandMeant(commands, typed, word, next);
+  return question(meant === undefined ? [] : [meant]);
+}
+
+function question(meant: readonly string[]): string {
+  if (meant.length === 0) return '';
+  const shown = meant.slice(0, SUGGESTIONS_MAX).map((words) => `\`predastore ${words}\``);
+  return ` Did you mean ${alternatives(meant.length > SUGGESTIONS_MAX ? [...shown, 'the like'] : shown)}?`;
+}
+
+function commandsMeant(commands: Commands, [first = '', ...rest]: readonly string[]): readonly string[] {
+  if (PREFIXES.includes(first) && rest.length > 0) return commandsMeant(commands, rest);
+  const withSubcommand = (noun: string): string[] => [
+    subcommandMeant(commands, noun, rest[0] ?? '') ?? spellingOf(commands, noun),
+  ];
+  const nouns = [...nounsOf(commands), ...[...EARLIER_SPELLINGS.keys()].filter((key) => !key.includes(' '))];
+  if (nouns.includes(first)) return withSubcommand(first);
+  // The verb comes first in `add user` and in `create-bucket`.
+  const [verb = '', object = ''] = [...first.split('-'), ...rest];
+  const noun = nearestWord(object, nouns);
+  const swapped = noun === undefined ? undefined : subcommandMeant(commands, noun, verb);
+  if (swapped !== undefined) return [swapped];
+  const other = OTHER_COMMANDS.get(first);
+  if (other !== undefined) return withSubcommand(other);
+  const verbs = [first, OTHER_VERBS.get(first)];
+  const withVerb = pathsOf(commands).filter((path) => verbs.includes(path.split(' ').at(-1)));
+  if (withVerb.length > 0) return withVerb;
+  const nearest = nearestWord(first, [...nouns, 'help', ...OTHER_COMMANDS.keys()]);
+  return nearest === undefined ? [] : withSubcommand(OTHER_COMMANDS.get(nearest) ?? nearest);
+}
+
+function subcommandMeant(commands: Commands, typed: string, word: string, next = ''): string | undefined {
+  const subcommands = subcommandsAt(commands, spellingOf(commands, typed));
+  const earlier = [...EARLIER_SPELLINGS.keys()].flatMap((words) =>
+    words.startsWith(`${typed} `) ? words.slice(typed.length + 1) : [],
+  );
+  const synonyms = [...VERB_SYNONYMS].flatMap(([other, verb]) => (verb in subcommands ? other : []));
+  const known = [...Object.keys(subcommands), ...earlier, ...synonyms];
+  const verb =
+    [word, OTHER_VERBS.get(word) ?? ''].find((one) => known.includes(one)) ?? nearestWord(word, known);
+  if (verb !== undefined) return spellingOf(commands, `${typed} ${verb}`);
+  // The argument comes before the verb in `tasks scrub start`.
+  const takers = Object.keys(subcommands).filter((one) => subcommands[one]?.choices?.includes(word));
+  return takers.length === 0
+    ? undefined
+    : `${typed} ${takers.includes(next) ? next : (takers[0] ?? '')} ${word}`;
+}
+
+function spellingOf(commands: Commands, words: string): string {
+  const found = findCommand(commands, words.split(' '));
+  return found?.typedAs === undefined ? words : found.spelling;
+}
