@@ -9,17 +9,17 @@ nav input { width: 100%; padding: .4rem .6rem; font: inherit; }
 nav a { display: block; padding: .1rem 0; color: inherit; text-decoration: none; }
 nav a:hover { color: var(--accent); }
 nav h2 { font-size: .8rem; margin: 1rem 0 .2rem; opacity: .7; }
-main { padding: 1rem 2rem 6rem; max-width: 62rem; min-width: 0; }
+main { padding: 1rem 2rem 6rem; max-width: 62rem; min-width: 0; overflow-wrap: anywhere; }
 section { border-top: 1px solid var(--line); padding-top: .5rem; margin-top: 2rem; }
 h1, h2, h3 { line-height: 1.2; } h3 { margin: 0 0 .3rem; font-size: 1.25rem; } h4 { margin: 1rem 0 .3rem; }
-table { border-collapse: collapse; width: 100%; font-size: .9rem; }
+table { border-collapse: collapse; width: 100%; table-layout: fixed; font-size: .9rem; }
 td, th { text-align: left; vertical-align: top; padding: .25rem .6rem .25rem 0; border-bottom: 1px solid var(--line); }
 code, pre { font: .85rem/1.45 ui-monospace, monospace; }
 pre { background: var(--soft); padding: .6rem; overflow: auto; margin: .3rem 0; }
 .tag { border: 1px solid var(--line); border-radius: .6rem; padding: 0 .5rem; font-size: .8rem; margin-right: .3rem; }
 .required::after { content: ' *'; color: #dc2626; }
 summary { cursor: pointer; }
-@media (max-width: 45rem) { body { display: block; } nav { position: static; height: auto; } }
+@media (max-width: 45rem) { body { display: block; } nav { position: static; height: 40vh; } main { padding: 1rem; } }
 `;
 
 const SEARCH = `
