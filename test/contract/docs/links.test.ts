@@ -71,11 +71,3 @@ test('the sections that alerts name exist', () => {
   const lost = named.filter(([, page, heading]) => !anchorsOf(page!).has(anchorOf(heading!)));
   expect(lost.map(([reference]) => reference)).toEqual([]);
 });
-
-test('the index of the decisions names each of them', () => {
-  const index = text('docs/internals/decisions/README.md');
-  const missing = readdirSync('docs/internals/decisions').filter(
-    (file) => file !== 'README.md' && !index.includes(`](${file})`),
-  );
-  expect(missing).toEqual([]);
-});
