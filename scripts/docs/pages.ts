@@ -40,7 +40,7 @@ function settingLists(top: Settings): string {
       const whole = path === '' ? name : `${path}.${name}`;
       const header = known.repeated ? `[[${whole}]]` : `[${whole}]`;
       parts.push(
-        `### \`${header}\`\n\n${wrapped(known.about)}\n\n${listOf(known.settings, `\`${header}\``, listedIn)}`,
+        `### \`${header}\`\n\n${wrapped(linked(known.about))}\n\n${listOf(known.settings, `\`${header}\``, listedIn)}`,
       );
       add(whole, known.settings);
     }
@@ -101,7 +101,12 @@ async function metricList(root: string): Promise<string> {
 }
 
 function list(items: readonly string[]): string {
-  return items.map((item) => `${wrapped(`- ${item}`, '  ')}\n`).join('');
+  return items.map((item) => `${wrapped(`- ${linked(item)}`, '  ')}\n`).join('');
+}
+
+/** Descriptions name a page by its path, which suits a terminal. All these pages are in docs/reference. */
+function linked(text: string): string {
+  return text.replace(/(?<![`/])\bdocs\/([\w/-]+\.md)/g, '[$1](../$1)');
 }
 
 const COLUMNS = 100;
