@@ -8,10 +8,10 @@ LONG_TESTS := 'test/(cluster|faults|kubernetes|simulation)/' 'test/.*/long/'
 # Lists the test files whose behaviour depends on the native core.
 CORE_TESTS := node dist/scripts/test/native-core-tests.js
 # Scripts of package.json that can run side by side, the longest first.
-CHECKS := $(addprefix check-,format rust-and-shell lint layers asyncapi dead contracts compatibility prose)
+CHECKS := $(addprefix check-,format rust-and-shell lint layers asyncapi dead contracts compatibility site prose)
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev test-tools test test-long test-without-core test-long-without-core test-faults test-growth test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit certs bench bench-overload clean \
+.PHONY: help build dev test-tools test test-long test-without-core test-long-without-core test-faults test-growth test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-overload clean \
 	package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
@@ -78,7 +78,7 @@ simulate: $(NODE_MODULES) ## simulate whole clusters from new seeds for SECONDS 
 test-sanitized: build ## the tests of the native core under AddressSanitizer, RUNS (500) fuzzed connections; wants Rust nightly
 	FUZZ_RUNS=$(or $(RUNS),500) FUZZ_SEED=$(SEED) ./scripts/test/test-sanitized.sh
 
-check: $(NODE_MODULES) ## format, contracts, types, lint, layers, dead code, prose, commit subjects, Rust and shell
+check: $(NODE_MODULES) ## format, contracts, types, lint, layers, dead code, prose, the manual's site, commit subjects, Rust and shell
 	npm run --silent build
 	@$(MAKE) --no-print-directory --keep-going --jobs 2 $(CHECKS)
 	npm run --silent check:commits
@@ -90,6 +90,9 @@ audit: $(NODE_MODULES) ## known vulnerabilities of the dependencies
 	./scripts/check/audit.sh
 
 preflight: check test test-long audit ## what a commit should pass
+
+docs: build ## the manual as a static site with search, in dist/site; fetches mdBook with micromamba or cargo
+	@node dist/scripts/docs/build-site.js
 
 certs: build ## make certificates for a cluster on this machine
 	@./bin/predastore certs $(CLUSTER)
