@@ -13,14 +13,16 @@ export function linkFaults(site: string): string[] {
   const pages = files.filter((file) => file.endsWith('.html'));
   const anchors = new Map(pages.map((page) => [page, anchorsIn(read(page))]));
 
-  const faultsOf = (file: string, address: string, isLoaded: boolean): string[] => {
-    if (address.startsWith('data:')) return [];
-    if (OTHER_HOST.test(address)) return isLoaded ? [`${file} loads ${address} from another host`] : [];
+  const localFaults = (file: string, address: string): string[] => {
     const [path = '', anchor = ''] = address.split('#').map(decodeURIComponent);
     const target = path === '' ? file : join(dirname(file), path);
     if (target.startsWith('..') || !existsSync(join(site, target))) return [`${file}: ${address} is missing`];
     const isKnown = anchor === '' || (anchors.get(target)?.has(anchor) ?? true);
     return isKnown ? [] : [`${file}: ${address} names no anchor of that page`];
+  };
+  const faultsOf = (file: string, address: string, isLoaded: boolean): string[] => {
+    if (!OTHER_HOST.test(address)) return localFaults(file, address);
+    return isLoaded && !address.startsWith('data:') ? [`${file} loads ${address} from another host`] : [];
   };
 
   const ofPages = pages.flatMap((page) =>
