@@ -58,7 +58,11 @@ test.each(RELEASED)('predastore $words keeps its meaning', ({ words, expected, o
   const args = expected.map((name, at) => (name === 'SHELL' ? 'zsh' : `argument.${at}`));
   const { given, flags } = sampleOf(options);
   const current = RENAMED.reduce((text, [earlier, now]) => text.replace(earlier, now), words);
-  const meaning = { words: [current, ...args].join(' '), cluster: args[expected.indexOf('[CLUSTER]')], flags };
+  const meaning = {
+    words: [current, ...args].join(' '),
+    cluster: args[expected.indexOf('[CLUSTER]')],
+    flags,
+  };
   expect(meaningOf([noun, ...subcommand, ...args, ...given])).toEqual(meaning);
   expect(meaningOf([noun, ...given, ...subcommand, ...args])).toEqual(meaning);
   expect(meaningOf([...current.split(' '), ...args, ...given])).toEqual(meaning);
