@@ -92,7 +92,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Node {{ $labels.instance }} has {{ $value }} shards pending repair. Their objects tolerate one failure fewer.'
-          action: 'predastore repair shows the progress. The node log gives the reason for a delay.'
+          action: 'predastore tasks status repair shows the progress. The node log gives the reason for a delay.'
       - alert: PredastoreShardsDamaged
         expr: increase(predastore_scrub_damaged_total[1d]) + increase(predastore_segments_corrupt_reads_total[1d]) > 0
         labels: { severity: warning }
@@ -111,14 +111,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Node {{ $labels.instance }} has paused garbage collection or lifecycle rules because a safety check failed.'
-          action: 'predastore orphans and predastore lifecycle give the reason.'
+          action: 'predastore tasks status orphans and predastore tasks status lifecycle give the reason.'
       - alert: PredastoreCopiesFailing
         expr: max by (instance) (predastore_metadata_copy_failing) == 1
         for: 12h
         labels: { severity: warning }
         annotations:
           summary: 'Node {{ $labels.instance }} cannot back up its metadata.'
-          action: 'predastore backups gives the reason; most often the disk is full.'
+          action: 'predastore tasks status backups gives the reason; most often the disk is full.'
       # Only the replicating node reports these gauges. max_over_time keeps the alerts firing during a failover.
       - alert: PredastoreSiteBehind
         expr: max by (site) (max_over_time(predastore_replication_oldest_seconds[5m])) > 6 * 3600
@@ -180,7 +180,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.bucket }}{{ $labels.account }} uses {{ $value | humanizePercentage }} of its quota of {{ $labels.unit }}.'
-          action: 'Notify the tenant, or raise the quota with predastore quota.'
+          action: 'Notify the tenant, or raise the quota with predastore bucket quota.'
       - alert: PredastoreCertificateEnds
         expr: min by (instance) (predastore_certificate_expires_seconds) - time() < 14 * 86400
         labels: { severity: warning }

@@ -4,4 +4,4 @@
 set -eu
 cd "$(dirname "$0")/.."
 [ -x bin/predastore ] || make --silent build
-exec ./bin/predastore up "$@"
+exec ./bin/predastore dev up "$@"

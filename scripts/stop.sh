@@ -2,4 +2,4 @@
 # ./scripts/stop.sh [3node|5node|7node]: drains and ends what start.sh started; without a name, every cluster.
 set -eu
 cd "$(dirname "$0")/.."
-exec ./bin/predastore down "$@"
+exec ./bin/predastore dev down "$@"

@@ -2,7 +2,7 @@
 # Prints the CPU time (user + system, all threads) of whole commands, as the median of RUNS runs (default 9).
 # The target is 0.3 s. It uses the running cluster that `predastore status` finds:
 #
-#   predastore up -w 3node && scripts/bench/cli-startup.sh
+#   predastore dev up -w 3node && scripts/bench/cli-startup.sh
 set -euo pipefail
 bin="$(cd "$(dirname "$0")/../../bin" && pwd)"
 runs="${RUNS:-9}"
@@ -21,7 +21,8 @@ measure() {
 
 measure node -e ''
 measure "$bin/s3d" --version
-for line in --help status du 'key list' node repair kms site replication rate-limit env ca; do
+for line in --help status du 'key list' node 'tasks status repair' kms 'replication site' replication \
+  'bucket rate-limit' env ca; do
   read -ra words <<< "$line"
   measure "$bin/predastore" "${words[@]}"
 done

@@ -17,7 +17,7 @@ bucket=import-$count
 predastore=$(cd "$(dirname "$0")/../../bin" && pwd)/predastore
 scratch=$(mktemp -d)
 export PREDA_DIR=$scratch/cluster
-trap '"$predastore" clean "$cluster" > /dev/null 2>&1 || true; rm -rf "$scratch"' EXIT
+trap '"$predastore" dev clean "$cluster" > /dev/null 2>&1 || true; rm -rf "$scratch"' EXIT
 
 unset AWS_CA_BUNDLE
 export RCLONE_CONFIG=/dev/null RCLONE_TRANSFERS=${PARALLEL:-16} RCLONE_CHECKERS=${PARALLEL:-16}
@@ -35,8 +35,8 @@ fill_source() {
 }
 
 new_cluster() {
-  "$predastore" clean "$cluster" > /dev/null 2>&1 || true
-  "$predastore" up -w "$cluster" > /dev/null
+  "$predastore" dev clean "$cluster" > /dev/null 2>&1 || true
+  "$predastore" dev up -w "$cluster" > /dev/null
 }
 
 # measure NAME COMMAND...

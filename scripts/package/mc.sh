@@ -14,7 +14,7 @@ done
 
 if [ "${words%/}" != ' ready local' ]; then
   echo "mc: this image has only \`mc ready local\`, not MinIO's client. Run mc from its own image, or use" \
-    "\`predastore mb\` and the other commands of \`predastore --help\`." >&2
+    "\`predastore bucket add\` and the other commands of \`predastore --help\`." >&2
   exit 2
 fi
 

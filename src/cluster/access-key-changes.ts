@@ -269,7 +269,7 @@ function originOf(account: string, { user, creators, role }: KeyDerivation): Par
 function refuseDerived({ id, name, derived, iam }: AccessKeyRecord): void {
   if (iam !== undefined)
     throw invalidRequest(
-      `${id} is the user ${name}, whose policies its account manages. End it with key revoke.`,
+      `${id} is the user ${name}, whose policies its account manages. End it with key remove.`,
     );
   if (derived === undefined) return;
   const role = derived.role?.name;

@@ -346,7 +346,7 @@ function isOwnedBy(account: string | undefined, owner: string | undefined): bool
   return account === undefined || account === owner;
 }
 
-/** A user from CreateUser. Its keys descend from their creator, so `key revoke` of that key ends them. */
+/** A user from CreateUser. Its keys descend from their creator, so `key remove` of that key ends them. */
 function grantedUser({ id, account, created }: AccessKeyRecord, { root, creators, omitted }: Lineage): User {
   const grantedBy = creators.at(-1) ?? root;
   return { account, derived: { user: id, userCreated: created, root, creators, omitted, grantedBy } };
@@ -370,7 +370,7 @@ function refuseOperatorKey(record: AccessKeyRecord): void {
   if (!mayBeOperatorKey(record)) return;
   throw new S3Error(
     'UnmodifiableEntity',
-    `${record.id} has the admin API, which keys from CreateAccessKey lack. Replace it with predastore key create and key revoke.`,
+    `${record.id} has the admin API, which keys from CreateAccessKey lack. Replace it with predastore key add and key remove.`,
   );
 }
 

@@ -7,7 +7,7 @@ const bytes = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
 
 /** What an operator can do about shards of another history. */
 export const HOLD_REMEDY =
-  'To restore that data, stop every node, run "predastore recover --apply" on each, and start them. Or give it up with "predastore orphans start --accept"';
+  'To restore that data, stop every node, run "predastore recover --apply" on each, and start them. Or give it up with "predastore tasks start orphans --accept"';
 
 export const diskStatus = object({
   disk: integer([1, 65_535], 'Id of the disk within its node.'),

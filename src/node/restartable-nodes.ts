@@ -1,5 +1,5 @@
 // Runs the nodes of an `s3d` process, and restarts them on request without ending the process. A restart
-// therefore needs no supervisor, and looks the same to systemd, a container runtime and `predastore up`.
+// therefore needs no supervisor, and looks the same to systemd, a container runtime and `predastore dev up`.
 //
 // Invariants:
 //   1. A restart does not give up. If the nodes cannot start with the new settings, they start with the

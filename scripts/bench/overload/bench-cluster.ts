@@ -70,7 +70,7 @@ export class BenchCluster {
     );
   }
 
-  /** The checkout's own `predastore up` starts the nodes, so that they get the process flags of their version. */
+  /** The checkout's own `predastore` starts the nodes, so that they get the process flags of their version. */
   async start(): Promise<void> {
     const { config, directory, nodes, certificates } = this.#local;
     const natsServer = await ensureNatsServer({
@@ -79,6 +79,7 @@ export class BenchCluster {
     });
     const env = { ...process.env, NODE_OPTIONS, PREDA_DIR: directory, NATS_SERVER_BIN: natsServer };
     const program = join(this.#checkout, 'dist/src/bin/predastore.js');
+    // Earlier versions do not have `dev up`.
     await promisify(execFile)(process.execPath, [program, 'up', '-w', config.file], { env });
     this.#ca = await readFile(certificates.caFile, 'utf8');
     for (const { id } of nodes)

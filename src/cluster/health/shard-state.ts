@@ -92,6 +92,7 @@ function sweepOfEarlierVersion(repair: Repair | undefined, ring: Ring | undefine
   // Both times are ISO 8601 in UTC, or empty for "never".
   const isCurrent = completed > (ring?.changed ?? '') && !isRetrying && missing === 0;
   // These versions do not retry before their next periodic sweep.
-  const incomplete = 'no repair sweep has found all of them yet ("predastore repair start" runs one now)';
+  const incomplete =
+    'no repair sweep has found all of them yet ("predastore tasks start repair" runs one now)';
   return { missing, incomplete: isCurrent ? undefined : incomplete };
 }

@@ -459,7 +459,7 @@ function crowdingFaultsOf({ id, status }: NodeObservation): readonly string[] {
   const waiting = `Node ${id} has yet to take ${counted(crowded, 'shard')} from a crowded failure domain or disk.`;
   const full =
     `Node ${id} could not store ${counted(refused, 'shard')} because its disk is full, so waiting does not help. ` +
-    `Free space on it or add a disk with "predastore disk add PATH --node ${id}", then run "predastore repair start".`;
+    `Free space on it or add a disk with "predastore disk add PATH --node ${id}", then run "predastore tasks start repair".`;
   return [...(crowded > 0 ? [waiting] : []), ...(refused > 0 ? [full] : [])];
 }
 

@@ -137,7 +137,7 @@ function describeCopied(copied: BackupRestoreReport): readonly string[] {
     ],
     [
       copied.keptKeys,
-      'KMS keys were pending deletion and are now disabled: run `predastore kms enable` or `predastore kms delete` for each',
+      'KMS keys were pending deletion and are now disabled: run `predastore kms enable` or `predastore kms remove` for each',
     ],
   ];
   return [

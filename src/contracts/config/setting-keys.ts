@@ -64,8 +64,11 @@ const OWN_COMMANDS: ReadonlyMap<string, string> = new Map([
   ['host', NODE_COMMAND],
   ['ring_epoch', NODE_COMMAND],
   ['auth', 'describes access keys. Use "predastore key", or edit [[auth]] in the file of every node.'],
-  ['bucket', 'describes buckets. Use "predastore mb", or edit [[bucket]] in the file of every node.'],
-  ['site', 'describes replication sites. Use "predastore site", or edit [[site]] in the file of every node.'],
+  ['bucket', 'describes buckets. Use "predastore bucket add", or edit [[bucket]] in the file of every node.'],
+  [
+    'site',
+    'describes replication sites. Use "predastore replication site", or edit [[site]] in the file of every node.',
+  ],
 ]);
 
 const ACTION_KEY = /^ratelimit\.action\.s3:[A-Za-z]{1,64}\.(rate|burst)$/;

@@ -85,7 +85,7 @@ export class ImportedUsers {
       if (key.account === account && isFirstKeyOf(key, user) && importedKeyOf(user) === id)
         return { id, caller, user, key };
       throw conflict(
-        `Account ${key.account} already has an access key ${id}, which this import has not created. Revoke it with "predastore key revoke ${id}"`,
+        `Account ${key.account} already has an access key ${id}, which this import has not created. Revoke it with "predastore key remove ${id}"`,
       );
     }
     if (RESERVED_NAME.test(id) || (await credentials.find(id)) !== undefined)

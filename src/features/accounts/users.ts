@@ -75,7 +75,7 @@ export class Users {
     await metadata.accessKeys.catchUp();
     if (!iam.isFinalized())
       throw invalidRequest(
-        'Users need a finalized upgrade. Run "predastore upgrade finalize" first, or use "predastore key create --bucket NAME".',
+        'Users need a finalized upgrade. Run "predastore upgrade finalize" first, or use "predastore key add --bucket NAME".',
       );
     const account = await this.#accountFor(request);
     const caller: Administrator = {

@@ -88,7 +88,7 @@ function startReplicator(node: FeatureContext, sites: ReplicationSites, runtime:
         if (site !== undefined && !(await sites.refresh()).some((known) => known.config.name === site))
           throw new S3Error(
             'InvalidRequest',
-            `There is no site ${site}. \`predastore site list\` names them.`,
+            `There is no site ${site}. \`predastore replication site list\` names them.`,
           );
         await controls.request(request);
         return report.answer(replicator.term);

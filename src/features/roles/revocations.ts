@@ -116,7 +116,7 @@ export class Revocations {
     // The message omits the text, which may be a secret that was pasted by mistake.
     if (!IS_SESSION_ID.test(id)) {
       throw invalidRequest(
-        `The access key id of a session has 20 characters and begins with ${SESSION_ID_PREFIX}. To revoke a long-lived key and its sessions, use key revoke.`,
+        `The access key id of a session has 20 characters and begins with ${SESSION_ID_PREFIX}. To revoke a long-lived key and its sessions, use predastore key remove.`,
       );
     }
     const outcome = await this.#tables.revokedSessions.add(id);

@@ -112,7 +112,7 @@ async function remove(
     ({ record }) => record.state === 'active' && record.settings?.storageClass === name,
   );
   if (user !== undefined) {
-    const remedy = `Change that first with predastore class default ${user.record.name} STANDARD`;
+    const remedy = `Change that first with predastore bucket class ${user.record.name} STANDARD`;
     throw invalidRequest(`${name} is the default class of the bucket ${user.record.name}. ${remedy}.`);
   }
   const [moves] = await effectOf(parts, after, name, [await parts.reencoding.census()]);

@@ -1,4 +1,4 @@
-// Full copies on real nodes: `predastore fast-reads`, placement, repair, the loss of a node, conversion,
+// Full copies on real nodes: `predastore bucket fast-reads`, placement, repair, the loss of a node, conversion,
 // `rs set`, and `s3d --viperblock`.
 
 import { open, readdir, rm } from 'node:fs/promises';

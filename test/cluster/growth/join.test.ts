@@ -81,7 +81,7 @@ describe('a cluster that begins with init', () => {
     expect(await readFile(join(first.configDir, 'encryption.key'))).toEqual(key);
   });
 
-  test('the command that token create prints joins a machine, which serves the old objects and is active', async () => {
+  test('the command that token add prints joins a machine, which serves the old objects and is active', async () => {
     const { stdout } = await first.predastore('token', 'create');
     expect(stdout).toMatch(/^echo pdjoin1_[\w-]+ \| predastore join -\n$/);
     token = stdout.split(' ')[1]!;
@@ -99,7 +99,7 @@ describe('a cluster that begins with init', () => {
     const third = machines.add();
     const { code, stderr } = await third.tryJoin(token);
     expect(code).toBe(2);
-    expect(stderr).toMatch(/^predastore: the token was already used by node 2 .*token create.*\n$/);
+    expect(stderr).toMatch(/^predastore: the token was already used by node 2 .*token add.*\n$/);
     expect(existsSync(third.directory)).toBe(false);
   });
 

@@ -29,7 +29,7 @@ async function run(commands) {
 }
 
 async function createRole(name, flags) {
-  const text = await run(`predastore role create ${name} --bucket ${Bucket} ${flags}`);
+  const text = await run(`predastore role add ${name} --bucket ${Bucket} ${flags}`);
   return text.split(' ')[0];
 }
 
@@ -82,7 +82,7 @@ test('the commands change, revoke and delete a role, with effect on its sessions
     cluster.ask(1, 'AdminSetRole', { account: arn.split(':')[4], name: 'job', policy });
   await allowChaining();
   expect(await reads(await assume(chained, third))).toBe('ok');
-  await run('predastore role delete job');
+  await run('predastore role remove job');
   await createRole('job', `--trust-key ${TEST_CREDENTIALS.accessKeyId}`);
   await allowChaining();
   expect(await reads(third)).toBe('AccessDenied');
@@ -106,16 +106,16 @@ test('the commands warn of an open trust policy, and explain mistakes', async ()
   const file = join(cluster.directory, 'trust.json');
   const Statement = { Effect: 'Allow', Principal: { AWS: '*' }, Action: 'sts:AssumeRole' };
   writeFileSync(file, JSON.stringify({ Statement }));
-  expect(await run(`predastore role create open --read-only --trust-policy ${file}`)).toContain(
+  expect(await run(`predastore role add open --read-only --trust-policy ${file}`)).toContain(
     'warning: The principal "*" admits every account',
   );
   expect(await run('predastore role show open')).toContain('"AWS": "*"');
   for (const [command, code, message] of [
-    ['role create x --trust-role job', 2, 'say what the role may do'],
+    ['role add x --trust-role job', 2, 'say what the role may do'],
     [`role set job --policy ${file} --read-only`, 2, 'cannot be combined'],
     ['role set job --max-session 13h', 2, 'from 1h to 12h'],
-    ['role delete absent', 3, 'no role absent'],
-    ['session revoke IMPORTED', 2, 'use key revoke'],
+    ['role remove absent', 3, 'no role absent'],
+    ['session revoke IMPORTED', 2, 'use predastore key remove'],
   ]) {
     const text = expect.stringContaining(message);
     expect(await cluster.shell(1, `predastore ${command}`)).toEqual({ code, text });

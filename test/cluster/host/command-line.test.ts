@@ -74,6 +74,8 @@ test.each([
   ['scrub start', { nodes: [{ node: 1, scrub: { damaged: 0 } }] }],
   ['orphans', { nodes: [{ node: 1, orphans: { collected: 0 } }] }],
   ['lifecycle', { nodes: [{ node: 1, lifecycle: { expired: 0 } }] }],
+  ['tasks start scrub', { nodes: [{ node: 1, scrub: { damaged: 0 } }] }],
+  ['tasks status backups', { nodes: [{ node: 1, backups: { failures: 0 } }] }],
   ['copies', { nodes: [{ node: 1, copies: { failures: 0 } }] }],
   [
     'tasks',

@@ -84,7 +84,7 @@ test('a disk that is ahead of the restored data directory is held until the oper
   await until(async () => (await machine.predastore('orphans')).stdout.includes('disk 2 is held'), WAIT_MS);
   expect((await machine.predastore('disk', 'drain', '2')).stderr).toContain(HOLD_REMEDY);
   await followRemedy(machine, 'status', 'is held, and nothing is deleted from it', ({ run }) =>
-    run('predastore orphans start --accept'),
+    run('predastore tasks start orphans --accept'),
   );
   await untilHealth(({ state }) => state === 'healthy');
   expect(await keys()).toEqual(['first']);

@@ -154,7 +154,7 @@ describe('on machines of init and join', () => {
       await followRemedy(first, 'status', 'Free space on it or add a disk', async ({ run }) => {
         disk = await newDirectory('third disk');
         await run('predastore disk add', { values: { PATH: `'${disk}'` } });
-        await run('predastore repair start');
+        await run('predastore tasks start repair');
       });
       await first.json(...WAIT);
       await first.json('disk', 'remove', '2', '--force');

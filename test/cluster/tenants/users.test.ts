@@ -139,7 +139,7 @@ test('a user has the objects of its bucket: parts, versions, tags and listings',
 
 test("a user of the administrators' account has nothing else", async () => {
   const { s3, iam } = app;
-  const snapshot = await json('snapshot create --bucket photos --bucket private');
+  const snapshot = await json('snapshot add --bucket photos --bucket private');
   const [own, foreign] = ['photos', 'private'].map(
     (name) => JSON.stringify(snapshot).match(`${name}-snap-[\\w-]+`)[0],
   );
@@ -233,7 +233,7 @@ test('the access of a user changes only with --update, and keeps the policies of
 
 test('a key is rotated without a gap, and a removed user loses every key', async () => {
   const old = await addUser('viewer --bucket photos --read-only');
-  const [revocation] = /key revoke \w+/.exec((await section('Rotate a key')).stderr);
+  const [revocation] = /key remove \w+/.exec((await section('Rotate a key')).stderr);
   const rotated = await addUser('viewer --bucket photos --read-only');
   const { AccessKey } = await admin.iam.createAccessKey({ UserName: 'viewer' });
   const ofTenant = clientsOf({
@@ -267,25 +267,25 @@ test('user remove and user add warn of a bucket policy that names the user', asy
 
 test('an account is created once, and options and listings use its name', async () => {
   const { stdout, stderr } = await section('Create an account', 2);
-  const { account } = await json('account create acme');
+  const { account } = await json('account add acme');
   expect(stdout).toMatch(new RegExp(`acme +${account} +1 +1 +1 +0`));
   expect(stdout).toMatch(/Quota +at most 500/);
   expect(stderr).not.toContain('administrator');
   expect((await run('key list --account acme')).stdout.match(/\(acme\)/g)).toHaveLength(3);
   expect((await run('du')).stdout).toContain(`account ${account} (acme): at most`);
   expect((await run('ls --account acme')).stdout.trim()).toMatch(/^[^\n]*acme-orders[^\n]*$/);
-  await json('role create reader --account acme --read-only --trust-account acme');
+  await json('role add reader --account acme --read-only --trust-account acme');
   expect((await run('role list')).stdout).toContain(`${account} (acme)`);
-  expect(await run('account delete acme')).toMatchObject({
+  expect(await run('account remove acme')).toMatchObject({
     code: 1,
     stderr: expect.stringContaining('still has 1 bucket, 2 access keys, 1 user, 1 role'),
   });
 });
 
 test.each([
-  ['key create --account acne', 3, 'there is no account "acne". Did you mean acme?'],
-  ['account create 123456789012', 2, 'begins with a letter'],
-  ['account create acme --id 222222222222', 1, 'has the name acme'],
+  ['key add --account acne', 3, 'there is no account "acne". Did you mean acme?'],
+  ['account add 123456789012', 2, 'begins with a letter'],
+  ['account add acme --id 222222222222', 1, 'has the name acme'],
   ['user add other --bucket acme-*', 2, 'not a valid bucket name'],
   ['user add other --bucket photos --account acme', 1, 'belongs to account 000000000000'],
   ['user remove other', 3, 'there is no user other'],
@@ -299,14 +299,14 @@ test('user add does not take over a user that IAM has created', async () => {
   expect(await lists(admin, 'unmade')).toBe('NoSuchBucket');
 });
 
-test("key create and key list say which keys are administrators'", async () => {
+test("key add and key list say which keys are administrators'", async () => {
   const { stdout, stderr } = await section("Administrators' keys");
   expect(stderr).toMatch(/administrator's key.*\n.*predastore user add/);
   expect(stdout.split('\n').filter((line) => line.includes('ADMINISTRATOR'))).toEqual([
     expect.stringContaining('"second-admin"'),
   ]);
   expect(stdout).toContain(`${app.credentials.accessKeyId}  account 000000000000, key of the user app\n`);
-  expect(await json('key create --bucket photos')).not.toHaveProperty('is_admin');
+  expect(await json('key add --bucket photos')).not.toHaveProperty('is_admin');
 });
 
 test('names, deleted ids and users survive a restore from a metadata backup', async () => {
@@ -318,13 +318,13 @@ test('names, deleted ids and users survive a restore from a metadata backup', as
   const count = await backups();
   await json('copies start');
   await until(async () => (await backups()) > count, 120_000);
-  await json('account create after-the-backup');
+  await json('account add after-the-backup');
   await machine.stop();
   await json('recover --rebuild --apply');
   await machine.start();
   expect(await json('account list')).toEqual(before);
   expect(await lists(app)).toBe('OK');
-  expect((await run('account create again --id 111122223333')).stderr).toContain('was deleted');
+  expect((await run('account add again --id 111122223333')).stderr).toContain('was deleted');
 });
 
 test('after ten minutes, a repeated command no longer prints the secret', async () => {

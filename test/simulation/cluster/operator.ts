@@ -25,7 +25,7 @@ const REPLACE_DISK = /`predastore (disk replace [^`]*)`/;
 const MISDIRECTED: readonly (number | null)[] = [MISUSE, 3];
 const FAILED_DISK = /^Disk (\d+) of node (\d+) (?:has failed|is read-only)/;
 /** Printed commands that are safe to run as they stand. */
-const HARMLESS = /"predastore (repair start|rs resume)"/;
+const HARMLESS = /"predastore (tasks start repair|rs resume)"/;
 
 export interface OperatorEvents {
   /** Called with every verdict, and the time at which it was asked for. */
@@ -137,9 +137,9 @@ export class Operator {
   /** Step 5 of docs/guide/recovery.md. */
   async acceptOrphans(): Promise<void> {
     const site = this.#site;
-    if (!(await site.insist('orphans')).stdout.includes('HELD')) return;
+    if (!(await site.insist('tasks', 'status', 'orphans')).stdout.includes('HELD')) return;
     this.#events.remedy('orphans start --accept');
-    await site.insist('orphans', 'start', '--accept');
+    await site.insist('tasks', 'start', 'orphans', '--accept');
   }
 
   /**

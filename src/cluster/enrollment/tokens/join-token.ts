@@ -75,13 +75,13 @@ export function encodeJoinToken({ id, secret, caSha256, expiresMs, endpoints }: 
   return PREFIX + Buffer.concat([content, checksumOf(content)]).toString('base64url');
 }
 
-/** Decodes the token in `text`, which may be the whole line that `token create` printed. */
+/** Decodes the token in `text`, which may be the whole line that `token add` printed. */
 export function decodeJoinToken(text: string): JoinToken {
   const [, version, encoded = ''] = TOKEN_IN_TEXT.exec(text) ?? [];
   if (version === undefined)
     throw configRefusal(
       `this is not a join token, which begins with ${PREFIX}`,
-      'Run `predastore token create` on a node',
+      'Run `predastore token add` on a node',
     );
   if (version !== '1')
     throw configRefusal('a later release has created this token', 'Install that release on this machine');

@@ -21,7 +21,7 @@ import { DAY_MS } from '../../../base/platform/clock.ts';
 const KEPT_AFTER_EXPIRY_MS = 7 * DAY_MS;
 /** The caller computes the expiry time with its own clock. */
 const CLOCK_SKEW_MS_MAX = 60_000;
-export const CREATE_ANOTHER = 'Run `predastore token create` on a node for a new one.';
+export const CREATE_ANOTHER = 'Run `predastore token add` on a node for a new one.';
 
 export type TokenState = 'open' | 'used' | 'revoked' | 'expired';
 
@@ -71,7 +71,7 @@ export function withToken(record: JoinTokensRecord, token: StoredJoinToken): Joi
   const open = sumOf(tokens, usesOf) - sumOf(ended, usesOf);
   if (open + usesOf(token) > OPEN_JOIN_TOKENS_MAX)
     throw invalidRequest(
-      `the open tokens have ${open} uses, and the limit is ${OPEN_JOIN_TOKENS_MAX}. Revoke one with \`predastore token revoke ID\`.`,
+      `the open tokens have ${open} uses, and the limit is ${OPEN_JOIN_TOKENS_MAX}. Revoke one with \`predastore token remove ID\`.`,
     );
   let kept = [...tokens, token];
   for (const oldest of ended)

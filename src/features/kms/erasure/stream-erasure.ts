@@ -66,7 +66,7 @@ export class StreamErasure {
       this.#padding = { revision: await steps.padStream(signal), sinceMs: clock.monotonicMs() };
     if (clock.monotonicMs() - this.#padding.sinceMs < FOLLOWER_GRACE_MS) return 'it has just been prepared';
     if (!(await this.#areLiveKeysSafe()))
-      return 'it waits for a metadata backup with all live keys (predastore backups start)';
+      return 'it waits for a metadata backup with all live keys (predastore tasks start backups)';
     return steps.truncateThrough(this.#padding.revision, this.#padding.sinceMs, signal);
   }
 

@@ -1,7 +1,7 @@
 // Who may replicate to a site. It is checked when a rule is installed, and again before each version is sent.
 //
 // A `[[site]]` without `accounts` serves one account, which is recorded in the metadata, logged and shown by
-// `predastore site list`:
+// `predastore replication site list`:
 //   - If the buckets of one account already have rules for it, it serves that account.
 //   - If those of several accounts have, it serves no account until an operator names the accounts.
 //   - Otherwise it serves the first account to install a rule, unless another tenant owns a bucket.
@@ -123,7 +123,7 @@ export class SiteAccess {
     );
     await this.#table.catchUp();
     const { accounts, assigned } = this.#table.get(name) ?? {};
-    const remedy = `predastore site set ${name} --account DIGITS`;
+    const remedy = `predastore replication site set ${name} --account DIGITS`;
     if (assigned === 'first-use')
       this.#logger.warn('a site names no accounts, so it now serves only its first user', {
         site: name,
@@ -157,7 +157,7 @@ function choose(arn: string, sites: readonly Site[], refusal: (site: Site) => st
   }
   if (named === '' && usable.length === 0 && sites.length > 0)
     throw deniedBecause(
-      'No site serves this account and bucket. An operator grants access with `predastore site set`.',
+      'No site serves this account and bucket. An operator grants access with `predastore replication site set`.',
     );
   const names = usable.length === 0 ? 'none' : usable.map(({ name }) => name).join(', ');
   throw invalidRequest(
@@ -178,9 +178,9 @@ function refusalOf(
   account: string,
 ): string | undefined {
   if (!accounts.includes(account) && !accounts.includes('*'))
-    return `Site ${name} does not serve account ${account}. An operator names its accounts with \`predastore site set\` or in [[site]].`;
+    return `Site ${name} does not serve account ${account}. An operator names its accounts with \`predastore replication site set\` or in [[site]].`;
   if (!buckets.some((pattern) => matchesWildcard(pattern, bucket.name)))
-    return `Site ${name} does not serve bucket ${bucket.name}. An operator names its buckets with \`predastore site set\` or in [[site]].`;
+    return `Site ${name} does not serve bucket ${bucket.name}. An operator names its buckets with \`predastore replication site set\` or in [[site]].`;
   return undefined;
 }
 

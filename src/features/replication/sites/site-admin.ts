@@ -45,7 +45,7 @@ export class SiteAdmin {
     };
     await table.change(name, (before) => {
       if (before?.connection !== undefined)
-        throw invalidRequest(`Site ${name} exists. Change it with \`predastore site set\`.`);
+        throw invalidRequest(`Site ${name} exists. Change it with \`predastore replication site set\`.`);
       return { v: 1, name, connection, accounts, ...(buckets && { buckets }) };
     });
     logger.info('a site was added', { site: name, endpoint: connection.endpoint, accounts, buckets });
@@ -168,7 +168,7 @@ function accountsSource({ file, record, accounts }: Site): SiteEntry['accounts_f
 function warningOf({ name, file, record, config }: Site): string | undefined {
   if (typeof config === 'string') return config;
   return file !== undefined && record?.connection !== undefined
-    ? `The configuration file hides a stored site of the same name. \`predastore site remove ${name}\` removes that one.`
+    ? `The configuration file hides a stored site of the same name. \`predastore replication site remove ${name}\` removes that one.`
     : undefined;
 }
 
@@ -179,5 +179,5 @@ function hoursText({ start, end }: DailyHours): string {
 }
 
 function noSuchSite(name: string): S3Error {
-  return invalidRequest(`There is no site ${name}. \`predastore site list\` shows the sites.`);
+  return invalidRequest(`There is no site ${name}. \`predastore replication site list\` shows the sites.`);
 }

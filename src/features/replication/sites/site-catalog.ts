@@ -73,7 +73,7 @@ export class SiteCatalog {
     const { endpoint, access_key_id, region, quic_port, rate_mib, full_speed, ca, id } = connection;
     const secret = this.#parts.cipher.decrypt(name, connection.secret);
     if (secret === undefined)
-      return `The secret of site ${name} cannot be decrypted with the key of this cluster. Set it again with \`predastore site set\`.`;
+      return `The secret of site ${name} cannot be decrypted with the key of this cluster. Set it again with \`predastore replication site set\`.`;
     const settings = { name, endpoint, access_key_id, region, quic_port, rate_mib, full_speed };
     try {
       const config = parseSiteSettings({ ...settings, secret_access_key: secret }, this.#parts.region);

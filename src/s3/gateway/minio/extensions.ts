@@ -168,7 +168,7 @@ const OF_BUCKETS: readonly Extension[] = [
   },
   {
     feature: 'QoS rules',
-    alternative: 'Use `predastore rate-limit`.',
+    alternative: 'Use `predastore bucket rate-limit`.',
     parameters: ['qos', 'qos-metrics'],
     applies: isOfBucket,
   },
@@ -244,7 +244,7 @@ const OF_STS: readonly Extension[] = [
 /** It has no name of its own: the request lacks a parameter that AWS requires. */
 export const WEB_IDENTITY_WITHOUT_ROLE: Extension = {
   feature: 'policies in the claims of a token',
-  alternative: 'Create a role with `predastore role create`, and send its RoleArn.',
+  alternative: 'Create a role with `predastore role add`, and send its RoleArn.',
 };
 
 /** Words in the names of admin calls, and the commands that replace them. The first match applies. */
@@ -254,15 +254,15 @@ const ADMIN_COMMANDS: readonly (readonly [words: string, command: string])[] = [
   ['revoke-tokens|temporary-account', 'session'],
   ['idp-config|idp/(?:ldap|openid)', 'oidc'],
   ['user|group|policy|policies|accountinfo|export-iam', 'user'],
-  ['quota', 'quota'],
-  ['remote-target', 'site'],
+  ['quota', 'bucket quota'],
+  ['remote-target', 'replication site'],
   ['replication', 'replication'],
   ['tier', 'class'],
   ['kms', 'kms'],
   ['config', 'config'],
   ['datausageinfo', 'du'],
   ['healthinfo|inspect|profil', 'support-bundle'],
-  ['heal', 'repair'],
+  ['heal', 'tasks status repair'],
   ['pool|rebalance', 'node'],
   ['service', 'restart'],
   ['update', 'upgrade'],

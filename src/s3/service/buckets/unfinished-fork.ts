@@ -21,7 +21,7 @@ export function forkIncomplete({ name, fork }: BucketRecord): S3Error {
 export function forkRemains(name: string): S3Error {
   return new S3Error(
     'ForkIncomplete',
-    `The bucket is an unfinished fork that is partly deleted. Repeat DeleteBucket until it succeeds, or run "predastore rb ${name}".`,
+    `The bucket is an unfinished fork that is partly deleted. Repeat DeleteBucket until it succeeds, or run "predastore bucket remove ${name}".`,
     { fields: { BucketName: name } },
   );
 }

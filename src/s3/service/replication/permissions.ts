@@ -209,9 +209,7 @@ export async function requireReplicaPermission(
     if (identity.policies === undefined)
       return { bucket, isTimeTrusted: isUnrestricted(call, policies, question) };
   }
-  const remedy = isOwn
-    ? 'Use a key from `predastore key create --replication`'
-    : 'Name it in the bucket policy';
+  const remedy = isOwn ? 'Use a key from `predastore key add --replication`' : 'Name it in the bucket policy';
   throw deniedBecause(`Writing a replica needs ${action}, which s3:* does not include. ${remedy}.`);
 }
 

@@ -39,7 +39,7 @@ export async function accountIds(calls: NodeCalls): Promise<(name: string) => st
     const id = ids.get(name);
     if (id !== undefined) return id;
     throw notFound(
-      `there is no account "${name}".${suggest(name, [...ids.keys()])} See predastore account list, or create it: predastore account create ${name}`,
+      `there is no account "${name}".${suggest(name, [...ids.keys()])} See predastore account list, or create it: predastore account add ${name}`,
     );
   };
 }

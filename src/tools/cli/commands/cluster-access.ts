@@ -1,7 +1,7 @@
 // Finds the addresses, credentials and CA certificates that a command needs to connect to a running cluster,
 // from one of its nodes or from any other machine. Operator commands and object commands both use it.
 //
-// There are four sources: the directory of `predastore up` or `dev`, which contains everything; the
+// There are four sources: the directory of `predastore dev`, which contains everything; the
 // configuration and key that `s3d` was started with; on machines that should hold neither, the NATS addresses
 // and an operator key (`predastore client-key --role operator`); or the node installed on this machine.
 
@@ -158,11 +158,11 @@ async function requireKeyFile(file: string): Promise<void> {
     if (file === join(clusterDirectory(), NODE_FILES.encryptionKey) && chosenDirectory() === undefined)
       throw refusal(
         'no node is set up on this machine',
-        'Run `predastore init` or `predastore join`, or `predastore up` for a development cluster. For a cluster elsewhere, set the variables that `predastore client-key` prints there.',
+        'Run `predastore init` or `predastore join`, or `predastore dev` for a development cluster. For a cluster elsewhere, set the variables that `predastore client-key` prints there.',
         error,
       );
     const remedy =
-      'Name the one that the nodes were started with (--encryption-key-file FILE), or set PREDA_DIR to the folder of `predastore up` or `dev`.';
+      'Name the one that the nodes were started with (--encryption-key-file FILE), or set PREDA_DIR to the folder of `predastore dev`.';
     throw refusal(`there is no key at ${file}`, remedy, error);
   }
 }

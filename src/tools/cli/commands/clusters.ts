@@ -45,7 +45,7 @@ export function clusterNamed(name = USUAL_CLUSTER): LocalCluster {
   return localCluster(loadConfig(file), clusterDirectory(name));
 }
 
-/** Whether this user has started the default cluster of `up` or `dev`, and has not stopped it. */
+/** Whether this user has started the default cluster of `predastore dev`, and has not stopped it. */
 export function isUsualClusterRunning(): boolean {
   const records = join(clusterDirectory(USUAL_CLUSTER), 'run');
   try {

@@ -2,7 +2,7 @@
 // cluster with the node's local copy of the layout.
 //
 // The installed node is the last default. A CLUSTER argument, PREDASTORE_CONFIG, PREDA_DIR and a running
-// cluster of `predastore up` or `dev` come first, and only `--config-dir` overrides them.
+// cluster of `predastore dev` come first, and only `--config-dir` overrides them.
 
 import { accessSync, constants, existsSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';

@@ -57,7 +57,7 @@ async function launch(
     if (await cluster.start(id)) started.push(id);
     else
       reportEvent(flags, { event: 'already-running', node: id }, [
-        `node ${id} runs already and is left running at the end; \`predastore down\` stops it`,
+        `node ${id} runs already and is left running at the end; \`predastore dev down\` stops it`,
       ]);
   }
 }

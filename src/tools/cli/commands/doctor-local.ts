@@ -77,7 +77,7 @@ function settingsOf(access: ClusterAccess, flags: Flags): readonly NodeSettings[
   );
   if (hasOwnDirectory || variable('base-path') !== undefined)
     return [resolveSettings({ ...flags, config: config.file }, process.env).settings];
-  // The nodes of `predastore up` and `dev`.
+  // The nodes of `predastore dev`.
   const tls = { certFile: certificates.certFile, keyFile: certificates.keyFile };
   return local.nodes
     .filter(({ id }) => existsSync(dataDirectoryOf(directory, id).path))

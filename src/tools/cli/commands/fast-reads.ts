@@ -1,4 +1,5 @@
-// `predastore fast-reads` shows, sets and removes the fast-read options of a bucket or of the cluster.
+// `predastore bucket fast-reads` shows, sets and removes the fast-read options of a bucket or of the
+// cluster.
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { FAST_READ_LIMITS } from '../../../contracts/fast-read-limits.ts';

@@ -73,7 +73,7 @@ function describe({ credentials, nodes }: Config, directory: string): Descriptio
       `Keep a copy of ${directory} off this machine: the data cannot be read without ${join(directory, NODE_FILES.encryptionKey)}.`,
       'Objects have no redundancy until you add disks or machines and run `predastore rs set`.',
       nodes.some(({ gateway }) => gateway !== undefined)
-        ? 'To add a machine: predastore token create'
+        ? 'To add a machine: predastore token add'
         : `To add a machine, first set s3 = true in ${join(directory, NODE_FILES.config)} and restart: machines join through the S3 port.`,
     ],
   };

@@ -1,4 +1,4 @@
-// Creates a join token for `predastore token create` and `node replace`. Its secret is generated here, and
+// Creates a join token for `predastore token add` and `node replace`. Its secret is generated here, and
 // never sent to a node until a machine joins with it.
 
 import { systemClock } from '../../../base/platform/clock.ts';

@@ -1,4 +1,4 @@
-// `predastore join` adds this machine to a cluster, with a token from `predastore token create`.
+// `predastore join` adds this machine to a cluster, with a token from `predastore token add`.
 
 import { collect } from '../../../base/core/body.ts';
 import { RING_WEIGHT_MAX } from '../../../base/core/limits.ts';

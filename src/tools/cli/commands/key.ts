@@ -29,7 +29,7 @@ const ADMIN_WARNING = [
 export function key(input: Input<typeof KEY>): Promise<number> {
   const { flags, subcommand, args } = input;
   if (flags['keep-created'] === true && subcommand !== 'remove')
-    throw misuse('--keep-created applies only to key revoke');
+    throw misuse('--keep-created applies only to key remove');
   return withCalls(input, async (calls, access) => {
     const account = flags.account ?? access.config?.credentials[0]?.accountId;
     const asked = { flags, id: args[0] ?? '', account, access, label: await accountLabels(calls) };

@@ -1,5 +1,5 @@
-// `predastore up`, `down`, `clean`, `certs` and `env` start, stop, delete and describe a cluster whose nodes
-// all run on this machine, in the background.
+// `predastore dev up`, `dev down`, `dev clean`, `dev certs` and `env` start, stop, delete and describe a
+// cluster whose nodes all run on this machine, in the background.
 
 import { systemCodeOf } from '../../../base/core/errors.ts';
 import { nodeId } from '../../../base/core/ids.ts';
@@ -147,7 +147,7 @@ function reportPublicEnvironment(
 
 /** For the terminal, not for the shell that evaluates the lines. */
 function untrusted(caFile: string): string {
-  return `predastore: AWS_CA_BUNDLE is not set, because there is no ${caFile}. Set PREDA_DIR to the folder of \`predastore up\` or \`dev\`; elsewhere \`predastore ca > ca.pem\`, and --ca ca.pem here.`;
+  return `predastore: AWS_CA_BUNDLE is not set, because there is no ${caFile}. Set PREDA_DIR to the folder of \`predastore dev\`; elsewhere \`predastore ca > ca.pem\`, and --ca ca.pem here.`;
 }
 
 /** Also downloads nats-server if necessary, so that the nodes do not each download it. */

@@ -1,4 +1,4 @@
-// predastore rate-limit: lists, sets and lifts the rate limits of accounts and buckets.
+// predastore bucket rate-limit: lists, sets and lifts the rate limits of accounts and buckets.
 
 import { bytesText } from '../../../base/core/amounts.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';

@@ -36,7 +36,7 @@ function caughtUpCode(status: Status, site: string | undefined): number {
     status.exact === true &&
     status.by_site?.some((one) => one.site === site) !== true
   )
-    throw notFound(`there is no site named ${site}, and predastore site list shows the names`);
+    throw notFound(`there is no site named ${site}, and predastore replication site list shows the names`);
   return isCaughtUp(status, site) ? 0 : 1;
 }
 

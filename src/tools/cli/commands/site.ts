@@ -1,4 +1,4 @@
-// predastore site add|set|list|remove: the other stores that buckets replicate to.
+// predastore replication site add|set|list|remove: the other stores that buckets replicate to.
 
 import { text as streamText } from 'node:stream/consumers';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
@@ -38,7 +38,7 @@ const ACTIONS: Readonly<Record<Input<typeof REPLICATION_SITE>['subcommand'], Act
     { unset: _defaults, endpoint, access_key_id, secret_access_key, accounts, ...rest },
   ) => {
     if (!endpoint || !access_key_id || !secret_access_key || !accounts)
-      throw misuse('site add needs --endpoint, --access-key-id, --secret-file and --account');
+      throw misuse('replication site add needs --endpoint, --access-key-id, --secret-file and --account');
     const request = { name, endpoint, access_key_id, secret_access_key, accounts, ...rest };
     const json = await calls.askAny('AdminAddSite', request);
     return { json, lines: describe(json) };
@@ -99,9 +99,10 @@ function wholeNumber(flag: string, text: string): number {
 
 const ACCOUNT_NOTES: Readonly<Record<Entry['accounts_from'], string>> = {
   operator: '',
-  'first-use': ' (recorded on first use; confirm or change it with site set --account)',
-  contested: ' (several accounts have rules, so replication is stopped; name them with site set --account)',
-  unassigned: ' (name them with site set --account; a sole tenant gets the site on first use)',
+  'first-use': ' (recorded on first use; confirm or change it with replication site set --account)',
+  contested:
+    ' (several accounts have rules, so replication is stopped; name them with replication site set --account)',
+  unassigned: ' (name them with replication site set --account; a sole tenant gets the site on first use)',
 };
 
 function describe(entry: Entry, label: AccountLabel = String): readonly string[] {

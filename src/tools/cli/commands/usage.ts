@@ -1,4 +1,5 @@
-// `predastore du` shows the storage usage of buckets, and `predastore quota` sets bucket and account quotas.
+// `predastore du` shows the storage usage of buckets, and `predastore bucket quota` sets the quotas of
+// buckets and accounts.
 
 import { bytesText } from '../../../base/core/amounts.ts';
 import { present } from '../../../base/core/assert.ts';

@@ -101,7 +101,7 @@ function additionNotes(added: ReplyOf<'AdminAddUser'>, label: AccountLabel): rea
     ...(added.is_new_user
       ? []
       : [added.is_new_key ? 'This is a new key.' : 'This is the same key as before.']),
-    ...older.map((id) => `It also has the key ${id}. Once nothing uses it: predastore key revoke ${id}`),
+    ...older.map((id) => `It also has the key ${id}. Once nothing uses it: predastore key remove ${id}`),
   ];
 }
 

@@ -43,5 +43,5 @@ export const REBUILD_METADATA = {
     ...JSON_OPTION,
   },
   details: `By default, the metadata is restored from the most recent intact view of a node. For nodes that
-\`predastore up\` did not start, pass the same directory and keys as to \`s3d\`.`,
+\`predastore dev\` did not start, pass the same directory and keys as to \`s3d\`.`,
 } as const;

@@ -16,9 +16,9 @@ export const RS = {
         '--force': 'accept a code that survives fewer failures',
       },
     },
-    pause: { summary: 'stop re-encoding; new objects keep the new code' },
-    resume: { summary: 'continue re-encoding' },
-    limit: { args: 'MIB', summary: 'set the MiB per second that each node re-encodes' },
+    pause: { summary: 'stop re-encoding and moves between storage classes; new objects keep the new code' },
+    resume: { summary: 'undo pause' },
+    limit: { args: 'MIB', summary: 'set the MiB per second that each node re-encodes or moves' },
   },
   options: {
     '--wait': 'wait until every object has the code; fail if re-encoding is paused',

@@ -7,7 +7,7 @@
 // Invariants:
 //   1. Processes are stopped by their records, never by name, so an unrelated process is never signalled.
 //   2. Nothing is deleted while a node uses one of the data directories.
-//   3. Nothing is deleted from a directory that `up`, `dev` or `certs` has not prepared for this user.
+//   3. Nothing is deleted from a directory that `predastore dev` has not prepared for this user.
 
 import { lstat, readdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';

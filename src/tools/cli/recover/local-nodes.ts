@@ -61,7 +61,7 @@ function processesOfFile(local: LocalCluster, given: Flags): readonly NodeSettin
     ).settings;
   if ((given['node'] ?? variable('node')) !== undefined || hasOwnPlaces) return [settingsOf()];
   const all = processNodes(local.config).map(({ id }) => settingsOf(id));
-  // The directory of `up` or `dev` holds every node, also one whose data directory is lost.
+  // The directory of `predastore dev` holds every node, also one whose data directory is lost.
   if (all.every(({ basePath }) => basePath === local.directory) && existsSync(local.encryptionKeyFile))
     return all;
   const present = all.filter(({ basePath, node }) => existsSync(dataDirectoryOf(basePath, node.id).path));

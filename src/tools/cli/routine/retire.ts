@@ -1,5 +1,5 @@
 // `predastore node retire` takes a machine out of the cluster, and `node replace` first waits for its
-// successor to join. Both only combine `token create`, `node drain` and `node remove`.
+// successor to join. Both only combine `token add`, `node drain` and `node remove`.
 //
 // Invariants:
 //   1. Each step follows from the state of the cluster, so a repeated command continues where it was.

@@ -137,7 +137,7 @@ async function addConfiguration(bundle: Bundle, input: BundleInput): Promise<voi
   if (local === undefined) return;
   bundle.secrets.push(...secretsIn(local.config));
   bundle.files.set('local/settings.json', redactedSettings(local.config));
-  // The nodes of `predastore up` and `dev`.
+  // The nodes of `predastore dev`.
   for (const { id } of local.nodes) await addLog(bundle, `local/node-${id}.log`, local.logFile(id));
 }
 

@@ -59,7 +59,7 @@ function printError(output: Output, error: S3Error): void {
 const HINTS: Readonly<Record<string, string | undefined>> = {
   AccessDenied:
     'Is the account right? Set PREDASTORE_ACCOUNT or --account (a name or 12 digits); if the cluster requires signed requests, add --sign.',
-  BucketNotEmpty: '`rb --force` removes the objects first.',
+  BucketNotEmpty: '`predastore bucket remove --force` removes the objects first.',
   ServiceUnavailable: '`nats micro ls` and `predastore status` show which nodes are up.',
 };
 

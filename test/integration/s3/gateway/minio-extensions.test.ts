@@ -120,7 +120,7 @@ test.each([
   ['GET /photos?replication-metrics=2', {}, 'predastore replication'],
   ['PUT /photos?replication-reset&arn=a', {}, 'predastore replication'],
   ['GET /photos?minio-inventory&id=a', {}, 'predastore du'],
-  ['GET /photos?qos', {}, 'predastore rate-limit'],
+  ['GET /photos?qos', {}, 'predastore bucket rate-limit'],
   ['PUT /photos?lifecycle', rule('<DelMarkerExpiration><Days>1</Days></DelMarkerExpiration>'), 'Combine'],
   [
     'PUT /photos?lifecycle',

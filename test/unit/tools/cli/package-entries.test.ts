@@ -67,7 +67,7 @@ test.each([
   expect(flags).toEqual(processFlagsFor({ NODE_OPTIONS }));
 });
 
-test('an s3d started by hand is the same process as one that `predastore up` starts', () => {
+test('an s3d started by hand is the same process as one that `predastore dev up` starts', () => {
   const launcher = readFileSync(join(launchers, 's3d'), 'utf8');
   expect(flagsOfLauncher('')).toEqual(NODE_PROCESS_FLAGS);
   expect(launcher).toContain(`export UV_THREADPOOL_SIZE="\${UV_THREADPOOL_SIZE:-${NODE_POOL_THREADS}}"`);

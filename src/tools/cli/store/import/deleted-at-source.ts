@@ -93,7 +93,7 @@ export async function reportDeletedBuckets(
 ): Promise<void> {
   for (const Bucket of journal.buckets().filter((name) => !listed.includes(name))) {
     if (!(await isDeleted(source, Bucket)) || !(await exists(store, Bucket))) continue;
-    const reason = `the bucket was deleted at the source, and stays here; \`predastore rb --force ${Bucket}\` removes it with all its objects`;
+    const reason = `the bucket was deleted at the source, and stays here; \`predastore bucket remove --force ${Bucket}\` removes it with all its objects`;
     if (deletes) await items.list({ subject: { Bucket }, item: ITEM.deletedBucket, state: '' }, reason);
     else report.note(`${Bucket}: ${reason}`);
   }

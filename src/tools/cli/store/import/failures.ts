@@ -82,7 +82,10 @@ function adviceForCluster(error: S3Error): Advice | undefined {
   const said = `${error.code}: ${error.message}`;
   const otherwise = 'or pass --objects-only to copy without versions, times and settings.';
   if (error.code === 'QuotaExceeded')
-    return [EXIT.failed, `a quota of this cluster is used up (${said}). Raise it with \`predastore quota\`.`];
+    return [
+      EXIT.failed,
+      `a quota of this cluster is used up (${said}). Raise it with \`predastore bucket quota\`.`,
+    ];
   if (isFull(error))
     return [EXIT.failed, `this cluster is full (${said}). Add a disk or a node, or delete objects.`];
   if (error.code === 'ServiceUnavailable')

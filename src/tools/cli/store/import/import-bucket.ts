@@ -36,7 +36,7 @@ import { withIds, type SourceVersion } from './version-ids.ts';
 const SMALL_BYTES_MAX = 64 * 1024;
 const OBJECTS_ONLY =
   'old versions, times and settings are NOT copied, as with --objects-only, because this key may not set the ' +
-  'time of an object. To copy them, import into an empty bucket with a key from `predastore key create --replication`.';
+  'time of an object. To copy them, import into an empty bucket with a key from `predastore key add --replication`.';
 
 export interface ImportParts extends CopierParts, SettingsParts, DeletionParts {
   /** How many objects are copied concurrently. At most `min` of them exceed SMALL_BYTES_MAX. */

@@ -188,7 +188,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
   replication: reported(
     'replication',
     /<Rule>/,
-    'its destinations belong to the source; add them here with `predastore site` (docs/guide/replication.md)',
+    'its destinations belong to the source; add them here with `predastore replication site` (docs/guide/replication.md)',
   ),
   logging: reported('logging', /<TargetBucket>[^<]/, 'enable access logging here with PutBucketLogging'),
 };

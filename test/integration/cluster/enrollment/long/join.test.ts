@@ -209,19 +209,16 @@ port = 9991`,
   test('expired, revoked, altered and foreign tokens are refused with cause and remedy', async () => {
     const [expired, revoked, good] = [await bench.token(), await bench.token(), await bench.token()];
     await bench.enrollment.admin.AdminRevokeJoinToken({ id: revoked.id });
-    await expectRefusal(revoked, /^the token was revoked at .*token create/);
-    await expectRefusal(
-      { ...good, secret: '0'.repeat(48) },
-      /^the secret of the token is wrong.*token create/,
-    );
+    await expectRefusal(revoked, /^the token was revoked at .*token add/);
+    await expectRefusal({ ...good, secret: '0'.repeat(48) }, /^the secret of the token is wrong.*token add/);
     await expectRefusal(
       { ...good, id: '0'.repeat(16) },
-      /does not know this token.*another cluster.*token create/,
+      /does not know this token.*another cluster.*token add/,
     );
     await expectRefusal({ ...good, id: '0'.repeat(16), expiresMs: 1000 }, /^the token expired at 1970/);
     expect(await bench.stateOf(good)).toBe('open');
     bench.aheadMs = 2 * HOUR_MS;
-    await expectRefusal(expired, /^the token expired at .*token create/);
+    await expectRefusal(expired, /^the token expired at .*token add/);
   });
 
   test('a machine waits while the nodes answer 503', async () => {

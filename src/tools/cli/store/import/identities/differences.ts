@@ -47,10 +47,10 @@ export const DIFFERENCES = {
     'A condition on aws:SourceIp is kept. MinIO believed the header X-Forwarded-For, so check which addresses the nodes see behind a proxy.',
   ),
   administration: note(
-    'The admin:, kms: and sts: actions are not imported, and no imported user is an administrator. For one, run: predastore key create',
+    'The admin:, kms: and sts: actions are not imported, and no imported user is an administrator. For one, run: predastore key add',
   ),
   replication: note(
-    'The rights to configure replication and to write replicas are not imported. For a replicating site, run: predastore key create --replication',
+    'The rights to configure replication and to write replicas are not imported. For a replicating site, run: predastore key add --replication',
   ),
   missingPolicy: (policy: string) =>
     note(`The attached policy ${policy} does not exist, and is ignored as at MinIO.`),
@@ -65,6 +65,6 @@ export const DIFFERENCES = {
   ),
   absent: note('No longer in the archive, so the key is inactive. Add --delete to remove its user.'),
   otherKeys: loss(
-    'The user has further keys that were created here, and they still work. Revoke them with predastore key revoke, or remove the user.',
+    'The user has further keys that were created here, and they still work. Revoke them with predastore key remove, or remove the user.',
   ),
 } as const;
