@@ -1,10 +1,10 @@
 // Every command of the README runs as typed, against real nodes, `aws` and `nats`. Only what a reader must
-// replace is replaced: addresses, paths and the join token. Some commands are run by other tests, and a
+// replace is replaced: addresses and paths. Some commands are run by other tests, and a
 // command that no test runs fails the first test here.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
@@ -18,9 +18,9 @@ import { Deployment, WAIT_MS } from '../../support/recovery/deployment.ts';
 import { until } from '../../support/until.ts';
 
 const README = readFileSync('README.md', 'utf8');
-const SECTIONS = documentedSections('../README.md');
-const IN_A_CLONE = ['Quick start', 'Snapshots, change feed and webhooks'];
-const ON_MACHINES = 'Production use';
+const SECTIONS = documentedSections('../../README.md');
+const IN_A_CLONE = 'From a clone';
+const ON_A_MACHINE = 'Install';
 const IN_A_CONTAINER = 'In a container';
 
 /** Commands that need more than these tests have, each with the file that runs it and the text that does. */
@@ -42,10 +42,11 @@ const runHere = (heading: string): string[] => commandsOf(heading).filter((line)
 
 test('a test runs every command of the README', () => {
   expect(new Set(README.match(/^ *```.+/gm))).toEqual(new Set(['```sh']));
-  expect(new Set(SECTIONS.keys())).toEqual(new Set([...IN_A_CLONE, ON_MACHINES, IN_A_CONTAINER]));
-  // `make test-image` builds the image, and runs this block in host/image.test.ts.
+  expect(new Set(SECTIONS.keys())).toEqual(new Set([IN_A_CLONE, ON_A_MACHINE, IN_A_CONTAINER]));
+  // `make test-image` runs these blocks in host/image.test.ts.
+  const [load] = documentedCommands('containers.md', 'Load the image', 1);
   const [start] = documentedCommands('containers.md', 'Start a store', 3);
-  expect(SECTIONS.get(IN_A_CONTAINER)).toEqual([`make image\n${start}`]);
+  expect(SECTIONS.get(IN_A_CONTAINER)).toEqual([`${load}${start}`]);
 
   for (const [command, [file, text]] of Object.entries(RUN_ELSEWHERE)) {
     expect([...SECTIONS.keys()].flatMap(commandsOf)).toContain(command);
@@ -60,13 +61,9 @@ const hasNats = isInstalled('nats', '--version');
 const DONE = 'the last command has ended';
 
 function scriptOfClone(directory: string): string {
-  const [dev, ...others] = IN_A_CLONE.flatMap(runHere).filter((line) => hasNats || !line.startsWith('nats '));
-  const secondTerminal = others
-    .join('\n')
-    .replaceAll(' /tmp/', ` ${directory}/`)
-    .replaceAll('https://hooks.example.com', 'https://127.0.0.1:9');
+  const [dev, ...others] = runHere(IN_A_CLONE).filter((line) => hasNats || !line.startsWith('nats '));
+  const secondTerminal = others.join('\n').replaceAll(' /tmp/', ` ${directory}/`);
   return `ip link set lo up
-    shopt -s expand_aliases
     # Another build would replace the programs that other tests are running.
     make() { command make -o build "$@"; }
     # An eval succeeds even if the command in it has failed.
@@ -104,10 +101,8 @@ function scriptOfClone(directory: string): string {
       expect(output).toContain(DONE);
       expect(output).not.toMatch(/FAILED|Error-Code/);
       expect(output).toContain('no admin rights');
-      expect(output).toContain(README.slice(0, README.indexOf('\n##')));
-      if (hasNats) expect(output).toContain('"ContentLength":5');
-      expect(output).toContain('1 object restored');
-      await until(() => /^put +docs\/README.md$/m.test(output), WAIT_MS);
+      expect(output).toContain('to s3://photos/LICENSE');
+      if (hasNats) expect(output).toContain(`"ContentLength":${statSync('LICENSE').size}`);
     } finally {
       shell.kill('SIGKILL');
       await closed;
@@ -118,28 +113,18 @@ function scriptOfClone(directory: string): string {
 );
 
 test(
-  'the commands for three machines',
+  'the commands for an installed machine',
   async () => {
     const machines = await Machines.create();
     const site = new Deployment(machines);
-    const [init, token, join, ...rest] = runHere(ON_MACHINES);
-    const setUpMachine = async (command: string): Promise<void> => {
-      const machine = machines.add();
-      await site.run(machine, `${command} ${machine.setupFlags.join(' ')}`);
-      site.members.push(machine);
-    };
+    const [init, ...rest] = runHere(ON_A_MACHINE);
     try {
-      await setUpMachine(init!);
-      while (site.members.length < 3) {
-        const [printed = '', secret = ''] = /^echo (\S+) .*$/m.exec(await site.run(site.first, token!)) ?? [];
-        expect(printed).toBe(join!.replace('pdjoin1_…', secret));
-        await setUpMachine(printed);
-      }
-      // The metadata is about to move to three servers, which would interrupt the following commands.
-      const { caught_up: isCaughtUp, metadata_nodes: holders } = await site.health(() => true);
-      expect(isCaughtUp && holders.length < 3).toBe(false);
-      expect(await site.run(site.first, rest.join('\n'))).toContain('no admin rights');
-      expect((await site.health()).failures_tolerated).toBe(1);
+      const machine = machines.add();
+      await site.run(machine, `${init} ${machine.setupFlags.join(' ')}`);
+      site.members.push(machine);
+      const output = await site.run(machine, rest.join('\n'));
+      expect(output).toMatch(/^hello$/m);
+      expect(output).toContain('no admin rights');
     } finally {
       await site.close();
     }
