@@ -115,7 +115,7 @@ export class AccessKeyChanges {
   readonly limit = async (request: RequestOf<'AdminLimitKey'>): Promise<Description> => {
     const { access_key_id: id } = request;
     const changed = await this.#parts.keys.change(id, (before) => {
-      refuseDerived(before);
+      refuseDerived(before, before.derived && this.#parts.keys.get(before.derived.user));
       const { policy: _policy, expires: _expires, ...rest } = before;
       return { ...rest, ...this.#limits(request, before) };
     });
@@ -266,15 +266,20 @@ function originOf(account: string, { user, creators, role }: KeyDerivation): Par
 }
 
 /** A limit on one key would have no effect: its holder could use or create another key of the user. */
-function refuseDerived({ id, name, derived, iam }: AccessKeyRecord): void {
+function refuseDerived(key: AccessKeyRecord, user: AccessKeyRecord | undefined): void {
+  const { id, name, derived, iam } = key;
   if (iam !== undefined)
     throw invalidRequest(
-      `${id} is the user ${name}, whose policies its account manages. End it with key remove.`,
+      `${id} is the user ${name}, whose policies its account manages. Remove it with "predastore user remove".`,
     );
   if (derived === undefined) return;
   const role = derived.role?.name;
   if (role !== undefined)
     throw invalidRequest(`${id} has the permissions of the role ${role}. Change that role.`);
+  if (isFirstKeyOf(key, user) && user.iam !== undefined)
+    throw invalidRequest(
+      `${id} has the permissions of the user ${user.name}. Change them with "predastore user add --update", or through the IAM API.`,
+    );
   const remedy =
     derived.userCreated === undefined ? 'Change its entry in the configuration file' : 'Limit that key';
   throw invalidRequest(

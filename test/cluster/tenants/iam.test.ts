@@ -361,13 +361,17 @@ test('a Deny on the tag of a user or role applies as soon as it is tagged', asyn
   expect(await outcomes()).toEqual(['AccessDenied', 'AccessDenied']);
 });
 
-test('an operator sees a user in the list of keys, and ends it', async () => {
+test('an operator sees a user by its name, and ends it', async () => {
   const user = await userWithKey(await operatorsKey(), 'unwanted');
-  const line = (await cluster.predastore('key', 'list')).text
-    .split('\n')
-    .find((one) => one.startsWith('PDSU') && one.includes('unwanted'));
-  expect(line).toContain('the IAM user unwanted');
-  const entry = { access_key_id: /PDSU\w+/.exec(line)[0] };
+  const { text } = await cluster.predastore('key', 'list');
+  expect(text).toContain('key of the user unwanted');
+  expect(text).not.toMatch(/^PDSU/m);
+  const listed = JSON.parse((await cluster.predastore('key', 'list', '--json')).text);
+  const { access_key_id: keyId } = listed.find((one) => one.user_name === 'unwanted');
+  await expect(cluster.ask(1, 'AdminLimitKey', { access_key_id: keyId, policy: '' })).rejects.toThrow(
+    'the permissions of the user unwanted',
+  );
+  const entry = { access_key_id: listed.find((one) => one.is_user && one.name === 'unwanted').access_key_id };
   await expect(cluster.ask(1, 'AdminLimitKey', { ...entry, policy: '' })).rejects.toThrow(
     'its account manages',
   );

@@ -271,7 +271,7 @@ test('an account is created once, and options and listings use its name', async 
   expect(stdout).toMatch(new RegExp(`acme +${account} +1 +1 +1 +0`));
   expect(stdout).toMatch(/Quota +at most 500/);
   expect(stderr).not.toContain('administrator');
-  expect((await run('key list --account acme')).stdout.match(/\(acme\)/g)).toHaveLength(3);
+  expect((await run('key list --account acme')).stdout.match(/\(acme\)/g)).toHaveLength(2);
   expect((await run('du')).stdout).toContain(`account ${account} (acme): at most`);
   expect((await run('ls --account acme')).stdout.trim()).toMatch(/^[^\n]*acme-orders[^\n]*$/);
   await json('role add reader --account acme --read-only --trust-account acme');

@@ -78,8 +78,11 @@ async function list(calls: NodeCalls, { flags, label }: Asked): Promise<void> {
   const keys = pages
     .flatMap((page) => page.keys)
     .filter(({ account }) => account === (flags.account ?? account));
-  const lines = keys.map((one) => `${one.access_key_id}  ${describe(one, label)}`);
-  report(flags, keys, keys.length === 0 ? ['no keys other than those in the configuration file'] : lines);
+  // `user list` shows the users. The JSON keeps their records, which scripts of earlier releases read.
+  const lines = keys
+    .filter((one) => one.is_user !== true)
+    .map((one) => `${one.access_key_id}  ${describe(one, label)}`);
+  report(flags, keys, lines.length === 0 ? ['no keys other than those in the configuration file'] : lines);
 }
 
 async function find(calls: NodeCalls, id: string): Promise<Key> {

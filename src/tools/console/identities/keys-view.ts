@@ -24,7 +24,8 @@ const STATUS_TEXTS = {
 export function keysView({ session }: App): HTMLElement {
   return listPage({
     title: 'Access keys',
-    about: 'Keys in the configuration of the nodes are not shown here.',
+    about:
+      'Users and their permissions are on the Accounts tab. Keys in the configuration of the nodes are not shown here.',
     action: 'New key',
     create: (reload) => openNewKey(session, reload),
     list: (reload) => keyTable(session, reload),
@@ -32,18 +33,13 @@ export function keysView({ session }: App): HTMLElement {
 }
 
 async function keyTable(session: Session, reload: () => void): Promise<Child> {
-  const keys = await listKeys(session);
+  // The reply also has a record for each user, which is no key.
+  const keys = (await listKeys(session)).filter((key) => key.is_user !== true);
   if (keys.length === 0) return h('p', { class: 'empty' }, 'No access keys have been created yet.');
   const names = ['Name', 'Key', 'Account', 'Permissions', 'Expires', ''];
   const rows = keys.map((key): readonly Child[] => [
-    key.name === '' ? '–' : key.name,
-    h(
-      'div',
-      {},
-      h('code', {}, key.access_key_id),
-      key.status && h('small', {}, STATUS_TEXTS[key.status]),
-      key.is_user === true ? h('small', {}, 'a user from IAM') : undefined,
-    ),
+    nameOf(key),
+    h('div', {}, h('code', {}, key.access_key_id), key.status && h('small', {}, STATUS_TEXTS[key.status])),
     key.account,
     permissionsOf(key),
     key.expires === '' ? 'never' : dayText(key.expires),
@@ -57,17 +53,28 @@ async function keyTable(session: Session, reload: () => void): Promise<Child> {
   return h('div', { class: 'card' }, stackedTable(names, rows));
 }
 
-/** A key that a tenant created has no limits of its own. */
-function permissionsOf({ user, limited, scope, is_admin: isAdmin }: Key): Child {
+function nameOf({ name, user_name: userName }: Key): Child {
+  if (userName !== undefined) return h('div', {}, userName, h('small', {}, 'user'));
+  return name === '' ? '–' : name;
+}
+
+/** A key of a user, or one that a tenant created, has no limits of its own. */
+function permissionsOf({ user, user_name: userName, limited, scope, is_admin: isAdmin }: Key): Child {
   if (isAdmin === true) return h('span', { class: 'state careful' }, 'administrator');
+  if (userName !== undefined) return `those of the user ${userName}`;
   if (user !== undefined) return `those of ${user}`;
   if (scope !== undefined) return scopeText(scope);
   return limited ? 'as defined by its policy' : 'all permissions of its account';
 }
 
-function revoke(session: Session, { access_key_id: id, name }: Key, reload: () => void): void {
+function revoke(
+  session: Session,
+  { access_key_id: id, name, user_name: userName }: Key,
+  reload: () => void,
+): void {
   attempt(async () => {
-    const text = `Every node refuses ${name === '' ? id : name}, and the keys that it created, from now on. This cannot be undone.`;
+    const what = userName === undefined ? name || id : `the key ${id} of the user ${userName}`;
+    const text = `Every node refuses ${what}, and the keys that it created, from now on. This cannot be undone.`;
     if (!(await ask({ title: 'Revoke the key?', text, action: 'Revoke', isHarmful: true }))) return;
     await session.admin('AdminRevokeKey', { access_key_id: id });
     note('The key was revoked.');
