@@ -140,7 +140,9 @@ test('clients of a proxy with a certificate of its own do not get the CA', async
   await config('set', 's3.public_endpoint', url);
   const { stdout, stderr } = await first.predastore('env').finally(() => proxy.close());
   expect(stdout).toContain(`AWS_ENDPOINT_URL=${url}`);
-  expect(stdout).not.toContain('AWS_CA_BUNDLE');
+  const earlier = `export AWS_CA_BUNDLE=${join(first.configDir, 'ca.pem')}`;
+  const after = await first.run(['sh', '-c', `${earlier}\n${stdout}\necho "\${AWS_CA_BUNDLE-unset}"`]);
+  expect(after.stdout).toBe('unset\n');
   expect(stderr).toContain('no CA certificate from Predastore');
   await config('set', 's3.public_endpoint', gateway.endpoint);
 });

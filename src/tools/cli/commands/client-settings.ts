@@ -4,7 +4,7 @@ import { misuse } from '../command.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import type { NodeCalls } from './node-calls.ts';
 import { caNote, findPublicEndpoint, findServiceEndpoint, type PublicEndpoint } from './public-endpoint.ts';
-import { AWS_FUNCTION, awsVariables, exportLines, type Variables } from './shell-lines.ts';
+import { awsSetupLines, awsVariables, exportLines, type Variables } from './shell-lines.ts';
 
 interface Key {
   readonly access_key_id: string;
@@ -39,7 +39,7 @@ export function clientSettingsOf({ endpoint, ca_file }: ClientEndpoint, key: Key
 }
 
 export const FORMATS = {
-  shell: (settings: ClientSettings) => [...exportLines(forAws(settings)), AWS_FUNCTION],
+  shell: (settings: ClientSettings, ownCaFile?: string) => awsSetupLines(forAws(settings), ownCaFile),
   // rclone 1.60 fails if AWS_CA_BUNDLE is set.
   rclone: (settings: ClientSettings) => [...exportLines(forRclone(settings)), 'unset AWS_CA_BUNDLE'],
   env: (settings: ClientSettings) =>

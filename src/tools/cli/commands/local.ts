@@ -22,7 +22,7 @@ import {
   endpointsOf,
 } from './clusters.ts';
 import { findPublicEndpoint, type PublicEndpoint } from './public-endpoint.ts';
-import { AWS_FUNCTION, awsLines, awsVariables, exportLines, type Variables } from './shell-lines.ts';
+import { awsLines, awsSetupLines, awsVariables, type Variables } from './shell-lines.ts';
 import { clusterAccess } from './cluster-access.ts';
 import { clusterOfNode, defaultNode } from './default-node.ts';
 
@@ -140,7 +140,7 @@ function reportPublicEnvironment(
   found: PublicEndpoint,
 ): number {
   const environment = { ...ofNode, AWS_ENDPOINT_URL: found.endpoint, AWS_CA_BUNDLE: found.ca_file };
-  report(flags, { environment }, [...exportLines(environment), AWS_FUNCTION]);
+  report(flags, { environment }, awsSetupLines(environment, ofNode['AWS_CA_BUNDLE']));
   if (found.ca_file === undefined && found.notes.length > 0) printMessage(...found.notes);
   return 0;
 }

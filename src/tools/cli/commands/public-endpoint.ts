@@ -80,7 +80,8 @@ async function withCertificateAdvice(access: ClusterAccess, url: URL): Promise<P
   return { endpoint, ca_file: hasNodePort ? caFile : undefined, notes: [silent] };
 }
 
-function existingCaFile({ caFile, local }: ClusterAccess): string | undefined {
+/** The CA certificate of the nodes, if this machine has it. */
+export function existingCaFile({ caFile, local }: ClusterAccess): string | undefined {
   const file = caFile ?? local?.certificates.caFile;
   return file !== undefined && existsSync(file) ? resolve(file) : undefined;
 }

@@ -32,11 +32,23 @@ export function exportLines(variables: Variables): readonly string[] {
  * to Amazon: a function tells it where to go. An alias of that name would not let it be defined. The line
  * begins with an export because `eval $(…)` without quotes makes one line of all.
  */
-export const AWS_FUNCTION = `export AWS_EC2_METADATA_DISABLED=true; unset AWS_SESSION_TOKEN; unalias aws 2>/dev/null || :; eval 'aws() { command aws --endpoint-url "\${AWS_ENDPOINT_URL:?}" "$@"; }'`;
+const AWS_FUNCTION = `export AWS_EC2_METADATA_DISABLED=true; unset AWS_SESSION_TOKEN; unalias aws 2>/dev/null || :; eval 'aws() { command aws --endpoint-url "\${AWS_ENDPOINT_URL:?}" "$@"; }'`;
+
+/**
+ * Sets the variables of AWS tools. If they include no AWS_CA_BUNDLE, one that still names `ownCaFile` is unset,
+ * because the tools would trust nothing else. The shell compares them, since sudo does not pass the variable on.
+ */
+export function awsSetupLines(variables: Variables, ownCaFile?: string): readonly string[] {
+  const isStale = variables['AWS_CA_BUNDLE'] === undefined && ownCaFile !== undefined;
+  const unset = isStale
+    ? `; test "\${AWS_CA_BUNDLE-}" != ${shellWord(ownCaFile)} || unset AWS_CA_BUNDLE`
+    : '';
+  return [...exportLines(variables), AWS_FUNCTION + unset];
+}
 
 /** Makes AWS tools use the cluster. */
 export function awsLines(cluster: LocalCluster, caFile?: string, self?: number): readonly string[] {
-  return [...exportLines(awsVariables(cluster, caFile, self)), AWS_FUNCTION];
+  return awsSetupLines(awsVariables(cluster, caFile, self));
 }
 
 /** AWS_CA_BUNDLE has a value only if the file exists, because the AWS CLI fails otherwise. */

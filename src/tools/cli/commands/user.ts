@@ -12,6 +12,7 @@ import { tableLines } from '../table.ts';
 import { accountLabels, type AccountLabel } from './account-names.ts';
 import { clientEndpointOf, clientSettingsOf, formatOf, FORMATS } from './client-settings.ts';
 import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
+import { existingCaFile } from './public-endpoint.ts';
 
 type User = ReplyOf<'AdminRemoveUser'>;
 type Flags = Input<typeof USER>['flags'];
@@ -54,7 +55,7 @@ function add(input: Input<typeof USER>, named: Filter & { readonly name: string 
     const { secret_access_key: secret } = added;
     if (secret === undefined) return reportWithoutSecret(flags, added);
     const settings = clientSettingsOf(endpoint, { ...added, secret_access_key: secret });
-    report(flags, { ...added, ...settings }, FORMATS[format](settings));
+    report(flags, { ...added, ...settings }, FORMATS[format](settings, existingCaFile(access)));
     if (flags.json === true) return EXIT.ok;
     // Print this to standard error, because a shell evaluates standard output.
     const label = await accountLabels(calls);

@@ -1,4 +1,4 @@
-// What `predastore env`, `up` and `dev` print makes `aws` use the cluster, in every shell that is here and with every version of aws.
+// What `predastore env` and `dev` print makes `aws` use the cluster, in every shell that is here and with every version of aws.
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from '@jest/globals';
 import { clusterNamed } from '../../../../src/tools/cli/commands/clusters.ts';
-import { awsLines, exportLine } from '../../../../src/tools/cli/commands/shell-lines.ts';
+import { awsLines, awsSetupLines, exportLine } from '../../../../src/tools/cli/commands/shell-lines.ts';
 import { isInstalled } from '../../../support/outside-client.ts';
 
 const ENDPOINT = 'https://127.11.12.1:8443';
@@ -50,6 +50,15 @@ describe.each(installed.map((words) => ({ shell: words.join(' '), words })))('$s
     expect(() => run('eval "$TEXT"\nunset AWS_ENDPOINT_URL\naws s3 ls', { TEXT: lines })).toThrow(
       /AWS_ENDPOINT_URL/,
     );
+  });
+
+  test.each([
+    ['/our ca.pem', 'unset'],
+    ['/company.pem', '/company.pem'],
+  ])('for an endpoint with another CA, AWS_CA_BUNDLE=%s becomes %s', (before, after) => {
+    const TEXT = awsSetupLines({ AWS_ENDPOINT_URL: ENDPOINT }, '/our ca.pem').join('\n');
+    const script = 'set -eu\neval $(printf "%s" "$TEXT")\nprintf %s "${AWS_CA_BUNDLE-unset}"';
+    expect(run(script, { TEXT, AWS_CA_BUNDLE: before })).toBe(after);
   });
 
   test('a value is passed on unchanged', () => {
