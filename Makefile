@@ -95,7 +95,7 @@ docs: build ## the manual as a static site with search, in dist/site; fetches md
 	@node dist/scripts/docs/build-site.js
 
 certs: build ## make certificates for a cluster on this machine
-	@./bin/predastore certs $(CLUSTER)
+	@./bin/predastore dev certs $(CLUSTER)
 
 bench: build ## measure a cluster
 	./scripts/bench.sh $(CLUSTER)

@@ -180,7 +180,7 @@ const vaultRedirect: Check = (address) =>
     : [`has "${address}"`, 'Use HTTPS addresses like "https://10.0.0.10:8200".'];
 
 export const VAULT = table(
-  'External KMS: a HashiCorp Vault or OpenBao whose transit engine wraps SSE-KMS keys (`predastore kms create --vault-key`).',
+  'External KMS: a HashiCorp Vault or OpenBao whose transit engine wraps SSE-KMS keys (`predastore kms add --vault-key`).',
   {
     address: text('Vault URL, such as "https://10.0.0.9:8200". It may include a path.', {
       required: true,

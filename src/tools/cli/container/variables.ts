@@ -20,7 +20,7 @@ import type { MinioStore } from './minio-store.ts';
 const ID_NAMES = ['PREDASTORE_ACCESS_KEY_ID', 'MINIO_ROOT_USER', 'MINIO_ACCESS_KEY'];
 const SECRET_NAMES = ['PREDASTORE_SECRET_ACCESS_KEY', 'MINIO_ROOT_PASSWORD', 'MINIO_SECRET_KEY'];
 const REGION_NAMES = ['PREDASTORE_REGION', 'MINIO_SITE_REGION', 'MINIO_REGION_NAME', 'MINIO_REGION'];
-/** The same as for a key that `predastore key create` imports. */
+/** The same as for a key that `predastore key add` imports. */
 const SECRET_LENGTH = { min: 8, max: 128 };
 const MINIO_DEFAULT_KEY = { id: 'minioadmin', secret: 'minioadmin' };
 export const ALLOW_DEFAULT_KEY = 'set PREDASTORE_ALLOW_MINIOADMIN=on to allow minioadmin, for tests only';
