@@ -1,5 +1,5 @@
 // Rebuilds metadata from the shards and, optionally, a metadata backup, for a cluster that has lost JetStream
-// and every view. See docs/guide/recovery.md.
+// and every view. See docs/reference/recovered-data.md.
 //
 // The rebuild reads the records embedded in the shards of every local node and builds a view from them. With
 // `applies`, it installs that view on the node that will restore the stream. Nodes on other machines

@@ -1,5 +1,5 @@
 // Decides whose answers a starting node needs before it trusts the metadata stream, and words what it tells
-// the operator meanwhile. All functions are pure. docs/guide/cluster.md gives the reasons.
+// the operator meanwhile. All functions are pure. docs/internals/restored-nodes.md gives the reasons.
 
 import type { NodeId } from '../../base/core/ids.ts';
 import type { StoredData } from './peer-views.ts';

@@ -14,6 +14,7 @@ import {
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { recordOf } from '../../../src/storage/data-directory/process-record.ts';
 import { PREDASTORE } from '../../support/cluster.ts';
+import { documentedCommands } from '../../support/documented-commands.ts';
 import { Machines } from '../../support/machines.ts';
 import { followRemedy } from '../../support/remedies.ts';
 import { until } from '../../support/until.ts';
@@ -52,9 +53,9 @@ async function expectObjects(machine) {
   }
 }
 
-/** Runs `node replace` on the first machine, and the line that it prints on `successor`. */
-async function replace(successor, ...args) {
-  const line = [PREDASTORE, 'node', 'replace', ...args, '--config-dir', first.configDir];
+/** Runs a `node replace` command on the first machine, and the line that it prints on `successor`. */
+async function replace(successor, command) {
+  const line = [PREDASTORE, ...command.trim().split(' ').slice(1), '--config-dir', first.configDir];
   const child = spawn(process.execPath, line, { env: {} });
   started.push(child);
   const printed = { stdout: '', stderr: '' };
@@ -111,10 +112,9 @@ test('a dead machine blocks a restart, is replaced with --force, and is reset on
     'status',
     'If it is permanently lost, replace its machine',
     async ({ command }) => {
-      const { stdout } = await replace(
-        machines.add(),
-        ...command('predastore node replace').split(' ').slice(3),
-      );
+      const [documented] = documentedCommands('recovery.md', 'A lost machine', 1);
+      expect(command('predastore node replace')).toBe(documented.trim());
+      const { stdout } = await replace(machines.add(), documented);
       expect(stdout).toContain('Node 3 is removed, and node 4 has replaced it.');
     },
   );
@@ -133,7 +133,7 @@ test('a machine that was reset replaces a living one, whose reset deletes only i
   mkdirSync(disk);
   await second.json('disk', 'add', disk);
   writeFileSync(join(disk, 'notes.txt'), '');
-  await replace(third, '2');
+  await replace(third, ...documentedCommands('maintenance.md', 'Replace a machine', 1));
   expect((await first.json('metadata')).members.map(({ node }) => node)).toEqual([1, 4, 5]);
   expect(await first.json('node', 'retire', '2')).toEqual({ node: 2, removed: true });
   const { nodeDir } = second;

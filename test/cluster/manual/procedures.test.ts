@@ -51,6 +51,7 @@ test('the filters of "Expire objects" are accepted', async () => {
 test(
   'Survive the loss of any disk',
   async () => {
+    await follow('disks.md', 'Add a disk', 1);
     await follow('disks.md', 'Survive the loss of any disk', 1);
     expect((await site.health()).reasons.join()).toContain('survive 1 failed disk');
   },
@@ -63,7 +64,7 @@ test(
     await site.first.kill();
     rmSync(join(site.mountPoints, 'disk2'), { recursive: true });
     await site.first.start();
-    await follow('disks.md', 'A disk that held only shards', 2);
+    await follow('recovery.md', 'A disk that held only shards', 2);
     expect((await site.health()).reasons.join()).toContain('survive 1 failed disk');
     await site.expectIntact();
   },
@@ -75,7 +76,7 @@ test(
   async () => {
     await site.first.kill();
     site.reinstall(site.first);
-    await follow('disks.md', 'The disk with the data directory or the metadata', 1);
+    await follow('recovery.md', 'The disk with the data directory or the metadata', 1);
     const [plan, apply, ...checks] = documentedCommands('recovery.md', 'Recover a node or a cluster', 4);
     const steps = [plan, apply].map((step) => `${step.trim()} --disk /mnt/disk2/predastore\n`);
     await site.run(site.first, [...steps, 'systemctl start predastore\n', ...checks].join(''));

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { probeEndpoint, READY_PATH } from '../../../src/tools/cli/local/endpoint-probe.ts';
+import { documentedCommands } from '../../support/documented-commands.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { followRemedy } from '../../support/remedies.ts';
 import { until, untilValue } from '../../support/until.ts';
@@ -57,8 +58,8 @@ test('two members restore the stream, and a new machine replaces the third', asy
 
   const fourth = machines.add();
   await fourth.join(first);
-  await first.json('metadata', 'remove', '3', '--force');
-  await first.json('node', 'remove', '3', '--force');
+  const removal = documentedCommands('recovery.md', 'Options', 1);
+  expect(await first.run(['sh', '-ec', ...removal])).toMatchObject({ code: 0 });
   await caughtUp();
   expect(await read(fourth)).toBe('before');
   // Two members serve without the first only if the stream has three replicas again.

@@ -247,7 +247,10 @@ test('"Rebuild a damaged index" and "Replace a view" bring back a node with both
 }, 240_000);
 
 test('"Back up the data directories" restores the cluster; a view that survived is fenced until "Replace a view"', async () => {
-  const commands = documentedCommands('recovery.md', 'Back up the data directories', 2);
+  const commands = [
+    ...documentedCommands('backups.md', 'Back up the data directories', 1),
+    ...documentedCommands('recovery.md', 'Restore the data directories', 1),
+  ];
   const [replaceView] = EARLIER_PROCEDURES['Replace a view'];
   const [backUp, restore] = commands.map((text) => async () => {
     // The nodes share a base path here, so each one has it to itself for a moment.

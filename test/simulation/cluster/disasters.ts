@@ -6,7 +6,7 @@ import type { Context } from './context.ts';
 import { loseShardDisk, loseWhileOff, endOutages, mirrorsOf } from './faults.ts';
 import { DATA_DIRECTORY } from './host.ts';
 
-/** A view or a mirror may lack its last changes for 5 s (docs/guide/recovery.md). */
+/** A view or a mirror may lack its last changes for 5 s (docs/reference/recovered-data.md). */
 const VIEW_LAG_MS = 6_000;
 /** The recovered nodes get this long before the operator turns to the others. */
 const PARTIAL_RECOVERY_MS = 30_000;

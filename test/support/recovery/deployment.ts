@@ -199,12 +199,12 @@ export class Deployment {
 
   /** The machine must be stopped. Its second disk is not part of the archive. */
   async backUp(machine: Machine): Promise<void> {
-    await this.run(machine, documentedCommands('recovery.md', 'Back up the data directories', 2)[0]!);
+    await this.run(machine, documentedCommands('backups.md', 'Back up the data directories', 1)[0]!);
   }
 
   async restore(machine: Machine): Promise<void> {
     this.noteLoss(machine);
-    await this.run(machine, documentedCommands('recovery.md', 'Back up the data directories', 2)[1]!);
+    await this.run(machine, documentedCommands('recovery.md', 'Restore the data directories', 1)[0]!);
   }
 
   /** Puts the copy of the configuration and keys that was kept off the machine into place. */

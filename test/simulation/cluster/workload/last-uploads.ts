@@ -1,4 +1,4 @@
-// Checks the promise of docs/guide/recovery.md that uploads return from their shards when the metadata is
+// Checks the promise of docs/reference/recovered-data.md that uploads return from their shards when the metadata is
 // lost.
 
 import type { Bucket } from './bucket.ts';
