@@ -238,7 +238,7 @@ export class Operator {
 
   /**
    * Replaces a disk that is lost. One that works again is taken back, if need be by a restart. A node tries
-   * its only disk again within seconds (docs/guide/disks.md), and a restart would hide that it does not
+   * its only disk again within seconds (docs/reference/disk-states.md), and a restart would hide that it does not
    * recover.
    */
   async #repairDisk(disk: string, node: string): Promise<void> {

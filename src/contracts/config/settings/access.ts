@@ -245,7 +245,7 @@ export const SITE = table(
     ...SECRET,
     // An empty list allows nothing. Without a list the metadata decides (replication/sites/site-access.ts).
     accounts: list(
-      'Accounts that may use the site, or ["*"]. The default is one account (docs/guide/replication.md).',
+      'Accounts that may use the site, or ["*"]. The default is one account (docs/reference/replication-rules.md).',
       { check: each(/^([0-9]{12}|\*)$/, 'twelve digits or "*"', 'Correct it.') },
     ),
     buckets: list('Source buckets that may use it; patterns with * and ? are allowed.', {
