@@ -18,7 +18,8 @@ export interface NatsResources {
 /**
  * Builds the environment of a nats-server. More Go processors than cores let the kernel, whose time slices
  * are shorter than Go's 10 ms, schedule small messages between bulk transfers. Memory is limited because Go
- * would otherwise grow to twice the live heap, and a server that the kernel kills must read all streams again.
+ * would otherwise grow to twice the live heap, and a server that the kernel kills must read all streams
+ * again.
  */
 export function natsEnvironment(
   environment: NodeJS.ProcessEnv,
