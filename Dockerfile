@@ -1,7 +1,7 @@
 # The image of one node, for linux/amd64 and linux/arm64 (docs/guide/containers.md). compose.yaml runs three of them.
 #
 # `make docker` builds every stage. `make image` needs no registry: it puts the last stage on a root file system
-# that it makes from the offline package (scripts/package/image.ts). That stage must therefore run no command.
+# that it makes from the offline package (scripts/package/image.ts). That stage may therefore only hold settings.
 
 # The native core. Where crates.io cannot be reached: `docker build --build-arg NATIVE=off`. Everything runs then, slower.
 FROM node:24-trixie-slim AS core

@@ -1,17 +1,21 @@
 // Builds the native core (src/base/native/core) into dist/native, where src/base/native/addon.ts loads it.
 //
-// Usage: node dist/scripts/build/build-native.js [--beside | --all | --cached]
+// Usage: node dist/scripts/build/build-native.js [--beside | --all | --release | --cached]
 //   (nothing)  builds for this machine if the sources changed; without cargo, the TypeScript fallbacks run
 //   --beside   the same, in the background
 //   --all      builds for Linux on x64 and arm64, with glibc and musl, for `npm pack`; needs rustup and
 //              `pip install ziglang cargo-zigbuild`
+//   --release  builds for the packages of x64 and arm64, with gcc's cross compiler and without a path of this
+//              machine in the binaries
 //   --cached   builds nothing, and uses an earlier build of these sources
 
 import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { homedir } from 'node:os';
+import { join, resolve } from 'node:path';
 import { checksumOf, platformName } from '../../src/base/native/addon.ts';
+import { ARCHITECTURES, NAMES } from '../package/architectures.ts';
 
 const SOURCES = 'src/base/native/core';
 const CACHE = '.cache/native';
@@ -59,20 +63,18 @@ function withChecksum(directory: string): Buffer {
 }
 
 /** Runs cargo, and returns its last error line if it fails. */
-function cargo(command: string, target?: string): string | undefined {
+function cargo(command: string, target?: string, variables: NodeJS.ProcessEnv = {}): string | undefined {
   const where = ['--manifest-path', join(SOURCES, 'Cargo.toml'), '--target-dir', join(CACHE, 'target')];
   const options = [
     '--release',
     '--locked',
     '--quiet',
     ...where,
-    ...(target === undefined ? [] : ['--target', target + (target.endsWith('gnu') ? `.${GLIBC}` : '')]),
+    ...(target === undefined ? [] : ['--target', target]),
   ];
-  // Without the flag a library for musl would hold a C library of its own.
-  const flags = target?.includes('musl') === true ? { RUSTFLAGS: '-C target-feature=-crt-static' } : {};
   const run = spawnSync('cargo', [command, ...options], {
     encoding: 'utf8',
-    env: { ...process.env, ...flags },
+    env: { ...process.env, ...variables },
   });
   if (run.error !== undefined) return 'there is no cargo';
   return run.status === 0 ? undefined : (/^error.*/m.exec(run.stderr)?.[0] ?? 'cargo failed');
@@ -105,7 +107,10 @@ function buildAll(): void {
   for (const [platform, target] of Object.entries(PLATFORMS)) {
     if (existsSync(join(portable, `${platform}.node`))) continue;
     spawnSync('rustup', ['target', 'add', target], { stdio: 'ignore' });
-    const failure = cargo('zigbuild', target);
+    // Without the flag a library for musl would hold a C library of its own.
+    const failure = target.endsWith('musl')
+      ? cargo('zigbuild', target, { RUSTFLAGS: '-C target-feature=-crt-static' })
+      : cargo('zigbuild', `${target}.${GLIBC}`);
     if (failure === undefined)
       place(withChecksum(join(CACHE, 'target', target, 'release')), portable, `${platform}.node`);
     else process.exitCode = 1;
@@ -113,8 +118,30 @@ function buildAll(): void {
   }
 }
 
+function buildForRelease(): void {
+  const places = { [process.env['CARGO_HOME'] ?? join(homedir(), '.cargo')]: '/cargo', '.': '/predastore' };
+  const flags = Object.entries(places).map(([from, to]) => `--remap-path-prefix=${resolve(from)}=${to}`);
+  for (const architecture of ARCHITECTURES) {
+    const { rust, gnu } = NAMES[architecture];
+    const failure = cargo('build', rust, {
+      // This variable also overrides the builder's own flags, such as those for the builder's processor.
+      CARGO_ENCODED_RUSTFLAGS: flags.join('\u001f'),
+      [`CARGO_TARGET_${rust.toUpperCase().replaceAll('-', '_')}_LINKER`]: `${gnu}-gcc`,
+    });
+    const platform = `linux-${architecture}-gnu`;
+    if (failure !== undefined) {
+      console.error(`${platform}: ${failure}. It needs ${gnu}-gcc and \`rustup target add ${rust}\`.`);
+      process.exitCode = 1;
+      return;
+    }
+    place(withChecksum(join(CACHE, 'target', rust, 'release')), built, `${platform}.node`);
+    console.log(`${platform}: built`);
+  }
+}
+
 const [mode] = process.argv.slice(2);
 if (mode === '--all') buildAll();
+else if (mode === '--release') buildForRelease();
 else if (mode === '--beside') buildBeside();
 else if (mode !== '--cached') buildHere();
 // A binary that was built from other sources must not be loaded.

@@ -1,9 +1,8 @@
 // Replaces the compiled opentelemetry.ts with a bundle of the parts of OpenTelemetry that it names, and writes
 // the licences of the bundled packages next to it. compile.sh runs this after the compiler.
 
-import { writeFileSync } from 'node:fs';
 import { buildSync } from 'esbuild';
-import { bundledLicences } from './bundled-licences.ts';
+import { recordBundledPackages } from './bundled-packages.ts';
 
 const MODULE = 'src/base/platform/tracing/opentelemetry';
 
@@ -25,4 +24,4 @@ const { metafile } = buildSync({
   logLevel: 'warning',
 });
 
-writeFileSync(`dist/${MODULE}.LICENSE`, bundledLicences(metafile));
+recordBundledPackages(`dist/${MODULE}`, metafile);

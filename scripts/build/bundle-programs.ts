@@ -10,13 +10,13 @@
 // each original module, so paths relative to a module keep their meaning.
 
 import { execFile } from 'node:child_process';
-import { copyFile, readFile, rm, writeFile } from 'node:fs/promises';
+import { copyFile, readFile, rm } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { build, type Plugin } from 'esbuild';
 import { PROJECT_DIRECTORY } from '../../src/base/platform/version.ts';
 import { NODE_PROCESS_FLAGS } from '../../src/base/platform/process-flags.ts';
-import { bundledLicences } from './bundled-licences.ts';
+import { recordBundledPackages } from './bundled-packages.ts';
 
 const COMPILED = join(PROJECT_DIRECTORY, 'dist/src');
 const BIN = join(COMPILED, 'bin');
@@ -111,7 +111,7 @@ async function bundle({ name, flags, externalPackages, loadCommonModules }: Prog
   });
   // esbuild only warns of code that it cannot translate, such as another use of `import.meta`.
   if (warnings.length > 0) process.exitCode = 1;
-  await writeFile(join(BIN, `${name}.bundle.LICENSE`), bundledLicences(metafile));
+  recordBundledPackages(join(BIN, `${name}.bundle`), metafile);
   await copyFile(join(PROJECT_DIRECTORY, 'scripts/build/run-bundle.cjs'), entry);
   const script = 'require(process.argv[1]).writeCodeCache()';
   await promisify(execFile)(process.execPath, [...flags, '-e', script, entry]);

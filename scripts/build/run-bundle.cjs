@@ -12,8 +12,8 @@ const BUNDLE = __filename.replace(/cjs$/, 'bundle.cjs');
 const CACHE = __filename.replace(/cjs$/, 'bundle.cache');
 
 /** The bundle is one function expression. */
-function compile(cachedData) {
-  return new Script(readFileSync(BUNDLE, 'utf8'), { filename: BUNDLE, cachedData });
+function compile(filename, cachedData) {
+  return new Script(readFileSync(BUNDLE, 'utf8'), { filename, cachedData });
 }
 
 /** The entry points that bundle-programs.ts defines. */
@@ -25,7 +25,8 @@ function programOf(script) {
 
 async function writeCodeCache() {
   const { setFlagsFromString } = require('node:v8');
-  const script = compile(undefined);
+  // A cache records the name, and must not depend on the directory of the build.
+  const script = compile(require('node:path').basename(BUNDLE), undefined);
   const program = programOf(script);
   // V8 then compiles the methods of a module together with the module, and not at their first call.
   setFlagsFromString('--no-lazy');
@@ -37,7 +38,7 @@ async function writeCodeCache() {
 }
 
 function load() {
-  return compile(existsSync(CACHE) ? readFileSync(CACHE) : undefined);
+  return compile(BUNDLE, existsSync(CACHE) ? readFileSync(CACHE) : undefined);
 }
 
 if (require.main === module) programOf(load()).run();

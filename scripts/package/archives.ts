@@ -4,10 +4,11 @@
 // never replaces or deletes them.
 
 import { createHash } from 'node:crypto';
-import { mkdirSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, rmSync, statSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { NAMES, type Architecture } from './architectures.ts';
 import { LIBRARY_PACKAGES } from './portability.ts';
-import { filesIn, run, write } from './tools.ts';
+import { buildTime, filesIn, packDirectory, run, write } from './tools.ts';
 
 const MAINTAINER_SCRIPTS = ['postinst', 'prerm', 'postrm'];
 const LINKS = {
@@ -20,6 +21,7 @@ const LINKS = {
 export interface ArchivePlan {
   readonly tree: string;
   readonly out: string;
+  readonly architecture: Architecture;
   /** With the Debian revision. */
   readonly version: string;
   readonly isFast: boolean;
@@ -29,29 +31,25 @@ export function buildTarball({ tree, out, isFast }: ArchivePlan): string {
   const installer = join(tree, 'install.sh');
   write(installer, readFileSync('scripts/package/install.sh'), 0o755);
   const file = join(out, `${basename(tree)}.tar.gz`);
-  const options = [
-    '--sort=name',
-    '--owner=0',
-    '--group=0',
-    '--numeric-owner',
-    '-I',
-    `gzip -${isFast ? 1 : 9}`,
-  ];
-  run('tar', [...options, '-cf', file, basename(tree)], dirname(tree));
+  packDirectory(tree, file, isFast);
   rmSync(installer);
   return file;
 }
 
 /** Moves the assembled directory into the package. */
-export function buildDeb({ tree, out, version, isFast }: ArchivePlan): string {
+export function buildDeb(plan: ArchivePlan): string {
+  const { tree, out, version, isFast } = plan;
   const root = join(dirname(tree), 'deb');
   layOut(tree, root);
   const md5sums = filesIn(root).map((name) => {
     const sum = createHash('md5').update(readFileSync(join(root, name)));
     return `${sum.digest('hex')}  ${name}\n`;
   });
-  const architecture = run('dpkg', ['--print-architecture']).trim();
-  const sizeKib = Number.parseInt(run('du', ['-sk', root]));
+  const architecture = NAMES[plan.architecture].debian;
+  const sizeKib = filesIn(root).reduce(
+    (sum, name) => sum + Math.ceil(statSync(join(root, name)).size / 1024),
+    0,
+  );
   write(join(root, 'DEBIAN/control'), controlFile(version, architecture, sizeKib));
   write(join(root, 'DEBIAN/md5sums'), md5sums.join(''));
   for (const name of MAINTAINER_SCRIPTS)
@@ -59,7 +57,11 @@ export function buildDeb({ tree, out, version, isFast }: ArchivePlan): string {
   const file = join(out, `predastore_${version}_${architecture}.deb`);
   // Every dpkg reads gzip and xz. The default differs between distributions.
   const compression = isFast ? ['-Zgzip', '-z1'] : ['-Zxz'];
-  run('dpkg-deb', ['--root-owner-group', ...compression, '--build', root, file]);
+  const time = String(buildTime());
+  run('find', [root, '-exec', 'touch', '--no-dereference', `--date=@${time}`, '{}', '+']);
+  run('dpkg-deb', ['--root-owner-group', ...compression, '--build', root, file], '.', {
+    SOURCE_DATE_EPOCH: time,
+  });
   return file;
 }
 

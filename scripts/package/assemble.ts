@@ -7,8 +7,8 @@
 
 import { copyFileSync, cpSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { platformName } from '../../src/base/native/addon.ts';
 import { NODE_PROCESS_FLAGS } from '../../src/base/platform/process-flags.ts';
+import type { Architecture } from './architectures.ts';
 import { writeLicences } from './licences.ts';
 import { filesIn, run, write } from './tools.ts';
 
@@ -16,44 +16,53 @@ import { filesIn, run, write } from './tools.ts';
 const DEVELOPMENT_FILE = /\.(map|[cm]?ts|tsbuildinfo|c|cc|cpp|h)$/;
 const LAUNCHERS = ['s3d', 'predastore'];
 
+/** The programs to include. Their versions are given, because this machine may be unable to run them. */
 export interface Programs {
-  readonly node: string;
-  readonly natsServer: string;
+  readonly architecture: Architecture;
+  readonly node: { readonly path: string; readonly version: string; readonly abi: string };
+  readonly natsServer: { readonly path: string; readonly version: string };
 }
 
 /** Returns a line with the versions of the included programs. */
 export function assemble(tree: string, programs: Programs): string {
-  copyProduct(tree);
-  write(join(tree, 'libexec/node'), readFileSync(programs.node), 0o755);
-  write(join(tree, 'libexec/nats-server'), readFileSync(programs.natsServer), 0o755);
+  const { architecture, node, natsServer } = programs;
+  copyProduct(tree, architecture);
+  write(join(tree, 'libexec/node'), readFileSync(node.path), 0o755);
+  write(join(tree, 'libexec/nats-server'), readFileSync(natsServer.path), 0o755);
   write(join(tree, 'libexec/setup-system'), readFileSync('scripts/package/setup-system.sh'), 0o755);
-  installDependencies(tree);
-  writeCodeCache(tree, 'predastore', []);
-  writeCodeCache(tree, 's3d', NODE_PROCESS_FLAGS);
+  installDependencies(tree, programs);
+  // A code cache is not portable between architectures. Without one, a program starts about 0.1 s later.
+  if (architecture === process.arch) {
+    writeCodeCache(tree, 'predastore', []);
+    writeCodeCache(tree, 's3d', NODE_PROCESS_FLAGS);
+  }
   writeLaunchers(tree);
   writeSystemFiles(tree);
-  writeLicences(tree, programs.node);
+  writeLicences(tree, node.path, architecture);
   run('chmod', ['-R', 'u+w,go=rX', tree]);
-  const versionOf = (name: string): string => run(join(tree, 'libexec', name), ['--version']).trim();
-  const versions = `Node.js: ${versionOf('node')}, ${versionOf('nats-server')}`;
+  const versions = `Node.js: v${node.version}, nats-server: v${natsServer.version}`;
   write(join(tree, 'VERSIONS'), `${versions}\n`);
   return versions;
 }
 
-function copyProduct(tree: string): void {
-  const core = `dist/native/${platformName()}.node`;
+function copyProduct(tree: string, architecture: Architecture): void {
+  const core = `dist/native/linux-${architecture}-gnu.node`;
   if (!existsSync(core)) throw new Error(`there is no ${core}. Install cargo and run npm run build:native.`);
+  const filter = (source: string): boolean =>
+    !DEVELOPMENT_FILE.test(source) && !source.endsWith('.bundle.cache');
   for (const path of ['package.json', 'LICENSE', 'README.md', 'config', 'docs', 'schemas', 'dist/src', core])
-    cpSync(path, join(tree, path), { recursive: true, filter: (source) => !DEVELOPMENT_FILE.test(source) });
+    cpSync(path, join(tree, path), { recursive: true, filter });
 }
 
-function installDependencies(tree: string): void {
+function installDependencies(tree: string, { architecture, node }: Programs): void {
   copyFileSync('package-lock.json', join(tree, 'package-lock.json'));
   // The install scripts would only compile what the packages already include as binaries.
-  run('npm', ['ci', '--omit=dev', '--ignore-scripts', '--no-bin-links', '--prefer-offline'], tree);
-  const abi = run(join(tree, 'libexec/node'), ['-p', 'process.versions.modules']).trim();
+  const options = ['--omit=dev', '--include=optional', '--ignore-scripts', '--no-bin-links', '--no-audit'];
+  run('npm', ['ci', ...options, '--prefer-offline', '--os=linux', `--cpu=${architecture}`], tree);
   const modules = join(tree, 'node_modules');
-  for (const name of filesIn(modules)) if (isUnused(name, abi)) rmSync(join(modules, name));
+  // It may name the builder's registry.
+  rmSync(join(modules, '.package-lock.json'), { force: true });
+  for (const name of filesIn(modules)) if (isUnused(name, node.abi)) rmSync(join(modules, name));
   run('find', [modules, '-type', 'd', '-empty', '-delete']);
 }
 
@@ -68,7 +77,9 @@ function isUnused(path: string, abi: string): boolean {
 /** A code cache is valid only for the version and the V8 flags of the Node.js that wrote it. */
 function writeCodeCache(tree: string, program: string, flags: readonly string[]): void {
   const script = `require('./dist/src/bin/${program}.cjs').writeCodeCache()`;
-  run(join(tree, 'libexec/node'), [...flags, '-e', script], tree);
+  // The cache holds hashes of strings. A fixed seed makes its bytes repeatable, and a process that loads the
+  // cache hashes them again with its own seed.
+  run(join(tree, 'libexec/node'), [...flags, '--random-seed=1', '-e', script], tree);
 }
 
 function writeLaunchers(tree: string): void {
@@ -81,7 +92,8 @@ function writeLaunchers(tree: string): void {
 }
 
 function writeSystemFiles(tree: string): void {
-  const completion = (shell: string): string => run(join(tree, 'bin/predastore'), ['completion', shell]);
+  const completion = (shell: string): string =>
+    run(process.execPath, ['dist/src/bin/predastore.cjs', 'completion', shell]);
   const files = {
     'lib/systemd/system/predastore.service': readFileSync('config/predastore.service'),
     'lib/sysctl.d/60-predastore.conf': readFileSync('config/60-predastore.conf'),

@@ -1,11 +1,13 @@
 // Makes the root file system of the image: the package, a shell with a few tools, and the libraries that they
-// need. Tools and libraries are copied from this machine, with their licences.
+// need. Tools and libraries are copied from Debian's packages, with their licences.
 //
 // Paths, user and modes are those of the stage `root` in the Dockerfile.
 
-import { chmodSync, existsSync, mkdirSync, readFileSync, realpathSync, symlinkSync } from 'node:fs';
+import { chmodSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { filesIn, run, write } from './tools.ts';
+import { NAMES, type Architecture } from './architectures.ts';
+import type { DebianPackage, FindDebianFile } from './debian-packages.ts';
+import { filesIn, run, tarOptions, write } from './tools.ts';
 
 const PRODUCT = 'opt/predastore';
 const USER_ID = 1000;
@@ -35,17 +37,22 @@ const FILES = {
   'etc/group': `root:x:0:\nnode:x:${USER_ID}:\n`,
   'etc/nsswitch.conf': 'hosts: files dns\n',
 };
-const COMMON_LICENCES = '/usr/share/common-licenses';
+/** Debian's copyright files cite these instead of repeating them. */
+const COMMON_LICENCE = /\/usr\/share\/common-licenses\/[\w.-]*\w/g;
 
 export interface ImageRootPlan {
+  readonly architecture: Architecture;
   readonly tarball: string;
+  readonly find: FindDebianFile;
   /** A directory to work in. */
   readonly root: string;
   /** The tar file to write. */
   readonly archive: string;
 }
 
-export function writeImageRoot({ tarball, root, archive }: ImageRootPlan): void {
+/** Returns the Debian packages of which it has copied files. */
+export function writeImageRoot(plan: ImageRootPlan): DebianPackage[] {
+  const { tarball, root, archive } = plan;
   const product = join(root, PRODUCT);
   for (const path of [PRODUCT, 'usr/local/bin', 'tmp']) mkdirSync(join(root, path), { recursive: true });
   chmodSync(join(root, 'tmp'), 0o1777);
@@ -55,13 +62,10 @@ export function writeImageRoot({ tarball, root, archive }: ImageRootPlan): void 
   for (const [path, text] of Object.entries(FILES)) write(join(root, path), text);
   write(join(root, 'usr/bin/mc'), readFileSync('scripts/package/mc.sh'), 0o755);
   for (const path of MINIO_PROGRAMS) symlinkSync(`/${PRODUCT}/${LINKS.s3d}`, join(root, path));
-  const missing = TOOLS.find((path) => !existsSync(path));
-  if (missing !== undefined) throw new Error(`there is no ${missing} to copy into the image. Install it.`);
   const addons = filesIn(product).filter((name) => name.endsWith('.node'));
-  const libraries = librariesOf([...TOOLS, ...[LINKS.node, ...addons].map((name) => join(product, name))]);
-  for (const path of [...TOOLS, ...libraries]) write(join(root, path), readFileSync(path), 0o755);
-  for (const path of licencesOf([...TOOLS, ...libraries])) write(join(root, path), readFileSync(path));
-  const ownedBy = (id: number): string[] => [`--owner=${id}`, `--group=${id}`, '--numeric-owner'];
+  const binaries = [LINKS.node, LINKS['nats-server'], ...addons].map((name) => join(product, name));
+  const packages = copyToolsAndLibraries(plan, binaries);
+  for (const { name } of packages) copyLicences(plan, name);
   for (const [path, mode] of Object.entries(USER_DIRECTORIES)) {
     mkdirSync(join(root, path), { recursive: true });
     chmodSync(join(root, path), mode);
@@ -69,25 +73,48 @@ export function writeImageRoot({ tarball, root, archive }: ImageRootPlan): void 
   const own = Object.keys(USER_DIRECTORIES).map((path) => `./${path}`);
   run(
     'tar',
-    [...ownedBy(0), '--anchored', ...own.map((path) => `--exclude=${path}`), '-cf', archive, '.'],
+    [...tarOptions(), '--anchored', ...own.map((path) => `--exclude=${path}`), '-cf', archive, '.'],
     root,
   );
-  run('tar', [...ownedBy(USER_ID), '-rf', archive, ...own], root);
+  run('tar', [...tarOptions(USER_ID), '-rf', archive, ...own], root);
+  return packages;
 }
 
-function librariesOf(programs: readonly string[]): string[] {
-  const lines = run('ldd', programs).matchAll(/^\t(?:\S+ => )?(\/\S+) \(/gm);
-  return [...new Set([...lines].flatMap(([, path]) => path ?? []))];
+/** Reads the binaries' headers instead of calling ldd, which works only for this machine's architecture. */
+function copyToolsAndLibraries(
+  { architecture, find, root }: ImageRootPlan,
+  binaries: readonly string[],
+): DebianPackage[] {
+  const copied = new Map<string, DebianPackage>();
+  const copy = (path: string): void => {
+    if (copied.has(path)) return;
+    const file = find(path) ?? find(`/usr${path}`) ?? notPinned(path);
+    copied.set(path, file.owner);
+    write(join(root, path), file.content, 0o755);
+    copyNeeded(file.path);
+  };
+  const copyNeeded = (binary: string): void => {
+    const dump = run('readelf', ['--wide', '--program-headers', '--dynamic', binary]);
+    for (const [, name = ''] of dump.matchAll(/(?:\(NEEDED\).*\[|program interpreter: )(.+)\]/g))
+      copy(name.startsWith('/') ? name : `/lib/${NAMES[architecture].gnu}/${name}`);
+  };
+  for (const path of TOOLS) copy(path);
+  for (const binary of binaries) copyNeeded(binary);
+  return [...new Set(copied.values())];
 }
 
-/** The copyright files of the Debian packages that the files belong to, and the licences that those cite. */
-function licencesOf(files: readonly string[]): string[] {
-  // dpkg knows a file by one of its paths, with or without /usr.
-  const patterns = files.map((file) => `*${realpathSync(file).replace(/^\/usr/, '')}`);
-  const packages = run('dpkg', ['--search', ...patterns]).matchAll(/^([a-z0-9.+-]+)[:,]/gm);
-  const copyrights = [...packages].map(([, name = '']) => `/usr/share/doc/${name}/copyright`);
-  const common = existsSync(COMMON_LICENCES) ? filesIn(COMMON_LICENCES) : [];
-  return [...new Set(copyrights), ...common.map((name) => join(COMMON_LICENCES, name))].filter((path) =>
-    existsSync(path),
+function copyLicences({ find, root }: ImageRootPlan, name: string): void {
+  const path = `/usr/share/doc/${name}/copyright`;
+  const { content } = find(path) ?? notPinned(path);
+  write(join(root, path), content);
+  for (const cited of content.toString().match(COMMON_LICENCE) ?? []) {
+    const licence = find(cited);
+    if (licence !== undefined) write(join(root, cited), licence.content);
+  }
+}
+
+function notPinned(path: string): never {
+  throw new Error(
+    `no pinned Debian package has ${path}. Add its package to pin-image-packages.sh, and run that.`,
   );
 }

@@ -1,62 +1,52 @@
-// Builds the container image from the tarball of `make package`, without a registry or a network.
+// Builds the images NAME and NAME-root from the tarball of `make package`, without a registry, and loads them
+// into a container engine. Their archive stays next to the tarball.
 //
-// Usage: node dist/scripts/package/image.js [--package FILE] [--tag NAME] [--engine podman|buildah|docker]
-//
-// The last stage of the Dockerfile defines the image. Here it follows a root file system that is made from the
-// package, instead of one that is built on a base image. The image NAME-root is built on top of it.
+// Usage: node dist/scripts/package/image.js [--package FILE] [--tag NAME] [--engine podman|docker|buildah]
 
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { existsSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { messageOf } from '../../src/base/core/errors.ts';
 import { predastoreVersion } from '../../src/base/platform/version.ts';
-import { writeImageRoot } from './image-root.ts';
-import { write } from './tools.ts';
+import { hostArchitecture } from './architectures.ts';
+import { buildImageArchive } from './image-archive.ts';
+import { INPUTS_DIRECTORY, run, runScript } from './tools.ts';
 
-const ENGINES = ['podman', 'buildah', 'docker'];
-const ROOT_DOCKERFILE = 'scripts/package/root.Dockerfile';
-const LAST_STAGE = '\nFROM root\n';
+const ENGINES = ['podman', 'docker', 'buildah'];
 
-function buildImage(work: string): void {
+await runScript('image', (work) => {
+  const architecture = hostArchitecture();
   const { values } = parseArgs({
     options: {
       package: {
         type: 'string',
-        default: `dist/packages/predastore-${predastoreVersion()}-linux-${process.arch}.tar.gz`,
+        default: `dist/packages/predastore-${predastoreVersion()}-linux-${architecture}.tar.gz`,
       },
       tag: { type: 'string', default: 'predastore' },
       engine: { type: 'string', default: process.env['CONTAINER_ENGINE'] ?? '' },
     },
   });
-  if (!existsSync(values.package)) throw new Error(`there is no ${values.package}. Run make package.`);
+  const tarball = resolve(values.package);
+  if (!existsSync(tarball)) throw new Error(`there is no ${values.package}. Run make package.`);
   const engine = values.engine || ENGINES.find((name) => spawnSync(name, ['--version']).status === 0);
-  if (engine === undefined) throw new Error(`none of ${ENGINES.join(', ')} was found. Install one of them.`);
-  const [, lastStage] = readFileSync('Dockerfile', 'utf8').split(LAST_STAGE);
-  if (lastStage === undefined) throw new Error(`the Dockerfile has no line "${LAST_STAGE.trim()}"`);
-  const context = join(work, 'context');
-  write(join(context, 'Dockerfile'), `FROM scratch\nADD root.tar /\n${lastStage}`);
-  writeImageRoot({ tarball: values.package, root: join(work, 'root'), archive: join(context, 'root.tar') });
-  build(engine, ['--tag', values.tag, context]);
-  const asRoot = ['--file', ROOT_DOCKERFILE, '--build-arg', `IMAGE=${values.tag}`, dirname(ROOT_DOCKERFILE)];
-  build(engine, ['--tag', `${values.tag}-root`, ...asRoot]);
-}
-
-function build(engine: string, args: readonly string[]): void {
-  // The OCI format, which is the default of podman and buildah, has no health check.
-  const env = { ...process.env, BUILDAH_FORMAT: 'docker', BUILDAH_LAYERS: 'false' };
-  const { status, error } = spawnSync(engine, ['build', ...args], { env, stdio: 'inherit' });
-  if (status !== 0) throw new Error(`${engine} build failed: ${error?.message ?? 'see its output above'}`);
-}
-
-process.umask(0o022);
-const work = mkdtempSync(join(tmpdir(), 'predastore-image-'));
-try {
-  buildImage(work);
-} catch (error) {
-  console.error(`image: ${messageOf(error)}`);
-  process.exitCode = 1;
-} finally {
-  rmSync(work, { recursive: true, force: true });
-}
+  const [, name = '', tag = 'latest'] = /^(.*?)(?::([\w.-]+))?$/.exec(values.tag) ?? [];
+  const names = [[name, tag] as const];
+  const out = dirname(tarball);
+  const { file } = buildImageArchive({
+    architecture,
+    tarball,
+    names,
+    inputs: INPUTS_DIRECTORY,
+    isFast: true,
+    work,
+    out,
+  });
+  console.log(file);
+  if (engine === undefined)
+    console.log('No container engine was found. Load the archive where you have one.');
+  // Buildah has no command `load`.
+  else if (engine === 'buildah')
+    for (const suffix of ['', '-root'])
+      run(engine, ['pull', `docker-archive:${file}:${name}${suffix}:${tag}`]);
+  else console.log(run(engine, ['load', '-i', file]).trim());
+});

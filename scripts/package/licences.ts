@@ -2,26 +2,24 @@
 
 import { existsSync, readFileSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { filesIn, run, write } from './tools.ts';
+import type { Architecture } from './architectures.ts';
+import { crates, productionPackages, type Component } from './components.ts';
+import { filesIn, write } from './tools.ts';
 
 const LICENCE_FILE = /^(licen[cs]e|copying|notice)/i;
 
-interface Component {
-  readonly name: string;
-  readonly version: string;
-  readonly license?: string | null;
-}
-
-export function writeLicences(tree: string, node: string): void {
+export function writeLicences(tree: string, node: string, architecture: Architecture): void {
   const bundled = filesIn(join(tree, 'dist')).filter((name) => name.endsWith('.LICENSE'));
   const files = {
     'node.txt': nodeLicence(node),
     'nats-server.txt': readFileSync('scripts/package/nats-server-licences.txt', 'utf8'),
     'npm-packages.txt': [
-      ...npmLicences(tree),
+      ...productionPackages(tree).map((one) => describe(one, join(tree, one.directory))),
       ...bundled.map((name) => readFileSync(join(tree, 'dist', name), 'utf8')),
     ].join('\n\n'),
-    'rust-crates.txt': crateLicences().join('\n\n'),
+    'rust-crates.txt': crates(architecture)
+      .map((crate) => describe(crate, crate.directory))
+      .join('\n\n'),
   };
   for (const [name, text] of Object.entries(files)) write(join(tree, 'licenses', name), text);
 }
@@ -38,33 +36,9 @@ function nodeLicence(node: string): string {
   return readFileSync(found, 'utf8');
 }
 
-function npmLicences(tree: string): string[] {
-  const lock = JSON.parse(readFileSync('package-lock.json', 'utf8')) as {
-    readonly packages: Readonly<Record<string, Omit<Component, 'name'>>>;
-  };
-  return Object.entries(lock.packages)
-    .filter(([path]) => path !== '' && existsSync(join(tree, path)))
-    .map(([path, entry]) =>
-      describe({ ...entry, name: path.replace(/^.*node_modules\//, '') }, join(tree, path)),
-    );
-}
-
-function crateLicences(): string[] {
-  const [, host = ''] = /^host: (.+)$/m.exec(run('cargo', ['-vV'])) ?? [];
-  const args = ['metadata', '--locked', '--format-version=1', `--filter-platform=${host}`];
-  const { packages } = JSON.parse(run('cargo', args, 'src/base/native/core')) as {
-    readonly packages: readonly (Component & {
-      readonly source: string | null;
-      readonly manifest_path: string;
-    })[];
-  };
-  return packages
-    .filter(({ source }) => source !== null)
-    .map((crate) => describe(crate, dirname(crate.manifest_path)));
-}
-
 function describe({ name, version, license }: Component, directory: string): string {
   const texts = readdirSync(directory)
+    .sort()
     .filter((file) => LICENCE_FILE.test(file) && statSync(join(directory, file)).isFile())
     .map((file) => readFileSync(join(directory, file), 'utf8'));
   if (texts.length === 0 && typeof license !== 'string')
