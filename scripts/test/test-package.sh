@@ -1,16 +1,58 @@
 #!/usr/bin/env bash
-# test-package.sh DIRECTORY: installs the .deb and the tarball of that directory in a bare Debian root, stores
-# and reads an object with each, and upgrades and purges the .deb. Needs root, debootstrap, iproute2 and curl.
+# test-package.sh DIRECTORY: installs the .deb and the tarball of that directory in a bare Debian root. Each serves
+# a first object by the README's steps under systemd. Then, with a mock of systemd, each serves an S3 client, and
+# the .deb is upgraded and purged. Needs root, debootstrap, systemd-container, iproute2 and curl.
 #
 # The test runs in its own network, mount and process namespaces. Its only network is loopback, and nothing that
 # it starts or mounts outlives it. BARE_ROOT names the result of an earlier debootstrap, which is only copied.
 set -euo pipefail
 packages=$(realpath "${1:?usage: test-package.sh DIRECTORY}")
+checkout=$(realpath "$(dirname "$0")/../..")
+debian_architecture=$(dpkg --print-architecture)
+architecture=${debian_architecture/amd64/x64}
+deb=$(grep -o "predastore_.*_$debian_architecture\.deb" "$packages/SHA256SUMS")
+tarball=$(grep -o "predastore-.*-linux-$architecture\.tar\.gz" "$packages/SHA256SUMS")
 
 fail() {
   echo "FAILED: $*" >&2
   [ ! -s "${root:-}/node.log" ] || tail -n 20 "$root/node.log" >&2
   exit 1
+}
+
+# Prints the commands below the heading "Install" of a page, for this machine's architecture.
+install_commands() {
+  sed -n '/^## Install$/,/^## /p' "$checkout/$1" | sed -n '/^```sh$/,/^```$/{/^```/!p}' |
+    sed "s/_amd64/_$debian_architecture/; s/-x64/-$architecture/"
+}
+
+# The README installs the .deb. For the tarball, the guide's two commands take the place of that line.
+first_steps() {
+  if [ "$1" = deb ]; then
+    install_commands README.md
+  else
+    install_commands docs/guide/deploy.md | grep -E '^(tar |/opt/)'
+    install_commands README.md | grep -v '^dpkg -i '
+  fi
+}
+
+# Boots the root. systemd runs the steps as root and then shuts down.
+follow_readme() {
+  local root=$2
+  mkdir "$root/release"
+  cp "$packages/$deb" "$packages/$tarball" "$root/release/"
+  {
+    echo 'exec >/steps.log 2>&1; cd /release'
+    echo 'if command -v node || command -v nats-server || command -v cc; then exit 1; fi'
+    first_steps "$1"
+    echo 'systemctl is-active predastore && touch /succeeded'
+  } >"$root/steps.sh"
+  printf '[Unit]\nSuccessAction=poweroff\nFailureAction=poweroff\n[Service]\nType=oneshot\nUser=root\nExecStart=%s\n' \
+    '/bin/bash -eo pipefail /steps.sh' >"$root/etc/systemd/system/steps.service"
+  timeout 600 systemd-nspawn --quiet --directory "$root" --private-network --register=no --keep-unit \
+    --link-journal=no --console=pipe --boot systemd.unit=steps.service </dev/null >"$root/boot.log" 2>&1 ||
+    fail "the root did not boot or shut down: $(tail -n 20 "$root/boot.log")"
+  if [ ! -e "$root/succeeded" ] || ! grep -qx hello "$root/steps.log"; then fail "$(cat "$root/steps.log")"; fi
+  rm -rf --one-file-system "$root"
 }
 
 if [ "${2:-}" != --isolated ]; then
@@ -19,10 +61,13 @@ if [ "${2:-}" != --isolated ]; then
   trap 'rm -rf --one-file-system "$work"' EXIT
   if [ -z "${BARE_ROOT:-}" ]; then
     BARE_ROOT=$work/bare
-    debootstrap --variant=minbase bookworm "$BARE_ROOT" >"$work/log" || fail "$(tail -n 5 "$work/log")"
+    debootstrap --variant=minbase --include=systemd bookworm "$BARE_ROOT" >"$work/log" || fail "$(tail -n 5 "$work/log")"
   fi
   (cd "$packages" && sha256sum --quiet --check SHA256SUMS)
   for format in deb tarball; do
+    cp -a "$BARE_ROOT" "$work/booted"
+    follow_readme "$format" "$work/booted"
+    echo "ok: the README's steps with the $format"
     cp -a "$BARE_ROOT" "$work/$format"
     unshare --net --mount --pid --fork --kill-child --mount-proc "$0" "$packages" --isolated "$format" "$work/$format"
     echo "ok: the $format"
@@ -87,7 +132,7 @@ use_store() {
   inside predastore doctor || fail 'doctor reports a failure'
 }
 
-# The root has no systemd, so these programs record what the package asks of it.
+# systemd does not run in a chroot, so these programs record what the package asks of it.
 mock_systemd() {
   mkdir -p "$root/run/systemd/system" "$root/lib/systemd"
   # shellcheck disable=SC2016 # the mock expands its own arguments
@@ -104,13 +149,9 @@ kept_files() { (cd "$root" && find etc/predastore var/lib/predastore mnt/disk -t
 
 test_deb() {
   unit=/usr/lib/systemd/system/predastore.service share=/usr/share
-  local name install
-  name=$(grep -o 'predastore_.*\.deb' "$packages/SHA256SUMS")
-  cp "$packages/$name" "$root/"
-  ln -s "$name" "$root/predastore.deb"
+  cp "$packages/$deb" "$root/predastore.deb"
   mock_systemd
-  install=$(grep '^dpkg -i ' "$(dirname "$0")/../../README.md")
-  inside sh -ec "cd / && ${install/amd64/$(dpkg --print-architecture)}"
+  inside dpkg --install /predastore.deb
   expect_no_service_change 'the installation'
   [ -z "$(inside dpkg --verify predastore)" ] || fail 'files differ from their checksums'
   use_store
@@ -136,10 +177,8 @@ test_deb() {
 
 test_tarball() {
   unit=/usr/local/lib/systemd/system/predastore.service share=/usr/local/share
-  local name
-  name=$(grep -o 'predastore-.*\.tar\.gz' "$packages/SHA256SUMS")
-  tar -C "$root/tmp" -xf "$packages/$name"
-  name=${name%.tar.gz}
+  local name=${tarball%.tar.gz}
+  tar -C "$root/tmp" -xf "$packages/$tarball"
   if inside "/tmp/$name/install.sh" 2>/dev/null; then fail 'install.sh accepted a directory that the service cannot read'; fi
   mv "$root/tmp/$name" "$root/opt/"
   inside "/opt/$name/install.sh"
