@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 # These scripts are older than the check.
-unchecked='audit|bench|clean|compile|fetch-test-clients|make-launchers|prepare-package|soak|start|stop|test-sanitized'
+unchecked='bench|clean|compile|fetch-test-clients|make-launchers|prepare-package|soak|start|stop|test-sanitized'
 crate=(--manifest-path src/base/native/core/Cargo.toml)
 
 has() {

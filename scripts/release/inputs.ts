@@ -1,0 +1,98 @@
+// Pins the Node.js and the nats-server that a release includes, and gets them into the directory of inputs:
+//
+//   node-vVERSION-linux-ARCH/        bin/node and LICENSE of the official archive with that name
+//   nats-server-VERSION-linux-ARCH   compiled from the makers' Go module
+//   debian/                          the image's packages (scripts/package/debian-packages.ts)
+//
+// Invariant: a file is used only if it has its pinned checksum, whether it was fetched or put there by hand.
+
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { messageOf } from '../../src/base/core/errors.ts';
+import { SUPPLIED_SERVER } from '../../src/net/bus/server-version.ts';
+import { NAMES, type Architecture } from '../package/architectures.ts';
+import type { Programs } from '../package/assemble.ts';
+import { download, run, sha256Of } from '../package/tools.ts';
+
+const NODE = {
+  version: '24.24.0',
+  /** `process.versions.modules` */
+  abi: '137',
+  licence: '0d3371e921ea91519c5fb046f169eb2fb3ac3a9cee53d06a7e87604425dc491b',
+  x64: '33a44002e9325102d5c6b62ded489d780fa5de598991538bc3c83187718ce48f',
+  arm64: 'b8f5804352b9aa4f85b08680b5f0f9d98b3fa1f8962ba6666b81bc9d4e1bc04d',
+};
+/**
+ * One release of Go compiles the same bytes everywhere, and `go` downloads that release if necessary. Unlike
+ * Debian's build, the result records its modules, which the audit and the bill of materials read.
+ */
+const NATS_SERVER = {
+  module: 'github.com/nats-io/nats-server/v2',
+  compiler: 'go1.26.8',
+  x64: 'c054c8e40435a1b9476c68aba1c72186fc4b4c0863954f2fe6d2db3a28459b6e',
+  arm64: 'afc478dd72e1a74c42ea302441252c6d7ce84ef30cdb14527aededc8a9294a52',
+};
+
+export function pinnedPrograms(architecture: Architecture, inputs: string): Programs {
+  return {
+    architecture,
+    node: { path: pinnedNode(architecture, inputs), version: NODE.version, abi: NODE.abi },
+    natsServer: { path: pinnedNatsServer(architecture, inputs), version: SUPPLIED_SERVER },
+  };
+}
+
+function pinnedNode(architecture: Architecture, inputs: string): string {
+  const name = `node-v${NODE.version}-linux-${architecture}`;
+  const directory = fetchUnlessPresent(inputs, name, (work) => {
+    const mirror = process.env['NODEJS_ORG_MIRROR'] ?? 'https://nodejs.org/dist';
+    download(`${mirror}/v${NODE.version}/${name}.tar.gz`, join(work, 'archive'));
+    run('tar', ['--no-same-owner', '-xzf', 'archive', `${name}/bin/node`, `${name}/LICENSE`], work);
+    return join(work, name);
+  });
+  verified(join(directory, 'LICENSE'), NODE.licence);
+  return verified(join(directory, 'bin/node'), NODE[architecture]);
+}
+
+export function pinnedNatsServer(architecture: Architecture, inputs: string): string {
+  const file = fetchUnlessPresent(inputs, `nats-server-${SUPPLIED_SERVER}-linux-${architecture}`, (work) => {
+    const { debian } = NAMES[architecture];
+    run('go', ['install', '-trimpath', '-ldflags=-w', `${NATS_SERVER.module}@v${SUPPLIED_SERVER}`], work, {
+      GOTOOLCHAIN: NATS_SERVER.compiler,
+      GOOS: 'linux',
+      GOARCH: debian,
+      CGO_ENABLED: '0',
+      // Go refuses GOBIN for another architecture, and installs below GOPATH.
+      GOBIN: '',
+      GOPATH: work,
+      GOMODCACHE: run('go', ['env', 'GOMODCACHE']).trim(),
+    });
+    return join(work, 'bin', architecture === process.arch ? '' : `linux_${debian}`, 'nats-server');
+  });
+  return verified(file, NATS_SERVER[architecture]);
+}
+
+/** `fetch` returns the file or directory that it has made in `work`. */
+function fetchUnlessPresent(inputs: string, name: string, fetch: (work: string) => string): string {
+  const path = resolve(inputs, name);
+  if (existsSync(path)) return path;
+  console.log(`fetching ${name}`);
+  mkdirSync(inputs, { recursive: true });
+  const work = mkdtempSync(`${path}.partial-`);
+  try {
+    renameSync(fetch(work), path);
+    return path;
+  } catch (error) {
+    throw new Error(`${messageOf(error)}\nWithout a network, put ${name} into ${inputs}.`, { cause: error });
+  } finally {
+    rmSync(work, { recursive: true, force: true });
+  }
+}
+
+function verified(file: string, pinned: string): string {
+  const actual = sha256Of(file);
+  if (actual === pinned) return file;
+  throw new Error(
+    `${file} has the SHA-256 ${actual}, and scripts/release/inputs.ts pins ${pinned}. ` +
+      'Replace the file. Change the pin only together with the version.',
+  );
+}
