@@ -3,6 +3,9 @@
 NODE_MODULES := node_modules/.package-lock.json
 CLUSTER ?= 3node
 SECONDS ?= 300
+# RELEASE=dist/release makes test-package and test-image take the files of a release instead of building any.
+RELEASE ?=
+PACKAGES := $(or $(RELEASE),dist/packages)
 # The folders that `make test` leaves to `make test-long`. CI runs both.
 LONG_TESTS := 'test/(cluster|faults|kubernetes|simulation)/' 'test/.*/long/'
 # Lists the test files whose behaviour depends on the native core.
@@ -12,7 +15,7 @@ CHECKS := $(addprefix check-,format rust-and-shell lint layers asyncapi dead con
 
 .DEFAULT_GOAL := help
 .PHONY: help build dev test-tools test test-long test-without-core test-long-without-core test-faults test-growth test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-overload clean \
-	package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
+	release package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -86,8 +89,9 @@ check: $(NODE_MODULES) ## format, contracts, types, lint, layers, dead code, pro
 $(CHECKS): check-%:
 	npm run --silent check:$*
 
-audit: $(NODE_MODULES) ## known vulnerabilities of the dependencies
-	./scripts/check/audit.sh
+audit: $(NODE_MODULES) ## known vulnerabilities of the npm, Rust and Go dependencies; ARGS='--waive npm' excuses one that cannot run
+	npm run --silent build
+	node dist/scripts/release/audit.js $(ARGS)
 
 preflight: check test test-long audit ## what a commit should pass
 
@@ -103,19 +107,23 @@ bench: build ## measure a cluster
 bench-overload: build ## slow, flooding and aborting clients against one node, 9 minutes; ARGS=--help lists the options
 	node dist/scripts/bench/overload.js $(ARGS)
 
+release: $(NODE_MODULES) ## audit the clean commit, build every file of a release in dist/release, and tag it; takes the ARGS of audit
+	npm run --silent build
+	node dist/scripts/release/release.js $(ARGS)
+
 package: $(NODE_MODULES) ## a tarball and a .deb that install without a network, in dist/packages; ARGS=--fast compresses less
 	npm run --silent build:native
 	node dist/scripts/package/package.js $(ARGS)
 
-test-package: package ## install both in a bare Debian root without a network, and use them; needs root and debootstrap
-	./scripts/test/test-package.sh dist/packages
+test-package: $(if $(RELEASE),,package) ## install both in a bare Debian root without a network, and use them; needs root, debootstrap and systemd-container
+	./scripts/test/test-package.sh $(PACKAGES)
 
 image: package ## build the images `predastore` and `predastore-root` from that package, without a registry; needs podman, buildah or docker
 	node dist/scripts/package/image.js
 
-test-image: image ## run those images; needs podman or docker; CONTAINER_RUN_FLAGS adds flags to `run`
+test-image: $(if $(RELEASE),$(NODE_MODULES),image) ## run those images; needs podman or docker; CONTAINER_RUN_FLAGS adds flags to `run`
 	@./scripts/test/fetch-testcontainers.sh
-	TEST_IMAGE=predastore npm test -- test/cluster/host/image -w 1
+	TEST_IMAGE=predastore TEST_IMAGE_DIRECTORY=$(PACKAGES) npm test -- test/cluster/host/image -w 1
 
 docker: ## build the same images from the sources, with base images from a registry
 	docker build --build-arg PREDASTORE_COMMIT="$$(git rev-parse --short=7 HEAD)" --tag predastore .

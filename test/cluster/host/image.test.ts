@@ -1,5 +1,6 @@
 // Runs the container image. `make test-image` builds it and names it in TEST_IMAGE; otherwise these tests are
 // skipped. CONTAINER_ENGINE selects the engine, and CONTAINER_RUN_FLAGS adds flags to `run`.
+// TEST_IMAGE_DIRECTORY holds an archive of the image, which the manual's command loads first.
 //
 // The containers have no network, so the clients run inside them. Testcontainers needs one, and gets a
 // network namespace of its own.
@@ -14,7 +15,12 @@ import { promisify } from 'node:util';
 import { documentedCommands } from '../../support/documented-commands.ts';
 import { until } from '../../support/until.ts';
 
-const { TEST_IMAGE: IMAGE = '', CONTAINER_ENGINE, CONTAINER_RUN_FLAGS = '' } = process.env;
+const {
+  TEST_IMAGE: IMAGE = '',
+  TEST_IMAGE_DIRECTORY,
+  CONTAINER_ENGINE,
+  CONTAINER_RUN_FLAGS = '',
+} = process.env;
 const ENGINE =
   CONTAINER_ENGINE ?? (IMAGE && spawnSync('podman', ['--version']).status === 0 ? 'podman' : 'docker');
 const RUN = ['run', '--pull=never', '--network=none', ...CONTAINER_RUN_FLAGS.split(' ').filter(Boolean)];
@@ -81,7 +87,11 @@ async function whenServing(name: string) {
   () => {
     beforeAll(async () => {
       directory = await mkdtemp(join(tmpdir(), 'predastore-image-test-'));
-    });
+      if (TEST_IMAGE_DIRECTORY === undefined) return;
+      const [load] = documentedCommands('containers.md', 'Load the image', 1);
+      const script = load!.replace('docker', ENGINE).replace('-x64', `-${process.arch}`);
+      await promisify(execFile)('sh', ['-euc', script], { cwd: TEST_IMAGE_DIRECTORY });
+    }, LIMIT_MS);
 
     afterAll(async () => {
       for (const command of cleanups.reverse()) await engine(...command);
@@ -101,6 +111,8 @@ async function whenServing(name: string) {
         await promisify(execFile)('sh', ['-euc', script]);
         const { exec, stop } = await whenServing(name);
         expect(await exec('predastore', 'ls')).toMatch(/backups.*photos/s);
+        await exec('sh', '-c', 'echo hello | predastore put - photos/hello.txt');
+        expect(await exec('predastore', 'get', 'photos/hello.txt', '-')).toBe('hello');
         expect((await engine('exec', name, 'predastore', 'doctor')).output).toContain(' 0 failed');
         await stop();
       },
