@@ -59,7 +59,7 @@ test-growth: build ## grow one machine to seven in network namespaces, under a w
 	@node dist/scripts/fetch-nats-server.js
 	./scripts/test/growth.sh $(ARGS)
 
-test-kubernetes: build ## install the Helm chart on a real API server, and kill and move its pods in namespaces; needs root
+test-kubernetes: image ## follow docs/guide/kubernetes.md on a real kubelet, in namespaces; needs root and containerd
 	./scripts/test/test-kubernetes.sh $(ARGS)
 
 test-recovery: build ## every cluster shape under every kind of loss, restore and rollback; ARGS="-t 'two machines'" selects cells
