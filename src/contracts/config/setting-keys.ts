@@ -32,6 +32,9 @@ export const LIVE_KEYS: readonly string[] = [
   'scrub.max_mib_per_second',
 ];
 
+/** Lists of the defaults and suggestions leave these out, so that no operator is led to set one. */
+export const TEST_KEYS: readonly string[] = ['lifecycle.debug_day_seconds'];
+
 /** These describe the nodes and the erasure code, which the cluster record has in fields of its own. */
 export const LAYOUT_TABLES: readonly string[] = [
   ...['version', 'cluster_id', 'ring_epoch', 'rs'],
@@ -113,7 +116,9 @@ export function keyRefusal(key: string, { toChange }: { readonly toChange: boole
 }
 
 function suggestionFor(key: string): string {
-  const keys = [...DECLARED.keys()].map((known) => known.replace('*', 's3:PutObject'));
+  const keys = [...DECLARED.values()]
+    .filter((known) => known.scope !== 'unused' && !TEST_KEYS.includes(known.key))
+    .map((known) => known.key.replace('*', 's3:PutObject'));
   const lastOf = (dotted: string): string => dotted.split('.').at(-1) ?? dotted;
   const whole = nearestWord(key, keys);
   const last = nearestWord(lastOf(key), keys.map(lastOf));

@@ -101,6 +101,12 @@ test.each([
   60_000,
 );
 
+test('config get --all does not offer the setting for tests', async () => {
+  const { stdout } = await run('config get --all');
+  expect(stdout).toMatch(/^lifecycle\./m);
+  expect(stdout).not.toContain('debug_day_seconds');
+}, 60_000);
+
 test('ca prints the same certificate as text and as JSON', async () => {
   const pem = await readFile(pathOf('certs/ca.pem'), 'utf8');
   expect([(await run('ca')).stdout, await json('ca')]).toEqual([pem, { pem }]);

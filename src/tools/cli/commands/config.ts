@@ -1,6 +1,7 @@
 // `predastore config` shows, changes and checks the settings of the nodes.
 
 import { loadConfig } from '../../../contracts/config/load-config.ts';
+import { TEST_KEYS } from '../../../contracts/config/setting-keys.ts';
 import type { Config } from '../../../contracts/config/config.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
@@ -43,7 +44,10 @@ function get(input: Input<typeof CONFIG>, key: string): Promise<number> {
       stored !== undefined || values.some(({ source }) => source !== 'default');
     const showsAll = key !== '' || input.flags.all === true;
     const overview = showsAll ? all : { ...all, settings: all.settings.filter(isShown) };
-    report(input.flags, overview, settingLines(overview));
+    const offered = overview.settings.filter(
+      (one) => one.key === key || isShown(one) || !TEST_KEYS.includes(one.key),
+    );
+    report(input.flags, overview, settingLines({ ...overview, settings: offered }));
     return EXIT.ok;
   });
 }
