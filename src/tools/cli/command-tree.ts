@@ -1,6 +1,6 @@
 // Follows the words of a command line through the commands and their subcommands, in any spelling.
 //
-// A path is the words of a command or of a subcommand as the help spells them, such as `replication site add`.
+// A path is the words of a command or subcommand as the help spells them, such as `replication site add`.
 
 import type { Command, Commands, Subcommand } from './command.ts';
 import { EARLIER_SPELLINGS, VERB_SYNONYMS } from './earlier-spellings.ts';
@@ -15,7 +15,7 @@ export interface Found {
   readonly subcommand: string | undefined;
   /** The words after the path. */
   readonly args: readonly string[];
-  /** How the help spells the words that named the command. It may include an argument: `tasks start scrub`. */
+  /** How the help spells the words that named the command. One may be an argument: `tasks start scrub`. */
   readonly spelling: string;
   /** Those words as they were typed, if they differ. */
   readonly typedAs: string | undefined;

@@ -1,5 +1,5 @@
-// `predastore completion` prints a script that completes commands, subcommands and their options, and otherwise
-// file names.
+// `predastore completion` prints a script that completes commands, subcommands and their options, and
+// otherwise file names.
 
 import { findCommand, nounsOf, pathsOf, subcommandsAt } from './command-tree.ts';
 import { EXIT, namesOf, report, type Commands } from './command.ts';

@@ -1,5 +1,5 @@
-// Answers `predastore help`: with the common commands, with all of them, with how commands find the cluster, or
-// with the help of one command.
+// Answers `predastore help`: with the common commands, with all of them, with how commands find the cluster,
+// or with the help of one command.
 
 import { join } from 'node:path';
 import { PROJECT_DIRECTORY } from '../../base/platform/version.ts';

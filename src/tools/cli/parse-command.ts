@@ -18,7 +18,7 @@ import type { Input } from './input.ts';
 import { configFileOf } from './local/config-file.ts';
 import { alternatives, suggestSubcommand, unknownCommand } from './suggestions.ts';
 
-export interface ParsedCommand extends Pick<Input<unknown>, 'args' | 'cluster' | 'typedAs'> {
+interface ParsedCommand extends Pick<Input<unknown>, 'args' | 'cluster' | 'typedAs'> {
   /** The key of the command in the table. */
   readonly name: string;
   readonly subcommand: string;

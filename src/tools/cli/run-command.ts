@@ -1,5 +1,5 @@
-// Runs a `predastore` command line: prints help, or checks the line against the declaration of its command and
-// only then imports the handler.
+// Runs a `predastore` command line: prints help, or checks the line against the declaration of its command
+// and only then imports the handler.
 
 import { present } from '../../base/core/assert.ts';
 import { withAccountIds } from './account-options.ts';

@@ -90,10 +90,7 @@ function commandsMeant(commands: Commands, [first = '', ...rest]: readonly strin
   ];
   const nouns = [...nounsOf(commands), ...[...EARLIER_SPELLINGS.keys()].filter((key) => !key.includes(' '))];
   if (nouns.includes(first)) return withSubcommand(first);
-  // The verb comes first in `add user` and in `create-bucket`.
-  const [verb = '', object = ''] = [...first.split('-'), ...rest];
-  const noun = nearestWord(object, nouns);
-  const swapped = noun === undefined ? undefined : subcommandMeant(commands, noun, verb);
+  const swapped = withVerbFirst(commands, nouns, [...first.split('-'), ...rest]);
   if (swapped !== undefined) return [swapped];
   const other = OTHER_COMMANDS.get(first);
   if (other !== undefined) return withSubcommand(other);
@@ -102,6 +99,17 @@ function commandsMeant(commands: Commands, [first = '', ...rest]: readonly strin
   if (withVerb.length > 0) return withVerb;
   const nearest = nearestWord(first, [...nouns, 'help', ...OTHER_COMMANDS.keys()]);
   return nearest === undefined ? [] : withSubcommand(OTHER_COMMANDS.get(nearest) ?? nearest);
+}
+
+/** The verb comes first in `add user` and in `create-bucket`. */
+function withVerbFirst(
+  commands: Commands,
+  nouns: readonly string[],
+  words: readonly string[],
+): string | undefined {
+  const [verb = '', object = ''] = words;
+  const noun = nearestWord(object, nouns);
+  return noun === undefined ? undefined : subcommandMeant(commands, noun, verb);
 }
 
 function subcommandMeant(commands: Commands, typed: string, word: string, next = ''): string | undefined {

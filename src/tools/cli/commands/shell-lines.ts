@@ -35,8 +35,9 @@ export function exportLines(variables: Variables): readonly string[] {
 const AWS_FUNCTION = `export AWS_EC2_METADATA_DISABLED=true; unset AWS_SESSION_TOKEN; unalias aws 2>/dev/null || :; eval 'aws() { command aws --endpoint-url "\${AWS_ENDPOINT_URL:?}" "$@"; }'`;
 
 /**
- * Sets the variables of AWS tools. If they include no AWS_CA_BUNDLE, one that still names `ownCaFile` is unset,
- * because the tools would trust nothing else. The shell compares them, since sudo does not pass the variable on.
+ * Sets the variables of AWS tools. If they include no AWS_CA_BUNDLE, one that still names `ownCaFile` is
+ * unset, because the tools would trust nothing else. The shell compares them, since sudo does not pass the
+ * variable on.
  */
 export function awsSetupLines(variables: Variables, ownCaFile?: string): readonly string[] {
   const isStale = variables['AWS_CA_BUNDLE'] === undefined && ownCaFile !== undefined;
