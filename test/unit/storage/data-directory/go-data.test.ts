@@ -26,7 +26,7 @@ test.each([
   await files(directory, ...names);
   await expect(start()).rejects.toMatchObject({ code: 'invalid-config' });
   await expect(start()).rejects.toThrow(directory);
-  await expect(start()).rejects.toThrow(/docs\/from-go-predastore\.md .* --beside-go-data/);
+  await expect(start()).rejects.toThrow(/docs\/guide\/from-go-predastore\.md .* --beside-go-data/);
 });
 
 test('an empty directory, unrelated files and our own nodes are accepted', async () => {
