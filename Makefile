@@ -117,6 +117,7 @@ package: $(NODE_MODULES) ## a tarball and a .deb that install without a network,
 
 test-package: $(if $(RELEASE),,package) ## install both in a bare Debian root without a network, and use them; needs root, debootstrap and systemd-container
 	./scripts/test/test-package.sh $(PACKAGES)
+	./scripts/test/test-spinifex.sh $(PACKAGES)
 
 image: package ## build the images `predastore` and `predastore-root` from that package, without a registry; needs podman, buildah or docker
 	node dist/scripts/package/image.js
