@@ -77,7 +77,8 @@ async function replace(successor, command) {
 }
 
 test('a rolling restart has one node down at a time', async () => {
-  const { code, stdout, stderr } = await first.predastore('restart');
+  const [everyNode, oneNode] = documentedCommands('maintenance.md', 'Restart every node', 1)[0].split('\n');
+  const { code, stdout, stderr } = await first.run(['sh', '-c', everyNode]);
   expect({ code, stdout, stderr }).toMatchObject({
     code: 0,
     stdout: 'Restarted nodes 1, 2, 3. Healthy: the cluster tolerates 1 node failure.\n',
@@ -92,6 +93,7 @@ test('a rolling restart has one node down at a time', async () => {
   expect(events.sort((a, b) => a.time - b.time).map(({ msg }) => msg)).toEqual(
     Array(3).fill(['restarting on request', 'ready']).flat(),
   );
+  expect((await first.run(['sh', '-c', oneNode])).stdout).toMatch(/^Restarted node 2\./);
   await expectObjects(second);
 }, 400_000);
 
