@@ -21,6 +21,7 @@ fail() {
 
 # Prints the commands below the heading "Install" of a page, for this machine's architecture.
 install_commands() {
+  # shellcheck disable=SC2016 # the backticks are those of Markdown
   sed -n '/^## Install$/,/^## /p' "$checkout/$1" | sed -n '/^```sh$/,/^```$/{/^```/!p}' |
     sed "s/_amd64/_$debian_architecture/; s/-x64/-$architecture/"
 }
