@@ -87,6 +87,8 @@ export function goFindings(
     .map(parse) as (GoMessage | undefined)[];
   const advisoriesOf = messages[0]?.config?.db_last_modified;
   if (status !== 0 || advisoriesOf === undefined || messages.includes(undefined)) return undefined;
+  // Any directory without an index, even an empty one, is read as a database of the year 1.
+  if (advisoriesOf.startsWith('0001-')) return undefined;
   const lines = messages
     .flatMap((message) => message?.finding ?? [])
     .flatMap(({ osv, fixed_version: fixed = 'no version', trace: [frame] }) =>

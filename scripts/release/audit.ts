@@ -3,7 +3,7 @@
 // Usage: node dist/scripts/release/audit.js [OPTIONS]
 //   --waive NAMES                excuses the audits npm, rust or go if they cannot run
 //   --rust-advisories DIRECTORY  a clone of RustSec's advisory database, instead of fetching it
-//   --go-advisories DIRECTORY    a copy of Go's vulnerability database, instead of asking it
+//   --go-advisories DIRECTORY    Go's vulndb.zip, unpacked, instead of asking its server
 //   --inputs DIRECTORY           holds the pinned programs and packages (inputs.ts); default: .cache/inputs
 
 import { parseArgs } from 'node:util';

@@ -74,4 +74,5 @@ test('govulncheck counts the functions that can be called, and only if the scan 
   });
   expect(goFindings(output, 0).vulnerabilities).toHaveLength(2);
   expect(goFindings(output, 1)).toBeUndefined();
+  expect(goFindings(output.replace('today', '0001-01-01T00:00:00Z'), 0)).toBeUndefined();
 });
