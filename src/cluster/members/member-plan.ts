@@ -124,8 +124,15 @@ export function planRemove(situation: Situation, id: NodeId, force: boolean): Me
   const second = others.find(({ isRunning }) => !isRunning) ?? mostCrowded(others);
   if (others.length > MEMBERS_MIN && second !== undefined) return { ...plan, remove: [id, second.id] };
   throw invalidRequest(
-    `Node ${id} is one of three metadata members, and no other running node can take its place. Add a machine first.`,
+    `Node ${id} is one of three metadata members, and ${whyNoSpare(situation, id, others)}`,
   );
+}
+
+/** The cluster does not choose a node that has given up its role, but the operator may name it. */
+function whyNoSpare(situation: Situation, id: NodeId, others: readonly PlannedNode[]): string {
+  const [former] = spares({ ...situation, state: { ...situation.state, excluded: [] } }, others, 1);
+  if (former === undefined) return 'no other running node can take its place. Add a machine first.';
+  return `node ${former.id}, which could take its place, gave up that role earlier. Run predastore metadata move ${id} ${former.id} --wait first.`;
 }
 
 /** Gives the new members their servers, and records the change. `carried` identifies the metadata stream. */

@@ -105,3 +105,9 @@ describe('the stored form', () => {
     expect(after.metadata.excluded).toEqual([]);
   });
 });
+
+test('the refusal to remove a member names the move to a node that gave up its role earlier', () => {
+  const situation = cluster(4, 3, { excluded: [4] });
+  expect(() => planRemove(situation, 2, false)).toThrow('predastore metadata move 2 4 --wait');
+  expect(planMove(situation, [2, 4], false)).toMatchObject({ add: [4], remove: [2] });
+});
