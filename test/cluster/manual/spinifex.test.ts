@@ -186,8 +186,10 @@ function testOperation() {
     test('the rollback stops the node cleanly, and the Go version finds its data', async () => {
       await run(MIGRATION, 'Rollback');
 
-      expect(await unitProperty('ExecStart')).toContain('sleep infinity');
-      expect(await unitProperty('ActiveState')).toBe('active');
+      await untilValue(
+        async () => container.run(`cat /proc/${await unitProperty('MainPID')}/comm`),
+        (program) => program === 'sleep\n',
+      );
       expect(await container.run('journalctl -u spinifex-predastore')).not.toMatch(
         /Failed with result|Killing/,
       );
