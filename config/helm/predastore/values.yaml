@@ -4,7 +4,7 @@
 replicas: 3
 
 image:
-  # Required: where you have pushed the image of `make image`.
+  # Required: where you have pushed the image of the release.
   repository: ''
   # Default: the appVersion of the chart.
   tag: ''

@@ -51,7 +51,7 @@ async function firstObjectAt(machine: Machine): Promise<string> {
 }
 
 test('the pages name the files of this release', () => {
-  const text = ['deploy.md', 'containers.md'].map(pageText).join('');
+  const text = ['deploy.md', 'containers.md', 'kubernetes.md'].map(pageText).join('');
   const versions = [...text.matchAll(/predastore[-_](\d+\.\d+\.\d+)/g)].map(([, version]) => version);
   expect(new Set(versions)).toEqual(new Set([predastoreVersion()]));
   expect(pageText('upgrade.md')).toContain(`dpkg -i predastore_${predastoreVersion()}-1_amd64.deb`);

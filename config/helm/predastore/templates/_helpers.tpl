@@ -73,7 +73,7 @@ claims:
 {{- end }}
 
 {{- define "predastore.container" -}}
-{{- $repository := required "image.repository is missing. Push the image of `make image` to a registry, and name it with --set image.repository=NAME." .Values.image.repository -}}
+{{- $repository := required "image.repository is missing. Push the image of the release to a registry, and name it with --set image.repository=NAME." .Values.image.repository -}}
 image: {{ printf "%s:%s" $repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 resources: {{- toYaml .Values.resources | nindent 2 }}
