@@ -9,9 +9,8 @@ import { covers, guideBlocks, guideEntries, guidePages, nameOf } from '../../sup
 const ENTRIES = guideEntries();
 const BLOCKS = guideBlocks();
 
-test('every block of a page with entries has exactly one', () => {
-  const listed = BLOCKS.filter((block) => ENTRIES.some(({ page }) => page === block.page));
-  const faults = listed.flatMap((block) => {
+test('every block has exactly one entry', () => {
+  const faults = BLOCKS.flatMap((block) => {
     const count = ENTRIES.filter((entry) => covers(entry, block)).length;
     return count === 1 ? [] : [`${nameOf(block)} has ${count} entries`];
   });
