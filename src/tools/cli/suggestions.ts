@@ -46,6 +46,11 @@ const OTHER_VERBS = byWord({
 /** Other tools put these before a command: `mc admin user`, `aws s3 ls`. */
 const PREFIXES = ['admin', 's3', 's3api', 'cluster', 'object'];
 
+/** The words of commands that delete something or take it out of service. */
+const DESTRUCTIVE = new Set(
+  'remove delete revoke rm rb rmdir clean reset retire decommission drain replace'.split(' '),
+);
+
 /** Lists more than this many commands only in the help. */
 const SUGGESTIONS_MAX = 4;
 
@@ -97,7 +102,7 @@ function commandsMeant(commands: Commands, [first = '', ...rest]: readonly strin
   const verbs = [first, OTHER_VERBS.get(first)];
   const withVerb = pathsOf(commands).filter((path) => verbs.includes(path.split(' ').at(-1)));
   if (withVerb.length > 0) return withVerb;
-  const nearest = nearestWord(first, [...nouns, 'help', ...OTHER_COMMANDS.keys()]);
+  const nearest = mistypedWord(first, [...nouns, 'help', ...OTHER_COMMANDS.keys()]);
   return nearest === undefined ? [] : withSubcommand(OTHER_COMMANDS.get(nearest) ?? nearest);
 }
 
@@ -120,13 +125,25 @@ function subcommandMeant(commands: Commands, typed: string, word: string, next =
   const synonyms = [...VERB_SYNONYMS].flatMap(([other, verb]) => (verb in subcommands ? other : []));
   const known = [...Object.keys(subcommands), ...earlier, ...synonyms];
   const verb =
-    [word, OTHER_VERBS.get(word) ?? ''].find((one) => known.includes(one)) ?? nearestWord(word, known);
+    [word, OTHER_VERBS.get(word) ?? ''].find((one) => known.includes(one)) ?? mistypedWord(word, known);
   if (verb !== undefined) return spellingOf(commands, `${typed} ${verb}`);
   // The argument comes before the verb in `tasks scrub start`.
   const takers = Object.keys(subcommands).filter((one) => subcommands[one]?.choices?.includes(word));
   return takers.length === 0
     ? undefined
     : `${typed} ${takers.includes(next) ? next : (takers[0] ?? '')} ${word}`;
+}
+
+/**
+ * Many words are close to a destructive one and mean the opposite: `recover` and `remove`, `restore` and
+ * `retire`. Such a word is therefore guessed only if its own letters were swapped, repeated or left out.
+ */
+function mistypedWord(typed: string, known: readonly string[]): string | undefined {
+  const hasLettersOf = (word: string): boolean => typed.split('').every((letter) => word.includes(letter));
+  return nearestWord(
+    typed,
+    known.filter((word) => !DESTRUCTIVE.has(word) || hasLettersOf(word)),
+  );
 }
 
 function spellingOf(commands: Commands, words: string): string {

@@ -126,6 +126,7 @@ test.each([
   ['heal', 'tasks start repair'],
   ['key revok AKIA', 'key remove'],
   ['user rm app', 'user remove'],
+  ['disk remvoe 2', 'disk remove'],
   ['class defualt photos', 'bucket class'],
   ['dev start', 'dev up'],
   ['dev upp -w', 'dev up'],
@@ -137,6 +138,16 @@ test.each([
     message: expect.stringContaining(`Did you mean \`predastore ${meant}\``),
   });
 });
+
+test.each(['kms recover KEY', 'node restore 2', 'node resize 2', 'bucket remote photos', 'revert'])(
+  'predastore %s is not taken for a mistyped removal',
+  async (line) => {
+    await expect(printedBy(line)).rejects.toMatchObject({
+      code: 'invalid-config',
+      message: expect.not.stringContaining('Did you mean'),
+    });
+  },
+);
 
 test.each([
   ['key 3node', { subcommand: 'list', cluster: '3node' }],
