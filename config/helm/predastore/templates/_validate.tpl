@@ -30,6 +30,9 @@
 {{- range $key, $value := $values -}}
 {{- if hasKey ($settings.s3 | default dict) $key }}{{ fail (printf "The chart decides settings.s3.%s. Set %s instead." $key $value) }}{{ end -}}
 {{- end -}}
+{{- if and (.Values.metrics).tokenSecret (hasKey ((.Values.settings).s3 | default dict) "metrics_token_file") -}}
+{{ fail "metrics.tokenSecret and settings.s3.metrics_token_file both name the token of the metrics. Remove one of them." }}
+{{- end -}}
 {{- range list "rs" "db" "storage" "gateway" "host" -}}
 {{- if hasKey $settings . }}{{ fail (printf "The chart decides settings.%s. Set replicas or erasureCode instead." .) }}{{ end -}}
 {{- end -}}
