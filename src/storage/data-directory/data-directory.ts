@@ -15,6 +15,8 @@ import { readPointer, requireMetadataMounted } from './metadata-location.ts';
 import { runningProcess, writeRecord, type ProcessRecord } from './process-record.ts';
 
 const DIRECTORY_MODE = 0o700;
+/** Matches the name of a node's directory in the base path. */
+export const NODE_DIRECTORY = /^node-\d+$/;
 
 export type DataDirectory = Readonly<ReturnType<typeof dataDirectoryOf>>;
 

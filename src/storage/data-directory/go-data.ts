@@ -6,10 +6,9 @@
 import { readdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { invalidConfig } from '../../base/core/errors.ts';
-import { isUsed, type DataDirectory } from './data-directory.ts';
+import { isUsed, NODE_DIRECTORY, type DataDirectory } from './data-directory.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 
-const NODE_DIRECTORY = /^node-\d+$/;
 /** Where versions before the `[[host]]` entries kept their nodes. */
 const EARLIER_ROOTS = ['distributed/nodes', 'distributed/db'];
 const MOVING = 'docs/guide/from-go-predastore.md';

@@ -17,7 +17,7 @@ import { fields, flag, mapOf, text, type TypeOf } from '../../../contracts/store
 import { present } from '../../../base/core/assert.ts';
 import { configRefusal, messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
-import { dataDirectoryOf } from '../../../storage/data-directory/data-directory.ts';
+import { dataDirectoryOf, NODE_DIRECTORY } from '../../../storage/data-directory/data-directory.ts';
 import { recordOf, runningProcess } from '../../../storage/data-directory/process-record.ts';
 import { requireStartupSpace } from '../../../storage/data-directory/startup-space.ts';
 import {
@@ -37,7 +37,6 @@ const PRIVATE_DIRECTORY_MODE = 0o700;
 export const LOG_FILE = 's3d.log';
 /** What a new file system, a home directory or a package may have left in an empty directory. */
 export const HARMLESS_ENTRY = /^(lost\+found|cache|\..*)$/;
-export const NODE_DIRECTORY = /^node-\d+$/;
 /** What a setup writes into the directory of a node, including temporary files. */
 const SETUP_ENTRY = /^(node\.key|cluster\.json|joining\.json|recovery$)/;
 /** The variables of `s3d` that say where a node has its configuration, its keys and its data. */

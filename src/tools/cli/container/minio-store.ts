@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { isBucketName } from '../../../base/core/bucket-name.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { NODE_FILES } from '../../../cluster/enrollment/installed-node.ts';
-import { NODE_DIRECTORY } from '../../../cluster/enrollment/setup/node-setup.ts';
+import { NODE_DIRECTORY } from '../../../storage/data-directory/data-directory.ts';
 import { ConfigDocument } from '../../../contracts/config/config-document.ts';
 import { isNewVolume, type Volume } from './volume-location.ts';
 

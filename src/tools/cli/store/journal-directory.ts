@@ -7,6 +7,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { messageOf } from '../../../base/core/errors.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
+import { NODE_DIRECTORY } from '../../../storage/data-directory/data-directory.ts';
 import { misuse } from '../command.ts';
 import { firstOf, isOn, sourcesOf, type Environment, type Flag } from '../s3d-flags.ts';
 
@@ -46,5 +47,5 @@ async function volumeOfNode(environment: Environment): Promise<string | undefine
   const path = textOf('base-path');
   if (!isOn(textOf('auto-setup')) || path === undefined) return undefined;
   const entries = await ifExists(readdir(path), ['EACCES']);
-  return entries?.some((entry) => /^node-\d+$/.test(entry)) === true ? path : undefined;
+  return entries?.some((entry) => NODE_DIRECTORY.test(entry)) === true ? path : undefined;
 }
