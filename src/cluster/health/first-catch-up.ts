@@ -12,13 +12,13 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { supervise } from '../../base/platform/task.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
+import { MEMBERS_CHANGING } from './phrases.ts';
 import type { StatusCache } from './status-cache.ts';
 import { isReady, shardStateOf } from './shard-state.ts';
 import type { Membership } from './verdict.ts';
 
 /** The probe needs no signature, so its callers must not decide how often the nodes are asked. */
 const CHECK_INTERVAL_MS = 1_000;
-const MEMBERS_CHANGING = 'The metadata members are changing.';
 
 export interface CatchUpParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly self: NodeId;

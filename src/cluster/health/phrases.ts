@@ -1,4 +1,6 @@
-// Singular and plural forms for the sentences of the health verdict.
+// Phrases that the health verdict shares with other messages, and their singular and plural forms.
+
+export const MEMBERS_CHANGING = 'The metadata members are changing.';
 
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;

@@ -10,7 +10,7 @@ import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
 import type { MemberState } from '../../contracts/metadata-members.ts';
 import { withoutUndefined } from '../../contracts/config/schema.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { nodeList } from '../health/phrases.ts';
+import { MEMBERS_CHANGING, nodeList } from '../health/phrases.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
 
 export const MEMBERS_MIN = 3;
@@ -209,9 +209,7 @@ function requireQuiet(situation: Situation): void {
       `The metadata members include ${nodeList(stopped)}, which is not running. Start it, or remove a lost member with "metadata remove ID --force".`,
     );
   if (situation.state.change !== undefined)
-    throw invalidRequest(
-      'The metadata members are changing. Wait until "predastore metadata list" shows no change.',
-    );
+    throw invalidRequest(`${MEMBERS_CHANGING} Wait until "predastore metadata list" shows no change.`);
 }
 
 function knownNode({ nodes }: Situation, id: NodeId): PlannedNode {

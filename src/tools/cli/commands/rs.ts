@@ -5,7 +5,7 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { SHARDS_MAX } from '../../../base/core/limits.ts';
-import { counted } from '../../../cluster/health/phrases.ts';
+import { counted, MEMBERS_CHANGING } from '../../../cluster/health/phrases.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import type { RS } from '../declarations/rs.ts';
 import type { Input } from '../input.ts';
@@ -95,7 +95,7 @@ async function change(calls: NodeCalls, request: Request): Promise<void> {
     if (answer.reason.startsWith(NOT_READY) && (await calls.report(id, 'AdminStatus'))?.metadata_changing)
       throw new PredastoreError(
         'peer-unreachable',
-        'The metadata members are changing. Repeat the command when predastore metadata shows no change.',
+        `${MEMBERS_CHANGING} Repeat the command when predastore metadata shows no change.`,
       );
     if (answer.reason.startsWith(REFUSED)) throw misuse(answer.reason.slice(REFUSED.length));
     answers.push(answer);
