@@ -29,6 +29,11 @@ export const POSITIONS_CAPABILITY = 'positions';
 /** The member notices a blob that changes its kind of disk and keeps its write id (relabel-blob.ts). */
 export const RELABEL_CAPABILITY = 'relabel';
 
+/** The member applies MinIO's rules to imported users, so that bucket policies grant them nothing. */
+export const IMPORTED_USERS_CAPABILITY = 'imported-users';
+
+const REMOVAL = 'or remove a lost one with predastore node remove --force';
+
 export interface VersionRecord {
   readonly v: 1;
   readonly version: number;
@@ -51,21 +56,29 @@ export function missingSupport(
   required: readonly { readonly id: NodeId }[] = [],
 ): string | undefined {
   if (members.isFinalized) return undefined;
-  const removal = 'or remove a lost one with predastore node remove --force';
+  const missing = missingCapabilities(members, VERSION_3_CAPABILITIES);
+  if (missing !== undefined) return missing;
   const registered = members.list();
-  const outdated = registered.filter(
-    ({ capabilities = [] }) => !VERSION_3_CAPABILITIES.every((name) => capabilities.includes(name)),
-  );
-  if (outdated.length > 0)
-    return `${releaseOn(outdated)} does not support this feature. Upgrade every node, ${removal}.`;
   const unknown = required.filter((node) => !registered.some(({ id }) => id === node.id));
   if (unknown.length === 0) return undefined;
-  return `${releaseOn(unknown)} is unknown. Start every node once, ${removal}.`;
+  return `${releaseOn(unknown)} is unknown. Start every node once, ${REMOVAL}.`;
+}
+
+/** Names the members that lack one of the capabilities, with the remedy. Undefined if there is none. */
+export function missingCapabilities(
+  members: Pick<Members, 'list'>,
+  needed: readonly string[],
+): string | undefined {
+  const outdated = members
+    .list()
+    .filter(({ capabilities = [] }) => !needed.every((name) => capabilities.includes(name)));
+  if (outdated.length === 0) return undefined;
+  return `${releaseOn(outdated)} does not support this feature. Upgrade every node, ${REMOVAL}.`;
 }
 
 /** A node of ef35711 would report a relabelled blob as remaining until it starts again. */
 export function mayRelabel(members: Members): boolean {
-  return members.list().every(({ capabilities = [] }) => capabilities.includes(RELABEL_CAPABILITY));
+  return missingCapabilities(members, [RELABEL_CAPABILITY]) === undefined;
 }
 
 function releaseOn(nodes: readonly { readonly id: NodeId }[]): string {

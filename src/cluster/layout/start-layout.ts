@@ -6,7 +6,11 @@ import { RemovedNodeError, type ClusterLayout } from './cluster-layout.ts';
 import { logConfigConflicts, selfDescription } from './config-conflicts.ts';
 import { lacksKinds } from './update-ring.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { RELABEL_CAPABILITY, VERSION_3_CAPABILITIES } from '../../contracts/cluster-version.ts';
+import {
+  IMPORTED_USERS_CAPABILITY,
+  RELABEL_CAPABILITY,
+  VERSION_3_CAPABILITIES,
+} from '../../contracts/cluster-version.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
 import { withStartupRetry } from '../../base/platform/startup-retry.ts';
 
@@ -27,7 +31,7 @@ export async function startMember(
   const described = {
     ...record,
     ...selfDescription(layout, clusterKey),
-    capabilities: [...VERSION_3_CAPABILITIES, RELABEL_CAPABILITY],
+    capabilities: [...VERSION_3_CAPABILITIES, RELABEL_CAPABILITY, IMPORTED_USERS_CAPABILITY],
   };
   await withStartupRetry(runtime, 'joining', () => members.register(described, isRecovered));
   await withStartupRetry(runtime, 'announcing the address', () => layout.announce());

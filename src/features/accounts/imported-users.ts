@@ -6,6 +6,7 @@
 //      grants nothing, and a second one completes it.
 //   3. A user gets its policy after its key. One that has the policy and no key has lost it to a revocation,
 //      which an import does not undo.
+//   4. It only deactivates keys while a member runs a release that would give their users more rights.
 
 import { hash } from 'node:crypto';
 import type { CredentialSource } from '../../auth/credentials.ts';
@@ -14,12 +15,14 @@ import type { Logger } from '../../base/platform/log.ts';
 import { withStatus } from '../../cluster/key-removal.ts';
 import { userOfOperator } from '../../cluster/user-keys.ts';
 import { IMPORTED_USER_POLICIES_BYTES_MAX, USER_NAME_CHARACTERS_MAX } from '../../contracts/accounts.ts';
+import { IMPORTED_USERS_CAPABILITY, missingCapabilities } from '../../contracts/cluster-version.ts';
 import { importCreatorOf, importedKeyOf, userRecordId } from '../../contracts/iam.ts';
 import { isFirstKeyOf } from '../../contracts/key-derivation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import type { AccessKeyTable } from '../../metadata/tables/key-tables.ts';
+import type { MemberTable } from '../../metadata/tables/member-table.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
 import type { Administrator } from '../iam/administrator.ts';
 import { existing, noSuchEntity, type Slot } from '../iam/entities.ts';
@@ -37,6 +40,7 @@ const SUFFIX_CHARACTERS = 8;
 
 interface ImportParts {
   readonly keys: AccessKeyTable;
+  readonly members: Pick<MemberTable, 'list'>;
   /** The keys of every source, including the configuration and Spinifex. */
   readonly credentials: CredentialSource;
   readonly cipher: SecretCipher;
@@ -103,6 +107,8 @@ export class ImportedUsers {
   }
 
   async #import(found: Found, wanted: Wanted, isDryRun: boolean): Promise<Reply> {
+    const missing = missingCapabilities(this.#parts.members, [IMPORTED_USERS_CAPABILITY]);
+    if (missing !== undefined) throw invalidRequest(missing);
     const { caller, user, key } = found;
     const name = user?.name ?? (await this.#nameFor(found, wanted.name));
     await putRights(withoutWrites(userSlot(caller, name), caller), wanted);

@@ -23,6 +23,7 @@ export function startAccounts(node: FeatureContext, runtime: Runtime) {
       const { credentials } = identities;
       const imported = new ImportedUsers({
         keys: metadata.accessKeys,
+        members: metadata.members,
         credentials,
         cipher,
         service,

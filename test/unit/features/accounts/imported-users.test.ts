@@ -1,10 +1,11 @@
-// AdminImportUser with a table that fails after any number of writes.
+// AdminImportUser with a table that fails after any number of writes, and beside a node of 0.4.0.
 
 import { randomBytes } from 'node:crypto';
 import { expect, test } from '@jest/globals';
 import { SecretCipher } from '../../../../src/auth/secret-cipher.ts';
 import { silentLogger as logger } from '../../../../src/base/platform/log.ts';
 import { systemRandom as random } from '../../../../src/base/platform/random.ts';
+import { VERSION_3_CAPABILITIES } from '../../../../src/contracts/cluster-version.ts';
 import { ImportedUsers } from '../../../../src/features/accounts/imported-users.ts';
 import { allow, policyOf } from '../../../support/tenants/iam-callers.ts';
 
@@ -35,8 +36,10 @@ function bench() {
   const cipher = new SecretCipher(randomBytes(32));
   const iam = { keys, random, logger, isFinalized: () => true, requireCapacity: () => {}, buckets: () => [] };
   const service = { nowMs: () => 0, identities: { identityOf: () => undefined } };
+  const nodes = [1, 2].map((id) => ({ id, capabilities: [...VERSION_3_CAPABILITIES, 'imported-users'] }));
   const users = new ImportedUsers({
     keys,
+    members: { list: () => nodes },
     cipher,
     iam,
     service,
@@ -50,7 +53,8 @@ function bench() {
     const { policy, expires } = records.get(key.derived.user);
     return { ...FIRST, secret_access_key: cipher.decrypt('app', key.secret), policy, expires };
   };
-  return { limit, usable, put: (user) => users.put({ account, access_key_id: 'app', user }) };
+  const put = (user, flags = {}) => users.put({ account, access_key_id: 'app', user, ...flags });
+  return { limit, nodes, usable, put };
 }
 
 test.each([
@@ -73,3 +77,15 @@ test.each([
     }
   },
 );
+
+test('while a node of 0.4.0 is a member, a key can be deactivated but not imported', async () => {
+  const { nodes, usable, put } = bench();
+  await put(FIRST);
+  nodes[1].capabilities = VERSION_3_CAPABILITIES;
+  const refusal = { code: 'InvalidRequest', message: expect.stringMatching(/node 2 .*Upgrade every node/) };
+  await expect(put(SECOND, { dry_run: true })).rejects.toMatchObject(refusal);
+  await expect(put(SECOND)).rejects.toMatchObject(refusal);
+  expect(usable()).toEqual(FIRST);
+  await put(undefined);
+  expect(usable()).toBeUndefined();
+});
