@@ -1,5 +1,6 @@
 // What a release asks of git: a clean commit, its files, and tags that name no other commit.
 
+import { execFileSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { run } from '../package/tools.ts';
@@ -60,5 +61,7 @@ export function createTags({ checkout, commit }: Candidate): void {
   const now = candidateIn(checkout);
   if (now.commit !== commit)
     throw new Error('the checkout moved to another commit during the build. Run it again.');
-  for (const tag of now.missingTags) run('git', ['tag', '--no-sign', tag, commit], checkout);
+  // One transaction creates all tags or none.
+  const input = now.missingTags.map((tag) => `create refs/tags/${tag} ${commit}\n`).join('');
+  execFileSync('git', ['update-ref', '--stdin'], { cwd: checkout, input, stdio: 'pipe' });
 }

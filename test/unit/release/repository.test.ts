@@ -63,6 +63,13 @@ test.each(TAGS)('it refuses the tag %s on another commit', (tag) => {
   expect(() => candidateIn(checkout)).toThrow(`the tag ${tag} names the commit`);
 });
 
+test('it creates no tag if git refuses one of them', () => {
+  // A tag is a file, which here stands in the way of the directory for the Go module's tag.
+  git('tag', '--no-sign', 'src');
+  expect(() => createTags(candidateIn(checkout))).toThrow('refs/tags/src');
+  expect(tags()).toEqual(['src']);
+});
+
 test.each([
   ['docs/changelog.md', '## 1.2.30\n\nAfter 1.2.3.\n', 'no heading "## 1.2.3"'],
   [CHART, "version: 1.2.3\nappVersion: '1.2.2'\n", 'the chart has another version'],
