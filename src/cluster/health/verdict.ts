@@ -17,7 +17,7 @@ import {
   unfinishedMirrorsOf,
 } from './disk-protection.ts';
 import { fullStorageFaultsOf } from './full-storage.ts';
-import { counted, nodeList } from './phrases.ts';
+import { counted, MEMBERS_CHANGING, nodeList } from './phrases.ts';
 import { reachabilityOf, type Reachability } from './reachability.ts';
 import { shardStateOf, unconfirmedMovesOf, type NodeObservation, type ShardState } from './shard-state.ts';
 
@@ -366,9 +366,7 @@ function assessQuorum(replicas: Replicas | undefined, { nodes, membership }: Obs
     faults: [
       ...(following < count ? [`Only ${following} of ${count} metadata replicas are up to date.`] : []),
       ...nodes.flatMap(replicaFaultsOf),
-      ...(nodes.some(({ status }) => status?.metadata_changing)
-        ? ['The metadata members are changing.']
-        : []),
+      ...(nodes.some(({ status }) => status?.metadata_changing) ? [MEMBERS_CHANGING] : []),
     ],
     unknowns: [],
     limits: [
