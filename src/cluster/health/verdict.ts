@@ -359,6 +359,8 @@ function assessQuorum(replicas: Replicas | undefined, { nodes, membership }: Obs
   const quorum = Math.floor(count / 2) + 1;
   const best = count - quorum;
   const parity = lowest(nodes.map(({ status }) => status && highestParityOf(status))) ?? 0;
+  // With several disks in a node, an object can have more parity shards than there are other nodes.
+  const ofObjects = Math.min(parity, nodes.length - 1);
   const fewer = `The metadata has ${counted(count, 'replica')} and tolerates ${counted(best, 'failure')}`;
   return {
     margin: Math.min(following - quorum, serverMargin(nodes)),
@@ -370,7 +372,7 @@ function assessQuorum(replicas: Replicas | undefined, { nodes, membership }: Obs
     ],
     unknowns: [],
     limits: [
-      ...(best < parity ? [`${fewer}, although new objects tolerate ${parity}.`] : []),
+      ...(best < ofObjects ? [`${fewer}, although new objects tolerate ${ofObjects}.`] : []),
       ...domainsWithQuorum(replicas.nodes, membership, best),
       ...memberAdvice(nodes),
     ],

@@ -162,6 +162,11 @@ describe('with RS(3,2) on five nodes', () => {
     expect(brief(verdict([...four.slice(0, 3), lacking, down(5)]))).toEqual(['degraded', 0, false]);
   });
 
+  test('a single node does not claim that its objects tolerate a node failure', () => {
+    const alone = up(1, { metadata_replicas: 1, metadata_replicas_following: 1, metadata_nodes: [1] });
+    expect(verdict([alone]).reasons.join(' ')).not.toContain('new objects tolerate');
+  });
+
   test('three metadata replicas tolerate one failure, and none once one of their nodes is down', () => {
     const narrow = { parity_shards: 2, lowest_parity: 2 };
     const nodes = FIVE.map((id) => up(id, narrow));
