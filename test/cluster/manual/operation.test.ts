@@ -99,7 +99,7 @@ test('Monitor a cluster', async () => {
     `predastore status --wait\n${blocks.take('monitoring.md', 'Check the cluster')}`,
   );
   expect(stdout).toMatch(/Healthy.*Healthy.*checks/s);
-  expect(await follow(first, 'monitoring.md', 'Background tasks')).toContain('scrub');
+  expect(await follow(first, 'monitoring.md', 'Background tasks')).toContain('starts a new pass');
   const probe = await follow(first, 'monitoring.md', 'Health checks over HTTP', {
     'https://10.0.0.1:8443': first.endpoint,
   });

@@ -84,7 +84,7 @@ function configure(text): void {
   });
 
   test('quotas, rate limits and fast reads are set', async () => {
-    expect(await follow('buckets.md', 'Usage and quotas')).toContain('photos');
+    expect(await follow('buckets.md', 'Usage and quotas')).toContain('photos may now hold at most 500 GiB');
     expect(await follow('buckets.md', 'Rate limits')).toContain('500');
     await follow('buckets.md', 'Read leases');
     expect(await follow('buckets.md', 'Full copies')).toContain('thumbs/*');

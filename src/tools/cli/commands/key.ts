@@ -154,7 +154,9 @@ async function revoke(calls: NodeCalls, { flags, id, label }: Asked): Promise<vo
   const keeping = flags['keep-created'] === true && { keep_created: true };
   const ended = await calls.askAny('AdminRevokeKey', { access_key_id: id, ...keeping });
   const created = (ended.also_revoked ?? []).map((other) => `${other}  is revoked with its creator`);
-  const what = ended.created === '' ? 'was deleted earlier' : `is revoked (${describe(ended, label)})`;
+  // This reply has only the internal id of a key's user, and not its name.
+  const details = ended.user === undefined ? describe(ended, label) : `account ${label(ended.account)}`;
+  const what = ended.created === '' ? 'was deleted earlier' : `is revoked (${details})`;
   const roles = (ended.roles_to_review ?? []).map(
     (name) => `role ${name} keeps working; if the key was leaked, check whom it trusts`,
   );

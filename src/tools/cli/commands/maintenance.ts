@@ -10,6 +10,8 @@ import { withCalls } from './node-calls.ts';
 type Task = 'repair' | 'scrub' | 'orphans' | 'lifecycle' | 'copies';
 
 const MIB = 1024 * 1024;
+/** The reply still has the counts of the previous pass, which would be mistaken for the result. */
+const SCRUB_REQUESTED = 'starts a new pass; `predastore tasks status scrub` shows its progress and result';
 
 export function taskStatus(input: Input<typeof TASKS_STATUS>): Promise<number> {
   return askNodes(input, {});
@@ -42,9 +44,10 @@ function askNodes(
     const documents = answers.map(({ node, ...answer }) =>
       answer.kind === 'answer' ? { node, [field]: answer.result[name] } : { node, problem: answer.reason },
     );
+    const describe = request.start === 'scrub' ? () => SCRUB_REQUESTED : DESCRIBE[name];
     const lines = answers.map(
       (answer) =>
-        `node ${answer.node}  ${answer.kind === 'answer' ? DESCRIBE[name](answer.result) : answer.reason}`,
+        `node ${answer.node}  ${answer.kind === 'answer' ? describe(answer.result) : answer.reason}`,
     );
     report(input.flags, { nodes: documents }, lines);
     return answers.every(({ kind }) => kind === 'answer') ? 0 : 1;
@@ -64,7 +67,8 @@ const DESCRIBE: Readonly<Record<Task, (reply: ReplyOf<'AdminMaintenance'>) => st
   scrub: ({ scrub: now }) =>
     [
       now.running ? `reading since ${now.started}` : `idle, last pass ended ${now.completed || 'never'}`,
-      `${now.shards} of ${now.shards_in_store} shards, ${now.damaged} damaged`,
+      // A node counts its shards only during a pass.
+      `${now.shards}${now.running ? ` of ${now.shards_in_store}` : ''} shards checked, ${now.damaged} damaged`,
       `${(now.bytes_per_second / MIB).toFixed(1)} MiB/s`,
     ].join('  |  '),
   orphans: ({ orphans: now }) =>

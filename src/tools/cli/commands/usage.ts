@@ -3,6 +3,7 @@
 
 import { bytesText } from '../../../base/core/amounts.ts';
 import { present } from '../../../base/core/assert.ts';
+import { counted } from '../../../cluster/health/phrases.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
 import type { Environment } from '../../../net/client/index.ts';
@@ -116,10 +117,18 @@ export function quota(input: Input<typeof BUCKET_QUOTA>): Promise<number> {
   };
   return withCalls(input, async (calls) => {
     await calls.askAny('AdminSetQuota', request);
-    const isRemoved = size === undefined && objects === undefined;
-    report(input.flags, request, [isRemoved ? 'no quota any more' : 'the quota counts on every node']);
+    const owner = bucket === undefined ? `account ${account ?? ''}` : `bucket ${bucket}`;
+    report(input.flags, request, [`The ${owner} ${newQuotaText(request)}.`]);
     return 0;
   });
+}
+
+/** Names both limits, because the command also removes the one that was omitted. */
+function newQuotaText({ quota_bytes: bytes, quota_objects: objects }: Quota): string {
+  if (bytes === undefined && objects === undefined) return 'now has no quota';
+  const size = bytes === undefined ? 'any amount of data' : `at most ${bytesText(bytes)}`;
+  const count = objects === undefined ? 'any number of objects' : `at most ${counted(objects, 'object')}`;
+  return `may now hold ${size}, in ${count}`;
 }
 
 function targetOf({ bucket, account }: Input<typeof DU>['flags']): { bucket?: string; account?: string } {
@@ -128,7 +137,10 @@ function targetOf({ bucket, account }: Input<typeof DU>['flags']): { bucket?: st
 
 export function numberIn(flag: string, text: string): number {
   const [, digits, unit = ''] = SIZE.exec(text) ?? [];
-  if (digits === undefined) throw misuse(`${flag} takes a number, such as 500M or 10G, not "${text}"`);
+  if (digits === undefined)
+    throw misuse(
+      `${flag} takes a whole number, such as 500M or 10G, not "${text}". K, M, G, T and P are powers of 1024.`,
+    );
   return Number(digits) * 1024 ** POWERS.indexOf(unit.toUpperCase());
 }
 

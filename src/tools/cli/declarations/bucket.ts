@@ -26,7 +26,7 @@ export const BUCKET_QUOTA = {
   summary: 'set or remove the storage quota of a bucket or an account',
   options: {
     ...TARGET_OPTIONS,
-    '--size SIZE': 'maximum size in bytes, or with a suffix: 500M, 10G, 2T',
+    '--size SIZE': 'maximum size in bytes, or in MiB, GiB or TiB: 500M, 10G, 2T',
     '--objects N': 'maximum number of objects, including versions',
     ...JSON_OPTION,
   },

@@ -125,7 +125,7 @@ async function printNode(
     ...[['Region', region], ['CA file', caFile], ...more.rows],
     ...[['Config', node.directory], ['Data', node.basePath], ...(started ? [['Log', logOf(plan)]] : [])],
   ];
-  const detached = `It runs as process ${pid ?? 'unknown'} and will not start at boot. To start it again: ${startCommand}`;
+  const detached = `It runs as process ${pid ?? 'unknown'} and will not start at boot. To stop it, kill that process. To start it again: ${startCommand}`;
   report(flags, document, [
     started
       ? `Node ${node.id ?? ''} is serving.`
