@@ -87,7 +87,7 @@ function noticeOfParity(config: Layout): string | undefined {
     replicas === REPLICAS_MAX
       ? `JetStream allows no more than ${REPLICAS_MAX} replicas`
       : `${needed} NATS servers with ${needed} replicas would tolerate ${failuresTolerated(needed)}`;
-  return `the shards tolerate ${parityShards} failed nodes, but the metadata tolerates only ${tolerated} of its ${replicas} NATS servers failing: ${remedy}`;
+  return `objects tolerate the loss of ${parityShards} of their shards, but the metadata tolerates only ${tolerated} of its ${replicas} NATS servers failing: ${remedy}`;
 }
 
 /** JetStream needs a majority of all servers as well as a majority of the replicas. */

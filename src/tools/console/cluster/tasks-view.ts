@@ -11,6 +11,13 @@ import { stackedTable } from '../table.ts';
 type Report = ReplyOf<'AdminMaintenance'>;
 type Task = NonNullable<Report['tasks']>[number];
 
+/** A node counts its shards when a pass begins, so it has no total after a restart. */
+function scrubbedText({ shards, shards_in_store: total }: Report['scrub']): string {
+  return total === 0
+    ? countText(shards, 'shard')
+    : `${shards.toLocaleString()} of ${countText(total, 'shard')}`;
+}
+
 interface Job {
   readonly start: NonNullable<RequestOf<'AdminMaintenance'>['start']>;
   readonly name: string;
@@ -39,7 +46,7 @@ const JOBS: readonly Job[] = [
     statusOf: ({ scrub }) => ({
       ...scrub,
       last: scrub.completed,
-      detail: `${scrub.shards.toLocaleString()} of ${countText(scrub.shards_in_store, 'shard')} read, ${scrub.damaged.toLocaleString()} damaged`,
+      detail: `${scrubbedText(scrub)} read, ${scrub.damaged.toLocaleString()} damaged`,
     }),
   },
   {
