@@ -25,8 +25,10 @@ function programOf(script) {
 
 async function writeCodeCache() {
   const { setFlagsFromString } = require('node:v8');
-  // A cache records the name, and must not depend on the directory of the build.
-  const script = compile(require('node:path').basename(BUNDLE), undefined);
+  // A cache records the name, and must not depend on the directory of the build. The name is copied, because
+  // V8 stores a substring together with the string that it came from.
+  const name = Buffer.from(require('node:path').basename(BUNDLE)).toString();
+  const script = compile(name, undefined);
   const program = programOf(script);
   // V8 then compiles the methods of a module together with the module, and not at their first call.
   setFlagsFromString('--no-lazy');

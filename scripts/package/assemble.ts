@@ -80,6 +80,8 @@ function writeCodeCache(tree: string, program: string, flags: readonly string[])
   // The cache holds hashes of strings. A fixed seed makes its bytes repeatable, and a process that loads the
   // cache hashes them again with its own seed.
   run(join(tree, 'libexec/node'), [...flags, '--random-seed=1', '-e', script], tree);
+  if (readFileSync(join(tree, `dist/src/bin/${program}.bundle.cache`)).includes(tree))
+    throw new Error(`the code cache of ${program} holds the path of the build, so two builds would differ`);
 }
 
 function writeLaunchers(tree: string): void {
