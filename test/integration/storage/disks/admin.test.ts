@@ -52,10 +52,14 @@ async function expectReadable(keys = KEYS) {
 async function snapshot() {
   // This waits for a write of the list that a failure has started.
   await node.disks.exchange({});
-  const names = (await readdir(node.base, { recursive: true })).filter((name) => !name.endsWith('probe'));
+  // The mover may rewrite the list at any time, to note that a disk has no duplicates.
+  const names = (await readdir(node.base, { recursive: true })).filter(
+    (name) => !/(probe|\.new)$/.test(name),
+  );
+  const list = await readFile(node.directory.diskListFile, 'utf8');
   return {
     names: names.sort(),
-    list: await readFile(node.directory.diskListFile, 'utf8'),
+    list: list.replaceAll(/"(hasDuplicates|crc32)": \w+/g, ''),
     states: node.states,
   };
 }
