@@ -86,7 +86,7 @@ export function goFindings(
     .filter((text) => text.trim() !== '')
     .map(parse) as (GoMessage | undefined)[];
   const advisoriesOf = messages[0]?.config?.db_last_modified;
-  if (status !== 0 || advisoriesOf === undefined || messages.includes(undefined)) return undefined;
+  if (advisoriesOf === undefined) return undefined;
   // Any directory without an index, even an empty one, is read as a database of the year 1.
   if (advisoriesOf.startsWith('0001-')) return undefined;
   const lines = messages
@@ -96,5 +96,7 @@ export function goFindings(
         ? []
         : `${frame.module} ${frame.version ?? ''}: ${osv}, fixed in ${fixed}`,
     );
+  // What a scan found before it failed still counts, so that no waiver can hide it.
+  if (lines.length === 0 && (status !== 0 || messages.includes(undefined))) return undefined;
   return { vulnerabilities: [...new Set(lines)], advisoriesOf };
 }

@@ -2,7 +2,7 @@
 // then tags it. It publishes nothing.
 //
 // Usage: node dist/scripts/release/release.js [--fast] [OPTIONS OF audit.ts]
-//   --fast  compresses quickly instead of well, for a trial
+//   --fast  compresses quickly instead of well; the files are larger, and the commit is tagged all the same
 //
 // The commit is exported, installed and compiled in a temporary directory, and its own build-files.ts makes the
 // files there. Nothing in the checkout's dist, node_modules or cargo cache can reach the release.

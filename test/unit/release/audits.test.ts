@@ -56,7 +56,7 @@ test('cargo reports its findings, and an empty database proves nothing', () => {
   expect(cargoFindings(output(0))).toBeUndefined();
 });
 
-test('govulncheck counts the functions that can be called, and only if the scan ended', () => {
+test('govulncheck counts the functions that can be called, and a failed scan never passes', () => {
   const finding = (osv, frame) => ({
     finding: { osv, fixed_version: 'v2', trace: [{ version: 'v1', ...frame }] },
   });
@@ -73,6 +73,7 @@ test('govulncheck counts the functions that can be called, and only if the scan 
     advisoriesOf: 'today',
   });
   expect(goFindings(output, 0).vulnerabilities).toHaveLength(2);
-  expect(goFindings(output, 1)).toBeUndefined();
+  expect(goFindings(output, 1, ['stdlib', 'a'])).toBeUndefined();
+  expect(goFindings(`${output}{\n  "fin`, 1).vulnerabilities).toHaveLength(2);
   expect(goFindings(output.replace('today', '0001-01-01T00:00:00Z'), 0)).toBeUndefined();
 });
