@@ -1,8 +1,8 @@
 //! MD5 of bodies on threads of their own, several bodies at once on each.
 //!
 //! One body cannot be hashed faster than a core does it, but eight take only a quarter longer. A further thread
-//! therefore works only while the others have eight bodies each. Which bodies are hashed together is decided anew
-//! whenever one of them has run out of bytes.
+//! therefore works only while the others have eight bodies each. Which bodies are hashed together is decided
+//! again whenever one of them has run out of bytes.
 
 mod hash;
 
