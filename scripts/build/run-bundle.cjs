@@ -5,6 +5,7 @@
 // `writeCodeCache` makes a cache for the Node.js that calls it.
 'use strict';
 
+const { Buffer } = require('node:buffer');
 const { existsSync, readFileSync, renameSync, writeFileSync } = require('node:fs');
 const { Script } = require('node:vm');
 
