@@ -240,7 +240,7 @@ test.each<[string, Variables, RegExp, string[]]>([
 });
 
 test.each([
-  ['.minio.sys', /data of MinIO.*docs\/migrate-from-minio\.md/],
+  ['.minio.sys', /data of MinIO.*docs\/guide\/migrate-from-minio\.md/],
   ['node-1', /holds node-1, but no configuration/],
 ])('a volume that holds %s is not touched', async (entry, message) => {
   const volume = await newVolume();

@@ -12,7 +12,7 @@ import { until } from '../../../support/until.ts';
 
 const account = '111122223333';
 const MANUAL = new URL('../../../../docs/guide/encryption.md', import.meta.url);
-const [, policy] = /```hcl\n(path [^`]*)```/.exec(readFileSync(MANUAL, 'utf8')) ?? [];
+const [, policy] = /```hcl\n *(path [^`]*)```/.exec(readFileSync(MANUAL, 'utf8')) ?? [];
 let vault;
 
 (hasVault ? describe : describe.skip)('with a real Vault', () => {
