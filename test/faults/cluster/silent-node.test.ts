@@ -71,7 +71,9 @@ const healthyVerdict = () =>
 
 async function withJetStream(use) {
   const bus = await nodeBusOf(cluster.cluster);
-  return use(await jetstreamManager(bus.control.nats), bus).finally(() => bus.close());
+  // The callers repeat their requests. The library's own check of the API would be made only once.
+  const manager = await jetstreamManager(bus.control.nats, { checkAPI: false });
+  return use(manager, bus).finally(() => bus.close());
 }
 
 const nodeIn = (name) => Number(/\d+/.exec(name)[0]);

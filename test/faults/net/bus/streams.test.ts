@@ -243,9 +243,10 @@ describe('a receiver that breaks the protocol', () => {
       });
       const { ack } = JSON.parse(reply.headers!.get('S3-Body')) as { ack: string };
       const data = createInbox();
+      const chunks = nc.subscribe(data);
       nc.publish(`${ack}.0`, wish, { reply: data });
       let bytes = 0;
-      for await (const msg of nc.subscribe(data)) {
+      for await (const msg of chunks) {
         if (msg.headers !== undefined) {
           if (msg.headers.get('S3-Stream') === 'end') {
             nc.publish(msg.reply!);
