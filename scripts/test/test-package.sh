@@ -45,7 +45,12 @@ follow_readme() {
     echo 'exec >/steps.log 2>&1; cd /release'
     echo 'if command -v node || command -v nats-server || command -v cc; then exit 1; fi'
     first_steps "$1"
-    echo 'systemctl is-active predastore && touch /succeeded'
+    echo 'systemctl is-active predastore'
+    # The user of the node cannot read this directory, and `recover` becomes that user.
+    echo 'cd /root; runuser -u predastore -- predastore version'
+    echo 'systemctl stop predastore; predastore recover'
+    echo '{ predastore recover --backup /root/backup 2>&1 || true; } | grep "cannot read /root/backup"'
+    echo 'touch /succeeded'
   } >"$root/steps.sh"
   printf '[Unit]\nSuccessAction=poweroff\nFailureAction=poweroff\n[Service]\nType=oneshot\nUser=root\nExecStart=%s\n' \
     '/bin/bash -eo pipefail /steps.sh' >"$root/etc/systemd/system/steps.service"

@@ -2,7 +2,7 @@
 
 import { stat } from 'node:fs/promises';
 import { selfDescription } from '../layout/config-conflicts.ts';
-import { messageOf } from '../../base/core/errors.ts';
+import { messageOf, systemCodeOf } from '../../base/core/errors.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { BackupDirectory } from '../../objects/recovery/backup-directory.ts';
@@ -18,11 +18,13 @@ export async function namedBackups(
 ): Promise<readonly VerifiedBackup[]> {
   const backups: VerifiedBackup[] = [];
   for (const place of review.options.backups) {
-    const found = await ifExists(stat(place));
-    if (found === undefined) throw refusal(`${place} does not exist`, 'Check --backup');
-    const files = found.isDirectory()
-      ? await new BackupDirectory(place, systemFiles).copies()
-      : [{ path: place }];
+    const files = await filesAt(place).catch((error: unknown) => {
+      if (systemCodeOf(error) !== 'EACCES') throw error;
+      throw refusal(
+        `the user of the node cannot read ${place}`,
+        'Copy the backup to a directory that this user can read, and name that with --backup',
+      );
+    });
     const problems: string[] = [];
     const backup = await firstWhole(files, problems);
     if (backup === undefined)
@@ -35,6 +37,12 @@ export async function namedBackups(
     backups.push(backup);
   }
   return backups;
+}
+
+async function filesAt(place: string): Promise<readonly { readonly path: string }[]> {
+  const found = await ifExists(stat(place));
+  if (found === undefined) throw refusal(`${place} does not exist`, 'Check --backup');
+  return found.isDirectory() ? new BackupDirectory(place, systemFiles).copies() : [{ path: place }];
 }
 
 /** With --rebuild, a named backup is the operator's choice. Otherwise the newest one is used. */

@@ -3,7 +3,7 @@
 
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve as absolute } from 'node:path';
 import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { isResourceError } from '../../../storage/disks/disk-probe.ts';
 import type { FileChecks, FoundView } from '../../../cluster/node-recovery/review.ts';
@@ -50,9 +50,10 @@ export async function checkIndex(diskPath: string): Promise<IndexCheck> {
 
 /** The child prints its result as the last line. Any other failure is no evidence against the file. */
 function inChild<T>(option: string, path: string, crashed: T): Promise<T> {
-  const args = [...process.execArgv, process.argv[1] ?? '', 'recover', option, path];
+  const args = [...process.execArgv, process.argv[1] ?? '', 'recover', option, absolute(path)];
   return new Promise<string | undefined>((resolve, reject) => {
-    execFile(process.execPath, args, (error, stdout, stderr) => {
+    // This process may have become the node's user, who cannot read the working directory of root.
+    execFile(process.execPath, args, { cwd: '/' }, (error, stdout, stderr) => {
       if (error === null) resolve(stdout.trim().split('\n').at(-1));
       else if (CRASHES.includes(error.signal ?? '')) resolve(undefined);
       else
