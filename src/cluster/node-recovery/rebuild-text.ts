@@ -13,6 +13,7 @@ export function describeShardMetadata(report: ShardMetadataReport): string {
 export function shardMetadataLines(report: ShardMetadataReport): readonly string[] {
   return [
     ...describeShards(report),
+    ...describeLists([[report.reopened, REOPENED]]),
     ...(report.copied === undefined ? [] : describeCopied(report.copied)),
     ...report.refusedCopies.map(({ path, reason }) => `Passed over: ${path}: ${reason}`),
     ...(report.copied === undefined ? LOST_WITHOUT_COPY : LOST_WITH_COPY),
@@ -92,6 +93,8 @@ function describeReplayed({ isOutdated, changes, uncommitted }: ReplayReport): r
   ];
 }
 
+const REOPENED =
+  'keys have an open multipart upload, which may have been a complete object, such as a large file from `aws s3 cp`. To get such objects back, add --complete-uploads to the rebuild';
 const LOST_WITHOUT_COPY = [
   'Not known to shards: settings of buckets, copies (also by forks and restores), empty objects, tags and ACLs set later, delete markers, which uploads were completed,',
   'and deletions of the last minutes (until shards are reclaimed): such objects may be back.',

@@ -130,6 +130,8 @@ export interface RebuildReport {
   readonly partial: number;
   /** Keys with an object that was made of an upload whose completion is not known. */
   readonly guessed: NamedKeys;
+  /** Keys whose upload got parts and is open, because `completesUploads` was not set. */
+  readonly reopened: NamedKeys;
   /** Keys whose upload stays open in spite of `completesUploads` (R3). */
   readonly leftOpen: NamedKeys;
   /** Keys with several readable writes that the copy does not know. The newest counts, which is a guess. */
@@ -177,7 +179,7 @@ export interface BackupRestoreReport extends BackupFile, Pick<BackupHeader, 'nod
 type Counts = Record<
   Exclude<
     keyof RebuildReport,
-    'copied' | 'guessed' | 'leftOpen' | 'contested' | 'reassembled' | 'incomplete' | 'replayed'
+    'copied' | 'guessed' | 'reopened' | 'leftOpen' | 'contested' | 'reassembled' | 'incomplete' | 'replayed'
   >,
   number
 >;
@@ -209,6 +211,7 @@ class MetadataRebuild {
   readonly #early = new NameList();
   readonly #guesses = {
     guessed: new NameList(),
+    reopened: new NameList(),
     leftOpen: new NameList(),
     contested: new NameList(),
     reassembled: new NameList(),
@@ -477,7 +480,14 @@ class MetadataRebuild {
       await this.#filler.put(uploadSubject(bucketId, uploadId, key), encodeRecord(upload));
       this.#counts.uploads += 1;
     }
-    for (const part of parts.filter((one) => !before.includes(one))) {
+    const added = parts.filter((one) => !before.includes(one));
+    await this.#addParts(address, added);
+  }
+
+  async #addParts({ bucketId, key, uploadId }: UploadAddress, parts: readonly PartRecord[]): Promise<void> {
+    if (parts.length > 0 && !this.#plan.completesUploads && this.#replay?.hasUpload(uploadId) !== true)
+      this.#guesses.reopened.add(this.#nameOf(bucketId, key));
+    for (const part of parts) {
       const subject = partSubject(bucketId, uploadId, part.number);
       await this.#filler.put(subject, encodeRecord(this.#blobs.relocated(part)));
       this.#counts.parts += 1;

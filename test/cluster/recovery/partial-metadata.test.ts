@@ -127,12 +127,19 @@ test('a rebuild includes the changes of a truncated stream', async () => {
   await caughtUp();
 });
 
-test('--complete-uploads does not replace an object with an abandoned upload', async () => {
+test('a rebuild names the open uploads, and --complete-uploads replaces no object with one', async () => {
   for (const Key of ['last', 'uploaded']) {
     const { UploadId } = await send(new CreateMultipartUploadCommand({ Bucket, Key }));
     await send(new UploadPartCommand({ Bucket, Key, UploadId, PartNumber: 1, Body: 'part' }));
   }
   await machine.stop();
+  const plan = await machine.predastore('recover', '--rebuild', '--apply');
+  expect(plan.stdout).toMatch(/add --complete-uploads.*\n( {2}kept\/(last|uploaded)\n){2}/);
+  await machine.start();
+  expect((await report()).reopened.names.sort()).toEqual(['kept/last', 'kept/uploaded']);
+  await machine.stop();
+  const late = await machine.predastore('recover', '--complete-uploads');
+  expect(late.stdout).toMatch(/--complete-uploads leaves out .* add --rebuild/);
   await machine.json('recover', '--rebuild', '--complete-uploads', '--apply');
   await machine.start();
   expect(await contents()).toMatchObject({ last: 'last', uploaded: 'part' });

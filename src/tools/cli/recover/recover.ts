@@ -44,6 +44,8 @@ const SOURCES = {
   undecided:
     'chosen when the nodes start: the stream if it is intact, or else the newest view and the shards, or else the newest backup and the shards',
 } as const;
+const UPLOADS_STAY_OPEN =
+  '--complete-uploads leaves out the uploads that the metadata already has. If an earlier recovery has reopened them, add --rebuild, and read what that loses.';
 
 export async function recover(input: Input<typeof RECOVER>): Promise<number> {
   const { flags } = input;
@@ -77,6 +79,7 @@ async function recoverNodes(nodes: readonly NodeSettings[], flags: Flags): Promi
     report(flags, { applied, nodes: plans.map(documentOf), ...(rebuilt && { rebuilt }) }, [
       ...plans.flatMap((plan) => linesOf(plan, applied)),
       ...(rebuilt ? ['A rebuild gives:', ...shardMetadataLines(rebuilt), ''] : []),
+      ...notesOf(plans, options),
       conclusionOf(plans, applied),
     ]);
   } finally {
@@ -173,6 +176,11 @@ function linesOf(plan: RecoveryPlan, applied: boolean): readonly string[] {
     ...section('lost', review.losses),
     '',
   ];
+}
+
+function notesOf(plans: readonly RecoveryPlan[], { completesUploads }: RecoverOptions): readonly string[] {
+  const hasViews = plans.every(({ source }) => source === 'view' || source === 'peers');
+  return completesUploads && hasViews ? [UPLOADS_STAY_OPEN] : [];
 }
 
 function conclusionOf(plans: readonly RecoveryPlan[], applied: boolean): string {
