@@ -194,9 +194,11 @@ test('the rate limit of the source applies', async () => {
   await until(async () => (await Promise.all(Array.from({ length: 20 }, list))).includes('SlowDown'));
 });
 
-test('du shows what snapshots retain', async () => {
+test('du shows what snapshots retain, and no quota of another account', async () => {
+  await cluster.ask(1, 'AdminSetQuota', { account: '999988887777', quota_bytes: 100 });
   const { text: table } = await cluster.predastore('du', '--bucket', Bucket);
   expect(table).toMatch(/2 objects of 5\.0 MiB in snapshots/);
+  expect(table).not.toContain('999988887777');
 });
 
 testIf(hasAwsClients)(

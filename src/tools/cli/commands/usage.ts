@@ -20,7 +20,7 @@ import { pagesOf, withTenantCalls } from './tenant-calls.ts';
 
 type Page = ReplyOf<'AdminUsage'>;
 type BucketUsage = Page['buckets'][number];
-type Row = Omit<BucketUsage, 'account'>;
+type Row = Omit<BucketUsage, 'account'> & Partial<Pick<BucketUsage, 'account'>>;
 type Quota = Pick<BucketUsage, 'quota_bytes' | 'quota_objects'>;
 
 type Counted = NonNullable<Page['counted_classes']>;
@@ -47,8 +47,11 @@ export async function du(input: Input<typeof DU>): Promise<number> {
   ): number => {
     if (flags.bucket !== undefined && buckets.length === 0)
       throw notFound(`there is no bucket ${flags.bucket}${flags.account ? ' in that account' : ''}`);
+    const owners = accounts.filter(
+      ({ account }) => flags.bucket === undefined || buckets.some((one) => one.account === account),
+    );
     report(flags, { buckets, accounts, ...classes.fields }, [
-      ...tableOf(buckets, accounts, label),
+      ...tableOf(buckets, owners, label),
       ...classes.lines,
     ]);
     return 0;
