@@ -8,8 +8,14 @@ import { PredastoreError } from '../base/core/errors.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import type { NodeRecord } from './records.ts';
 
-/** The version of a cluster that was finalized with release 0.4.0 or 0.5.0. */
-export const CLUSTER_VERSION = 4;
+/** The first version that is stored. Releases 0.4.0 and 0.5.0 can run such a cluster. */
+export const VERSION_4 = 4;
+
+/** Releases 0.4.0 and 0.5.0 refuse such a cluster, so nodes may write what those would misread. */
+export const VERSION_5 = 5;
+
+/** The highest version that this release supports. It gives that version to the clusters that it finalizes. */
+export const CLUSTER_VERSION: number = VERSION_5;
 
 /**
  * What a node of version 3 announces in its member record. 4a6b62f turns a feature off while a member lacks
@@ -37,7 +43,7 @@ const REMOVAL = 'or remove a lost one with predastore node remove --force';
 export interface VersionRecord {
   readonly v: 1;
   readonly version: number;
-  /** When an operator finalized the upgrade. A new cluster has none, and ef35711 stored none. */
+  /** When an operator first stored a version. A new cluster has none, and ef35711 stored none. */
   readonly finalizedMs?: number;
 }
 

@@ -22,7 +22,7 @@ interface FinalizeParts {
 export async function finalizeUpgrade(parts: FinalizeParts): Promise<ReplyOf<'AdminFinalizeUpgrade'>> {
   const { metadata, logger } = parts;
   const starts = await currentStarts(parts);
-  const changed = !metadata.members.isFinalized;
+  const changed = metadata.members.clusterVersion < CLUSTER_VERSION;
   if (changed) await requireUpgradedNodes(parts, starts);
   await metadata.version.finalize();
   if (changed) logger.warn('an operator finalized the upgrade', { clusterVersion: CLUSTER_VERSION });

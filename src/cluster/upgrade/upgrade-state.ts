@@ -2,7 +2,7 @@
 //
 // Invariant: only the answer of a running node counts. A stopped node may have been given another release.
 
-import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
+import { CLUSTER_VERSION, VERSION_4 } from '../../contracts/cluster-version.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { ROLE_KEY_SECONDS } from '../../contracts/roles.ts';
 import { nodeId, type NodeId } from '../../base/core/ids.ts';
@@ -18,14 +18,13 @@ export interface NodeRelease {
 
 export interface UpgradeState {
   readonly state: 'finalized' | 'ready-to-finalize' | 'in-progress' | 'unknown' | 'later-release';
-  /** Undefined if the upgrade is not finalized and a node does not answer. */
+  /** Undefined if no version is stored and a node does not answer. */
   readonly clusterVersion: number | undefined;
   readonly summary: string;
   /** Undefined if nothing is left to do. */
   readonly nextStep: string | undefined;
 }
 
-const WAY_BACK = 'Until then any node can go back to release 0.3.0 or a later one.';
 const ROLE_KEYS = `Keys that sessions of roles created with release 0.3.0 expire ${ROLE_KEY_SECONDS.default / 86_400} days after you finalize.`;
 
 /** The highest cluster version that a node supports. Earlier releases do not report it. */
@@ -56,15 +55,16 @@ export function upgradeStateOf(nodes: readonly NodeRelease[]): UpgradeState {
   const stored = Math.max(0, ...reports.map((status) => status.cluster_version ?? 0));
   const oldest = silent.length > 0 ? undefined : Math.min(3, ...reports.map(supportedVersionOf));
   const clusterVersion = stored > 0 ? stored : oldest;
-  const release = `release ${predastoreVersion()}`;
+  // Two builds may have the same release number and support different cluster versions.
+  const release = `release ${predastoreVersion()} with cluster version ${CLUSTER_VERSION}`;
   const install = `Install ${release} on ${nodeList(earlier)}, one node at a time. Run "predastore status --wait" after each restart.`;
   if (later.length > 0) {
-    const summary = `A release after ${predastoreVersion()} runs on ${nodeList(later)}.`;
+    const summary = `This command is of ${release}, and a later release runs on ${nodeList(later)}.`;
     const nextStep = 'Run "predastore upgrade status" of that release.';
     return { state: 'later-release', clusterVersion, summary, nextStep };
   }
   if (stored >= CLUSTER_VERSION) {
-    const summary = 'The upgrade is finalized. Releases before 0.4.0 refuse this cluster.';
+    const summary = `The upgrade is finalized. Releases that do not support cluster version ${stored} refuse this cluster.`;
     return {
       state: 'finalized',
       clusterVersion,
@@ -82,8 +82,14 @@ export function upgradeStateOf(nodes: readonly NodeRelease[]): UpgradeState {
     return { state: 'in-progress', clusterVersion, summary, nextStep: install };
   }
   const summary = `Every node runs ${release}, and the upgrade is not finalized.`;
-  const nextStep = `Run "predastore upgrade finalize" when you want to keep this release. ${WAY_BACK} ${ROLE_KEYS}`;
+  const nextStep = `Run "predastore upgrade finalize" when you want to keep this release. ${wayBack(stored)}`;
   return { state: 'ready-to-finalize', clusterVersion, summary, nextStep };
+}
+
+function wayBack(storedVersion: number): string {
+  return storedVersion >= VERSION_4
+    ? 'Until then any node can go back to release 0.4.0 or a later one.'
+    : `Until then any node can go back to release 0.3.0 or a later one. ${ROLE_KEYS}`;
 }
 
 /** Why the upgrade cannot be finalized, with the remedy; undefined if it can, or if it is finalized. */

@@ -76,12 +76,17 @@ export function memberTable(parts: TableParts, disclosures: Pick<Disclosures, 'j
     /** By id, from the local view. */
     list: (): readonly NodeRecord[] => view.decoded.nodes(),
 
-    /** Whether the formats of this release may be written, as of the local view. `onChange` reports it. */
+    /** The stored cluster version as of the local view, or 0 if there is none. `onChange` reports it. */
+    get clusterVersion(): number {
+      return view.decoded.clusterVersion;
+    },
+
+    /** Whether the formats of cluster version 4 may be written. Later formats depend on `clusterVersion`. */
     get isFinalized(): boolean {
       return view.decoded.isFinalized;
     },
 
-    /** When the upgrade was finalized: Infinity until then, and 0 if the cluster has not stored a time. */
+    /** When `isFinalized` became true: Infinity until then, and 0 if the cluster has not stored a time. */
     get finalizedMs(): number {
       return view.decoded.isFinalized ? (view.decoded.version?.record.finalizedMs ?? 0) : Infinity;
     },

@@ -47,7 +47,9 @@ export class VersionKeeper {
   /** The caller has checked that every node runs this release. It can be repeated. */
   async finalize(): Promise<void> {
     const { view, admin, clock } = this.#parts;
-    if (!view.decoded.isFinalized) await this.#store({ finalizedMs: Math.round(clock.nowMs()) });
+    // The age of early role keys counts from `finalizedMs`, so a later upgrade must not move that time.
+    if (!this.#isCurrent())
+      await this.#store(view.decoded.version?.record ?? { finalizedMs: Math.round(clock.nowMs()) });
     await admin.recordClusterVersion(METADATA_STREAM, CLUSTER_VERSION);
   }
 
@@ -63,6 +65,10 @@ export class VersionKeeper {
     }).run();
   }
 
+  #isCurrent(): boolean {
+    return this.#parts.view.decoded.clusterVersion >= CLUSTER_VERSION;
+  }
+
   async #isNew(): Promise<boolean> {
     const { log } = this.#parts;
     if (((await log.last(VERSION_SUBJECT))?.payload.length ?? 0) > 0) return false;
@@ -72,27 +78,31 @@ export class VersionKeeper {
     return true;
   }
 
-  async #store(upgrade: Pick<VersionRecord, 'finalizedMs'> = {}): Promise<void> {
+  async #store({ finalizedMs }: Pick<VersionRecord, 'finalizedMs'> = {}): Promise<void> {
     const { view, catchUp } = this.#parts;
     const stored = view.decoded.version;
     await commitAndAwaitView(this.#parts, {
       subject: VERSION_SUBJECT,
-      record: encodeRecord({ v: 1, version: CLUSTER_VERSION, ...upgrade }),
+      record: encodeRecord({
+        v: 1,
+        version: CLUSTER_VERSION,
+        ...(finalizedMs !== undefined && { finalizedMs }),
+      }),
       expected: stored === undefined ? 'absent' : { revision: stored.revision },
     });
     // After a conflict, another node has stored it.
-    if (!view.decoded.isFinalized) await catchUp();
-    if (!view.decoded.isFinalized)
+    if (!this.#isCurrent()) await catchUp();
+    if (!this.#isCurrent())
       throw new PredastoreError('metadata-unavailable', 'the cluster version could not be stored');
   }
 
   async #keepSettings(task?: Task): Promise<void> {
     const { view, admin, catchUp, logger } = this.#parts;
     const inSettings = admin.lastState(METADATA_STREAM)?.clusterVersion ?? 0;
-    if (!view.decoded.isFinalized || view.fence !== '' || inSettings >= CLUSTER_VERSION) return;
+    if (view.fence !== '' || inSettings >= view.decoded.clusterVersion) return;
     try {
       await catchUp();
-      await admin.recordClusterVersion(METADATA_STREAM, CLUSTER_VERSION);
+      await admin.recordClusterVersion(METADATA_STREAM, view.decoded.clusterVersion);
       this.#failure = undefined;
     } catch (error) {
       const reason = messageOf(error);

@@ -5,7 +5,7 @@
 import { LRUCache } from 'lru-cache';
 import type { TailBatch } from '../../net/bus/jetstream/stream-tail.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
-import { CLUSTER_VERSION, type VersionRecord } from '../../contracts/cluster-version.ts';
+import { VERSION_4, type VersionRecord } from '../../contracts/cluster-version.ts';
 import type {
   AccessKeyRecord,
   BucketRecord,
@@ -117,9 +117,14 @@ export class DecodedTables {
     return this.#version.get(VERSION_SUBJECT);
   }
 
-  /** Whether the formats of this release may be written. */
+  /** The number in `version`, or 0. */
+  get clusterVersion(): number {
+    return this.version?.record.version ?? 0;
+  }
+
+  /** Whether the formats of cluster version 4 may be written. */
   get isFinalized(): boolean {
-    return (this.version?.record.version ?? 0) >= CLUSTER_VERSION;
+    return this.clusterVersion >= VERSION_4;
   }
 
   /** The sequence up to which records may have left the stream. */

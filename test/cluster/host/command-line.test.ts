@@ -67,8 +67,8 @@ test('status begins with the verdict, and shows capacity and where the node is',
 }, 60_000);
 
 test.each([
-  ['upgrade', { state: 'finalized', cluster_version: 4, nodes: [{ node: 1, ...RUNNING_RELEASE }] }],
-  ['upgrade finalize', { cluster_version: 4, changed: false }],
+  ['upgrade', { state: 'finalized', cluster_version: 5, nodes: [{ node: 1, ...RUNNING_RELEASE }] }],
+  ['upgrade finalize', { cluster_version: 5, changed: false }],
   ['node', { nodes: [{ node: 1, ...RUNNING_RELEASE }] }],
   ['repair', { nodes: [{ node: 1, repair: { sweep_lost: 0 } }] }],
   ['scrub start', { nodes: [{ node: 1, scrub: { damaged: 0 } }] }],

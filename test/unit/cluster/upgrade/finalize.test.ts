@@ -10,22 +10,27 @@ import { StatusCache } from '../../../../src/cluster/health/status-cache.ts';
 
 const OLDEST = { version: '0.1.0' };
 const PREVIOUS = { version: '0.1.0', supports_reencoding: true };
-const OURS = { version: predastoreVersion(), supports_reencoding: true, cluster_version_max: 4 };
-const FINALIZED = { ...OURS, cluster_version: 4 };
+const OURS = { version: predastoreVersion(), supports_reencoding: true, cluster_version_max: 5 };
+const FINALIZED = { ...OURS, cluster_version: 5 };
+const UPGRADED = { ...OURS, cluster_version: 4 };
+const SAME_NUMBER = { ...UPGRADED, cluster_version_max: 4 };
 
 test.each([
+  [[UPGRADED, UPGRADED], 'ready-to-finalize', 4, /go back to release 0.4.0 or a later one.$/],
+  [[UPGRADED, SAME_NUMBER], 'in-progress', 4, /with cluster version 5 on node 2,/],
+  [[UPGRADED, undefined], 'unknown', 4, /Start node 2/],
   [[OURS, OURS], 'ready-to-finalize', 3, /upgrade finalize/],
   [[OURS, PREVIOUS], 'in-progress', 3, /Install release .* on node 2,/],
   [[PREVIOUS, OLDEST], 'in-progress', 2, /on nodes 1.*2,/],
   [[OURS, { ...OURS, earlier_nodes: [1] }], 'ready-to-finalize', 3, /upgrade finalize/],
   [[OURS, { ...OURS, earlier_nodes: [7] }], 'in-progress', 3, /Install release .* on node 7,/],
   [[OURS, undefined], 'unknown', undefined, /Start node 2/],
-  [[FINALIZED, OURS, undefined], 'finalized', 4, /^$/],
-  [[FINALIZED, PREVIOUS], 'finalized', 4, /Install release .* on node 2,/],
+  [[FINALIZED, OURS, undefined], 'finalized', 5, /^$/],
+  [[FINALIZED, PREVIOUS], 'finalized', 5, /Install release .* on node 2,/],
   [[OURS, { ...OURS, version: '0.4.0' }], 'in-progress', 3, /Install release .* on node 2,/],
-  [[FINALIZED, { ...FINALIZED, version: '0.4.0' }], 'finalized', 4, /Install release .* on node 2,/],
+  [[FINALIZED, { ...FINALIZED, version: '0.4.0' }], 'finalized', 5, /Install release .* on node 2,/],
   [[OURS, { ...OURS, version: '99.0.0' }], 'later-release', 3, /of that release/],
-  [[FINALIZED, { ...FINALIZED, cluster_version_max: 5 }], 'later-release', 4, /of that release/],
+  [[FINALIZED, { ...FINALIZED, cluster_version_max: 6 }], 'later-release', 5, /of that release/],
 ])('the reports %j mean %s', (reports, state, clusterVersion, step) => {
   const found = upgradeStateOf(reports.map((status, at) => ({ id: at + 1, status })));
   expect(found).toMatchObject({ state, clusterVersion });
@@ -36,13 +41,13 @@ test.each([
 function cluster(answer, untilAllAreHeard = async () => undefined) {
   const records = [1, 3].map((id) => ({ id, startedAt: 'first' }));
   const members = {
-    isFinalized: false,
+    clusterVersion: 4,
     list: () => records,
     readRing: async () => ({ record: { nodes: [{ id: 2 }] } }),
   };
   const parts = {
     config: { nodes: [{ id: 1, storage: {} }] },
-    metadata: { members, version: { finalize: async () => void (members.isFinalized = true) } },
+    metadata: { members, version: { finalize: async () => void (members.clusterVersion = 5) } },
     statuses: new StatusCache(async (id) => answer(id, records), systemClock),
     traffic: { untilAllAreHeard },
     logger: silentLogger,
@@ -51,10 +56,10 @@ function cluster(answer, untilAllAreHeard = async () => undefined) {
 }
 
 test.each([1, 2, 3])('node %i prevents it while it is silent or rolled back', async (node) => {
-  for (const status of [undefined, PREVIOUS]) {
+  for (const status of [undefined, PREVIOUS, SAME_NUMBER]) {
     const { members, finalize } = cluster((id) => (id === node ? status : OURS));
     await expect(finalize()).rejects.toThrow(`node ${node}`);
-    expect(members.isFinalized).toBe(false);
+    expect(members.clusterVersion).toBe(4);
   }
 });
 
@@ -64,15 +69,15 @@ test.each([
 ])('a node that %s after the answers prevents it', async (_, change) => {
   const { members, finalize } = cluster((_id, records) => change(records) && OURS);
   await expect(finalize()).rejects.toThrow('started during the check');
-  expect(members.isFinalized).toBe(false);
+  expect(members.clusterVersion).toBe(4);
 });
 
 test('it can be repeated, also while nodes are down', async () => {
   let status = OURS;
   const { finalize } = cluster(() => status);
-  expect(await finalize()).toEqual({ cluster_version: 4, changed: true });
+  expect(await finalize()).toEqual({ cluster_version: 5, changed: true });
   status = undefined;
-  expect(await finalize()).toEqual({ cluster_version: 4, changed: false });
+  expect(await finalize()).toEqual({ cluster_version: 5, changed: false });
 });
 
 test('an earlier gateway without storage prevents it, also right after a restart', async () => {
@@ -80,5 +85,5 @@ test('an earlier gateway without storage prevents it, also right after a restart
   const hear = async () => void (status = { ...OURS, earlier_nodes: [7] });
   const { members, finalize } = cluster(() => status, hear);
   await expect(finalize()).rejects.toThrow('an earlier release runs on node 7');
-  expect(members.isFinalized).toBe(false);
+  expect(members.clusterVersion).toBe(4);
 });
