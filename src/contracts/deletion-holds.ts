@@ -1,0 +1,32 @@
+// Declares the irreversible steps that a node takes by itself, and how it reports that it holds them.
+
+import { flag, list, object, text } from './shape.ts';
+
+/** How messages name each step. */
+export const STEP_NAMES = {
+  expiry: 'lifecycle expiry',
+  uploads: 'aborting uploads',
+  snapshots: 'pruning snapshots',
+  backups: 'pruning backups',
+  keys: 'erasing KMS keys',
+  orphans: 'collecting orphans',
+  protection: 'lowering protection',
+} as const;
+
+export type GatedStep = keyof typeof STEP_NAMES;
+export const GATED_STEPS = Object.keys(STEP_NAMES) as readonly GatedStep[];
+
+export const HOLD_TEXT_MAX = 1024;
+
+export const deletionHolds = list(
+  64,
+  object({
+    cause: text(64, 'One word, such as `clock` or `recovery`.'),
+    steps: list(64, text(64), `Some of ${GATED_STEPS.map((step) => `\`${step}\``).join(', ')}.`),
+    only_delays: flag('The steps run, but late.'),
+    summary: text(HOLD_TEXT_MAX, 'The steps in words.'),
+    reason: text(HOLD_TEXT_MAX, 'Why they are held.'),
+    remedy: text(HOLD_TEXT_MAX, 'How the hold ends.'),
+  }),
+  'What keeps this node from irreversible steps that no client has asked for; absent if nothing does.',
+).optional();
