@@ -112,6 +112,13 @@ groups:
         annotations:
           summary: 'Node {{ $labels.instance }} has paused garbage collection or lifecycle rules because a safety check failed.'
           action: 'predastore tasks status orphans and predastore tasks status lifecycle give the reason.'
+      - alert: PredastoreDeletionsHeld
+        expr: max by (instance, cause, step) (predastore_deletions_held) == 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: 'Node {{ $labels.instance }} holds or delays the automatic step "{{ $labels.step }}", with the cause "{{ $labels.cause }}". Its disks may fill.'
+          action: 'predastore status gives the reason, and the command that ends the hold.'
       - alert: PredastoreCopiesFailing
         expr: max by (instance) (predastore_metadata_copy_failing) == 1
         for: 12h

@@ -44,6 +44,7 @@ import type { ShardStore } from '../../src/storage/segments/shard-store.ts';
 import type { ShardClient } from '../../src/storage/shards/shard-client.ts';
 import { Pool } from '../../src/storage/placement/pool.ts';
 import { record, startServers } from './metadata-bench.ts';
+import { DeletionGate } from '../../src/objects/deletion-gate.ts';
 
 const HOUR_MS = 3_600_000;
 const AT_ONCE = 200;
@@ -55,6 +56,7 @@ const clock: Clock = {
   after: (delayMs, action) => systemClock.after(delayMs, action),
   sleep: nextTurn,
 };
+const gate = new DeletionGate({ latestMs: () => clock.nowMs(), earliestMs: () => clock.nowMs() });
 const BUCKET: BucketRecord = {
   v: 1,
   id: 'bench',
@@ -197,6 +199,7 @@ async function contextOf(
     state: await MaintenanceState.open(join(directory, `maintenance-${self}.json`), logger),
     scheduler,
     survey: new Survey({ metadata, ring, scheduler, clock, logger }),
+    gate,
     clock,
     logger,
     metrics,
@@ -232,7 +235,7 @@ function lifecycle({ metadata }: Bench): Promise<boolean> {
       targets: () => [],
       calendar: AWS_CALENDAR,
       scheduler: new Scheduler({ clock, bytesPerSecond: () => UNLIMITED }),
-      clock,
+      admit: () => gate.admit('expiry'),
       stopping,
       requestId: () => 'bench',
       examined: () => undefined,

@@ -28,6 +28,9 @@ import type { ServedCertificate } from '../net/pki/served-certificate.ts';
 import { RUNNING_RELEASE } from '../base/platform/version.ts';
 import type { Pool } from '../storage/placement/pool.ts';
 import type { StatusCache } from './health/status-cache.ts';
+import type { ClusterTime } from './time/cluster-time.ts';
+import type { DeletionGate } from '../objects/deletion-gate.ts';
+import { holdStatusOf } from './health/hold-reports.ts';
 
 /** Leaves room in a reply's field for the sentence around a reason. */
 const REASON_MAX = 512;
@@ -67,7 +70,9 @@ export interface StatusSources {
   readonly traffic?: { readonly earlierNodes: readonly NodeId[] };
 }
 
-export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'AdminStatus'>> {
+export async function adminStatusOf(
+  sources: StatusSources & { readonly time: ClusterTime; readonly gate: DeletionGate },
+): Promise<ReplyOf<'AdminStatus'>> {
   const { config, self, metadata, disks } = sources;
   // The gauges report a store that cannot answer; the rest of the status is still returned.
   const asking = disks?.store.status().catch(() => undefined);
@@ -114,6 +119,8 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     ...conflictsOf(sources),
     ...problemsOf(status, metadata.viewProblem),
     ...certificateOf(sources),
+    ...clockOf(sources.time),
+    ...holdStatusOf(sources.gate),
   };
 }
 
@@ -149,6 +156,10 @@ function problemsOf({ replicaProblem, commitProblem }: MemberStatus, viewProblem
   };
 }
 
+function clockOf({ problem }: ClusterTime): StatusFields {
+  return problem === undefined ? {} : { clock_problem: problem };
+}
+
 function certificateOf({ certificate }: StatusSources): StatusFields {
   return certificate === undefined
     ? {}
@@ -165,7 +176,7 @@ const NATIVE_CORE: StatusFields = {
 function releaseOf({ metadata, traffic }: StatusSources): StatusFields {
   const nodes = [...(traffic?.earlierNodes ?? [])];
   const earlier = nodes.length > 0 && { earlier_nodes: nodes };
-  const finalized = metadata.members.isFinalized && { cluster_version: CLUSTER_VERSION };
+  const finalized = metadata.members.isFinalized && { cluster_version: metadata.members.clusterVersion };
   return { ...RUNNING_RELEASE, cluster_version_max: CLUSTER_VERSION, ...finalized, ...earlier };
 }
 

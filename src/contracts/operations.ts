@@ -8,6 +8,7 @@ import * as acl from './operations/acl.ts';
 import * as admin from './operations/admin.ts';
 import * as adminKeys from './operations/admin-keys.ts';
 import { adminStorageClasses } from './operations/storage-classes.ts';
+import { adminClock } from './operations/clock.ts';
 import { adminFinalizeUpgrade } from './operations/upgrade.ts';
 import { adminMetadata } from './operations/metadata-members.ts';
 import * as buckets from './operations/buckets.ts';
@@ -62,6 +63,7 @@ const declared = [
   ...Object.values(adminKeys),
   adminAccountRemovals,
   adminMetadata,
+  adminClock,
   adminFinalizeUpgrade,
   ...Object.values(buckets),
   ...Object.values(cors),

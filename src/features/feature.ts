@@ -21,12 +21,17 @@ import type { ServedCertificate } from '../net/pki/served-certificate.ts';
 import type { ExtraListener } from '../s3/endpoint/listeners.ts';
 import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
 import type { StatusCache } from '../cluster/health/status-cache.ts';
+import type { ClusterTime } from '../cluster/time/cluster-time.ts';
+import type { DeletionGate } from '../objects/deletion-gate.ts';
 
 /** What every node has that is connected to the bus, also a gateway without storage and a fenced node. */
 export interface BusContext extends Pick<NodeSettings, 'config' | 'node' | 'viperblock'> {
   readonly self: NodeId;
   readonly bus: Bus;
   readonly statuses: StatusCache;
+  readonly time: ClusterTime;
+  /** Ask it before every irreversible step that no client has asked for. */
+  readonly gate: DeletionGate;
   readonly certificate: ServedCertificate | undefined;
   /** Returns what another entry point has returned. That feature must come earlier in the list. */
   readonly started: <Result extends Feature>(start: StartFeature<never, Result>) => Result;

@@ -2,7 +2,7 @@
 // shard transport. It then starts the services (node-services.ts). This module contains only wiring.
 
 import type { Bus } from '../net/bus/connection.ts';
-import type { StorageNode } from '../contracts/config/config.ts';
+import { storageNodes, type StorageNode } from '../contracts/config/config.ts';
 import { present } from '../base/core/assert.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import { startEnrollment } from '../cluster/enrollment/server/start-enrollment.ts';
@@ -55,6 +55,10 @@ import { NodeServices, type ProcessResources, type StorageParts } from './node-s
 import { requireUnreservedId } from '../cluster/enrollment/tokens/reserved-ids.ts';
 import { StatusCache } from '../cluster/health/status-cache.ts';
 import { Features } from './features.ts';
+import { ClusterTime } from '../cluster/time/cluster-time.ts';
+import { TimeFile } from '../cluster/time/time-file.ts';
+import { DeletionGate } from '../objects/deletion-gate.ts';
+import { VERSION_5 } from '../contracts/cluster-version.ts';
 
 /** What a storage node has once its metadata is open. */
 interface Base {
@@ -75,6 +79,7 @@ export class NodeParts {
   readonly #layout: ClusterLayout;
   readonly #role: LocalRole;
   readonly #weights: CapacityPublisher;
+  readonly #timeFile: TimeFile;
   readonly #viewTransport: ShardViewTransport;
   #members: MetadataMembers | undefined;
   #recovery: FinishedRecovery | undefined;
@@ -88,6 +93,7 @@ export class NodeParts {
     this.#layout = resources.layout;
     this.#role = resources.role;
     this.#weights = new CapacityPublisher(resources.layout, runtime);
+    this.#timeFile = new TimeFile(resources.directory, runtime.logger);
     this.#viewTransport = new ShardViewTransport(settings.config, runtime);
   }
 
@@ -98,10 +104,11 @@ export class NodeParts {
     const bus = await this.#withClusterKeyCheck(keys, () => this.#connectBus(keys.clusterKey));
     const statuses = new StatusCache(askOverBus(bus), this.#runtime.clock);
     const { certificate } = this.#resources;
-    const connected = { ...this.#settings, self: this.#settings.node.id, bus, statuses, certificate };
+    const common = { statuses, ...(await this.#startTime(bus)) };
+    const connected = { ...this.#settings, ...common, self: this.#settings.node.id, bus, certificate };
     const features = new Features(this.#parts, connected, this.#runtime);
     await features.start('bus', {});
-    const shared = { ...this.#resources, features, statuses };
+    const shared = { ...this.#resources, ...common, features };
     const services = new NodeServices(this.#parts, this.#settings, this.#runtime, shared);
     if (storage === undefined) {
       await this.#startWithoutStorage(services, bus, keys);
@@ -131,6 +138,22 @@ export class NodeParts {
     );
   }
 
+  async #startTime({ control: connection }: Bus): Promise<Pick<NodeServices, 'time' | 'gate'>> {
+    const { config, node } = this.#settings;
+    const plan = {
+      connection,
+      self: node.id,
+      nodes: () => storageNodes(config),
+      file: node.storage && this.#timeFile,
+    };
+    const time = await this.#parts.run('trusted time', () =>
+      ClusterTime.start({ ...this.#runtime, ...plan }),
+    );
+    const gate = new DeletionGate(time);
+    gate.holdWhile(() => time.hold);
+    return { time, gate };
+  }
+
   async #startServing(services: NodeServices, base: Base, identities: Identities): Promise<ShardStore> {
     const { bus, metadata, keys } = base;
     await this.#parts.start(
@@ -139,6 +162,9 @@ export class NodeParts {
       (stop) => stop(),
     );
     await this.#parts.run('usage gauges', () => startUsageGauges(metadata.usage, this.#runtime));
+    this.#timeFile.mayHaveContent = () => metadata.members.clusterVersion >= VERSION_5;
+    // The peers are reachable by now, and nothing has been dated or deleted yet.
+    await services.time.refresh();
     const storageParts = await this.#startStorage(base);
     const { outdatedMirrors } = storageParts.disks;
     const opened = { metadata, clusterKey: keys.clusterKey, directory: this.#directory, outdatedMirrors };

@@ -84,6 +84,9 @@ import { startTraffic } from '../features/traffic/start-traffic.ts';
 import { PositionTokens } from '../s3/watch/position-tokens.ts';
 import type { StatusCache } from '../cluster/health/status-cache.ts';
 import { WEBHOOKS } from '../features/webhooks/webhook-records.ts';
+import type { ClusterTime } from '../cluster/time/cluster-time.ts';
+import type { DeletionGate } from '../objects/deletion-gate.ts';
+import { startHoldReports } from '../cluster/health/hold-reports.ts';
 
 /** Operations under way may take this long to end. */
 const SERVICE_DRAIN_MS = 10_000;
@@ -143,6 +146,8 @@ export class NodeServices {
   maintenance: Maintenance | undefined;
   readonly features: Features;
   readonly statuses: StatusCache;
+  readonly time: ClusterTime;
+  readonly gate: DeletionGate;
   readonly #parts: RunningParts;
   readonly #settings: NodeSettings;
   readonly #runtime: Runtime;
@@ -154,7 +159,13 @@ export class NodeServices {
     parts: RunningParts,
     settings: NodeSettings,
     runtime: Runtime,
-    { features, statuses, ...resources }: ProcessResources & Pick<NodeServices, 'features' | 'statuses'>,
+    {
+      features,
+      statuses,
+      time,
+      gate,
+      ...resources
+    }: ProcessResources & Pick<NodeServices, 'features' | 'statuses' | 'time' | 'gate'>,
   ) {
     this.#parts = parts;
     this.#settings = settings;
@@ -163,6 +174,8 @@ export class NodeServices {
     this.#traffic = features.started(startTraffic).exchange;
     this.features = features;
     this.statuses = statuses;
+    this.time = time;
+    this.gate = gate;
     this.#refusals = new Refusals(runtime);
   }
 
@@ -205,7 +218,7 @@ export class NodeServices {
   async start(storageParts: StorageParts, authorities: Authorities): Promise<void> {
     const { bus, metadata, shards, scheduler } = storageParts;
     const { identities, opened, enrollment } = authorities;
-    const { features } = this;
+    const { features, time } = this;
     const { config, node } = this.#settings;
     const self = node.id;
     const { layout, load } = this.#resources;
@@ -213,7 +226,7 @@ export class NodeServices {
     const kmsSecrets = features.started(startKms).keyService;
     const stored = { config, self, metadata, shards, ring, kmsSecrets, load };
     const room = new WriteRoom({ ...this.#runtime, config, ring, statuses: this.statuses });
-    const objects = await startObjects(this.#parts, { ...stored, room }, this.#runtime);
+    const objects = await startObjects(this.#parts, { ...stored, room, time }, this.#runtime);
     const stores = createStores(objects);
     await withStartupRetry(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
     const accessLog = features.started(startAccessLog);
@@ -241,7 +254,7 @@ export class NodeServices {
     const limited = { self, bus, table: metadata.rateLimits, refusals: this.#refusals };
     const { limiter } = await this.#parts.run('rate limits', () => startRateLimits(limited, this.#runtime));
     const limits = { admission: load.admission, rateLimits: limiter };
-    const handled = { features, nodeHandlers, stores, changeFeed, positionTokens };
+    const handled = { features, nodeHandlers, stores, changeFeed, positionTokens, time };
     const plan = { ...this.#settings, self, bus, metadata, identities, layout, ...limits, ...handled };
     const service = await this.#parts.start(
       'service',
@@ -270,12 +283,12 @@ export class NodeServices {
     const { layout, certificate, statusPort } = this.#resources;
     const { clock } = this.#runtime;
     const { ring } = data;
-    const { features, statuses } = this;
+    const { features, statuses, gate } = this;
     const self = node.id;
     const { store, held: heldDisks, scrubMirrors } = disks;
     const surveyed = { ...this.#runtime, metadata, ring, scheduler, rules: jobOf(layout)?.rules };
     const survey = await this.#parts.run('survey', () => new Survey(surveyed));
-    const stored = { ...data, metadata, store, heldDisks, scrubMirrors, scheduler, survey };
+    const stored = { ...data, metadata, store, heldDisks, scrubMirrors, scheduler, survey, gate };
     const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, stored);
     const lost = await this.#parts.start(
       'lost objects',
@@ -310,6 +323,7 @@ export class NodeServices {
       ...enrollment.admin,
       ...lost.admin,
       ...settingsHandlers({ layout, members: metadata.members, connection: bus.control }, this.#runtime),
+      AdminClock: this.time.answer,
       AdminDisks: disks.answer,
       AdminMetadata: members.answer,
       AdminFinalizeUpgrade: () =>
@@ -348,8 +362,10 @@ export class NodeServices {
     const monitor = await this.#parts.run('health monitor', () =>
       startHealthMonitor({ config, statuses: this.statuses, metadata, ring }, this.#runtime),
     );
+    const { time, gate } = this;
+    await this.#parts.run('hold reports', () => startHoldReports(gate, this.#runtime));
     return {
-      adminStatus: () => adminStatusOf({ ...sources, traffic: this.#traffic }),
+      adminStatus: () => adminStatusOf({ ...sources, time, gate, traffic: this.#traffic }),
       adminHealth: () => monitor.health(),
     };
   }
@@ -395,7 +411,10 @@ export class NodeServices {
       (started) => started.close(),
     );
     const pressure = this.#resources.load.admission.checkPressure;
-    const readiness = (): Promise<Readiness> => this.#resources.load.readiness(others);
+    const readiness = async (): Promise<Readiness> => {
+      const { notReady: reason } = this.time;
+      return reason === undefined ? this.#resources.load.readiness(others) : { ready: false, reason };
+    };
     const logging = buckets === undefined ? loggedByNodes(ours) : ours;
     const sending = node.storage === undefined ? withMd5Always(logging) : logging;
     const client = withGatewayLimit(sending, { config, refusals: this.#refusals }, this.#runtime);

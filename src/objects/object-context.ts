@@ -15,9 +15,12 @@ import type { WriteRoom } from '../storage/placement/write-room.ts';
 import type { BodyTurns } from './body-turns.ts';
 import type { DamageReports } from './repair/damage-reports.ts';
 import type { OverflowReports } from './write/overflow-reports.ts';
+import type { TrustedTime } from '../base/platform/trusted-time.ts';
 
 export interface ObjectContext extends BlobContext {
   readonly metadata: MetadataStore;
+  /** Ends locks. Its latest time is that of `clock`, which dates the records. */
+  readonly time: TrustedTime;
   /** Absent: no node has read leases. */
   readonly holds?: Pick<ChangeHolds, 'wait'>;
   readonly turns: KeyLocks;

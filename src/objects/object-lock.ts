@@ -2,7 +2,7 @@
 // retention a bucket gives to new versions.
 //
 // The functions are pure. A caller that acts on a result makes its commit conditional on the record that it
-// passed in. Retention expires by the clock of the node that handles the request.
+// passed in. Retention expires by the earliest trusted time (platform/trusted-time.ts).
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/object-lock.html.
 
 import type { ObjectLockSettings } from '../contracts/bucket-settings.ts';

@@ -5,15 +5,17 @@ import { KmsKeys } from '../../src/features/kms/kms-keys.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import { TestClock } from './test-clock.ts';
+import { openGate, timeOf } from './open-gate.ts';
 
 /**
- * `start` is a node that has just started. `skew` sets its wall clock, the stream's, and those of the other
- * nodes that answer ahead of `clock`.
+ * `start` is a node that has just started. `skew` sets its wall clock and its trusted time ahead of `clock`.
  */
 export function kmsNodes(vault = undefined, clock = new TestClock()) {
   const rows = new Map();
   const forgotten = new Set();
-  const skew = { nodeMs: 0, streamMs: 0, peersMs: undefined };
+  const skew = { nodeMs: 0, trustedMs: 0 };
+  const trusted = { nowMs: () => clock.nowMs() + skew.trustedMs };
+  const gate = openGate(trusted);
   const keys = {
     get: (id) => rows.get(id),
     withAlias: (owner, alias) =>
@@ -31,14 +33,14 @@ export function kmsNodes(vault = undefined, clock = new TestClock()) {
       rows.set(id, changed(rows.get(id)));
       return rows.get(id);
     },
-    streamTimeMs: async () => clock.nowMs() + skew.streamMs,
     purgeHistory: async (id) => void forgotten.add(id),
     use: async () => ({ objects: 0, bytes: 0, versions: 0, versionBytes: 0, uploads: 0, next: '' }),
   };
   const cipher = new SecretCipher(systemRandom.bytes(32));
   const parts = {
     keys,
-    peerClocks: { differencesMs: async () => skew.peersMs?.map((ms) => Math.abs(ms - skew.nodeMs)) },
+    time: timeOf(trusted),
+    gate,
     buckets: () => [],
     cipher,
     vault,
@@ -53,5 +55,5 @@ export function kmsNodes(vault = undefined, clock = new TestClock()) {
     random: systemRandom,
     logger: silentLogger,
   };
-  return { start: () => new KmsKeys(parts), clock, rows, forgotten, skew };
+  return { start: () => new KmsKeys(parts), clock, rows, forgotten, skew, gate };
 }

@@ -17,6 +17,7 @@ import { ringWith, rulesWith } from './placement.ts';
 import { MemoryShards } from './memory-shards.ts';
 import { store as append } from './segment-stores.ts';
 import { unlimitedScheduler } from './scheduler.ts';
+import { openGate, timeOf } from './open-gate.ts';
 
 export const SELF = nodeId(1);
 const HOUR_MS = 3_600_000;
@@ -42,6 +43,7 @@ export async function maintenanceContext(parts: BenchParts): Promise<Maintenance
       rules: rulesWith({ k: 2, m: 1 }),
       ring,
       bodyTurns: new BodyTurns(clock),
+      time: timeOf(clock),
       erasureCode: createErasureCode,
       shards: new MemoryShards(3),
       clock,
@@ -51,6 +53,7 @@ export async function maintenanceContext(parts: BenchParts): Promise<Maintenance
     ring: Object.assign(ringWith([]), { order: (hash) => ring.order(hash) }),
     state,
     scheduler: unlimitedScheduler(clock),
+    gate: openGate(clock),
     clock,
     logger: silentLogger,
     metrics: noMetrics,

@@ -17,6 +17,7 @@ import { ringWith, rulesWith } from './placement.ts';
 import { MemoryMetadata } from './memory-metadata.ts';
 import { MemoryShards } from './memory-shards.ts';
 import { someBucket } from './metadata-planes.ts';
+import { timeOf } from './open-gate.ts';
 
 const LIMIT_BYTES = 100_000_000;
 
@@ -38,6 +39,7 @@ export class ObjectBench {
       ring,
       turns: new KeyLocks(),
       bodyTurns: new BodyTurns(clock),
+      time: timeOf(clock),
       erasureCode: createErasureCode,
       shards: this.shards,
       metadata: this.metadata,

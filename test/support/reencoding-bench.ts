@@ -23,6 +23,7 @@ import { MetadataPlanes, someBucket } from './metadata-planes.ts';
 import { startNats } from './nats-server.ts';
 import { unlimitedScheduler } from './scheduler.ts';
 import { surveyOf } from './survey.ts';
+import { openGate, timeOf } from './open-gate.ts';
 
 export const NARROW = { k: 2, m: 1 };
 export const WIDE = { k: 4, m: 2 };
@@ -74,6 +75,7 @@ export class ReencodingBench {
       turns: new KeyLocks(),
       kmsSecrets: { secretOf: (use) => this.kmsSecrets.secretOf(use) },
       bodyTurns: new BodyTurns(systemClock),
+      time: timeOf(systemClock),
       erasureCode: createErasureCode,
       shards: this.shards,
       metadata: plane,
@@ -223,6 +225,7 @@ export class ReencodingBench {
     const survey = surveyOf({ rules: this.job?.rules, ...parts });
     this.surveys.push(survey);
     const reencoder = new Reencoder({
+      gate: openGate(),
       objects: context,
       metadata: plane,
       job: () => this.job,

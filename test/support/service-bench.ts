@@ -28,6 +28,7 @@ import { lockReportOperations } from '../../src/features/spinifex/account-remova
 import { withAccountRemoval } from '../../src/features/spinifex/account-removal/operations.ts';
 import { webhookOperations } from '../../src/features/webhooks/operations.ts';
 import { resultHandlers, type OperationTable, type ServiceParts } from '../../src/s3/service/handler.ts';
+import { timeOf } from './open-gate.ts';
 
 let published: ReturnType<typeof loadSources> | undefined;
 
@@ -220,6 +221,7 @@ export class ServiceBench {
       },
       accounts: new ConfiguredCredentials([]),
       nowMs: () => Date.now(),
+      time: timeOf({ nowMs: () => this.parts.nowMs() }),
       region: REGION,
       ...options,
     };

@@ -15,6 +15,7 @@ import { LOCK_DAYS_MAX } from '../../src/contracts/snapshot-schedules.ts';
 import { MetadataPlanes, someObject } from './metadata-planes.ts';
 import { startNats } from './nats-server.ts';
 import { REGION, ServiceBench } from './service-bench.ts';
+import { openGate, timeOf } from './open-gate.ts';
 
 export const START_MS = Date.parse('2030-01-01T00:00:00Z');
 
@@ -22,12 +23,13 @@ export class SnapshotService {
   /** For the ARN of a rotated key, that of the key which replaced it. */
   readonly successors = new Map();
   nodes = [];
-  /** The time of the stream's leader, and of every node without `skewMs`. */
+  /** The trusted time, and the clock of every node without `skewMs`. */
   nowMs = START_MS;
   /** Policy texts by principal ARN. */
   policies = new Map();
   /** The error codes that the schedulers have counted. */
   failures = [];
+  gate = openGate({ nowMs: () => this.nowMs });
   #planes = new MetadataPlanes();
   #nats;
   #accounts = 0;
@@ -49,7 +51,6 @@ export class SnapshotService {
     node.snapshots = {
       ...snapshotParts(plane),
       historyProblem: () => undefined,
-      streamTimeMs: async () => this.nowMs,
     };
     const clock = { nowMs: () => this.nowMs };
     const tokens = new SessionTokens(Buffer.alloc(32), clock);
@@ -73,6 +74,8 @@ export class SnapshotService {
       accounts: { principalOf: () => undefined, accountOf: () => undefined, displayNameOf: String },
       region: REGION,
       nowMs: () => this.nowMs + node.skewMs,
+      time: timeOf(clock),
+      gate: this.gate,
     };
     const sleep = (_delayMs, signal) =>
       new Promise((resolve) => {

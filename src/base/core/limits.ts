@@ -371,6 +371,8 @@ export const SHARD_QUEUE_RUNS_MAX = 2;
  * no snapshot schedule and deletes no KMS key. Clocks under NTP differ far less.
  */
 export const CLOCK_DIFFERENCE_MAX_MS = 5 * 60_000;
+/** How far the time of a signed request may be from the clock of the node, as at AWS. */
+export const SIGNATURE_SKEW_MS_MAX = 15 * 60_000;
 /** Largest record: below the 1 MiB max_payload of a default NATS server, with room for headers. */
 export const METADATA_RECORD_BYTES_MAX = 768 * KIB;
 /**

@@ -30,6 +30,7 @@ import type { PlacementRules, WantedLayout } from '../../storage/placement/wante
 import { ProgressEstimate } from './progress-estimate.ts';
 import { ReencodingMetrics } from './reencoding-metrics.ts';
 import { groupsOf, ReencodingPass, type PassParts } from './reencoding-pass.ts';
+import type { DeletionGate } from '../../objects/deletion-gate.ts';
 
 const TICK_MS = 250;
 /** Without work. A client's request can create some at any time. */
@@ -58,6 +59,7 @@ export interface ReencoderParts extends PassParts, Pick<Runtime, 'clock' | 'metr
   readonly job: () => Job | undefined;
   readonly observe: () => Promise<Observation>;
   readonly survey: Survey;
+  readonly gate: DeletionGate;
 }
 
 interface Plan {
@@ -216,7 +218,12 @@ export class Reencoder {
       return 'The metadata is fenced or has a record that cannot be read. See the log of this node.';
     if (this.#parts.metadata.room.isFull)
       return 'The metadata storage is full. Re-encoding continues when new objects are accepted again.';
-    return undefined;
+    const [refusal, job] = [this.#parts.gate.refusalOf('protection'), this.#parts.job()];
+    if (refusal === undefined || job === undefined) return undefined;
+    // With classes, outdated metadata may also move data back to disks that have no room for it.
+    const mayRun =
+      !knowsClasses(job.rules) && this.#backlogOf(job).work.some(({ raisesParity }) => raisesParity);
+    return mayRun ? undefined : refusal;
   }
 
   #obstaclesTo(work: readonly Moves[]): readonly (string | undefined)[] {
@@ -390,7 +397,8 @@ export class Reencoder {
       layoutOf: (storageClass, stored) => wantedLayout(rulesNow(), storageClass, { stored }),
       mayCopy: (storageClass, blob) => {
         const destination = moveOf(rulesNow(), storageClass, blob);
-        return destination !== undefined && isOpen(destination);
+        if (destination === undefined || !isOpen(destination)) return false;
+        return destination.m > blob.m || this.#parts.gate.admit('protection') !== undefined;
       },
       obstacleToRewrite: (layout) => this.#observed && obstacleOf(this.#observed.observation, layout),
       mustWait: () => this.#state === 'waiting' || this.#obstacle() !== undefined,

@@ -17,6 +17,7 @@ import { answerErasure, bytesPerSecondOf, jobOf } from './erasure-admin.ts';
 import type { BlobLayout } from '../../storage/placement/blob-layout.ts';
 import { startFirstCode } from './first-code.ts';
 import { Reencoder } from './reencoder.ts';
+import type { DeletionGate } from '../../objects/deletion-gate.ts';
 
 /** The background work may use the reports that another caller has just asked for. */
 const REPORT_AGE_MS_MAX = 1_000;
@@ -28,6 +29,7 @@ export interface ReencodingPlan {
   readonly objects: ObjectContext;
   readonly ring: ClusterRing;
   readonly survey: Survey;
+  readonly gate: DeletionGate;
   readonly scheduler: Scheduler;
   /** The code to set once the cluster has enough machines, unless one was set before. */
   readonly firstCode?: BlobLayout | undefined;
@@ -69,6 +71,7 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
     metadata,
     job: () => jobOf(layout),
     observe: () => observe(REPORT_AGE_MS_MAX),
+    gate: plan.gate,
     survey,
     scheduler,
     clock,

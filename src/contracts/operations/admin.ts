@@ -14,6 +14,7 @@ import { blockedPorts, unreachableNodes, unreachablePorts } from '../peer-ports.
 import { reencodingStatus } from '../reencoding-status.ts';
 import { workQueue } from '../work-queue-status.ts';
 import { counter, flag, integer, list, number, object, oneOf, text } from '../shape.ts';
+import { deletionHolds } from '../deletion-holds.ts';
 
 const lifecycle = object(
   {
@@ -185,6 +186,11 @@ export const adminStatus = operation('AdminStatus', {
       'A change of the metadata members is due or running; absent if none is.',
     ).optional(),
     unreachable_ports: unreachablePorts.optional(),
+    clock_problem: text(
+      1024,
+      'How wrong its clock is; absent unless the other machines show that it is.',
+    ).optional(),
+    deletion_holds: deletionHolds,
     view_problem: text(1024, 'Why the node cannot read from its metadata view; absent if it can.').optional(),
     config_conflicts: list(
       100,

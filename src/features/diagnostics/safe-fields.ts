@@ -11,7 +11,7 @@ const NODE_STATUS = fields(
   native_core native_core_problem ready not_ready free_fraction capacity_bytes used_bytes
   metadata_limit_reached full_disks free_bytes room_bytes foreign_shards certificate_expires data_shards parity_shards
   supports_reencoding cluster_lease_ms full_copy_buckets serves_small_requests metadata_replicas
-  small_request_age_ms rebuilds_shards
+  small_request_age_ms rebuilds_shards clock_problem
   metadata_replicas_following metadata_replica_problem commit_problem repairs_owed caught_up
   metadata_servers metadata_nodes metadata_members metadata_changing view_problem config_conflicts
   vault_up vault_problem shared_nats_up shared_nats_problem webhooks removes_accounts
@@ -20,6 +20,7 @@ const NODE_STATUS = fields(
   shards_to_spread shards_without_room lost_objects unavailable_objects critical_domains`,
   {
     disks: fields('disk path state kind problem held capacity_bytes used_bytes free_bytes shards'),
+    deletion_holds: fields('cause steps only_delays summary reason remedy'),
     metadata_mirrors: fields('state disks separate problem'),
     storage_classes:
       fields(`name disk_kind data_shards parity_shards write_floor overflow pending capacity_bytes used_bytes

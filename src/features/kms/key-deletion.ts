@@ -3,31 +3,31 @@
 // clock.
 //
 // Invariants:
-//   1. A node whose clock is far from that of the metadata stream neither schedules, postpones nor deletes.
-//      The stream's clock is the node's own if it leads the stream, so in a cluster of several nodes a second
-//      node must also agree before a key is postponed or deleted.
+//   1. A key is postponed or deleted only if the deletion gate admits that, and by its time.
 //   2. A process also measures the wait on its monotonic clock: the whole period, or, for a key that was
 //      already pending when the process started, what remained then and at least RESTART_WAIT_DAYS.
 //   3. A key that is overdue by more than OVERDUE_MS_MAX gets a new period. The cluster was down, a clock was
-//      wrong, or the record comes from a backup and the deletion may have been cancelled since.
+//      wrong, or the record comes from a backup and the deletion may have been cancelled since. So does a key
+//      whose period a wrong clock has begun in the future.
 
 import type { KmsKeyRecord } from '../../contracts/records.ts';
-import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
-import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { KmsKeyTable } from '../../metadata/tables/key-tables.ts';
-import type { PeerClocks } from './peer-clocks.ts';
+import type { TrustedTime } from '../../base/platform/trusted-time.ts';
+import type { DeletionGate } from '../../objects/deletion-gate.ts';
 
-/** Assumed for deletions that an earlier release has scheduled. */
+/** An earlier release has not stored the period. The safer one of these limits is then assumed. */
 const WAIT_DAYS_MIN = 7;
+const WAIT_DAYS_MAX = 30;
 const RESTART_WAIT_DAYS = 1;
 /** Longer than RESTART_WAIT_DAYS, so that a restart shortly before the date does not cause a new period. */
 const OVERDUE_MS_MAX = 2 * DAY_MS;
 
 export interface KeyDeletionParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly keys: KmsKeyTable;
-  readonly peerClocks: Pick<PeerClocks, 'differencesMs'>;
+  readonly time: TrustedTime;
+  readonly gate: DeletionGate;
 }
 
 interface Wait {
@@ -47,13 +47,13 @@ export class KeyDeletion {
 
   /** Starts to measure the wait of every pending key whose date is new to this process. */
   observe({ isStart = false } = {}): void {
-    const { keys, clock } = this.#parts;
+    const { keys, clock, time } = this.#parts;
     const waits = new Map<string, Wait>();
     for (const { id, state, deletes = '', waitDays = WAIT_DAYS_MIN } of keys.list()) {
       if (state !== 'deleting') continue;
       const known = this.#waits.get(id);
       const days = isStart ? Math.min(waitDays, RESTART_WAIT_DAYS) : waitDays;
-      const endsMs = clock.monotonicMs() + Math.max(days * DAY_MS, Date.parse(deletes) - clock.nowMs());
+      const endsMs = clock.monotonicMs() + Math.max(days * DAY_MS, Date.parse(deletes) - time.latestMs());
       waits.set(id, known?.deletes === deletes ? known : { deletes, endsMs });
     }
     this.#waits = waits;
@@ -61,32 +61,14 @@ export class KeyDeletion {
 
   /** Returns the record with a waiting period that begins now. */
   scheduled(key: KmsKeyRecord, waitDays = WAIT_DAYS_MIN): KmsKeyRecord {
-    const deletes = new Date(this.#parts.clock.nowMs() + waitDays * DAY_MS).toISOString();
+    const deletes = new Date(this.#parts.time.latestMs() + waitDays * DAY_MS).toISOString();
     return { ...key, state: 'deleting', deletes, waitDays };
-  }
-
-  /** Scheduling can be undone, so it does not need an answer from another node. */
-  async requireAgreeingClock({ needsPeer = false } = {}): Promise<void> {
-    const { keys, peerClocks, clock } = this.#parts;
-    requireSmallDifference(
-      Math.abs((await keys.streamTimeMs()) - clock.nowMs()),
-      "the metadata stream's leader",
-    );
-    const differencesMs = await peerClocks.differencesMs();
-    if (differencesMs === undefined) return;
-    if (differencesMs.length > 0) requireSmallDifference(Math.min(...differencesMs), 'the other nodes');
-    else if (needsPeer)
-      throw new S3Error(
-        'ServiceUnavailable',
-        'no other storage node confirms the time: start or upgrade one so that keys can be deleted',
-      );
   }
 
   async deleteDue(): Promise<void> {
     const { keys, logger } = this.#parts;
     this.observe();
     const due = keys.list().filter((key) => this.#next(key) !== key);
-    if (due.length > 0) await this.requireAgreeingClock({ needsPeer: true });
     for (const { id, deletes } of due) {
       const after = await keys.change(id, (before) => this.#next(before));
       if (after?.state === 'deleting' && after.deletes !== deletes)
@@ -104,19 +86,17 @@ export class KeyDeletion {
 
   /** Returns `key` itself if nothing is due. */
   #next(key: KmsKeyRecord): KmsKeyRecord {
-    const { clock } = this.#parts;
+    const { clock, gate } = this.#parts;
     const wait = this.#waits.get(key.id);
     if (key.state !== 'deleting' || wait === undefined || wait.deletes !== key.deletes) return key;
-    const overdueMs = clock.nowMs() - Date.parse(wait.deletes);
-    if (overdueMs > OVERDUE_MS_MAX) return this.scheduled(key, key.waitDays);
+    const time = gate.admit('keys');
+    if (time === undefined) return key;
+    const dueMs = Date.parse(wait.deletes);
+    const beganMs = dueMs - (key.waitDays ?? WAIT_DAYS_MAX) * DAY_MS;
+    const overdueMs = time.earliestMs(beganMs) - dueMs;
+    if (Math.max(overdueMs, beganMs - time.latestMs()) > OVERDUE_MS_MAX)
+      return this.scheduled(key, key.waitDays);
     const isDue = overdueMs >= 0 && clock.monotonicMs() >= wait.endsMs;
     return isDue ? { ...key, state: 'deleted', secrets: [] } : key;
   }
-}
-
-function requireSmallDifference(differenceMs: number, other: string): void {
-  if (differenceMs <= CLOCK_DIFFERENCE_MAX_MS) return;
-  throw invalidRequest(
-    `the clocks of this node and of ${other} differ by ${Math.round(differenceMs / 60_000)} minutes: correct them before a key is deleted`,
-  );
 }

@@ -128,7 +128,6 @@ export class KmsKeys implements KmsSecrets, KeyService {
 
   async #change(found: KmsKeyRecord, request: Request): Promise<KmsKeyRecord> {
     const { action } = request;
-    if (action === 'delete') await this.#deletion.requireAgreeingClock();
     const next = action === 'rotate' ? await this.#nextSecrets(found) : NO_SECRETS;
     const changed = await this.#parts.keys.change(found.id, (before) => this.#changed(before, request, next));
     if (changed === undefined) throw invalidRequest(`there is no key ${found.id}`);

@@ -1,10 +1,8 @@
 // Starts the KMS keys, handles their admin operations, and reports the state of Vault.
 
 import { natsNodes, storageNodes } from '../../contracts/config/config.ts';
-import type { NodeId } from '../../base/core/ids.ts';
 import { KeyErasure } from './erasure/key-erasure.ts';
 import { KmsKeys } from './kms-keys.ts';
-import { PeerClocks } from './peer-clocks.ts';
 import { VaultTransit } from './vault-transit.ts';
 import { natsStoreOf } from '../../cluster/nats-server/nats-conf.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -14,10 +12,9 @@ import { resultHandlers } from '../../s3/service/handler.ts';
 import type { MetadataContext } from '../feature.ts';
 
 export function startKms(
-  { config, self, bus, metadata, clusterKey, directory, outdatedMirrors }: MetadataContext,
+  { config, time, gate, metadata, clusterKey, directory, outdatedMirrors }: MetadataContext,
   { clock, random, logger, metrics }: Runtime,
 ) {
-  const nodes = (): readonly NodeId[] => storageNodes(config).map(({ id }) => id);
   const runtime = { clock, random, metrics, logger: logger.child({ part: 'key service' }) };
   const vault = config.vault && new VaultTransit(config.vault, runtime);
   const erasure = new KeyErasure({
@@ -29,11 +26,11 @@ export function startKms(
     hasOtherNatsServers: () =>
       config.nats.urls.length > 0 || natsNodes(config).some(({ storage }) => storage === undefined),
   });
-  const peerClocks = new PeerClocks({ connection: bus.control, self, nodes, clock });
   const keyService = new KmsKeys({
     ...runtime,
     keys: metadata.kmsKeys,
-    peerClocks,
+    time,
+    gate,
     buckets: () => metadata.usage.buckets(),
     cipher: kmsKeyCipher(clusterKey),
     vault,
@@ -43,7 +40,6 @@ export function startKms(
   for (const part of [vault, erasure, keyService]) part?.start();
   const stop = async (): Promise<void> => {
     vault?.stop();
-    peerClocks.stop();
     await Promise.all([keyService.stop(), erasure.stop()]);
   };
   const status = (): StatusFields => {

@@ -4,7 +4,7 @@
 //   1. Both are a compare-and-set on the snapshot's record, so a concurrent lock and deletion never both
 //      succeed.
 //   2. The end of a lock only moves later, also for an operator.
-//   3. A lock has expired when both this node's clock and that of the metadata stream's leader say so.
+//   3. A lock has expired when the earliest trusted time has passed its end.
 
 import { deniedBecause, invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { LOCK_DAYS_MAX } from '../../contracts/snapshot-schedules.ts';
@@ -28,7 +28,7 @@ export function lockLimitMessage(days: number): string {
 
 /** Checks the requested end of a lock, and returns it in UTC. */
 export function lockEndIn(parts: SnapshotService, caller: SnapshotCaller, text: string): string {
-  const [nowMs, days] = [parts.nowMs(), lockDaysOf(parts, caller)];
+  const [nowMs, days] = [parts.time.latestMs(), lockDaysOf(parts, caller)];
   const refusal = (message: string): S3Error => invalidArgument(message, 'locked-until', text);
   const [, day = ''] = TIME_WITH_ZONE.exec(text) ?? [];
   const untilMs = Date.parse(text);
@@ -67,9 +67,7 @@ export async function deleteSnapshot(
   const refusal = 'It cannot be deleted before then.';
   await requireControl(parts, caller, snapshot, 's3:SnapshotDelete');
   const { lockedUntil } = snapshot;
-  if (isLocked(snapshot, parts.nowMs())) throw locked(snapshot, refusal);
-  if (lockedUntil !== undefined && isLocked(snapshot, await parts.snapshots.streamTimeMs()))
-    throw locked(snapshot, refusal);
+  if (isLocked(snapshot, parts.time.earliestMs())) throw locked(snapshot, refusal);
   await change(parts, snapshot, (record) => {
     if (record.lockedUntil !== lockedUntil) throw locked(record, refusal);
     return isWanted() ? undefined : record;

@@ -5,10 +5,11 @@ import type { ScheduleRecord, ScheduleRun } from '../../contracts/snapshot-sched
 import type { SnapshotBucket, SnapshotRecord } from '../../contracts/snapshots.ts';
 import { isLocked } from './locks.ts';
 import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
+import type { TrustedTime } from '../../base/platform/trusted-time.ts';
 
 /**
  * Each run adds one snapshot and deletes at most this many for their age alone. Retention thus catches up
- * after downtime, but a clock that jumps ahead cannot delete the whole history at once.
+ * after downtime, but does not delete the whole history at once.
  */
 const AGED_PER_RUN_MAX = 2;
 const OVERDUE_AFTER_MS = 60_000;
@@ -53,8 +54,11 @@ export function isOverdue(
   lastRun: ScheduleRun | undefined,
   nowMs: number,
 ): boolean {
-  const nextMs = lastRun === undefined ? 0 : Date.parse(lastRun.at) + intervalSeconds * 1000;
-  return nowMs > Math.max(nextMs, Date.parse(changed)) + OVERDUE_AFTER_MS;
+  // A wrong clock may have dated either of them in the future.
+  const pastMs = (time: string): number =>
+    Date.parse(time) > nowMs + 2 * CLOCK_DIFFERENCE_MAX_MS ? 0 : Date.parse(time);
+  const nextMs = lastRun === undefined ? 0 : pastMs(lastRun.at) + intervalSeconds * 1000;
+  return nowMs > Math.max(nextMs, pastMs(changed)) + OVERDUE_AFTER_MS;
 }
 
 /**
@@ -64,17 +68,23 @@ export function isOverdue(
 export function expiredSnapshots(
   schedule: ScheduleRecord,
   all: readonly SnapshotRecord[],
-  nowMs: number,
+  time: TrustedTime,
   exists: (bucket: SnapshotBucket) => boolean,
 ): readonly SnapshotRecord[] {
   const { keepCount = Infinity, keepSeconds = Infinity, buckets: names } = schedule;
   const own = snapshotsOf(schedule, all);
   const firstKept = Math.max(0, own.length - keepCount);
   const last = lastOfEachBucket(own, (bucket) => names?.includes(bucket.name) ?? exists(bucket));
-  const mayDelete = (snapshot: SnapshotRecord): boolean => !isLocked(snapshot, nowMs) && !last.has(snapshot);
-  const aged = own
-    .slice(firstKept, -1)
-    .filter((snapshot) => mayDelete(snapshot) && Date.parse(snapshot.created) + keepSeconds * 1000 <= nowMs);
+  const mayDelete = (snapshot: SnapshotRecord): boolean =>
+    !isLocked(snapshot, time.earliestMs()) && !last.has(snapshot);
+  const futureMs = time.latestMs() + 2 * CLOCK_DIFFERENCE_MAX_MS;
+  // A snapshot that a wrong clock has dated in the future is at least as old as the next one.
+  const isAged = ({ number }: SnapshotRecord): boolean => {
+    const dated = own.find((one) => one.number >= number && Date.parse(one.created) <= futureMs);
+    const sinceMs = dated === undefined ? Infinity : Date.parse(dated.created);
+    return sinceMs + keepSeconds * 1000 <= time.earliestMs(sinceMs);
+  };
+  const aged = own.slice(firstKept, -1).filter((snapshot) => mayDelete(snapshot) && isAged(snapshot));
   return [...own.slice(0, firstKept).filter(mayDelete), ...aged.slice(0, AGED_PER_RUN_MAX)];
 }
 

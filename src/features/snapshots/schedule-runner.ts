@@ -16,7 +16,6 @@ import { DAY_MS } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
-import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
 import { isRefusal } from '../../s3/service/access/current-view.ts';
 import { definedFields } from '../../s3/service/handler.ts';
 import { operatorCaller, tenantCaller, type SnapshotCaller } from './caller.ts';
@@ -24,14 +23,15 @@ import { deleteSnapshot, lockDaysOf, lockLimitMessage } from './locks.ts';
 import { expiredSnapshots, isDue } from './schedule-rules.ts';
 import type { SnapshotService } from './snapshot-parts.ts';
 import { takeSnapshot } from './take-snapshot.ts';
+import type { FeatureContext } from '../feature.ts';
 
 const CHECK_INTERVAL_MS = 5_000;
-/** The pause after this node has found that its clock is wrong. */
-const CLOCK_RETRY_MS = 60_000;
 /** A lowered retention takes effect over several runs, so that it does not delay other schedules. */
 const DELETIONS_PER_RUN_MAX = 100;
 /** If a role's session created the schedule, each run gets a session like it. */
 const RUN_SESSION_SECONDS = 3_600;
+
+type RunnerParts = SnapshotService & Pick<FeatureContext, 'time' | 'gate'>;
 
 interface RunResult {
   readonly at: string;
@@ -45,13 +45,13 @@ class RunSuperseded extends Error {
 }
 
 export class ScheduleRunner {
-  readonly #parts: SnapshotService;
+  readonly #parts: RunnerParts;
   readonly #runtime: Pick<Runtime, 'clock' | 'logger' | 'metrics'>;
   readonly #failures: CounterMetric;
   readonly #stopping = new AbortController();
   readonly #task: Task;
 
-  constructor(parts: SnapshotService, runtime: Pick<Runtime, 'clock' | 'logger' | 'metrics'>) {
+  constructor(parts: RunnerParts, runtime: Pick<Runtime, 'clock' | 'logger' | 'metrics'>) {
     this.#parts = parts;
     this.#runtime = runtime;
     this.#failures = runtime.metrics.counter(
@@ -62,11 +62,10 @@ export class ScheduleRunner {
     this.#task = new Task({
       name: 'running snapshot schedules',
       clock: runtime.clock,
-      firstAfterMs: CHECK_INTERVAL_MS,
+      everyMs: CHECK_INTERVAL_MS,
       step: () =>
         this.#runDue().catch((error: unknown) => {
           this.#report(s3ErrorOf(error).code, { reason: messageOf(error) });
-          return CHECK_INTERVAL_MS;
         }),
     }).start(runtime.logger);
   }
@@ -76,17 +75,11 @@ export class ScheduleRunner {
     return this.#task.stop();
   }
 
-  /** Returns the pause before the next check. */
-  async #runDue(): Promise<number> {
-    const { schedules, streamTimeMs } = this.#parts.snapshots;
-    const due = schedules.viewedAll().filter((schedule) => this.#isDue(schedule));
-    if (due.length === 0) return CHECK_INTERVAL_MS;
-    const differenceMs = (await streamTimeMs()) - this.#parts.nowMs();
-    if (Math.abs(differenceMs) > CLOCK_DIFFERENCE_MAX_MS) {
-      const reason = "this node's clock differs from that of the metadata leader; synchronize the clocks";
-      this.#report('RequestTimeTooSkewed', { reason, differenceMs });
-      return CLOCK_RETRY_MS;
-    }
+  async #runDue(): Promise<void> {
+    const { snapshots, time } = this.#parts;
+    // The other machine runs the schedules. Runs by two different times would use up a count twice as fast.
+    if (time.isContradicted) return;
+    const due = snapshots.schedules.viewedAll().filter((schedule) => this.#isDue(schedule));
     for (const schedule of due) {
       if (this.#stopping.signal.aborted) break;
       await this.#run(schedule).catch((error: unknown) => {
@@ -94,7 +87,6 @@ export class ScheduleRunner {
         this.#report(s3ErrorOf(error).code, { ...fieldsOf(schedule), reason: messageOf(error) });
       });
     }
-    return CHECK_INTERVAL_MS;
   }
 
   /** The schedule as the view has it now, unless it was replaced or deleted. */
@@ -105,14 +97,18 @@ export class ScheduleRunner {
 
   #isDue(schedule: ScheduleRecord, all = () => this.#parts.snapshots.catalog.viewedAll()): boolean {
     const current = this.#current(schedule);
-    return current !== undefined && isDue(current, all, this.#parts.nowMs());
+    return current !== undefined && isDue(current, all, this.#parts.time.latestMs());
   }
 
   async #run(schedule: ScheduleRecord): Promise<void> {
     if (!this.#isDue(schedule)) return;
     if (this.#current(schedule)?.creator?.revoked === true) {
       const problem = deniedBecause('The creator of the schedule was revoked. Create it again.');
-      await this.#record(schedule, runOf({ at: new Date(this.#parts.nowMs()).toISOString(), problem }), true);
+      await this.#record(
+        schedule,
+        runOf({ at: new Date(this.#parts.time.latestMs()).toISOString(), problem }),
+        true,
+      );
       throw problem;
     }
     const caller = await this.#callerOf(schedule);
@@ -139,7 +135,7 @@ export class ScheduleRunner {
       const { snapshot, problem } = await takeSnapshot(this.#parts, caller, {
         names,
         schedule: name,
-        lockedUntil: lockMs === 0 ? undefined : new Date(this.#parts.nowMs() + lockMs).toISOString(),
+        lockedUntil: lockMs === 0 ? undefined : new Date(this.#parts.time.latestMs() + lockMs).toISOString(),
         check: (existing) => {
           if (!this.#isDue(schedule, () => existing)) throw new RunSuperseded();
         },
@@ -147,7 +143,7 @@ export class ScheduleRunner {
       return { snapshot: snapshot.number, at: snapshot.created, problem: problem ?? shortened };
     } catch (error) {
       if (!isS3Error(error) || !isRefusal(error) || error.code === 'OperationAborted') throw error;
-      return { at: new Date(this.#parts.nowMs()).toISOString(), problem: error };
+      return { at: new Date(this.#parts.time.latestMs()).toISOString(), problem: error };
     }
   }
 
@@ -155,10 +151,11 @@ export class ScheduleRunner {
   async #expire(schedule: ScheduleRecord, caller: SnapshotCaller): Promise<S3Error | undefined> {
     const exists = (bucket: SnapshotBucket): boolean =>
       this.#parts.snapshots.sourceOf(bucket).deleted === undefined;
-    const expired = (): ReturnType<typeof expiredSnapshots> =>
-      this.#current(schedule) === undefined
-        ? []
-        : expiredSnapshots(schedule, this.#parts.snapshots.catalog.viewedAll(), this.#parts.nowMs(), exists);
+    const expired = (): ReturnType<typeof expiredSnapshots> => {
+      const time = this.#parts.gate.admit('snapshots');
+      if (time === undefined || this.#current(schedule) === undefined) return [];
+      return expiredSnapshots(schedule, this.#parts.snapshots.catalog.viewedAll(), time, exists);
+    };
     let refusal: S3Error | undefined;
     for (const snapshot of expired().slice(0, DELETIONS_PER_RUN_MAX)) {
       if (this.#stopping.signal.aborted) break;

@@ -54,7 +54,7 @@ export async function putSchedule(
       v: 1,
       account: caller.account,
       name: request.Name,
-      changed: new Date(parts.nowMs()).toISOString(),
+      changed: new Date(parts.time.latestMs()).toISOString(),
       buckets: names,
       intervalSeconds: request.IntervalSeconds,
       keepCount: request.KeepCount,
@@ -209,7 +209,7 @@ export async function listSchedules(
       caller.refusal('s3:ListSnapshots', one),
     );
     if ((await Promise.all(refusals)).every((refusal) => refusal === undefined))
-      visible.push(described(schedule, snapshots, parts.nowMs()));
+      visible.push(described(schedule, snapshots, parts.time.latestMs()));
   }
   const last = rest.length > page.length ? page.at(-1) : undefined;
   return { Schedules: visible, ...(last && { ContinuationToken: encodeToken(cursorOf(last)) }) };

@@ -17,8 +17,6 @@ export interface SnapshotParts {
   readonly allBuckets: () => Promise<readonly BucketRecord[]>;
   /** From the local view. A new bucket of the same name is another bucket. */
   readonly sourceOf: (covered: SnapshotBucket) => SourceRecord;
-  /** The time by the clock of the metadata stream's leader. It costs a commit. */
-  readonly streamTimeMs: () => Promise<number>;
 }
 
 export interface SnapshotService extends ServiceParts {

@@ -11,14 +11,15 @@ import { ScheduleRunner } from './schedule-runner.ts';
 import type { SnapshotParts, SnapshotService } from './snapshot-parts.ts';
 import { scheduleTable } from './schedule-table.ts';
 
-export function startSnapshots({ config, metadata, restorer }: FeatureContext, runtime: Runtime) {
+export function startSnapshots({ config, metadata, restorer, time, gate }: FeatureContext, runtime: Runtime) {
   const { maxSnapshotLockDays } = config.s3;
   const own = { snapshots: snapshotParts(metadata), restorer, maxSnapshotLockDays };
   const partsOf = (service: ServiceParts): SnapshotService => ({ ...service, ...own });
   const logger = runtime.logger.child({ part: 'schedules' });
   const feature = {
     handlers: (service) => snapshotOperations(partsOf(service)),
-    afterServing: (service) => new ScheduleRunner(partsOf(service), { ...runtime, logger }),
+    afterServing: (service) =>
+      new ScheduleRunner({ ...partsOf(service), time, gate }, { ...runtime, logger }),
   } satisfies Feature;
   return { ...feature, partsOf };
 }
@@ -31,6 +32,5 @@ export function snapshotParts(metadata: MetadataPlane): SnapshotParts {
     historyProblem: () => metadata.history.problem(),
     allBuckets: async () => (await metadata.buckets.list()).map(({ record }) => record),
     sourceOf: (covered) => sourceIn(metadata, covered),
-    streamTimeMs: () => metadata.kmsKeys.streamTimeMs(),
   };
 }

@@ -73,7 +73,7 @@ async function commit(
       name,
       account,
       operator: account === OPERATOR_OWNER ? true : undefined,
-      created: new Date(parts.nowMs()).toISOString(),
+      created: new Date(parts.time.latestMs()).toISOString(),
       buckets: buckets.map((bucket) => ({ id: bucket.id, name: bucket.name, account: bucket.account })),
       lockedUntil,
       schedule,

@@ -9,9 +9,9 @@ import { answerClasses, type ClassAdminParts } from './class-admin.ts';
 import { countTransitions } from './transition-preview.ts';
 
 export function startStorageClasses(node: FeatureContext, { clock, logger }: Runtime) {
-  const { layout, reencoding, metadata, ring, buckets, objects, scheduler } = node;
+  const { layout, reencoding, metadata, ring, buckets, objects, scheduler, time } = node;
   const stopping = new AbortController();
-  const sources = { config: layout.config, metadata, objects, scheduler, clock, stopping: stopping.signal };
+  const sources = { config: layout.config, metadata, objects, scheduler, time, stopping: stopping.signal };
   const counts = new Map(
     STORAGE_CLASSES.map((name) => [name, new SlowCount(clock, () => countTransitions(sources, name))]),
   );

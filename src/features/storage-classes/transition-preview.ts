@@ -5,7 +5,6 @@
 
 import { LRUCache } from 'lru-cache';
 import type { WriteId } from '../../base/core/ids.ts';
-import type { Runtime } from '../../base/platform/runtime.ts';
 import { objectSubject, versionName, versionSubject } from '../../metadata/subjects.ts';
 import { calendarOf } from '../../objects/expiry.ts';
 import { BucketWalk, type WalkParts } from '../../objects/maintenance/lifecycle-bucket.ts';
@@ -15,8 +14,7 @@ import type { FeatureContext } from '../feature.ts';
 
 const SHARED_BLOBS_MAX = 100_000;
 
-interface Parts
-  extends Pick<FeatureContext, 'config' | 'metadata' | 'objects' | 'scheduler'>, Pick<Runtime, 'clock'> {
+interface Parts extends Pick<FeatureContext, 'config' | 'metadata' | 'objects' | 'scheduler' | 'time'> {
   readonly stopping: AbortSignal;
 }
 
@@ -46,7 +44,7 @@ export async function countTransitions(parts: Parts, name: string): Promise<Cens
 }
 
 function walkPartsOf(
-  { config, metadata, objects, scheduler, clock, stopping }: Parts,
+  { config, metadata, objects, scheduler, time, stopping }: Parts,
   name: string,
   transition: WalkParts['objects']['transition'],
 ): WalkParts {
@@ -62,7 +60,7 @@ function walkPartsOf(
     targets: () => [...transitionTargets(config.storageClasses), name],
     calendar: calendarOf(config.maintenance.lifecycle),
     scheduler,
-    clock,
+    admit: () => time,
     stopping,
     requestId: () => '',
     examined: () => undefined,

@@ -5,9 +5,8 @@
 
 import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import type { AccessKeyRecord, KmsKeyRecord } from '../../contracts/records.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
 import { decodeAccessKey, decodeKmsKey } from '../records/record-codec.ts';
-import { accessKeySubject, kmsKeySubject, METADATA_STREAM, PADDING_SUBJECT } from '../subjects.ts';
+import { accessKeySubject, kmsKeySubject, METADATA_STREAM } from '../subjects.ts';
 import { keyUse, type KeyUsePage } from '../view/key-use.ts';
 import { aliasName } from '../view/decoded-tables.ts';
 import { compareAndSet, storedAt } from './record-table.ts';
@@ -46,7 +45,7 @@ export function accessKeyTable(parts: TableParts, holds: Pick<CommitHolds, 'wait
 }
 
 export function kmsKeyTable(parts: TableParts, admin: Pick<StreamAdmin, 'forget'>) {
-  const { log, read, view } = parts;
+  const { read, view } = parts;
   const { kmsKeys } = view.decoded;
   return {
     ...writtenRecords(parts, kmsKeySubject, decodeKmsKey),
@@ -76,14 +75,6 @@ export function kmsKeyTable(parts: TableParts, admin: Pick<StreamAdmin, 'forget'
     purgeHistory: async (id: string): Promise<void> => {
       const now = await read(kmsKeySubject(id));
       if (now !== undefined) await admin.forget(METADATA_STREAM, kmsKeySubject(id), now.revision - 1);
-    },
-    /** Returns the time of the stream's leader, by committing a message and reading its timestamp. */
-    streamTimeMs: async (): Promise<number> => {
-      await log.commit({ subject: PADDING_SUBJECT, record: Buffer.from('time'), expected: 'any' });
-      const last = await log.last(PADDING_SUBJECT);
-      if (last === undefined)
-        throw new PredastoreError('metadata-unavailable', 'the time of the stream is not known');
-      return last.storedMs;
     },
   };
 }

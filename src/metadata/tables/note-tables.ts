@@ -16,29 +16,14 @@ import type { TableParts } from './table-parts.ts';
 /** How long a report waits for the stream before it answers from the view as it is. */
 const USAGE_CATCH_UP_TIMEOUT_MS = 2_000;
 
-export interface StoredLifecycle extends Versioned<LifecycleRecord> {
-  /**
-   * When the stream's leader stored it, in milliseconds since 1970; 0 if it has been truncated from the
-   * stream.
-   */
-  readonly storedMs: number;
-}
-
 export type LifecycleTable = ReturnType<typeof lifecycleTable>;
 
 /** The lease of the node that runs lifecycle rules. maintenance/lifecycle-lease.ts interprets the record. */
 export function lifecycleTable({ log, read }: TableParts) {
   return {
     /** Undefined if no node has held the lease yet. */
-    get: async (): Promise<StoredLifecycle | undefined> => {
-      // Reads from the leader, which knows when the record was written. A stale read is harmless, because
-      // writes use compare-and-set.
-      const last = await log.last(LIFECYCLE_SUBJECT);
-      if (last?.payload.length === 0) return undefined;
-      const kept = last && { record: last.payload, revision: last.sequence };
-      const found = decoded(kept ?? (await read(LIFECYCLE_SUBJECT)), decodeLifecycle);
-      return found && { ...found, storedMs: last?.storedMs ?? 0 };
-    },
+    get: async (): Promise<Versioned<LifecycleRecord> | undefined> =>
+      decoded(await read(LIFECYCLE_SUBJECT), decodeLifecycle),
 
     /** Replaces the record at `revision`, or writes the first one. */
     put: (record: LifecycleRecord, revision: number | undefined): Promise<CommitOutcome> => {

@@ -21,6 +21,7 @@ import { createErasureCode } from '../../storage/shards/erasure/reed-solomon.ts'
 import type { ShardClient } from '../../storage/shards/shard-client.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
+import { aliasOf } from '../../base/platform/clock.ts';
 
 export interface ObjectsPlan {
   readonly config: Config;
@@ -30,6 +31,7 @@ export interface ObjectsPlan {
   /** In force at this moment. */
   readonly ring: PlacementRing;
   readonly kmsSecrets: KmsSecrets;
+  readonly time: ObjectContext['time'];
   readonly room: NonNullable<ObjectContext['room']>;
 }
 
@@ -52,7 +54,7 @@ export async function startObjects(
 }
 
 function createObjectContext(
-  { config, self, metadata, shards, ring, kmsSecrets, room }: ObjectsPlan,
+  { config, self, metadata, shards, ring, kmsSecrets, room, time }: ObjectsPlan,
   runtime: Runtime,
 ): ObjectContext {
   const { clock, random } = runtime;
@@ -70,7 +72,8 @@ function createObjectContext(
     erasureCode: createErasureCode,
     shards,
     metadata,
-    clock,
+    time,
+    clock: { ...aliasOf(clock), nowMs: () => time.latestMs() },
     random,
     logger,
     damage: new DamageReports({ metadata, clock, logger }),

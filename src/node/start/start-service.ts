@@ -77,6 +77,7 @@ export interface NodeReports {
 
 export interface ServicePlan extends ServerPlan {
   readonly stores: Stores;
+  readonly time: ServiceParts['time'];
   readonly features: Features;
   /** The operations that neither the S3 service nor a feature handles. */
   readonly nodeHandlers: Omit<Parameters<typeof createService>[1], FeatureOperation>;
@@ -120,6 +121,7 @@ function servicePartsOf(plan: ServicePlan, runtime: Runtime): ServiceParts {
     sts: features.started(startSts).sts,
     accounts: plan.identities.accounts,
     nowMs: () => runtime.clock.nowMs(),
+    time: plan.time,
     region: config.region,
     anyRegion: config.s3.anyRegion,
     defaultCorsOrigins: config.s3.defaultCorsOrigins,

@@ -132,8 +132,8 @@ async function removeVersion(
   return outcome.kind === 'conflict' ? { kind: 'raced' } : removedVersion(found.record);
 }
 
-function isLocked({ clock }: ObjectContext, request: RemoveRequest, record: ObjectRecord): boolean {
-  const verdict = lockVerdict(record, clock.nowMs());
+function isLocked({ time }: ObjectContext, request: RemoveRequest, record: ObjectRecord): boolean {
+  const verdict = lockVerdict(record, time.earliestMs());
   return verdict !== 'free' && !(verdict === 'governed' && request.bypassGovernance === true);
 }
 

@@ -59,7 +59,7 @@ async function reencrypt(
     if ('kind' in found) return found;
     // An isolated leader refused this request's commit, but the next leader applied it.
     if (found.record.request === request.requestId) return done(found.record);
-    const refusal = refusalOf(found.record, context.clock.nowMs());
+    const refusal = refusalOf(found.record, context.time.earliestMs());
     if (refusal !== undefined) return refusal;
     if (found.record.kms !== undefined)
       return commit(context, request, found, { change: await underNextKey(context, request, found.record) });

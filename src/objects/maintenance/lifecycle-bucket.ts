@@ -31,11 +31,11 @@ import {
 import type { MultipartStore } from '../multipart-store.ts';
 import { versionName, type ObjectStore, type RemoveRequest } from '../object-store.ts';
 import { dueTransition, hasTransitionTo, type AgedVersion } from '../transitions.ts';
-import type { Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { Throttle } from '../../base/platform/throttle.ts';
 import type { ScanThrottle } from '../../base/scheduler/scan-throttle.ts';
 import type { Scheduler } from '../../base/scheduler/scheduler.ts';
+import type { TrustedTime } from '../../base/platform/trusted-time.ts';
 
 /** Reading a page of this many rows takes one or two milliseconds. */
 const PAGE_ROWS = 500;
@@ -58,7 +58,8 @@ export interface WalkParts {
   /** Limits deletions and transitions per second, not bytes. Absent if they are only counted. */
   readonly pace?: Throttle;
   readonly scheduler: Scheduler;
-  readonly clock: Clock;
+  /** The time by which rules become due. Undefined while the deletion gate is closed, which ends the scan. */
+  readonly admit: () => TrustedTime | undefined;
   readonly stopping: AbortSignal;
   readonly requestId: () => string;
   readonly examined: (rows: number) => void;
@@ -96,6 +97,7 @@ export class BucketWalk {
   readonly #line = new Limiter(AT_ONCE, Infinity);
   #work: Promise<unknown>[] = [];
   #keyState: KeyState | undefined;
+  #wasHeld = false;
 
   constructor(parts: WalkParts, bucket: BucketRecord) {
     this.#parts = parts;
@@ -106,7 +108,7 @@ export class BucketWalk {
   }
 
   /**
-   * Resumes at `reached` if that is in this bucket. Returns false if `keep` or a shutdown stopped the scan.
+   * Resumes at `reached` if that is in this bucket. Returns false if the scan was stopped.
    */
   async run(reached: LifecyclePosition | undefined, keep: Keep): Promise<boolean> {
     const isHere = reached?.bucketId === this.#bucket.id;
@@ -158,9 +160,9 @@ export class BucketWalk {
     return this.#rules.length > 0;
   }
 
-  /** True while the rules that were applied to the current page are unchanged. */
+  /** True while the rules that were applied to the current page are unchanged, and may act. */
   readonly #isInForce = (): boolean =>
-    this.#parts.current(this.#bucket.name)?.revision === this.#rulesRevision;
+    this.#parts.current(this.#bucket.name)?.revision === this.#rulesRevision && this.#admit() !== undefined;
 
   /** Returns the last key whose versions were all seen, or an empty string. */
   #judgePage(versions: readonly ListedVersion[]): string {
@@ -188,10 +190,11 @@ export class BucketWalk {
     const successorMs = ageStartMs(record);
     this.#keyState = { key, marker, older: 0, successorMs, removals: [], isBare: true };
     if (isMarker) return;
-    const aged = { ...record, key, modifiedMs: successorMs };
+    const { sinceMs: modifiedMs, nowMs } = this.#ageOf(successorMs);
+    const aged = { ...record, key, modifiedMs };
     const due = currentExpiry(this.#rules, aged, this.#parts.calendar);
-    if (!this.#isDue(due)) {
-      this.#judgeTransition(current, aged);
+    if (!isDue(due, nowMs)) {
+      this.#judgeTransition(current, aged, nowMs);
       return;
     }
     void this.#begin(async () => {
@@ -206,30 +209,30 @@ export class BucketWalk {
     const candidate =
       record.deleteMarker === true ? { key } : { key, size: record.size, tags: record.tags ?? {} };
     // A sender that chooses the id can place a new version below an old one.
-    const sinceMs = Math.max(keyState.successorMs, ageStartMs(record));
+    const { sinceMs, nowMs } = this.#ageOf(Math.max(keyState.successorMs, ageStartMs(record)));
     const aged = { ...candidate, sinceMs, newer: keyState.older };
     const due = noncurrentExpiry(this.#rules, aged, this.#parts.calendar);
     keyState.older += 1;
     keyState.successorMs = ageStartMs(record);
-    if (!this.#isDue(due)) {
+    if (!isDue(due, nowMs)) {
       keyState.isBare = false;
-      this.#judgeTransition(version, aged);
+      this.#judgeTransition(version, aged, nowMs);
       return;
     }
     const removal = this.#begin(async () => {
       const removed = await this.#remove({ key, versionId: versionName(record), expiry: { revision } });
       this.#count(removed === undefined ? 'passedOver' : 'noncurrent', key, due);
-      if (removed === undefined) this.#judgeTransition(version, aged);
+      if (removed === undefined) this.#judgeTransition(version, aged, nowMs);
       return removed !== undefined;
     });
     keyState.removals.push(removal);
   }
 
-  #judgeTransition(version: ListedVersion, aged: AgedVersion): void {
-    const { objects, calendar, clock, ended } = this.#parts;
+  #judgeTransition(version: ListedVersion, aged: AgedVersion, nowMs: number): void {
+    const { objects, calendar, ended } = this.#parts;
     const { key, record } = version;
     if (record.deleteMarker === true) return;
-    const context = { calendar, nowMs: clock.nowMs(), targets: this.#targets };
+    const context = { calendar, nowMs, targets: this.#targets };
     const due = dueTransition(this.#rules, aged, record.storageClass, context);
     if (due === undefined) return;
     void this.#begin(async () => {
@@ -247,9 +250,9 @@ export class BucketWalk {
     this.#keyState = undefined;
     if (keyState?.marker === undefined || !keyState.isBare) return;
     const { key, record, revision } = keyState.marker;
-    const marker = { key, modifiedMs: ageStartMs(record) };
-    const due = loneMarkerExpiry(this.#rules, marker, this.#parts.calendar);
-    if (!this.#isDue(due)) return;
+    const { sinceMs: modifiedMs, nowMs } = this.#ageOf(ageStartMs(record));
+    const due = loneMarkerExpiry(this.#rules, { key, modifiedMs }, this.#parts.calendar);
+    if (!isDue(due, nowMs)) return;
     this.#work.push(
       Promise.all(keyState.removals).then(async (removed) => {
         if (removed.includes(false)) return;
@@ -287,8 +290,9 @@ export class BucketWalk {
   }
 
   #judgeUpload({ key, id, initiated }: { key: string; id: string; initiated: string }): void {
-    const due = uploadExpiry(this.#rules, { key, initiatedMs: Date.parse(initiated) }, this.#parts.calendar);
-    if (!this.#isDue(due)) return;
+    const { sinceMs: initiatedMs, nowMs } = this.#ageOf(Date.parse(initiated));
+    const due = uploadExpiry(this.#rules, { key, initiatedMs }, this.#parts.calendar);
+    if (!isDue(due, nowMs)) return;
     void this.#begin(async () => {
       const upload = { bucket: this.#bucket, key, uploadId: id };
       const outcome = this.#isInForce() ? await this.#parts.multipart.abort(upload) : undefined;
@@ -347,11 +351,26 @@ export class BucketWalk {
     return after === '' || keep({ bucket, bucketId, table, after });
   }
 
-  #isDue(due: Due | undefined): due is Due {
-    return due !== undefined && due.atMs <= this.#parts.clock.nowMs();
+  /** Returns the time for dates, and the start of an age on that same scale, so that one comparison serves both. */
+  #ageOf(storedMs: number): { readonly sinceMs: number; readonly nowMs: number } {
+    const time = this.#admit();
+    if (time === undefined) return { sinceMs: storedMs, nowMs: -Infinity };
+    const ageMs = time.earliestMs(storedMs) - storedMs;
+    const nowMs = time.earliestMs();
+    return { sinceMs: nowMs - ageMs, nowMs };
+  }
+
+  #admit(): TrustedTime | undefined {
+    const time = this.#parts.admit();
+    this.#wasHeld ||= time === undefined;
+    return time;
   }
 
   #isStopping(): boolean {
-    return this.#parts.stopping.aborted;
+    return this.#parts.stopping.aborted || this.#wasHeld;
   }
+}
+
+function isDue(due: Due | undefined, nowMs: number): due is Due {
+  return due !== undefined && due.atMs <= nowMs;
 }

@@ -4,8 +4,6 @@
 // Invariants:
 //   1. The holder renews the lease at the first checkpoint after each RENEW_MS, and stops if that conflicts.
 //   2. Overlapping holders do no harm, because every deletion is a compare-and-set.
-//   3. A node does not start a pass if its clock differs from that of the metadata stream's leader by more
-//      than CLOCK_DIFFERENCE_MAX_MS, because a wrong clock could expire every object.
 
 import type {
   LifecyclePass,
@@ -15,7 +13,6 @@ import type {
 } from '../../contracts/records.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { KvLease } from '../../base/platform/kv-lease.ts';
-import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
 import type { LifecycleTable } from '../../metadata/tables/note-tables.ts';
 
 /** How often the checkpoint is stored during a pass. */
@@ -37,9 +34,7 @@ export type LeaseTaken =
   /** Another node is running a pass. */
   | { readonly kind: 'busy' }
   /** Nothing is due. */
-  | { readonly kind: 'idle' }
-  /** The clock of this node differs too much from that of the stream leader. */
-  | { readonly kind: 'clock'; readonly differenceMs: number };
+  | { readonly kind: 'idle' };
 
 export class LifecycleLease {
   readonly #parts: LeaseParts;
@@ -65,11 +60,7 @@ export class LifecycleLease {
     const started = new Date(clock.nowMs()).toISOString();
     const pass = record?.pass ?? (planned && { ...planned, started });
     if (pass === undefined) return { kind: 'idle' };
-    if (!(await this.#write({ pass }))) return { kind: 'busy' };
-    const differenceMs = await this.#clockDifferenceMs();
-    if (Math.abs(differenceMs) <= CLOCK_DIFFERENCE_MAX_MS) return { kind: 'taken', pass };
-    await this.#write({});
-    return { kind: 'clock', differenceMs };
+    return (await this.#write({ pass })) ? { kind: 'taken', pass } : { kind: 'busy' };
   }
 
   /** Stores the checkpoint if a renewal is due. Resolves with false if another node has the lease. */
@@ -80,14 +71,6 @@ export class LifecycleLease {
   /** Records the end of the pass, which releases the lease. */
   async finish({ day, newest }: LifecyclePass): Promise<void> {
     await this.#write({ ended: { day, newest, at: new Date(this.#parts.clock.nowMs()).toISOString() } });
-  }
-
-  /** How far this node's clock is ahead of the stream leader that stored the last write. */
-  async #clockDifferenceMs(): Promise<number> {
-    const stored = await this.#parts.table.get();
-    // If another node has written since, the next write conflicts.
-    if (stored === undefined || stored.revision !== this.#lease.revision) return 0;
-    return this.#parts.clock.nowMs() - stored.storedMs;
   }
 
   #write(fields: Pick<LifecycleRecord, 'pass' | 'ended'>): Promise<boolean> {

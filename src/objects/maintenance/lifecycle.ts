@@ -8,6 +8,7 @@
 //   2. A change of the cluster record may have applied a storage class, so it counts as a change of every
 //      bucket that has transitions.
 //   3. An interrupted pass resumes at its checkpoint, on this node or another one.
+//   4. Days are those of the trusted time, and no pass runs while the deletion gate holds one of its steps.
 
 import type { BucketRecord, LifecyclePass, LifecyclePassEnd } from '../../contracts/records.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
@@ -20,14 +21,19 @@ import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts'
 import { BucketWalk, type LifecycleActionKind, type WalkParts } from './lifecycle-bucket.ts';
 import { LifecycleLease, type PlannedPass } from './lifecycle-lease.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
+import type { DeletionGate } from '../deletion-gate.ts';
+import { HOLD_TEXT_MAX } from '../../contracts/deletion-holds.ts';
 
 const MS_PER_SECOND = 1000;
 /** The number of passes in a shortened debug day. */
 const DEBUG_PASSES_A_DAY = 10;
 const HOLDER_CHANCE_BYTES = 6;
+/** A transition may lower the protection of a version. */
+const STEPS = ['expiry', 'uploads', 'protection'] as const;
 
 export interface LifecycleSources extends Runtime {
   readonly self: number;
+  readonly gate: DeletionGate;
   readonly metadata: Pick<MetadataPlane, 'lifecycle' | 'viewedBucket'> & {
     readonly buckets: Pick<MetadataPlane['buckets'], 'list'>;
     readonly members: Pick<MetadataPlane['members'], 'cluster'>;
@@ -76,7 +82,8 @@ export class Lifecycle {
   #counts = { ...NOTHING };
   #examined = 0;
   #running = false;
-  #held = '';
+  /** When this node last finished a pass over all buckets, on the monotonic clock. */
+  #wholePassMs = -Infinity;
   #isAsked = false;
 
   constructor(sources: LifecycleSources, limits: LifecycleLimits) {
@@ -96,7 +103,7 @@ export class Lifecycle {
     );
     this.#heldGauge = metrics.gauge(
       'predastore_lifecycle_held',
-      '1 while this node suspends lifecycle rules because its clock differs from that of the metadata leader',
+      '1 while this node suspends lifecycle rules because the metadata may be outdated',
     );
     this.#completedGauge = metrics.gauge(
       'predastore_lifecycle_completed_seconds',
@@ -111,9 +118,13 @@ export class Lifecycle {
       running: this.#running,
       examined: this.#examined,
       holder: this.#lease.record?.holder.split('.')[0] ?? '',
-      held: this.#held,
+      held: this.#held.slice(0, HOLD_TEXT_MAX),
       completed: this.#lease.record?.ended?.at ?? '',
     };
+  }
+
+  get #held(): string {
+    return STEPS.map((step) => this.#sources.gate.refusalOf(step)).find(Boolean) ?? '';
   }
 
   get #completedMs(): number {
@@ -130,14 +141,16 @@ export class Lifecycle {
   async pass(): Promise<void> {
     const all = (await this.#sources.metadata.buckets.list()).map((bucket) => this.#withClassChange(bucket));
     const ruled = all.filter(hasRules);
+    const time = this.#walkParts.admit();
+    this.#heldGauge.set(Number(time === undefined));
+    if (time === undefined) return;
     const isAsked = this.#isAsked;
     this.#isAsked = false;
     if (ruled.length === 0) return;
     const newest = Math.max(...all.map(({ revision }) => revision));
     const plan = (ended: LifecyclePassEnd | undefined): PlannedPass | undefined =>
-      this.#plan({ ended, ruled, newest, isAsked });
+      this.#plan({ ended, ruled, newest, isAsked, day: utcDay(Math.max(0, time.earliestMs())) });
     const taken = await this.#lease.take(plan);
-    this.#hold(taken.kind === 'clock' ? taken.differenceMs : 0);
     this.#completedGauge.set(this.#completedMs / MS_PER_SECOND);
     if (taken.kind !== 'taken') return;
     this.#running = true;
@@ -162,17 +175,19 @@ export class Lifecycle {
     readonly ruled: readonly Versioned<BucketRecord>[];
     readonly newest: number;
     readonly isAsked: boolean;
+    readonly day: number;
   }): PlannedPass | undefined {
-    const { ended, ruled, newest, isAsked } = look;
-    const nowMs = this.#sources.clock.nowMs();
-    const day = utcDay(nowMs);
+    const { ended, ruled, newest, isAsked, day } = look;
+    const { clock } = this.#sources;
     const whole = { day, newest, since: 0 };
     if (ended === undefined || isAsked) return whole;
     const { dayMs, roundsToMidnight } = this.#limits.calendar;
     if (!roundsToMidnight) {
-      return nowMs - Date.parse(ended.at) >= dayMs / DEBUG_PASSES_A_DAY ? whole : undefined;
+      return Math.abs(clock.nowMs() - Date.parse(ended.at)) >= dayMs / DEBUG_PASSES_A_DAY ? whole : undefined;
     }
-    if (ended.day !== day) return whole;
+    // A later day comes from another time. Two nodes that disagree must not repeat each other's pass forever.
+    if (ended.day < day || (ended.day > day && clock.monotonicMs() - this.#wholePassMs >= dayMs))
+      return whole;
     const since = ended.newest;
     return ruled.some(({ revision }) => revision > since) ? { day, newest, since } : undefined;
   }
@@ -189,6 +204,7 @@ export class Lifecycle {
       if (!(await this.#lease.keep(pass, { bucket, bucketId, table: 'uploads', after: '' }))) return;
     }
     await this.#lease.finish(pass);
+    if (since === 0) this.#wholePassMs = this.#sources.clock.monotonicMs();
     const fields = Object.fromEntries(
       Object.entries(this.#counts).map(([kind, count]) => [
         kind,
@@ -200,7 +216,7 @@ export class Lifecycle {
   }
 
   #partsOfWalk(): WalkParts {
-    const { objects, multipart, metadata, scheduler, clock, random, logger } = this.#sources;
+    const { objects, multipart, metadata, scheduler, gate, clock, random, logger } = this.#sources;
     const { calendar, deletionsPerSecondMax, stopping } = this.#limits;
     return {
       objects,
@@ -210,7 +226,7 @@ export class Lifecycle {
       calendar,
       pace: new Throttle(clock, deletionsPerSecondMax),
       scheduler,
-      clock,
+      admit: () => (this.#held === '' ? gate.admit('expiry') : undefined),
       stopping,
       requestId: () => `lifecycle-${random.bytes(8).toString('hex')}`,
       examined: (rows) => {
@@ -223,19 +239,6 @@ export class Lifecycle {
         logger.debug('a lifecycle rule is due', { kind, key, rule: ruleId });
       },
     };
-  }
-
-  #hold(differenceMs: number): void {
-    this.#heldGauge.set(differenceMs === 0 ? 0 : 1);
-    const seconds = Math.round(differenceMs / MS_PER_SECOND);
-    const reason =
-      differenceMs === 0
-        ? ''
-        : `the clock of this node differs by ${seconds} s from that of the metadata stream's leader`;
-    if (reason !== '' && this.#held === '') {
-      this.#sources.logger.error('lifecycle rules are suspended; synchronize the clocks', { reason });
-    }
-    this.#held = reason;
   }
 }
 

@@ -12,6 +12,7 @@ import type { MaintenanceState } from './maintenance-state.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
 import type { Scheduler } from '../../base/scheduler/scheduler.ts';
 import type { Survey } from '../survey/survey.ts';
+import type { DeletionGate } from '../deletion-gate.ts';
 
 export interface MaintenanceContext extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly self: NodeId;
@@ -35,4 +36,5 @@ export interface MaintenanceContext extends Pick<Runtime, 'clock' | 'logger' | '
   readonly state: MaintenanceState;
   readonly scheduler: Scheduler;
   readonly survey: Survey;
+  readonly gate: DeletionGate;
 }

@@ -21,7 +21,7 @@ import type { MultipartStore } from '../multipart-store.ts';
 
 export interface MaintenanceParts extends Pick<
   MaintenanceContext,
-  'metadata' | 'store' | 'scrubMirrors' | 'scheduler' | 'survey' | 'ring'
+  'metadata' | 'store' | 'scrubMirrors' | 'scheduler' | 'survey' | 'ring' | 'gate'
 > {
   readonly config: Config;
   readonly stateFile: string;
@@ -49,6 +49,7 @@ export async function startMaintenance(parts: MaintenanceParts, runtime: Runtime
     state: await MaintenanceState.open(parts.stateFile, logger),
     scheduler: parts.scheduler,
     survey: parts.survey,
+    gate: parts.gate,
     clock,
     logger,
     metrics,

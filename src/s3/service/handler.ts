@@ -22,6 +22,7 @@ import type { AccountRemoval } from './access/account-remover.ts';
 import type { UserKeyStore } from './user-key-store.ts';
 import type { WriteTokens } from './objects/write-tokens.ts';
 import type { RequestBarrier } from '../../metadata/records/commits.ts';
+import type { TrustedTime } from '../../base/platform/trusted-time.ts';
 
 export type AdminAnswers<Names extends OperationName> = {
   readonly [Name in Names]: (request: RequestOf<Name>) => Promise<ReplyOf<Name>>;
@@ -76,6 +77,8 @@ export interface ServiceParts {
   readonly accounts: AccountDirectory;
   /** The time, for conditions of policies. */
   readonly nowMs: () => number;
+  /** For locks, and for stored times from which an age counts. */
+  readonly time: TrustedTime;
   /** The one region of this store. */
   readonly region: string;
   /** Requests may name any region, which then stands for `region`. */

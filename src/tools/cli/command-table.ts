@@ -18,6 +18,7 @@ import {
   BUCKET_REMOVE,
 } from './declarations/bucket.ts';
 import { CLASS } from './declarations/class.ts';
+import { CLOCK } from './declarations/clock.ts';
 import { CONFIG } from './declarations/config.ts';
 import { CA, CLIENT_KEY, ENV, KEYGEN, NATS_USERS } from './declarations/credentials.ts';
 import { DEV, DEV_CERTS, DEV_CLEAN, DEV_DOWN, DEV_UP } from './declarations/dev.ts';
@@ -95,6 +96,7 @@ export const COMMANDS: Readonly<Record<string, Runnable>> = {
   'tasks start': command(TASKS_START, async () => (await import('./commands/maintenance.ts')).startTask),
   config: command(CONFIG, async () => (await import('./commands/config.ts')).config),
   restart: command(RESTART, async () => (await import('./routine/restart.ts')).restart),
+  clock: command(CLOCK, async () => (await import('./commands/clock.ts')).clock),
   upgrade: command(UPGRADE, async () => (await import('./commands/upgrade.ts')).upgrade),
   'support-bundle': command(
     SUPPORT_BUNDLE,

@@ -22,7 +22,7 @@ const ALL_COMMANDS: Groups = {
   'Get started': 'init user env dev',
   'Store objects': 'bucket ls put get cp rm stat watch snapshot import',
   Monitor: 'status doctor top du tasks support-bundle',
-  Maintain: 'config restart upgrade rs class',
+  Maintain: 'config restart upgrade rs class clock',
   'Add or replace machines and disks': 'token join node disk metadata reset',
   'Control access and encryption': 'account key role session oidc kms',
   'Send data and events elsewhere': 'replication webhook',

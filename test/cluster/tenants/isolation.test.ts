@@ -85,6 +85,7 @@ const ADMIN_REQUESTS = {
   AdminCreateJoinToken: () => exampleOf(operations.AdminCreateJoinToken),
   AdminRevokeJoinToken: () => exampleOf(operations.AdminRevokeJoinToken),
   AdminMaintenance: () => ({}),
+  AdminClock: () => ({}),
   AdminRestart: () => ({}),
   AdminMembership: () => ({ count: true }),
   AdminRemoveSite: ({ site }) => ({ name: site }),

@@ -59,13 +59,6 @@ async function outlive() {
   });
 }
 
-test('the key service learns the present time of the stream', async () => {
-  const beforeMs = Date.now();
-  const streamMs = await one.plane.kmsKeys.streamTimeMs();
-  expect(streamMs).toBeGreaterThanOrEqual(beforeMs);
-  expect(streamMs).toBeLessThanOrEqual(Date.now());
-});
-
 test('any node can still read, list, replace and remove a truncated record', async () => {
   const record = someObject();
   for (const key of ['read', 'replaced', 'removed', 'overwritten']) await put(key, 'any', record);

@@ -53,6 +53,7 @@ import { rulesWith } from '../../support/placement.ts';
 import { NodeProcess } from './node-process.ts';
 import { withSurvey } from '../../support/survey.ts';
 import { unlimitedScheduler } from '../../support/scheduler.ts';
+import { openGate, timeOf } from '../../support/open-gate.ts';
 
 /**
  * Long enough for two sweeps, a pass of scrubbing, and two looks at orphans a grace apart, whose clocks were
@@ -301,6 +302,7 @@ export class World implements PlantedWorld, TroubledWorld {
         ring: this.#rings.get(context.self)!,
         state,
         scheduler: unlimitedScheduler(clock),
+        gate: openGate(clock),
         clock,
         logger,
         metrics: noMetrics,
@@ -347,6 +349,7 @@ export class World implements PlantedWorld, TroubledWorld {
       ring,
       turns: new KeyLocks(),
       bodyTurns: new BodyTurns(base.clock),
+      time: timeOf(base.clock),
       erasureCode: createErasureCode,
       shards: plant.shards?.(client, this) ?? client,
       metadata,

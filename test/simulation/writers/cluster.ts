@@ -27,6 +27,7 @@ import { SimTime } from '../sim-time.ts';
 import { ringWith, rulesWith } from '../../support/placement.ts';
 import { addShardPoints } from './pause-points.ts';
 import { unlimitedScheduler } from '../../support/scheduler.ts';
+import { timeOf } from '../../support/open-gate.ts';
 
 const GRACE_MS = 10_000;
 const INTERVAL_MS = 5_000;
@@ -113,6 +114,7 @@ export class Cluster {
       ring,
       turns: new KeyLocks(),
       bodyTurns: new BodyTurns(clock),
+      time: timeOf(clock),
       erasureCode: createErasureCode,
       holds: metadata.leases.holds,
       kmsSecrets: { secretOf: () => SECRET },

@@ -13,6 +13,7 @@ import { ObjectBench } from '../object-bench.ts';
 import { ACCOUNT, ServiceBench } from '../service-bench.ts';
 import { TestClock } from '../test-clock.ts';
 import { unlimitedScheduler } from '../scheduler.ts';
+import { timeOf } from '../open-gate.ts';
 
 export const DAY_MS = 86_400_000;
 export const PERIOD_DAYS = { retention: 30, noncurrent: 90, current: 200 };
@@ -127,7 +128,7 @@ export class DestroyingBench {
       targets: () => [],
       calendar: AWS_CALENDAR,
       scheduler: unlimitedScheduler(),
-      clock: { nowMs: () => this.clock.nowMs(), sleep: async () => undefined },
+      admit: () => timeOf(this.clock),
       stopping: new AbortController().signal,
       requestId: () => this.#stores.requestId(),
       examined: () => undefined,

@@ -63,7 +63,7 @@ export class BucketEmptier {
     { requestId, isOver }: Attempt,
     emptied: Emptied,
   ): Promise<void> {
-    const { objects, nowMs } = this.#parts;
+    const { objects, time } = this.#parts;
     const caller = serviceCaller(requestId);
     /** Keys that have, or may have, older versions left. */
     const kept = new Set([next?.keyMarker]);
@@ -72,7 +72,7 @@ export class BucketEmptier {
       // The store recognizes a retried commit by its request id, so each deletion needs its own.
       const id = `${requestId}-${(this.#deletions += 1)}`;
       const request = { bucket, key, versionId: versionName(record), conditions: {}, requestId: id, caller };
-      const isFree = lockVerdict(record, nowMs()) === 'free';
+      const isFree = lockVerdict(record, time.earliestMs()) === 'free';
       const { kind } = isFree ? await objects.remove(request) : { kind: 'locked' };
       if (kind === 'removed') emptied.removed += 1;
       else kept.add(key);

@@ -44,7 +44,7 @@ async function report(parts: SnapshotService, { isTerminating }: AccountRemoval)
       account: snapshot.account,
       number: snapshot.number,
       name: snapshot.name,
-      locked_until: isLocked(snapshot, parts.nowMs()) ? snapshot.lockedUntil : undefined,
+      locked_until: isLocked(snapshot, parts.time.earliestMs()) ? snapshot.lockedUntil : undefined,
     }),
   );
   const omitted = buckets.length + snapshots.length - counted.length - listed.length;
@@ -55,9 +55,9 @@ async function count(parts: SnapshotService, bucket: BucketRecord, endMs: number
   const { account, name } = bucket;
   const locks: BucketLocks = { account, bucket: name, legal_holds: 0, retained: 0, complete: true };
   for await (const { versions, next } of versionPages(parts.objects, bucket)) {
-    const nowMs = parts.nowMs();
+    const nowMs = parts.time.earliestMs();
     for (const version of versions) addLocks(locks, version, nowMs);
-    if (next !== undefined && nowMs > endMs) return { ...locks, complete: false };
+    if (next !== undefined && parts.nowMs() > endMs) return { ...locks, complete: false };
   }
   return locks;
 }

@@ -48,7 +48,7 @@ export const objectLockOperations = (parts: ServiceParts) => ({
       );
       const bypass = await bypassesGovernance(parts, call, bucket, request);
       await reviseVersion(parts, call, { request, action, bucket }, (now) => {
-        if (!mayRetain(now, retention, { nowMs: parts.nowMs(), bypass }))
+        if (!mayRetain(now, retention, { nowMs: parts.time.earliestMs(), bypass }))
           return isSupersededReplicaChange(now, retention, request) ? now : undefined;
         const { retention: _replaced, ...others } = now;
         return retention === undefined ? others : { ...others, retention };

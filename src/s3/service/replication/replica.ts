@@ -53,7 +53,7 @@ function arrivalIn(
   isTimeTrusted: boolean,
 ): Pick<Replica, 'arrived'> {
   const forwarded = text === undefined ? {} : { arrived: timeIn(parts, text, ARRIVED_HEADER) };
-  return isTimeTrusted ? forwarded : { arrived: new Date(parts.nowMs()).toISOString() };
+  return isTimeTrusted ? forwarded : { arrived: new Date(parts.time.latestMs()).toISOString() };
 }
 
 async function positionIn(

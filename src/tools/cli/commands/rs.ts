@@ -1,6 +1,6 @@
 // `predastore rs` shows and changes the erasure code, and controls the re-encoding of stored objects.
 
-import { bytesText } from '../../../base/core/amounts.ts';
+import { bytesText, durationText } from '../../../base/core/amounts.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
@@ -217,9 +217,4 @@ function nodeLine(report: NodeReport, printed: string | undefined): string {
 
 function nameOf({ data_shards: k, parity_shards: m }: Pick<Reply, 'data_shards' | 'parity_shards'>): string {
   return `${k}+${m}`;
-}
-
-function durationText(seconds: number): string {
-  if (seconds < 120) return `${seconds} s`;
-  return seconds < 7_200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3_600)} h`;
 }

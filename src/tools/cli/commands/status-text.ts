@@ -30,6 +30,8 @@ export function statusLines(findings: StatusFindings): readonly string[] {
     ...health.reasons.map((reason) => `  ${reason}`),
     ...(health.unprotected_objects === true ? [`  ${UNPROTECTED}`] : []),
     ...conflictsOf(nodes),
+    ...clocksOf(nodes),
+    ...holdsOf(nodes),
     ...capacityOf(findings),
     ...classCapacityLines(health.storage_classes),
     ...upgradeOf(nodes),
@@ -62,6 +64,29 @@ function conflictsOf(nodes: readonly NodeState[]): readonly string[] {
     : [`  The configuration of ${nodeList(ids)} disagrees with the cluster; see below.`];
 }
 
+function clocksOf(nodes: readonly NodeState[]): readonly string[] {
+  return nodes.flatMap(({ id, status }) =>
+    status?.clock_problem === undefined ? [] : `  Correct the time on node ${id}: ${status.clock_problem}.`,
+  );
+}
+
+/** Nodes with the same hold share its lines. */
+function holdsOf(nodes: readonly NodeState[]): readonly string[] {
+  const holds = nodes.flatMap(({ id, status }) =>
+    (status?.deletion_holds ?? []).map((hold) => ({ id, ...hold })),
+  );
+  return holds.flatMap((hold) => {
+    const same = holds.filter(({ reason }) => reason === hold.reason);
+    if (same[0] !== hold) return [];
+    const where = nodeList(same.map(({ id }) => id));
+    return [
+      `${hold.only_delays ? 'Delayed' : 'Held'} on ${where}: ${hold.summary}.`,
+      `  ${hold.reason}`,
+      `  ${hold.remedy}`,
+    ];
+  });
+}
+
 function capacityOf({ health, nodes }: ClusterState): readonly string[] {
   const { capacity } = health;
   if (capacity === undefined) return [];
@@ -88,7 +113,9 @@ function capacityOf({ health, nodes }: ClusterState): readonly string[] {
 
 function upgradeOf(nodes: readonly NodeState[]): readonly string[] {
   const reports = nodes.flatMap(({ status }) => (status?.state === 'Fenced' ? [] : (status ?? [])));
-  const isOpen = reports.length > 0 && reports.every((status) => status.cluster_version === undefined);
+  const isOpen =
+    reports.length > 0 &&
+    reports.every((status) => (status.cluster_version ?? 0) < (status.cluster_version_max ?? 1));
   return isOpen ? ['Upgrade: not finalized. "predastore upgrade status" shows the next step.'] : [];
 }
 

@@ -38,6 +38,23 @@ export function clusterOverviewOf(health: Health | undefined): ClusterOverview {
   return { tone: state === 'healthy' && tolerated > 0 ? 'good' : 'careful', sentence, reasons };
 }
 
+/** Adds the wrong clocks, and the deletions that the nodes hold. Nodes with the same hold share a line. */
+export function withHolds(overview: ClusterOverview, nodes: readonly ObservedNode[]): ClusterOverview {
+  const idsByText = new Map<string, readonly number[]>();
+  for (const { id, status } of nodes) {
+    const texts = (status?.deletion_holds ?? []).map(
+      (hold) => `${hold.only_delays ? 'Delayed' : 'Held'}: ${hold.summary}. ${hold.reason} ${hold.remedy}`,
+    );
+    if (status?.clock_problem !== undefined) texts.push(`Correct the time: ${status.clock_problem}.`);
+    for (const text of texts) idsByText.set(text, [...(idsByText.get(text) ?? []), id]);
+  }
+  const lines = [...idsByText].map(
+    ([text, ids]) => `${ids.length === 1 ? 'Node' : 'Nodes'} ${ids.join(', ')}. ${text}`,
+  );
+  const tone = lines.length > 0 && overview.tone === 'good' ? 'careful' : overview.tone;
+  return { ...overview, tone, reasons: [...overview.reasons, ...lines] };
+}
+
 /** Shards that a node is known to lack. Nodes of earlier versions only report their sweep. */
 export function pendingRepairShards({ status, maintenance }: ObservedNode): number {
   if (status?.shards_missing !== undefined) return Math.max(status.shards_missing, status.repairs_owed ?? 0);

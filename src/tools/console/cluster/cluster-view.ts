@@ -5,7 +5,7 @@ import { attempt, note } from '../dialog.ts';
 import { button, h, update, type Child } from '../dom.ts';
 import { clockText, countText, dayText, nameText, spanText } from '../format.ts';
 import { capacitySummary } from './capacity-view.ts';
-import { clusterOverviewOf, FULL_FRACTION, reencodingText, spaceOf } from './cluster-overview.ts';
+import { clusterOverviewOf, withHolds, FULL_FRACTION, reencodingText, spaceOf } from './cluster-overview.ts';
 import type { ClusterOverview, ObservedNode } from './cluster-overview.ts';
 import type { ClusterWatch } from './cluster-watch.ts';
 import { hourText, repairCharts, trafficCharts } from './last-hour.ts';
@@ -97,8 +97,8 @@ function certificateText(nodes: readonly ObservedNode[]): string | undefined {
   return first && `Certificates are valid until ${dayText(first)}`;
 }
 
-function outlookNow({ health, lookedMs }: ClusterWatch): ClusterOverview {
-  if (Date.now() - lookedMs <= STALE_MS) return clusterOverviewOf(health);
+function outlookNow({ health, nodes, lookedMs }: ClusterWatch): ClusterOverview {
+  if (Date.now() - lookedMs <= STALE_MS) return withHolds(clusterOverviewOf(health), nodes);
   const sentence = `The node has not responded since ${clockText(lookedMs)}.`;
   return {
     tone: 'bad',

@@ -11,6 +11,7 @@ import { allowing, outcomeOf, SnapshotService, START_MS } from '../../../support
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { Revocations } from '../../../../src/features/roles/revocations.ts';
 import { SCHEDULES } from '../../../../src/features/snapshots/schedule-table.ts';
+import { holdGate } from '../../../support/open-gate.ts';
 
 jest.setTimeout(60_000);
 const HOUR_MS = 3_600_000;
@@ -139,9 +140,9 @@ test('deleting the snapshot of an interval, or replacing the schedule, does not 
 
 test('a node sends nothing while no schedule is due', async () => {
   const [node] = service.nodes;
-  const calls = ['streamTimeMs', 'allBuckets'].map((name) => jest.spyOn(node.snapshots, name));
+  const call = jest.spyOn(node.snapshots, 'allBuckets');
   await service.tick(HOUR_MS);
-  for (const call of calls) expect(call).not.toHaveBeenCalled();
+  expect(call).not.toHaveBeenCalled();
 });
 
 test('retention by count spares locked snapshots, manual ones and those of an earlier schedule', async () => {
@@ -241,22 +242,34 @@ test('a run that took its snapshot but could not record that is not overdue', as
   expect(await listed()).toMatchObject({ LastSnapshot: (await snapshots())[0].Number });
 });
 
-test('a node with a wrong clock does nothing, and the listing says so if no node runs the schedule', async () => {
+test('a node with a wrong clock goes by the trusted time, and the listing says if no node runs the schedule', async () => {
   await put({ KeepSeconds: 86_400 });
   await run(2);
   jest.replaceProperty(service.nodes[1], 'skewMs', 365 * DAY_MS);
   await service.tick(2 * HOUR_MS, [service.nodes[1]]);
-  expect([await hours(), service.failures]).toEqual([[0, 1, 2], ['RequestTimeTooSkewed']]);
+  expect([await hours(), service.failures]).toEqual([[0, 1, 2, 4], []]);
+  await service.tick(2 * HOUR_MS, []);
   expect(await listed()).toMatchObject({ ErrorCode: 'Overdue' });
 });
 
-test("a jump of the leader's own clock costs two snapshots, and the schedule continues after it is corrected", async () => {
+test('while the deletion gate is closed, snapshots are taken but not pruned', async () => {
+  await put({ KeepCount: 1 });
+  const release = holdGate(service.gate);
+  await run(2).finally(release);
+  expect(await hours()).toEqual([0, 1, 2]);
+  await service.tick(HOUR_MS);
+  expect(await hours()).toEqual([3]);
+});
+
+test('a jump of all clocks costs two snapshots, and the schedule continues after it is corrected', async () => {
   await put({ KeepSeconds: 86_400 });
   await run(4);
   await service.tick(1000 * HOUR_MS);
   await service.tick(1000);
   await service.tick(-999 * HOUR_MS - 1000);
   expect(await hours()).toEqual([2, 3, 4, 1004, 5]);
+  for (const hour of [24, 1, 1]) await service.tick(hour * HOUR_MS);
+  expect(await hours()).toEqual([29, 30, 31]);
 });
 
 test('a reached limit is reported, and an unavailable stream is retried in the same interval', async () => {

@@ -52,7 +52,6 @@ beforeAll(async () => {
     snapshots: {
       ...snapshotParts(plane),
       historyProblem: () => undefined,
-      streamTimeMs: async () => nowMs(),
     },
     restorer: createRestorer(context),
     identities: { identityOf: (accountId) => ({ caller: { accountId, arns: [], actsAsAccount: true } }) },

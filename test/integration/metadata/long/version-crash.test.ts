@@ -16,6 +16,7 @@ import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { MetadataPlanes, someBucket, someObject, type TestPlane } from '../../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import { ringWith, rulesWith } from '../../../support/placement.ts';
+import { timeOf } from '../../../support/open-gate.ts';
 
 const KEYS = 16;
 const KILLS = 4;
@@ -32,7 +33,7 @@ afterAll(() => nats.stop());
 
 /** What the objects room needs of a node to commit and remove. */
 function contextOf(metadata: MetadataPlane): ObjectContext {
-  const parts = { metadata, clock: systemClock, random: systemRandom, turns: new KeyLocks() };
+  const parts = { metadata, clock: systemClock, random: systemRandom, turns: new KeyLocks(), time: timeOf() };
   return {
     ...parts,
     rules: rulesWith({ k: 2, m: 1 }),

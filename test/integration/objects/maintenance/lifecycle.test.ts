@@ -19,6 +19,9 @@ import { MetadataPlanes, someBucket, someObject } from '../../../support/metadat
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import { ringWith, rulesWith } from '../../../support/placement.ts';
 import { unlimitedScheduler } from '../../../support/scheduler.ts';
+import { holdGate, openGate, timeOf } from '../../../support/open-gate.ts';
+import { DeletionGate } from '../../../../src/objects/deletion-gate.ts';
+import { Timeline } from '../../../../src/cluster/time/timeline.ts';
 
 const DAY_MS = 86_400_000;
 const planes = new MetadataPlanes();
@@ -41,6 +44,7 @@ beforeEach(async () => {
   const parts = { metadata: plane, clock, random: systemRandom, turns: new KeyLocks(), self: 1 };
   context = {
     ...parts,
+    time: timeOf(clock),
     rules: rulesWith({ k: 2, m: 1 }),
     ring: ringWith([1, 2, 3]),
   } as unknown as ObjectContext;
@@ -106,28 +110,19 @@ async function listed(bucket: BucketRecord): Promise<string[]> {
   });
 }
 
-/** A node that carries out rules; its clock is that of the stream unless a test says otherwise. */
-function node(
-  changes: Partial<LifecycleSources> & { readonly skewMs?: number; readonly members?: object } = {},
-): {
+/** A node that carries out rules. */
+function node(changes: Partial<LifecycleSources> & { readonly members?: object } = {}): {
   readonly lifecycle: Lifecycle;
   readonly stop: AbortController;
 } {
   const stop = new AbortController();
-  const table = plane.lifecycle;
   const sources: LifecycleSources = {
     self: 1,
     metadata: {
       buckets: plane.buckets,
       members: changes.members ?? plane.members,
       viewedBucket: (name) => plane.viewedBucket(name),
-      lifecycle: {
-        put: (record, revision) => table.put(record, revision),
-        get: async () => {
-          const kept = await table.get();
-          return kept && { ...kept, storedMs: clock.nowMs() - (changes.skewMs ?? 0) };
-        },
-      },
+      lifecycle: plane.lifecycle,
     },
     objects: createObjectStore(context),
     multipart: createMultipartStore(context),
@@ -136,6 +131,7 @@ function node(
     logger: silentLogger,
     metrics: noMetrics,
     scheduler: unlimitedScheduler(clock),
+    gate: openGate(clock),
     ...changes,
   };
   const limits = { calendar: AWS_CALENDAR, deletionsPerSecondMax: 1e6, stopping: stop.signal };
@@ -340,16 +336,43 @@ describe('passes', () => {
     expect(await listed(bucket)).toEqual([]);
   });
 
-  test('expire nothing if the clock is far from that of the stream', async () => {
+  test('stop as soon as the deletion gate closes, and finish on the same day once it opens', async () => {
     const bucket = await bucketWith([{ Expiration: { Days: 1 } }]);
     await write(bucket, 'a');
     clock.skip(9 * DAY_MS);
-    const wrong = node({ skewMs: 6 * 60_000 });
-    await wrong.lifecycle.pass();
-    expect(await listed(bucket)).toEqual(['a']);
-    expect(wrong.lifecycle.report.held).toMatch(/differs by 360 s/);
-    await node().lifecycle.pass();
+    const [gate, store] = [openGate(clock), createObjectStore(context)];
+    let release;
+    const closeAndRemove = (request) => {
+      release ??= holdGate(gate);
+      return store.remove(request);
+    };
+    const { lifecycle } = node({ gate, objects: { ...store, remove: closeAndRemove } });
+    await lifecycle.pass();
+    await lifecycle.pass();
+    expect([await listed(bucket), lifecycle.report.held]).toEqual([
+      ['a'],
+      expect.stringContaining('Accept it.'),
+    ]);
+    release();
+    await lifecycle.pass();
     expect(await listed(bucket)).toEqual([]);
+  });
+
+  test('count the days after a jump of the clock, but neither the jump nor a date that it has passed', async () => {
+    const aged = await bucketWith([{ Expiration: { Days: 90 } }]);
+    const dated = await bucketWith([{ Expiration: { Date: new Date(300 * DAY_MS).toISOString() } }]);
+    for (const bucket of [aged, dated]) await write(bucket, 'before');
+    const saved = { provenMs: clock.nowMs(), gaps: [] };
+    clock.skip(400 * DAY_MS);
+    const { lifecycle } = node({ gate: new DeletionGate(new Timeline(clock, saved, () => {})) });
+    await lifecycle.pass();
+    for (const bucket of [aged, dated]) await write(bucket, 'since');
+    clock.skip(89 * DAY_MS);
+    await lifecycle.pass();
+    expect(await listed(aged)).toEqual(['before', 'since']);
+    clock.skip(2 * DAY_MS);
+    await lifecycle.pass();
+    expect([await listed(aged), await listed(dated)]).toEqual([[], ['before', 'since']]);
   });
 
   test('of a dead node are resumed by another node once its lease has expired', async () => {

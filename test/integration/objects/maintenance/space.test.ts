@@ -25,6 +25,7 @@ import { SeededChance } from '../../../support/seeded-chance.ts';
 import { ShardNodes } from '../../../support/shard-nodes.ts';
 import { verifiableBytes } from '../../../support/verifiable-bytes.ts';
 import { ringWith, rulesWith } from '../../../support/placement.ts';
+import { timeOf } from '../../../support/open-gate.ts';
 
 const NODES = [1, 2, 3].map(nodeId);
 const KIB = 1024;
@@ -64,6 +65,7 @@ beforeAll(async () => {
     ring,
     turns: new KeyLocks(),
     bodyTurns: new BodyTurns(systemClock),
+    time: timeOf(systemClock),
     erasureCode: createErasureCode,
     shards: nodes.client,
     metadata: plane,

@@ -173,6 +173,7 @@ export const WITHOUT_MODEL = {
     'AdminDiscardLost',
     'AdminListLost',
     'AdminRestart',
+    'AdminClock',
     'AdminChangeSetting',
     'AdminCreateJoinToken',
     'AdminRevokeJoinToken',

@@ -1,5 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { kmsNodes } from '../../../support/kms-nodes.ts';
+import { holdGate } from '../../../support/open-gate.ts';
 
 const account = '111122223333';
 const DAY_MS = 86_400_000;
@@ -35,46 +36,38 @@ async function pending(days) {
   return { ...nodes, key, listed };
 }
 
-test('a node whose clock is far from that of the stream neither deletes nor schedules', async () => {
-  const { kms, key, skew, clock, listed } = await pending(7);
-  const before = await listed();
-  skew.nodeMs = 30 * DAY_MS;
-  await clock.advance(DAY_MS / 8);
-  expect(await listed()).toEqual(before);
-  await kms.answer({ action: 'restore', key });
-  skew.nodeMs = -30 * DAY_MS;
-  await expect(kms.answer({ action: 'delete', key })).rejects.toThrow('differ by 43200 minutes');
-  expect((await listed()).state).toBe('disabled');
-});
-
-test.each([
-  ['disagree', [0, 0]],
-  ['do not answer', []],
-])('the leader of the stream restarts 20 days ahead and deletes nothing if others %s', async (_, peersMs) => {
+test('a node that restarts 20 days ahead deletes nothing before the trusted time follows', async () => {
   const { kms, again, clock, skew, listed } = await pending(20);
+  const before = await listed();
   await kms.stop();
-  Object.assign(skew, { nodeMs: 20 * DAY_MS, streamMs: 20 * DAY_MS, peersMs });
+  skew.nodeMs = 20 * DAY_MS;
   again.start();
   await clock.advance(1.2 * DAY_MS);
-  expect((await listed(again)).state).toBe('deleting');
-  skew.peersMs = [0, 20 * DAY_MS];
-  await clock.advance(0.1 * DAY_MS);
-  expect((await listed(again)).state).toBe('deleted');
+  expect(await listed(again)).toEqual(before);
 });
 
-test('a deletion is scheduled if no other node answers, but not if all that answer disagree', async () => {
-  const { kms, skew, key, listed } = await pending(7);
-  await kms.answer({ action: 'restore', key });
-  skew.peersMs = [DAY_MS];
-  await expect(kms.answer({ action: 'delete', key })).rejects.toThrow('differ by 1440 minutes');
-  skew.peersMs = [];
-  await kms.answer({ action: 'delete', key });
+test('a key is not deleted while the deletion gate is closed', async () => {
+  const { gate, clock, listed } = await pending(7);
+  const release = holdGate(gate);
+  await clock.advance(7.5 * DAY_MS);
   expect((await listed()).state).toBe('deleting');
+  release();
+  expect((await listed()).state).toBe('deleted');
+});
+
+test('a deletion that a wrong clock has scheduled a year ahead gets a new period', async () => {
+  const { kms, key, skew, clock, listed } = await pending(7);
+  await kms.answer({ action: 'restore', key });
+  skew.trustedMs = 365 * DAY_MS;
+  await kms.answer({ action: 'delete', key, days: 7 });
+  skew.trustedMs = 0;
+  await clock.advance(7.2 * DAY_MS);
+  expect((await listed()).state).toBe('deleted');
 });
 
 test.each([6, 7.5, 30])('a jump of all clocks by %d days does not shorten the wait', async (days) => {
   const { skew, clock, listed } = await pending(7);
-  skew.nodeMs = skew.streamMs = days * DAY_MS;
+  skew.nodeMs = skew.trustedMs = days * DAY_MS;
   await clock.advance(6.9 * DAY_MS);
   expect((await listed()).state).toBe('deleting');
   await clock.advance(3.2 * DAY_MS);

@@ -11,6 +11,7 @@ import { withSurvey } from '../../../support/survey.ts';
 import { until } from '../../../support/until.ts';
 import { ringWith } from '../../../support/placement.ts';
 import { unlimitedScheduler } from '../../../support/scheduler.ts';
+import { openGate } from '../../../support/open-gate.ts';
 
 const OFF = { enabled: false, intervalMs: 60_000, graceMs: 60_000, periodMs: 60_000, bytesPerSecondMax: 1 };
 const PLAN = {
@@ -47,6 +48,7 @@ test('sweeps go on during an endless count, and a sweep without a missing shard 
   const context = {
     ...common,
     self: 1,
+    gate: openGate(),
     metrics: noMetrics,
     store: { stat: async () => undefined },
     ring: ringWith([1]),

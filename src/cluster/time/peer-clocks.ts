@@ -1,0 +1,74 @@
+// Compares this node's wall clock with those of the storage machines, whose nodes answer on
+// `s3.clock.<node id>`. Only nodes may publish on these subjects.
+//
+// Invariant: nodes with the same host address share a clock, so they have one vote.
+
+import type { BusConnection } from '../../net/bus/connection.ts';
+import { PeerEndpoint, plainText, type Subscription } from '../../net/bus/peer-endpoint.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import { JUMP_MS_MIN } from './timeline.ts';
+
+const CLOCK = new PeerEndpoint({
+  subject: 's3.clock',
+  request: plainText,
+  reply: plainText,
+  timeoutMs: 2_000,
+});
+/** The timeout does not count a pause of this process. */
+const ROUND_TRIP_MS_MAX = 5_000;
+
+export interface PeerClocksParts {
+  readonly connection: Pick<BusConnection, 'ask' | 'subscribe'>;
+  readonly self: NodeId;
+  /** All storage nodes, including this one if it has storage. */
+  readonly nodes: () => readonly { readonly id: NodeId; readonly host: string }[];
+  readonly clock: Clock;
+}
+
+export interface Comparison {
+  /** The wall clock of this node minus its monotonic clock. */
+  readonly wallOriginMs: number;
+  /** How far each machine that has answered is ahead of this one. */
+  readonly differencesMs: readonly number[];
+  /** The difference on which a majority of two or more machines agrees, if there is one. */
+  readonly agreedMs: number | undefined;
+}
+
+export function serveClock({ connection, self, clock }: PeerClocksParts): Subscription {
+  return CLOCK.at(self).serve(connection, () => String(clock.nowMs()));
+}
+
+export function countMachines({ nodes }: PeerClocksParts): number {
+  return new Set(nodes().map(({ host }) => host)).size;
+}
+
+/** Undefined if the clock of this node has jumped meanwhile. */
+export async function compareClocks(parts: PeerClocksParts): Promise<Comparison | undefined> {
+  const { connection, self, clock } = parts;
+  const [nodes, machines] = [parts.nodes(), countMachines(parts)];
+  const ownHost = nodes.find(({ id }) => id === self)?.host;
+  const [sentMs, beganMs] = [clock.nowMs(), clock.monotonicMs()];
+  const byHost = new Map<string, number>();
+  await Promise.all(
+    nodes.map(async ({ id, host }) => {
+      const theirMs = host === ownHost ? sentMs : Number(await CLOCK.at(id).askIfReachable(connection, ''));
+      const isPrompt = clock.monotonicMs() - beganMs <= ROUND_TRIP_MS_MAX;
+      if (Number.isFinite(theirMs) && isPrompt) byHost.set(host, theirMs - sentMs);
+    }),
+  );
+  const wallOriginMs = sentMs - beganMs;
+  if (Math.abs(clock.nowMs() - clock.monotonicMs() - wallOriginMs) >= JUMP_MS_MIN) return undefined;
+  const differencesMs = [...byHost.values()];
+  return { wallOriginMs, differencesMs, agreedMs: agreedOf(differencesMs, machines) };
+}
+
+/** The latest time that a majority has reached, if a majority is near it. */
+function agreedOf(differencesMs: readonly number[], machines: number): number | undefined {
+  const majority = Math.max(2, Math.floor(machines / 2) + 1);
+  const reachedMs = differencesMs.toSorted((a, b) => b - a)[majority - 1];
+  if (reachedMs === undefined) return undefined;
+  const near = differencesMs.filter((ms) => Math.abs(ms - reachedMs) <= CLOCK_DIFFERENCE_MAX_MS);
+  return near.length >= majority ? reachedMs : undefined;
+}

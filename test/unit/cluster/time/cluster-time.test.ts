@@ -1,0 +1,185 @@
+import { describe, expect, test } from '@jest/globals';
+import { PredastoreError } from '../../../../src/base/core/errors.ts';
+import { DAY_MS } from '../../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { ClusterTime } from '../../../../src/cluster/time/cluster-time.ts';
+import { TestClock } from '../../../support/test-clock.ts';
+
+const START_MS = Date.parse('2030-01-01T00:00:00Z');
+const HOUR_MS = DAY_MS / 24;
+
+/** One running node for each host address. `errorMs` makes the clock of a node wrong. */
+async function site(...hosts) {
+  const real = new TestClock({ startMs: START_MS });
+  const nodes = hosts.map((host, at) => ({ id: at + 1, host, errorMs: 0 }));
+  const ask = async (subject) => {
+    const node = nodes[subject.split('.').at(-1) - 1];
+    if (node.time === undefined) throw new PredastoreError('peer-unreachable', 'no responders');
+    return Buffer.from(String(real.nowMs() + node.errorMs));
+  };
+  const compare = () => Promise.all(nodes.map(async ({ time }) => time?.refresh()));
+  for (const node of nodes) {
+    node.start = async () => {
+      const bootMs = real.nowMs();
+      node.time = await ClusterTime.start({
+        connection: { ask, subscribe: () => ({ unsubscribe: () => {} }) },
+        self: node.id,
+        nodes: () => nodes,
+        file: { read: async () => node.saved, write: async (saved) => void (node.saved = saved) },
+        clock: {
+          nowMs: () => real.nowMs() + node.errorMs,
+          monotonicMs: () => real.nowMs() - bootMs,
+          sleep: (delayMs, signal) => real.sleep(delayMs, signal),
+        },
+        logger: silentLogger,
+      });
+      await compare();
+    };
+    node.stop = async () => {
+      await node.time.stop();
+      node.time = undefined;
+    };
+    node.restart = async ({ offMs = 0, errorMs = node.errorMs }) => {
+      await node.stop();
+      real.skip(offMs);
+      node.errorMs = errorMs;
+      await node.start();
+    };
+    /** The errors of the earliest and the latest time. */
+    node.days = () =>
+      [node.time.earliestMs(), node.time.latestMs()].map((ms) => (ms - real.nowMs()) / DAY_MS);
+    node.ageDays = (sinceMs) => (node.time.earliestMs(sinceMs) - sinceMs) / DAY_MS;
+    await node.start();
+  }
+  real.skip(HOUR_MS);
+  return { real, nodes, node: nodes[0], compare };
+}
+
+describe('a single machine', () => {
+  test.each([0.5, 400])('does not count a jump of %d days, which leaves nothing behind', async (days) => {
+    const { node } = await site('a');
+    node.errorMs = days * DAY_MS;
+    expect(node.days()).toEqual([0, days]);
+    expect(node.time.hold.remedy).toContain('predastore clock confirm');
+    await node.restart({});
+    expect(node.days()).toEqual([0, days]);
+    node.errorMs = 0;
+    expect([node.days(), node.time.hold]).toEqual([[0, 0], undefined]);
+  });
+
+  test.each([0, -20_000, 5_000])(
+    'needs no operator after a weekend, with a clock off by %d days at first',
+    async (days) => {
+      const { node } = await site('a');
+      await node.restart({ offMs: 64 * HOUR_MS, errorMs: days * DAY_MS });
+      node.errorMs = 0;
+      expect([node.days(), node.time.hold]).toEqual([[0, 0], undefined]);
+    },
+  );
+
+  test('gains at most three days from any number of restarts', async () => {
+    const { node, real } = await site('a');
+    for (let starts = 1; starts <= 100; starts += 1) {
+      await node.restart({ errorMs: 2 * starts * DAY_MS });
+      real.skip(10 * DAY_MS);
+    }
+    expect(node.days()).toEqual([3, 200]);
+    expect(node.saved.gaps).toHaveLength(32);
+  });
+
+  test.each([400, -400])(
+    'ages old and new objects by its running time while it is off by %d days',
+    async (days) => {
+      const { node, real } = await site('a');
+      const oldMs = node.time.latestMs();
+      await node.restart({ errorMs: days * DAY_MS });
+      const newMs = node.time.latestMs();
+      real.skip(30 * DAY_MS);
+      expect([oldMs, newMs].map(node.ageDays)).toEqual([30, 30]);
+    },
+  );
+
+  test('that is off every night does not fall further and further behind its new objects', async () => {
+    const { node, real } = await site('a');
+    for (let day = 0; day < 1000; day += 1) {
+      await node.restart({ offMs: DAY_MS / 2 });
+      real.skip(DAY_MS / 2);
+    }
+    for (const days of [100, 800])
+      expect(node.ageDays(real.nowMs() - days * DAY_MS)).toBeGreaterThan(days / 3);
+  });
+
+  test('dates no object by a clock that went far back, and ends no lock before that clock does', async () => {
+    const { node } = await site('a');
+    node.errorMs = -400 * DAY_MS;
+    expect(node.days()).toEqual([-400, 0]);
+    expect(node.time.hold.reason).toContain('went back by 400 days');
+  });
+
+  test('follows a correction by a time zone, but not a series of them', async () => {
+    const { node } = await site('a');
+    node.errorMs = -0.5 * DAY_MS;
+    expect([node.days(), node.time.hold]).toEqual([[-0.5, -0.5], undefined]);
+    await node.restart({ errorMs: -1.25 * DAY_MS });
+    expect(node.days()).toEqual([-1.25, 0]);
+  });
+
+  test('counts a long downtime once the operator confirms the same time', async () => {
+    const { node, real } = await site('a');
+    await node.restart({ offMs: 30 * DAY_MS });
+    await expect(node.time.answer({ confirm_ms: real.nowMs() - DAY_MS })).rejects.toThrow('by 24 h');
+    expect([node.days(), node.time.notReady]).toEqual([[-30, 0], undefined]);
+    await node.time.answer({ confirm_ms: real.nowMs() });
+    expect([node.days(), node.saved]).toEqual([[0, 0], { provenMs: real.nowMs(), gaps: [] }]);
+  });
+});
+
+describe('several machines', () => {
+  test.each([400, 2, -2, -400])('outvote a clock that is off by %d days', async (days) => {
+    const { node, nodes, real, compare } = await site('a', 'b', 'c');
+    await node.restart({ errorMs: days * DAY_MS });
+    for (const one of nodes) expect([one.days(), one.time.hold]).toEqual([[0, 0], undefined]);
+    expect(nodes.map(({ time }) => time.notReady)).toEqual([
+      expect.stringContaining(`${Math.abs(days)} days`),
+      undefined,
+      undefined,
+    ]);
+    await expect(node.time.answer({ confirm_ms: real.nowMs() + node.errorMs })).rejects.toThrow('Correct');
+    await nodes[2].stop();
+    await compare();
+    expect(node.days()).toEqual([0, 0]);
+    node.errorMs = 0;
+    expect([node.days(), node.time.notReady]).toEqual([[0, 0], undefined]);
+  });
+
+  test('of two, the one whose clock has jumped gains nothing and is not ready', async () => {
+    const { node, nodes } = await site('a', 'b');
+    await node.restart({ errorMs: 2 * DAY_MS });
+    expect(nodes.map((one) => one.days()[0])).toEqual([0, 0]);
+    expect(nodes.map(({ time }) => time.notReady)).toEqual([expect.stringContaining('ahead'), undefined]);
+  });
+
+  test('that agree need no operator after two years', async () => {
+    const { node, nodes } = await site('a', 'b');
+    await nodes[1].stop();
+    await node.restart({ offMs: 730 * DAY_MS });
+    expect(node.days()).toEqual([-730, 0]);
+    await nodes[1].start();
+    expect(node.days()).toEqual([0, 0]);
+  });
+
+  test.each(['aaa', 'aab', 'aaabc'])('have one vote each, with the nodes %s', async (hosts) => {
+    const { nodes, compare } = await site(...hosts.split(''));
+    for (const node of nodes) if (node.host === 'a') node.errorMs = 400 * DAY_MS;
+    await compare();
+    for (const node of nodes) expect(node.days()[0]).toBe(0);
+  });
+
+  test('do not trust a new machine before a majority does', async () => {
+    const { node } = await site('a', 'b');
+    await node.stop();
+    Object.assign(node, { saved: undefined, errorMs: 400 * DAY_MS });
+    await node.start();
+    expect(node.days()[0]).toBeLessThan(0);
+  });
+});
