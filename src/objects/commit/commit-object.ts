@@ -12,6 +12,7 @@
 
 import type { Expectation, Versioned, ViewCondition } from '../../metadata/records/commits.ts';
 import type { ObjectAddress } from '../../metadata/tables/object-table.ts';
+import { withArrivalAfter } from './arrival.ts';
 import { bucketSurvivedCommit, bucketUnchanged, enforceVersioning } from './bucket-condition.ts';
 import { withCaller, type Requested } from './commit-note.ts';
 import { evaluateWriteConditions, unconditional, type WriteVerdict } from '../conditions.ts';
@@ -140,12 +141,13 @@ interface NewVersion {
 async function commitVersion(
   context: ObjectContext,
   target: CommitTarget,
-  { record, basis, versioning, condition }: NewVersion,
+  { record: proposed, basis, versioning, condition }: NewVersion,
 ): Promise<CommitResult> {
   const { metadata } = context;
   const address = addressOf(target);
   await enforceVersioning(metadata, target.bucket);
   const current = basis.expected === 'any' ? await metadata.objects.get(address) : basis.current;
+  const record = withArrivalAfter(context, proposed, current);
   const placed = hasGivenId(target, record)
     ? await placeReplica(context, address, replicated(context, target, record), current)
     : undefined;

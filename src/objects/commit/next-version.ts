@@ -18,6 +18,7 @@ import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { ObjectLocator, Replica } from '../object-store.ts';
 import { isLive } from '../read/find-record.ts';
+import { withStorableArrival } from './arrival.ts';
 
 const CHANCE_BYTES = 16;
 const NULL = { nullVersion: true } as const;
@@ -80,22 +81,11 @@ export function replicaOf(
   { bucket, replica }: Write,
 ): (Omit<Replica, 'isImported'> & { readonly replication?: 'REPLICA' }) | undefined {
   if (replica === undefined) return undefined;
-  const { isImported, ...fields } = withStorableArrival(context, bucket, replica);
+  const hasRules = (viewed(context, bucket) ?? bucket).settings?.lifecycle !== undefined;
+  const { isImported, ...fields } = withStorableArrival(context, replica, hasRules);
   if (fields.versionId === undefined) return { ...firstVersion(context, bucket), ...fields };
   if (versioningOf(context, bucket) === undefined) return undefined;
   return isImported === true ? fields : { ...fields, replication: 'REPLICA' };
-}
-
-/**
- * Until the upgrade is finalized, a node that reads only `modified` may apply the lifecycle rules. In a
- * bucket with rules, the arrival then replaces that time.
- */
-function withStorableArrival(context: ObjectContext, bucket: BucketRecord, replica: Replica): Replica {
-  const { arrived, ...fields } = replica;
-  if (arrived === undefined || arrived <= fields.modified) return fields;
-  if (context.metadata.members.isFinalized) return replica;
-  const hasRules = (viewed(context, bucket) ?? bucket).settings?.lifecycle !== undefined;
-  return hasRules ? { ...fields, modified: arrived } : fields;
 }
 
 /** Whether the sender chose the id of the record, and with it the position among the versions. */

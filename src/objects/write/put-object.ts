@@ -18,6 +18,7 @@ import {
 } from '../commit/commit-object.ts';
 import { unconditional } from '../conditions.ts';
 import { isKeyRefusal, newKeyRecord, unlock } from '../customer-key.ts';
+import { LATE_MS, withStorableArrival } from '../commit/arrival.ts';
 import { firstVersion, hasGivenId, replicaOf, retained, versioningOf } from '../commit/next-version.ts';
 import { addressOf } from '../read/find-record.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
@@ -30,9 +31,6 @@ import type { IncomingBody } from '../../base/core/body.ts';
 import type { Reservation } from '../../metadata/quota/quota-gate.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { PutOutcome, PutRequest } from '../object-store.ts';
-
-/** Little beside the periods, which are whole days. Faster uploads need no second time in their record. */
-const SLOW_UPLOAD_MS = 15 * 60_000;
 
 export async function putObject(
   context: ObjectContext,
@@ -104,7 +102,7 @@ function store(
         meta: request.meta,
         ...request.properties,
         ...version,
-        ...lateArrival(context, request, modified),
+        ...lateArrival(context, request, modified, version),
         ...(keyRecord && { customerKey: keyRecord }),
         ...checksumsOf(digests),
         blobs,
@@ -118,14 +116,17 @@ function store(
  * one, periods count from its end, so that the version that it replaces is not due at once.
  */
 function lateArrival(
-  { clock, metadata }: ObjectContext,
+  context: ObjectContext,
   { replica }: PutRequest,
   started: string,
-): Pick<ObjectRecord, 'arrived'> {
-  const nowMs = clock.nowMs();
-  if (nowMs - Date.parse(started) < SLOW_UPLOAD_MS || !metadata.members.isFinalized) return {};
+  version: Partial<ObjectRecord>,
+): Partial<Pick<ObjectRecord, 'modified' | 'arrived'>> {
+  const nowMs = context.clock.nowMs();
+  if (nowMs - Date.parse(started) < LATE_MS) return {};
   const isTimeTrusted = replica !== undefined && replica.arrived === undefined;
-  return isTimeTrusted ? {} : { arrived: new Date(nowMs).toISOString() };
+  if (isTimeTrusted) return {};
+  const dates = { modified: version.modified ?? started, arrived: new Date(nowMs).toISOString() };
+  return withStorableArrival(context, dates, true);
 }
 
 /**

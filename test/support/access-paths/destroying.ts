@@ -64,9 +64,9 @@ export class DestroyingBench {
   #stores = new ObjectBench(this.clock);
   #service;
 
-  async start({ hasLock = false, isFinalized = true } = {}) {
+  async start({ hasLock = false, clusterVersion = 5 } = {}) {
     const { objects, multipart, metadata } = this.#stores;
-    metadata.members.isFinalized = isFinalized;
+    Object.assign(metadata.members, { clusterVersion, isFinalized: clusterVersion >= 4 });
     const buckets = createBucketStore({ metadata, clock: this.clock, random: systemRandom });
     const nowMs = () => this.clock.nowMs();
     this.#service = new ServiceBench({ objects, multipart, buckets, nowMs, identities: { identityOf } });
