@@ -63,13 +63,10 @@ const load = values.light ? LIGHT_LOAD : USUAL_LOAD;
 const archive = new ClientGroup({ name: 'archive', wires, load, chance: chance.fork('archive') });
 const clients = new ClientGroup({ name: 'live', wires, load, chance: chance.fork('live') });
 let featureUses = 0;
-/** ef35711 writes the cluster version of this release, so nothing is left to finalize or to refuse. */
-let isFinalized = false;
 
 await superviseRun(cluster, upgrade, values.report);
 
 async function upgrade(): Promise<RunReport> {
-  isFinalized = (await cluster.predastore('upgrade', 'finalize')).isOk;
   await archive.setUp();
   await clients.setUp();
   const completeUpload = await beginUpload();
@@ -80,7 +77,7 @@ async function upgrade(): Promise<RunReport> {
       .map((node): Stage => [`node ${node} upgraded`, () => upgradeNodes([node])]),
     ['the new version, stream truncated', truncate],
     ...(values['one-way'] ? [] : wayBack()),
-    ...(isFinalized ? [] : [['finalized', finalize] as const]),
+    ['finalized', finalize],
   ];
   const problems: string[] = [];
   for (const [name, work] of stages) {
@@ -153,13 +150,15 @@ async function finalize(): Promise<void> {
     await until(async () => !(await cluster.isRunning(node!)), WAIT_LIMIT_MS);
     const lastLine = (await cluster.log(node!)).slice(logged).trimEnd().split('\n').at(-1)!;
     tell(`the old version ends with: ${lastLine}`);
-    match(lastLine, /max_msgs must be unlimited|the state file has version 2/);
+    match(
+      lastLine,
+      /has cluster version \d+, and this release|max_msgs must be unlimited|the state file has version 2/,
+    );
     cluster.upgrade(node!);
   });
 }
 
 async function requireRefusal(state: string): Promise<void> {
-  if (isFinalized) return;
   await untilState(state);
   const { isOk, text } = await cluster.predastore('upgrade', 'finalize');
   ok(!isOk, `finalize was not refused: ${text}`);
