@@ -28,6 +28,7 @@ import {
 } from './credentials.ts';
 import { isRootArn, type Identity, type IdentitySource, type ResolvedIdentity } from './identity.ts';
 import { parseIdentityPolicy, type Policy } from './policy/document.ts';
+import { withoutExplicitDenies } from './policy/inline-sum.ts';
 import { accountCaller } from './policy/principal.ts';
 import type { SecretCipher } from './secret-cipher.ts';
 
@@ -128,8 +129,9 @@ export class AccessKeys implements CredentialSource, IdentitySource {
     const tags = record.iam && { tags: record.iam.tags };
     const user = { caller, userName, userId, userRecordId: id, ...expiry, ...tags };
     if (policy === undefined) return user;
-    const policies = this.#policies(id, policy);
-    return importedKeyOf(record) === undefined ? { ...user, policies } : withMinioRules(user, policies);
+    if (record.iam === undefined || importedKeyOf(record) === undefined)
+      return { ...user, policies: this.#policies(id, policy) };
+    return withMinioRules(user, this.#policies(id, withoutExplicitDenies(policy, record.iam.policies)));
   }
 
   #hasExpired({ expires }: AccessKeyRecord): boolean {

@@ -25,6 +25,7 @@ export interface IamParts extends Pick<Runtime, 'logger' | 'random'> {
   /** Those of all accounts, from the view. */
   readonly buckets: () => readonly BucketRecord[];
   readonly isFinalized: () => boolean;
+  readonly clusterVersion: () => number;
   /** Throws if the metadata store is full. */
   readonly requireCapacity: () => void;
 }

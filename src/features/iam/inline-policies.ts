@@ -6,19 +6,9 @@
 //   2. No policy grants the admin API.
 
 import { ADMIN_ACTION } from '../../auth/operator-keys.ts';
-import {
-  openDocument,
-  parseIdentityPolicy,
-  PolicyProblem,
-  VERSION_WITH_VARIABLES,
-  type Json,
-} from '../../auth/policy/document.ts';
-import {
-  concernsStore,
-  evaluatedForm,
-  NO_STATEMENT,
-  openEnforceable,
-} from '../../auth/policy/enforceable.ts';
+import { parseIdentityPolicy, PolicyProblem, VERSION_WITH_VARIABLES } from '../../auth/policy/document.ts';
+import { concernsStore, openEnforceable } from '../../auth/policy/enforceable.ts';
+import { OF_TENANT, statementsOf, sumOf } from '../../auth/policy/inline-sum.ts';
 import { refuseDerivedNames } from '../../auth/policy/snapshot-names.ts';
 import type { TextMatcher } from '../../auth/policy/statement.ts';
 import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
@@ -47,7 +37,6 @@ interface PolicyHolder {
 const POLICIES_MAX = 50;
 /** The name under which the policy of an operator's role appears. */
 const OPERATORS_POLICY = 'operator';
-const OF_TENANT = { neverOperator: true };
 
 /** The fields of a new role or user, which may do nothing. */
 export function newIdentity(
@@ -180,18 +169,6 @@ function policyNamed(policies: Policies, name: string): Policies[number] {
 
 function isNamed(policy: Policies[number], name: string): boolean {
   return policy.name.toLowerCase() === name.toLowerCase();
-}
-
-function statementsOf(policies: Policies): readonly Json[] {
-  return policies.flatMap(({ document }) => openDocument(document).statements);
-}
-
-function sumOf(policies: Policies): string {
-  const statements = statementsOf(policies).map((one) =>
-    evaluatedForm(one, VERSION_WITH_VARIABLES, OF_TENANT),
-  );
-  const Statement = statements.length === 0 ? [NO_STATEMENT] : statements;
-  return JSON.stringify({ Version: VERSION_WITH_VARIABLES, Statement });
 }
 
 function tooLarge(bytesMax: number): S3Error {

@@ -45,6 +45,7 @@ export function startIam(plan: FeatureContext, runtime: Runtime) {
     revokedSessions: metadata.revokedSessions,
     buckets: () => metadata.usage.buckets(),
     isFinalized,
+    clusterVersion: () => members.clusterVersion,
     requireCapacity: () => room.require('change'),
     random: runtime.random,
     logger,

@@ -2,6 +2,8 @@
 
 import { randomBytes } from 'node:crypto';
 import { expect, test } from '@jest/globals';
+import { AccessKeys } from '../../../../src/auth/access-keys.ts';
+import { evaluate, parseIdentityPolicy } from '../../../../src/auth/policy/document.ts';
 import { SecretCipher } from '../../../../src/auth/secret-cipher.ts';
 import { silentLogger as logger } from '../../../../src/base/platform/log.ts';
 import { systemRandom as random } from '../../../../src/base/platform/random.ts';
@@ -17,7 +19,7 @@ const SECOND = userOf('s3:PutObject', {
   expires: '2099-01-01T00:00:00.000Z',
 });
 
-function bench() {
+function bench(clusterVersion = 5) {
   const records = new Map();
   const limit = { writes: Infinity };
   const write = (record) => {
@@ -34,7 +36,15 @@ function bench() {
     change: async (id, changed) => (records.has(id) ? write(changed(records.get(id))) : undefined),
   };
   const cipher = new SecretCipher(randomBytes(32));
-  const iam = { keys, random, logger, isFinalized: () => true, requireCapacity: () => {}, buckets: () => [] };
+  const iam = {
+    clusterVersion: () => clusterVersion,
+    keys,
+    random,
+    logger,
+    isFinalized: () => true,
+    requireCapacity: () => {},
+    buckets: () => [],
+  };
   const service = { nowMs: () => 0, identities: { identityOf: () => undefined } };
   const nodes = [1, 2].map((id) => ({ id, capabilities: [...VERSION_3_CAPABILITIES, 'imported-users'] }));
   const users = new ImportedUsers({
@@ -54,7 +64,7 @@ function bench() {
     return { ...FIRST, secret_access_key: cipher.decrypt('app', key.secret), policy, expires };
   };
   const put = (user, flags = {}) => users.put({ account, access_key_id: 'app', user, ...flags });
-  return { limit, nodes, usable, put };
+  return { limit, nodes, usable, put, records, cipher };
 }
 
 test.each([
@@ -89,3 +99,31 @@ test('while a node of 0.4.0 is a member, a key can be deactivated but not import
   await put(undefined);
   expect(usable()).toBeUndefined();
 });
+
+test.each([
+  ['a small policy', 1, ['allow', 'deny', 'deny', 'deny']],
+  ['a policy near the size limit', 50, ['deny', 'deny', 'deny', 'deny']],
+])(
+  'before version 5, %s leaves nothing for a bucket policy to grant under 0.4.0',
+  async (_, count, earlier) => {
+    const { put, usable, records, cipher } = bench(4);
+    const Resource = Array.from(
+      { length: count },
+      (_one, at) => `arn:aws:s3:::b${at}/${'x'.repeat(10 * at)}*`,
+    );
+    const Condition = { Bool: { 'aws:SecureTransport': 'true' } };
+    const policy = policyOf({ ...allow('s3:GetObject'), Resource }, { ...allow('s3:PutObject'), Condition });
+    await put({ ...FIRST, policy });
+    const verdictsOf = (parsed) =>
+      ['getobject b0', 'getobject public', 'abortmultipartupload b0', 'putobject b0'].map((text) => {
+        const [action, bucket] = text.split(' ');
+        const request = { action: `s3:${action}`, resource: `arn:aws:s3:::${bucket}/k` };
+        return evaluate(parsed, { ...request, caller: { arns: [] }, values: () => 'true' });
+      });
+    expect(verdictsOf(parseIdentityPolicy(usable().policy))).toEqual(earlier);
+    const find = (id) => records.get(id);
+    const keys = new AccessKeys({ records: { find, findUser: find }, cipher, nowMs: () => 0, logger });
+    const { policies } = keys.identityOf(account, `arn:aws:iam::${account}:user/app`);
+    expect(verdictsOf(policies[0])).toEqual(['allow', 'deny', 'deny', 'allow']);
+  },
+);
