@@ -2,6 +2,8 @@
 
 import type { ObjectRecord } from '../contracts/records.ts';
 import type { Conditions } from './object-store.ts';
+import { isFutureStamp } from '../base/core/time-stamps.ts';
+import type { Clock } from '../base/platform/clock.ts';
 
 export type ReadVerdict = 'proceed' | 'not-modified' | 'precondition-failed';
 export type WriteVerdict = 'proceed' | 'precondition-failed' | 'no-such-key';
@@ -16,6 +18,16 @@ export function unconditional(conditions: Conditions): boolean {
     conditions.ifMatchLastModified === undefined &&
     conditions.ifMatchSizeBytes === undefined
   );
+}
+
+/**
+ * Ignores an If-Modified-Since in the future (RFC 2616 section 14.25). A cache has such a date from a clock
+ * that was ahead, and would miss every later write.
+ */
+export function withoutFutureDate(conditions: Conditions, clock: Pick<Clock, 'nowMs'>): Conditions {
+  if (conditions.ifModifiedSince === undefined) return conditions;
+  const { ifModifiedSince, ...others } = conditions;
+  return isFutureStamp(Date.parse(ifModifiedSince), clock.nowMs()) ? others : conditions;
 }
 
 /** GET and HEAD: the entity tag conditions take precedence over the corresponding dates. */

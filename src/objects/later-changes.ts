@@ -16,6 +16,7 @@ import type {
 import { ruleMatches } from './expiry.ts';
 import { propertiesOf } from './object-properties.ts';
 import { replicationRules } from './replication-rules.ts';
+import { isFutureStamp, STAMP_AHEAD_MS_MAX } from '../base/core/time-stamps.ts';
 
 const REVISED: readonly RevisedProperty[] = ['tags', 'acl', 'retention', 'legalHold'];
 
@@ -40,6 +41,22 @@ export function afterChange(change: LaterChange): ObjectProperties {
   return change.changedAt === undefined
     ? localChange(change, properties, names)
     : latestOf(change, properties, names, change.changedAt);
+}
+
+/**
+ * Gives a new time to changes that were made while the clock was ahead. Other sites would refuse them and all
+ * later ones. They lose against a change that another site has just made, but not against an old one.
+ */
+export function withoutFutureChanges(
+  record: ObjectRecord,
+  { nowMs, changedAt }: Pick<LaterChange, 'nowMs' | 'changedAt'>,
+): ObjectRecord {
+  const names = REVISED.filter((name) => isFutureStamp(Date.parse(record.revised?.[name] ?? ''), nowMs));
+  if (names.length === 0) return record;
+  const time = new Date(changedAt === undefined ? nowMs : nowMs - STAMP_AHEAD_MS_MAX).toISOString();
+  const revised = { ...record.revised };
+  for (const name of names) revised[name] = time;
+  return { ...record, revised };
 }
 
 function localChange(

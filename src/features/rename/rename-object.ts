@@ -110,7 +110,7 @@ function writerOf({ clock }: ObjectContext, { retryId, requestId }: RenameReques
 /** The reply of a committed try is not stored if its node failed, and a full store drops it early. */
 function isOfEarlierTry({ clock }: ObjectContext, { retryId }: RenameRequest, target: ObjectRecord): boolean {
   const [id, time = ''] = target.request.split('.');
-  return id === retryId && clock.nowMs() - parseInt(time, 36) < IDEMPOTENCY_WINDOW_MS;
+  return id === retryId && Math.abs(clock.nowMs() - parseInt(time, 36)) < IDEMPOTENCY_WINDOW_MS;
 }
 
 function failedPrecondition(

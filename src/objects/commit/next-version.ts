@@ -19,6 +19,7 @@ import type { ObjectContext } from '../object-context.ts';
 import type { ObjectLocator, Replica } from '../object-store.ts';
 import { isLive } from '../read/find-record.ts';
 import { withStorableArrival } from './arrival.ts';
+import { isFutureStamp } from '../../base/core/time-stamps.ts';
 
 const CHANCE_BYTES = 16;
 const NULL = { nullVersion: true } as const;
@@ -127,7 +128,7 @@ function retentionStartMs({ clock }: ObjectContext, write: Write, record: Object
 /**
  * Returns the version id and date of the successor of `current`: the write's own, unless a later version has
  * become current. Clients sort versions by date, so an overtaken write must not be dated before the current
- * one.
+ * one. It does not take over the date of a wrong clock, from which its age and its lock would count.
  */
 function placeAfter(
   context: ObjectContext,
@@ -136,7 +137,10 @@ function placeAfter(
 ): Pick<ObjectRecord, 'versionId' | 'modified'> {
   if (chosen !== undefined && isLaterVersion(chosen, current?.versionId))
     return { versionId: chosen, modified };
-  const isOlder = current !== undefined && current.modified > modified;
+  const isOlder =
+    current !== undefined &&
+    current.modified > modified &&
+    !isFutureStamp(Date.parse(current.modified), context.clock.nowMs());
   return {
     versionId: newVersionId(context, current?.versionId),
     modified: isOlder ? current.modified : modified,

@@ -5,7 +5,7 @@ import type { CommitOutcome, ViewCondition } from '../../metadata/records/commit
 import { enforceVersioning } from './bucket-condition.ts';
 import { addressOf, findRecord, findVersion, type FoundRecord } from '../read/find-record.ts';
 import { propertiesOf } from '../object-properties.ts';
-import { afterChange } from '../later-changes.ts';
+import { afterChange, withoutFutureChanges } from '../later-changes.ts';
 import { withVersionId } from './null-version-id.ts';
 import { retryCommit } from './retry-commit.ts';
 import { assert } from '../../base/core/assert.ts';
@@ -67,10 +67,11 @@ export function replaceRecord(
 }
 
 function changed(
-  record: ObjectRecord,
+  stored: ObjectRecord,
   { bucket, key, change, changedAt, requestId }: ReviseRequest,
   nowMs: number,
 ): ObjectRecord | undefined {
+  const record = withoutFutureChanges(stored, { nowMs, changedAt });
   const {
     tags: _tags,
     acl: _acl,

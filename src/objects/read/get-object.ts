@@ -18,7 +18,7 @@
 import { PredastoreError } from '../../base/core/errors.ts';
 import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
-import { evaluateReadConditions } from '../conditions.ts';
+import { evaluateReadConditions, withoutFutureDate } from '../conditions.ts';
 import { isKeyRefusal, unlock, unlockObject } from '../customer-key.ts';
 import { addressOf, findRecord, isLive, readAddressOf } from './find-record.ts';
 import type { CachedReads } from './cache/cached-reads.ts';
@@ -44,7 +44,7 @@ export const READ_TRIES_MAX = 8;
 
 export async function headObject(context: ReadContext, request: GetRequest): Promise<HeadOutcome> {
   const found = await findRecord(context, request);
-  return 'kind' in found ? found : judge(request, found);
+  return 'kind' in found ? found : judge(context, request, found);
 }
 
 /** `running` counts the GETs of the process that are in progress, to limit speculative reads. */
@@ -80,7 +80,7 @@ function beginEarly(context: ReadContext, request: GetRequest, running: number):
     return undefined;
   const guess = context.metadata.objects.peek(addressOf(request));
   if (guess === undefined || !isAskedFor(request, guess.record)) return undefined;
-  const verdict = judge(request, guess);
+  const verdict = judge(context, request, guess);
   return verdict.kind === 'found' ? new EarlyRead(guess, open(context, request, verdict)) : undefined;
 }
 
@@ -94,7 +94,7 @@ function readFound(
   found: Versioned<ObjectRecord>,
   early: EarlyRead | undefined,
 ): MaybePromise<GetOutcome | { readonly kind: 'gone' }> {
-  const verdict = judge(request, found);
+  const verdict = judge(context, request, found);
   if (verdict.kind !== 'found') return verdict;
   return whenResolved(unlockObject(context.kmsSecrets, verdict.record, request), (cipher) => {
     if (isKeyRefusal(cipher)) return cipher;
@@ -135,11 +135,15 @@ function refusalOfKey(
   return customerKey === undefined ? undefined : { kind: 'key-unneeded' };
 }
 
-function judge(request: GetRequest, found: Versioned<ObjectRecord>): FoundObject | ReadRefusal {
+function judge(
+  { clock }: ReadContext,
+  request: GetRequest,
+  found: Versioned<ObjectRecord>,
+): FoundObject | ReadRefusal {
   const { record, revision } = found;
   const unlocked = request.recordOnly ? undefined : refusalOfKey(record, request);
   if (isKeyRefusal(unlocked)) return unlocked;
-  const verdict = evaluateReadConditions(request.conditions, record);
+  const verdict = evaluateReadConditions(withoutFutureDate(request.conditions, clock), record);
   if (verdict === 'not-modified') return { kind: 'not-modified', record };
   if (verdict === 'precondition-failed') return { kind: 'precondition-failed' };
   if (request.partNumber !== undefined) {

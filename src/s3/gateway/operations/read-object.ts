@@ -11,6 +11,7 @@ import { abandon, once } from '../../../base/core/body.ts';
 import { readFields, replyHeaders } from '../field-codec.ts';
 import { headerValue, sendableText } from '../header-text.ts';
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
+import { isFutureStamp } from '../../../base/core/time-stamps.ts';
 
 type Parameters = RequestOf<'HeadObject'>;
 
@@ -61,7 +62,7 @@ function readGuarded<Reply>(
   const validator = headerValue(request.headers, 'if-range');
   if (validator === undefined || parameters.Range === undefined) return read(parameters);
   const { Range: _range, ...whole } = parameters;
-  const guard = guardOf(validator, parameters);
+  const guard = guardOf(validator, parameters, request.nowMs);
   if (guard === undefined) return read(whole);
   return read({ ...parameters, ...guard }).catch((error: unknown) => {
     if (isS3Error(error) && error.code === 'PreconditionFailed') return read(whole);
@@ -91,10 +92,13 @@ function parametersOf(request: GatewayRequest): Parameters {
 function guardOf(
   validator: string,
   { IfMatch, IfUnmodifiedSince }: Parameters,
+  nowMs: number,
 ): Pick<Parameters, 'IfMatch' | 'IfUnmodifiedSince'> | undefined {
   if ((IfMatch ?? IfUnmodifiedSince) !== undefined) return undefined;
   if (/^"[^"]*"$/.test(validator)) return { IfMatch: validator };
-  return Number.isNaN(Date.parse(validator)) ? undefined : { IfUnmodifiedSince: validator };
+  const timeMs = Date.parse(validator);
+  // Every object that has replaced one with a future date would pass the precondition.
+  return Number.isNaN(timeMs) || isFutureStamp(timeMs, nowMs) ? undefined : { IfUnmodifiedSince: validator };
 }
 
 function asksForRange({ Range, PartNumber }: Parameters): boolean {

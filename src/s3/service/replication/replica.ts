@@ -12,6 +12,7 @@ import type { ServiceParts } from '../handler.ts';
 import { parseChecksum } from '../objects/checksums.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import { requireReplicaPermission, type ReplicaAction } from './permissions.ts';
+import { isFutureStamp } from '../../../base/core/time-stamps.ts';
 
 type ReplicaFields = BucketRequest &
   Pick<
@@ -20,8 +21,6 @@ type ReplicaFields = BucketRequest &
   > &
   Pick<RequestOf<'CompleteMultipartUpload'>, 'ReplicaChecksum'>;
 
-/** The clock skew that signatures allow. A version dated later would hide subsequent writes. */
-const AHEAD_MS_MAX = 15 * 60_000;
 const HEADER = 'x-predastore-replica-version';
 const BUCKET_ID = /^[\w-]{1,64}$/;
 const MODIFIED_HEADER = 'x-predastore-replica-modified';
@@ -128,8 +127,9 @@ function timeIn(parts: ServiceParts, text: string, header = MODIFIED_HEADER): st
   return new Date(timeMs).toISOString();
 }
 
+/** A version from the future would hide subsequent writes. */
 function requireNotAhead({ nowMs }: ServiceParts, timeMs: number, header: string, value: string): void {
-  if (timeMs <= nowMs() + AHEAD_MS_MAX) return;
+  if (!isFutureStamp(timeMs, nowMs())) return;
   const message =
     'The replica is dated more than 15 minutes ahead of this site. Check the clocks of both sites.';
   throw invalidArgument(message, header, value);

@@ -101,13 +101,15 @@ describe('a range under If-Range', () => {
   test('returns the range if the validator matches, and the whole object otherwise', async () => {
     const { headers } = await send('PUT', '/photos/cat', { body: 'meow' });
     const etag = headers['etag'] ?? '';
-    const soon = new Date(Date.now() + 3_600_000).toUTCString();
+    const soon = new Date(Date.now() + 60_000).toUTCString();
     for (const validator of [etag, soon]) {
       const part = await read('GET', validator);
       expect([part.status, part.body]).toEqual([206, 'eo']);
     }
     const long = new Date(0).toUTCString();
-    for (const validator of ['"other"', `W/${etag}`, 'nonsense', long]) {
+    // The date of an earlier object, which was written while the clock was ahead.
+    const future = new Date(Date.now() + 3_600_000).toUTCString();
+    for (const validator of ['"other"', `W/${etag}`, 'nonsense', long, future]) {
       const whole = await read('GET', validator);
       expect([validator, whole.status, whole.body]).toEqual([validator, 200, 'meow']);
       expect((await read('HEAD', validator)).headers['content-length']).toBe('4');
