@@ -15,7 +15,7 @@ import type { ShardKey } from '../base/core/shard-key.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import { supervise } from '../base/platform/task.ts';
 import { BlobLedger } from './ledger/blob-ledger.ts';
-import { ReclaimClock, releasedAt, type ReclaimEntry } from './blobs/reclaim-queue.ts';
+import { futureCutoffMs, ReclaimClock, releasedAt, type ReclaimEntry } from './blobs/reclaim-queue.ts';
 import type { QueuedRepair, RepairEntry, RepairJournal } from './blobs/repair-journal.ts';
 import { openLeases, type Leases } from './leases/open-leases.ts';
 import type { Versioned } from './records/commits.ts';
@@ -392,14 +392,15 @@ export class StreamMetadata {
     // After the stream has lost records, a queued blob may be the last copy of an object.
     if (trust.fenced) return [];
     const beforeMs = this.#reclaimClock.graceCutoffMs(graceMs);
-    const due = view.read(() => view.reclaim.dueEntries(beforeMs, limit));
+    const futureMs = futureCutoffMs(beforeMs, graceMs);
+    const due = view.read(() => view.reclaim.dueEntries(beforeMs, limit, futureMs));
     if (due.length === 0) return [];
     // A delayed copy or completion may name these blobs. After this it is in the view, or is never stored.
     const upTo = Math.max(...due.map(releasedAt));
     await this.#parts.log.revokeGuards(upTo);
     await this.#catchUpWritten();
     return view
-      .read(() => view.reclaim.dueEntries(beforeMs, limit))
+      .read(() => view.reclaim.dueEntries(beforeMs, limit, futureMs))
       .filter((entry) => releasedAt(entry) <= upTo);
   }
 

@@ -23,6 +23,7 @@ import {
   referenceIn,
 } from './blob-references.ts';
 import type { Clock } from '../../base/platform/clock.ts';
+import { STAMP_AHEAD_MS_MAX } from '../../base/core/time-stamps.ts';
 
 const ID_PATTERN = /^[0-9a-f]{40}$/;
 /** A smaller drift between the two clocks from one call to the next does not count as a jump. */
@@ -60,11 +61,11 @@ export class ReclaimQueue {
     return this.#view.tables.reclaim.count;
   }
 
-  /** The oldest entries queued at or before `beforeMs`. */
-  dueEntries(beforeMs: number, limit: number): readonly ReclaimEntry[] {
-    const { reclaim, references } = this.#view.tables;
+  /** The oldest entries that are dated at or before `beforeMs`, or from `futureMs` on. */
+  dueEntries(beforeMs: number, limit: number, futureMs?: number): readonly ReclaimEntry[] {
+    const { references } = this.#view.tables;
     const entries: ReclaimEntry[] = [];
-    for (const { key, value } of reclaim.getRange({ end: queueKey(beforeMs + 1, 0, 0) })) {
+    for (const { key, value } of this.#rows(beforeMs, futureMs)) {
       if (entries.length >= limit) break;
       const blob = this.#readable(key, value);
       if (blob === undefined) continue;
@@ -95,6 +96,17 @@ export class ReclaimQueue {
         if (queued?.equals(key) === true) references.set(writeIdBytes(write), undefined);
       }
       return undefined;
+    });
+  }
+
+  *#rows(beforeMs: number, futureMs: number | undefined): Iterable<{ key: Buffer; value: Buffer }> {
+    const { reclaim } = this.#view.tables;
+    yield* reclaim.getRange({ end: queueKey(beforeMs + 1, 0, 0) });
+    if (futureMs === undefined) return;
+    // A row with the highest date is never due.
+    yield* reclaim.getRange({
+      start: queueKey(futureMs, 0, 0),
+      end: queueKey(Number.MAX_SAFE_INTEGER, 0, 0),
     });
   }
 
@@ -150,4 +162,12 @@ export class ReclaimClock {
     this.#offsetMs = offsetMs;
     return monotonicMs - this.#setAtMs < graceMs ? 0 : monotonicMs + offsetMs - graceMs;
   }
+}
+
+/**
+ * Entries that are dated from this time on were queued before the clock went back. They have passed the grace
+ * period too, because there is a cutoff only one grace period after the last jump.
+ */
+export function futureCutoffMs(graceCutoffMs: number, graceMs: number): number | undefined {
+  return graceCutoffMs === 0 ? undefined : graceCutoffMs + graceMs + STAMP_AHEAD_MS_MAX;
 }

@@ -20,6 +20,7 @@ import type { MaintenanceContext } from './maintenance-context.ts';
 import type { ScrubCheckpoint } from './maintenance-state.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
 import type { ShardRepairer } from './shard-repairer.ts';
+import { isFutureStamp } from '../../base/core/time-stamps.ts';
 
 const PAGE_KEYS = 64;
 /** How much of a pass a crash may repeat. */
@@ -103,10 +104,12 @@ export class Scrub {
     this.#pace.bytesPerSecond = this.#limits.bytesPerSecondMax;
   }
 
-  /** The time until the next pass is due; 0 if a pass was interrupted. */
+  /** The time until the next pass is due; 0 if a pass was interrupted, or ran while the clock was ahead. */
   restMs(): number {
     if (this.#note.after !== '' || this.#note.completedMs < this.#note.startedMs) return 0;
-    return Math.max(0, this.#note.startedMs + this.#limits.periodMs - this.#context.clock.nowMs());
+    const nowMs = this.#context.clock.nowMs();
+    if (isFutureStamp(this.#note.startedMs, nowMs)) return 0;
+    return Math.max(0, this.#note.startedMs + this.#limits.periodMs - nowMs);
   }
 
   /** Runs the passes that are due or were requested, and resumes an interrupted one. */

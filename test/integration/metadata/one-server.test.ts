@@ -7,6 +7,8 @@ import type { ReclaimEntry } from '../../../src/metadata/blobs/reclaim-queue.ts'
 import { keysOf, MetadataPlanes, someBlob, someBucket, someObject } from '../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 import { until } from '../../support/until.ts';
+import { DAY_MS } from '../../../src/base/platform/clock.ts';
+import { TestClock } from '../../support/test-clock.ts';
 
 let nats: TestNats;
 const planes = new MetadataPlanes();
@@ -176,6 +178,23 @@ describe('reclaim queue', () => {
   const dueEntries = async (plane: {
     reclaimable: (graceMs: number, limit: number) => Promise<readonly ReclaimEntry[]>;
   }) => (await plane.reclaimable(0, 100)).map(({ blob }) => blob.write);
+
+  test('a blob that was queued while the clock was ahead is due one grace period after the correction', async () => {
+    const clock = new TestClock({ speed: 1 });
+    const { plane } = await planes.open(nats.urls, 1, undefined, { clock });
+    const [address, blob] = [{ bucketId: 'ahead', key: 'k' }, someBlob()];
+    const isDue = async () =>
+      (await plane.reclaimable(1_000, 10_000)).some((it) => it.blob.write === blob.write);
+    clock.nowMs = () => Date.now() + 365 * DAY_MS;
+    await plane.objects.put(address, someObject({ blobs: [blob] }), 'any');
+    await plane.objects.remove(address, 'r', 'any');
+    await keysOf(plane, 'ahead');
+    expect(await isDue()).toBe(false);
+    delete clock.nowMs;
+    expect(await isDue()).toBe(false);
+    clock.skip(1_000);
+    expect(await isDue()).toBe(true);
+  });
 
   test('blobs that a record no longer references are queued on every node, and the others are not', async () => {
     const one = await planes.open(nats.urls, 1);

@@ -14,6 +14,7 @@ import type { ShardStore } from '../../../../src/storage/segments/shard-store.ts
 import { maintenanceContext, oldWrite, SELF, storeShard } from '../../../support/maintenance-bench.ts';
 import { someBlob } from '../../../support/metadata-planes.ts';
 import { openStore, temporaryDirectory } from '../../../support/segment-stores.ts';
+import { aliasOf, DAY_MS } from '../../../../src/base/platform/clock.ts';
 
 const LIMITS = { periodMs: 30 * 24 * 3_600_000, bytesPerSecondMax: 1e12 };
 const SHARDS = 150;
@@ -133,4 +134,13 @@ test('a corrupt shard that cannot be repaired yet is queued as corrupt, because 
   context = await maintenanceContext({ directory, plane: plane as never, store: corrupt });
   await scrubUntil(new AbortController().signal).pass();
   expect(owed).toEqual([{ v: 1, blob, damaged: [0] }]);
+});
+
+test('a pass that ran while the clock was ahead does not delay the next one', async () => {
+  let aheadMs = 365 * DAY_MS;
+  context = { ...context, clock: { ...aliasOf(context.clock), nowMs: () => Date.now() + aheadMs } };
+  const scrub = scrubUntil(new AbortController().signal);
+  await scrub.pass();
+  aheadMs = 0;
+  expect(scrub.restMs()).toBe(0);
 });
