@@ -30,7 +30,7 @@ export const webhookFields = fields(
     /** The bearer token, encrypted with `SecretCipher`. */
     token: text,
     /**
-     * The last request to discard events, by the last message of the backlog that it covers. The time keeps
+     * An open request to discard events, by the last message of the backlog that it covers. The time keeps
      * it from applying to a new stream that reuses the sequences.
      */
     discard: fields({ sequence: count, storedMs: count }, { account: text }),

@@ -71,6 +71,12 @@ export class AccountQueue {
     return this.#failing > 0;
   }
 
+  has({ sequence, storedMs }: Pick<QueuedEvent, 'sequence' | 'storedMs'>): boolean {
+    for (const entry of this.#entries)
+      if (entry.sequence >= sequence) return entry.sequence === sequence && entry.storedMs === storedMs;
+    return false;
+  }
+
   add({ sequence, storedMs, bytes, orderingKey }: QueuedEvent): void {
     const entry: Entry = { sequence, storedMs, bytes, orderingKey, next: undefined };
     this.#entries.add(entry);

@@ -3,6 +3,7 @@
 // Only the reply that generates a signing secret contains it. Log lines name the host of a URL, never its
 // path, and tenants see neither.
 
+import { isDeepStrictEqual } from 'node:util';
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
@@ -122,6 +123,11 @@ export class WebhookAdmin {
         throw new S3Error('ServiceUnavailable', 'No node has discarded the events yet. Repeat the request.');
       await clock.sleep(DISCARD_POLL_MS);
     }
+    // With the time of a clock that was ahead, the request would also apply to the events of a new stream.
+    await this.#change(name, (before) => {
+      const { discard: stored, ...rest } = before;
+      return isDeepStrictEqual(stored, discard) ? rest : before;
+    });
     return { discarded: events };
   }
 

@@ -119,9 +119,10 @@ export class WebhookSender {
     const record = this.#parts.table.get(this.#record.name);
     if (record?.id !== this.#record.id) return false;
     if (record !== this.#record) this.#reconfigure(record);
+    const discard = this.#discardRequest();
     for (const queue of this.#queues.values()) {
       if (!allowsAccount(record, queue.account)) this.drop(queue, 'not-allowed', () => true);
-      this.drop(queue, 'discarded', (event) => isDiscarded(record, queue.account, event));
+      this.drop(queue, 'discarded', (event) => isDiscarded(discard, queue.account, event));
       if (queue.isEmpty) this.#queues.delete(queue.account);
     }
     this.#fillSlots();
@@ -150,6 +151,14 @@ export class WebhookSender {
   }
 
   /** The change may have removed the cause of the failures, so nothing waits any longer. */
+  /** If its last event is queued, the request is for this stream, and no time of an earlier event matters. */
+  #discardRequest(): WebhookRecord['discard'] {
+    const { discard } = this.#record;
+    return discard && this.queues.some((queue) => queue.has(discard))
+      ? { ...discard, storedMs: Infinity }
+      : discard;
+  }
+
   #reconfigure(record: WebhookRecord): void {
     this.#endpoint.close();
     this.#endpoint = new Endpoint(record, this.#parts.cipher, this.#parts.clock);
@@ -290,7 +299,7 @@ export class WebhookSender {
   }
 }
 
-function isDiscarded({ discard }: WebhookRecord, account: string, event: QueuedEvent): boolean {
+function isDiscarded(discard: WebhookRecord['discard'], account: string, event: QueuedEvent): boolean {
   if (discard === undefined || (discard.account ?? account) !== account) return false;
   return event.sequence <= discard.sequence && event.storedMs <= discard.storedMs;
 }

@@ -304,6 +304,7 @@ test.concurrent(
     await bob.write('bob-waiting');
     await untilReport('withdrawn', ({ backlog }) => backlog === 2);
     expect(await admin.discard({ name: 'withdrawn', account: ALICE })).toEqual({ discarded: 1 });
+    expect(plane.records(WEBHOOKS).get('withdrawn').discard).toBeUndefined();
     expect(await reportOf('withdrawn')).toMatchObject({
       backlog: 1,
       dropped: 1,

@@ -110,3 +110,25 @@ test('at the shared limit only the largest backlogs lose events', () => {
     [20, 0],
   ]);
 });
+
+test.each([
+  ['drops events that were stored before the clock went back', 0, 1],
+  ['leaves the events of a new stream', 1, 3],
+])('a request to discard %s', async (_title, laterMs, left) => {
+  const { storedMs } = stored.discard;
+  const table = { get: () => stored, catchUp: () => new Promise(() => undefined) };
+  const parts = {
+    table,
+    cipher,
+    clock,
+    random,
+    logger: silentLogger,
+    metrics: new WebhookMetrics(noMetrics),
+  };
+  const sender = new WebhookSender(parts, stored, { v: 1, dropped: 0, droppedBy: [] });
+  sender.add('111111111111', { ...event(8, 'a'), storedMs: storedMs + 3_600_000 });
+  for (const sequence of [9, 10])
+    sender.add('222222222222', { ...event(sequence, 'b'), storedMs: storedMs + laterMs });
+  sender.dispatch();
+  expect(sender.events).toBe(left);
+});
