@@ -16,7 +16,7 @@ import { lagFree } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { backoffMs } from '../../../base/platform/random.ts';
 import type { BusConnection } from '../connection.ts';
-import { StreamAdmin, type LateStreamSettings } from './stream-admin.ts';
+import { StreamAdmin, type LateStreamSettings, type StreamState } from './stream-admin.ts';
 import { StreamClient } from './stream-client.ts';
 import type { LeaseStore } from '../../../base/platform/kv-lease.ts';
 
@@ -58,6 +58,8 @@ export class KvBucket {
   #writes = 0;
   #usedFraction = 0;
   #checkedMs = -Infinity;
+  /** An earlier state of the stream, with the monotonic time at which this node saw it. */
+  #seen: { readonly state: StreamState; readonly atMs: number } | undefined;
 
   constructor({ settings, ...context }: KvContext & { readonly settings: KvSettings }) {
     this.#context = context;
@@ -117,10 +119,27 @@ export class KvBucket {
     if (clock.monotonicMs() - this.#checkedMs >= SIZE_CHECK_INTERVAL_MS) {
       this.#checkedMs = clock.monotonicMs();
       const state = await admin.look(this.#stream.name);
-      if (typeof state !== 'string') this.#usedFraction = state.usedFraction;
+      if (typeof state !== 'string') {
+        this.#usedFraction = state.usedFraction;
+        await this.#removeOverdue(admin, state);
+      }
     }
     if (this.#usedFraction >= NEW_KEYS_MAX)
       throw this.#full('the remaining space is reserved for existing keys');
+  }
+
+  /**
+   * NATS expires messages in order, so one that it stored while its clock was ahead keeps all later ones until
+   * the stream is full. This removes them by position, after twice their time.
+   */
+  async #removeOverdue(admin: StreamAdmin, state: StreamState): Promise<void> {
+    const { name, ageMaxMs = Infinity } = this.#stream;
+    const atMs = this.#context.clock.monotonicMs();
+    const seen = this.#seen?.state.created === state.created ? this.#seen : undefined;
+    if (seen !== undefined && atMs - seen.atMs < 2 * ageMaxMs) return;
+    const overdue = seen?.state.lastSequence ?? 0;
+    if (overdue > 0 && overdue >= state.firstSequence) await admin.truncate(name, overdue);
+    this.#seen = { state, atMs };
   }
 
   #full(reason: string): PredastoreError {

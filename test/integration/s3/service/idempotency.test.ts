@@ -268,3 +268,16 @@ describe('a request with an idempotency key', () => {
     expect((await ask('headobject', read)).json()).toMatchObject({ ContentLength: 9 });
   });
 });
+
+test('a node removes old keys that NATS keeps, as it does after its clock was ahead', async () => {
+  const own = new TestClock({ speed: 1 });
+  const { control: connection } = await fixture.bus('node 1');
+  const bucket = openIdempotencyBucket({ connection, clock: own, random: systemRandom });
+  const names = ['first', 'second', 'third', 'fourth'];
+  for (const key of names) {
+    await bucket.write({ key, value: Buffer.from('reply'), expectedSequence: 0 });
+    own.skip(key === 'third' ? 5_000 : 3 * 3_600_000);
+  }
+  const kept = await Promise.all(names.map(async (key) => (await bucket.read(key)) !== undefined));
+  expect(kept).toEqual([false, true, true, true]);
+});
