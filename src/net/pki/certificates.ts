@@ -6,12 +6,13 @@
 // the cluster CA, so that clients may trust either one.
 //
 // Invariants:
-//   1. A CA that clients may have installed is not replaced while it is usable.
+//   1. A CA that clients may have installed is not replaced while it is usable. An expired one is kept
+//      aside, and returns if the clock was wrong.
 //   2. Private keys are written with mode 0600.
 
 import 'reflect-metadata';
 import { X509Certificate as NodeCertificate, createPrivateKey, webcrypto } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
+import { readFile, rename, stat } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import * as x509 from '@peculiar/x509';
@@ -83,16 +84,22 @@ export async function ensureCertificates(
 async function issuerFor(request: CertificateRequest, caFile: string): Promise<Issuer> {
   const { authority, directory, clock } = request;
   const clusterPem = pemOf(authority.certificate);
+  const [keyFile, expiredFile] = [join(directory, 'ca.key'), join(directory, 'ca.expired.pem')];
+  const lasts = (ca: x509.X509Certificate): boolean =>
+    ca.notAfter.getTime() - clock.nowMs() > RENEW_BEFORE_MS;
+  const expiredPem = (await ifExists(stat(keyFile))) && (await ifExists(readFile(expiredFile, 'utf8')));
+  if (expiredPem !== undefined && lasts(openCertificate(expiredPem, expiredFile)))
+    await rename(expiredFile, caFile);
   const installedPem = await ifExists(readFile(caFile, 'utf8'));
   if (installedPem === clusterPem) return authority;
-  if (installedPem !== undefined) {
-    const installed = openCertificate(installedPem, caFile);
-    const lasts = installed.notAfter.getTime() - clock.nowMs() > RENEW_BEFORE_MS;
-    // The CA of a previous cluster key cannot sign any more, so it is not kept.
-    if (lasts && !isClusterAuthority(installed)) {
-      const key = await openAuthorityKey(join(directory, 'ca.key'), caFile);
+  const installed = installedPem === undefined ? undefined : openCertificate(installedPem, caFile);
+  // The CA of a previous cluster key cannot sign any more, so it is not kept.
+  if (installed !== undefined && !isClusterAuthority(installed)) {
+    if (lasts(installed)) {
+      const key = await openAuthorityKey(keyFile, caFile);
       return { certificate: installed, key, bridge: await bridgeCertificateFor(installed, request) };
     }
+    await rename(caFile, expiredFile);
   }
   await replaceFile(caFile, clusterPem, PUBLIC_MODE);
   return authority;

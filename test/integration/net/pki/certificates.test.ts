@@ -123,3 +123,10 @@ test('a local CA whose key is missing is not silently replaced', async () => {
   rmSync(join(directory, 'ca.key'));
   await expect(ensure([])).rejects.toThrow(/the authority has no key/);
 });
+
+test('a local CA that only a wrong clock had expired signs again after the correction', async () => {
+  cpSync(OLD_FOLDER, directory, { recursive: true });
+  await ensure(['127.23.12.21'], later(5000));
+  const files = await ensure(['127.23.12.21']);
+  expect(await statusFrom(files, '127.23.12.21', readFileSync(join(OLD_FOLDER, 'ca.pem')))).toBe(200);
+});
