@@ -20,7 +20,6 @@ import {
   type SharedSettings,
 } from '../../../contracts/config/node-config-file.ts';
 import type { ClusterRecord } from '../../../contracts/cluster-record.ts';
-import { CLUSTER_VERSION } from '../../../contracts/cluster-version.ts';
 import type { JoinTokensRecord } from '../../../contracts/join-tokens.ts';
 import { present } from '../../../base/core/assert.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
@@ -115,7 +114,7 @@ function requireSecret({ tokens, tokenKey }: EnrollmentParts, tokenId: string, s
 function requireRelease({ members }: EnrollmentParts, { clusterVersion = 0, onlyRole }: JoinRequest): void {
   // Another node may answer the next step, and one of an earlier release would give the machine both roles.
   if (onlyRole !== undefined && !members.isFinalized) throw invalidRequest(ROLES_NEED_FINALIZE);
-  if (!members.isFinalized || clusterVersion >= CLUSTER_VERSION) return;
+  if (clusterVersion >= members.clusterVersion) return;
   throw invalidRequest(
     `this machine has an earlier release than the cluster. Install ${predastoreVersion()}, then repeat the command.`,
   );

@@ -11,7 +11,7 @@ import type { JoinTokenTable } from '../../../metadata/tables/join-token-table.t
 export interface EnrollmentParts extends Pick<Runtime, 'clock' | 'random' | 'logger'> {
   readonly settings: Pick<NodeSettings, 'encryptionKeyFile' | 'clusterKeyFile' | 'tls'>;
   readonly layout: Pick<ClusterLayout, 'self' | 'file' | 'config' | 'node' | 'record' | 'change'>;
-  readonly members: Pick<MemberTable, 'list' | 'ring' | 'isFinalized'>;
+  readonly members: Pick<MemberTable, 'list' | 'ring' | 'isFinalized' | 'clusterVersion'>;
   /** Whether a node answers a request for its status now. */
   readonly isRunning: (node: NodeId) => Promise<boolean>;
   readonly tokens: JoinTokenTable;
