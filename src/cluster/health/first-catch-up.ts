@@ -16,6 +16,7 @@ import { MEMBERS_CHANGING } from './phrases.ts';
 import type { StatusCache } from './status-cache.ts';
 import { isReady, shardStateOf } from './shard-state.ts';
 import type { Membership } from './verdict.ts';
+import { isFutureStamp } from '../../base/core/time-stamps.ts';
 
 /** The probe needs no signature, so its callers must not decide how often the nodes are asked. */
 const CHECK_INTERVAL_MS = 1_000;
@@ -62,9 +63,12 @@ export class FirstCatchUp {
   }
 
   async #othersServe(): Promise<boolean> {
-    const { self, statuses, members } = this.#parts;
+    const { self, statuses, members, clock } = this.#parts;
+    // A start that is dated in the future was before the correction of the clock.
+    const startMs = (time: string): number =>
+      isFutureStamp(Date.parse(time), clock.nowMs()) ? 0 : Date.parse(time);
     const [first, ...later] = [...members()].sort(
-      (a, b) => Date.parse(a.startedAt) - Date.parse(b.startedAt) || a.id - b.id,
+      (a, b) => startMs(a.startedAt) - startMs(b.startedAt) || a.id - b.id,
     );
     if (first === undefined || first.id === self) return false;
     const others = [first, ...later].flatMap(({ id }) => (id === self ? [] : id));

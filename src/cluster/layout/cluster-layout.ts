@@ -30,6 +30,7 @@ import { layoutCopyFile, readLayoutCopy, writeLayoutCopy } from './layout-copy.t
 import {
   machineOf,
   newClusterRecord,
+  nextChangeTime,
   overlay,
   seededMachines,
   withFixedErasure,
@@ -281,14 +282,13 @@ export class ClusterLayout {
   }
 
   #successor(before: ClusterRecord, edited: ClusterRecord, keepsTime: boolean): ClusterRecord {
-    const now = new Date(this.#runtime.clock.nowMs()).toISOString();
     const kept = new Set(edited.machines.map(({ id }) => id));
     const gone = before.machines.map(({ id }) => id).filter((id) => !kept.has(id));
     const next = {
       ...edited,
       id: before.id,
       epoch: before.epoch + 1,
-      changed: !keepsTime && now > before.changed ? now : before.changed,
+      changed: keepsTime ? before.changed : nextChangeTime(before, this.#runtime.clock.nowMs()),
       removed: [...new Set([...before.removed, ...edited.removed, ...gone])].sort((a, b) => a - b),
     };
     const flaw = clusterFields(next);

@@ -38,6 +38,12 @@ export function newClusterRecord(
   return { v: 1, id, epoch: 1, changed, machines, removed: [], erasure };
 }
 
+/** The `changed` of a record's successor. It advances even if a wrong clock has dated the record ahead. */
+export function nextChangeTime({ changed }: ClusterRecord, nowMs: number): string {
+  const changedMs = Date.parse(changed);
+  return new Date(changedMs >= nowMs ? changedMs + 1 : nowMs).toISOString();
+}
+
 /**
  * The machines of a cluster without a record. A storage node outside the ring was removed earlier or has not
  * been added yet, so it is left out unless its NATS server counts for the quorum.

@@ -23,7 +23,7 @@ export function withKinds(
 ): RingRecord {
   // The disks that are recorded first are not new, so no shard moves to them.
   const epoch = hasKinds(ring) ? ring.epoch + 1 : 0;
-  const wasBrief = nowMs - Date.parse(ring.changed) < BRIEF_ABSENCE_MS;
+  const wasBrief = Math.abs(nowMs - Date.parse(ring.changed)) < BRIEF_ABSENCE_MS;
   const nodes = ring.nodes.map((node) => {
     const { capacityBytes, diskKinds } = members.find(({ id }) => id === node.id) ?? {};
     if ((diskKinds ?? capacityBytes) === undefined) return node;

@@ -24,6 +24,7 @@ import { systemFiles } from '../../base/platform/files.ts';
 import { silentLogger } from '../../base/platform/log.ts';
 import { writeLayoutCopy } from '../layout/layout-copy.ts';
 import { memberStateOf } from './member-plan.ts';
+import { nextChangeTime } from '../layout/machines.ts';
 
 /** Whether this is the first node of a step to three members, and has not carried the metadata over yet. */
 export function canCancelForming(record: ClusterRecord, id: NodeId, directory: DataDirectory): boolean {
@@ -47,7 +48,7 @@ export async function cancelForming(
   await writeLayoutCopy(directory, {
     ...record,
     epoch: record.epoch + 1,
-    changed: new Date(Math.max(clock.nowMs(), Date.parse(record.changed))).toISOString(),
+    changed: nextChangeTime(record, clock.nowMs()),
     machines: record.machines.map((machine) =>
       adding.includes(machine.id) ? withoutUndefined({ ...machine, nats: undefined }) : machine,
     ),

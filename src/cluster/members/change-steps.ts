@@ -117,7 +117,7 @@ async function describeMissing(
   missing: readonly NatsNode[],
 ): Promise<string> {
   const waiting = `waiting for the NATS server of ${nodeList(missing.map(({ id }) => id))}`;
-  if (clock.nowMs() - Date.parse(since) < SERVER_START_MS) return waiting;
+  if (Math.abs(clock.nowMs() - Date.parse(since)) < SERVER_START_MS) return waiting;
   const blocked = await describeBlockedRoutes(missing);
   const cause = blocked === undefined ? '' : `: ${blocked}`;
   return `${waiting}${cause}. Remove a lost node with "metadata remove ID --force"`;

@@ -30,7 +30,7 @@ export function startAloneReader(
   return async () => {
     const times = await ifExists(stat(marker));
     if (times === undefined) return isAlone;
-    isAlone ||= clock.nowMs() - times.mtimeMs < DAY_MS;
+    isAlone ||= Math.abs(clock.nowMs() - times.mtimeMs) < DAY_MS;
     await rm(marker, { force: true });
     return isAlone;
   };

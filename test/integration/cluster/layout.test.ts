@@ -206,3 +206,13 @@ test('another secret is reported without being published', async () => {
   expect(one.conflicts()).toEqual([expect.stringMatching(/differs in \[\[auth\]\].* node 3 last/)]);
   expect(JSON.stringify(one.metadata.members.list())).not.toContain('secret-key');
 }, 60_000);
+
+test('after a clock was ahead, a change still outranks an outdated copy with later announcements', async () => {
+  const { layout } = await nodes.start(1, THREE);
+  const first = await layout.change((record) => record);
+  const outdated = { ...first, changed: '2100-01-01T00:00:00.000Z' };
+  layout.adopt(outdated);
+  await layout.change((record) => ({ ...record, erasure: MIRRORED }));
+  layout.adopt({ ...outdated, epoch: outdated.epoch + 2 });
+  expect(layout.config.erasure).toEqual(MIRRORED);
+}, 60_000);

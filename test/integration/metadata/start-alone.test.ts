@@ -21,8 +21,11 @@ test('a marker is valid only for the process that read it', async () => {
   expect(await startAloneReader(directory, systemClock)()).toBe(false);
 });
 
-test('a marker that was restored from a backup is removed and ignored', async () => {
-  const written = new Date(systemClock.nowMs() - 2 * DAY_MS);
-  await utimes(marker, written, written);
-  expect([await startAloneReader(directory, systemClock)(), existsSync(marker)]).toEqual([false, false]);
-});
+test.each([-2, 365])(
+  'a restored marker that is dated %d days from now is removed and ignored',
+  async (days) => {
+    const written = new Date(systemClock.nowMs() + days * DAY_MS);
+    await utimes(marker, written, written);
+    expect([await startAloneReader(directory, systemClock)(), existsSync(marker)]).toEqual([false, false]);
+  },
+);

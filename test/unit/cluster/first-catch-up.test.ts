@@ -7,7 +7,12 @@ import type { AskNode } from '../../../src/cluster/health/observe.ts';
 import { StatusCache } from '../../../src/cluster/health/status-cache.ts';
 
 /** Three nodes that started in the order of their ids. A node without an entry in `missing` is down. */
-function probeOf(self: number, missing: Record<number, number>, changing = new Set<number>()) {
+function probeOf(
+  self: number,
+  missing: Record<number, number>,
+  changing = new Set<number>(),
+  startedMs = (id: number) => id,
+) {
   let nowMs = 0;
   const statusOf = (id: number) => ({
     ready: true,
@@ -18,7 +23,8 @@ function probeOf(self: number, missing: Record<number, number>, changing = new S
   const clock = Object.assign(Object.create(systemClock) as typeof systemClock, { monotonicMs: () => nowMs });
   const catchUp = new FirstCatchUp({
     self: nodeId(self),
-    members: () => [3, 1, 2].map((id) => ({ id: nodeId(id), startedAt: new Date(id).toISOString() })),
+    members: () =>
+      [3, 1, 2].map((id) => ({ id: nodeId(id), startedAt: new Date(startedMs(id)).toISOString() })),
     membership: () => undefined,
     statuses: new StatusCache(ask as AskNode, clock),
     clock,
@@ -59,4 +65,9 @@ test('when all nodes lack shards, the one that started first takes requests', as
 
 test('no node is held back while another one is down', async () => {
   expect(await probeOf(3, { 1: 0, 3: 4 })()).toBeUndefined();
+});
+
+test('nodes that started while the clocks were ahead count as earlier than a restarted one', async () => {
+  const startedMs = (id: number) => Date.now() + (id === 3 ? 0 : 3_600_000);
+  expect(await probeOf(3, { 1: 0, 2: 0, 3: 4 }, new Set(), startedMs)()).toMatch(/4 shards to rebuild/);
 });

@@ -123,7 +123,9 @@ describe('the ring of a kind', () => {
     const back = (nowMs) => ({ ...withKinds(away, published(both, both, both), nowMs), epoch: 3 });
     expect(membersOfKind(away, 'ssd').map(({ id }) => id)).toEqual([1, 2]);
     expect(pairs(back(60_000), 'ssd')).toEqual([]);
-    expect(pairs(back(3_600_000), 'ssd').sort()).toEqual(['1 to 3', '2 to 3']);
+    // In the second case, the clock was ahead when the ring changed.
+    for (const nowMs of [3_600_000, -3_600_000])
+      expect(pairs(back(nowMs), 'ssd').sort()).toEqual(['1 to 3', '2 to 3']);
   });
 
   test('leaves its shards to a node that has not reported its disks since a rebuild', () => {

@@ -4,6 +4,7 @@
 //   1. At most `uses` machines use a token. Each may repeat its request, until its node has started or the
 //      token has expired or was revoked.
 //   2. An allocated node id is higher than every id that was allocated before or is known to the cluster.
+//   3. A token that was created while the clock was ahead ends when the clock is corrected.
 
 import {
   JOIN_TOKEN_TTL_MS_MAX,
@@ -17,6 +18,7 @@ import { invalidRequest } from '../../../contracts/s3-errors.ts';
 import { sumOf } from '../../../base/core/amounts.ts';
 import { NODE_ID_MAX } from '../../../base/core/ids.ts';
 import { DAY_MS } from '../../../base/platform/clock.ts';
+import { isFutureStamp } from '../../../base/core/time-stamps.ts';
 
 const KEPT_AFTER_EXPIRY_MS = 7 * DAY_MS;
 /** The caller computes the expiry time with its own clock. */
@@ -43,7 +45,7 @@ export interface ClusterFacts {
 export function stateOf(token: StoredJoinToken, nowMs: number): TokenState {
   if (token.revokedMs !== undefined) return 'revoked';
   if (isUsedUp(token)) return 'used';
-  return nowMs >= token.expiresMs ? 'expired' : 'open';
+  return nowMs >= token.expiresMs || isFutureStamp(token.createdMs, nowMs) ? 'expired' : 'open';
 }
 
 export function claimsOf({ claim, laterClaims = [] }: StoredJoinToken): readonly JoinClaim[] {
@@ -52,7 +54,10 @@ export function claimsOf({ claim, laterClaims = [] }: StoredJoinToken): readonly
 
 /** Returns `record` itself if there is nothing to remove. */
 export function withoutOldTokens(record: JoinTokensRecord, nowMs: number): JoinTokensRecord {
-  const tokens = record.tokens.filter(({ expiresMs }) => nowMs < expiresMs + KEPT_AFTER_EXPIRY_MS);
+  const tokens = record.tokens.filter(
+    ({ createdMs, expiresMs }) =>
+      nowMs < expiresMs + KEPT_AFTER_EXPIRY_MS && !isFutureStamp(createdMs, nowMs),
+  );
   return tokens.length === record.tokens.length ? record : { ...record, tokens };
 }
 
@@ -123,6 +128,8 @@ function requireUsable(
     const user = `node ${last.node} (${last.host}) at ${timeText(last.claimedMs)}`;
     throw invalidRequest(`the token was already used${times} by ${user}. ${CREATE_ANOTHER}`);
   }
+  if (isFutureStamp(token.createdMs, nowMs))
+    throw invalidRequest(`the token was created while a clock was ahead. ${CREATE_ANOTHER}`);
   if (nowMs >= expiresMs)
     throw invalidRequest(`the token expired at ${timeText(expiresMs)}. ${CREATE_ANOTHER}`);
 }

@@ -134,6 +134,18 @@ describe('the record of the tokens', () => {
     expect(withoutOldTokens(claimed, 8 * DAY_MS)).toEqual({ ...EMPTY, lastNodeId: 4 });
   });
 
+  test('refuses and forgets a token that was created while the clock was ahead', () => {
+    const record = withToken(EMPTY, {
+      id: 'a',
+      digest: 'd',
+      createdMs: 365 * DAY_MS,
+      expiresMs: 366 * DAY_MS,
+    });
+    expect(() => withClaim(record, applicant, facts)).toThrow(/clock was ahead/);
+    expect(stateOf(record.tokens[0]!, 5)).toBe('expired');
+    expect(withoutOldTokens(record, 5)).toEqual(EMPTY);
+  });
+
   test('refuses an expiry in the past or more than a week ahead', () => {
     for (const expiresMs of [DAY_MS, 9 * DAY_MS])
       expect(() => withToken(EMPTY, { id: 'a', digest: 'd', createdMs: DAY_MS, expiresMs })).toThrow(
