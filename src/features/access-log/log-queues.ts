@@ -35,6 +35,8 @@ export interface LogQueuesOptions extends Runtime {
 
 interface Batch extends LogBatch {
   readonly lines: number;
+  /** On the monotonic clock. */
+  readonly sealedMs: number;
 }
 
 /** The lines of one bucket for one target and prefix. */
@@ -139,9 +141,10 @@ export class LogQueues {
   #seal(queue: Queue): void {
     const { source, logging, open } = queue;
     if (open.length === 0) return;
-    const createdMs = this.#options.clock.nowMs();
+    const { clock } = this.#options;
+    const times = { createdMs: clock.nowMs(), sealedMs: clock.monotonicMs() };
     const body = Buffer.from(open.join(''));
-    queue.batches.push({ source, logging, createdMs, unique: this.#newId(), body, lines: open.length });
+    queue.batches.push({ source, logging, ...times, unique: this.#newId(), body, lines: open.length });
     this.#openBytes -= queue.openBytes;
     queue.open = [];
     queue.openBytes = 0;
@@ -161,8 +164,8 @@ export class LogQueues {
       while (queue.batches.length > 0) await this.#limiter.run(() => this.#deliverOldest(queue));
     } catch (error) {
       this.#noteFailure(queue, error);
-      const expiredMs = this.#options.clock.nowMs() - RETRY_FOR_MS;
-      while ((queue.batches[0]?.createdMs ?? Infinity) <= expiredMs) this.#dropOldest(queue);
+      const expiredMs = this.#options.clock.monotonicMs() - RETRY_FOR_MS;
+      while ((queue.batches[0]?.sealedMs ?? Infinity) <= expiredMs) this.#dropOldest(queue);
     }
   }
 

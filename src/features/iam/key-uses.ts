@@ -18,6 +18,7 @@ import { isAuthenticated } from '../../s3/service/access/bus-callers.ts';
 import { mapHandlers, type OperationTable } from '../../s3/service/handler.ts';
 import { recordKind } from '../../metadata/records/record-kind.ts';
 import type { RecordTable } from '../../metadata/tables/record-table.ts';
+import { isFutureStamp } from '../../base/core/time-stamps.ts';
 
 const STORE_DELAY_MS = 10 * 60_000;
 /** The request is the ARN of the key. */
@@ -92,7 +93,7 @@ export class KeyUses {
     );
     // A node forgets a use after it has stored it, so the record is read last.
     const stored = new Map(Object.entries((await table.read(keyUseGroupOf(id)))?.uses ?? {}));
-    return [...ofPeers, stored.get(id)].reduce(later, own);
+    return [...ofPeers, stored.get(id)].reduce((one, other) => this.#later(one, other), own);
   }
 
   stop(): void {
@@ -139,14 +140,17 @@ export class KeyUses {
       if (this.#stopping.signal.aborted || !isFinalized()) return;
       await this.#parts.table.change(group, (before) => {
         const uses = new Map(Object.entries(before?.uses ?? {}).filter(([id]) => arnOfKey(id) !== undefined));
-        for (const [, id, use] of entries) uses.set(id, later(uses.get(id), use) ?? use);
+        for (const [, id, use] of entries) uses.set(id, this.#later(uses.get(id), use) ?? use);
         return { v: 1, uses: Object.fromEntries(uses) };
       });
       for (const [arn, , use] of entries) if (this.#recent.get(arn) === use) this.#recent.delete(arn);
     }
   }
-}
 
-function later(one: KeyUse | undefined, other: KeyUse | undefined): KeyUse | undefined {
-  return (other?.atMs ?? 0) > (one?.atMs ?? 0) ? other : one;
+  /** A use that is dated in the future counts only if there is no other. */
+  #later(one: KeyUse | undefined, other: KeyUse | undefined): KeyUse | undefined {
+    if (one === undefined || other === undefined) return one ?? other;
+    const [first, last] = other.atMs > one.atMs ? [one, other] : [other, one];
+    return isFutureStamp(last.atMs, this.#parts.clock.nowMs()) ? first : last;
+  }
 }

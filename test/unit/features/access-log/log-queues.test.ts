@@ -7,6 +7,7 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { TestClock } from '../../../support/test-clock.ts';
+import { DAY_MS } from '../../../../src/base/platform/clock.ts';
 
 const ACCOUNT = '123456789012';
 const OTHER_ACCOUNT = '999999999999';
@@ -35,7 +36,10 @@ test('a target that keeps refusing costs bounded memory, for an hour, and no lin
     add(ACCOUNT);
     if (line % 200 === 0) add(OTHER_ACCOUNT);
   }
+  // A jump of the clock does not end the hour.
+  clock.nowMs = () => clock.monotonicMs() + 365 * DAY_MS;
   await clock.advance(55 * 60_000);
+  delete clock.nowMs;
   expect(delivered).toBe(5000);
   expect(await dropped()).toBeGreaterThanOrEqual(900);
   expect(await dropped()).toBeLessThan(950);

@@ -5,6 +5,7 @@ import { keyUseGroupOf } from '../../../../src/contracts/iam.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { KeyUses } from '../../../../src/features/iam/key-uses.ts';
 import { TestClock } from '../../../support/test-clock.ts';
+import { DAY_MS } from '../../../../src/base/platform/clock.ts';
 
 const ACCOUNT = '111122223333';
 const PERIOD_MS = 600_000;
@@ -90,4 +91,16 @@ test('a write drops the keys of its group that no longer exist', async () => {
   one.request();
   await clock.advance(PERIOD_MS);
   expect(records.get(group).uses).toEqual({ KEY: { atMs: 1000, service: 's3' } });
+});
+
+test('a use that was stored while the clock was ahead does not hide later ones', async () => {
+  const { one, two, clock } = twoNodes();
+  clock.nowMs = () => 365 * DAY_MS;
+  one.request();
+  await clock.advance(PERIOD_MS);
+  delete clock.nowMs;
+  two.request();
+  expect(await one.lastMs()).toBe(1000 + PERIOD_MS);
+  await clock.advance(PERIOD_MS);
+  expect(await one.lastMs()).toBe(1000 + PERIOD_MS);
 });
