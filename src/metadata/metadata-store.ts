@@ -25,4 +25,5 @@ export type MetadataStore = Pick<
   | 'enqueueRepair'
   | 'reached'
   | 'viewedBucket'
+  | 'writePosition'
 >;

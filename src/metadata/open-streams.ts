@@ -6,6 +6,7 @@
 // would hide the loss. It does not use a stream that went back in time (recovery/rollback-check.ts).
 
 import type { BusConnection } from '../net/bus/connection.ts';
+import { predecessorOf } from './recovery/stream-lineage.ts';
 import {
   isJetStreamRejection,
   REPLICAS_REQUIRED,
@@ -102,7 +103,13 @@ export async function openStreams(options: StreamsOptions, admin: StreamAdmin, v
   const parts = { log: unjudgedLog(options), view, logger };
   const replicas = replicasOf(options);
   const check = plan && new RollbackCheck({ ...parts, plan, connection, admin, replicas, clock });
-  if (peers !== undefined) answerPeers(connection, self, () => storedDataOf(view, holdsShards, check));
+  // The answers go on after the view is closed, so they must not read its rows.
+  const [{ stream }, predecessor] = [view, predecessorOf(view)];
+  const stored = (): StoredData => ({
+    ...storedDataOf(view, holdsShards, check),
+    ...(view.stream === stream && predecessor),
+  });
+  if (peers !== undefined) answerPeers(connection, self, stored);
   // A backup that was made during the step to three members resumes that step, however long ago it ended.
   const mayBeBackup = plan?.isOriginal === false && view.stream !== '';
   try {

@@ -24,6 +24,7 @@ import { CompleteHistory } from './space/complete-history.ts';
 import type { Disclosures } from './log/disclosures.ts';
 import type { PeerProof } from './log/peer-proof.ts';
 import type { ReplicaWatch } from './log/replica-watch.ts';
+import { VERSION_5 } from '../contracts/cluster-version.ts';
 import { StreamMessages } from './log/stream-messages.ts';
 import { VersionKeeper } from './tables/version-keeper.ts';
 import { ViewFollower, type FollowerParts } from './recovery/view-follower.ts';
@@ -309,6 +310,14 @@ export class StreamMetadata {
     if (!trust.fenced) await comparison.compareQuietly();
     while (view.unusable !== undefined && !trust.fenced && !signal.aborted)
       await clock.sleep(REPLACEMENT_LOOK_MS, signal);
+  }
+
+  /** The field `at` of an embedded record that is written now; undefined before cluster version 5. */
+  get writePosition(): readonly [streamMs: number, position: number] | undefined {
+    const { view, feed } = this.#parts;
+    const streamMs = Date.parse(view.stream);
+    if (this.members.clusterVersion < VERSION_5 || Number.isNaN(streamMs)) return undefined;
+    return [streamMs, feed.position];
   }
 
   /** Code that reads the stream itself calls this before it acts on a message. */

@@ -88,7 +88,7 @@ export function put(key: string, record: ObjectRecord, indices?: readonly number
 }
 
 export function rebuild(completesUploads = false, asked = NODES): Promise<RebuildReport> {
-  return rebuildMetadata({ seals, view, nodes: new Set(asked), completesUploads });
+  return rebuildMetadata({ seals, view, nodes: new Set(asked), completesUploads, nowMs: Date.now() });
 }
 
 export const recordOf = (subject) => {
@@ -103,13 +103,16 @@ export function etagOf(key: string, bucketId = 'b1'): string | undefined {
 export const COPIED_MS = 100_000_000;
 
 /** What a copy has: made of a view of its own. */
-export async function copyOf(records: readonly (readonly [string, Buffer])[]): Promise<VerifiedBackup> {
+export async function copyOf(
+  records: readonly (readonly [string, Buffer])[],
+  { stream = 'the lost stream', takenMs = COPIED_MS } = {},
+): Promise<VerifiedBackup> {
   const source = await View.open({
     directory: join(directory, 'source'),
     clock: systemClock,
     logger: silentLogger,
   });
-  await source.adopt('the lost stream');
+  await source.adopt(stream);
   const known: readonly (readonly [string, Buffer])[] = [
     [bucketSubject(BUCKET.name), encodeRecord({ ...BUCKET, settings: { tags: [{ Key: 'a', Value: 'b' }] } })],
     ...NODES.map(
@@ -128,7 +131,7 @@ export async function copyOf(records: readonly (readonly [string, Buffer])[]): P
   const snapshot = source.snapshot();
   const pace = (): Promise<void> => Promise.resolve();
   const shelf = new BackupDirectory(join(directory, 'copies'), systemFiles);
-  const { path } = await shelf.add({ snapshot, node: NODES[0]!, takenMs: COPIED_MS, pace });
+  const { path } = await shelf.add({ snapshot, node: NODES[0]!, takenMs, pace });
   snapshot.close();
   await source.close();
   return verifyBackup(path);

@@ -26,7 +26,7 @@ import type { StoreKeys } from '../../storage/data-directory/node-keys.ts';
 import { readLayoutCopy } from '../layout/layout-copy.ts';
 import { gather, pausedLayout, type ScanReport, type StoppedNode } from './shard-metadata.ts';
 
-export interface CompletionPlan extends Omit<LaterWritesPlan, 'seals' | 'view'> {
+export interface CompletionPlan extends Omit<LaterWritesPlan, 'seals' | 'view' | 'nowMs'> {
   readonly node: StoppedNode;
   readonly keys: StoreKeys;
   /** Fetches the exported records of the other nodes. */
@@ -56,7 +56,11 @@ export async function completeView(
     const view = await View.open({ directory: made, clock, logger });
     const { applied } = view.position;
     let isChanged = false as boolean;
-    const report = await completeCopy(plan, view, join(working, 'seals')).finally(() => {
+    const report = await completeCopy(
+      { ...plan, nowMs: clock.nowMs() },
+      view,
+      join(working, 'seals'),
+    ).finally(() => {
       isChanged = view.position.applied > applied;
       return view.close();
     });
@@ -72,7 +76,7 @@ export async function completeView(
 }
 
 async function completeCopy(
-  plan: CompletionPlan,
+  plan: CompletionPlan & Pick<LaterWritesPlan, 'nowMs'>,
   view: View,
   working: string,
 ): Promise<CompletionReport | undefined> {

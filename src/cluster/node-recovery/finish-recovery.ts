@@ -7,6 +7,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { natsNodes, storageNodes, type Config } from '../../contracts/config/config.ts';
+import { predecessorOf } from '../../metadata/recovery/stream-lineage.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
@@ -29,7 +30,9 @@ import { describeCompletion, describeShardMetadata } from './rebuild-text.ts';
 import {
   askReport,
   askStream,
+  backupHolder,
   fetchFile,
+  offeredBackupState,
   serveOffer,
   type Offer,
   type OfferParts,
@@ -86,7 +89,7 @@ export async function finishRecovery(
   const request = await readRecoveryRequest(plan.directory);
   if (request === undefined) return undefined;
   // The request may come from an archive, and a node that was lost then may have returned since.
-  const without = runtime.clock.nowMs() < request.writtenMs + DAY_MS ? request.without : [];
+  const without = Math.abs(runtime.clock.nowMs() - request.writtenMs) < DAY_MS ? request.without : [];
   const recovery = new Recovery(plan, { ...request, without }, runtime);
   await recovery.run();
   return { hasLostNodes: without.length > 0, scannedDisks: await recovery.settleDisks() };
@@ -179,6 +182,8 @@ class Recovery {
     try {
       return {
         ...viewOriginOf(view),
+        ...predecessorOf(view),
+        ...(await offeredBackupState(directory)),
         ...(view.appliedMs !== undefined && { appliedMs: view.appliedMs }),
         ...{ completesUploads, ...(backup && { backup }) },
         ...(described && { described }),
@@ -337,10 +342,7 @@ class Recovery {
   async #rebuild(facts: StreamFacts | undefined): Promise<void> {
     const { connection, directory, self, keys } = this.#plan;
     await this.#tell('no node has a view, so this node rebuilds the metadata');
-    const rank = ({ backup }: PeerReport): number => Number(backup?.isChosen === true);
-    const [holder] = this.#reports
-      .filter(({ backup }) => backup !== undefined)
-      .toSorted((a, b) => rank(b) - rank(a) || (b.backup?.takenMs ?? 0) - (a.backup?.takenMs ?? 0));
+    const holder = backupHolder(this.#reports, this.#runtime.clock.nowMs());
     const target = { id: self, directory };
     const report = await rebuildView({
       ...{ nodes: [target], target, keys, completesUploads: this.#completesUploads, applies: true },

@@ -3,6 +3,8 @@
 
 import { open } from 'node:fs/promises';
 import type { BusConnection } from '../../net/bus/connection.ts';
+import { readBackupHeader } from '../../objects/recovery/backup-format.ts';
+import { latestFirst } from '../../metadata/recovery/history-order.ts';
 import { json, PeerEndpoint, plainText, rawBytes } from '../../net/bus/peer-endpoint.ts';
 import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
@@ -12,6 +14,7 @@ import {
   fields,
   flag,
   is,
+  list,
   text,
   type Check,
   type TypeOf,
@@ -29,6 +32,9 @@ import { RECOVERING, type NodeReport, type StreamFacts } from './recovery-rules.
 
 const CHUNK_TIMEOUT_MS = 20_000;
 
+/** The place of the offered backup in the history. Earlier releases send only its time. */
+const backupState = fields({ stream: text, applied: count, takenMs: count }, { supersedes: list(text) });
+
 const offerFields = fields(
   {
     stream: text,
@@ -42,7 +48,14 @@ const offerFields = fields(
     /** It has exported the records of its shards. */
     hasRecords: flag,
   },
-  { backup: backupFields, appliedMs: count, described: positionFields, foreignUntilMs: count },
+  {
+    backup: backupFields,
+    appliedMs: count,
+    described: positionFields,
+    foreignUntilMs: count,
+    continues: text,
+    backupState,
+  },
 );
 
 type SharedFile = 'backup' | 'records';
@@ -103,6 +116,24 @@ export async function askReport(connection: BusConnection, id: NodeId): Promise<
   return offer && { ...offer, id, state };
 }
 
+/** The part of an offer that places the backup which `recover` has kept for a rebuild. */
+export async function offeredBackupState(directory: DataDirectory): Promise<Pick<Offer, 'backupState'>> {
+  const header = await readBackupHeader(recoveryFile(directory, 'backup'));
+  if (header === undefined) return {};
+  const { stream, applied, takenMs, supersedes = [] } = header;
+  return { backupState: { stream, applied, takenMs, supersedes } };
+}
+
+/** The node with the backup that the operator has chosen, or else with the newest one. */
+export function backupHolder(reports: readonly PeerReport[], nowMs: number): PeerReport | undefined {
+  const holders = latestFirst(
+    reports.filter(({ backup }) => backup !== undefined),
+    (report) => report.backupState ?? { stream: '', applied: 0, ...report.backup },
+    nowMs,
+  );
+  return holders.find(({ backup }) => backup?.isChosen === true) ?? holders[0];
+}
+
 /** Undefined if there is no stream, or an empty one. Rejects if JetStream cannot tell. */
 export async function askStream(connection: BusConnection): Promise<StreamFacts | undefined> {
   const state = await (await StreamAdmin.open(connection)).state(METADATA_STREAM);
@@ -116,10 +147,13 @@ export async function askStream(connection: BusConnection): Promise<StreamFacts 
       : decode(note.message.payload);
   };
   const { created, lastSequence, startSequence, messages } = state;
-  // A restore that was interrupted has written at most its truncation note.
+  // A restore that was interrupted may have written its truncation note.
   if (messages === 0 || lastSequence <= (startSequence ?? 0)) return undefined;
   const truncatedTo = (await read(TRUNCATION_SUBJECT, decodeTruncation)) ?? 0;
   const continues = (await read(SUCCESSION_SUBJECT, decodeSuccession))?.from;
+  // It may also have written the note of a provisional recovery.
+  if (continues === undefined && startSequence !== undefined && lastSequence <= startSequence + 1)
+    return undefined;
   return { created, lastSequence, startSequence, continues, truncatedTo };
 }
 

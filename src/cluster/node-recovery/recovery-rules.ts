@@ -24,6 +24,8 @@ export interface NodeReport {
   readonly isFenced?: boolean;
   /** Its view is of a stream that continues an earlier one. */
   readonly isRestored?: boolean;
+  /** That earlier stream. Earlier releases do not report it. */
+  readonly continues?: string | undefined;
   /** It was recovered with --rebuild. */
   readonly isRebuild?: boolean;
   /** See `RecoveryRequest`. */
@@ -108,9 +110,12 @@ function judgeDisks(
   const { created, lastSequence } = stream;
   const intact = reports.filter((node) => follows(node, stream) && !node.isDamaged);
   if (!intact.some(({ applied }) => applied >= Math.max(1, stream.truncatedTo))) return undefined;
-  const ahead = reports.filter(({ described: seen }) =>
-    seen?.stream === created ? seen.applied > lastSequence : (seen?.stream ?? '') > created,
-  );
+  const ahead = reports.filter(({ described: seen, stream: followed }) => {
+    if (seen === undefined || seen.stream === stream.continues) return false;
+    if (seen.stream === created) return seen.applied > lastSequence;
+    // A node that has yet to follow a restored stream has disks of earlier ones, whatever their dates are.
+    return seen.stream > created && (followed === created || stream.continues === undefined);
+  });
   if (ahead.length > 0)
     return {
       kind: 'discard-stream',
@@ -155,10 +160,12 @@ function follows(node: NodeReport, { created, lastSequence }: StreamFacts): bool
 
 /**
  * Whether the view has changes that the stream lacks. The times of streams are in UTC, and compare as text.
+ * They count only if neither stream was restored from the other.
  */
 function isAhead(node: NodeReport, stream: StreamFacts): boolean {
   if (node.stream === stream.created) return node.applied > stream.lastSequence;
-  const isLater = /^\d/.test(node.stream) && node.stream > stream.created;
+  const isDatedLater = /^\d/.test(node.stream) && node.stream > stream.created;
+  const isLater = node.continues === stream.created || (isDatedLater && node.stream !== stream.continues);
   return isLater || node.applied >= (stream.startSequence ?? 0);
 }
 
@@ -210,7 +217,11 @@ function judgeStream(stream: StreamFacts, views: readonly NodeReport[]): Recover
     following.length === 0 && node.stream === stream.created && node.isFenced === true;
   const ahead = views.filter((node) => isAhead(node, stream) || isOtherHistory(node));
   if (ahead.length > 0) {
-    if (latestHistory([...following, ...ahead])?.some((node) => ahead.includes(node)) !== true)
+    if (
+      latestHistory([...following.map((node) => ({ ...node, continues: stream.continues })), ...ahead])?.some(
+        (node) => ahead.includes(node),
+      ) !== true
+    )
       return conflict([...following, ...ahead]);
     return {
       kind: 'discard-stream',
@@ -225,14 +236,16 @@ function judgeStream(stream: StreamFacts, views: readonly NodeReport[]): Recover
 
 /**
  * The views of the newest stream. Undefined if that stream began empty beside an older one, because then each
- * may have objects that the other lacks.
+ * may have objects that the other lacks, or if only its date says that it is the newest.
  */
 function latestHistory(views: readonly NodeReport[]): readonly NodeReport[] | undefined {
-  const newest = views.reduce((most, { stream }) => (stream > most ? stream : most), '');
-  const latest = views.filter(({ stream }) => stream === newest);
-  return latest.length === views.length || latest.some(({ isRestored }) => isRestored === true)
-    ? latest
-    : undefined;
+  const last = views.filter(({ stream }) => !views.some(({ continues }) => continues === stream));
+  const newest = last.reduce((most, { stream }) => (stream > most ? stream : most), '');
+  const latest = last.filter(({ stream }) => stream === newest);
+  if (latest.length === last.length) return latest;
+  const furthest = Math.max(...last.map(({ applied }) => applied));
+  const isFurthest = latest.some(({ applied }) => applied === furthest);
+  return isFurthest && latest.some(({ isRestored }) => isRestored === true) ? latest : undefined;
 }
 
 function conflict(views: readonly NodeReport[]): RecoveryStep {

@@ -2,6 +2,7 @@
 
 import { stat } from 'node:fs/promises';
 import { selfDescription } from '../layout/config-conflicts.ts';
+import { latestFirst } from '../../metadata/recovery/history-order.ts';
 import { messageOf, systemCodeOf } from '../../base/core/errors.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
@@ -58,9 +59,8 @@ export async function bestBackup(
     if ((await ifExists(stat(earlier))) !== undefined)
       candidates.push(await firstWhole([{ path: earlier }], found));
   }
-  const [best] = candidates
-    .filter((one) => one !== undefined)
-    .sort((a, b) => b.summary.takenMs - a.summary.takenMs);
+  const usable = candidates.filter((one) => one !== undefined);
+  const [best] = latestFirst(usable, ({ summary }) => summary, review.runtime.clock.nowMs());
   if (best === undefined) return undefined;
   const { takenMs, records, applied } = best.summary;
   found.push(

@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
+import { latestFirst } from '../../metadata/recovery/history-order.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import { storeIdAt } from '../../storage/disks/disk-probe.ts';
 import {
@@ -44,9 +45,13 @@ export async function reviewDisks(review: Review): Promise<ReviewedDisks> {
   const { directory, found, steps, losses } = review;
   const own = await ownList(review);
   const disks = await findDisks(review, own);
-  const descriptions = disks
-    .flatMap(({ description }) => description ?? [])
-    .sort((a, b) => b.writtenMs - a.writtenMs);
+  const descriptions = latestFirst(
+    disks.flatMap(({ description }) => description ?? []),
+    ({ stream, position, writtenMs }) => ({ stream, applied: position, takenMs: writtenMs }),
+    review.runtime.clock.nowMs(),
+  );
+  // A held disk keeps the description of a history that the node has left.
+  descriptions.sort((a, b) => Number(a.held !== undefined) - Number(b.held !== undefined));
   const described = descriptions[0]?.disks;
   const list = mergedList(review, described && isNewer(described, own) ? described : own, disks);
   if (disks.length > 0 && !isDeepStrictEqual(list.disks, own?.disks))

@@ -7,6 +7,8 @@ import { existsSync } from 'node:fs';
 import { copyFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
+import { latestFirst } from '../../metadata/recovery/history-order.ts';
+import { viewOriginOf } from '../../metadata/recovery/stream-succession.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import { MIRROR_FILE } from '../disks/mirror/mirror-format.ts';
 import { inspectMirror, restoreMirror, type MirrorSummary } from '../disks/mirror/restore-mirror.ts';
@@ -57,7 +59,10 @@ function chooseLocally(
   mirror: FoundMirror | undefined,
 ): ReviewedView {
   const isUsable = view !== undefined && view.unusable === undefined;
-  if (mirror !== undefined && (!isUsable || (!mirror.isHeld && isBetter(mirror, view)))) {
+  if (
+    mirror !== undefined &&
+    (!isUsable || (!mirror.isHeld && isBetter(mirror, view, review.runtime.clock.nowMs())))
+  ) {
     planMirror(review, mirror);
     return { source: 'mirror', isDamaged: false };
   }
@@ -106,7 +111,7 @@ function planAside({ directory, runtime, steps }: Review): void {
 }
 
 async function bestMirror(
-  { keys, found }: Review,
+  { keys, found, runtime }: Review,
   { all, descriptions }: ReviewedDisks,
 ): Promise<FoundMirror | undefined> {
   let best: FoundMirror | undefined;
@@ -121,7 +126,8 @@ async function bestMirror(
       `a metadata mirror on disk ${id} up to change ${mirror.applied} of the stream of ${mirror.stream}${flawsOf(mirror, descriptions)}`,
     );
     const isHeld = descriptions.some(({ disk, held }) => disk === id && held !== undefined);
-    if (best === undefined || isBetter(mirror, best)) best = { ...mirror, path, isHeld };
+    if (best === undefined || isBetter(mirror, best, runtime.clock.nowMs()))
+      best = { ...mirror, path, isHeld };
   }
   return best;
 }
@@ -136,9 +142,14 @@ function flawsOf(mirror: MirrorSummary, descriptions: ReviewedDisks['description
   return flaws.length === 0 ? '' : ` (${flaws.join('; ')})`;
 }
 
-/** The name of a rebuilt view sorts after that of its stream, so no mirror undoes a rebuild. */
-function isBetter(mirror: MirrorSummary, other: Pick<FoundView, 'stream' | 'applied' | 'damage'>): boolean {
-  if (mirror.stream !== other.stream) return mirror.stream > other.stream;
+/** The name of a rebuilt view begins with that of its stream, or is no date. No mirror of it undoes a rebuild. */
+function isBetter(mirror: MirrorSummary, other: Omit<FoundView, 'fence'>, nowMs: number): boolean {
+  if (mirror.stream !== other.stream) {
+    const { stream } = viewOriginOf({ stream: other.stream, position: { applied: 0, safe: 0 } });
+    if (stream === mirror.stream || !/^\d/.test(stream)) return false;
+    const own = { stream, applied: other.applied, supersedes: [other.continues ?? ''] };
+    return latestFirst([own, mirror], (state) => state, nowMs)[0] === mirror;
+  }
   return mirror.applied > other.applied || (mirror.applied === other.applied && other.damage !== undefined);
 }
 

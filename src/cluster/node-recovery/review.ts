@@ -22,6 +22,8 @@ export interface FoundView {
   readonly stream: string;
   readonly applied: number;
   readonly fence: string;
+  /** The stream that its stream was restored from. */
+  readonly continues?: string | undefined;
   readonly damage?: string | undefined;
   readonly unusable?: string | undefined;
 }

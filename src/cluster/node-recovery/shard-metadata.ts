@@ -9,6 +9,7 @@ import { existsSync } from 'node:fs';
 import { readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
+import { latestFirst } from '../../metadata/recovery/history-order.ts';
 import { invalidConfig, isPredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import {
@@ -169,6 +170,7 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
       view,
       nodes,
       completesUploads,
+      nowMs: systemClock.nowMs(),
       wasFinalized,
       layout,
       stream,
@@ -205,7 +207,7 @@ function layoutOf({ applies, target: { directory }, copy }: RebuildSources): Clu
 
 /** The view has to count as ahead of a stream that still exists, so that no node follows that stream. */
 function streamNameOf({ copy, stream }: RebuildSources): string {
-  if (stream !== undefined && (copy === undefined || !isBeyond(copy.summary, stream)))
+  if (stream !== undefined && (copy === undefined || !isBeyond(copy.summary, stream, systemClock.nowMs())))
     return rebuiltStreamName({ stream: stream.created, applied: stream.lastSequence + 1 });
   return copy === undefined
     ? `sealed records, ${new Date(systemClock.nowMs()).toISOString()}`
@@ -244,7 +246,7 @@ export async function copiesOf(nodes: readonly StoppedNode[]): Promise<readonly 
   const found: BackupFile[] = [];
   for (const directory of directories)
     found.push(...(await new BackupDirectory(directory, systemFiles).copies()));
-  return found.sort((a, b) => b.takenMs - a.takenMs || b.applied - a.applied);
+  return latestFirst(found, (copy) => copy, systemClock.nowMs());
 }
 
 /** Fills `seals` from the disks of the local nodes and from the files of the others. */

@@ -18,7 +18,7 @@ const STEP_TIMEOUT_MS = 20_000;
 /** A read throws `metadata-unavailable` if the stream stops answering. */
 export function truncatedStream(
   connection: BusConnection,
-  { created, truncatedTo, lastSequence }: StreamFacts,
+  { created, truncatedTo, lastSequence, continues }: StreamFacts,
   { clock, random }: Runtime,
 ): TruncatedStream {
   const silent = (): Error => new PredastoreError('metadata-unavailable', 'the stream sent no messages');
@@ -49,5 +49,5 @@ export function truncatedStream(
       await session.close();
     }
   }
-  return { created, truncatedTo, lastSequence, read };
+  return { created, truncatedTo, lastSequence, continues, read };
 }

@@ -24,6 +24,7 @@ import type { TableParts } from '../tables/table-parts.ts';
 import { holderAt, holderPage, type BlobHolder, type HolderPage, type HolderQuery } from './blob-holders.ts';
 import { BlobReplacement, type Replacement, type ReplacementOutcome } from './blob-replacement.ts';
 import { recordAt, recordsAt, scanRecords, type ScannedRecord } from '../blobs/record-scan.ts';
+import { releaseDismissed } from '../blobs/dismissed-writes.ts';
 import { ViewBlobs } from '../blobs/view-blobs.ts';
 import { withBlobs } from '../records/record-codec.ts';
 
@@ -94,6 +95,11 @@ export class BlobLedger extends ViewBlobs {
   async replace(replacements: readonly Replacement[], stopping: AbortSignal): Promise<ReplacementOutcome> {
     const holdings = await runInSlices(this.holdings(replacements.map(({ replaces }) => replaces)));
     return new BlobReplacement(this.#parts, replacements).run([...holdings.keys()], stopping);
+  }
+
+  /** Lets the reclaimer delete the shards that a recovery has dismissed (dismissed-writes.ts). */
+  releaseDismissed(): Promise<void> {
+    return releaseDismissed(this.#parts.view);
   }
 
   /** Every record that names blobs, in pages (record-scan.ts). */

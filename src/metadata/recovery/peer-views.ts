@@ -26,6 +26,8 @@ const storedFields = fields(
     state: text,
     /** Its data directory is the one that it last served from, and not a copy. */
     isOriginal: flag,
+    /** The stream that its stream was restored from. */
+    continues: text,
   },
 );
 

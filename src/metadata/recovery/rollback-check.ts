@@ -58,7 +58,7 @@ export interface RollbackParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly replicas: number;
 }
 
-type Position = Pick<StoredData, 'stream' | 'applied' | 'appliedMs' | 'state'>;
+type Position = Pick<StoredData, 'stream' | 'applied' | 'appliedMs' | 'state' | 'continues'>;
 
 export class RollbackCheck {
   state: NodeState = 'starting';
@@ -198,13 +198,18 @@ export class RollbackCheck {
     return undefined;
   }
 
+  /** The dates count only if neither stream was restored from the other. */
+  async #isLaterStream({ stream, continues }: Position, { created }: StreamState): Promise<boolean> {
+    if (continues === created) return true;
+    return stream > created && (await successionIn(this.#parts))?.from !== stream;
+  }
+
   /** What shows that the stream lacks changes of a view at this position; undefined if nothing does. */
   async #lackOf(position: Position, stream: StreamState): Promise<string | undefined> {
     const { applied, appliedMs, state } = position;
     if (applied === 0) return undefined;
     if (position.stream !== stream.created) {
-      const isLater =
-        position.stream > stream.created && (await successionIn(this.#parts))?.from !== position.stream;
+      const isLater = await this.#isLaterStream(position, stream);
       return isLater ? `the view follows a later stream, created at ${position.stream}` : undefined;
     }
     if (applied > stream.lastSequence)

@@ -54,6 +54,11 @@ export class StreamLineage {
     return { stream, position: position.applied, ...(appliedMs !== undefined && { positionMs: appliedMs }) };
   }
 
+  /** The stream that this one was restored from. */
+  get continues(): string | undefined {
+    return predecessorOf(this.#parts.view).continues;
+  }
+
   /** Rejects while the stream does not answer. */
   async of(point: HistoryPoint): Promise<Lineage> {
     const { view, feed, log, connection, catchUp } = this.#parts;
@@ -75,6 +80,18 @@ export class StreamLineage {
     // Only a running server that hands all of its metadata over to a new cluster keeps the session epoch.
     const { sessionEpoch = view.stream } = succession;
     return sessionEpoch === view.stream ? 'restored' : 'included';
+  }
+}
+
+/** Names the stream that the stream of the view was restored from, if there is one and the view can tell. */
+export function predecessorOf(view: View): { readonly continues?: string } {
+  try {
+    const note = view.damage === undefined ? view.recordAt(SUCCESSION_SUBJECT) : undefined;
+    return note === undefined ? {} : { continues: decodeSuccession(note.record).from };
+  } catch (error) {
+    // The read has marked the view as damaged, which its owner reports.
+    if (view.damage === undefined) throw error;
+    return {};
   }
 }
 

@@ -9,7 +9,11 @@
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import { BackupDirectory, type BackupFile } from '../recovery/backup-directory.ts';
+import { isFutureStamp } from '../../base/core/time-stamps.ts';
+import { VERSION_5 } from '../../contracts/cluster-version.ts';
+import type { HistoryState } from '../../metadata/recovery/history-order.ts';
+import type { DeletionGate } from '../deletion-gate.ts';
+import { BackupDirectory, isIncluded, type BackupFile } from '../recovery/backup-directory.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files } from '../../base/platform/files.ts';
 import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
@@ -33,7 +37,8 @@ export interface BackupLimits {
 
 export interface BackupSources extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly self: NodeId;
-  readonly metadata: Pick<MetadataPlane, 'snapshot'>;
+  readonly metadata: Pick<MetadataPlane, 'snapshot' | 'lineage' | 'members'>;
+  readonly gate: Pick<DeletionGate, 'admit'>;
   /** The directory of the backups, usually on the same disk as the shards. */
   readonly directory: string;
   readonly files: Files;
@@ -69,6 +74,8 @@ export class MetadataBackups {
   readonly #pace: Throttle;
   readonly #gauges: Readonly<Record<'newest' | 'kept' | 'failing', GaugeMetric>>;
   readonly #failures: CounterMetric;
+  /** When the next backup is due, on the monotonic clock. */
+  #dueMs = -Infinity;
   #report: BackupReport = {
     running: false,
     kept: 0,
@@ -83,7 +90,7 @@ export class MetadataBackups {
     const { clock, metrics, directory, files } = sources;
     this.#sources = sources;
     this.#limits = limits;
-    this.#backupDirectory = new BackupDirectory(directory, files);
+    this.#backupDirectory = new BackupDirectory(directory, files, clock);
     this.#pace = new Throttle(clock, limits.bytesPerSecondMax);
     this.#gauges = {
       newest: metrics.gauge(
@@ -100,11 +107,25 @@ export class MetadataBackups {
   static async open(sources: BackupSources, limits: BackupLimits): Promise<MetadataBackups> {
     const copies = new MetadataBackups(sources, limits);
     try {
-      copies.#see(await copies.#backupDirectory.copies());
+      await copies.#resume();
     } catch (error) {
       sources.logger.warn('the metadata backups cannot be listed', { reason: messageOf(error) });
     }
     return copies;
+  }
+
+  /** A backup of another history, or with a date in the future, does not delay the next one. */
+  async #resume(): Promise<void> {
+    const { clock, metadata } = this.#sources;
+    const { point } = metadata.lineage;
+    const current = point && { stream: point.stream, applied: point.position };
+    const copies = await this.#backupDirectory.copies(current);
+    this.#see(copies);
+    const [newest] = copies;
+    if (newest === undefined || current === undefined || !isIncluded(newest, current)) return;
+    if (isFutureStamp(newest.takenMs, clock.nowMs())) return;
+    const ageMs = Math.max(0, clock.nowMs() - newest.takenMs);
+    this.#dueMs = clock.monotonicMs() + this.#limits.intervalMs - ageMs;
   }
 
   get report(): BackupReport {
@@ -117,15 +138,13 @@ export class MetadataBackups {
     // All nodes may have started together with a backup due. Spread those backups, but over a short period
     // only.
     const soonestMs = Math.min(FIRST_AFTER_MS, intervalMs) + share * Math.min(intervalMs, FIRST_SPREAD_MS);
-    return this.#report.newestMs === 0 ? soonestMs : Math.max(soonestMs, this.restMs());
+    return Math.max(soonestMs, this.restMs());
   }
 
   restMs(): number {
     const { intervalMs } = this.#limits;
     if (this.#report.held !== '') return Math.min(intervalMs, RETRY_MS);
-    const restMs = this.#report.newestMs + intervalMs - this.#sources.clock.nowMs();
-    // A clock adjustment must neither lengthen the wait nor cause continuous backups.
-    return Math.min(intervalMs, Math.max(0, restMs));
+    return Math.max(0, this.#dueMs - this.#sources.clock.monotonicMs());
   }
 
   async pass(stopping: AbortSignal): Promise<void> {
@@ -142,10 +161,13 @@ export class MetadataBackups {
   }
 
   async #copy(stopping: AbortSignal): Promise<void> {
-    const { metadata, clock, self, directory, files, logger } = this.#sources;
+    const { metadata, clock, self, directory, files, logger, gate } = this.#sources;
+    const { keep, intervalMs } = this.#limits;
     await files.mkdir(directory);
     await this.#requireSpace();
     const snapshot = await metadata.snapshot();
+    const [takenMs, beganMs] = [clock.nowMs(), clock.monotonicMs()];
+    const current = { stream: snapshot.state.stream, applied: snapshot.state.position.applied };
     let unseen = 0;
     const pace = async (bytes: number): Promise<void> => {
       unseen += bytes;
@@ -160,15 +182,28 @@ export class MetadataBackups {
       const { applied, records, bytes } = await this.#backupDirectory.add({
         snapshot,
         node: self,
-        takenMs: clock.nowMs(),
+        takenMs,
+        supersedes: await this.#supersededBy(current),
         pace,
       });
       logger.info('metadata backup finished', { applied, records, bytes });
     } finally {
       snapshot.close();
     }
-    await this.#backupDirectory.prune(this.#limits.keep);
-    this.#see(await this.#backupDirectory.copies());
+    this.#dueMs = beganMs + intervalMs;
+    if (gate.admit('backups') === undefined) await this.#backupDirectory.pruneAdditions(keep, current);
+    else await this.#backupDirectory.prune(keep, current);
+    this.#see(await this.#backupDirectory.copies(current));
+  }
+
+  async #supersededBy(current: HistoryState): Promise<readonly string[]> {
+    const { members, lineage } = this.#sources.metadata;
+    if (members.clusterVersion < VERSION_5) return [];
+    const { continues } = lineage;
+    return this.#backupDirectory.supersededBy({
+      ...current,
+      supersedes: continues === undefined ? [] : [continues],
+    });
   }
 
   async #requireSpace(): Promise<void> {

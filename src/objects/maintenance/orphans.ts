@@ -327,6 +327,7 @@ export class Orphans {
 
   async #collectDue(): Promise<void> {
     const { clock, metadata } = this.#context;
+    if (this.#context.gate.admit('orphans') !== undefined) await metadata.blobs.releaseDismissed();
     const due = [...this.#suspects.values()].filter(
       ({ sinceMs }) => clock.monotonicMs() - sinceMs >= this.#graceMs,
     );

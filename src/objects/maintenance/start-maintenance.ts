@@ -57,7 +57,7 @@ export async function startMaintenance(parts: MaintenanceParts, runtime: Runtime
   const { objects: objectStore, multipart } = stores;
   const place = { self: objects.self, directory: parts.copiesDirectory, files: systemFiles };
   const copies = await MetadataBackups.open(
-    { ...place, metadata, clock, logger, metrics },
+    { ...place, gate: context.gate, metadata, clock, logger, metrics },
     {
       ...config.maintenance.copies,
       freeMin: config.watermark.fullFraction,

@@ -4,7 +4,7 @@
 // A backup is a gzip stream of frames. Lengths are big-endian:
 //   kind (1 byte) ‖ subject length (2) ‖ payload length (4) ‖ subject ‖ payload
 //
-//   1 head      JSON { "v", "node", "stream", "applied", "takenMs" }; the first frame, exactly once
+//   1 head      JSON { "v", "node", "stream", "applied", "takenMs", "supersedes" }; the first frame only
 //   2 record    the subject and payload of a message of the metadata stream
 //   3 replaced  16 bytes: the id of a write that no record referenced any more
 //   4 end       JSON { "records", "replaced", "sha256" }, covering all earlier frames; the last frame
@@ -20,7 +20,7 @@ import { createHash, type Hash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip, createGzip } from 'node:zlib';
-import { checked, count, fields, is, text, type Check } from '../../contracts/stored-fields.ts';
+import { checked, count, fields, is, list, text, type Check } from '../../contracts/stored-fields.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import { writeIdBytes, type NodeId, type WriteId } from '../../base/core/ids.ts';
 import { METADATA_RECORD_BYTES_MAX } from '../../base/core/limits.ts';
@@ -39,6 +39,8 @@ export interface BackupHeader {
   readonly applied: number;
   /** Milliseconds since 1970. */
   readonly takenMs: number;
+  /** See history-order.ts. It is written from cluster version 5 on, unless it is empty. */
+  readonly supersedes?: readonly string[] | undefined;
 }
 
 export interface BackupSummary extends BackupHeader {
@@ -61,7 +63,7 @@ const SUBJECT_BYTES_MAX = 4_096;
 /** Metadata is repetitive text, so the fastest level achieves most of the compression. */
 const GZIP_LEVEL = 1;
 
-export interface BackupJob {
+export interface BackupJob extends Pick<BackupHeader, 'supersedes'> {
   readonly snapshot: ViewSnapshot;
   readonly node: NodeId;
   /** Milliseconds since 1970. */
@@ -141,7 +143,7 @@ async function writeCompressed(file: OpenFile, chunks: AsyncIterable<Buffer>): P
  * Groups frames into chunks. It reads LMDB for about a millisecond at a time, and then yields the event loop.
  */
 async function* chunksOf(
-  { snapshot, node, takenMs, pace }: BackupJob,
+  { snapshot, node, takenMs, supersedes = [], pace }: BackupJob,
   counts: { records: number; replaced: number },
 ): AsyncGenerator<Buffer> {
   const hash = createHash('sha256');
@@ -152,6 +154,7 @@ async function* chunksOf(
     stream,
     applied: position.applied,
     takenMs,
+    ...(supersedes.length > 0 && { supersedes }),
   };
   let waiting: Buffer[] = [];
   let waitingBytes = 0;
@@ -207,13 +210,27 @@ function frame(kind: number, subject: string, payload: Uint8Array): Buffer {
  * possibly only at the end.
  */
 export async function* readBackup(path: string): AsyncGenerator<BackupItem, BackupSummary> {
+  return yield* readUncompressedBackup(decompressed(path), path);
+}
+
+/** Reads only the beginning of the file. Undefined if that is unusable; `readBackup` then says why. */
+export async function readBackupHeader(path: string): Promise<BackupHeader | undefined> {
+  try {
+    for await (const { payload } of frames(decompressed(path))) return headIn(payload);
+    return undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+async function* decompressed(path: string): AsyncGenerator<Buffer> {
   const source = createReadStream(path);
   const plain = createGunzip();
-  // Forward file errors to the decompressor, whose errors the loop below receives.
+  // Forward file errors to the decompressor, whose errors the caller receives.
   source.on('error', (error) => plain.destroy(error));
   source.pipe(plain);
   try {
-    return yield* readUncompressedBackup(plain as AsyncIterable<Buffer>, path);
+    yield* plain as AsyncIterable<Buffer>;
   } finally {
     source.destroy();
     plain.destroy();
@@ -247,7 +264,7 @@ async function* itemsOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<BackupIte
     hash.update(bytes);
     if (head === undefined) {
       demand(kind === HEAD, 'it has no header frame');
-      head = checked(copyHead, JSON.parse(payload.toString('utf8')), 'head');
+      head = headIn(payload);
     } else if (kind === RECORD) {
       counts.records += 1;
       yield { kind: 'record', subject, payload };
@@ -262,8 +279,15 @@ async function* itemsOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<BackupIte
 }
 
 const version: Check<1 | 2> = is((value) => value === 1 || value === 2);
-const copyHead = fields({ v: version, node, stream: text, applied: count, takenMs: count }, {});
+const copyHead = fields(
+  { v: version, node, stream: text, applied: count, takenMs: count },
+  { supersedes: list(text) },
+);
 const copyEnd = fields({ records: count, replaced: count, sha256: text }, {});
+
+function headIn(payload: Buffer): BackupHeader {
+  return checked(copyHead, JSON.parse(payload.toString('utf8')), 'head');
+}
 
 function checkEnd(
   payload: Buffer,

@@ -147,10 +147,15 @@ export class EmbeddedRecordTable {
     return Array.from(this.#tables.reencodings.getRange({ start, end }), ({ value }) => queuedBlob(value));
   }
 
+  /** The id of a write, and the ids of its re-encoded copies. */
+  copiesOf(origin: WriteId): readonly WriteId[] {
+    return [origin, ...this.reencodingsOf(origin).map(({ write }) => write)];
+  }
+
   /** The record in the shards of a write, or else in those of a re-encoded copy. */
   embeddedIn(origin: WriteId): EmbeddedRecord | undefined {
     const { groups, seals } = this.#tables;
-    for (const write of [origin, ...this.reencodingsOf(origin).map((copy) => copy.write)].map(writeIdBytes)) {
+    for (const write of this.copiesOf(origin).map(writeIdBytes)) {
       const group = groups.getBinary(write);
       const seal = group && seals.getBinary(Buffer.concat([group, write]));
       if (seal !== undefined) return decodeEmbeddedRecord(seal);

@@ -54,6 +54,22 @@ export class FoundBlobs {
       : 'short';
   }
 
+  /** Whether a shard is absent that a scanned node should have. */
+  lacksShard({ blobs }: WithBlobs): boolean {
+    const copies = blobs.map((blob) => this.#bestCopy(blob));
+    return copies.some((copy) => this.#present(copy).length < countedShards(copy).length);
+  }
+
+  isOnNode({ blobs }: WithBlobs, node: NodeId): boolean {
+    const copies = blobs.flatMap((blob) => this.#copies(blob));
+    return copies.some(({ write }) => [...this.#seals.holders(write).values()].flat().includes(node));
+  }
+
+  /** The blobs and their re-encoded copies, with every shard where it was found. */
+  allCopies({ blobs }: WithBlobs): readonly BlobRecord[] {
+    return blobs.flatMap((blob) => this.#copies(blob)).map((copy) => this.#relocate(copy));
+  }
+
   /** The record with every shard where it was found. */
   relocated<T extends WithBlobs>(record: T): T {
     return { ...record, blobs: record.blobs.map((blob) => this.#relocate(this.#bestCopy(blob))) };

@@ -13,11 +13,11 @@
 // Invariants:
 //   1. No record of the view is dropped because its shards are missing.
 //   2. A write is added only if the shards that were found are enough to read it.
-//   3. Nothing is queued for deletion. What is left out or replaced waits for the operator, as an orphan.
+//   3. No shard becomes due for deletion. What is left out or replaced waits for the operator.
 
 import { isDeepStrictEqual } from 'node:util';
 import type { BucketRecord, ObjectRecord, PartRecord } from '../../contracts/records.ts';
-import { NULL_VERSION, writerOf, writeTimeMs, type NodeId, type WriteId } from '../../base/core/ids.ts';
+import { NULL_VERSION, writeTimeMs, type NodeId, type WriteId } from '../../base/core/ids.ts';
 import {
   decoded,
   decodeNode,
@@ -42,11 +42,9 @@ import { FoundBlobs } from './found-blobs.ts';
 import { rebuildMetadata, type BaseView, type RebuildReport } from './metadata-rebuild.ts';
 import { NameList, type NamedKeys } from './name-list.ts';
 import { SnapshotLoader } from './snapshot-loader.ts';
-import { CLOCK_SLACK_MS } from './stream-replay.ts';
 import { ViewFiller } from './view-filler.ts';
+import { CLOCK_SLACK_MS, WriteOrder } from './write-order.ts';
 
-/** An upload is taken to be at least this fast. */
-const UPLOAD_BYTES_PER_MS = 32;
 /** A node that was not scanned proves no shard. */
 const EVERY_NODE = { has: (): boolean => true };
 
@@ -55,6 +53,7 @@ export interface LaterWritesPlan {
   /** It follows no stream while it is changed. */
   readonly view: View;
   readonly completesUploads: boolean;
+  readonly nowMs: number;
   /** Writes that began before this time may be of a history that the view never had. Zero: there are none. */
   readonly foreignUntilMs: number;
   /** The stream was intact and ended with the view, so no other write was committed. */
@@ -86,13 +85,13 @@ export interface LaterWritesReport extends RebuildReport {
 type Group = readonly FoundEmbeddedRecord[];
 
 export async function addLaterWrites(plan: LaterWritesPlan): Promise<LaterWritesReport> {
-  const { seals, view, completesUploads } = plan;
+  const { seals, view, completesUploads, nowMs } = plan;
   seals.flush();
   const blobs = new FoundBlobs(seals, EVERY_NODE);
   const base = new LaterWrites(plan);
   const { applied } = view.position;
   const relocated = await relocateRecords(plan, blobs);
-  const report = await rebuildMetadata({ seals, view, nodes: EVERY_NODE, completesUploads, base });
+  const report = await rebuildMetadata({ seals, view, nodes: EVERY_NODE, completesUploads, nowMs, base });
   // Snapshots that were taken after the position are lost, and their numbers must not be used again.
   if (view.position.applied > applied) await new SnapshotLoader(view, new ViewFiller(view)).finish([]);
   const { appliedMs, overwritten } = base;
@@ -134,6 +133,7 @@ async function relocateRecords({ view, unscanned }: LaterWritesPlan, blobs: Foun
 class LaterWrites implements BaseView {
   readonly applied: number;
   readonly appliedMs: number;
+  readonly order: WriteOrder;
   readonly overwritten = new NameList();
   readonly #plan: LaterWritesPlan;
   readonly #buckets: readonly BucketRecord[];
@@ -145,7 +145,14 @@ class LaterWrites implements BaseView {
     this.#plan = plan;
     this.#buckets = view.decoded.buckets.list().map(({ record }) => record);
     this.applied = view.position.applied;
-    this.appliedMs = Math.floor(view.appliedMs ?? this.#newestKnownMs());
+    this.order = new WriteOrder(seals, plan.nowMs, {
+      stream: view.stream,
+      applied: this.applied,
+      timeMs: view.appliedMs,
+      startedAt: (node) => decoded(view.recordAt(nodeSubject(node)), decodeNode)?.record.startedAt,
+      knows: (write) => this.#isKnown(write),
+    });
+    this.appliedMs = this.order.sourceMs;
     for (const group of seals.groups()) {
       const known = group.filter(({ write }) => this.#isKnown(write));
       if (known.length === group.length) continue;
@@ -159,9 +166,9 @@ class LaterWrites implements BaseView {
     return this.#unknown.get(write) === true;
   }
 
-  knowsVersioning({ id }: EmbeddedBucket, write: WriteId): boolean {
+  knowsVersioning({ id }: EmbeddedBucket, found: FoundEmbeddedRecord): boolean {
     const isVersioned = this.#buckets.some((bucket) => bucket.id === id && bucket.versioning !== undefined);
-    return isVersioned && writeTimeMs(write) <= this.appliedMs;
+    return isVersioned && !this.order.isAfterSource(found) && writeTimeMs(found.write) <= this.appliedMs;
   }
 
   /** What has become of the unknown writes. Call it after the rebuild. */
@@ -170,14 +177,14 @@ class LaterWrites implements BaseView {
     const [added, open, leftOut] = [new NameList(), new NameList(), new NameList()];
     let hasOrphans = false;
     for (const group of seals.groups()) {
-      hasOrphans ||= group.some(({ write }) => !this.#isInView(write));
+      hasOrphans ||= group.some(({ write }) => !this.#isInView(write) || this.#isLeftOut(write));
       const unknown = group.filter(({ write }) => this.#unknown.has(write));
       const sealed = unknown[0]?.sealed;
       if (sealed === undefined) continue;
       const { bucket, key, upload } = sealed;
       const name = this.#nameOf(sealed);
       const isOpen = upload !== undefined && view.recordAt(uploadSubject(bucket, upload, key)) !== undefined;
-      if (!unknown.some(({ write }) => this.#isInView(write))) {
+      if (unknown.every(({ write }) => this.#isLeftOut(write))) {
         if (unknown.some((found) => blobs.isReadable(found.sealed.record))) leftOut.add(name);
       } else if (isOpen) open.add(`${name}?uploadId=${upload}`);
       else added.add(name);
@@ -189,47 +196,48 @@ class LaterWrites implements BaseView {
     return `${this.#buckets.find(({ id }) => id === bucket)?.name ?? home?.name ?? bucket}/${key}`;
   }
 
-  #copiesOf(origin: WriteId): readonly WriteId[] {
-    return [origin, ...this.#plan.seals.reencodingsOf(origin).map(({ write }) => write)];
+  #isLeftOut(origin: WriteId): boolean {
+    const { seals, view } = this.#plan;
+    const isNamed = (write: WriteId): boolean => view.blobs.stateOf(write) === 'named';
+    return this.#unknown.has(origin) && !seals.copiesOf(origin).some(isNamed);
   }
 
   #isInView(origin: WriteId): boolean {
-    return this.#copiesOf(origin).some((write) => this.#plan.view.blobs.stateOf(write) !== 'unknown');
+    return this.#plan.seals
+      .copiesOf(origin)
+      .some((write) => this.#plan.view.blobs.stateOf(write) !== 'unknown');
   }
 
   /** No view goes further than this one, so a write that another view knows is not later either. */
   #isKnown(origin: WriteId): boolean {
     const { seals } = this.#plan;
-    return this.#isInView(origin) || this.#copiesOf(origin).some((write) => seals.isKnownElsewhere(write));
+    return this.#isInView(origin) || seals.copiesOf(origin).some((write) => seals.isKnownElsewhere(write));
   }
 
-  /** A lower bound of the time of a view that does not record it. */
-  #newestKnownMs(): number {
-    const { seals, view } = this.#plan;
-    let newestMs = Date.parse(view.stream) || 0;
-    for (const group of seals.groups())
-      for (const { write } of group)
-        if (this.#isKnown(write)) newestMs = Math.max(newestMs, writeTimeMs(write));
-    return newestMs;
+  #isSelected(found: FoundEmbeddedRecord, known: Group): boolean {
+    const { sealed } = found;
+    const isAfter = !this.#plan.isViewComplete && this.order.isAfterSource(found);
+    const isForeign = this.#isForeign(found);
+    if (!isAfter && !isForeign && !this.#mayBeUnfinished(found)) return false;
+    if (!isAfter && sealed.in !== undefined && this.#wasBucketDeleted(sealed.in, isForeign)) return false;
+    if (sealed.upload !== undefined) return !this.#hadUploadEnded(sealed, known, isForeign || isAfter);
+    return !this.#isVersionTaken(sealed) && (isAfter || !this.#wasOvertaken(found, sealed.record, known));
   }
 
-  #isSelected({ write, sealed }: FoundEmbeddedRecord, known: Group): boolean {
-    const isForeign = writeTimeMs(write) < this.#plan.foreignUntilMs;
-    if (!isForeign && !this.#mayBeUnfinished(write, sealed.record.size)) return false;
-    if (sealed.in !== undefined && this.#wasBucketDeleted(sealed.in, isForeign)) return false;
-    if (sealed.upload !== undefined) return !this.#hadUploadEnded(sealed, known, isForeign);
-    return !this.#isVersionTaken(sealed) && !this.#wasOvertaken({ write, sealed }, known);
+  /** A wrong clock may have dated the write, or the end of the other history. */
+  #isForeign({ write, sealed: { at } }: FoundEmbeddedRecord): boolean {
+    const { foreignUntilMs, view } = this.#plan;
+    if (foreignUntilMs === 0) return false;
+    if (at !== undefined && at[0] !== Date.parse(view.stream)) return true;
+    return writeTimeMs(write) < foreignUntilMs || this.order.isFuture(writeTimeMs(write));
   }
 
   /** Whether the write may have been committed after the position. */
-  #mayBeUnfinished(write: WriteId, sizeBytes: number): boolean {
-    const { view, isViewComplete } = this.#plan;
-    const beganMs = writeTimeMs(write);
-    if (isViewComplete) return false;
-    if (beganMs > this.appliedMs) return true;
-    const writer = decoded(view.recordAt(nodeSubject(writerOf(write))), decodeNode)?.record;
-    if (writer !== undefined && beganMs < Date.parse(writer.startedAt)) return false;
-    return beganMs + sizeBytes / UPLOAD_BYTES_PER_MS + CLOCK_SLACK_MS > this.appliedMs;
+  #mayBeUnfinished(found: FoundEmbeddedRecord): boolean {
+    const { order, appliedMs } = this;
+    const beganMs = writeTimeMs(found.write);
+    if (this.#plan.isViewComplete || (order.isFuture(beganMs) && order.isBeforeSource(found))) return false;
+    return beganMs > appliedMs || !(order.precedesStart(found.write) || order.isOverdue(found));
   }
 
   /** A bucket takes the name of one in the view only if it was created after the position. */
@@ -240,10 +248,10 @@ class LaterWrites implements BaseView {
     return !isForeign && Date.parse(created) + CLOCK_SLACK_MS < this.appliedMs;
   }
 
-  #hadUploadEnded({ bucket, upload, key, of }: EmbeddedPart, known: Group, isForeign: boolean): boolean {
+  #hadUploadEnded({ bucket, upload, key, of }: EmbeddedPart, known: Group, ignoresDate: boolean): boolean {
     if (this.#plan.view.recordAt(uploadSubject(bucket, upload, key)) !== undefined) return false;
     if (known.length > 0) return true;
-    return !isForeign && of !== undefined && Date.parse(of.initiated) + CLOCK_SLACK_MS < this.appliedMs;
+    return !ignoresDate && of !== undefined && Date.parse(of.initiated) + CLOCK_SLACK_MS < this.appliedMs;
   }
 
   /**
@@ -260,9 +268,8 @@ class LaterWrites implements BaseView {
   }
 
   /** The later write counts even if it has been deleted or renamed. */
-  #wasOvertaken({ write, sealed }: { write: WriteId; sealed: EmbeddedObject }, known: Group): boolean {
-    const beganMs = writeTimeMs(write);
-    if (beganMs > this.appliedMs || versionName(sealed.record) !== NULL_VERSION) return false;
-    return known.some((other) => writeTimeMs(other.write) > beganMs);
+  #wasOvertaken(found: FoundEmbeddedRecord, record: ObjectRecord, known: Group): boolean {
+    if (writeTimeMs(found.write) > this.appliedMs || versionName(record) !== NULL_VERSION) return false;
+    return known.some((other) => this.order.compare(other, found) > 0);
   }
 }

@@ -20,8 +20,8 @@
 //   - Writes after the backup are added by the rules above. If both the backed-up object and a newer write of
 //     its key are readable, the newer one wins and the key is reported: either the older one was replaced in
 //     the last minutes, or the newer one never committed.
-//   - A write that began before the backup and is not in it was in progress or never committed. It is added
-//     if it is the newest of its key, and reported.
+//   - A write that began before the backup and is not in it is left out if it had ended (write-fates.ts).
+//     Otherwise it is added if it is the newest of its key. Both are reported.
 //   - An upload that began before the backup and is not open in it had already ended.
 //   - The snapshots of the backup keep their contents (snapshot-loader.ts).
 //
@@ -33,10 +33,11 @@
 //   R1. The rebuild writes only to a view that was empty, or to a copy of the view that it starts from.
 //   R2. Everything that is not restored is counted in the report, by reason.
 //   R3. A guessed upload never replaces or hides a certain record, or another guess. It stays open instead.
+//   R4. The view remembers the writes that were deleted, replaced or left out (dismissed-writes.ts).
 
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
-import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
+import { VERSION_4 } from '../../contracts/cluster-version.ts';
 import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import { createHash } from 'node:crypto';
 import { assert } from '../../base/core/assert.ts';
@@ -69,6 +70,7 @@ import {
   versionName,
   versionSubject,
 } from '../../metadata/subjects.ts';
+import { dismissWrites } from '../../metadata/blobs/dismissed-writes.ts';
 import { scanParts, type UploadAddress } from '../../metadata/view/upload-listing.ts';
 import type { View } from '../../metadata/view/view.ts';
 import { assembledObject } from '../multipart/assembled-object.ts';
@@ -78,8 +80,10 @@ import { BackupLoader, type VerifiedBackup } from './backup-loader.ts';
 import { FoundBlobs, type ScannedNodes } from './found-blobs.ts';
 import { NameList, type NamedKeys } from './name-list.ts';
 import type { SnapshotsReport } from './snapshot-loader.ts';
-import { CLOCK_SLACK_MS, StreamReplay, type TruncatedStream } from './stream-replay.ts';
+import { StreamReplay, type TruncatedStream } from './stream-replay.ts';
 import { ViewFiller } from './view-filler.ts';
+import { WriteFates } from './write-fates.ts';
+import { CLOCK_SLACK_MS, positionDifference, withAscendingIds, type WriteOrder } from './write-order.ts';
 
 /** What a view that is not empty decides for the rebuild. */
 export interface BaseView {
@@ -87,9 +91,10 @@ export interface BaseView {
   readonly applied: number;
   /** Receives the keys at which a newer write replaces an object that is still readable. */
   readonly overwritten: NameList;
+  readonly order: WriteOrder;
   isLater(write: WriteId): boolean;
   /** Whether its versioning state is newer than the one that this write has embedded. */
-  knowsVersioning(bucket: EmbeddedBucket, write: WriteId): boolean;
+  knowsVersioning(bucket: EmbeddedBucket, found: FoundEmbeddedRecord): boolean;
 }
 
 export interface RebuildPlan {
@@ -104,6 +109,8 @@ export interface RebuildPlan {
   readonly nodes: ScannedNodes;
   /** If true, uploads with consecutive parts from 1 become objects. Otherwise they are reopened. */
   readonly completesUploads: boolean;
+  /** A date after this time was made by a wrong clock. */
+  readonly nowMs: number;
   /** The disks show that the cluster was finalized. Default false. */
   readonly wasFinalized?: boolean;
   /** Replaces the cluster record of the backup. */
@@ -140,6 +147,11 @@ export interface RebuildReport {
   readonly reassembled: NamedKeys;
   /** Keys whose last append could not be joined with the bytes before it. They are older, or absent. */
   readonly incomplete: NamedKeys;
+  /**
+   * Keys with a later write that has left shards, and is neither restored nor replaced: too few shards are
+   * left, its bucket or upload is gone, or a wrong clock has dated it. It may have failed or been deleted.
+   */
+  readonly lost: NamedKeys;
   /** Present if a truncated stream was found. The counts above do not include its changes. */
   readonly replayed?: ReplayReport;
   /** Present if a backup was used. */
@@ -155,7 +167,7 @@ export interface ReplayReport {
 }
 
 /** Names are `bucket/key`. */
-export interface BackupRestoreReport extends BackupFile, Pick<BackupHeader, 'node' | 'stream'> {
+export interface BackupRestoreReport extends BackupFile, Pick<BackupHeader, 'node'> {
   /** Keys of the backup that were left out because their shards are gone and no newer write exists. */
   readonly deleted: NamedKeys;
   /** Keys of the backup whose shards are gone and that a newer write has replaced. */
@@ -169,6 +181,8 @@ export interface BackupRestoreReport extends BackupFile, Pick<BackupHeader, 'nod
   readonly undecided: NamedKeys;
   /** Objects that were added although their write began before the backup, which does not contain them. */
   readonly early: NamedKeys;
+  /** Keys with a readable write from before the backup that is left out: it failed, or had been deleted. */
+  readonly leftOut: NamedKeys;
   /** Objects that are empty or share their blobs, so that shards cannot show whether they were deleted. */
   readonly unproven: NamedKeys;
   /** Ids of KMS keys that were pending deletion, and are disabled instead. */
@@ -179,7 +193,15 @@ export interface BackupRestoreReport extends BackupFile, Pick<BackupHeader, 'nod
 type Counts = Record<
   Exclude<
     keyof RebuildReport,
-    'copied' | 'guessed' | 'reopened' | 'leftOpen' | 'contested' | 'reassembled' | 'incomplete' | 'replayed'
+    | 'copied'
+    | 'guessed'
+    | 'reopened'
+    | 'leftOpen'
+    | 'contested'
+    | 'reassembled'
+    | 'incomplete'
+    | 'lost'
+    | 'replayed'
   >,
   number
 >;
@@ -205,6 +227,7 @@ class MetadataRebuild {
     nameless: 0,
     partial: 0,
   };
+  readonly #fates: WriteFates;
   readonly #filler: ViewFiller;
   readonly #copied: BackupLoader | undefined;
   readonly #undecided: NameList;
@@ -226,6 +249,7 @@ class MetadataRebuild {
     const { copy, view, nodes } = plan;
     this.#undecided = plan.base?.overwritten ?? new NameList();
     this.#blobs = new FoundBlobs(plan.seals, nodes);
+    this.#fates = new WriteFates(plan, this.#blobs);
     this.#filler = new ViewFiller(view);
     const parts = { view, filler: this.#filler, blobs: this.#blobs, asked: nodes };
     this.#copied = copy && new BackupLoader({ ...parts, copy });
@@ -234,10 +258,11 @@ class MetadataRebuild {
   async run(): Promise<RebuildReport> {
     // The version in a backup replaces this one, so that a later one is still refused.
     if (this.#plan.wasFinalized === true)
-      await this.#filler.put(VERSION_SUBJECT, encodeRecord({ v: 1, version: CLUSTER_VERSION }));
+      await this.#filler.put(VERSION_SUBJECT, encodeRecord({ v: 1, version: VERSION_4 }));
     const { stream, copy, layout } = this.#plan;
-    this.#replay = stream && (await StreamReplay.open(stream, copy?.summary, this.#newestWriteMs()));
+    this.#replay = stream && (await StreamReplay.open(stream, copy?.summary, this.#plan));
     await this.#copied?.load();
+    if (copy !== undefined) this.#fates.findEnded(copy);
     if (layout !== undefined) await this.#filler.put(CLUSTER_SUBJECT, encodeRecord(layout));
     const deleted = await this.#restoreBuckets();
     await this.#restoreWrites();
@@ -258,13 +283,6 @@ class MetadataRebuild {
     }
   }
 
-  #newestWriteMs(): number {
-    let newestMs = 0;
-    for (const group of this.#plan.seals.groups())
-      for (const { write } of group) newestMs = Math.max(newestMs, writeTimeMs(write));
-    return newestMs;
-  }
-
   async #replayStream({ lastSequence }: TruncatedStream): Promise<ReplayReport> {
     const uncommitted = new NameList();
     const changes = await this.#replay?.apply(this.#plan.view, this.#filler);
@@ -278,9 +296,10 @@ class MetadataRebuild {
   }
 
   /** Call it after the replay. */
-  #isUncommitted({ write, sealed }: FoundEmbeddedRecord): boolean {
+  #isUncommitted(found: FoundEmbeddedRecord): boolean {
+    const { write, sealed } = found;
     if (sealed.upload !== undefined || !this.#blobs.isReadable(sealed.record)) return false;
-    if (this.#replay?.covers(writeTimeMs(write)) === true) return !this.#isKnown(write);
+    if (this.#replay?.covers(found) === true) return !this.#fates.isKnown(write);
     if (this.#replay?.hasKey(sealed.bucket, sealed.key) !== true) return false;
     const current = this.#recordAt(objectSubject(sealed.bucket, sealed.key), decodeObject);
     const isNamed = this.#plan.view.blobs.stateOf(write) === 'named';
@@ -293,8 +312,9 @@ class MetadataRebuild {
 
   async #report(): Promise<RebuildReport> {
     const { copy } = this.#plan;
-    await this.#filler.keepReleased(this.#plan.base?.applied ?? 0);
-    const counts = { ...this.#counts, ...this.#guesses };
+    const counts = { ...this.#counts, ...this.#guesses, lost: this.#fates.findLost(this.#replay) };
+    const released = await this.#filler.takeReleased(this.#plan.base?.applied ?? 0);
+    await dismissWrites(this.#plan.view, this.#fates.dismissed(released, this.#buckets));
     if (this.#copied === undefined || copy === undefined) return counts;
     const { path, summary } = copy;
     const { node, takenMs, stream, applied, records } = summary;
@@ -314,6 +334,7 @@ class MetadataRebuild {
       replacedSince,
       droppedVersions,
       droppedParts,
+      leftOut: this.#fates.leftOut,
     };
     return { ...counts, copied: { ...copied, ...told, snapshots: this.#copied.snapshots.report() } };
   }
@@ -331,7 +352,7 @@ class MetadataRebuild {
         before?.id === id ? { ...before, ...versioningOf(sealed) } : { ...sealed, id, state: 'active' };
       await this.#filler.put(bucketSubject(bucket.name), encodeRecord(bucket));
       if (before === undefined) this.#counts.buckets += 1;
-      else if (before.id !== id && before.created < sealed.created) deleted.push(before);
+      else if (before.id !== id) deleted.push(before);
     }
     const named = new Set([...this.#buckets.values()].map(({ name }) => name));
     for (const bucket of [...known.filter(({ name }) => !named.has(name)), ...deleted])
@@ -340,47 +361,37 @@ class MetadataRebuild {
     return deleted;
   }
 
-  /** Whether the backup or the view already says what became of this write, or of a re-encoded copy of it. */
-  #isKnown(origin: WriteId): boolean {
-    const { copy, view, seals, base } = this.#plan;
-    if (base?.isLater(origin) === false) return true;
-    const writes = [origin, ...seals.reencodingsOf(origin).map(({ write }) => write)];
-    return writes.some(
-      (write) => copy?.replaced.has(write) === true || view.blobs.stateOf(write) !== 'unknown',
-    );
-  }
-
-  /** Whether this time precedes the backup. Always false without a backup. */
-  #precedesCopy(timeMs: number, slackMs: number): boolean {
-    const { copy } = this.#plan;
-    return copy !== undefined && timeMs < copy.summary.takenMs - slackMs;
-  }
-
-  /** Whether the bucket predates the backup and is not in the view, which means that it had been deleted. */
-  #wasBucketBefore({ id, created }: EmbeddedBucket & { readonly id: string }): boolean {
-    const known = this.#plan.view.decoded.buckets.list().some(({ record }) => record.id === id);
-    return !known && this.#precedesCopy(Date.parse(created), CLOCK_SLACK_MS);
-  }
-
-  /** A name belongs to the bucket that was made last: an earlier one of the same name had been deleted. */
+  /** A name belongs to the bucket that was written last: an earlier one of the same name had been deleted. */
   #nameBuckets(): void {
-    const byName = new Map<string, { readonly writtenMs: number; readonly bucket: EmbeddedBucket }>();
+    const byName = new Map<
+      string,
+      { readonly found: FoundEmbeddedRecord; readonly bucket: EmbeddedBucket }
+    >();
     for (const group of this.#plan.seals.groups()) {
-      for (const { write, sealed } of group) {
-        if (sealed.in === undefined || this.#isKnown(write) || !this.#blobs.isReadable(sealed.record))
+      for (const found of group) {
+        const { in: bucket, record } = found.sealed;
+        if (bucket === undefined || this.#fates.isKnown(found.write) || !this.#blobs.isReadable(record))
           continue;
-        if (this.#wasBucketBefore(sealed.in) || this.#plan.base?.knowsVersioning(sealed.in, write)) continue;
-        const known = byName.get(sealed.in.name);
-        const writtenMs = writeTimeMs(write);
-        if (known === undefined || isNewer({ writtenMs, bucket: sealed.in }, known))
-          byName.set(sealed.in.name, { writtenMs, bucket: sealed.in });
+        if (this.#fates.wasBucketBefore(bucket, found) || this.#plan.base?.knowsVersioning(bucket, found))
+          continue;
+        const known = byName.get(bucket.name);
+        if (known === undefined || this.#hasNewerBucket(found, known.found))
+          byName.set(bucket.name, { found, bucket });
       }
     }
     for (const { bucket } of byName.values()) this.#buckets.set(bucket.id, bucket);
   }
 
+  #hasNewerBucket(one: FoundEmbeddedRecord, other: FoundEmbeddedRecord): boolean {
+    const [created = '', otherCreated = ''] = [one, other].map(({ sealed }) => sealed.in?.created);
+    const order = this.#fates.order.compare(one, other);
+    // Two signs that agree overrule the dates of the buckets.
+    const isOrderCertain = order * positionDifference(one, other) > 0;
+    return created === otherCreated || isOrderCertain ? order >= 0 : created > otherCreated;
+  }
+
   async #restoreGroup(group: readonly FoundEmbeddedRecord[]): Promise<void> {
-    const news = group.filter(({ write }) => !this.#isKnown(write));
+    const news = group.filter(({ write }) => !this.#fates.isKnown(write));
     const readable = news.filter(({ sealed }) => this.#blobs.isReadable(sealed.record));
     this.#counts.unreadable += news.length - readable.length;
     const [first] = group;
@@ -393,7 +404,7 @@ class MetadataRebuild {
     }
     this.#counts.partial += readable.filter(({ sealed }) => sealed.left !== undefined).length;
     if (upload !== undefined) return this.#restoreUpload(bucket, key, upload, readable);
-    const uncovered = news.filter(({ write }) => this.#replay?.covers(writeTimeMs(write)) !== true);
+    const uncovered = news.filter((found) => this.#replay?.covers(found) !== true);
     const current = this.#recordAt(objectSubject(bucket, key), decodeObject);
     const { written, outcome } = reassemble({
       candidates: uncovered.flatMap(objectOf),
@@ -411,7 +422,7 @@ class MetadataRebuild {
     const current = this.#recordAt(objectSubject(bucketId, key), decodeObject);
     const archivedNull = this.#recordAt(nullSubject, decodeObject);
     const known = [current, archivedNull].filter((record) => record !== undefined);
-    const records = [...known, ...written].sort(byAge);
+    const records = this.#fates.order.sorted(known, written, byAge);
     const isVersioned = records.some(({ versionId }) => versionId !== undefined);
     const lastNull = records.findLast((record) => versionName(record) === NULL_VERSION);
     // Without versions every write is named `null`, and the last one counts.
@@ -421,8 +432,9 @@ class MetadataRebuild {
       this.#noteGuesses(bucketId, key, { known, written, kept });
     if (isVersioned && lastNull !== undefined && !known.includes(lastNull))
       await this.#filler.remove(nullSubject);
-    const head = kept.pop();
-    for (const record of kept) {
+    const versions = withAscendingIds(kept, new Set(written));
+    const head = versions.pop();
+    for (const record of versions) {
       if (record === archivedNull) continue;
       const subject = versionSubject(bucketId, versionName(record), key);
       await this.#filler.put(subject, encodeObject(this.#blobs.relocated(record)));
@@ -446,7 +458,7 @@ class MetadataRebuild {
       this.#guesses.contested.add(this.#nameOf(bucketId, key));
     if (this.#copied === undefined) return;
     for (const { blobs } of kept.filter((record) => !known.includes(record))) {
-      if (blobs.every((blob) => this.#precedesCopy(writeTimeMs(originOf(blob)), 0)))
+      if (blobs.every((blob) => this.#fates.precedesCopy(writeTimeMs(originOf(blob)), 0)))
         this.#early.add(this.#copied.nameOf(bucketId, key));
     }
   }
@@ -465,7 +477,7 @@ class MetadataRebuild {
       this.#counts.replaced += seals.length;
       return;
     }
-    const parts = newestParts([...before, ...seals.flatMap(partOf)]);
+    const parts = lastParts(this.#fates.order.sorted(before, seals.flatMap(partOf), byTime));
     if (parts.length === 0) return;
     this.#counts.replaced += before.length + seals.length - parts.length;
     const upload = open ?? uploadOf(seals) ?? this.#plainUpload(bucketId, key, uploadId, seals);
@@ -505,7 +517,7 @@ class MetadataRebuild {
       if (bucket === undefined || key === undefined || upload === undefined) continue;
       const isOpen = this.#plan.view.recordAt(uploadSubject(bucket, upload, key)) !== undefined;
       const counts = ({ write, sealed }: FoundEmbeddedRecord): boolean =>
-        (isOpen || !this.#isKnown(write)) && this.#blobs.isReadable(sealed.record);
+        (isOpen || !this.#fates.isKnown(write)) && this.#blobs.isReadable(sealed.record);
       const subject = objectSubject(bucket, key);
       if (group.some(counts)) this.#uploads.set(subject, [...(this.#uploads.get(subject) ?? []), upload]);
     }
@@ -568,15 +580,15 @@ class MetadataRebuild {
     const [first] = seals;
     const initiated = uploadOf(seals)?.initiated;
     if (first === undefined) return true;
+    if (seals.some((found) => this.#fates.order.isAfterSource(found))) return false;
     const begunMs = initiated === undefined ? writeTimeMs(first.write) : Date.parse(initiated);
-    return this.#precedesCopy(begunMs, CLOCK_SLACK_MS);
+    return this.#fates.precedesCopy(begunMs, CLOCK_SLACK_MS);
   }
 }
 
-/** Returns the newest part of each number, ordered by number. */
-function newestParts(parts: readonly PartRecord[]): readonly PartRecord[] {
-  const byAge = [...parts].sort((a, b) => (a.modified < b.modified ? -1 : 1));
-  const byNumber = new Map(byAge.map((part) => [part.number, part]));
+/** Returns the last part of each number, ordered by number. */
+function lastParts(parts: readonly PartRecord[]): readonly PartRecord[] {
+  const byNumber = new Map(parts.map((part) => [part.number, part]));
   return [...byNumber.values()].sort((a, b) => a.number - b.number);
 }
 
@@ -584,20 +596,13 @@ function versioningOf({ versioning }: EmbeddedBucket): Pick<BucketRecord, 'versi
   return versioning === undefined ? {} : { versioning };
 }
 
-function isNewer(
-  one: { readonly writtenMs: number; readonly bucket: EmbeddedBucket },
-  other: { readonly writtenMs: number; readonly bucket: EmbeddedBucket },
-): boolean {
-  const { created } = one.bucket;
-  if (created !== other.bucket.created) return created > other.bucket.created;
-  return one.writtenMs >= other.writtenMs;
+function byTime(a: { readonly modified: string }, b: { readonly modified: string }): number {
+  return Number(a.modified > b.modified) - Number(a.modified < b.modified);
 }
 
 /** Sorts objects from before versioning first, by write time, and then versions in version order. */
 function byAge(a: ObjectRecord, b: ObjectRecord): number {
-  const order = versionIdBytes(a.versionId).compare(versionIdBytes(b.versionId));
-  if (order !== 0 || a.modified === b.modified) return order;
-  return a.modified < b.modified ? -1 : 1;
+  return versionIdBytes(a.versionId).compare(versionIdBytes(b.versionId)) || byTime(a, b);
 }
 
 function objectOf({ sealed }: FoundEmbeddedRecord): readonly ObjectRecord[] {

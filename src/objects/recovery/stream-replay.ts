@@ -6,6 +6,8 @@
 //
 // Snapshots are not replayed, because a snapshot would hold the rebuilt state and not the one of its time.
 
+import { writeTimeMs } from '../../base/core/ids.ts';
+import { latestFirst } from '../../metadata/recovery/history-order.ts';
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import { decodeBucket, decoded, decodeObject, encodeObject } from '../../metadata/records/record-codec.ts';
 import {
@@ -20,23 +22,27 @@ import {
 import { newestVersion } from '../../metadata/view/version-listing.ts';
 import type { View } from '../../metadata/view/view.ts';
 import type { BackupSummary } from './backup-format.ts';
+import type { EmbeddedRecordTable, FoundEmbeddedRecord } from './embedded-record-table.ts';
 import type { ViewFiller } from './view-filler.ts';
+import { CLOCK_SLACK_MS } from './write-order.ts';
 
 export interface TruncatedStream {
   readonly created: string;
   /** The stream has the last message of every subject that changed after this sequence. */
   readonly truncatedTo: number;
   readonly lastSequence: number;
+  /** The stream that it was restored from. */
+  readonly continues?: string | undefined;
   /** The messages after `truncatedTo`, in order. It can be called again. */
   readonly read: () => AsyncIterable<TailMessage> | Iterable<TailMessage>;
 }
 
-/** Clocks of nodes differ by less. */
-export const CLOCK_SLACK_MS = 60_000;
-
-/** Whether the backup has changes that the stream lacks. The times of streams compare as text. */
-export function isBeyond(backup: BackupSummary, { created, lastSequence }: TruncatedStream): boolean {
-  return backup.stream === created ? backup.applied > lastSequence : backup.stream > created;
+/** Whether the backup has changes that the stream lacks. */
+export function isBeyond(backup: BackupSummary, stream: TruncatedStream, nowMs: number): boolean {
+  const { created, lastSequence, continues = '' } = stream;
+  if (backup.stream === created) return backup.applied > lastSequence;
+  const end = { stream: created, applied: lastSequence, supersedes: [continues] };
+  return latestFirst([end, { ...backup, takenMs: 0 }], (state) => state, nowMs)[0] !== end;
 }
 
 export class StreamReplay {
@@ -55,23 +61,39 @@ export class StreamReplay {
   }
 
   /**
-   * Undefined if the stream is outdated, as one from an archive is: the backup goes further, or a write began
-   * long after its last change.
+   * Undefined if the stream is outdated, as one from an archive is: the backup goes further, or a write
+   * does.
    */
   static async open(
     stream: TruncatedStream,
     backup: BackupSummary | undefined,
-    newestWriteMs: number,
+    { seals, nowMs }: { readonly seals: EmbeddedRecordTable; readonly nowMs: number },
   ): Promise<StreamReplay | undefined> {
-    if (backup !== undefined && isBeyond(backup, stream)) return undefined;
+    if (backup !== undefined && isBeyond(backup, stream, nowMs)) return undefined;
     const replay = new StreamReplay(stream, backup);
     for await (const message of stream.read()) replay.#note(message);
-    return newestWriteMs > replay.#lastMs + CLOCK_SLACK_MS ? undefined : replay;
+    for (const group of seals.groups())
+      if (group.some((found) => replay.#endsBefore(found))) return undefined;
+    return replay;
   }
 
-  /** Whether a write that began at this time is in the stream or the backup if it was committed. */
-  covers(beganMs: number): boolean {
-    return this.#after >= this.#stream.truncatedTo || beganMs > this.#firstMs + CLOCK_SLACK_MS;
+  #positionOf({ sealed: { at } }: FoundEmbeddedRecord): number | undefined {
+    return at?.[0] === Date.parse(this.#stream.created) ? at[1] : undefined;
+  }
+
+  #endsBefore(found: FoundEmbeddedRecord): boolean {
+    const position = this.#positionOf(found);
+    if (position !== undefined) return position > this.#stream.lastSequence;
+    return writeTimeMs(found.write) > this.#lastMs + CLOCK_SLACK_MS;
+  }
+
+  /** Whether the write is in the stream or the backup if it was committed. */
+  covers(found: FoundEmbeddedRecord): boolean {
+    const { truncatedTo } = this.#stream;
+    if (this.#after >= truncatedTo) return true;
+    const position = this.#positionOf(found);
+    if (position !== undefined) return position >= truncatedTo;
+    return writeTimeMs(found.write) > this.#firstMs + CLOCK_SLACK_MS;
   }
 
   hasKey(bucketId: string, key: string): boolean {

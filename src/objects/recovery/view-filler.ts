@@ -1,6 +1,7 @@
 // Writes records in batches to a view that follows no stream, and assigns their revisions. The metadata
 // rebuild uses it.
 
+import type { BlobRecord } from '../../contracts/records.ts';
 import { releasedAt } from '../../metadata/blobs/reclaim-queue.ts';
 import type { View } from '../../metadata/view/view.ts';
 
@@ -41,16 +42,15 @@ export class ViewFiller {
     await this.#apply([], Math.max(revision, this.#sequence));
   }
 
-  /**
-   * Takes the blobs that lost their last reference after `revision` out of the reclaim queue. Their shards
-   * stay until an operator confirms their deletion, because orphan collection is suspended after a restore.
-   */
-  async keepReleased(revision: number): Promise<void> {
+  /** Takes the blobs that lost their last reference after `revision` out of the reclaim queue. */
+  async takeReleased(revision: number): Promise<readonly BlobRecord[]> {
     const { reclaim } = this.#view;
     const queued = reclaim.dueEntries(Number.MAX_SAFE_INTEGER - 1, Infinity);
-    const ids = queued.filter((entry) => releasedAt(entry) > revision).map(({ id }) => id);
+    const released = queued.filter((entry) => releasedAt(entry) > revision);
+    const ids = released.map(({ id }) => id);
     for (let at = 0; at < ids.length; at += BATCH_MESSAGES)
       await reclaim.remove(ids.slice(at, at + BATCH_MESSAGES));
+    return released.map(({ blob }) => blob);
   }
 
   async #apply(messages: Parameters<View['apply']>[0]['messages'], applied: number): Promise<void> {

@@ -1,10 +1,10 @@
 // The embedded record: a copy of the write's metadata record that is stored, encrypted, with every shard, so
 // that metadata can be rebuilt from the shards alone.
 //
-//   object: { "bucket": <id>, "key", "record": <ObjectRecord>, "in": <EmbeddedBucket> }
-//   part:   { "bucket": <id>, "key", "upload", "record": <PartRecord>, "of": <UploadRecord>, "in" }
+//   object: { "bucket": <id>, "key", "record": <ObjectRecord>, "in": <EmbeddedBucket>, "at" }
+//   part:   { "bucket": <id>, "key", "upload", "record": <PartRecord>, "of": <UploadRecord>, "in", "at" }
 //
-// Shards written by earlier versions lack `in`, `of` and `left`. The record is written once, before the
+// Shards written by earlier versions lack `in`, `of`, `left` and `at`. The record is written once, before the
 // commit, so it does not reflect later changes (tags, ACL, copies, completion, deletion).
 //
 // Invariant: the record has at most SHARD_RECORD_BYTES_MAX bytes, whatever a client sends. Fields that do not
@@ -12,7 +12,16 @@
 // checksums, blobs, customer key) are never omitted.
 
 import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
-import { anyFields, checked, fields, list, text, type Fields } from '../../contracts/stored-fields.ts';
+import {
+  anyFields,
+  checked,
+  fields,
+  is,
+  list,
+  text,
+  type Check,
+  type Fields,
+} from '../../contracts/stored-fields.ts';
 import { SHARD_RECORD_BYTES_MAX } from '../../base/core/limits.ts';
 import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
@@ -22,11 +31,18 @@ import { usesAllDisks } from '../../storage/placement/blob-layout.ts';
 /** A bucket without its settings, which may be too large for an embedded record. */
 export type EmbeddedBucket = Omit<BucketRecord, 'settings' | 'state' | 'fork'>;
 
+type WritePosition = readonly [streamMs: number, position: number];
+
 interface SealedBase {
   /** Id of the bucket. */
   readonly bucket: string;
   readonly key: string;
   readonly in?: EmbeddedBucket;
+  /**
+   * The creation time of the metadata stream in milliseconds, and a position in it before the commit, at which
+   * the bucket and the upload existed. It is written from cluster version 5 on.
+   */
+  readonly at?: WritePosition | undefined;
   /**
    * The fields of `record` or `of` that were omitted for their size. The entry `of` means that all of `of`
    * was omitted.
@@ -95,17 +111,26 @@ function shed(record: ObjectRecord | PartRecord | UploadRecord, left: readonly s
   );
 }
 
+const position: Check<WritePosition> = is(
+  (value) => Array.isArray(value) && value.length === 2 && value.every(Number.isSafeInteger),
+);
 const seal = fields(
   { bucket: text, key: text, record: anyFields },
-  { upload: text, of: anyFields, in: anyFields, left: list(text) },
+  { upload: text, of: anyFields, in: anyFields, left: list(text), at: position },
 );
 
 /** Strictly checked. Throws `metadata-corrupt`. */
 export function decodeEmbeddedRecord(bytes: Uint8Array): EmbeddedRecord {
   try {
     const json = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString();
-    const { bucket, key, upload, record, of, in: home, left } = checked(seal, JSON.parse(json), 'seal');
-    const base = { bucket, key, ...(left && { left }), ...(home && { in: bucketIn(home) }) };
+    const { bucket, key, upload, record, of, in: home, left, at } = checked(seal, JSON.parse(json), 'seal');
+    const base = {
+      bucket,
+      key,
+      ...(left && { left }),
+      ...(at && { at }),
+      ...(home && { in: bucketIn(home) }),
+    };
     if (upload === undefined) return { ...base, record: inner(record, decodeObject) };
     const part = { ...base, upload, record: inner(record, decodePart) };
     return of === undefined ? part : { ...part, of: inner(of, decodeUpload) };

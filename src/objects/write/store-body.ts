@@ -8,7 +8,7 @@ import { writeBlob, type BlobWrite } from './write-blob.ts';
 import { encodeEmbeddedRecord, embeddedBucketOf, type EmbeddedRecord } from './embedded-record.ts';
 import type { BlobRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { DigestAlgorithm, IncomingBody } from '../../base/core/body.ts';
-import type { BlobContext } from '../object-context.ts';
+import type { ObjectContext } from '../object-context.ts';
 import type { ObjectLocator, WriteReport } from '../object-store.ts';
 import { hasFastReadOption } from '../../contracts/fast-reads.ts';
 
@@ -34,7 +34,7 @@ export interface StoredBody<R extends Described> extends Omit<WriteReport, 'miss
 
 /** The shards are durable when this resolves. The object exists only after the caller commits the record. */
 export async function storeBody<R extends Described>(
-  context: BlobContext,
+  context: ObjectContext,
   work: BodyToStore<R>,
 ): Promise<StoredBody<R>> {
   const { object, storageClass, body, signal, checksum, cipher, upload } = work;
@@ -45,15 +45,20 @@ export async function storeBody<R extends Described>(
     return { record: describe([], await drainEmpty(body, checksum)), nearFull: false };
   }
   const { bucket, key } = object;
+  const { metadata } = context;
+  // The caller has just found the upload open, and it may end while the part is sent.
+  const positionOfPart = upload && metadata.writePosition;
   const seal = (blob: BlobRecord, digests: VerifiedDigests): Uint8Array => {
     work.pending.begin(blob.write);
     const record = describe([blob], digests);
     const part = upload && { upload: upload.id, of: upload };
+    const hasBucket = metadata.viewedBucket(bucket.name)?.record.id === bucket.id;
     // The embedded record of a part includes its upload.
     return encodeEmbeddedRecord({
       bucket: bucket.id,
       key,
       in: embeddedBucketOf(bucket),
+      at: hasBucket ? (positionOfPart ?? metadata.writePosition) : undefined,
       record,
       ...part,
     } as EmbeddedRecord);

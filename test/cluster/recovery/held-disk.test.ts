@@ -82,6 +82,8 @@ test('a disk that is ahead of the restored data directory is held until the oper
   await forget('given up');
   await machine.predastore('orphans', 'start');
   await until(async () => (await machine.predastore('orphans')).stdout.includes('disk 2 is held'), WAIT_MS);
+  expect((await machine.predastore('status')).stdout).toContain('bucket/given%20up');
+  expect(await readFile(join(disk, 'description.json'), 'utf8')).not.toContain('given');
   expect((await machine.predastore('disk', 'drain', '2')).stderr).toContain(HOLD_REMEDY);
   await followRemedy(machine, 'status', 'is held, and nothing is deleted from it', ({ run }) =>
     run('predastore tasks start orphans --accept'),

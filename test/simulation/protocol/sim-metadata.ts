@@ -177,6 +177,7 @@ export class SimMetadata {
         if (view.names(write)) return 'named';
         return view.queue.has(write) ? 'queued' : 'unknown';
       },
+      releaseDismissed: async () => undefined,
       markOrphans: (writes) =>
         this.#ask(life, () => writes.forEach((write) => this.condemned.add(write)), 'commit'),
       revise: async (writes, change) => {

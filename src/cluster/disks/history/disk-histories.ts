@@ -11,7 +11,7 @@ import { messageOf } from '../../../base/core/errors.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';
 import { writeDescription, type DiskDescription } from './disk-description.ts';
-import { checkHistory, type HistoryCheckParts } from './history-check.ts';
+import { checkHistory, unknownKeysText, type HistoryCheckParts } from './history-check.ts';
 import type { NotedPositions } from './noted-positions.ts';
 
 const REASON_LENGTH_MAX = 1000;
@@ -40,6 +40,8 @@ interface Progress {
   isBusy: boolean;
   /** The description that is currently on the disk. */
   description?: DiskDescription | undefined;
+  /** The reason of a hold without the keys, because a description is not encrypted. */
+  cause: string;
   /** True if this process wrote the description. */
   isOwn: boolean;
   failure?: string | undefined;
@@ -105,7 +107,7 @@ export class DiskHistories {
   }
 
   #of(disk: Disk): Progress {
-    const progress = this.#progress.get(disk) ?? { isBusy: false, isOwn: false, failedChecks: 0 };
+    const progress = this.#progress.get(disk) ?? { isBusy: false, cause: '', isOwn: false, failedChecks: 0 };
     this.#progress.set(disk, progress);
     return progress;
   }
@@ -120,9 +122,10 @@ export class DiskHistories {
         throw error;
       },
     );
-    const holdReason = this.#scanned.delete(disk.id) ? undefined : found;
+    const cause = this.#scanned.delete(disk.id) ? undefined : found;
+    const holdReason = cause && cause + (await unknownKeysText(disk, this.#parts));
     disk.checkFailure = undefined;
-    Object.assign(this.#of(disk), { description, isOwn: false, failedChecks: 0 });
+    Object.assign(this.#of(disk), { description, cause: cause ?? '', isOwn: false, failedChecks: 0 });
     disk.checked = { store, holdReason };
     if (holdReason === undefined) this.#parts.onReleased();
     else
@@ -156,11 +159,10 @@ export class DiskHistories {
 
   /** Undefined if the disk needs no new description, or may not have one. */
   #nextDescription(disk: Disk, current: DiskDescription): DiskDescription | undefined {
-    const { description, isOwn } = this.#of(disk);
+    const { description, isOwn, cause } = this.#of(disk);
     if (disk.condition !== 'ok' || disk.checked?.store !== disk.store) return undefined;
-    const held = disk.holdReason;
-    if (held !== undefined)
-      return description && description.held === undefined ? { ...description, held } : undefined;
+    if (disk.holdReason !== undefined)
+      return description && description.held === undefined ? { ...description, held: cause } : undefined;
     if (description === undefined && !this.#parts.isFinalized()) return undefined;
     const isSame = isOwn && isDeepStrictEqual(description, { ...current, writtenMs: description?.writtenMs });
     return isSame ? undefined : current;

@@ -5,7 +5,9 @@
 // changes that the metadata lacks.
 
 import { errorCodeOf, messageOf } from '../../../base/core/errors.ts';
-import { writeTimeMs } from '../../../base/core/ids.ts';
+import { writeTimeMs, type WriteId } from '../../../base/core/ids.ts';
+import { isFutureStamp } from '../../../base/core/time-stamps.ts';
+import { decodeEmbeddedRecord } from '../../../objects/write/embedded-record.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { nextTurn, type Clock } from '../../../base/platform/clock.ts';
@@ -17,6 +19,8 @@ import type { NotedPositions } from './noted-positions.ts';
 
 /** Processing a page takes one or two milliseconds. */
 const PAGE_KEYS = 100;
+const NAMED_WRITES = 5;
+const NAME_LENGTH_MAX = 60;
 
 export interface HistoryCheckParts {
   readonly metadata: Pick<MetadataPlane, 'lineage' | 'blobs'>;
@@ -71,29 +75,56 @@ async function ifUnknownData(
   parts: HistoryCheckParts,
   origin: string,
 ): Promise<string | undefined> {
-  if (await hasUnknownShard(disk, parts)) return `${origin}, and has shards that no record names`;
+  if ((await unknownShards(disk, parts, 1)).length > 0)
+    return `${origin}, and has shards that no record names`;
   const problem = await mirrorProblem(disk, parts);
   return problem && `${origin}, and ${problem}`;
 }
 
-async function hasUnknownShard(disk: Disk, { metadata, clock, signal }: HistoryCheckParts): Promise<boolean> {
-  // Later writes are those of this metadata, and may not have their record yet.
-  const beforeMs = clock.nowMs();
+/** Names the keys of the first shards that no record names, in parentheses. Empty if there are none. */
+export async function unknownKeysText(disk: Disk, parts: HistoryCheckParts): Promise<string> {
+  const shards = await unknownShards(disk, parts, NAMED_WRITES + 1);
+  const names = new Set<string>();
+  for (const shard of shards.slice(0, NAMED_WRITES)) names.add(await nameOf(disk, shard));
+  if (shards.length > NAMED_WRITES) names.add('and more');
+  return names.size === 0 ? '' : ` (unknown writes: ${[...names].join(', ')})`;
+}
+
+/** A client chose the key, so it is encoded as in a URL and cannot pass for a part of the message. */
+async function nameOf(disk: Disk, shard: ShardKey): Promise<string> {
+  try {
+    const bytes = await disk.use((store) => store.record(shard));
+    const { in: home, bucket, key } = decodeEmbeddedRecord(bytes ?? Buffer.alloc(0));
+    const name = encodeURI(`${home?.name ?? bucket}/${key}`);
+    return name.length > NAME_LENGTH_MAX ? `${name.slice(0, NAME_LENGTH_MAX)}…` : name;
+  } catch (error) {
+    return `one whose key cannot be read [${errorCodeOf(error)}]`;
+  }
+}
+
+/** One shard of each unknown write. The search ends with the page that reaches `wanted` writes. */
+async function unknownShards(
+  disk: Disk,
+  { metadata, clock, signal }: HistoryCheckParts,
+  wanted: number,
+): Promise<readonly ShardKey[]> {
+  const startedMs = clock.nowMs();
+  // Writes that begin during the check are those of this metadata, and may not have their record yet.
+  const isNew = (beganMs: number): boolean => beganMs >= startedMs && !isFutureStamp(beganMs, clock.nowMs());
+  const unknown = new Map<WriteId, ShardKey>();
   await metadata.blobs.catchUp();
-  for (let after: ShardKey | undefined; ;) {
+  for (let after: ShardKey | undefined; unknown.size < wanted;) {
     signal.throwIfAborted();
     const from = after;
     const keys: readonly ShardKey[] = await disk.use((store) => store.keys(from, PAGE_KEYS));
-    if (keys.length === 0) return false;
-    if (
-      keys.some(
-        ({ writeId }) => writeTimeMs(writeId) < beforeMs && metadata.blobs.stateOf(writeId) === 'unknown',
-      )
-    )
-      return true;
+    if (keys.length === 0) break;
+    for (const key of keys)
+      if (!isNew(writeTimeMs(key.writeId)) && metadata.blobs.stateOf(key.writeId) === 'unknown')
+        unknown.set(key.writeId, key);
     after = keys.at(-1);
     await nextTurn();
   }
+  return [...unknown.values()];
 }
 
 async function mirrorProblem(

@@ -1,6 +1,7 @@
 // Reports what the view of a stopped node can restore of a lost metadata stream.
 
 import type { NodeId } from '../../../base/core/ids.ts';
+import { predecessorOf } from '../../../metadata/recovery/stream-lineage.ts';
 import { whileClaimed, type DataDirectory } from '../../../storage/data-directory/data-directory.ts';
 import { markIn } from '../../../metadata/rows/retained-rows.ts';
 import { parseSubject, SNAPSHOT_COUNTER_SUBJECT, snapshotNumberOf } from '../../../metadata/subjects.ts';
@@ -17,6 +18,8 @@ export interface ViewReport {
   readonly applied: number;
   /** Why the node does not trust the current stream; empty if it does. */
   readonly fence: string;
+  /** The stream that its stream was restored from. */
+  readonly continues?: string;
   /** Empty for a damaged view. */
   readonly records: Readonly<Record<string, number>>;
   /** What is wrong with the view; absent if it is intact. */
@@ -41,6 +44,7 @@ export async function inspectView(directory: string, node: NodeId): Promise<View
       stream,
       applied: position.applied,
       fence,
+      ...predecessorOf(view),
       records: damage === undefined ? countRecords(view) : {},
       ...(damage !== undefined && { damage }),
       ...(unusable !== undefined && { unusable }),

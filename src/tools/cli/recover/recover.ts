@@ -6,6 +6,7 @@ import { statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { dialHost, PORT } from '../../../contracts/config/address.ts';
+import { latestFirst } from '../../../metadata/recovery/history-order.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import { errorCodeOf, messageOf } from '../../../base/core/errors.ts';
 import { NODE_ID_MAX, nodeId } from '../../../base/core/ids.ts';
@@ -132,9 +133,8 @@ async function previewRebuild(plans: readonly RecoveryPlan[]): Promise<ShardMeta
     options.without.includes(id) || nodes.some((node) => node.id === id);
   if (first.source !== 'rebuild' && (first.peers.length === 0 || !first.peers.every(isHere)))
     return undefined;
-  const [copy] = sources
-    .flatMap(({ backup }) => backup ?? [])
-    .sort((a, b) => b.summary.takenMs - a.summary.takenMs);
+  const backups = sources.flatMap(({ backup }) => backup ?? []);
+  const [copy] = latestFirst(backups, ({ summary }) => summary, first.review.runtime.clock.nowMs());
   // The temporary directory may be too small, but a dry run does not create the data directory.
   const isOurs = statSync(directory.metadata, { throwIfNoEntry: false })?.uid === process.getuid?.();
   const working = await mkdtemp(join(isOurs ? directory.metadata : tmpdir(), 'predastore-rebuild-'));

@@ -2,6 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { nextRecoveryStep } from '../../../../src/cluster/node-recovery/recovery-rules.ts';
+import { backupHolder } from '../../../../src/cluster/node-recovery/recovery-peers.ts';
 
 const [OLD, NEW] = ['2026-01-01T00:00:00Z', '2026-02-01T00:00:00Z'];
 const STREAM = { created: OLD, lastSequence: 100, truncatedTo: 0 };
@@ -132,4 +133,28 @@ test.each([
   ['is held, after the restore', [view(100, HELD), view(102, { stream: NEW })], SUCCESSOR, 'join join'],
 ])('a disk that %s', (_name, views, stream, steps) => {
   expect(stepsOf(views, stream)).toBe(steps);
+});
+
+const FUTURE = '2027-01-01T00:00:00Z';
+const AFTER_FUTURE = { ...SUCCESSOR, continues: FUTURE };
+const misdated = view(100, { stream: FUTURE, isRestored: true, ...seen(FUTURE, 100) });
+const restored = view(102, { stream: NEW, isRestored: true, continues: FUTURE });
+
+test.each([
+  ['its successor', [misdated, restored], AFTER_FUTURE, 'join join'],
+  ['a view of its successor', [misdated, restored], undefined, 'wait restore'],
+  ['a view that goes further', [misdated, { ...restored, continues: OLD }], undefined, 'wait wait'],
+])('a stream that is dated ahead does not outrank %s', (_name, views, stream, steps) => {
+  expect(stepsOf(views, stream)).toBe(steps);
+});
+
+test('a rebuild takes the backup that goes furthest, unless the operator has chosen one', () => {
+  const offer = (id, applied, takenMs, isChosen = false) => ({
+    id,
+    backup: { takenMs, isChosen },
+    backupState: { stream: OLD, applied, takenMs },
+  });
+  const offers = [offer(1, 16, 9_000), offer(2, 35, 1_000), { id: 3 }];
+  expect(backupHolder(offers, Date.parse(NEW)).id).toBe(2);
+  expect(backupHolder([...offers, offer(4, 5, 5, true)], Date.parse(NEW)).id).toBe(4);
 });

@@ -40,6 +40,7 @@ function commit(subject, payload) {
   return view.apply(batch);
 }
 
+const dueCount = () => view.reclaim.dueEntries(Date.now(), 10).length;
 const at = (key) => subjects.objectSubject('b1', key);
 const setBucket = (more) => commit(subjects.bucketSubject(BUCKET.name), encodeRecord({ ...BUCKET, ...more }));
 const version = (timeMs) => ({ versionId: composeVersionId(timeMs, Buffer.alloc(16), undefined) });
@@ -108,7 +109,7 @@ test('an object that a view knows to be deleted does not come back', async () =>
   for (const index of [1, 2])
     seals.add({ node: NODES[index], write: record.blobs[0].write, index, seal, isKnown: index === 1 });
   await add();
-  expect([etagOf('deleted'), etagOf('reclaimed'), view.reclaim.length]).toEqual([undefined, undefined, 1]);
+  expect([etagOf('deleted'), etagOf('reclaimed'), dueCount()]).toEqual([undefined, undefined, 1]);
 });
 
 test('writes that failed before the position are left out and listed, but a long upload is added', async () => {
@@ -136,7 +137,7 @@ test('a write with too few shards replaces nothing, and a replaced object is not
   put('a', objectOf(blobAt(AT + 1_000)), [0]);
   const second = stored('b', AT + 2_000);
   await add();
-  expect([etagOf('a'), etagOf('b'), view.reclaim.length]).toEqual([whole.etag, second.etag, 0]);
+  expect([etagOf('a'), etagOf('b'), dueCount()]).toEqual([whole.etag, second.etag, 0]);
 });
 
 test('a later version goes on top of a locked one, and an early write does not undo a setting', async () => {

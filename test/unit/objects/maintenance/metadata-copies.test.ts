@@ -5,6 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { composeWriteId, nodeId } from '../../../../src/base/core/ids.ts';
+import { StreamLineage } from '../../../../src/metadata/recovery/stream-lineage.ts';
+import { holdGate, openGate } from '../../../support/open-gate.ts';
 import { MetadataBackups, type BackupLimits } from '../../../../src/objects/maintenance/metadata-backups.ts';
 import { FileErasure } from '../../../../src/features/kms/erasure/file-erasure.ts';
 import { BackupDirectory } from '../../../../src/objects/recovery/backup-directory.ts';
@@ -78,8 +80,17 @@ async function itemsIn(path: string): Promise<{ items: BackupItem[]; summary: Ba
   }
 }
 
-function duty(more: Partial<BackupLimits> = {}, files: Files = systemFiles): Promise<MetadataBackups> {
-  const metadata = { snapshot: () => Promise.resolve(view.snapshot()) };
+function duty(
+  more: Partial<BackupLimits> = {},
+  files: Files = systemFiles,
+  { aheadMs = 0, gate = openGate(), clusterVersion = 5 } = {},
+): Promise<MetadataBackups> {
+  const metadata = {
+    snapshot: () => Promise.resolve(view.snapshot()),
+    lineage: new StreamLineage({ view }),
+    members: { clusterVersion },
+  };
+  const clock = { ...systemClock, monotonicMs: () => performance.now(), nowMs: () => Date.now() + aheadMs };
   const sources = {
     self: SELF,
     metadata,
@@ -88,7 +99,7 @@ function duty(more: Partial<BackupLimits> = {}, files: Files = systemFiles): Pro
     logger: silentLogger,
     metrics: noMetrics,
   };
-  return MetadataBackups.open({ ...sources, clock: systemClock }, { ...LIMITS, ...more });
+  return MetadataBackups.open({ ...sources, clock, gate }, { ...LIMITS, ...more });
 }
 
 const going = new AbortController().signal;
@@ -165,6 +176,71 @@ test('a limited number of copies is kept, also the last large one after the meta
     [30, 31],
   ]);
   expect(await readdir(copies)).toHaveLength(3);
+});
+
+const YEAR = 365 * 86_400_000;
+const positions = async () =>
+  (await new BackupDirectory(copies, systemFiles).copies()).map(({ applied }) => applied);
+
+/** Makes one change, and a backup. */
+async function backUp(options = {}) {
+  await apply([objectSubject(BUCKET.id, 'absent'), Buffer.alloc(0)]);
+  const backups = await duty({}, systemFiles, options);
+  await backups.pass(going);
+  expect(backups.report).toMatchObject({ held: '', applied: sequence });
+}
+
+/** Continues at change 1 of this stream. */
+async function goBack(stream) {
+  await view.resetForNewStream();
+  await view.adopt(stream);
+  sequence = 0;
+  await apply([bucketSubject(BUCKET.name), encodeRecord(BUCKET)]);
+}
+
+test.each([YEAR, -YEAR])('backups that are %d ms off are ordered and pruned by position', async (aheadMs) => {
+  for (const one of [0, aheadMs, aheadMs]) await backUp({ aheadMs: one });
+  expect(await positions()).toEqual([4, 3]);
+  expect((await duty()).firstAfterMs).toBeLessThan(700_000);
+  await backUp();
+  expect(await positions()).toEqual([5, 4]);
+});
+
+test.each([
+  ['a stream that is dated earlier', '2025-01-01T00:00:00Z', { aheadMs: -YEAR }],
+  ['the same stream', '2026-01-01T00:00:00Z', {}],
+  ['another stream before the upgrade is finalized', '2026-02-01T00:00:00Z', { clusterVersion: 4 }],
+])('a backup is the newest after the metadata went back in %s', async (_, stream, options) => {
+  sequence = 100;
+  await backUp({ aheadMs: YEAR });
+  await goBack(stream);
+  await backUp(options);
+  expect(await positions()).toEqual([2, 101]);
+  const [{ supersedes }] = await new BackupDirectory(copies, systemFiles).copies();
+  expect(supersedes === undefined).toBe(options.clusterVersion === 4);
+});
+
+test('a closed gate keeps the backups from before a recovery, and new ones replace each other', async () => {
+  sequence = 100;
+  for (let n = 0; n < 2; n += 1) await backUp();
+  await goBack('2026-02-01T00:00:00Z');
+  const gate = openGate();
+  const open = holdGate(gate);
+  for (let n = 0; n < 5; n += 1) await backUp({ gate });
+  expect(await positions()).toEqual([6, 5, 102, 101]);
+  open();
+  await backUp({ gate });
+  expect(await positions()).toEqual([7, 6]);
+});
+
+test('the last backup before an accident stays, although an earlier one is larger', async () => {
+  await apply(...objects(0, 30));
+  for (const count of [0, 20, 30, 30, 30]) {
+    await apply(...objects(0, count).map(([subject]) => [subject, Buffer.alloc(0)]));
+    await backUp();
+  }
+  const kept = await new BackupDirectory(copies, systemFiles).copies();
+  expect(kept.map(({ records }) => records)).toEqual([1, 1, 11, 31]);
 });
 
 test('a nearly full or failing disk skips a copy and reports it, and keeps the older copies', async () => {

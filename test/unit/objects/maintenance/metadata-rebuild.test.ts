@@ -247,7 +247,7 @@ test('on top of a copy, newer writes are added, and objects without shards are o
   expect(view.decoded.buckets.get('kept')?.record.settings).toEqual({ tags: [{ Key: 'a', Value: 'b' }] });
   // Beyond every view that the copy includes; and nothing is deleted on the way.
   expect(view.position.applied).toBe(5_001);
-  expect(view.reclaim.length).toBe(0);
+  expect(view.reclaim.dueEntries(Date.now(), 1)).toEqual([]);
 });
 
 test('a KMS key that was pending deletion in the copy comes back disabled, and is named', async () => {

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { composeVersionId, composeWriteId, nodeId } from '../../../../src/base/core/ids.ts';
+import { releaseDismissed } from '../../../../src/metadata/blobs/dismissed-writes.ts';
 import { Orphans } from '../../../../src/objects/maintenance/orphans.ts';
 import { decodeObject, encodeObject, encodeRecord } from '../../../../src/metadata/records/record-codec.ts';
 import {
@@ -241,6 +242,7 @@ test('an orphan sweep after a rebuild deletes no shard that a snapshot holds', a
     stream: 's',
     catchUp: nothing,
     markOrphans: nothing,
+    releaseDismissed: () => releaseDismissed(view),
   });
   const keys = [...held, replaced].map(keyOf).sort((a, b) => (a.writeId < b.writeId ? -1 : 1));
   const context = {
@@ -251,5 +253,6 @@ test('an orphan sweep after a rebuild deletes no shard that a snapshot holds', a
     store: { keys: async (after) => (after ? [] : keys), delete: async (some) => deleted.push(...some) },
   };
   await new Orphans(context, { graceMs: 0, stopping: new AbortController().signal }).pass();
-  expect(deleted).toEqual([keyOf(replaced)]);
+  expect(deleted).toEqual([]);
+  expect(view.reclaim.dueEntries(Date.now(), 10).map(({ blob }) => blob)).toEqual(replaced.blobs);
 });
