@@ -1,5 +1,6 @@
-// Admits every irreversible step that no client has asked for. A task asks right before each step, and decides
-// what is due by the time that the gate returns. test/contract/deletion-gate.test.ts finds code that does not.
+// Admits every irreversible step that no client has asked for. A task asks right before each step, and
+// decides what is due by the time that the gate returns. test/contract/deletion-gate.test.ts finds code that
+// does not.
 //
 // The gate does not know why the metadata or the time may be wrong. The parts that do know add holds.
 

@@ -5,8 +5,8 @@ export interface TrustedTime {
   /** For a stored time from which an age or a lock counts. Milliseconds since 1970. */
   latestMs(): number;
   /**
-   * For deciding that a date has passed. To measure an age, pass the stored time from which it counts, so that
-   * earlier jumps do not delay it.
+   * For deciding that a date has passed. To measure an age, pass the stored time from which it counts, so
+   * that earlier jumps do not delay it.
    */
   earliestMs(sinceMs?: number): number;
 }

@@ -1,5 +1,6 @@
-// Keeps the trusted time of a node: compares the clocks, confirms the timeline when a majority of the machines
-// or the operator agrees, saves it, and says what is wrong. docs/reference/clocks.md states the guarantees.
+// Keeps the trusted time of a node: compares the clocks, confirms the timeline when a majority of the
+// machines or the operator agrees, saves it, and says what is wrong. docs/reference/clocks.md states the
+// guarantees.
 
 import { durationText } from '../../base/core/amounts.ts';
 import { messageOf } from '../../base/core/errors.ts';

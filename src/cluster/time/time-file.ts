@@ -1,7 +1,7 @@
 // Keeps a node's timeline across restarts, in the file `trusted-time` of its data directory.
 //
-// Until the upgrade is finalized, the file is empty and its modification time is the proven time. All gaps then
-// become one at each start. An outdated file is safe, because it only makes deletions late.
+// Until the upgrade is finalized, the file is empty and its modification time is the proven time. All gaps
+// then become one at each start. An outdated file is safe, because it only makes deletions late.
 
 import { open, readdir, readFile, rename, stat } from 'node:fs/promises';
 import { join } from 'node:path';

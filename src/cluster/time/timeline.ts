@@ -91,7 +91,10 @@ export class Timeline implements TrustedTime {
     return sinceMs > wallMs + SET_BACK_MS_MAX ? continuedMs : Math.min(wallMs, continuedMs);
   }
 
-  /** The true time is the monotonic clock plus `wallOriginMs`, which gives the wall clock, plus `differenceMs`. */
+  /**
+   * The true time is the monotonic clock plus `wallOriginMs`, which gives the wall clock, plus
+   * `differenceMs`.
+   */
   confirm(source: 'majority' | 'operator', wallOriginMs: number, differenceMs = 0): void {
     const isOutvoted = Math.abs(differenceMs) > CLOCK_DIFFERENCE_MAX_MS;
     this.#correctionMs = isOutvoted ? Math.round(differenceMs) : 0;

@@ -351,7 +351,10 @@ export class BucketWalk {
     return after === '' || keep({ bucket, bucketId, table, after });
   }
 
-  /** Returns the time for dates, and the start of an age on that same scale, so that one comparison serves both. */
+  /**
+   * Returns the time for dates, and the start of an age on that same scale, so that one comparison serves
+   * both.
+   */
   #ageOf(storedMs: number): { readonly sinceMs: number; readonly nowMs: number } {
     const time = this.#admit();
     if (time === undefined) return { sinceMs: storedMs, nowMs: -Infinity };
