@@ -87,7 +87,7 @@ export const clusterFields = that(
       /**
        * `started` is present since `rs set`: objects that have another code than `erasure` are re-encoded. It
        * can be absent only with `storageClasses`, whose moves the other fields control as well. `rebuilt`
-       * is the time of the last rebuild of the metadata that paused them.
+       * comes from releases that paused them after a rebuild of the metadata, and is only kept.
        */
       reencoding: fields({}, { started: text, paused: flag, bytesPerSecond: count, rebuilt: text }),
       /** Absent: every class is stored with `erasure`, on disks of every kind. */

@@ -25,6 +25,7 @@ import * as joinTokens from './operations/join-tokens.ts';
 import * as lifecycle from './operations/lifecycle.ts';
 import * as listing from './operations/listing.ts';
 import * as logging from './operations/logging.ts';
+import * as recovery from './operations/recovery.ts';
 import * as lostObjects from './operations/lost-objects.ts';
 import * as minorSettings from './operations/minor-settings.ts';
 import * as multipart from './operations/multipart.ts';
@@ -81,6 +82,7 @@ const declared = [
   ...Object.values(listing),
   ...Object.values(logging),
   ...Object.values(lostObjects),
+  ...Object.values(recovery),
   ...Object.values(minorSettings),
   ...Object.values(multipart),
   ...Object.values(nodeProcess),

@@ -23,6 +23,9 @@ import type { DataDirectory } from '../storage/data-directory/data-directory.ts'
 import type { StatusCache } from '../cluster/health/status-cache.ts';
 import type { ClusterTime } from '../cluster/time/cluster-time.ts';
 import type { DeletionGate } from '../objects/deletion-gate.ts';
+import type { RunningDisks } from '../cluster/disks/start-disks.ts';
+import type { MultipartStore } from '../objects/multipart-store.ts';
+import type { RecoveryState } from './recovery/recovery-state.ts';
 
 /** What every node has that is connected to the bus, also a gateway without storage and a fenced node. */
 export interface BusContext extends Pick<NodeSettings, 'config' | 'node' | 'viperblock'> {
@@ -53,7 +56,10 @@ export interface FeatureContext extends MetadataContext {
   readonly reencoding: Reencoding;
   /** Admits background work that moves stored bytes, and paces scans. */
   readonly scheduler: Scheduler;
+  readonly disks: Pick<RunningDisks, 'store' | 'held'>;
+  readonly recovery: RecoveryState;
   readonly objects: ObjectStore;
+  readonly multipart: MultipartStore;
   /** For a feature that commits object records itself. */
   readonly objectContext: ObjectContext;
   readonly buckets: BucketStore;

@@ -63,7 +63,8 @@ const THIRD_SERVER_MS = 6_000;
 const JOURNAL_OPEN_WAIT_MS = 100;
 const UNLIMITED = -1;
 
-export interface StreamsOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
+export interface StreamsOptions
+  extends Pick<SuccessionParts, 'markLocally'>, Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly connection: BusConnection;
   /** This node. */
   readonly self: NodeId;
@@ -80,6 +81,10 @@ export interface StreamsOptions extends Pick<Runtime, 'clock' | 'logger' | 'rand
   readonly restores?: boolean;
   /** The metadata of a single server is being carried over into a cluster, by this node or by another. */
   readonly isForming?: boolean;
+  /** The view to restore from has every change of the stream. Default false. */
+  readonly isCarriedOver?: boolean;
+  /** This node, if it has written a report on the view that it restores from. */
+  readonly reportedBy?: NodeId | undefined;
   /** The operator has declared nodes lost, so a restore does not wait for every server. Default false. */
   readonly hasLostNodes?: boolean;
   /** Called during a restore, before any node follows the new stream, which begins after `upTo`. */
@@ -100,7 +105,7 @@ export interface StreamsOptions extends Pick<Runtime, 'clock' | 'logger' | 'rand
 /** Afterwards the streams exist, and the view either follows them, is fenced, or is empty. */
 export async function openStreams(options: StreamsOptions, admin: StreamAdmin, view: View): Promise<void> {
   const { connection, self, peers, holdsShards = false, rollback: plan, clock, logger } = options;
-  const parts = { log: unjudgedLog(options), view, logger };
+  const parts = { log: unjudgedLog(options), view, logger, markLocally: options.markLocally };
   const replicas = replicasOf(options);
   const check = plan && new RollbackCheck({ ...parts, plan, connection, admin, replicas, clock });
   // The answers go on after the view is closed, so they must not read its rows.
@@ -230,10 +235,10 @@ async function succeed(
       if (seen !== 'lost') return seen;
       if (options.restores === true) {
         await requireBestView(options, view);
-        const { onRestore, isForming, hasLostNodes } = options;
+        const { onRestore, isForming, isCarriedOver, reportedBy, hasLostNodes } = options;
         const mayLackServer = isForming === true || hasLostNodes === true;
         const mayStartWithTwo = mayLackServer && clock.monotonicMs() > sinceMs + THIRD_SERVER_MS;
-        const restoring = { ...parts, admin, onRestore, isForming };
+        const restoring = { ...parts, admin, onRestore, isForming, isCarriedOver, reportedBy };
         await restore({ ...restoring, settings: { ...settings, mayStartWithTwo } }, state);
         return 'new';
       }

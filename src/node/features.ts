@@ -21,6 +21,7 @@ import { startKeys } from '../features/keys/start-keys.ts';
 import { startKms } from '../features/kms/start-kms.ts';
 import { startNatsLogins } from '../features/nats-logins/start-nats-logins.ts';
 import { startOidc } from '../features/oidc/start-oidc.ts';
+import { startRecovery } from '../features/recovery/start-recovery.ts';
 import { startRename } from '../features/rename/start-rename.ts';
 import { startReplication } from '../features/replication/start-replication.ts';
 import { startRestart } from '../features/restart/start-restart.ts';
@@ -73,6 +74,7 @@ const FEATURES = {
     'account removal': startAccountRemoval,
     'fast reads': startFastReads,
     'storage classes': startStorageClasses,
+    recovery: startRecovery,
     rename: startRename,
     append: startAppend,
     'NATS logins': startNatsLogins,

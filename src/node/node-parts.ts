@@ -54,6 +54,8 @@ import {
 import { NodeServices, type ProcessResources, type StorageParts } from './node-services.ts';
 import { requireUnreservedId } from '../cluster/enrollment/tokens/reserved-ids.ts';
 import { StatusCache } from '../cluster/health/status-cache.ts';
+import { RecoveryState } from '../features/recovery/recovery-state.ts';
+import { MaintenanceState } from '../objects/maintenance/maintenance-state.ts';
 import { Features } from './features.ts';
 import { ClusterTime } from '../cluster/time/cluster-time.ts';
 import { TimeFile } from '../cluster/time/time-file.ts';
@@ -82,6 +84,7 @@ export class NodeParts {
   readonly #timeFile: TimeFile;
   readonly #viewTransport: ShardViewTransport;
   #members: MetadataMembers | undefined;
+  #maintenanceState: MaintenanceState | undefined;
   #recovery: FinishedRecovery | undefined;
 
   constructor(parts: RunningParts, settings: NodeSettings, runtime: Runtime, resources: ProcessResources) {
@@ -165,7 +168,8 @@ export class NodeParts {
     this.#timeFile.mayHaveContent = () => metadata.members.clusterVersion >= VERSION_5;
     // The peers are reachable by now, and nothing has been dated or deleted yet.
     await services.time.refresh();
-    const storageParts = await this.#startStorage(base);
+    const storage = await this.#startStorage(base);
+    const storageParts = { ...storage, ...(await this.#startRecoveryState(services, storage)) };
     const { outdatedMirrors } = storageParts.disks;
     const opened = { metadata, clusterKey: keys.clusterKey, directory: this.#directory, outdatedMirrors };
     await services.features.start('metadata', opened);
@@ -191,6 +195,19 @@ export class NodeParts {
         this.#settings.config.maintenance.repair.enabled ? services.maintenance?.report.repair : undefined,
     });
     return storageParts.disks.store;
+  }
+
+  /** It closes the deletion gate, so it comes before every task and feature that deletes. */
+  async #startRecoveryState(
+    { gate }: NodeServices,
+    { bus, metadata, disks }: Pick<StorageParts, 'bus' | 'metadata' | 'disks'>,
+  ): Promise<Pick<StorageParts, 'recovery' | 'maintenanceState'>> {
+    const maintenanceState = present(this.#maintenanceState, 'the maintenance state');
+    const plan = { self: this.#settings.node.id, metadata, disks, gate, maintenanceState };
+    const recovery = await this.#parts.run('recovery state', () =>
+      RecoveryState.start({ ...this.#runtime, ...plan, ask: askOverBus(bus) }),
+    );
+    return { recovery, maintenanceState };
   }
 
   async #startWithoutStorage(services: NodeServices, bus: Bus, { clusterKey }: NodeKeys): Promise<void> {
@@ -261,7 +278,9 @@ export class NodeParts {
     const plan = { config, layout, self: node.id, bus, system, directory: view, holdsShards, restoreMarker };
     const rollback = await this.#rollbackPlan(clusterKey);
     const earlierData = earlierDataSearch({ node, layout, directory: this.#directory }, clusterKey);
-    const history = { rollback, earlierData, hasLostNodes: this.#recovery?.hasLostNodes === true };
+    const maintenanceState = await MaintenanceState.open(this.#directory.maintenanceFile, runtime.logger);
+    this.#maintenanceState = maintenanceState;
+    const history = { rollback, earlierData, maintenanceState, recovery: this.#recovery };
     const metadata = await this.#parts.start(
       'metadata',
       () => startMetadata({ ...plan, ...history, natsServer: nats, lines: this.#viewTransport }, runtime),
@@ -297,7 +316,9 @@ export class NodeParts {
   }
 
   /** Shards, ours and those of others: from here on the node is a member. */
-  async #startStorage(base: Base): Promise<Omit<StorageParts, 'members' | 'gateways'>> {
+  async #startStorage(
+    base: Base,
+  ): Promise<Omit<StorageParts, 'members' | 'gateways' | 'recovery' | 'maintenanceState'>> {
     const { bus, metadata, keys, own } = base;
     const { config, node } = this.#settings;
     const self = node.id;

@@ -78,7 +78,7 @@ import type { NodeStatusPort } from '../features/spinifex/node-status/node-statu
 import { resultHandlers, type AdminAnswers } from '../s3/service/handler.ts';
 import type { Features } from './features.ts';
 import { deriveSecret } from '../base/platform/master-key.ts';
-import type { BusContext, MetadataContext } from '../features/feature.ts';
+import type { BusContext, FeatureContext, MetadataContext } from '../features/feature.ts';
 import { startKms } from '../features/kms/start-kms.ts';
 import { startTraffic } from '../features/traffic/start-traffic.ts';
 import { PositionTokens } from '../s3/watch/position-tokens.ts';
@@ -101,6 +101,8 @@ export interface StorageParts {
   readonly shards: ShardClient;
   readonly disks: RunningDisks;
   readonly scheduler: MaintenanceParts['scheduler'];
+  readonly maintenanceState: MaintenanceParts['state'];
+  readonly recovery: FeatureContext['recovery'];
   readonly members: MetadataMembers;
   readonly gateways: Pick<GatewayRegistry, 'describe'>;
 }
@@ -216,7 +218,7 @@ export class NodeServices {
 
   /** Starts everything that a storage node serves. */
   async start(storageParts: StorageParts, authorities: Authorities): Promise<void> {
-    const { bus, metadata, shards, scheduler } = storageParts;
+    const { bus, metadata, shards, scheduler, disks, recovery } = storageParts;
     const { identities, opened, enrollment } = authorities;
     const { features, time } = this;
     const { config, node } = this.#settings;
@@ -243,11 +245,7 @@ export class NodeServices {
     await features.start('objects', {
       ...opened,
       ...stores,
-      identities,
-      ring,
-      layout,
-      reencoding,
-      scheduler,
+      ...{ identities, ring, layout, reencoding, scheduler, disks, recovery },
     });
     const positionTokens = new PositionTokens(deriveSecret(opened.clusterKey, 'watch positions v1'));
     const changeFeed = new ChangeFeed({ ...this.#runtime, metadata, tokens: positionTokens });
@@ -275,7 +273,7 @@ export class NodeServices {
 
   /** Starts the background tasks, and returns the handlers of the operations that report and control them. */
   async #startAdministration(
-    { bus, metadata, membership, disks, members, shards, gateways, scheduler }: StorageParts,
+    { bus, metadata, membership, disks, members, shards, gateways, scheduler, ...others }: StorageParts,
     { enrollment, identities }: Authorities,
     data: { readonly objects: Stores['objectContext']; readonly stores: Stores; readonly ring: ClusterRing },
   ): Promise<Administration> {
@@ -289,7 +287,7 @@ export class NodeServices {
     const surveyed = { ...this.#runtime, metadata, ring, scheduler, rules: jobOf(layout)?.rules };
     const survey = await this.#parts.run('survey', () => new Survey(surveyed));
     const stored = { ...data, metadata, store, heldDisks, scrubMirrors, scheduler, survey, gate };
-    const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, stored);
+    const { maintenance, sweeps } = await this.#startMaintenance({ ...others, bus, membership }, stored);
     const lost = await this.#parts.start(
       'lost objects',
       () => startLostObjects({ bus, layout, maintenance, ...stored }, this.#runtime),
@@ -371,15 +369,15 @@ export class NodeServices {
   }
 
   async #startMaintenance(
-    peers: Pick<StorageParts, 'bus' | 'membership'>,
-    storageParts: Omit<MaintenanceParts, 'config' | 'stateFile' | 'copiesDirectory'> & {
+    { maintenanceState: state, ...peers }: Pick<StorageParts, 'bus' | 'membership' | 'maintenanceState'>,
+    storageParts: Omit<MaintenanceParts, 'config' | 'state' | 'copiesDirectory'> & {
       readonly ring: ClusterRing;
     },
   ): Promise<{ readonly maintenance: Maintenance } & Required<Pick<StatusSources, 'sweeps'>>> {
     const { config } = this.#settings;
-    const { maintenanceFile: stateFile, metadataCopies: copiesDirectory } = this.#resources.directory;
+    const { metadataCopies: copiesDirectory } = this.#resources.directory;
     const maintenance = await this.#parts.run('maintenance', () =>
-      startMaintenance({ config, stateFile, copiesDirectory, ...storageParts }, this.#runtime),
+      startMaintenance({ config, state, copiesDirectory, ...storageParts }, this.#runtime),
     );
     const coverage = await this.#parts.run('sweep coverage', () =>
       startSweepCoverage({ config, maintenance, ...peers, ...storageParts }, this.#runtime),

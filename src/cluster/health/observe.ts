@@ -11,16 +11,17 @@ import type { Membership } from './verdict.ts';
 /** A node that gives no sign of life for this long counts as down. */
 const REPORT_TIMEOUT_MS = 2_000;
 
-type Report = 'AdminStatus' | 'AdminMaintenance' | 'AdminMembership' | 'AdminRestart';
+type Report = 'AdminStatus' | 'AdminMaintenance' | 'AdminMembership' | 'AdminRestart' | 'AdminRecovery';
 
 /** Asks one node, or any, for a report. Resolves with undefined if the node does not answer or refuses. */
 export type AskNode = <Name extends Report>(
   node: NodeId | undefined,
   operation: Name,
+  request?: object,
 ) => Promise<ReplyOf<Name> | undefined>;
 
 export function askOverBus(bus: Bus): AskNode {
-  return async <Name extends Report>(node: NodeId | undefined, operation: Name) => {
+  return async <Name extends Report>(node: NodeId | undefined, operation: Name, request = {}) => {
     const client = createClient({
       bus,
       ...(node !== undefined && { node }),
@@ -28,7 +29,7 @@ export function askOverBus(bus: Bus): AskNode {
     });
     const context = { requestId: bus.random.bytes(8).toString('hex').toUpperCase() };
     try {
-      return (await client.call<ReplyOf<Name>>(operation, {}, { context })).result;
+      return (await client.call<ReplyOf<Name>>(operation, request, { context })).result;
     } catch (error) {
       bus.logger.debug('a node did not report', { member: node, operation, reason: messageOf(error) });
       return undefined;

@@ -36,7 +36,6 @@ import {
   withFixedErasure,
   withMachine,
 } from './machines.ts';
-import { withRebuildPause } from './rebuild-pause.ts';
 
 const CHANGE_TRIES_MAX = 20;
 const SAVE_RETRY_MS = 5_000;
@@ -296,12 +295,8 @@ export class ClusterLayout {
     return next;
   }
 
-  #take(offered: ClusterRecord | undefined): void {
-    if (offered === undefined) return;
-    const known = this.#record;
-    const [newer, older] = known && !replaces(offered, known) ? [known, offered] : [offered, known];
-    const record = withRebuildPause(newer, older?.reencoding?.rebuilt);
-    if (record === known) return;
+  #take(record: ClusterRecord | undefined): void {
+    if (record === undefined || record === this.#record || !replaces(record, this.#record)) return;
     const { logger } = this.#runtime;
     this.#record = record;
     this.#inForce = overlay(this.file, record, this.self);

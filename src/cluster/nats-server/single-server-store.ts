@@ -25,6 +25,9 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { natsStoreOf, type NatsConfInput } from './nats-conf.ts';
 import type { NatsSupervisor } from './nats-supervisor.ts';
 
+/** The content of the restore marker if no record is lost. Any other restore is provisional. */
+export const CARRIED_OVER = 'carried over\n';
+
 /** The stream of a single server, just before its messages are left behind. */
 export interface LastMessages {
   readonly connection: BusConnection;
@@ -59,7 +62,7 @@ export async function carryOverSingleServer(plan: CarryOverPlan, runtime: Runtim
   runtime.logger.warn('the cluster grows from one NATS server to several: carrying the metadata over');
   const { view, restoreMarker, maintenanceFile } = dataDirectoryOf(settings.basePath, node.id);
   await completeView(plan, view, runtime);
-  await replaceFile(restoreMarker, '', PRIVATE_MODE);
+  await replaceFile(restoreMarker, CARRIED_OVER, PRIVATE_MODE);
   // No record is lost, so the collection of orphans need not wait for an operator to accept the new stream.
   const { MaintenanceState, NEXT_STREAM } = await import('../../objects/maintenance/maintenance-state.ts');
   await (await MaintenanceState.open(maintenanceFile, runtime.logger)).update({ stream: NEXT_STREAM });

@@ -9,9 +9,7 @@ import { join } from 'node:path';
 import { makeDirectory } from '../../base/platform/atomic-file.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { encodeRecord } from '../../metadata/records/record-codec.ts';
 import { viewOriginOf, rebuiltStreamName } from '../../metadata/recovery/stream-succession.ts';
-import { CLUSTER_SUBJECT } from '../../metadata/subjects.ts';
 import { VIEW_FILE } from '../../metadata/view/view-file.ts';
 import { View } from '../../metadata/view/view.ts';
 import { EmbeddedRecordTable } from '../../objects/recovery/embedded-record-table.ts';
@@ -20,11 +18,9 @@ import {
   type LaterWritesPlan,
   type LaterWritesReport,
 } from '../../objects/recovery/later-writes.ts';
-import { ViewFiller } from '../../objects/recovery/view-filler.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import type { StoreKeys } from '../../storage/data-directory/node-keys.ts';
-import { readLayoutCopy } from '../layout/layout-copy.ts';
-import { gather, pausedLayout, type ScanReport, type StoppedNode } from './shard-metadata.ts';
+import { gather, type ScanReport, type StoppedNode } from './shard-metadata.ts';
 
 export interface CompletionPlan extends Omit<LaterWritesPlan, 'seals' | 'view' | 'nowMs'> {
   readonly node: StoppedNode;
@@ -35,10 +31,7 @@ export interface CompletionPlan extends Omit<LaterWritesPlan, 'seals' | 'view' |
   readonly publish: (report: CompletionReport) => Promise<void>;
 }
 
-export interface CompletionReport extends LaterWritesReport, ScanReport {
-  /** Present if the metadata pauses the moves between storage classes. */
-  readonly pausesMoves?: true;
-}
+export type CompletionReport = LaterWritesReport & ScanReport;
 
 /** Undefined for a view that has been rebuilt or completed already. */
 export async function completeView(
@@ -87,15 +80,8 @@ async function completeCopy(
   try {
     const scan = await gather({ nodes: [node], keys, recordFiles: await plan.recordFiles() }, seals);
     const report = { ...scan, ...(await addLaterWrites({ ...plan, seals, view })) };
-    // An object whose shards have moved may have changed its class, and would be moved back.
-    const own =
-      report.later.relocated > 0 ? readLayoutCopy(node.directory, { file: node.directory.path }) : undefined;
-    const layout = pausedLayout(own);
-    const filler = new ViewFiller(view);
-    if (layout !== undefined) await filler.put(CLUSTER_SUBJECT, encodeRecord(layout));
-    await filler.flush();
     await view.adopt(rebuiltStreamName({ stream, applied: view.position.applied }));
-    return { ...report, ...(layout && { pausesMoves: true }) };
+    return report;
   } finally {
     await seals.close();
   }

@@ -13,7 +13,7 @@ import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.
 import type { NodeId } from '../../base/core/ids.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import type { StoreKeys } from '../../storage/data-directory/node-keys.ts';
-import { startAloneMarker } from '../../storage/data-directory/rollback-evidence.ts';
+import { isCopy, startAloneMarker } from '../../storage/data-directory/rollback-evidence.ts';
 import { mayHoldShards, storedDisks } from '../../storage/disks/stored-disks.ts';
 import { viewOriginOf } from '../../metadata/recovery/stream-succession.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT } from '../../metadata/subjects.ts';
@@ -21,12 +21,13 @@ import { View } from '../../metadata/view/view.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
 import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
-import { MaintenanceState } from '../../objects/maintenance/maintenance-state.ts';
+import { MaintenanceState, NEXT_STREAM } from '../../objects/maintenance/maintenance-state.ts';
 import { verifyBackup } from '../../objects/recovery/backup-loader.ts';
 import { catchUpView } from './catch-up-view.ts';
 import { completeView } from './complete-view.ts';
 import { StreamDiscarded } from './discard-stream.ts';
 import { describeCompletion, describeShardMetadata } from './rebuild-text.ts';
+import { readRecordFile } from './record-file.ts';
 import {
   askReport,
   askStream,
@@ -62,6 +63,8 @@ const NOTICE_INTERVAL_MS = 10_000;
 const DISCARD_AFTER_MS = 4_000;
 /** A member that was slow to stop can bring the outdated stream back. */
 const DISCARDS_MAX = 3;
+/** Stands for the creation time of a lost stream that no view names. */
+const UNKNOWN_STREAM = 'an unknown time';
 
 export interface FinishPlan extends OfferParts {
   /** Its nodes change when a peer passes on a newer layout. */
@@ -76,6 +79,12 @@ export interface FinishedRecovery {
   readonly hasLostNodes: boolean;
   /** The disks whose shards the restored metadata accounts for. They need not be held. */
   readonly scannedDisks: readonly number[];
+  /** The view comes from a copy of the data directory. */
+  readonly isCopy: boolean;
+  /** This node restores the stream, and REPORT_FILE says what it has taken from the shards. */
+  readonly hasReport: boolean;
+  /** Its view has every change of the stream, and got nothing from the shards. */
+  readonly isLossless: boolean;
 }
 
 /**
@@ -92,16 +101,25 @@ export async function finishRecovery(
   const without = Math.abs(runtime.clock.nowMs() - request.writtenMs) < DAY_MS ? request.without : [];
   const recovery = new Recovery(plan, { ...request, without }, runtime);
   await recovery.run();
-  return { hasLostNodes: without.length > 0, scannedDisks: await recovery.settleDisks() };
+  return {
+    hasLostNodes: without.length > 0,
+    scannedDisks: await recovery.settleDisks(),
+    isCopy: await isCopy(plan.directory),
+    hasReport: recovery.hasReport,
+    isLossless: recovery.isLossless,
+  };
 }
 
 class Recovery {
+  hasReport = false;
+  isLossless = false;
   readonly #plan: FinishPlan;
   #request: RecoveryRequest;
   readonly #runtime: Runtime;
   #reports: readonly PeerReport[] = [];
   #hasRebuilt = false;
-  /** Set when the shards of this node have been compared with the best view, which follows `stream`. */
+  #hasSentRecords = false;
+  /** Set when the shards of this node have gone into the metadata that replaces `stream`. */
   #scan: { readonly stream: string; readonly mayHaveOrphans: boolean } | undefined;
   #stable = { kind: '', sinceMs: 0 };
   readonly #notice = new RepeatedNotice(NOTICE_INTERVAL_MS);
@@ -140,24 +158,41 @@ class Recovery {
     }
   }
 
-  /** Returns the disks that need no hold. The orphan collector keeps their unused shards instead. */
+  /**
+   * Returns the disks that need no hold, which would also keep the shards that clients delete. Their unused
+   * shards stay until the operator accepts the recovery.
+   */
   async settleDisks(): Promise<readonly number[]> {
     const { directory } = this.#plan;
     if (this.#scan === undefined) return [];
     const state = await MaintenanceState.open(directory.maintenanceFile, this.#runtime.logger);
-    if (this.#scan.mayHaveOrphans && state.notes.stream === '')
+    if (this.#scan.mayHaveOrphans && ['', NEXT_STREAM].includes(state.notes.stream))
       await state.update({ stream: this.#scan.stream });
-    return (await storedDisks(directory)).flatMap(({ id, problem }) => (problem === undefined ? id : []));
+    const disks = await storedDisks(directory);
+    const readable = disks.flatMap(({ id, problem }) => (problem === undefined ? id : []));
+    // A disk that was mounted after the export has objects that the metadata lacks.
+    return readable.length === disks.length && (await this.#hasSentPartialExport()) ? [] : readable;
   }
 
-  /** If no node has a view, the records go into a rebuild, whose guesses the operator has to check. */
+  async #hasSentPartialExport(): Promise<boolean> {
+    if (!this.#hasSentRecords) return false;
+    let isPartial = false;
+    await readRecordFile(recoveryFile(this.#plan.directory, 'records'), {
+      node: (_id, lacksDisk) => void (isPartial = lacksDisk),
+      shard: () => undefined,
+    });
+    return isPartial;
+  }
+
   readonly #onSent = (file: string): void => {
-    const [newest] = this.#reports
+    if (file !== 'records') return;
+    const [newest = UNKNOWN_STREAM] = this.#reports
       .filter(({ applied }) => applied > 0)
       .map(({ stream }) => stream)
       .sort()
       .reverse();
-    if (file === 'records' && newest !== undefined) this.#scan = { stream: newest, mayHaveOrphans: true };
+    this.#hasSentRecords = true;
+    this.#scan = { stream: newest, mayHaveOrphans: true };
   };
 
   /** Delays the steps that take the stream for final. */
@@ -272,6 +307,7 @@ class Recovery {
     logger.warn('this node has the newest view, and restores the stream', { stream, applied, views });
     if (isDamaged) logger.warn('the view is damaged, so later objects are not added from their shards');
     else await this.#complete();
+    this.hasReport = !isDamaged;
     await markForRestoring(this.#plan.directory);
   }
 
@@ -289,7 +325,11 @@ class Recovery {
       },
       this.#runtime,
     );
-    if (report) this.#scan = { stream: report.later.stream, mayHaveOrphans: report.later.hasOrphans };
+    if (report === undefined) return;
+    const { stream, hasOrphans, added, open } = report.later;
+    this.#scan = { stream, mayHaveOrphans: hasOrphans };
+    // An object of a forgotten history may have been locked or completed there.
+    this.isLossless = this.#request.isViewComplete === true && added.count + open.count === 0;
   }
 
   /** The other nodes that answer, but have not exported the records of their shards. */
@@ -351,6 +391,7 @@ class Recovery {
       stream: facts && truncatedStream(connection, facts, this.#runtime),
     });
     this.#hasRebuilt = true;
+    this.#scan = { stream: UNKNOWN_STREAM, mayHaveOrphans: true };
     await this.#publish('the metadata was rebuilt', report, describeShardMetadata(report));
   }
 

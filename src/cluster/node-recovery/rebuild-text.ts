@@ -16,10 +16,9 @@ export function shardMetadataLines(report: ShardMetadataReport): readonly string
     ...describeLists([[report.reopened, REOPENED]]),
     ...(report.copied === undefined ? [] : describeCopied(report.copied)),
     ...report.refusedCopies.map(({ path, reason }) => `Passed over: ${path}: ${reason}`),
-    ...(report.copied === undefined ? LOST_WITHOUT_COPY : LOST_WITH_COPY),
-    ...UNLESS_IN_COPY,
-    ...(report.pausesMoves === true ? [MOVES_PAUSED] : []),
     ...(report.replayed === undefined ? [] : describeReplayed(report.replayed)),
+    `${report.copied === undefined ? 'Without a backup' : 'Of the changes after the backup'}, only uploads return (docs/reference/recovered-data.md).`,
+    'The recovery stays provisional until you accept it. After the start, run `predastore recovery status`.',
   ];
 }
 
@@ -36,7 +35,6 @@ export function describeCompletion(report: CompletionReport): string {
       [leftOut, 'keys have a write that is left out, because it failed, or was replaced or deleted'],
     ]),
     ...(relocated > 0 ? [`${relocated} records now name the places to which their shards had moved.`] : []),
-    ...(report.pausesMoves === true ? [MOVES_PAUSED] : []),
   ].join('\n');
 }
 
@@ -59,6 +57,7 @@ function describeShards(report: Omit<ShardMetadataReport, 'refusedCopies'>): rea
     ),
     ...left.filter(([count]) => count > 0).map(([count, what]) => `${count} ${what}.`),
     ...describeLists([
+      [report.lost, 'keys have a later write that cannot be restored'],
       [
         report.incomplete,
         'keys had appends whose earlier bytes were not found: each is absent, or in an earlier state',
@@ -94,58 +93,34 @@ function describeReplayed({ isOutdated, changes, uncommitted }: ReplayReport): r
 }
 
 const REOPENED =
-  'keys have an open multipart upload, which may have been a complete object, such as a large file from `aws s3 cp`. To get such objects back, add --complete-uploads to the rebuild';
-const LOST_WITHOUT_COPY = [
-  'Not known to shards: settings of buckets, copies (also by forks and restores), empty objects, tags and ACLs set later, delete markers, which uploads were completed,',
-  'and deletions of the last minutes (until shards are reclaimed): such objects may be back.',
-  'Renames are undone: an object is back under the key of its upload. Of several uploads under one key, only the newest is back.',
-  'Snapshots are lost. Deleted objects whose shards a snapshot kept are back as live objects.',
-];
-const LOST_WITH_COPY = [
-  'Not known of the time after the copy: settings of buckets, copies (also by forks and restores), empty objects, tags and ACLs, delete markers (the version under one is',
-  'current again), which uploads were completed, and deletions of the last minutes (until shards are reclaimed): such objects may be back.',
-  'Renames after the copy are undone: an object is back under its key in the copy or that of its upload, unless a later upload has that key.',
-  'Snapshots, forks and snapshot restores made after the copy are lost. An object that was deleted after the copy is back if a snapshot or',
-  'a fork kept its shards.',
-];
-const UNLESS_IN_COPY = [
-  'Data stays on its kind of disk, but an object that has changed its storage class may have an earlier one again: that in the copy, or else in its shards.',
-  'The definitions of the classes are those of the newest cluster.json or copy. If neither is left, define the classes again.',
-];
-const MOVES_PAUSED =
-  'Moves between storage classes are paused. Check the lifecycle rules and `predastore class list`, and then run `predastore rs resume`.';
+  'keys have an open multipart upload that may have been a complete object; `predastore recovery complete` or --complete-uploads restores it';
 const NAMES_SHOWN = 20;
 
 function describeCopied(copied: BackupRestoreReport): readonly string[] {
   const { node, takenMs, records, applied, path } = copied;
   const { created } = copied.snapshots;
   const lists: readonly (readonly [NamedKeys, string])[] = [
-    [copied.deleted, 'objects of the copy are left out: their shards are gone, they were deleted since'],
-    [
-      copied.undecided,
-      'have a newer write though the one in the copy is whole: replaced lately, or the newer one was never committed; the newer one counts',
-    ],
+    [copied.deleted, 'objects of the backup are left out, because their shards are gone'],
+    [copied.leftOut, 'keys have an earlier write that is left out, because it failed or was deleted'],
+    [copied.undecided, 'objects of the backup are replaced by a later write, which may have failed'],
     [
       copied.early,
-      'are added though their write began before the copy, which does not name it: it was under way, or never committed',
+      'objects are added from a write that was under way during the backup, and may have failed',
     ],
     [
       { count: created.length, names: created },
       'new snapshots hold the objects of deleted buckets whose names were used again: fork what you need, and then delete them',
     ],
-    [copied.unreadable, 'of the copy stay though too few of their shards were found'],
-    [
-      copied.unproven,
-      'of the copy are empty or share their bytes with another name: if one of these was deleted since, it is back',
-    ],
+    [copied.unreadable, 'objects of the backup stay although too few of their shards were found'],
+    [copied.unproven, 'objects are empty or share their bytes, and are back even if they were deleted'],
     [
       copied.keptKeys,
       'KMS keys were pending deletion and are now disabled: run `predastore kms enable` or `predastore kms remove` for each',
     ],
   ];
   return [
-    `The counts above are added to the copy of node ${node} of ${new Date(takenMs).toISOString()}, ${records} records up to change ${applied} (${path}).`,
-    `Of the copy, ${copied.replacedSince} objects were replaced since, ${copied.droppedVersions} older versions and ${copied.droppedParts} parts are gone.`,
+    `The counts above are added to the backup of node ${node} of ${new Date(takenMs).toISOString()}, ${records} records up to change ${applied} (${path}).`,
+    `Of the backup, ${copied.replacedSince} objects were replaced since, ${copied.droppedVersions} older versions and ${copied.droppedParts} parts are gone.`,
     ...describeSnapshots(copied.snapshots),
     ...describeLists(lists),
   ];
@@ -163,23 +138,23 @@ function describeLists(lists: readonly (readonly [NamedKeys, string])[]): readon
 
 function describeSnapshots({ restored, incomplete }: BackupRestoreReport['snapshots']): readonly string[] {
   if (restored === 0) return [];
-  const lines = [`Snapshots restored from the copy: ${restored}.`];
+  const lines = [`Snapshots restored from the backup: ${restored}.`];
   if (incomplete.length === 0) return lines;
   const numbers =
     incomplete.slice(0, NAMES_SHOWN).join(', ') + (incomplete.length > NAMES_SHOWN ? ', …' : '');
   return [
     ...lines,
     `Snapshots with objects whose shards are gone: ${numbers}. Reading or listing those objects fails.`,
-    'If you deleted such a snapshot after the copy, first repeat every fork and restore that you made from it, and then delete it again.',
+    'If you deleted such a snapshot after the backup, first repeat every fork and restore that you made from it, and then delete it again.',
   ];
 }
 
 /** One line: how many there are, and how old the newest is. */
 export function describeCopies(copies: readonly BackupFile[], nowMs: number): string {
   const [newest] = copies;
-  if (newest === undefined) return 'no copies of the metadata';
+  if (newest === undefined) return 'no metadata backups';
   const { takenMs, applied, records } = newest;
-  return `${copies.length} copies of the metadata, the newest ${agoText(nowMs - takenMs)} old: ${records} records up to change ${applied}`;
+  return `${copies.length} metadata backups, the newest ${agoText(nowMs - takenMs)} old: ${records} records up to change ${applied}`;
 }
 
 function agoText(ageMs: number): string {

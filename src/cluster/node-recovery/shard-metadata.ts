@@ -36,7 +36,6 @@ import { liveRows } from '../../storage/segments/store-inspection.ts';
 import { openLmdbTables } from '../../storage/segments/index/lmdb-tables.ts';
 import { replaces } from '../layout/cluster-layout.ts';
 import { readLayoutCopy } from '../layout/layout-copy.ts';
-import { withRebuildPause } from '../layout/rebuild-pause.ts';
 import { readRecordFile, RECORD_FILE_END } from './record-file.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 
@@ -81,8 +80,6 @@ export interface ScanReport {
 }
 
 export interface ShardMetadataReport extends RebuildReport, ScanReport {
-  /** Present if the rebuilt metadata pauses the moves between storage classes. */
-  readonly pausesMoves?: true;
   /** Backups that were rejected, newest first. */
   readonly refusedCopies: readonly RefusedCopy[];
 }
@@ -164,7 +161,7 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
     const nodes = new Set(gathered.nodes.filter((id) => !gathered.partialNodes.includes(id)));
     const { completesUploads, copy, stream } = plan;
     const wasFinalized = await hasDescription(plan.nodes);
-    const layout = pausedLayout(layoutOf(plan));
+    const layout = layoutOf(plan);
     const report = await rebuildMetadata({
       seals,
       view,
@@ -172,7 +169,8 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
       completesUploads,
       nowMs: systemClock.nowMs(),
       wasFinalized,
-      layout,
+      // The backup may have outdated definitions of the storage classes.
+      layout: layout?.storageClasses && layout,
       stream,
       ...(copy && { copy }),
     });
@@ -184,16 +182,11 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
       await rename(made, directory.view);
       await markForRestoring(directory);
     }
-    return { ...gathered, ...report, ...(layout && { pausesMoves: true }), refusedCopies: [] };
+    return { ...gathered, ...report, refusedCopies: [] };
   } finally {
     await seals.close();
     await rm(working, { recursive: true, force: true });
   }
-}
-
-/** Undefined if the cluster has no storage classes, between which data could move. */
-export function pausedLayout(layout: ClusterRecord | undefined): ClusterRecord | undefined {
-  return layout?.storageClasses && withRebuildPause(layout, new Date(systemClock.nowMs()).toISOString());
 }
 
 /** A dry run may precede the repair of the node's copy, and writes no layout. */

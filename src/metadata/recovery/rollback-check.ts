@@ -8,6 +8,7 @@
 //   2. No result is final, and none is stored. The node serves as soon as the cause is gone.
 //   3. `start-alone` excuses silent peers and the node's own disks. It never overrules a peer that is ahead.
 //   4. A peer that falls silent does not withdraw its refusal. The operator stops it in order to recover.
+//   5. A stream that passes although it may be outdated is first marked as provisional.
 
 import type { BusConnection } from '../../net/bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
@@ -18,11 +19,13 @@ import type { MetadataLog } from '../log/metadata-log.ts';
 import { METADATA_STREAM } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import { askPeer, type NodeState, type StoredData } from './peer-views.ts';
+import { markProvisional, type MarkingParts } from './provisional-recovery.ts';
 import {
   awaitedPeers,
   behindText,
   diskAheadText,
   isSufficient,
+  mayBeOutdated,
   waitingText,
   type KnownPeer,
   type PeerReport,
@@ -42,18 +45,20 @@ export interface RollbackPlan {
   readonly isMember: boolean;
   /** The data directory is the one that the node last served from, and not a copy. */
   readonly isOriginal: boolean;
+  /** The operator has run `predastore recover` on a copy of the data directory. Default false. */
+  readonly isRecoveredCopy?: boolean;
   /** Whether the operator has run `predastore node start-alone` for this start. */
   readonly startsAlone: () => Promise<boolean>;
   /** Called repeatedly while the node waits. It may throw to end the start. */
   readonly onWaiting: (reason: string) => Promise<void>;
 }
 
-export interface RollbackParts extends Pick<Runtime, 'clock' | 'logger'> {
+export interface RollbackParts extends MarkingParts, Pick<Runtime, 'clock' | 'logger'> {
   readonly plan: RollbackPlan;
   readonly connection: BusConnection;
   readonly admin: Pick<StreamAdmin, 'state'>;
   /** It must not compare sequences with the position of the view. */
-  readonly log: Pick<MetadataLog, 'last' | 'mark'>;
+  readonly log: Pick<MetadataLog, 'last' | 'mark' | 'commit'>;
   readonly view: View;
   readonly replicas: number;
 }
@@ -115,23 +120,29 @@ export class RollbackCheck {
   }
 
   async #judge(peers: readonly PeerReport[], isAlone: boolean): Promise<boolean> {
-    const stream = await this.#parts.admin.state(METADATA_STREAM);
+    const { plan, admin, replicas, clock } = this.#parts;
+    const stream = await admin.state(METADATA_STREAM);
     if (stream === undefined) return false;
-    const refusal =
-      (await this.#refusalOf(peers, stream)) ?? (isAlone ? undefined : await this.#refusalOfDisks(stream));
-    return refusal === undefined ? this.#requireAnswers(peers, isAlone) : this.#wait('behind', refusal);
+    const ofDisks = await this.#refusalOfDisks(stream);
+    const refusal = (await this.#refusalOf(peers, stream)) ?? (isAlone ? undefined : ofDisks);
+    if (refusal !== undefined) return this.#wait('behind', refusal);
+    const self = { ...plan, replicas, isAlone, hasWaited: this.hasWaited };
+    if (!(await this.#mayDoWithout(awaitedPeers(self, peers), isAlone))) return false;
+    if (ofDisks !== undefined || mayBeOutdated(self, peers)) {
+      const since = new Date(clock.nowMs()).toISOString();
+      await markProvisional(this.#parts, { since, upTo: stream.lastSequence }, 'any');
+    }
+    return this.#pass();
   }
 
-  #requireAnswers(peers: readonly PeerReport[], isAlone: boolean): boolean | Promise<boolean> {
-    const { plan, replicas } = this.#parts;
-    const awaited = awaitedPeers({ ...plan, replicas, hasWaited: this.hasWaited }, peers);
-    if (awaited === undefined) return this.#pass();
+  #mayDoWithout(awaited: readonly NodeId[] | undefined, isAlone: boolean): boolean | Promise<boolean> {
+    if (awaited === undefined) return true;
     if (!this.hasWaited) return false;
     if (!isAlone) return this.#wait('waiting', waitingText(awaited));
     this.#parts.logger.warn('serving without the answer of these nodes, as the operator requested', {
       awaited,
     });
-    return this.#pass();
+    return true;
   }
 
   #peers(): readonly KnownPeer[] {

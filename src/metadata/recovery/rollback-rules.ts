@@ -75,6 +75,20 @@ function hasOriginalMajority(self: StartingNode, peers: readonly PeerReport[]): 
   return self.hasWaited && doubtful + (self.isMember && !self.isOriginal ? 1 : 0) < self.replicas / 2;
 }
 
+/**
+ * Whether a node that is about to serve may serve a stream from a backup. A directory also looks like a copy
+ * after `chown -R`, so that counts only after `start-alone` or `recover`.
+ */
+export function mayBeOutdated(
+  self: StartingNode & { readonly isAlone: boolean; readonly isRecoveredCopy?: boolean },
+  peers: readonly PeerReport[],
+): boolean {
+  const isCopy = self.isMember && (self.isRecoveredCopy === true || (self.isAlone && !self.isOriginal));
+  if (awaitedPeers(self, peers) !== undefined)
+    return isCopy || peers.some(({ isMember, stored }) => isMember && stored?.isOriginal === false);
+  return isCopy && !peers.some(({ stored }) => stored?.isOriginal === true || stored?.state === 'serving');
+}
+
 export function waitingText(ids: readonly NodeId[]): string {
   const [nodes, them] = ids.length === 1 ? ['node', 'it'] : ['nodes', 'them'];
   return (

@@ -59,6 +59,15 @@ export class StreamLineage {
     return predecessorOf(this.#parts.view).continues;
   }
 
+  /** The last revision that comes from a restore. Undefined if the stream is the first, or was handed over. */
+  get restoredUpTo(): number | undefined {
+    const note = this.#parts.view.recordAt(SUCCESSION_SUBJECT);
+    if (note === undefined) return undefined;
+    const succession = decodeSuccession(note.record);
+    if (this.#ofOtherStream({ stream: succession.from, position: 0 }) === 'included') return undefined;
+    return succession.v === 2 ? succession.upTo : note.revision;
+  }
+
   /** Rejects while the stream does not answer. */
   async of(point: HistoryPoint): Promise<Lineage> {
     const { view, feed, log, connection, catchUp } = this.#parts;

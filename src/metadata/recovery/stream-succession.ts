@@ -12,6 +12,7 @@
 //   S2. No node follows the successor before its succession record exists. Every step can be repeated.
 //   S3. A view that goes further than the restored one is never given up: its node refuses to start.
 //   S4. Earlier versions refuse the successor, by its settings or by version 2 of the succession record.
+//   S5. A successor that may lack changes is marked as provisional before its succession record exists.
 
 import type { StreamAdmin, StreamSettings, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
 import type { SuccessionRecord } from '../../contracts/records.ts';
@@ -21,10 +22,11 @@ import type { MetadataLog } from '../log/metadata-log.ts';
 import { decodeSuccession, encodeRecord } from '../records/record-codec.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../subjects.ts';
 import type { View } from '../view/view.ts';
+import { markProvisional, RECOVERY_SUBJECT, type MarkingParts } from './provisional-recovery.ts';
 
 const REBUILT_FROM_COPY = /^(?<stream>.+), rebuilt from a copy at change (?<applied>\d+)$/;
 
-export interface SuccessionParts {
+export interface SuccessionParts extends MarkingParts {
   /** The log of the new stream. It must not compare sequences with the position of the view. */
   readonly log: Pick<MetadataLog, 'commit' | 'last'>;
   readonly view: View;
@@ -36,6 +38,9 @@ export interface RestoreParts extends SuccessionParts {
   readonly settings: StreamSettings;
   /** A running single server hands its metadata over to a new cluster, so no record is lost. */
   readonly isForming?: boolean | undefined;
+  /** The view is proven to have every change of the stream, so the operator need not accept the restore. */
+  readonly isCarriedOver?: boolean | undefined;
+  readonly reportedBy?: number | undefined;
   /** Called before any node follows the successor, which begins after `upTo`. It may be called again. */
   readonly onRestore?: ((upTo: number) => Promise<void>) | undefined;
 }
@@ -130,7 +135,7 @@ function isUnfinishedSuccessor({ startSequence, firstSequence }: StreamState): b
 
 /** Creates the successor of the stream that the view has followed, and binds the view to it. */
 export async function restore(parts: RestoreParts, existing: StreamState | undefined): Promise<void> {
-  const { view, logger, log, admin, settings } = parts;
+  const { view, logger, log, admin, settings, reportedBy } = parts;
   if (view.unusable !== undefined) {
     throw new PredastoreError(
       'server-unsuitable',
@@ -151,6 +156,8 @@ export async function restore(parts: RestoreParts, existing: StreamState | undef
   // A conflict means that an interrupted attempt has written the record already.
   const expected = 'absent';
   await log.commit({ subject: TRUNCATION_SUBJECT, record: encodeRecord({ v: 1, upTo }), expected });
+  const recovery = { since: state.created, upTo, ...(reportedBy !== undefined && { reportedBy }) };
+  if (parts.isCarriedOver !== true) await markProvisional(parts, recovery, expected);
   await parts.onRestore?.(upTo);
   // Any other restore may lack revocations, so it ends all sessions.
   const isComplete = parts.isForming === true && from === view.stream;
@@ -178,8 +185,7 @@ async function clearWay(parts: RestoreParts, state: StreamState, startSequence: 
   const { stream, applied } = viewOriginOf(parts.view);
   // Version 1 copied the records one by one. An interrupted copy holds nothing that the view lacks.
   const isPartialCopy = found?.v === 1 && !found.done && found.from === stream && found.applied <= applied;
-  // The first message of an unfinished restore is its truncation note.
-  if (state.messages > (isUnfinished ? 1 : 0) && !isPartialCopy) {
+  if (state.messages > (isUnfinished ? await notesOfRestore(parts) : 0) && !isPartialCopy) {
     throw new PredastoreError(
       'server-unsuitable',
       `the metadata stream made at ${state.created} holds records already, and they may exist nowhere else. ` +
@@ -193,6 +199,11 @@ async function clearWay(parts: RestoreParts, state: StreamState, startSequence: 
     const remedy = `If this node may not delete streams, run: nats stream rm ${METADATA_STREAM}`;
     throw new PredastoreError('metadata-unavailable', `${problem} (${messageOf(error)}). ${remedy}`, error);
   }
+}
+
+/** An unfinished restore has written its truncation note, and may have marked itself as provisional. */
+async function notesOfRestore({ log }: SuccessionParts): Promise<number> {
+  return (await log.last(RECOVERY_SUBJECT)) === undefined ? 1 : 2;
 }
 
 export async function successionIn({

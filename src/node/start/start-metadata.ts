@@ -1,7 +1,7 @@
 // Opens this node's metadata plane, and starts the task that maintains the replicas of the streams.
 
 import { existsSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { readFile, rm } from 'node:fs/promises';
 import type { Bus } from '../../net/bus/connection.ts';
 import { natsServerName } from '../../cluster/nats-server/nats-conf.ts';
 import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
@@ -15,6 +15,10 @@ import type { Peer } from '../../metadata/open-streams.ts';
 import type { RollbackPlan } from '../../metadata/recovery/rollback-check.ts';
 import type { ViewTransport } from '../../metadata/recovery/view-transfer.ts';
 import { systemFiles } from '../../base/platform/files.ts';
+import { ifExists } from '../../base/platform/if-exists.ts';
+import { CARRIED_OVER } from '../../cluster/nats-server/single-server-store.ts';
+import type { FinishedRecovery } from '../../cluster/node-recovery/finish-recovery.ts';
+import type { MaintenanceState } from '../../objects/maintenance/maintenance-state.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { supervise } from '../../base/platform/task.ts';
 import { discardCarriedStreams, restoreCarriedStreams } from '../../cluster/nats-server/carried-streams.ts';
@@ -49,9 +53,10 @@ export interface MetadataPlan {
   readonly natsServer: string;
   /** Where it is (`s3d rebuild-metadata --apply`), a lost stream is restored from the view of this node. */
   readonly restoreMarker: string;
+  readonly maintenanceState: MaintenanceState;
   readonly rollback: RollbackPlan;
-  /** The node was recovered with --without. */
-  readonly hasLostNodes: boolean;
+  /** Undefined unless `predastore recover` has prepared this start. */
+  readonly recovery: FinishedRecovery | undefined;
 }
 
 export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promise<MetadataPlane> {
@@ -65,9 +70,8 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
       return (restores = existsSync(restoreMarker));
     },
     recordKinds: FEATURE_RECORDS,
-    rollback: plan.rollback,
-    isForming: plan.layout.record?.metadata?.change?.forming === true,
-    hasLostNodes: plan.hasLostNodes,
+    ...(await recoveryOptionsOf(plan)),
+    markLocally: (provisional) => plan.maintenanceState.update({ provisional }),
     onRestore: async (upTo) => {
       await restoreCarriedStreams({ connection: bus.control, directory: natsServer }, runtime);
       await resumePublisherAt(leases, self, upTo);
@@ -121,6 +125,17 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
   if (streamReplicas(config) > 1)
     supervise(keepStreamReplicas({ ...plan, streams }, runtime), runtime.logger, 'keeping stream replicas');
   return plane;
+}
+
+async function recoveryOptionsOf({ self, layout, rollback, recovery, restoreMarker }: MetadataPlan) {
+  return {
+    rollback: { ...rollback, isRecoveredCopy: recovery?.isCopy === true },
+    isForming: layout.record?.metadata?.change?.forming === true,
+    isCarriedOver:
+      recovery?.isLossless === true || (await ifExists(readFile(restoreMarker, 'utf8'))) === CARRIED_OVER,
+    reportedBy: recovery?.hasReport === true ? self : undefined,
+    hasLostNodes: recovery?.hasLostNodes === true,
+  };
 }
 
 /**

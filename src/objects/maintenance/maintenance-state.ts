@@ -1,6 +1,9 @@
 // Persists maintenance state in one small file of the data directory: the scrub checkpoint, and the identity
 // of the metadata stream under which this node's shards were written.
 //
+// Before cluster version 5, the mark of a provisional recovery is appended to that identity. Earlier releases
+// then see another stream, and keep their orphans too.
+//
 // If the file is lost, scrubbing starts over, and the orphan collector adopts the current stream only if no
 // unreferenced shard is older than that stream.
 //
@@ -12,7 +15,8 @@ import { readFile } from 'node:fs/promises';
 import { messageOf, systemCodeOf } from '../../base/core/errors.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
-import { count, fields, firstVersion, text, type TypeOf } from '../../contracts/stored-fields.ts';
+import { count, fields, firstVersion, parsed, text, type TypeOf } from '../../contracts/stored-fields.ts';
+import { recoveryFields, type ProvisionalRecovery } from '../../metadata/recovery/provisional-recovery.ts';
 
 const checkpointFields = fields(
   {
@@ -34,7 +38,9 @@ export const NEXT_STREAM = 'next';
 
 /** `stream` identifies the metadata stream that this node's shards were written under; empty: not known. */
 const notesFields = fields({ v: firstVersion, stream: text, scrub: checkpointFields }, {});
-export type Notes = TypeOf<typeof notesFields>;
+export type Notes = TypeOf<typeof notesFields> & { readonly provisional?: ProvisionalRecovery | undefined };
+
+const PROVISIONAL = ', before the provisional recovery ';
 
 const BLANK: Notes = {
   v: 1,
@@ -60,20 +66,33 @@ export class MaintenanceState {
     return this.#notes;
   }
 
+  /** Whether the shards are known to have been written under a stream that `stream` may not include. */
+  isOfOtherStream(stream: string): boolean {
+    return ![stream, '', NEXT_STREAM].includes(this.#notes.stream);
+  }
+
   /** Applies updates one at a time. An update is durable when it resolves. */
   update(change: Partial<Omit<Notes, 'v'>>): Promise<void> {
     this.#notes = { ...this.#notes, ...change };
-    const text = JSON.stringify(this.#notes);
+    const { provisional, ...stored } = this.#notes;
+    const mark = provisional === undefined ? '' : PROVISIONAL + JSON.stringify(provisional);
+    const text = JSON.stringify({ ...stored, stream: stored.stream + mark });
     const write = (): Promise<void> => replaceFile(this.#path, text, PRIVATE_MODE);
     this.#writing = this.#writing.then(write, write);
     return this.#writing;
   }
 }
 
+function withMark(stored: Notes): Notes {
+  const [stream = '', mark] = stored.stream.split(PROVISIONAL);
+  const provisional = parsed(recoveryFields, mark);
+  return provisional === undefined ? stored : { ...stored, stream, provisional: { ...provisional, v: 1 } };
+}
+
 async function readNotes(path: string, logger: Logger): Promise<Notes> {
   try {
     const notes: unknown = JSON.parse(await readFile(path, 'utf8'));
-    if (notesFields(notes) === undefined) return notes as Notes;
+    if (notesFields(notes) === undefined) return withMark(notes as Notes);
     logger.warn('the maintenance state file has an unknown format; resetting it', { path });
   } catch (error) {
     if (systemCodeOf(error) !== 'ENOENT') {

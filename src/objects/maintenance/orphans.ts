@@ -11,9 +11,9 @@
 //      write has been marked so that its first record can no longer be committed.
 //   2. Nothing is deleted while the view cannot prove that a record is absent (it is fenced, has unreadable
 //      records, or follows another stream than the shards were written under), or while there are more
-//      orphans than crashes or downtime explain. The collector then logs and reports the reason.
+//      orphans than crashes or downtime explain. The collector then adds a hold to the deletion gate.
 //      A disk that is added with shards on it may come from another stream, so the check is then repeated.
-//      Nothing is deleted either while a disk is held (disks/history/).
+//      Nothing is deleted either while the gate is closed for another cause.
 //   3. Shards in the reclaim queue are left alone.
 //   4. A quorum of views confirms that a shard is unreferenced before it is deleted.
 
@@ -30,6 +30,7 @@ import { classLayoutsOf } from '../../storage/placement/wanted-layout.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { rowStateOf } from './shard-state.ts';
 import type { ScanThrottle } from '../../base/scheduler/scan-throttle.ts';
+import type { Hold } from '../deletion-gate.ts';
 import { NEXT_STREAM } from './maintenance-state.ts';
 
 /** Processing a page takes one or two milliseconds. */
@@ -47,6 +48,9 @@ const HOLD_FRACTION = 0.25;
 
 export const OLDER_THAN_STREAM =
   'unreferenced shards are older than the metadata stream, so they were written under another one';
+
+const INCOMPLETE = 'the metadata is fenced or has a record that cannot be read';
+const NO_STREAM = 'the metadata stream has not been seen yet';
 
 export interface OrphanReport {
   readonly running: boolean;
@@ -91,6 +95,7 @@ export class Orphans {
   #accepted = false;
   /** Counts the beginnings and ends of `whileAddingShards`, so it is odd while a disk is being added. */
   #additions = 0;
+  #ownHold: Hold | undefined;
   #report: OrphanReport = { running: false, shards: 0, suspects: 0, collected: 0, held: '', completedMs: 0 };
 
   constructor(
@@ -99,6 +104,7 @@ export class Orphans {
   ) {
     const { metrics } = context;
     this.#context = context;
+    context.gate.holdWhile(() => this.#ownHold);
     this.#graceMs = options.graceMs;
     this.#stopping = options.stopping;
     this.#throttle = context.scheduler.scanThrottle(options.stopping);
@@ -120,6 +126,7 @@ export class Orphans {
   /** Lets the next pass collect orphans that were held because of their number or their history. */
   accept(): void {
     this.#accepted = true;
+    this.#ownHold = undefined;
     this.#context.heldDisks?.accept();
   }
 
@@ -152,28 +159,35 @@ export class Orphans {
     this.#report = { ...this.#report, running: true, shards: 0 };
     try {
       const held = await this.#reasonToHold();
-      this.#hold(held);
-      if (held !== '') return;
+      if (held !== '') {
+        this.#hold(held);
+        return;
+      }
       await metadata.blobs.catchUp();
       const { stream } = metadata.blobs;
       const sawAllDisks = this.#seesAllDisks();
       const look = await this.#look(state.notes.stream === '' ? Date.parse(stream) : -Infinity);
       if (this.#stopping.aborted) return;
       const { suspects } = look;
-      const reason = this.#accepted ? '' : await this.#whyImplausible(look);
+      const isAccepted = this.#accepted;
+      const reason = isAccepted ? '' : await this.#whyImplausible(look);
       if (additions !== this.#additions) return;
       if (reason === '') await this.#adopt(stream, sawAllDisks);
       this.#hold(reason);
       this.#suspects = suspects;
       // There are more orphans than one pass collects, and their space may be needed.
-      if (reason === '' && suspects.size === SUSPECTS_MAX) this.expedite();
+      if (this.#isAdmitted() && suspects.size === SUSPECTS_MAX) this.expedite();
       if (reason === '') await this.#collectDue();
-      this.#accepted = false;
+      if (isAccepted) this.#accepted = false;
       this.#suspectGauge.set(this.#suspects.size);
       this.#report = { ...this.#report, suspects: this.#suspects.size, completedMs: clock.nowMs() };
     } finally {
       this.#report = { ...this.#report, running: false };
     }
+  }
+
+  #isAdmitted(): boolean {
+    return this.#context.gate.admit('orphans') !== undefined;
   }
 
   #seesAllDisks(): boolean {
@@ -193,8 +207,8 @@ export class Orphans {
   async #reasonToHold(): Promise<string> {
     const { metadata, state, heldDisks } = this.#context;
     const { stream, complete } = metadata.blobs;
-    if (!complete) return 'the metadata is fenced or has a record that cannot be read';
-    if (stream === '') return 'the metadata stream has not been seen yet';
+    if (!complete) return INCOMPLETE;
+    if (stream === '') return NO_STREAM;
     const ofDisks = heldDisks?.reason() ?? '';
     if (ofDisks !== '') return ofDisks;
     const known = state.notes.stream;
@@ -220,7 +234,12 @@ export class Orphans {
     }
   }
 
-  #hold(reason: string): void {
+  /** A hold that is in force already has its own remedy, so the collector adds none beside it. */
+  #hold(own: string): void {
+    this.#ownHold = undefined;
+    const refusal = this.#context.gate.refusalOf('orphans');
+    if (refusal === undefined && own !== '') this.#ownHold = holdOf(own);
+    const reason = own === '' ? (refusal ?? '') : own;
     if (reason !== '' && reason !== this.#report.held) {
       this.#context.logger.error('orphan collection is suspended', { reason });
     }
@@ -313,9 +332,12 @@ export class Orphans {
     suspects.set(name, this.#suspects.get(name) ?? { key, sinceMs: this.#context.clock.monotonicMs() });
   }
 
-  /** Skips shards that may still be being written. Safety comes from the two checks, not from clocks. */
+  /**
+   * Skips shards that may still be being written. Safety comes from the two checks, not from clocks, so a
+   * write that a wrong clock has dated in the future does not wait for that date.
+   */
   #isYoung(writeId: WriteId): boolean {
-    return writeTimeMs(writeId) > this.#context.clock.nowMs() - this.#graceMs;
+    return Math.abs(this.#context.clock.nowMs() - writeTimeMs(writeId)) < this.#graceMs;
   }
 
   /** Those of the shards that no record places on this node, and that do not wait to be reclaimed. */
@@ -327,13 +349,13 @@ export class Orphans {
 
   async #collectDue(): Promise<void> {
     const { clock, metadata } = this.#context;
-    if (this.#context.gate.admit('orphans') !== undefined) await metadata.blobs.releaseDismissed();
+    if (this.#isAdmitted()) await metadata.blobs.releaseDismissed();
     const due = [...this.#suspects.values()].filter(
       ({ sinceMs }) => clock.monotonicMs() - sinceMs >= this.#graceMs,
     );
     for (let at = 0; at < due.length && !this.#stopping.aborted; at += DELETE_KEYS) {
       await metadata.blobs.catchUp();
-      if (!metadata.blobs.complete) return;
+      if (!metadata.blobs.complete || !this.#isAdmitted()) return;
       const batch = due.slice(at, at + DELETE_KEYS).map(({ key }) => key);
       const candidates = await this.#unused(batch);
       if (!(await this.#markAsOrphans(candidates))) return;
@@ -356,13 +378,21 @@ export class Orphans {
   }
 
   async #collect(keys: readonly ShardKey[]): Promise<void> {
-    if (keys.length === 0) return;
+    if (keys.length === 0 || !this.#isAdmitted()) return;
     const removed = await this.#context.store.delete(keys);
     for (const key of keys) this.#suspects.delete(shardKeyText(key));
     this.#collected.add(removed);
     this.#report = { ...this.#report, collected: this.#report.collected + removed };
     this.#context.logger.info('orphaned shards were collected', { shards: removed });
   }
+}
+
+function holdOf(reason: string): Hold {
+  const remedy = [INCOMPLETE, NO_STREAM].includes(reason)
+    ? 'The log of the node names the cause. When that is gone, run "predastore tasks start orphans".'
+    : 'If your buckets list the objects that you expect, run "predastore tasks start orphans --accept".';
+  const sentence = reason.charAt(0).toUpperCase() + reason.slice(1) + (reason.endsWith('?') ? '' : '.');
+  return { cause: 'orphans', steps: ['orphans'], reason: sentence, remedy };
 }
 
 /** The maximum sample size. A full sample has at least half as many writes. */

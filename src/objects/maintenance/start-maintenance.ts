@@ -8,7 +8,6 @@ import { DAMAGED_WRITES_MAX, TASK_TEXT_MAX, TASKS_LISTED_MAX } from '../../base/
 import { Maintenance, type MaintenanceReport } from './maintenance.ts';
 import { MetadataBackups, type BackupReport } from './metadata-backups.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
-import { MaintenanceState } from './maintenance-state.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { tasksOf } from '../../base/platform/task.ts';
 import type { Scheduler } from '../../base/scheduler/scheduler.ts';
@@ -21,10 +20,9 @@ import type { MultipartStore } from '../multipart-store.ts';
 
 export interface MaintenanceParts extends Pick<
   MaintenanceContext,
-  'metadata' | 'store' | 'scrubMirrors' | 'scheduler' | 'survey' | 'ring' | 'gate'
+  'metadata' | 'state' | 'store' | 'scrubMirrors' | 'scheduler' | 'survey' | 'ring' | 'gate'
 > {
   readonly config: Config;
-  readonly stateFile: string;
   /** Where copies of the metadata lie. */
   readonly copiesDirectory: string;
   readonly heldDisks: NonNullable<MaintenanceContext['heldDisks']>;
@@ -46,7 +44,7 @@ export async function startMaintenance(parts: MaintenanceParts, runtime: Runtime
     // Otherwise the rebuild of a small blob would count as a client's request.
     objects: { ...objects, bodyTurns: objects.bodyTurns.background },
     ring,
-    state: await MaintenanceState.open(parts.stateFile, logger),
+    state: parts.state,
     scheduler: parts.scheduler,
     survey: parts.survey,
     gate: parts.gate,

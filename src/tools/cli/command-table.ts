@@ -36,6 +36,7 @@ import { CP, GET, LS, PUT, RM, STAT } from './declarations/objects.ts';
 import { OIDC } from './declarations/oidc.ts';
 import { COMPLETION, VERSION } from './declarations/program.ts';
 import { REBUILD_METADATA, RECOVER } from './declarations/recover.ts';
+import { RECOVERY } from './declarations/recovery.ts';
 import { REPLICATION, REPLICATION_SITE } from './declarations/replication.ts';
 import { ROLE, SESSION } from './declarations/role.ts';
 import { RESET, RESTART, SUPPORT_BUNDLE } from './declarations/routine.ts';
@@ -121,6 +122,7 @@ export const COMMANDS: Readonly<Record<string, Runnable>> = {
   webhook: command(WEBHOOK, async () => (await import('./commands/webhook.ts')).webhook),
   lost: command(LOST, async () => (await import('./commands/lost.ts')).lost),
   recover: command(RECOVER, async () => (await import('./recover/recover.ts')).recover),
+  recovery: command(RECOVERY, async () => (await import('./commands/recovery.ts')).recovery),
   'rebuild-metadata': command(
     REBUILD_METADATA,
     async () => (await import('./commands/rebuild-metadata.ts')).rebuildMetadata,

@@ -70,7 +70,7 @@ test('a restore from a backup keeps a snapshot, its lock and a schedule', async 
   expect(await run('s3d rebuild-metadata')).toMatch(/3 snapshotObjects.* \d snapshot/);
   const [moveAside, , , apply] = EARLIER_PROCEDURES['Restore from a copy'];
   await run(moveAside);
-  expect(await run(apply)).toMatch(/Snapshots restored from the copy: \d\.\n(?!Snapshots with)/);
+  expect(await run(apply)).toMatch(/Snapshots restored from the backup: \d\.\n(?!Snapshots with)/);
   await cluster.restart(1);
   await expectEverythingAt(1);
 }, 240_000);

@@ -75,6 +75,7 @@ const ADMIN_REQUESTS = {
   AdminClusterLeases: () => ({}),
   AdminDisks: () => ({}),
   AdminDiscardLost: ({ Bucket }) => ({ bucket: Bucket }),
+  AdminRecovery: () => ({ action: 'accept' }),
   AdminListLost: ({ Bucket }) => ({ bucket: Bucket }),
   AdminErasure: () => ({}),
   AdminStorageClasses: () => ({}),

@@ -5,7 +5,6 @@ import { connect } from '@nats-io/transport-node';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { layoutCopyFile, writeLayoutCopy } from '../../../src/cluster/layout/layout-copy.ts';
 import { newClusterRecord, withMachine } from '../../../src/cluster/layout/machines.ts';
-import { withRebuildPause } from '../../../src/cluster/layout/rebuild-pause.ts';
 import { CLUSTER_SUBJECT } from '../../../src/metadata/subjects.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
@@ -88,27 +87,6 @@ test('after a loss of the metadata, an outdated copy that is written first does 
   await nodes.start(2, THREE);
   const again = await nodes.start(1, THREE);
   expect(again.metadata.members.cluster.record.erasure).toEqual(MIRRORED);
-}, 60_000);
-
-test('the pause that a rebuild sets survives a newer copy of the record, until the operator ends it', async () => {
-  const [one, two] = await nodes.startAll(THREE);
-  const outdated = await two.layout.change((record) => ({ ...record, storageClasses: [] }));
-  await nodes.stop(2);
-  await one.layout.change((record) => ({ ...record, erasure: MIRRORED }));
-  await nodes.loseMetadata();
-  await writeLayoutCopy(nodes.directoryOf(2), withRebuildPause(outdated, new Date().toISOString()));
-  const all = [await nodes.start(2, THREE), await nodes.start(1, THREE)];
-  const records = async () => {
-    for (const node of all) await node.catchUp();
-    return all.flatMap(({ layout, metadata }) => [layout.record, metadata.members.cluster.record]);
-  };
-  expect(await records()).toMatchObject(Array(4).fill({ erasure: MIRRORED, reencoding: { paused: true } }));
-  await all[1].layout.change((record) => ({
-    ...record,
-    reencoding: { ...record.reencoding, paused: false },
-  }));
-  all.push(await nodes.start(3, THREE));
-  expect(await records()).toMatchObject(Array(6).fill({ reencoding: { paused: false } }));
 }, 60_000);
 
 test.each([

@@ -27,7 +27,7 @@ import { SimTime } from '../sim-time.ts';
 import { ringWith, rulesWith } from '../../support/placement.ts';
 import { addShardPoints } from './pause-points.ts';
 import { unlimitedScheduler } from '../../support/scheduler.ts';
-import { timeOf } from '../../support/open-gate.ts';
+import { openGate, timeOf } from '../../support/open-gate.ts';
 
 const GRACE_MS = 10_000;
 const INTERVAL_MS = 5_000;
@@ -128,6 +128,7 @@ export class Cluster {
       ring: RING,
       state,
       scheduler,
+      gate: openGate(clock),
     };
     const stopping = new AbortController().signal;
     startReclaimer({ ...common, graceMs: GRACE_MS, intervalMs: INTERVAL_MS });

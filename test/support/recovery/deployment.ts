@@ -231,8 +231,9 @@ export class Deployment {
   }
 
   /** Step 5. */
-  async acceptOrphans(): Promise<void> {
+  async acceptRecovery(): Promise<void> {
     await this.run(this.first, recoverySteps()[3]!);
+    await this.run(this.first, 'predastore recovery accept --keep-uploads --yes');
   }
 
   async start(machines = this.members as readonly Machine[]): Promise<void> {

@@ -136,7 +136,7 @@ export async function allAreRestored(site: Deployment): Promise<void> {
   expect(findings.filter(({ Key }) => /^(round-1\/|multipart)/.test(Key))).toEqual([]);
   if (findings.length > 0) await site.health((health) => health.lost_objects > 0 && !health.caught_up);
   await site.run(site.first, 'predastore lost discard --all --partly-readable --yes');
-  await site.acceptOrphans();
+  await site.acceptRecovery();
   await site.health();
 }
 
@@ -166,7 +166,7 @@ export async function allMetadataIsLost(site: Deployment, verdict): Promise<void
     site.ledger.noteRename('later-name', 'renamed-1');
   await site.expectIntact();
   if (site.hasSecondClass) await expectClassesKept(site);
-  await site.acceptOrphans();
+  await site.acceptRecovery();
   await site.expectRecovered(verdict);
 }
 
@@ -174,12 +174,14 @@ export async function allMetadataIsLost(site: Deployment, verdict): Promise<void
 async function expectClassesKept(site: Deployment): Promise<void> {
   for (const { nodeDir } of site.members) {
     const { record } = JSON.parse(readFileSync(join(nodeDir, 'cluster.json'), 'utf8'));
-    expect(record).toMatchObject({ reencoding: { paused: true }, storageClasses: [{ name: SECOND_CLASS }] });
+    expect(record).toMatchObject({ storageClasses: [{ name: SECOND_CLASS }] });
   }
   const remaining = async () => (await site.first.json('rs')).reencoding?.remaining_objects;
   await until(async () => (await remaining()) !== undefined, WAIT_MS);
   expect(await remaining()).toBe(0);
+  expect(await site.first.json('recovery', 'status')).toMatchObject({ provisional: true, released: [] });
   await site.run(site.first, 'predastore rs resume');
+  expect(await site.first.json('recovery', 'status')).toMatchObject({ released: ['protection'] });
 }
 
 /** Needs a network namespace of its own (scripts/test/test-recovery.sh). */

@@ -186,5 +186,5 @@ function notesOf(plans: readonly RecoveryPlan[], { completesUploads }: RecoverOp
 function conclusionOf(plans: readonly RecoveryPlan[], applied: boolean): string {
   if (!applied) return 'Nothing was changed. Repeat the command with --apply.';
   if (!plans.some(({ source }) => source === 'undecided')) return 'Start the node.';
-  return 'Recover every other node that does not serve, and start them all. Their logs say what they restore.';
+  return 'Recover every other node that does not serve, and start them all. Then run "predastore recovery status".';
 }

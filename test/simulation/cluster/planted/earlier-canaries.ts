@@ -143,7 +143,7 @@ const BACKGROUND_TASKS: Bugs = {
   // Orphans are collected at first sight, and without a mark.
   'orphans-without-grace': [
     NO_ORPHAN_MARK,
-    [ORPHANS, 'writeTimeMs(writeId) > this.#context.clock.nowMs() - this.#graceMs', 'false'],
+    [ORPHANS, 'Math.abs(this.#context.clock.nowMs() - writeTimeMs(writeId)) < this.#graceMs', 'false'],
     [ORPHANS, 'sinceMs >= this.#graceMs', 'sinceMs >= 0'],
   ],
   // No node collects orphans.

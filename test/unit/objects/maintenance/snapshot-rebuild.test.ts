@@ -28,6 +28,7 @@ import { EmbeddedRecordTable } from '../../../../src/objects/recovery/embedded-r
 import { rebuildMetadata } from '../../../../src/objects/recovery/metadata-rebuild.ts';
 import { ViewFiller } from '../../../../src/objects/recovery/view-filler.ts';
 import { someBlob, someBucket, someObject } from '../../../support/metadata-planes.ts';
+import { openGate } from '../../../support/open-gate.ts';
 import { unlimitedScheduler } from '../../../support/scheduler.ts';
 
 const NODES = [1, 2, 3].map(nodeId);
@@ -249,6 +250,7 @@ test('an orphan sweep after a rebuild deletes no shard that a snapshot holds', a
     ...{ self: NODES[0], clock: systemClock, logger: silentLogger, metrics: noMetrics },
     scheduler: unlimitedScheduler(),
     metadata: { blobs, confirmUnused: async (unused) => unused },
+    gate: openGate(),
     state: { notes: { stream: 's' } },
     store: { keys: async (after) => (after ? [] : keys), delete: async (some) => deleted.push(...some) },
   };

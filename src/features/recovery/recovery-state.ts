@@ -1,0 +1,173 @@
+// Knows whether a recovery is provisional, and closes the deletion gate meanwhile. It also closes the gate
+// while this node holds a disk, which is other evidence of outdated metadata.
+//
+// From cluster version 5 on, one record says so for all nodes. Before that, each node has a mark in its
+// maintenance state. It gets the mark when it restores the stream, when its shards were written under the
+// stream that was lost, or at its start from a peer. Finalizing the upgrade turns a mark into the record.
+
+import type { NodeId } from '../../base/core/ids.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import { DONE, Task, warnOfFailure } from '../../base/platform/task.ts';
+import { VERSION_5 } from '../../contracts/cluster-version.ts';
+import { GATED_STEPS, type GatedStep } from '../../contracts/deletion-holds.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { SINGLE } from '../../metadata/records/record-kind.ts';
+import { RECOVERY, type ProvisionalRecovery } from '../../metadata/recovery/provisional-recovery.ts';
+import type { RecordTable } from '../../metadata/tables/record-table.ts';
+import type { DeletionGate, Hold } from '../../objects/deletion-gate.ts';
+import type { MaintenanceState } from '../../objects/maintenance/maintenance-state.ts';
+
+const LOOK_MS = 2_000;
+/** Peers of an earlier release never answer. */
+const PEER_LOOKS_MAX = 60;
+
+const HELD_DISK: Hold = {
+  cause: 'held-disk',
+  reason: 'A disk is held, so the metadata may be outdated.',
+  remedy: 'Run "predastore recovery status", which lists the keys on it and your choices.',
+};
+
+export interface RecoveryStateParts extends Pick<Runtime, 'clock' | 'logger'> {
+  readonly self: NodeId;
+  readonly metadata: MetadataPlane;
+  readonly maintenanceState: MaintenanceState;
+  readonly gate: DeletionGate;
+  readonly disks: { readonly held: { reason(): string } };
+  /** Resolves with undefined if the node does not answer. */
+  readonly ask: (
+    node: NodeId,
+    operation: 'AdminRecovery',
+    request: RequestOf<'AdminRecovery'>,
+  ) => Promise<ReplyOf<'AdminRecovery'> | undefined>;
+}
+
+export class RecoveryState {
+  readonly #parts: RecoveryStateParts;
+  readonly #records: RecordTable<ProvisionalRecovery>;
+  readonly #local: MaintenanceState;
+  /** The peers that have yet to say whether they have a mark. */
+  readonly #unasked: Set<NodeId>;
+  #looks = 0;
+  #task: Task | undefined;
+
+  private constructor(parts: RecoveryStateParts) {
+    this.#parts = parts;
+    this.#records = parts.metadata.records(RECOVERY);
+    this.#local = parts.maintenanceState;
+    this.#unasked = new Set(this.#hasRecords() ? [] : this.#peers());
+  }
+
+  /** The hold is in force when this resolves. */
+  static async start(parts: RecoveryStateParts): Promise<RecoveryState> {
+    const { gate, clock, logger } = parts;
+    const state = new RecoveryState(parts);
+    gate.holdWhile(() => holdOf(state.#records.get(SINGLE) ?? state.#local.notes.provisional));
+    gate.holdWhile(() => (parts.disks.held.reason() === '' ? undefined : HELD_DISK));
+    await state.#noticeRestore();
+    await state.#askPeers();
+    if (state.#isSettled()) return state;
+    const name = 'sharing the state of a recovery';
+    const onFailure = warnOfFailure(logger, `${name} was interrupted`);
+    state.#task = new Task({ name, clock, everyMs: LOOK_MS, step: () => state.#share(), onFailure }).start(
+      logger,
+    );
+    return state;
+  }
+
+  async read(): Promise<ProvisionalRecovery | undefined> {
+    return (await this.#records.read(SINGLE)) ?? this.#local.notes.provisional;
+  }
+
+  /** Before cluster version 5, it has to be called on every node. So does `release`. */
+  async accept(): Promise<void> {
+    const { stream } = this.#parts.metadata.blobs;
+    this.#unasked.clear();
+    if (this.#local.notes.provisional !== undefined)
+      await this.#local.update({
+        provisional: undefined,
+        ...(this.#local.isOfOtherStream(stream) && { stream }),
+      });
+    await this.#records.change(SINGLE, () => undefined);
+  }
+
+  /** Allows one step while the recovery stays provisional. */
+  async release(step: GatedStep): Promise<void> {
+    const edit = (before: ProvisionalRecovery | undefined): ProvisionalRecovery | undefined =>
+      before === undefined || before.released?.includes(step) === true
+        ? before
+        : { ...before, released: [...(before.released ?? []), step] };
+    const { provisional } = this.#local.notes;
+    if (provisional !== undefined) await this.#local.update({ provisional: edit(provisional) });
+    if (this.#records.get(SINGLE) !== undefined) await this.#records.change(SINGLE, edit);
+  }
+
+  /** Allows re-encoding and moves between classes on every node. */
+  async resumeMoves(): Promise<void> {
+    await this.release('protection');
+    if (this.#local.notes.provisional === undefined) return;
+    await Promise.all(this.#peers().map((id) => this.#parts.ask(id, 'AdminRecovery', { action: 'resume' })));
+  }
+
+  async stop(): Promise<void> {
+    await this.#task?.stop();
+  }
+
+  #hasRecords(): boolean {
+    return this.#parts.metadata.members.clusterVersion >= VERSION_5;
+  }
+
+  #isSettled(): boolean {
+    return this.#unasked.size === 0 && this.#local.notes.provisional === undefined;
+  }
+
+  #peers(): readonly NodeId[] {
+    const { metadata, self } = this.#parts;
+    return metadata.members.list().flatMap(({ id }) => (id === self ? [] : id));
+  }
+
+  async #noticeRestore(): Promise<void> {
+    const { lineage, blobs } = this.#parts.metadata;
+    const upTo = this.#hasRecords() ? undefined : lineage.restoredUpTo;
+    if (upTo === undefined) return;
+    const { provisional } = this.#local.notes;
+    const isNew = provisional ? provisional.since < blobs.stream : this.#local.isOfOtherStream(blobs.stream);
+    if (isNew) await this.#local.update({ provisional: { v: 1, since: blobs.stream, upTo } });
+  }
+
+  async #askPeers(): Promise<void> {
+    if ((this.#looks += 1) > PEER_LOOKS_MAX || this.#local.notes.provisional !== undefined)
+      this.#unasked.clear();
+    const askOne = async (id: NodeId): Promise<void> => {
+      const reply = await this.#parts.ask(id, 'AdminRecovery', {});
+      if (reply === undefined || !this.#unasked.delete(id)) return;
+      const { since, up_to: upTo, released = [] } = reply;
+      if (since !== undefined && upTo !== undefined)
+        await this.#local.update({ provisional: { v: 1, since, upTo, released } });
+    };
+    await Promise.all([...this.#unasked].map(askOne));
+  }
+
+  async #share(): Promise<typeof DONE | undefined> {
+    await this.#askPeers();
+    if (this.#hasRecords() && this.#local.notes.provisional !== undefined) {
+      await this.#records.change(SINGLE, (before) => {
+        const own = this.#local.notes.provisional;
+        const namesReport = own?.reportedBy !== undefined && own.since === before?.since;
+        return namesReport ? own : (before ?? own);
+      });
+      await this.#local.update({ provisional: undefined });
+    }
+    return this.#isSettled() ? DONE : undefined;
+  }
+}
+
+function holdOf(recovery: ProvisionalRecovery | undefined): Hold | undefined {
+  if (recovery === undefined) return undefined;
+  return {
+    cause: 'recovery',
+    steps: GATED_STEPS.filter((step) => recovery.released?.includes(step) !== true),
+    reason: 'The last recovery may have lost changes, and is provisional.',
+    remedy: 'Review it with "predastore recovery status", and then run "predastore recovery accept".',
+  };
+}

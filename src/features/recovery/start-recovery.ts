@@ -1,0 +1,108 @@
+// Answers `s3.admin.recovery`, with which the operator reviews and accepts a provisional recovery.
+
+import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
+import type { ProvisionalRecovery } from '../../metadata/recovery/provisional-recovery.ts';
+import { SlowCount } from '../../objects/survey/slow-count.ts';
+import { resultHandlers, type OperationTable } from '../../s3/service/handler.ts';
+import type { Feature, FeatureContext } from '../feature.ts';
+import { previewDeletions } from './deletion-preview.ts';
+import { nodeFindings } from './node-findings.ts';
+import { ReopenedUploads } from './reopened-uploads.ts';
+
+type Request = RequestOf<'AdminRecovery'>;
+type Reply = ReplyOf<'AdminRecovery'>;
+
+const UPLOADS_PER_REPLY = 100;
+
+export function startRecovery(node: FeatureContext, { clock, logger }: Runtime) {
+  const stopping = new AbortController();
+  const sources = { ...node, clock, startedMs: clock.nowMs(), stopping: stopping.signal };
+  const searches = { deletions: () => previewDeletions(sources), node: () => nodeFindings(sources) };
+  const counts = {
+    deletions: new SlowCount(clock, searches.deletions),
+    node: new SlowCount(clock, searches.node),
+  };
+  const find = async (action: keyof typeof searches): Promise<Pick<Reply, 'findings' | 'counting'>> => {
+    const count = counts[action];
+    const findings = await count.result();
+    if (findings === undefined) return { counting: true };
+    // The operator changes a rule and asks again, so a result is used only once.
+    if (counts[action] === count) counts[action] = new SlowCount(clock, searches[action]);
+    return { findings: [...findings] };
+  };
+  const answer = async (request: Request): Promise<Reply> => {
+    const { action } = request;
+    if (action === 'accept') await accept(node, request, logger);
+    if (action === 'resume') await node.recovery.release('protection');
+    const recovery = await node.recovery.read();
+    const state = stateOf(recovery);
+    if (action === undefined || action === 'accept' || action === 'resume') return state;
+    if (action === 'deletions' || action === 'node') return { ...state, ...(await find(action)) };
+    return {
+      ...state,
+      ...(await onUploads(recovery && new ReopenedUploads(node, recovery), request, logger)),
+    };
+  };
+  return {
+    handlers: () => resultHandlers({ AdminRecovery: answer }),
+    wrap: (_service, table) => withReleases(node, table),
+    stop: async () => {
+      stopping.abort();
+      await Promise.all(Object.values(counts).map((count) => count.idle()));
+    },
+  } satisfies Feature;
+}
+
+async function onUploads(
+  uploads: ReopenedUploads | undefined,
+  { action, upload, force = false }: Request,
+  logger: Logger,
+): Promise<Pick<Reply, 'uploads' | 'refusal'>> {
+  if (action === 'uploads') return { uploads: (await uploads?.list(UPLOADS_PER_REPLY, upload)) ?? [] };
+  if (upload === undefined) throw invalidRequest('This action needs `upload`.');
+  if (uploads === undefined) return { refusal: 'no recovery is provisional' };
+  const refusal = await (action === 'complete' ? uploads.complete(upload, force) : uploads.abort(upload));
+  if (refusal !== undefined) return { refusal };
+  logger.warn('the operator has ended a reopened upload', { action, ...upload });
+  return {};
+}
+
+async function accept(node: FeatureContext, { force = false }: Request, logger: Logger): Promise<void> {
+  const recovery = await node.recovery.read();
+  if (recovery && !force && (await new ReopenedUploads(node, recovery).list(1)).length > 0)
+    throw invalidRequest(
+      'Reopened uploads may have been complete objects, and a lifecycle rule could abort them. ' +
+        '"predastore recovery status" lists them. Complete or abort them first, or add --keep-uploads.',
+    );
+  await node.recovery.accept();
+  if (recovery) logger.warn('the operator has accepted the recovery', { since: recovery.since });
+}
+
+function stateOf(recovery: ProvisionalRecovery | undefined): Reply {
+  if (recovery === undefined) return { provisional: false };
+  return {
+    provisional: true,
+    since: recovery.since,
+    up_to: recovery.upTo,
+    released: [...(recovery.released ?? [])],
+  };
+}
+
+/** `tasks start orphans --accept` and `rs resume` each allow their own step during a provisional recovery. */
+function withReleases({ recovery }: FeatureContext, table: OperationTable): OperationTable {
+  return {
+    ...table,
+    AdminMaintenance: async (call) => {
+      const { start, accept: isAccepted } = call.parameters;
+      if (start === 'orphans' && isAccepted === true) await recovery.release('orphans');
+      return table.AdminMaintenance(call);
+    },
+    AdminErasure: async (call) => {
+      if (call.parameters['action'] === 'resume') await recovery.resumeMoves();
+      return table.AdminErasure(call);
+    },
+  };
+}

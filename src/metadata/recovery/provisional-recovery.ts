@@ -1,0 +1,56 @@
+// Declares the record that marks a recovery as provisional: the metadata may lack changes, and the operator
+// has not accepted that yet. features/recovery/ holds deletions while it exists.
+//
+// Invariant: the mark is stored before any node serves the recovered metadata. Only acceptance removes it.
+
+import { VERSION_5 } from '../../contracts/cluster-version.ts';
+import { count, fields, list, text, type TypeOf } from '../../contracts/stored-fields.ts';
+import type { MetadataLog } from '../log/metadata-log.ts';
+import { encodeJson } from '../records/record-codec.ts';
+import { recordKind, SINGLE } from '../records/record-kind.ts';
+import type { View } from '../view/view.ts';
+
+export const recoveryFields = fields(
+  {
+    /** ISO 8601. No deletion depends on it. */
+    since: text,
+    /** Records up to this revision come from the recovery. */
+    upTo: count,
+  },
+  {
+    /** The node whose `rebuild-report.json` describes this recovery. */
+    reportedBy: count,
+    /** The steps of the deletion gate that the operator has allowed separately. */
+    released: list(text),
+  },
+);
+
+export type ProvisionalRecovery = TypeOf<typeof recoveryFields> & { readonly v: 1 };
+
+export const RECOVERY = recordKind({
+  what: 'provisional recovery',
+  prefix: 'recovery',
+  fields: recoveryFields,
+  inBackups: true,
+  onDamage: 'keep-last',
+});
+
+export const RECOVERY_SUBJECT = RECOVERY.subject(SINGLE);
+
+export interface MarkingParts {
+  readonly log: Pick<MetadataLog, 'commit'>;
+  readonly view: View;
+  /** Keeps the mark on this node instead, before cluster version 5. */
+  readonly markLocally?: ((recovery: ProvisionalRecovery) => Promise<void>) | undefined;
+}
+
+/** Replaces the mark of an earlier recovery, and with it the steps that were released. */
+export async function markProvisional(
+  { log, view, markLocally }: MarkingParts,
+  facts: Omit<ProvisionalRecovery, 'v' | 'released'>,
+  expected: 'absent' | 'any',
+): Promise<void> {
+  const recovery = { v: 1, ...facts } as const;
+  if (view.decoded.clusterVersion < VERSION_5) await markLocally?.(recovery);
+  else await log.commit({ subject: RECOVERY_SUBJECT, record: encodeJson(recovery), expected });
+}

@@ -1,0 +1,97 @@
+// Words the report of `predastore recovery status`.
+
+import { bytesText } from '../../../base/core/amounts.ts';
+import { counted, nodeList } from '../../../cluster/health/phrases.ts';
+import { HOLD_REMEDY } from '../../../contracts/disk-status.ts';
+import type { ReplyOf } from '../../../contracts/operations.ts';
+
+type Reply = ReplyOf<'AdminRecovery'>;
+export type Upload = NonNullable<Reply['uploads']>[number];
+export type Finding = NonNullable<Reply['findings']>[number] & { readonly node?: number };
+
+interface Report extends Pick<Reply, 'provisional' | 'since'> {
+  readonly uploads: readonly Upload[];
+  readonly findings: readonly Finding[];
+  readonly silent_nodes: readonly number[];
+}
+
+export const NOT_PROVISIONAL = 'No recovery awaits acceptance.';
+const NAMES_SHOWN = 20;
+
+/** The title and the advice for each kind of finding. */
+const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
+  uploads: [
+    'Reopened uploads, which may have been complete objects',
+    'Check their sizes, and run "predastore recovery complete --all". Or choose with --upload ID, and remove the others with "predastore recovery abort --all".',
+  ],
+  lost: ['Objects that cannot be read', '"predastore lost list" has the details.'],
+  unrestored: ['Later writes that could not be restored', 'Upload them again, unless they were deleted.'],
+  guessed: ['Objects from a write that may have failed', 'Check their contents.'],
+  'disabled-keys': [
+    'KMS keys that the recovery has disabled',
+    'Run "predastore kms enable" or "predastore kms remove" for each.',
+  ],
+  'held-disk': ['Held disks', `${HOLD_REMEDY}.`],
+  unreferenced: [
+    'Writes that no object uses',
+    'Acceptance deletes their shards. Check that these keys have the contents that you expect.',
+  ],
+  expiry: [
+    'Buckets in which lifecycle rules would delete now',
+    'Change the rule, or lock the versions again.',
+  ],
+  rules: ['Buckets with lifecycle rules', 'A rule that was removed or changed may be back.'],
+  snapshots: ['Snapshots that schedules would delete', 'Change the schedule, or lock them again.'],
+  keys: ['KMS keys that are pending deletion', '"predastore kms restore" keeps a key.'],
+};
+
+export function reportLines(report: Report): readonly string[] {
+  const { provisional, since = '', uploads, silent_nodes: silent } = report;
+  const names = uploads.slice(0, NAMES_SHOWN).map((upload) => uploadLine(upload, upload.obstacle));
+  const findings = [{ kind: 'uploads', count: uploads.length, names }, ...report.findings];
+  const kinds = new Set([...Object.keys(SECTIONS), ...findings.map(({ kind }) => kind)]);
+  const lines = [
+    ...[...kinds].flatMap((kind) =>
+      sectionOf(
+        kind,
+        findings.filter((one) => one.kind === kind && one.count > 0),
+      ),
+    ),
+    ...(silent.length > 0 ? ['', `This report lacks ${nodeList(silent)}, which did not answer.`] : []),
+  ];
+  if (!provisional) return [NOT_PROVISIONAL, ...lines];
+  return [
+    `The recovery of ${since.replace(/\.\d+/, '')} is provisional: the nodes delete only what clients delete.`,
+    ...lines,
+    '',
+    'Repeat recent changes of locks, legal holds, rules, policies and access keys, which may be lost.',
+    'Then run "predastore recovery accept".',
+  ];
+}
+
+/** Several nodes report the shards of one write, so their counts cannot be added. */
+function sectionOf(kind: string, findings: readonly Finding[]): readonly string[] {
+  if (findings.length === 0) return [];
+  const [title, ...advice] = SECTIONS[kind] ?? [kind];
+  const all = findings.flatMap(({ names, node }) =>
+    kind === 'held-disk' ? names.map((name) => `node ${String(node)}: ${name}`) : names,
+  );
+  const names = [...new Set(all)];
+  const count = Math.max(names.length, ...findings.map((finding) => finding.count));
+  return [
+    '',
+    `${title} (${findings.length > 1 ? 'at least ' : ''}${count}):`,
+    ...names.slice(0, NAMES_SHOWN).map((name) => `  ${name}`),
+    ...(count > NAMES_SHOWN ? ['  …'] : []),
+    ...advice,
+  ];
+}
+
+export function uploadLine(upload: Upload, remark: string | undefined): string {
+  const notes = [
+    `${bytesText(upload.size)} in ${counted(upload.parts, 'part')}`,
+    ...(upload.locked ? ['locked'] : []),
+    ...(remark === undefined ? [] : [remark]),
+  ];
+  return `${upload.upload_id}  ${upload.bucket} ${JSON.stringify(upload.key)}  ${notes.join('; ')}`;
+}
