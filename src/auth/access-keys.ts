@@ -31,6 +31,7 @@ import { parseIdentityPolicy, type Policy } from './policy/document.ts';
 import { withoutExplicitDenies } from './policy/inline-sum.ts';
 import { accountCaller } from './policy/principal.ts';
 import type { SecretCipher } from './secret-cipher.ts';
+import { isFutureStamp } from '../base/core/time-stamps.ts';
 
 export interface AccessKeyRecords {
   /** Returns synchronously if the local view shows the key as active. */
@@ -134,8 +135,12 @@ export class AccessKeys implements CredentialSource, IdentitySource {
     return withMinioRules(user, this.#policies(id, withoutExplicitDenies(policy, record.iam.policies)));
   }
 
-  #hasExpired({ expires }: AccessKeyRecord): boolean {
-    return expires !== undefined && Date.parse(expires) <= this.#options.nowMs();
+  #hasExpired({ created, expires, holder, derived }: AccessKeyRecord): boolean {
+    if (expires === undefined) return false;
+    const nowMs = this.#options.nowMs();
+    if (Date.parse(expires) <= nowMs) return true;
+    // A key that a session created while the clock was ahead would outlast the limit of its role.
+    return (holder ?? derived?.role) !== undefined && isFutureStamp(Date.parse(created), nowMs);
   }
 
   #credential(record: AccessKeyRecord): Credential | undefined {

@@ -49,6 +49,7 @@ import {
   type VersionTwoClaim,
 } from './sigv2.ts';
 import { withoutSessionToken } from './token-redaction.ts';
+import { SIGNATURE_SKEW_MS_MAX } from '../base/core/limits.ts';
 
 /** The starting point of the chain of chunk signatures. */
 export interface ChunkSigning {
@@ -84,8 +85,6 @@ export interface SignatureVerifierOptions {
   readonly signatureV2?: SignatureV2Use;
 }
 
-/** AWS: 15 minutes, in both directions. */
-const SKEW_MAX_MS = 900_000;
 export const UNSIGNED_PAYLOAD = 'UNSIGNED-PAYLOAD';
 
 export class SignatureVerifier {
@@ -233,12 +232,12 @@ function shownPolicy(policy: string, { sessionToken }: Pick<SignatureClaim, 'ses
 }
 
 function checkSkew(timestamp: string, signedAtMs: number, nowMs: number): void {
-  if (Math.abs(nowMs - signedAtMs) <= SKEW_MAX_MS) return;
+  if (Math.abs(nowMs - signedAtMs) <= SIGNATURE_SKEW_MS_MAX) return;
   throw new S3Error('RequestTimeTooSkewed', undefined, {
     fields: {
       RequestTime: timestamp,
       ServerTime: new Date(nowMs).toISOString(),
-      MaxAllowedSkewMilliseconds: String(SKEW_MAX_MS),
+      MaxAllowedSkewMilliseconds: String(SIGNATURE_SKEW_MS_MAX),
     },
   });
 }
@@ -261,7 +260,7 @@ function versionTwoTimeMs({ time }: VersionTwoClaim, nowMs: number): number {
 }
 
 function checkExpiry(claim: SignatureClaim, expiresInS: number, nowMs: number): void {
-  if (claim.signedAtMs - nowMs > SKEW_MAX_MS) {
+  if (claim.signedAtMs - nowMs > SIGNATURE_SKEW_MS_MAX) {
     throw new S3Error('AccessDenied', 'Request is not valid yet.', {
       fields: { ServerTime: new Date(nowMs).toISOString() },
     });

@@ -23,7 +23,8 @@ import { deleteKey, removeUnusedUser, revokeDescendants } from './key-removal.ts
 /** A list omits the scope of a longer policy, so that a page of keys fits into one message. */
 const LISTED_POLICY_CHARACTERS_MAX = 1000;
 
-export interface AccessKeyChangesParts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
+export interface AccessKeyChangesParts extends Pick<Runtime, 'logger' | 'random'> {
+  readonly clock: Pick<Runtime['clock'], 'nowMs'>;
   readonly keys: AccessKeyTable;
   readonly cipher: SecretCipher;
   /** Whether a configured key has this id. Such a key would take precedence. */

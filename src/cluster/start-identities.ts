@@ -30,6 +30,7 @@ import { ACCESS_KEY_PREFIX } from './key-lineage.ts';
 import { RemoteAccessKeys, recordsOfView } from './access-key-records.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import { busAuthOf } from './nats-server/start-bus.ts';
+import type { TrustedTime } from '../base/platform/trusted-time.ts';
 
 /** In addition to the accounts, the bucket has the version of its records. */
 const ACCOUNT_ID = /^\d{12}$/;
@@ -55,6 +56,7 @@ export interface Identities {
 export interface IdentityPlan {
   readonly config: Pick<Config, 'credentials' | 'iam'>;
   readonly bus: Bus;
+  readonly time: Pick<TrustedTime, 'latestMs'>;
   readonly clusterKey: Uint8Array;
   /** Shown in NATS's own reports. */
   readonly name: string;
@@ -65,10 +67,12 @@ export interface IdentityPlan {
 }
 
 export async function startIdentities(
-  { config, bus, clusterKey, name, accessKeys, sessionTables }: IdentityPlan,
+  { config, bus, time, clusterKey, name, accessKeys, sessionTables }: IdentityPlan,
   runtime: Omit<Runtime, 'metrics'>,
 ): Promise<Identities> {
   const { clock } = runtime;
+  // A clock that goes back must not revive keys and sessions.
+  const nowMs = (): number => time.latestMs();
   const originSigner = new OriginSigner(deriveSecret(clusterKey, 'request origin v1'), clock);
   const configured = new ConfiguredCredentials(config.credentials);
   const logger = runtime.logger.child({ part: 'identities' });
@@ -79,7 +83,7 @@ export async function startIdentities(
     configured,
     roleIdentity: (key, role) => sessions?.identityOfRoleKey(key, role),
     cipher: accessKeyCipher(clusterKey),
-    nowMs: () => clock.nowMs(),
+    nowMs,
     logger,
   });
   const spinifex = config.iam && (await startSpinifex(config.iam, { bus, name }, runtime));
@@ -90,12 +94,13 @@ export async function startIdentities(
     ...(accessKeys === undefined ? [] : [revokedKeys(ACCESS_KEY_PREFIX)]),
   ]);
   const sessionKey = deriveSecret(clusterKey, 'session tokens v1');
-  const tokens = new SessionTokens(sessionKey, clock);
+  const tokens = new SessionTokens(sessionKey, { nowMs });
   const ownKeys = new IdentityChain([configured, made]);
   const sessions =
     sessionTables &&
     new Sessions({
       ...runtime,
+      clock: { nowMs },
       tokens,
       tables: sessionTables,
       keys: ownKeys,

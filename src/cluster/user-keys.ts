@@ -22,7 +22,6 @@ import type { AccessKeyRecord } from '../contracts/records.ts';
 import { deniedBecause, invalidRequest, S3Error } from '../contracts/s3-errors.ts';
 import { SESSION_ID_PREFIX, type AssumedRole } from '../contracts/sessions.ts';
 import { ACCESS_KEYS_MAX } from '../base/core/limits.ts';
-import type { Clock } from '../base/platform/clock.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import type { AccessKeyTable } from '../metadata/tables/key-tables.ts';
 import type { KeyCaller, KeysOfUser, UserKey, UserKeyStore } from '../s3/service/user-key-store.ts';
@@ -35,6 +34,7 @@ import {
   type Lineage,
 } from './key-lineage.ts';
 import { deleteKey, removeKeys, withStatus } from './key-removal.ts';
+import type { TrustedTime } from '../base/platform/trusted-time.ts';
 
 /** These count only the keys that tenants have created. */
 const KEYS_PER_USER_MAX = 10;
@@ -55,7 +55,7 @@ export interface UserKeysParts extends Pick<Runtime, 'logger' | 'random'> {
   /** Why the cluster cannot store these keys yet; undefined if it can. */
   readonly missingSupport: () => string | undefined;
   readonly isFinalized: () => boolean;
-  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly time: TrustedTime;
 }
 
 type RoleKey = Pick<AccessKeyRecord, 'account' | 'created' | 'expires' | 'derived'>;
@@ -100,7 +100,7 @@ export class UserKeys implements UserKeyStore {
     record: AccessKeyRecord,
     createsAnother: boolean,
   ): Promise<{ readonly id: string; readonly secret?: string; readonly isNew: boolean }> {
-    const { keys, cipher, clock } = this.#parts;
+    const { keys, cipher, time } = this.#parts;
     const [newest] = keys
       .ofAccount(record.account)
       .filter((key) => isFirstKeyOf(key, record) && key.status === undefined)
@@ -110,7 +110,8 @@ export class UserKeys implements UserKeyStore {
       newest === undefined || createsAnother ? undefined : cipher.decrypt(newest.id, newest.secret);
     if (newest !== undefined && secret !== undefined) {
       // A node whose clock was ahead may have dated the key in the future.
-      const isRecent = Math.abs(clock.nowMs() - Date.parse(newest.created)) < SECRET_REPEAT_MINUTES * 60_000;
+      const isRecent =
+        Math.abs(time.latestMs() - Date.parse(newest.created)) < SECRET_REPEAT_MINUTES * 60_000;
       return { id: newest.id, isNew: false, ...(isRecent && { secret }) };
     }
     const key = await this.#create(userOfOperator(record), async () => {
@@ -121,7 +122,7 @@ export class UserKeys implements UserKeyStore {
   }
 
   expiryFor(caller: KeyCaller): string {
-    const created = new Date(this.#parts.clock.nowMs()).toISOString();
+    const created = new Date(this.#parts.time.latestMs()).toISOString();
     const expires = this.#expiryOf({ ...this.#userOf(caller), created }, NEW_KEY);
     if (expires === undefined) throw deniedBecause('The session has ended.');
     return expires;
@@ -149,18 +150,20 @@ export class UserKeys implements UserKeyStore {
   }
 
   /** Whether a key that a tenant created has lost its user, or is of a role and has expired. */
-  readonly hasEnded = (record: AccessKeyRecord): boolean => {
-    const { keys, roleTables, clock } = this.#parts;
+  readonly hasEnded = (record: AccessKeyRecord): boolean =>
+    this.#hasEndedBy(record, this.#parts.time.latestMs());
+
+  #hasEndedBy(record: AccessKeyRecord, timeMs: number): boolean {
+    const { keys, roleTables } = this.#parts;
     const { account, derived } = record;
     if (derived === undefined) return false;
     if (derived.userSecret !== undefined) return !hasConfiguredUser(record, this.#parts);
     if (derived.role === undefined) return !isFirstKeyOf(record, keys.get(derived.user));
     const role = assumedRecord(roleTables, account, derived.role);
     return (
-      typeof role === 'string' ||
-      roleKeyExpiryMs(record, role, roleTables.members.finalizedMs) <= clock.nowMs()
+      typeof role === 'string' || roleKeyExpiryMs(record, role, roleTables.members.finalizedMs) <= timeMs
     );
-  };
+  }
 
   /** When the key of a role expires. Undefined for other keys, and if it has no role or no date yet. */
   readonly roleKeyExpiry = (key: RoleKey): string | undefined =>
@@ -215,12 +218,12 @@ export class UserKeys implements UserKeyStore {
     if (role.assumedBySession !== undefined) return undefined;
     const source = this.#derivedFromKey(keyIdOfArn(assumedBy) ?? '');
     if (source === undefined || source.role !== undefined) return undefined;
-    const { keys, clock } = this.#parts;
+    const { keys, time } = this.#parts;
     const expires = source.userCreated === undefined ? undefined : keys.get(source.user)?.expires;
     const user = personIn(role, ['key', source.user, sessionName]);
     const derived = { user, ...lineageAfter(id, source), role };
     if (expires === undefined) return { derived };
-    return Date.parse(expires) > clock.nowMs() ? { derived, expires } : undefined;
+    return Date.parse(expires) > time.latestMs() ? { derived, expires } : undefined;
   }
 
   #isOf({ account, derived }: User, record: AccessKeyRecord): boolean {
@@ -246,7 +249,7 @@ export class UserKeys implements UserKeyStore {
   }
 
   async #create(user: User, confirm: () => Promise<unknown>): ReturnType<KeysOfUser['create']> {
-    const { keys, cipher, clock, random, logger } = this.#parts;
+    const { keys, cipher, time, random, logger } = this.#parts;
     const { account, derived } = user;
     this.#requireSupport();
     await this.#purgeEnded(account);
@@ -254,7 +257,7 @@ export class UserKeys implements UserKeyStore {
       throw new S3Error('LimitExceeded', 'The cluster has too many access keys. Ask its operator.');
     this.#requireRoom(user, keys.ofAccount(account));
     const [id, secret] = [newKeyId(random, derived.root), newSecret(random)];
-    const created = new Date(clock.nowMs()).toISOString();
+    const created = new Date(time.latestMs()).toISOString();
     const encrypted = cipher.encrypt(id, secret, random);
     const expires = this.#expiryOf({ ...user, created }, NEW_KEY);
     const expiry = expires !== undefined && { expires };
@@ -276,10 +279,14 @@ export class UserKeys implements UserKeyStore {
 
   /** The keys of a configured user stay, because the file of this node may be the one that is outdated. */
   async #purgeEnded(account: string): Promise<void> {
-    const { keys } = this.#parts;
+    const { keys, time } = this.#parts;
     const ended = keys
       .ofAccount(account)
-      .filter((key) => key.derived?.userSecret === undefined && this.hasEnded(key));
+      .filter(
+        (key) =>
+          key.derived?.userSecret === undefined &&
+          this.#hasEndedBy(key, time.earliestMs(Date.parse(key.created))),
+      );
     await removeKeys(keys, ended.slice(0, PURGED_KEYS_MAX));
   }
 

@@ -144,12 +144,19 @@ export interface RevokedSessionTable {
    * revocations, so it begins a new epoch. The value is a short text, and empty before the first restore.
    */
   epoch(): string;
+  /** The revocation clock, for a new session. Undefined before cluster version 5. */
+  hour(): number | undefined;
+  /** Whether the revocation of a session from that hour may have been removed. */
+  hasForgotten(hour: number): boolean;
   /** How many revocations the view has. */
   count(): number;
   /** Returns `full` at REVOKED_SESSIONS_MAX. The revocation is in the view when this resolves. */
   add(id: string): Promise<'added' | 'present' | 'full'>;
-  /** Like `add`, but also writes a revocation that is present. Needs a finalized cluster. */
-  addHolder(id: string, kind: 'subject' | 'user'): Promise<'added' | 'full'>;
+  /**
+   * Like `add`, but also writes a revocation that is present. Needs a finalized cluster. A subject
+   * has `atMs`, the time of its revocation.
+   */
+  addHolder(id: string, atMs?: number): Promise<'added' | 'full'>;
 }
 
 export function roleArn({ account, name }: NameInAccount): string {

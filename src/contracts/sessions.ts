@@ -65,6 +65,11 @@ export const sessionFields = fields(
      * revocation of that holder before the session, or 0. Written only after `upgrade finalize`.
      */
     holder: fields({ id: text, revocation: count }, {}),
+    /**
+     * The revocation clock at the time of issue. It ends the session before a revocation of it is removed,
+     * whatever a wall clock says. Written from cluster version 5 on.
+     */
+    hour: count,
     /** `secretDigest` ends the session when the configuration gives the key another secret. */
     key: fields({ id: text, secretDigest: text }, { policy: text, federatedUser: federatedUserFields }),
   },

@@ -127,7 +127,7 @@ export class NodeParts {
     // A recovery is not interrupted. The node then reports that it needs a restart.
     await this.#layout.requireCurrentSettings({ mayRestart: this.#recovery === undefined });
     await this.#serveSettings(bus, { layout: this.#layout, members: metadata.members });
-    const tables = { accessKeys: metadata.accessKeys, sessionTables: metadata };
+    const tables = { accessKeys: metadata.accessKeys, sessionTables: metadata, time: services.time };
     const identities = await this.#startIdentities({ bus, clusterKey: keys.clusterKey, ...tables });
     if ((await metadata.status()).fenced) {
       this.isFenced = true;
@@ -180,6 +180,7 @@ export class NodeParts {
       settings: this.#settings,
       layout: this.#layout,
       certificate: this.#resources.certificate,
+      time: services.time,
       isRunning: async (id: NodeId) => (await services.statuses.of(id)) !== undefined,
     };
     const enrollment = await this.#parts.run('enrollment', () => startEnrollment(joins, this.#runtime));
@@ -219,7 +220,11 @@ export class NodeParts {
       const link = await this.#parts.run('gateway link', () =>
         startGatewayLink({ ...this.#resources, bus, file }, this.#runtime),
       );
-      await services.startGatewayOnly(bus, await this.#startIdentities({ bus, clusterKey }), link);
+      await services.startGatewayOnly(
+        bus,
+        await this.#startIdentities({ bus, clusterKey, time: services.time }),
+        link,
+      );
     }
     const leader = observeThroughPeers(this.#settings.config, services.statuses);
     const checks = checksThroughPeers({ layout: this.#layout, leader }, services.statuses);
@@ -295,7 +300,7 @@ export class NodeParts {
   }
 
   #startIdentities(
-    parts: Pick<IdentityPlan, 'bus' | 'clusterKey' | 'accessKeys' | 'sessionTables'>,
+    parts: Pick<IdentityPlan, 'bus' | 'time' | 'clusterKey' | 'accessKeys' | 'sessionTables'>,
   ): Promise<Identities> {
     const { config, node } = this.#settings;
     return this.#parts.run('identities', () =>

@@ -20,6 +20,7 @@ import { systemRandom } from '../../src/base/platform/random.ts';
 import { BusFixture, serve } from './bus-fixture.ts';
 import { benchWithBucket, REGION, type ServiceBench } from './service-bench.ts';
 import { startGateway, type TestGateway } from './test-gateway.ts';
+import { timeOf } from './open-gate.ts';
 
 export interface Keys {
   readonly accessKeyId: string;
@@ -88,7 +89,7 @@ export class AccessBench {
       name: 'test',
       ...(options.sessionTables && { sessionTables: options.sessionTables }),
     };
-    const identities = await startIdentities(plan, runtime);
+    const identities = await startIdentities({ ...plan, time: timeOf(runtime.clock) }, runtime);
     const bench = await benchWithBucket({
       identities: options.identities ?? identities.identities,
       sessions: identities.sessions,

@@ -27,6 +27,7 @@ import { systemRandom } from '../../src/base/platform/random.ts';
 import { MetadataPlanes } from './metadata-planes.ts';
 import { startNats, type TestNats } from './nats-server.ts';
 import { reserveNetwork } from './reservations.ts';
+import { timeOf } from './open-gate.ts';
 
 export const S3_PORT = 8443;
 
@@ -89,7 +90,7 @@ export class EnrollmentBench {
     const { layout, plane: metadata, clusterKey } = this;
     const isRunning = (id: number): Promise<boolean> => Promise.resolve(this.running.has(id));
     const plan = { isRunning, settings, layout, metadata, directory, clusterKey, certificate: { current } };
-    this.enrollment = await startEnrollment(plan, runtime);
+    this.enrollment = await startEnrollment({ ...plan, time: timeOf(runtime.clock) }, runtime);
     await this.listen(this.host, current, (request, response) =>
       (this.intercept?.(this.serve) ?? this.serve)(request, response),
     );

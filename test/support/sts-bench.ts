@@ -18,6 +18,7 @@ import { BusFixture, serve } from './bus-fixture.ts';
 import { startNats } from './nats-server.ts';
 import { ACCOUNT, benchWithBucket, OTHER_ACCOUNT, REGION } from './service-bench.ts';
 import { startGateway } from './test-gateway.ts';
+import { timeOf } from './open-gate.ts';
 
 export const OWNER = { accessKeyId: 'AKIAOWNER', secretAccessKey: 'secret of the owner' };
 export const FOREIGNER = { accessKeyId: 'AKIAFOREIGNER', secretAccessKey: 'secret of another tenant' };
@@ -110,7 +111,12 @@ export async function startStsBench(limitedKeys = []) {
     { ...OWNER, accountId: ACCOUNT },
     { ...FOREIGNER, accountId: OTHER_ACCOUNT },
   ];
-  const revokedSessions = { has: () => false, timeOf: () => undefined, epoch: () => '' };
+  const revokedSessions = {
+    has: () => false,
+    timeOf: () => undefined,
+    epoch: () => '',
+    hour: () => undefined,
+  };
   const sessionTables = {
     roles,
     providers: { get: () => PROVIDER },
@@ -119,7 +125,7 @@ export async function startStsBench(limitedKeys = []) {
   };
   const tables = { sessionTables, accessKeys: memoryKeys(limitedKeys) };
   const identities = await startIdentities(
-    { config: { credentials: keys }, bus, clusterKey: CLUSTER_KEY, name: 'test', ...tables },
+    { config: { credentials: keys }, bus, clusterKey: CLUSTER_KEY, name: 'test', time: timeOf(), ...tables },
     { clock: systemClock, random: systemRandom, logger: silentLogger },
   );
   const guests = new ConfiguredCredentials([{ ...GUEST, accountId: ACCOUNT }]);

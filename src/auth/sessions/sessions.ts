@@ -33,12 +33,16 @@ import { expiryOf, type Identity, type IdentitySource } from '../identity.ts';
 import { holderOfCaller, holderOfRole } from './holders.ts';
 import type { OpenedSession, SessionTokens } from './session-tokens.ts';
 import { assumedRecord, roleIdentity, roleKeyExpiryMs, withSessionPolicy } from './role-identity.ts';
+import { isFutureStamp } from '../../base/core/time-stamps.ts';
 
 /** The records on which the validity of a session depends. */
 export interface SessionTables {
   readonly roles: Pick<RoleTable, 'get' | 'catchUp'>;
   readonly providers: Pick<ProviderTable, 'get'>;
-  readonly revokedSessions: Pick<RevokedSessionTable, 'has' | 'revisionOf' | 'timeOf' | 'epoch'>;
+  readonly revokedSessions: Pick<
+    RevokedSessionTable,
+    'has' | 'revisionOf' | 'timeOf' | 'epoch' | 'hour' | 'hasForgotten'
+  >;
   readonly members: { readonly finalizedMs: number };
 }
 
@@ -108,8 +112,17 @@ export class Sessions {
     const endMs = Math.min(issuedMs + durationSeconds * 1000, (caller && expiryOf(caller)) ?? Infinity);
     const expiresMs = Math.floor(endMs / 1000) * 1000;
     const epoch = tables.revokedSessions.epoch();
+    const hour = tables.revokedSessions.hour();
     return tokens.create(
-      { id: newSessionId(random), account, issuedMs, expiresMs, epoch, ...source },
+      {
+        id: newSessionId(random),
+        account,
+        issuedMs,
+        expiresMs,
+        epoch,
+        ...(hour !== undefined && { hour }),
+        ...source,
+      },
       random,
     );
   }
@@ -161,18 +174,23 @@ export class Sessions {
     if (inherited !== undefined) return { role, holder: inherited };
     const id = caller === undefined ? holderOfRole(role) : holderOfCaller(caller);
     const revocation = this.#revocationOf(id);
-    if (
-      signedInMs !== undefined &&
-      signedInMs <= (this.#options.tables.revokedSessions.timeOf(id) ?? -Infinity)
-    )
-      throw new S3Error(
-        'InvalidIdentityToken',
-        'The subject was revoked, and the iat claim of the token is not clearly later. Get a new token.',
-      );
+    if (signedInMs !== undefined) this.#requireAfterRevocation(id, signedInMs);
     // Only a finalized cluster has the revocation of a holder.
     return isFinalized === true || revocation !== undefined
       ? { role, holder: { id, revocation: revocation ?? 0 } }
       : { role };
+  }
+
+  #requireAfterRevocation(holder: string, signedInMs: number): void {
+    const { tables, clock } = this.#options;
+    const revokedMs = tables.revokedSessions.timeOf(holder) ?? -Infinity;
+    if (signedInMs > revokedMs) return;
+    throw new S3Error(
+      'InvalidIdentityToken',
+      isFutureStamp(revokedMs, clock.nowMs())
+        ? 'The subject was revoked at an unknown time. Ask the operator to revoke the subject again, and then get a new token.'
+        : 'The subject was revoked, and the iat claim of the token is not clearly later. Get a new token.',
+    );
   }
 
   #revocationOf(holder: string): number | undefined {
@@ -195,9 +213,11 @@ export class Sessions {
   #resolve(session: OpenedSession): MaybePromise<Identity> | string {
     const { tables } = this.#options;
     const { revokedSessions } = tables;
-    const { id, account, epoch, role, holder } = session.claims;
+    const { id, account, epoch, hour, role, holder } = session.claims;
     if (revokedSessions.has(id)) return 'it was revoked';
     if (revokedSessions.epoch() !== epoch) return 'the metadata was restored after it was issued';
+    if (hour !== undefined && revokedSessions.hasForgotten(hour))
+      return 'it is older than any session can be';
     if (role === undefined) return this.#ofKey(session);
     const revocation = this.#revocationOf(holder?.id ?? holderOfRole(role));
     if (revocation !== undefined && revocation !== holder?.revocation)

@@ -19,6 +19,7 @@ import { mapHandlers, type OperationTable } from '../../s3/service/handler.ts';
 import { recordKind } from '../../metadata/records/record-kind.ts';
 import type { RecordTable } from '../../metadata/tables/record-table.ts';
 import { isFutureStamp } from '../../base/core/time-stamps.ts';
+import type { TrustedTime } from '../../base/platform/trusted-time.ts';
 
 const STORE_DELAY_MS = 10 * 60_000;
 /** The request is the ARN of the key. */
@@ -42,6 +43,7 @@ interface KeyUsesParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly table: Pick<RecordTable<ReturnType<typeof KEY_USES.decode>>, 'read' | 'change'>;
   /** The ARN under which a key of this store signs; undefined if there is no such key. */
   readonly arnOfKey: (id: string) => string | undefined;
+  readonly time: Pick<TrustedTime, 'latestMs'>;
   readonly isFinalized: () => boolean;
   readonly connection: Pick<BusConnection, 'ask' | 'subscribe'>;
   readonly self: NodeId;
@@ -68,14 +70,14 @@ export class KeyUses {
 
   /** A request counts even if it is refused. That of a session does not count for any key. */
   tracking(table: OperationTable): OperationTable {
-    const { clock } = this.#parts;
+    const { time } = this.#parts;
     return mapHandlers(table, (handler, name) => {
       const service =
         (['iam', 'sts'] as const).find((one) => operations[name].action?.startsWith(one)) ?? 's3';
       return (call) => {
         const { principalArn, sessionToken } = call.context;
         if (principalArn !== undefined && sessionToken === undefined && isAuthenticated(call.context))
-          this.#note(principalArn, { atMs: Math.floor(clock.nowMs()), service });
+          this.#note(principalArn, { atMs: Math.floor(time.latestMs()), service });
         return handler(call);
       };
     });
@@ -151,6 +153,6 @@ export class KeyUses {
   #later(one: KeyUse | undefined, other: KeyUse | undefined): KeyUse | undefined {
     if (one === undefined || other === undefined) return one ?? other;
     const [first, last] = other.atMs > one.atMs ? [one, other] : [other, one];
-    return isFutureStamp(last.atMs, this.#parts.clock.nowMs()) ? first : last;
+    return isFutureStamp(last.atMs, this.#parts.time.latestMs()) ? first : last;
   }
 }

@@ -31,6 +31,7 @@ export function startIam(plan: FeatureContext, runtime: Runtime) {
     self,
     nodes: () => storageNodes(config).map(({ id }) => id),
     clock: runtime.clock,
+    time: plan.time,
     logger,
   });
   const iam: IamParts = {
@@ -41,7 +42,7 @@ export function startIam(plan: FeatureContext, runtime: Runtime) {
     keys,
     ownKeys: identities.ownKeys,
     keyUses,
-    endUser: new Revocations(metadata, logger).endUser,
+    endUser: new Revocations(metadata, logger, plan.time).endUser,
     revokedSessions: metadata.revokedSessions,
     buckets: () => metadata.usage.buckets(),
     isFinalized,

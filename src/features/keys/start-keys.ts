@@ -15,28 +15,29 @@ import { keyOperations } from './operations.ts';
 export type ClusterKeys = ReturnType<typeof startKeys>;
 
 export function startKeys(
-  { config, metadata, clusterKey }: MetadataContext,
-  { clock, random, logger }: Runtime,
+  { config, metadata, clusterKey, time }: MetadataContext,
+  { random, logger }: Runtime,
 ) {
   const configured = new ConfiguredCredentials(config.credentials);
   const cipher = accessKeyCipher(clusterKey);
   const common = {
     keys: metadata.accessKeys,
     cipher,
-    clock,
     random,
     logger: logger.child({ part: 'access keys' }),
   };
   const userKeys = new UserKeys({
     ...common,
     configured,
+    time,
     roleTables: metadata,
     missingSupport: () => missingSupport(metadata.members, storageNodes(config)),
     isFinalized: () => metadata.members.isFinalized,
   });
-  const { endRoleSessions, endUser } = new Revocations(metadata, common.logger);
+  const { endRoleSessions, endUser } = new Revocations(metadata, common.logger, time);
   const adminKeys = new AccessKeyChanges({
     ...common,
+    clock: { nowMs: () => time.latestMs() },
     isConfigured: (id) => configured.find(id) !== undefined,
     hasEnded: userKeys.hasEnded,
     roleKeyExpiry: userKeys.roleKeyExpiry,

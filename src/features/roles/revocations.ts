@@ -26,6 +26,7 @@ import type { Logger } from '../../base/platform/log.ts';
 import { revokedIfOf } from '../snapshots/schedule-rules.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { scheduleTable } from '../snapshots/schedule-table.ts';
+import type { TrustedTime } from '../../base/platform/trusted-time.ts';
 
 const IS_SESSION_ID = new RegExp(`^${SESSION_ID}$`);
 
@@ -44,8 +45,10 @@ interface Tables extends Pick<MetadataPlane, 'records' | 'room'> {
 export class Revocations {
   readonly #tables: Tables;
   readonly #logger: Logger;
+  readonly #time: TrustedTime;
 
-  constructor(tables: Tables, logger: Logger) {
+  constructor(tables: Tables, logger: Logger, time: TrustedTime) {
+    this.#time = time;
     this.#tables = tables;
     this.#logger = logger;
   }
@@ -95,7 +98,7 @@ export class Revocations {
   async #endUsers(ids: readonly string[]): Promise<readonly string[]> {
     const holders = [...new Set(ids)].map(userHolder);
     for (const holder of holders) {
-      if ((await this.#tables.revokedSessions.addHolder(holder, 'user')) === 'full')
+      if ((await this.#tables.revokedSessions.addHolder(holder)) === 'full')
         throw tableFull('The key is revoked, but its sessions of roles continue. ');
     }
     return this.#stopSchedules(holders);
@@ -139,7 +142,7 @@ export class Revocations {
     const holders = ids.map((id) => subjectHolder(id, subject));
     const endSessions = async (): Promise<void> => {
       for (const holder of holders)
-        if ((await revokedSessions.addHolder(holder, 'subject')) === 'full') throw tableFull();
+        if ((await revokedSessions.addHolder(holder, this.#time.latestMs())) === 'full') throw tableFull();
     };
     const isOfSubject = ({ derived, holder }: AccessKeyRecord): boolean => {
       if (holder !== undefined) return holders.includes(holder);

@@ -9,6 +9,7 @@ import { RoleAdmin } from './role-admin.ts';
 import type { Identities } from '../../cluster/start-identities.ts';
 import { resultHandlers } from '../../s3/service/handler.ts';
 import type { Feature } from '../feature.ts';
+import type { TrustedTime } from '../../base/platform/trusted-time.ts';
 
 interface RolesPlan {
   readonly config: Config;
@@ -39,7 +40,7 @@ export function createRoleAdmin(
   });
 }
 
-export function startRoles(plan: RolesPlan, runtime: Runtime) {
+export function startRoles(plan: RolesPlan & { readonly time: TrustedTime }, runtime: Runtime) {
   const admin = createRoleAdmin(plan, runtime);
   const handlers = resultHandlers({
     AdminCreateRole: admin.create,
@@ -47,7 +48,8 @@ export function startRoles(plan: RolesPlan, runtime: Runtime) {
     AdminListRoles: admin.list,
     AdminDeleteRole: admin.delete,
     AdminRevokeRoleSessions: admin.revokeSessions,
-    AdminRevokeSession: new Revocations(plan.metadata, runtime.logger.child({ part: 'roles' })).revoke,
+    AdminRevokeSession: new Revocations(plan.metadata, runtime.logger.child({ part: 'roles' }), plan.time)
+      .revoke,
   });
   return { handlers: () => handlers } satisfies Feature;
 }

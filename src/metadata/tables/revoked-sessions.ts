@@ -18,6 +18,7 @@ import { REVOCATIONS } from '../records/kinds.ts';
 import { decoded, encodeRecord } from '../records/record-codec.ts';
 import { REVOCATION_CLOCK_SUBJECT } from '../subjects.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';
+import { VERSION_5 } from '../../contracts/cluster-version.ts';
 
 const HOUR_MS = 3_600_000;
 /** Allows for an hour that had already begun, and for an issuing node whose clock was hours ahead. */
@@ -57,6 +58,15 @@ export class RevokedSessions implements RevokedSessionTable {
     return this.#parts.view.decoded.sessions.epoch;
   }
 
+  hour(): number | undefined {
+    const { clusterVersion, sessions } = this.#parts.view.decoded;
+    return clusterVersion >= VERSION_5 ? sessions.hour : undefined;
+  }
+
+  hasForgotten(hour: number): boolean {
+    return this.#parts.view.decoded.sessions.hour - hour > KEPT_HOURS;
+  }
+
   count(): number {
     return this.#parts.view.decoded.sessions.revokedCount;
   }
@@ -66,9 +76,9 @@ export class RevokedSessions implements RevokedSessionTable {
     return this.has(accessKeyId) ? 'present' : this.#write(accessKeyId, { v: 1, hour });
   }
 
-  async addHolder(id: string, kind: 'subject' | 'user'): Promise<'added' | 'full'> {
+  async addHolder(id: string, atMs?: number): Promise<'added' | 'full'> {
     const hour = await this.#hour();
-    const time = kind === 'subject' && { atMs: Math.floor(this.#parts.clock.nowMs()) };
+    const time = atMs !== undefined && { atMs: Math.floor(atMs) };
     return this.#write(id, { v: 1, hour, ...time });
   }
 

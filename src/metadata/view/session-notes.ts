@@ -3,7 +3,7 @@
 import type { ProviderRecord, RevocationRecord, RoleRecord } from '../../contracts/roles.ts';
 import { PROVIDERS, REVOCATIONS, ROLES } from '../records/kinds.ts';
 import { decodeSuccession } from '../records/record-codec.ts';
-import { SUCCESSION_SUBJECT } from '../subjects.ts';
+import { REVOCATION_CLOCK_SUBJECT, SUCCESSION_SUBJECT } from '../subjects.ts';
 import { DecodedRows, rowsOfKind } from './decoded-rows.ts';
 
 export class SessionNotes {
@@ -16,6 +16,7 @@ export class SessionNotes {
   /** Includes the revocations that cannot be read. */
   readonly #revoked = new Set<string>();
   readonly #epochs: DecodedRows<string>;
+  readonly #clock: DecodedRows<RevocationRecord>;
   #epoch = '';
   #revision = 0;
 
@@ -24,10 +25,16 @@ export class SessionNotes {
     this.providers = rowsOfKind(PROVIDERS, onDamage);
     this.revocations = rowsOfKind(REVOCATIONS, onDamage);
     this.#epochs = new DecodedRows({ onDamage, decode: epochIn });
+    this.#clock = new DecodedRows({ onDamage, decode: REVOCATIONS.decode });
   }
 
   get epoch(): string {
     return this.#epoch;
+  }
+
+  /** The revocation clock. */
+  get hour(): number {
+    return this.#clock.get(REVOCATION_CLOCK_SUBJECT)?.record.hour ?? 0;
   }
 
   /** Counts the changes that this object has seen. */
@@ -45,6 +52,7 @@ export class SessionNotes {
 
   /** `row` is undefined when the note was removed. Other notes are ignored. */
   take(subject: string, row: Buffer | undefined): void {
+    if (subject === REVOCATION_CLOCK_SUBJECT) this.#clock.take(subject, row);
     const role = ROLES.nameIn(subject);
     const provider = PROVIDERS.nameIn(subject);
     const session = REVOCATIONS.nameIn(subject);
@@ -57,7 +65,14 @@ export class SessionNotes {
   }
 
   clear(): void {
-    for (const table of [this.roles, this.providers, this.revocations, this.#revoked, this.#epochs])
+    for (const table of [
+      this.roles,
+      this.providers,
+      this.revocations,
+      this.#revoked,
+      this.#epochs,
+      this.#clock,
+    ])
       table.clear();
     this.#epoch = '';
     this.#revision += 1;

@@ -35,6 +35,7 @@ import { relayedJoin } from './relayed-join.ts';
 import { CollectedMetrics } from './relayed-metrics.ts';
 import { OfferedUploads } from './uploads.ts';
 import { WorkerClient } from './worker-client.ts';
+import { isS3Error } from '../../contracts/s3-errors.ts';
 
 const REPORT_DELAY_MS = 250;
 /** A trace collector that does not answer must not delay the stop. */
@@ -164,7 +165,7 @@ export class WorkerGateway implements WorkerMethods {
       credentials: {
         find: (id, sessionToken) =>
           configured.find(id, sessionToken) ??
-          sessions.find(id, sessionToken) ??
+          validSession(sessions, id, sessionToken) ??
           main.ask('findKey', { id, sessionToken }),
       },
       metrics: this.#metrics,
@@ -182,5 +183,19 @@ export class WorkerGateway implements WorkerMethods {
       admitAnonymous: (operation, bucket) => main.ask('admitAnonymous', { operation, bucket }),
       join: relayedJoin(main, this.#uploads),
     };
+  }
+}
+
+/** Leaves a refusal to the main thread, which has the trusted time. */
+function validSession(
+  sessions: SessionTokens,
+  id: string,
+  token: string | undefined,
+): ReturnType<SessionTokens['find']> {
+  try {
+    return sessions.find(id, token);
+  } catch (error) {
+    if (isS3Error(error)) return undefined;
+    throw error;
   }
 }

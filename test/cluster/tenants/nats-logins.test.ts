@@ -62,7 +62,7 @@ async function createKey(account, more = {}) {
 async function sessionOf({ id, secret }, account, durationSeconds) {
   const sessions = new Sessions({
     tokens: new SessionTokens(deriveSecret(await cluster.masterKey(), 'session tokens v1'), systemClock),
-    tables: { revokedSessions: { epoch: () => '' } },
+    tables: { revokedSessions: { epoch: () => '', hour: () => undefined } },
     keys: new ConfiguredCredentials([{ accessKeyId: id, secretAccessKey: secret, accountId: account }]),
     clock: systemClock,
     random: systemRandom,

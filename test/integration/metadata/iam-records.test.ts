@@ -16,6 +16,7 @@ import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { PROVIDERS, ROLES } from '../../../src/metadata/records/kinds.ts';
 import { KEY_USES } from '../../../src/features/iam/key-uses.ts';
+import { timeOf } from '../../support/open-gate.ts';
 
 const golden = (name) => readFileSync(`test/golden/iam/${name}.json`);
 
@@ -54,6 +55,7 @@ test('a key that a user rotates can delete the previous key of that user, but no
   const userKeys = new UserKeys({
     keys: one.accessKeys,
     roleTables: one,
+    time: timeOf(clock),
     configured: new ConfiguredCredentials([]),
     cipher: new SecretCipher(Buffer.alloc(32, 1)),
     missingSupport: () => undefined,

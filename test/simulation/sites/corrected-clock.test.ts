@@ -63,6 +63,18 @@ describe('after a clock that was a year ahead is corrected', () => {
     expect(await records(B)).toMatchObject([{ tags: { tag: value } }]);
   });
 
+  test('versions of a key fail to replicate until those since that time are deleted', async () => {
+    const { A, B } = await sitesOf(['AB']);
+    await world.replicate();
+    const versions = [await whileAhead(() => put(A, 'early')), await put(A, 'later')];
+    await world.settle();
+    expect(await records(A)).toMatchObject([{ replication: 'FAILED' }, { replication: 'FAILED' }]);
+    for (const { VersionId } of versions) await world.run(A.ask('DeleteObject', { Key: 'k', VersionId }));
+    const { VersionId } = await put(A, 'later');
+    await world.settle();
+    expect(await records(B)).toMatchObject([{ versionId: VersionId }]);
+  });
+
   test('a replica that was changed in that time takes new changes of its source', async () => {
     const { A, B } = await sitesOf(['AB']);
     await world.replicate();

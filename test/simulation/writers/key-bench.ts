@@ -32,19 +32,32 @@ export async function nodeOf(
   const { metadata, process, objects, multipart, buckets, view } = cluster.nodes[index];
   const { clock } = process;
   const keys = metadata.accessKeys;
-  const plan = { config: { credentials }, bus: {}, clusterKey, accessKeys: keys, sessionTables: metadata };
+  // The trusted time does not follow a clock backwards, and does not count a jump ahead.
+  const time = {
+    latestMs: () => clock.nowMs() - Math.min(0, process.skewMs),
+    earliestMs: () => clock.nowMs() - process.skewMs,
+  };
+  const plan = {
+    config: { credentials },
+    time,
+    bus: {},
+    clusterKey,
+    accessKeys: keys,
+    sessionTables: metadata,
+  };
   const found = await startIdentities(plan, { clock, random, logger });
   const configured = new ConfiguredCredentials(credentials);
   const common = { keys, cipher: accessKeyCipher(clusterKey), clock, random, logger };
   const userKeys = new UserKeys({
     ...common,
     configured,
+    time,
     roleTables: metadata,
     missingSupport,
     isFinalized: () => finalized,
   });
   const isConfigured = (id) => configured.find(id) !== undefined;
-  const revocations = new Revocations({ ...metadata, members: { isFinalized: finalized } }, logger);
+  const revocations = new Revocations({ ...metadata, members: { isFinalized: finalized } }, logger, time);
   const admin = new AccessKeyChanges({
     ...common,
     rolesOfTenant: () => [],

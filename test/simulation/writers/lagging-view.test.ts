@@ -22,10 +22,13 @@ async function serviceOf({ metadata, process, objects, multipart, buckets, view 
     clusterKey: CLUSTER_KEY,
     accessKeys: metadata.accessKeys,
   };
-  const { identities, accounts } = await startIdentities(plan, {
-    clock: process.clock,
-    logger: silentLogger,
-  });
+  const { identities, accounts } = await startIdentities(
+    { ...plan, time: { latestMs: Date.now } },
+    {
+      clock: process.clock,
+      logger: silentLogger,
+    },
+  );
   const keyService = {
     choose: async (account) => ({ arn: `arn:aws:kms:here:${account}:key/1`, generation: 1, secret: SECRET }),
     describe: () => ({ arn: '', alias: '' }),

@@ -29,6 +29,8 @@ const { scheduleTable } = await import('../../../src/features/snapshots/schedule
 const { keyOperations } = await import('../../../src/features/keys/operations.ts');
 const { requireValidSessions } = await import('../../../src/s3/service/access/session-guard.ts');
 
+const YEAR_MS = 365 * 86_400_000;
+
 describe('a session of a role', () => {
   const changeRole = (fields) =>
     node.metadata.roles.change(account, 'staff', (role) => fields && { ...role, ...fields });
@@ -92,6 +94,42 @@ describe('a session of a role', () => {
     }
     expect(outcomes).toEqual(['AccessDenied', 'AccessDenied', 'OK']);
   });
+
+  async function withSkew(skewMs, action) {
+    node.process.skewMs = skewMs;
+    return action().finally(() => (node.process.skewMs = 0));
+  }
+
+  story('and its key stay expired when the clock goes back', async () => {
+    await changeRole({ maxKeySeconds: 900 });
+    const session = await person('alice');
+    const key = await create(session);
+    await cluster.time.sleep(901_000);
+    const outcomes = await withSkew(-900_000, async () => [await reads(session), await reads(key)]);
+    expect(outcomes).toEqual(['ExpiredToken', 'AccessDenied']);
+  });
+
+  story('neither removes valid keys nor gets a longer one while the clock is ahead', async () => {
+    const before = await create(await person('alice'));
+    const during = await withSkew(YEAR_MS, async () => create(await person('alice')));
+    expect([await reads(before), await reads(during)]).toEqual(['OK', 'AccessDenied']);
+  });
+
+  story(
+    'is refused for an earlier token of a subject that was revoked while the clock was wrong',
+    async () => {
+      const webIdentity = { provider: 'id.test', providerId: 'p', subject: 'carol', audience: 'a' };
+      const signIn = (agoMs) =>
+        sessionOf({ webIdentity }, { signedInMs: node.process.clock.nowMs() - agoMs });
+      await withSkew(-YEAR_MS, () => revokeSubject('carol'));
+      await expect(signIn(60_000)).rejects.toThrow('Get a new token');
+      await withSkew(YEAR_MS, () => revokeSubject('carol'));
+      await expect(signIn(0)).rejects.toThrow('revoke the subject again');
+      await revokeSubject('carol');
+      await cluster.time.sleep(1_000);
+      expect(await outcome(signIn(0))).toBe('OK');
+    },
+  );
 
   story('creates keys that create no keys, and that can delete themselves', async () => {
     const key = await create(await person('alice'));

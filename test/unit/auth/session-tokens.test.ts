@@ -23,7 +23,8 @@ function outcome(tokens, token, id = claims.id) {
 
 test('the golden tokens decode to their claims and secrets', () => {
   const tagged = JSON.parse(readFileSync('test/golden/sessions/tokens-v1-tags.json', 'utf8'));
-  for (const session of [...golden.sessions, ...tagged.sessions])
+  const withHour = JSON.parse(readFileSync('test/golden/sessions/tokens-v1-hour.json', 'utf8'));
+  for (const session of [...golden.sessions, ...tagged.sessions, withHour])
     expect(tokensAt().openSession(session.credential.sessionToken)).toEqual(session);
 });
 

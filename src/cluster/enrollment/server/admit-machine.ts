@@ -121,13 +121,13 @@ function requireRelease({ members }: EnrollmentParts, { clusterVersion = 0, only
 }
 
 function factsOf(
-  { layout, members, clock }: EnrollmentParts,
+  { layout, members, time }: EnrollmentParts,
   { machines, removed }: ClusterRecord,
 ): ClusterFacts {
   const registered = members.list();
   const nodes = [...machines, ...registered, ...layout.file.nodes, ...(members.ring?.record.nodes ?? [])];
   return {
-    nowMs: clock.nowMs(),
+    nowMs: time.latestMs(),
     knownIds: [...nodes.map(({ id }) => id), ...removed],
     hasStarted: ({ node, peerId }) =>
       removed.some((id) => id === node) ||

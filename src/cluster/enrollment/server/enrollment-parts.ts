@@ -7,6 +7,7 @@ import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { JoinTokenTable } from '../../../metadata/tables/join-token-table.ts';
+import type { TrustedTime } from '../../../base/platform/trusted-time.ts';
 
 export interface EnrollmentParts extends Pick<Runtime, 'clock' | 'random' | 'logger'> {
   readonly settings: Pick<NodeSettings, 'encryptionKeyFile' | 'clusterKeyFile' | 'tls'>;
@@ -14,6 +15,7 @@ export interface EnrollmentParts extends Pick<Runtime, 'clock' | 'random' | 'log
   readonly members: Pick<MemberTable, 'list' | 'ring' | 'isFinalized' | 'clusterVersion'>;
   /** Whether a node answers a request for its status now. */
   readonly isRunning: (node: NodeId) => Promise<boolean>;
+  readonly time: TrustedTime;
   readonly tokens: JoinTokenTable;
   /** Derived from the cluster key with which the node started. */
   readonly tokenKey: Buffer;

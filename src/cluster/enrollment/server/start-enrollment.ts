@@ -18,7 +18,7 @@ import type { AdminAnswers } from '../../../s3/service/handler.ts';
 
 const CLEANUP_INTERVAL_MS = 3_600_000;
 
-export interface EnrollmentPlan extends Pick<EnrollmentParts, 'settings' | 'layout' | 'isRunning'> {
+export interface EnrollmentPlan extends Pick<EnrollmentParts, 'settings' | 'layout' | 'isRunning' | 'time'> {
   readonly metadata: Pick<MetadataPlane, 'members' | 'joinTokens'>;
   readonly directory: DataDirectory;
   readonly clusterKey: Uint8Array;
@@ -49,6 +49,7 @@ export async function startEnrollment(plan: EnrollmentPlan, runtime: Runtime): P
     layout,
     members,
     isRunning,
+    time: plan.time,
     tokens,
     clock,
     random,
@@ -78,7 +79,10 @@ export async function startEnrollment(plan: EnrollmentPlan, runtime: Runtime): P
   };
 }
 
-function removeOldTokens({ tokens, clock, logger }: EnrollmentParts, signal: AbortSignal): Promise<void> {
+function removeOldTokens(
+  { tokens, time, clock, logger }: EnrollmentParts,
+  signal: AbortSignal,
+): Promise<void> {
   return new Task({
     name: 'removing old join tokens',
     clock,
@@ -86,8 +90,8 @@ function removeOldTokens({ tokens, clock, logger }: EnrollmentParts, signal: Abo
     everyMs: CLEANUP_INTERVAL_MS,
     step: async () => {
       const seen = tokens.peek();
-      if (withoutOldTokens(seen, clock.nowMs()) !== seen)
-        await tokens.change((record) => withoutOldTokens(record, clock.nowMs()));
+      if (withoutOldTokens(seen, time.latestMs(), time.earliestMs()) !== seen)
+        await tokens.change((record) => withoutOldTokens(record, time.latestMs(), time.earliestMs()));
     },
     onFailure: warnOfFailure(logger, 'cannot remove old join tokens; the next attempt is in an hour'),
   }).run();

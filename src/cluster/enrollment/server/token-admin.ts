@@ -26,7 +26,7 @@ export async function createToken(
   parts: EnrollmentParts,
   { id, digest, expires_ms: expiresMs, ca_sha256: caSha256, uses = 1 }: RequestOf<'AdminCreateJoinToken'>,
 ): Promise<ReplyOf<'AdminCreateJoinToken'>> {
-  const { layout, tokens, clock, logger } = parts;
+  const { layout, tokens, time, logger } = parts;
   // A node of an earlier release knows neither the digest nor the claims of such a token.
   if (uses > 1 && !parts.members.isFinalized)
     throw invalidRequest(
@@ -41,25 +41,27 @@ export async function createToken(
   // A joining node needs the cluster record, and a ring and a code that do not depend on a file.
   await layout.change(withFixedErasure);
   const token = { id, digest, expiresMs, ...(uses > 1 && { uses }) };
-  await tokens.change((record) => withToken(record, { ...token, createdMs: clock.nowMs() }));
+  await tokens.change((record) =>
+    withToken(record, { ...token, createdMs: time.latestMs() }, time.earliestMs()),
+  );
   logger.warn('a join token was created', { tokenId: id, uses, expires: timeText(expiresMs) });
   return { endpoints };
 }
 
-export async function listTokens({ tokens, clock }: EnrollmentParts): Promise<ReplyOf<'AdminJoinTokens'>> {
-  const nowMs = clock.nowMs();
+export async function listTokens({ tokens, time }: EnrollmentParts): Promise<ReplyOf<'AdminJoinTokens'>> {
+  const nowMs = time.latestMs();
   return { tokens: withoutOldTokens(await tokens.read(), nowMs).tokens.map((one) => reportOf(one, nowMs)) };
 }
 
 export async function revokeToken(
-  { tokens, clock, logger }: EnrollmentParts,
+  { tokens, time, logger }: EnrollmentParts,
   { id }: RequestOf<'AdminRevokeJoinToken'>,
 ): Promise<ReplyOf<'AdminRevokeJoinToken'>> {
-  const record = await tokens.change((before) => withRevoked(before, id, clock.nowMs()));
+  const record = await tokens.change((before) => withRevoked(before, id, time.latestMs()));
   const token = record.tokens.find((one) => one.id === id);
   if (token === undefined) return {};
   logger.warn('a join token was revoked', { tokenId: id });
-  return { token: reportOf(token, clock.nowMs()) };
+  return { token: reportOf(token, time.latestMs()) };
 }
 
 /** The endpoint of this node first, because it is known to be up and to support tokens. */

@@ -52,26 +52,36 @@ export function claimsOf({ claim, laterClaims = [] }: StoredJoinToken): readonly
   return claim === undefined ? [] : [claim, ...laterClaims];
 }
 
-/** Returns `record` itself if there is nothing to remove. */
-export function withoutOldTokens(record: JoinTokensRecord, nowMs: number): JoinTokensRecord {
+/** Returns `record` itself if there is nothing to remove. `passedMs` is the time that has certainly passed. */
+export function withoutOldTokens(
+  record: JoinTokensRecord,
+  nowMs: number,
+  passedMs = nowMs,
+): JoinTokensRecord {
   const tokens = record.tokens.filter(
     ({ createdMs, expiresMs }) =>
-      nowMs < expiresMs + KEPT_AFTER_EXPIRY_MS && !isFutureStamp(createdMs, nowMs),
+      passedMs < expiresMs + KEPT_AFTER_EXPIRY_MS && !isFutureStamp(createdMs, nowMs),
   );
   return tokens.length === record.tokens.length ? record : { ...record, tokens };
 }
 
-export function withToken(record: JoinTokensRecord, token: StoredJoinToken): JoinTokensRecord {
+export function withToken(
+  record: JoinTokensRecord,
+  token: StoredJoinToken,
+  passedMs = token.createdMs,
+): JoinTokensRecord {
   const nowMs = token.createdMs;
   const same = record.tokens.find(({ id }) => id === token.id);
   if (same?.digest === token.digest) return record;
   if (same !== undefined)
     throw invalidRequest(`there is a token with the id ${token.id} already. Try again.`);
   if (token.expiresMs <= nowMs || token.expiresMs > nowMs + JOIN_TOKEN_TTL_MS_MAX + CLOCK_SKEW_MS_MAX) {
-    const times = `at ${timeText(token.expiresMs)}, but the node's clock says ${timeText(nowMs)}`;
-    throw invalidRequest(`the token would expire ${times}. Check --ttl and the clocks.`);
+    const times = `at ${timeText(token.expiresMs)}, but the node's time is ${timeText(nowMs)}`;
+    throw invalidRequest(
+      `the token would expire ${times}. Check --ttl, and the clocks with \`predastore status\`.`,
+    );
   }
-  const { tokens } = withoutOldTokens(record, nowMs);
+  const { tokens } = withoutOldTokens(record, nowMs, passedMs);
   const ended = tokens.filter((one) => stateOf(one, nowMs) !== 'open');
   const open = sumOf(tokens, usesOf) - sumOf(ended, usesOf);
   if (open + usesOf(token) > OPEN_JOIN_TOKENS_MAX)

@@ -76,7 +76,9 @@ test.each(['after', 'during'])('a schedule fails if its holder is revoked %s its
   const role = { name, id, generation, sessionName: 'chained', assumedBy: 'another role' };
   const request = { account, role, durationSeconds: 900, caller: { userId: when }, isFinalized: true };
   const { principalArn, sessionToken } = (await sessions.issueSession(request)).credential;
-  const revocations = new Revocations({ ...plane, members: { isFinalized: true } }, silentLogger);
+  const revocations = new Revocations({ ...plane, members: { isFinalized: true } }, silentLogger, {
+    latestMs: Date.now,
+  });
   const revoke = () => revocations.endRoleSessions(when, []);
   const change = parts.schedules.change.bind(parts.schedules);
   if (when === 'during')

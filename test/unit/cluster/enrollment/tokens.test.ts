@@ -131,6 +131,7 @@ describe('the record of the tokens', () => {
   test('forgets a token a week after its expiry, but not the highest id', () => {
     const claimed = withClaim(added(EMPTY, 'a'), applicant, facts);
     expect(withoutOldTokens(claimed, 7 * DAY_MS)).toBe(claimed);
+    expect(withoutOldTokens(claimed, 365 * DAY_MS, 5)).toBe(claimed);
     expect(withoutOldTokens(claimed, 8 * DAY_MS)).toEqual({ ...EMPTY, lastNodeId: 4 });
   });
 

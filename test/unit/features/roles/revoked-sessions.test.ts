@@ -8,6 +8,10 @@ import { rowOf } from '../../../../src/metadata/view/view-batch.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import { REVOCATIONS } from '../../../../src/metadata/records/kinds.ts';
+import { Sessions } from '../../../../src/auth/sessions/sessions.ts';
+import { SessionTokens } from '../../../../src/auth/sessions/session-tokens.ts';
+import { ConfiguredCredentials } from '../../../../src/auth/credentials.ts';
+import { systemRandom } from '../../../../src/base/platform/random.ts';
 
 const HOUR_MS = 3_600_000;
 let clock;
@@ -59,8 +63,8 @@ test('nodes with wrong clocks that restart often remove a revocation after its t
 
 test("the revocation of a subject outlasts a user's, because its tokens may", async () => {
   const table = new RevokedSessions(parts);
-  await table.addHolder('ann', 'subject');
-  await table.addHolder('key', 'user');
+  await table.addHolder('ann', clock.nowMs());
+  await table.addHolder('key');
   const atMs = clock.nowMs();
   await runFor(72);
   expect([table.timeOf('ann'), table.has('key')]).toEqual([atMs, false]);
@@ -79,4 +83,28 @@ test('revocations beyond the limit are refused', async () => {
     'present',
     false,
   ]);
+});
+
+test('a revoked session stays invalid when the wrong date of its issue arrives', async () => {
+  parts.view.decoded.clusterVersion = 5;
+  const revokedSessions = new RevokedSessions(parts);
+  const wrongClock = { nowMs: () => 4e12 };
+  const key = { accessKeyId: 'KEY', secretAccessKey: 'secret', accountId: '111122223333' };
+  const sessions = new Sessions({
+    tokens: new SessionTokens(Buffer.alloc(32), wrongClock),
+    tables: { revokedSessions, roles: { catchUp: async () => undefined } },
+    keys: new ConfiguredCredentials([key]),
+    clock: wrongClock,
+    random: systemRandom,
+  });
+  const issue = () =>
+    sessions.issueSession({ account: key.accountId, accessKeyId: 'KEY', durationSeconds: 900 });
+  const { claims, credential } = await issue();
+  await revokedSessions.add(claims.id);
+  await runFor(72);
+  expect(revokedSessions.has(claims.id)).toBe(false);
+  await expect(sessions.identityOf(credential.sessionToken)).rejects.toThrow('older than any session');
+  await expect(sessions.identityOf((await issue()).credential.sessionToken)).resolves.toBeDefined();
+  parts.view.decoded.clusterVersion = 4;
+  expect((await issue()).claims).not.toHaveProperty('hour');
 });

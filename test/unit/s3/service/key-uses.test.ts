@@ -6,6 +6,7 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { KeyUses } from '../../../../src/features/iam/key-uses.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import { DAY_MS } from '../../../../src/base/platform/clock.ts';
+import { timeOf } from '../../../support/open-gate.ts';
 
 const ACCOUNT = '111122223333';
 const PERIOD_MS = 600_000;
@@ -35,6 +36,7 @@ function twoNodes() {
   const [one, two] = [1, 2].map((self) => {
     const uses = new KeyUses({
       ...{ table, connection, self, clock, nodes: () => [1, 2], logger: silentLogger },
+      time: timeOf(clock),
       arnOfKey: (id) => (state.keys.has(id) ? arnOf(id) : undefined),
       isFinalized: () => state.isFinalized,
     });
