@@ -59,7 +59,7 @@ export class StreamLineage {
     return predecessorOf(this.#parts.view).continues;
   }
 
-  /** The last revision that comes from a restore. Undefined if the stream is the first, or was handed over. */
+  /** The last revision that comes from a restore. Undefined for a first or handed-over stream. */
   get restoredUpTo(): number | undefined {
     const note = this.#parts.view.recordAt(SUCCESSION_SUBJECT);
     if (note === undefined) return undefined;

@@ -387,6 +387,20 @@ export class Orphans {
   }
 }
 
+/**
+ * All later shards of an empty store are written under the current stream. Noting that at the start spares
+ * the first scan a comparison of times, which a clock that was set back would mislead.
+ */
+export async function adoptStreamIfEmpty({
+  state,
+  store,
+  heldDisks,
+  metadata,
+}: MaintenanceContext): Promise<void> {
+  if (state.notes.stream !== '' || (await store.keys(undefined, 1)).length > 0) return;
+  if (heldDisks?.areAllReadable() !== false) await state.update({ stream: metadata.blobs.stream });
+}
+
 function holdOf(reason: string): Hold {
   const remedy = [INCOMPLETE, NO_STREAM].includes(reason)
     ? 'The log of the node names the cause. When that is gone, run "predastore tasks start orphans".'

@@ -8,6 +8,7 @@ import { DAMAGED_WRITES_MAX, TASK_TEXT_MAX, TASKS_LISTED_MAX } from '../../base/
 import { Maintenance, type MaintenanceReport } from './maintenance.ts';
 import { MetadataBackups, type BackupReport } from './metadata-backups.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
+import { adoptStreamIfEmpty } from './orphans.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { tasksOf } from '../../base/platform/task.ts';
 import type { Scheduler } from '../../base/scheduler/scheduler.ts';
@@ -52,6 +53,9 @@ export async function startMaintenance(parts: MaintenanceParts, runtime: Runtime
     logger,
     metrics,
   };
+  await adoptStreamIfEmpty(context).catch((error: unknown) =>
+    logger.warn('cannot note the metadata stream: the search for orphans will', { error }),
+  );
   const { objects: objectStore, multipart } = stores;
   const place = { self: objects.self, directory: parts.copiesDirectory, files: systemFiles };
   const copies = await MetadataBackups.open(

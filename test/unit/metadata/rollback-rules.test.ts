@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/base/core/ids.ts';
-import { awaitedPeers, isSufficient } from '../../../src/metadata/recovery/rollback-rules.ts';
+import { awaitedPeers, isSufficient, mayBeOutdated } from '../../../src/metadata/recovery/rollback-rules.ts';
 
 const ANSWERS = {
   silent: undefined,
@@ -67,3 +67,22 @@ test('one serving peer is sufficient for one of three members, but not for a sin
     false,
   ]);
 });
+
+test.each([
+  [1, 'original alone', 'silent', false],
+  [1, 'copy alone', 'silent', true],
+  [1, 'copy', 'copy', false],
+  [1, 'copy recovered', 'copy', true],
+  [1, 'copy recovered', 'guess:silent', true],
+  [3, 'copy recovered', 'member:original member:original', false],
+  [3, 'original alone', 'member:copy member:silent', true],
+])(
+  'with %i replicas, the stream of a member (%s) beside %s may be outdated: %s',
+  (replicas, node, peers, expected) => {
+    const [isOriginal, isAlone, isRecoveredCopy] = ['original', 'alone', 'recovered'].map((word) =>
+      node.includes(word),
+    );
+    const self = { isMember: true, hasWaited: true, replicas, isOriginal, isAlone, isRecoveredCopy };
+    expect(mayBeOutdated(self, peersOf(peers))).toBe(expected);
+  },
+);

@@ -3,15 +3,16 @@
 import { rm } from 'node:fs/promises';
 import { afterAll, beforeAll, beforeEach, afterEach, expect, test } from '@jest/globals';
 import type { MaintenanceContext } from '../../../../src/objects/maintenance/maintenance-context.ts';
-import { Orphans } from '../../../../src/objects/maintenance/orphans.ts';
+import { adoptStreamIfEmpty, Orphans } from '../../../../src/objects/maintenance/orphans.ts';
 import type { MetadataPlane } from '../../../../src/metadata/metadata-store.ts';
-import { nodeId } from '../../../../src/base/core/ids.ts';
+import { composeWriteId, nodeId } from '../../../../src/base/core/ids.ts';
 import { shardKeyText } from '../../../../src/base/core/shard-key.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import type { ShardStore } from '../../../../src/storage/segments/shard-store.ts';
 import { maintenanceContext, oldWrite, storeShard } from '../../../support/maintenance-bench.ts';
 import { MetadataPlanes, someBlob, someObject, type TestPlane } from '../../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
+import { holdGate, openGate } from '../../../support/open-gate.ts';
 import { openStore, temporaryDirectory } from '../../../support/segment-stores.ts';
 import { NEXT_STREAM } from '../../../../src/objects/maintenance/maintenance-state.ts';
 
@@ -121,6 +122,40 @@ test('a write that has just begun is not examined', async () => {
   expect(orphans.report).toMatchObject({ shards: 1, suspects: 0 });
 });
 
+test('an orphan that a wrong clock has dated in the future is collected', async () => {
+  await storeShard(store, composeWriteId(Date.now() + 400 * 86_400_000, nodeId(1), Buffer.alloc(8)));
+  const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
+  await looks(orphans);
+  expect(orphans.report.collected).toBe(1);
+});
+
+test.each([
+  ['after', 1],
+  ['before', 0],
+])(
+  'of an orphan that is dated before the stream and came %s the start, %i are collected',
+  async (when, count) => {
+    await context.state.update({ stream: '' });
+    if (when === 'before') await storeShard(store, oldWrite());
+    await adoptStreamIfEmpty(context);
+    if (when === 'after') await storeShard(store, oldWrite());
+    const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
+    await looks(orphans);
+    expect(orphans.report.collected).toBe(count);
+  },
+);
+
+test('nothing is collected while the gate is closed', async () => {
+  const open = holdGate(context.gate);
+  await storeShard(store, oldWrite());
+  const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
+  await looks(orphans);
+  expect(orphans.report).toMatchObject({ held: expect.stringContaining('outdated'), collected: 0 });
+  open();
+  await orphans.pass();
+  expect(orphans.report).toMatchObject({ held: '', collected: 1 });
+});
+
 test('with a different stream, nothing is collected until the operator confirms', async () => {
   await context.state.update({ stream: '2020-01-01T00:00:00Z' });
   const key = await storeShard(store, oldWrite());
@@ -137,7 +172,7 @@ test('without a state file, unreferenced shards older than the stream wait for t
   await context.state.update({ stream: '' });
   const key = await storeShard(store, oldWrite());
   // The first pass comes while the shard is still within the grace period.
-  await new Orphans(context, { graceMs: 24 * 3_600_000, stopping }).pass();
+  await new Orphans({ ...context, gate: openGate() }, { graceMs: 24 * 3_600_000, stopping }).pass();
   const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
   await looks(orphans);
   expect(await store.stat(key)).toBeDefined();
@@ -196,6 +231,7 @@ test('an implausibly large number of orphans is held and reported', async () => 
   const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
   await looks(orphans);
   expect(orphans.report.held).toMatch(/1001 of 1001 shards/);
+  expect(context.gate.holds).toMatchObject([{ cause: 'orphans', steps: ['orphans'] }]);
   expect((await store.status()).shards).toBe(1001);
 });
 

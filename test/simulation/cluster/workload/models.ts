@@ -172,6 +172,7 @@ export const WITHOUT_MODEL = {
     'AdminStorageClasses',
     'AdminDiscardLost',
     'AdminListLost',
+    'AdminRecovery',
     'AdminRestart',
     'AdminClock',
     'AdminChangeSetting',

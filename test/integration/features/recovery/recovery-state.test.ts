@@ -1,0 +1,112 @@
+// Which restores are provisional, and how the nodes share that before an upgrade is finalized.
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { jetstreamManager } from '@nats-io/jetstream';
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { systemClock as clock } from '../../../../src/base/platform/clock.ts';
+import { silentLogger as logger } from '../../../../src/base/platform/log.ts';
+import { RecoveryState } from '../../../../src/features/recovery/recovery-state.ts';
+import { RECOVERY } from '../../../../src/metadata/recovery/provisional-recovery.ts';
+import { VERSION_SUBJECT } from '../../../../src/metadata/subjects.ts';
+import { MaintenanceState } from '../../../../src/objects/maintenance/maintenance-state.ts';
+import { MetadataPlanes } from '../../../support/metadata-planes.ts';
+import { startNats } from '../../../support/nats-server.ts';
+import { openGate } from '../../../support/open-gate.ts';
+import { until } from '../../../support/until.ts';
+
+jest.setTimeout(60_000);
+
+const planes = new MetadataPlanes();
+const states = [];
+let nats, opened, directory;
+
+beforeEach(async () => {
+  nats = await startNats({ syncs: false });
+  opened = await planes.open(nats.urls, 1);
+  directory = await planes.directory();
+});
+afterEach(async () => {
+  for (const state of states.splice(0)) await state.stop();
+  await planes.closeAll();
+  await nats.stop();
+});
+
+const fileOf = (node) => MaintenanceState.open(join(directory, `${node}.json`), logger);
+const record = () => opened.plane.records(RECOVERY).read('');
+
+async function setVersion(version) {
+  await opened.bus.control.nats.request(VERSION_SUBJECT, JSON.stringify({ v: 1, version }), {
+    timeout: 20_000,
+  });
+  await opened.plane.blobs.catchUp();
+}
+
+async function restore(options = {}) {
+  await opened.plane.blobs.catchUp();
+  await (await jetstreamManager(opened.bus.control.nats)).streams.delete('KV_s3');
+  await planes.close(opened);
+  const markLocally = async (provisional) => (await fileOf(1)).update({ provisional });
+  opened = await planes.open(nats.urls, 1, opened.directory, { restores: true, markLocally, ...options });
+}
+
+/** The nodes share one view here, and differ in their files. */
+async function start(self, { peerReply = undefined, heldReason = '' } = {}) {
+  const gate = openGate();
+  jest.spyOn(opened.plane.members, 'list').mockReturnValue([{ id: 1 }, { id: 2 }]);
+  const state = await RecoveryState.start({
+    ...{ self, gate, clock, logger, metadata: opened.plane, maintenanceState: await fileOf(self) },
+    disks: { held: { reason: () => heldReason } },
+    ask: async () => peerReply,
+  });
+  states.push(state);
+  return { state, isHeld: (step = 'expiry') => gate.admit(step) === undefined };
+}
+
+test.each([4, 5])('at version %i, only the acceptance ends a provisional recovery', async (version) => {
+  const forming = { isForming: true, isCarriedOver: true };
+  await setVersion(version);
+  await restore(forming);
+  expect((await start(1)).isHeld()).toBe(false);
+  await restore();
+  await (await start(1)).state.release('orphans');
+  await restore(forming);
+  const formed = await start(1);
+  expect([formed.isHeld(), formed.isHeld('orphans')]).toEqual([true, false]);
+  await restore();
+  const again = await start(1);
+  expect([again.isHeld('orphans'), (await record()) !== undefined]).toEqual([true, version === 5]);
+  await again.state.accept();
+  expect([again.isHeld(), (await start(1)).isHeld()]).toEqual([false, false]);
+});
+
+test('before finalizing, a node holds if its shards are of the lost stream, or if a peer holds', async () => {
+  await setVersion(4);
+  await (await fileOf(2)).update({ stream: opened.plane.blobs.stream });
+  await restore();
+  const follower = await start(2);
+  expect(follower.isHeld()).toBe(true);
+  const { since, upTo } = await follower.state.read();
+  await follower.state.accept();
+  expect((await start(2)).isHeld()).toBe(false);
+  await start(3, { peerReply: { provisional: true, since, up_to: upTo } });
+  expect((await start(3)).isHeld()).toBe(true);
+  await setVersion(5);
+  await until(async () => (await record()) !== undefined, 20_000);
+  expect(follower.isHeld()).toBe(true);
+});
+
+test('a held disk closes the gate of its node', async () => {
+  expect((await start(1, { heldReason: 'disk 2 is held' })).isHeld()).toBe(true);
+});
+
+test('both stored forms keep opening', async () => {
+  const recovery = { v: 1, since: '2026-11-30T08:00:00.000Z', upTo: 812 };
+  const stored = readFileSync('test/golden/recovery/provisional-v1.json');
+  expect(RECOVERY.decode(stored)).toEqual({ ...recovery, reportedBy: 1, released: ['orphans'] });
+  const { notes } = await MaintenanceState.open(
+    'test/golden/recovery/maintenance-v1-provisional.json',
+    logger,
+  );
+  expect(notes).toMatchObject({ stream: '2026-01-05T09:00:00Z', provisional: recovery });
+});
