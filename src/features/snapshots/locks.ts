@@ -57,20 +57,20 @@ export async function lockSnapshot(
   });
 }
 
-/** `isWanted` is asked again on the view that the deletion is decided on. */
+/** A schedule passes `isExpired`, which judges the lock too, on the view that the deletion is decided on. */
 export async function deleteSnapshot(
   parts: SnapshotService,
   caller: SnapshotCaller,
   snapshot: SnapshotRecord,
-  isWanted = (): boolean => true,
+  isExpired?: () => boolean,
 ): Promise<void> {
   const refusal = 'It cannot be deleted before then.';
   await requireControl(parts, caller, snapshot, 's3:SnapshotDelete');
   const { lockedUntil } = snapshot;
-  if (isLocked(snapshot, parts.time.earliestMs())) throw locked(snapshot, refusal);
+  if (isExpired === undefined && isLocked(snapshot, parts.time.earliestMs())) throw locked(snapshot, refusal);
   await change(parts, snapshot, (record) => {
     if (record.lockedUntil !== lockedUntil) throw locked(record, refusal);
-    return isWanted() ? undefined : record;
+    return isExpired?.() === false ? record : undefined;
   });
 }
 

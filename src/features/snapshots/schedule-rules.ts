@@ -71,21 +71,35 @@ export function expiredSnapshots(
   time: TrustedTime,
   exists: (bucket: SnapshotBucket) => boolean,
 ): readonly SnapshotRecord[] {
-  const { keepCount = Infinity, keepSeconds = Infinity, buckets: names } = schedule;
+  const { keepCount = Infinity, keepSeconds = Infinity, lockSeconds = 0, buckets: names } = schedule;
   const own = snapshotsOf(schedule, all);
   const firstKept = Math.max(0, own.length - keepCount);
   const last = lastOfEachBucket(own, (bucket) => names?.includes(bucket.name) ?? exists(bucket));
-  const mayDelete = (snapshot: SnapshotRecord): boolean =>
-    !isLocked(snapshot, time.earliestMs()) && !last.has(snapshot);
   const futureMs = time.latestMs() + 2 * CLOCK_DIFFERENCE_MAX_MS;
+  const isMisdated = ({ created }: SnapshotRecord): boolean => Date.parse(created) > futureMs;
   // A snapshot that a wrong clock has dated in the future is at least as old as the next one.
-  const isAged = ({ number }: SnapshotRecord): boolean => {
-    const dated = own.find((one) => one.number >= number && Date.parse(one.created) <= futureMs);
+  const hasAge = (snapshot: SnapshotRecord, seconds: number): boolean => {
+    const dated = isMisdated(snapshot)
+      ? own.find((one) => one.number > snapshot.number && !isMisdated(one))
+      : snapshot;
     const sinceMs = dated === undefined ? Infinity : Date.parse(dated.created);
-    return sinceMs + keepSeconds * 1000 <= time.earliestMs(sinceMs);
+    return sinceMs + seconds * 1000 <= time.earliestMs(sinceMs);
   };
-  const aged = own.slice(firstKept, -1).filter((snapshot) => mayDelete(snapshot) && isAged(snapshot));
+  // The schedule's own lock on such a snapshot lasts for its period, and not until that future.
+  const isFree = (snapshot: SnapshotRecord): boolean =>
+    !isLocked(snapshot, time.earliestMs()) ||
+    (isMisdated(snapshot) && hasScheduledLock(snapshot, lockSeconds) && hasAge(snapshot, lockSeconds));
+  const mayDelete = (snapshot: SnapshotRecord): boolean => isFree(snapshot) && !last.has(snapshot);
+  const aged = own
+    .slice(firstKept, -1)
+    .filter((snapshot) => mayDelete(snapshot) && hasAge(snapshot, keepSeconds));
   return [...own.slice(0, firstKept).filter(mayDelete), ...aged.slice(0, AGED_PER_RUN_MAX)];
+}
+
+/** A run computes the end of the lock shortly before it dates the snapshot. */
+function hasScheduledLock({ created, lockedUntil = '' }: SnapshotRecord, lockSeconds: number): boolean {
+  const lockMs = Date.parse(lockedUntil) - Date.parse(created);
+  return lockMs > 0 && lockMs <= lockSeconds * 1000;
 }
 
 function lastOfEachBucket(

@@ -274,6 +274,14 @@ test('a jump of all clocks costs two snapshots, and the schedule continues after
   expect(await hours()).toEqual([29, 30, 31]);
 });
 
+test('a lock that a schedule has dated in the future lasts as long as the schedule says', async () => {
+  await put({ KeepCount: 1, LockSeconds: 7200 });
+  for (const hour of [1000, -1000, 1]) await service.tick(hour * HOUR_MS);
+  expect(await hours()).toEqual([1000, 0, 1]);
+  await service.tick(HOUR_MS);
+  expect(await hours()).toEqual([1, 2]);
+});
+
 test('a reached limit is reported, and an unavailable stream is retried in the same interval', async () => {
   const [node] = service.nodes;
   await put({ KeepCount: 10 });
