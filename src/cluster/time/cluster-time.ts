@@ -45,6 +45,8 @@ export class ClusterTime implements TrustedTime {
   #isStopped = false;
   #wasWrong = false;
   #isAgreed = false;
+  /** How far another machine is ahead, while nothing shows which clock is right. Otherwise 0. */
+  #disputeMs = 0;
   /** The time of the other machines minus the monotonic clock, if they are known to be right. */
   #othersOriginMs: number | undefined;
 
@@ -52,7 +54,8 @@ export class ClusterTime implements TrustedTime {
     const { clock, logger } = parts;
     this.#parts = parts;
     this.#timeline = new Timeline(clock, saved, () => this.#task.wake());
-    this.#subscription = serveClock(parts);
+    this.#timeline.setHasPeers(countMachines(parts) > 1);
+    this.#subscription = serveClock(parts, this.#timeline);
     this.#task = new Task({
       name: 'keeping the trusted time',
       clock,
@@ -82,13 +85,15 @@ export class ClusterTime implements TrustedTime {
     return this.#timeline.earliestMs(sinceMs);
   }
 
-  /** Another machine shows that `latestMs` is wrong, but no majority corrects it. */
+  /** Another machine has an earlier time, and nothing shows which one is right. */
   get isContradicted(): boolean {
-    return !this.#isAgreed && this.problem !== undefined;
+    return this.#disputeMs < 0;
   }
 
   /** A clause that says how wrong the clock of this machine is; undefined unless the others show that. */
   get problem(): string | undefined {
+    if (this.#disputeMs !== 0)
+      return `its clock and that of another machine differ by ${spanOf(this.#disputeMs)}`;
     const errorMs = this.#errorMs;
     if (Math.abs(errorMs) <= CLOCK_DIFFERENCE_MAX_MS) return undefined;
     return `its clock is ${spanOf(errorMs)} ${errorMs > 0 ? 'ahead of' : 'behind'} the rest of the cluster`;
@@ -126,6 +131,7 @@ export class ClusterTime implements TrustedTime {
     const comparison = await compareClocks(this.#parts);
     if (comparison === undefined) this.#task.wake();
     else this.#apply(comparison);
+    this.#logProblem();
     // A disk that hangs must not stop the comparisons.
     if (Math.abs(this.#timeline.saved.provenMs - this.#savedMs) >= SAVE_INTERVAL_MS) void this.#saveOrWarn();
   }
@@ -156,20 +162,29 @@ export class ClusterTime implements TrustedTime {
       : clock.nowMs() - clock.monotonicMs() - this.#othersOriginMs;
   }
 
-  #apply({ wallOriginMs, differencesMs, agreedMs }: Comparison): void {
-    const { clock, logger } = this.#parts;
-    const farMs = differencesMs.filter((ms) => Math.abs(ms) > CLOCK_DIFFERENCE_MAX_MS);
+  #apply({ wallOriginMs, readings, agreedMs }: Comparison): void {
+    const timeline = this.#timeline;
+    timeline.setHasPeers(countMachines(this.#parts) > 1);
     this.#isAgreed = agreedMs !== undefined;
-    if (agreedMs === undefined) this.#timeline.isDisputed = farMs.length > 0;
-    else this.#timeline.confirm('majority', wallOriginMs, agreedMs);
-    // Of two clocks, the one that has jumped is taken for the wrong one. That decides no deletion.
-    const provenMs = this.#timeline.saved.provenMs - clock.monotonicMs() - wallOriginMs;
-    const limitMs = Math.min(SIGNATURE_SKEW_MS_MAX, Math.abs(provenMs));
-    const othersMs = agreedMs ?? farMs.find((ms) => Math.abs(ms - provenMs) < limitMs);
-    this.#othersOriginMs = othersMs === undefined ? undefined : wallOriginMs + othersMs;
+    // A steady machine has only added its monotonic clock to a confirmed time.
+    const steady = timeline.isSteady ? undefined : readings.find(({ isSteady }) => isSteady);
+    const trueMs = agreedMs ?? steady?.provenMs;
+    const farMs = readings
+      .map(({ clockMs }) => clockMs)
+      .filter((ms) => Math.abs(ms) > CLOCK_DIFFERENCE_MAX_MS);
+    const isRight = timeline.isSteady && !readings.some(({ isSteady }) => isSteady);
+    this.#disputeMs = trueMs !== undefined || isRight || farMs.length === 0 ? 0 : Math.min(...farMs);
+    this.#othersOriginMs = trueMs === undefined ? undefined : wallOriginMs + trueMs;
+    if (trueMs === undefined) {
+      timeline.isDisputed = farMs.length > 0;
+      for (const { provenMs } of readings) timeline.raiseTo(wallOriginMs + provenMs);
+    } else timeline.confirm('peers', wallOriginMs, trueMs);
+  }
+
+  #logProblem(): void {
     const { problem } = this;
     if (problem !== undefined && !this.#wasWrong)
-      logger.error('the clock of this machine is wrong; correct it', { problem });
+      this.#parts.logger.error('the clocks of the machines differ; correct the wrong one', { problem });
     this.#wasWrong = problem !== undefined;
   }
 
@@ -177,7 +192,8 @@ export class ClusterTime implements TrustedTime {
     const { clock, logger } = this.#parts;
     const [wallMs, monotonicMs] = [clock.nowMs(), clock.monotonicMs()];
     const { problem } = this;
-    if (this.#isAgreed && problem !== undefined) throw invalidRequest(`${problem}. Correct that clock.`);
+    if (this.#disputeMs === 0 && problem !== undefined)
+      throw invalidRequest(`${problem}. Correct that clock.`);
     if (Math.abs(wallMs - trueMs) > CLOCK_DIFFERENCE_MAX_MS)
       throw invalidRequest(
         `its clock differs from the confirmed time by ${spanOf(wallMs - trueMs)}. Correct the wrong clock.`,

@@ -1,6 +1,9 @@
 // Compares this node's wall clock with those of the storage machines, whose nodes answer on
 // `s3.clock.<node id>`. Only nodes may publish on these subjects.
 //
+// The reply to an empty request, and every reply of release 0.5.0, is the wall clock in milliseconds. The
+// reply to DETAILS adds the proven time, and 1 or 0 for whether the clock is steady (timeline.ts).
+//
 // Invariant: nodes with the same host address share a clock, so they have one vote.
 
 import type { BusConnection } from '../../net/bus/connection.ts';
@@ -8,7 +11,7 @@ import { PeerEndpoint, plainText, type Subscription } from '../../net/bus/peer-e
 import type { NodeId } from '../../base/core/ids.ts';
 import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
-import { JUMP_MS_MIN } from './timeline.ts';
+import { JUMP_MS_MIN, type Timeline } from './timeline.ts';
 
 const CLOCK = new PeerEndpoint({
   subject: 's3.clock',
@@ -16,6 +19,7 @@ const CLOCK = new PeerEndpoint({
   reply: plainText,
   timeoutMs: 2_000,
 });
+const DETAILS = 'details';
 /** The timeout does not count a pause of this process. */
 const ROUND_TRIP_MS_MAX = 5_000;
 
@@ -27,17 +31,28 @@ export interface PeerClocksParts {
   readonly clock: Clock;
 }
 
+/** The times are differences from the wall clock of this node. */
+interface Reading {
+  readonly clockMs: number;
+  readonly provenMs: number;
+  readonly isSteady: boolean;
+}
+
 export interface Comparison {
   /** The wall clock of this node minus its monotonic clock. */
   readonly wallOriginMs: number;
-  /** How far each machine that has answered is ahead of this one. */
-  readonly differencesMs: readonly number[];
+  /** One for each machine that has answered. */
+  readonly readings: readonly Reading[];
   /** The difference on which a majority of two or more machines agrees, if there is one. */
   readonly agreedMs: number | undefined;
 }
 
-export function serveClock({ connection, self, clock }: PeerClocksParts): Subscription {
-  return CLOCK.at(self).serve(connection, () => String(clock.nowMs()));
+export function serveClock({ connection, self, clock }: PeerClocksParts, timeline: Timeline): Subscription {
+  return CLOCK.at(self).serve(connection, (request) =>
+    request === DETAILS
+      ? `${clock.nowMs()} ${timeline.saved.provenMs} ${Number(timeline.isSteady)}`
+      : String(clock.nowMs()),
+  );
 }
 
 export function countMachines({ nodes }: PeerClocksParts): number {
@@ -50,22 +65,26 @@ export async function compareClocks(parts: PeerClocksParts): Promise<Comparison 
   const [nodes, machines] = [parts.nodes(), countMachines(parts)];
   const ownHost = nodes.find(({ id }) => id === self)?.host;
   const [sentMs, beganMs] = [clock.nowMs(), clock.monotonicMs()];
-  const byHost = new Map<string, number>();
+  const byHost = new Map<string, Reading>();
   await Promise.all(
     nodes.map(async ({ id, host }) => {
-      const theirMs = host === ownHost ? sentMs : Number(await CLOCK.at(id).askIfReachable(connection, ''));
+      const reply =
+        host === ownHost ? String(sentMs) : await CLOCK.at(id).askIfReachable(connection, DETAILS);
+      const [clockMs = NaN, provenMs = 0, steady] = reply?.split(' ').map(Number) ?? [];
       const isPrompt = clock.monotonicMs() - beganMs <= ROUND_TRIP_MS_MAX;
-      if (Number.isFinite(theirMs) && isPrompt) byHost.set(host, theirMs - sentMs);
+      if (Number.isFinite(clockMs + provenMs) && isPrompt)
+        byHost.set(host, { clockMs: clockMs - sentMs, provenMs: provenMs - sentMs, isSteady: steady === 1 });
     }),
   );
   const wallOriginMs = sentMs - beganMs;
   if (Math.abs(clock.nowMs() - clock.monotonicMs() - wallOriginMs) >= JUMP_MS_MIN) return undefined;
-  const differencesMs = [...byHost.values()];
-  return { wallOriginMs, differencesMs, agreedMs: agreedOf(differencesMs, machines) };
+  const readings = [...byHost.values()];
+  return { wallOriginMs, readings, agreedMs: agreedOf(readings, machines) };
 }
 
 /** The latest time that a majority has reached, if a majority is near it. */
-function agreedOf(differencesMs: readonly number[], machines: number): number | undefined {
+function agreedOf(readings: readonly Reading[], machines: number): number | undefined {
+  const differencesMs = readings.map(({ clockMs }) => clockMs);
   const majority = Math.max(2, Math.floor(machines / 2) + 1);
   const reachedMs = differencesMs.toSorted((a, b) => b - a)[majority - 1];
   if (reachedMs === undefined) return undefined;

@@ -2,10 +2,11 @@
 // clock claims: downtime and jumps. Each such period is a gap.
 //
 // Invariants:
-//   1. The proven time advances only by the monotonic clock and by `confirm`.
+//   1. The proven time advances only by the monotonic clock and by evidence from outside.
 //   2. `earliestMs` counts at most DOWNTIME_MS_MAX of all gaps together, however many there are. It counts
 //      nothing of a longer gap, or of a jump while the process runs.
-//   3. A gap delays only the ages that began before its end. Rules therefore keep up with new objects.
+//   3. On a single machine, a gap delays only the ages that began before its end, so rules keep up with new
+//      objects. Another machine may date an object inside the gap at any time.
 //   4. A clock that returns closes the gaps that it has opened.
 //   5. `latestMs` follows the clock back by at most SET_BACK_MS_MAX, so new objects do not look old later.
 
@@ -52,7 +53,8 @@ export class Timeline implements TrustedTime {
   /** How far the wall clock was behind the continued time at the last reading. */
   #behindMs = 0;
   #startingUntilMs: number;
-  #isAgreed = false;
+  #confirmedBy: 'peers' | 'operator' | undefined;
+  #hasPeers = false;
 
   constructor(clock: Pick<Clock, 'nowMs' | 'monotonicMs'>, saved: SavedTimeline, onJump: () => void) {
     this.#clock = clock;
@@ -73,6 +75,14 @@ export class Timeline implements TrustedTime {
     return this.#unfollowedMs;
   }
 
+  /** The time was confirmed in this process, and the wall clock has not left it since. */
+  get isSteady(): boolean {
+    const { provenMs } = this.saved;
+    return (
+      this.#confirmedBy !== undefined && Math.abs(this.#clock.nowMs() - provenMs) <= CLOCK_DIFFERENCE_MAX_MS
+    );
+  }
+
   latestMs(): number {
     return this.#read() + this.#unfollowedMs;
   }
@@ -81,7 +91,7 @@ export class Timeline implements TrustedTime {
     const wallMs = this.#read();
     let [gapsMs, plausibleMs] = [0, 0];
     for (const gap of this.#gaps) {
-      const partMs = Math.max(0, Math.min(gap.lengthMs, gap.endMs - sinceMs));
+      const partMs = Math.max(0, Math.min(gap.lengthMs, this.#hasPeers ? Infinity : gap.endMs - sinceMs));
       gapsMs += partMs;
       plausibleMs += Math.min(partMs, gap.plausibleMs);
     }
@@ -95,19 +105,35 @@ export class Timeline implements TrustedTime {
    * The true time is the monotonic clock plus `wallOriginMs`, which gives the wall clock, plus
    * `differenceMs`.
    */
-  confirm(source: 'majority' | 'operator', wallOriginMs: number, differenceMs = 0): void {
+  confirm(source: 'peers' | 'operator', wallOriginMs: number, differenceMs = 0): void {
     const isOutvoted = Math.abs(differenceMs) > CLOCK_DIFFERENCE_MAX_MS;
     this.#correctionMs = isOutvoted ? Math.round(differenceMs) : 0;
     this.#leadMs = isOutvoted || differenceMs > -JUMP_MS_MIN ? 0 : Math.round(-differenceMs);
     this.#originMs = wallOriginMs + this.#correctionMs;
     this.#gaps = [];
     this.#startingUntilMs = -Infinity;
-    this.#isAgreed = source === 'majority';
+    this.#confirmedBy = source;
     this.isDisputed = false;
   }
 
+  /** Takes the proven time of another machine, minus this monotonic clock, if that is clearly later. */
+  raiseTo(originMs: number): void {
+    if (originMs <= this.#originMs + CLOCK_DIFFERENCE_MAX_MS) return;
+    this.#originMs = originMs;
+    this.#gaps = [];
+  }
+
+  setHasPeers(hasPeers: boolean): void {
+    if (this.#hasPeers) {
+      const endMs = Math.floor(this.latestMs());
+      this.#gaps = this.#gaps.map((gap) => ({ ...gap, endMs }));
+    }
+    this.#hasPeers = hasPeers;
+  }
+
   get #unfollowedMs(): number {
-    const limitMs = this.#isAgreed || this.isDisputed ? CLOCK_DIFFERENCE_MAX_MS : SET_BACK_MS_MAX;
+    const limitMs =
+      this.#confirmedBy === 'peers' || this.isDisputed ? CLOCK_DIFFERENCE_MAX_MS : SET_BACK_MS_MAX;
     return this.#behindMs > limitMs ? this.#behindMs : 0;
   }
 

@@ -92,7 +92,7 @@ test('a leader whose clock jumps deletes nothing, and is not ready until the clo
   const second = machines.add();
   await second.join(first);
   await shift(AHEAD_MS);
-  const named = 'Correct the time on node 1: its clock is 20 days ahead';
+  const named = 'Check the time on node 1: its clock is 20 days ahead';
   expect(
     await untilValue(
       () => statusOn(second),
@@ -102,5 +102,5 @@ test('a leader whose clock jumps deletes nothing, and is not ready until the clo
   await expectNothingPasses();
   await shift(0);
   await second.json('status', '--wait', '--allow-unprotected');
-  expect(await statusOn(second)).not.toMatch(/Delayed|Correct the time/);
+  expect(await statusOn(second)).not.toMatch(/Delayed|Check the time/);
 }, 180_000);

@@ -31,7 +31,7 @@ export async function clock(input: Input<typeof CLOCK>): Promise<number> {
 function lineOf(answer: NodeAnswer<ReplyOf<'AdminClock'>>): string {
   if (answer.kind !== 'answer') return `node ${answer.node}  ${answer.reason}`;
   const { clock_ms: clockMs, trusted_ms: trustedMs, agreed } = answer.result;
-  const source = agreed ? 'agreed by a majority' : 'continued by this machine';
+  const source = agreed ? 'agreed by a majority' : 'without a majority';
   return `node ${answer.node}  clock ${timeText(clockMs)}  trusted ${timeText(trustedMs)}  ${source}`;
 }
 

@@ -66,7 +66,7 @@ function conflictsOf(nodes: readonly NodeState[]): readonly string[] {
 
 function clocksOf(nodes: readonly NodeState[]): readonly string[] {
   return nodes.flatMap(({ id, status }) =>
-    status?.clock_problem === undefined ? [] : `  Correct the time on node ${id}: ${status.clock_problem}.`,
+    status?.clock_problem === undefined ? [] : `  Check the time on node ${id}: ${status.clock_problem}.`,
   );
 }
 

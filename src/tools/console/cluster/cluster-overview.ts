@@ -45,7 +45,7 @@ export function withHolds(overview: ClusterOverview, nodes: readonly ObservedNod
     const texts = (status?.deletion_holds ?? []).map(
       (hold) => `${hold.only_delays ? 'Delayed' : 'Held'}: ${hold.summary}. ${hold.reason} ${hold.remedy}`,
     );
-    if (status?.clock_problem !== undefined) texts.push(`Correct the time: ${status.clock_problem}.`);
+    if (status?.clock_problem !== undefined) texts.push(`Check the time: ${status.clock_problem}.`);
     for (const text of texts) idsByText.set(text, [...(idsByText.get(text) ?? []), id]);
   }
   const lines = [...idsByText].map(

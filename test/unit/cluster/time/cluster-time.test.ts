@@ -12,17 +12,22 @@ const HOUR_MS = DAY_MS / 24;
 async function site(...hosts) {
   const real = new TestClock({ startMs: START_MS });
   const nodes = hosts.map((host, at) => ({ id: at + 1, host, errorMs: 0 }));
-  const ask = async (subject) => {
+  const ask = async (subject, request) => {
     const node = nodes[subject.split('.').at(-1) - 1];
     if (node.time === undefined) throw new PredastoreError('peer-unreachable', 'no responders');
-    return Buffer.from(String(real.nowMs() + node.errorMs));
+    let reply;
+    node.onMessage({ data: Buffer.from(request), respond: (text) => (reply = text) });
+    return Buffer.from(reply);
   };
   const compare = () => Promise.all(nodes.map(async ({ time }) => time?.refresh()));
   for (const node of nodes) {
     node.start = async () => {
       const bootMs = real.nowMs();
       node.time = await ClusterTime.start({
-        connection: { ask, subscribe: () => ({ unsubscribe: () => {} }) },
+        connection: {
+          ask,
+          subscribe: (_subject, { onMessage }) => Object.assign(node, { onMessage, unsubscribe: () => {} }),
+        },
         self: node.id,
         nodes: () => nodes,
         file: { read: async () => node.saved, write: async (saved) => void (node.saved = saved) },
@@ -152,11 +157,43 @@ describe('several machines', () => {
     expect([node.days(), node.time.notReady]).toEqual([[0, 0], undefined]);
   });
 
-  test('of two, the one whose clock has jumped gains nothing and is not ready', async () => {
+  test.each([400, 2, -30])(
+    'of two, the one that kept running corrects one that returns %d days off',
+    async (days) => {
+      const { node, nodes } = await site('a', 'b');
+      await node.restart({ offMs: 30 * DAY_MS, errorMs: days * DAY_MS });
+      for (const one of nodes) expect(one.days()).toEqual([0, 0]);
+      expect(nodes.map(({ time }) => time.notReady)).toEqual([expect.stringContaining('refuses'), undefined]);
+    },
+  );
+
+  test.each([-1, 400 * 24])(
+    'that disagree by %d hours after a power cut both say so, and stay ready',
+    async (hours) => {
+      const { node, nodes, real, compare } = await site('a', 'b');
+      await nodes[1].stop();
+      await node.restart({ offMs: HOUR_MS, errorMs: hours * HOUR_MS });
+      await nodes[1].start();
+      for (const { time } of nodes)
+        expect([time.notReady, time.problem]).toEqual([undefined, expect.stringContaining('differ')]);
+      expect(nodes.filter(({ time }) => time.isContradicted)).toHaveLength(1);
+      real.skip(10 * DAY_MS);
+      const storedMs = nodes[1].time.latestMs();
+      expect(node.ageDays(storedMs)).toBeLessThanOrEqual(0);
+      await compare();
+      await nodes.pop().stop();
+      await compare();
+      expect(node.ageDays(storedMs)).toBeLessThanOrEqual(0);
+    },
+  );
+
+  test('date nothing before the time that another machine has proven', async () => {
     const { node, nodes } = await site('a', 'b');
-    await node.restart({ errorMs: 2 * DAY_MS });
-    expect(nodes.map((one) => one.days()[0])).toEqual([0, 0]);
-    expect(nodes.map(({ time }) => time.notReady)).toEqual([expect.stringContaining('ahead'), undefined]);
+    await nodes[1].stop();
+    await node.restart({});
+    Object.assign(nodes[1], { saved: undefined, errorMs: -400 * DAY_MS });
+    await nodes[1].start();
+    expect(nodes[1].days()[1]).toBe(0);
   });
 
   test('that agree need no operator after two years', async () => {
@@ -175,11 +212,11 @@ describe('several machines', () => {
     for (const node of nodes) expect(node.days()[0]).toBe(0);
   });
 
-  test('do not trust a new machine before a majority does', async () => {
+  test('do not trust the clock of a new machine', async () => {
     const { node } = await site('a', 'b');
     await node.stop();
     Object.assign(node, { saved: undefined, errorMs: 400 * DAY_MS });
     await node.start();
-    expect(node.days()[0]).toBeLessThan(0);
+    expect(node.days()[0]).toBe(0);
   });
 });

@@ -26,6 +26,6 @@ test('held deletions and a wrong clock are shown once, and end the green', () =>
   const nodes = [{ id: 1, status }, { id: 2, status: { ...status, clock_problem: 'it is late' } }, { id: 3 }];
   expect(withHolds({ tone: 'good', reasons: [] }, nodes)).toEqual({
     tone: 'careful',
-    reasons: ['Nodes 1, 2. Held: lifecycle expiry. Why. How.', 'Node 2. Correct the time: it is late.'],
+    reasons: ['Nodes 1, 2. Held: lifecycle expiry. Why. How.', 'Node 2. Check the time: it is late.'],
   });
 });

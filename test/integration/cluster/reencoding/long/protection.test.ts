@@ -9,6 +9,7 @@ import { NARROW, NEVER, ReencodingBench } from '../../../../support/reencoding-b
 import { until } from '../../../../support/until.ts';
 import { verifiableBytes } from '../../../../support/verifiable-bytes.ts';
 import { ringWith } from '../../../../support/placement.ts';
+import { holdGate, openGate } from '../../../../support/open-gate.ts';
 
 const WAIT_MS = 90_000;
 jest.setTimeout(WAIT_MS);
@@ -247,4 +248,20 @@ test.each([
   bench.shards.fault(3, {});
   await rewrite();
   expect(await bench.record('key')).toMatchObject({ customerKey: {}, blobs: [{ m: 1, diskKind: 'hdd' }] });
+});
+
+test('a closed deletion gate lets data gain parity, but not lose it', async () => {
+  context.rules = { erasure };
+  await bench.put('key', body);
+  const gate = openGate();
+  const release = holdGate(gate);
+  bench.setCode({ k: 1, m: 2 });
+  const reencoder = bench.startReencoder(undefined, { gate });
+  await settle(reencoder);
+  bench.setCode({ k: 1, m: 0 });
+  await until(() => reencoder.progress.problem?.includes('Accept it.') === true);
+  expect([reencoder.progress.state, spareShardsOf(await blobsOf('key'))]).toEqual(['waiting', [2]]);
+  release();
+  await settle(reencoder);
+  expect(spareShardsOf(await blobsOf('key'))).toEqual([0]);
 });
