@@ -49,13 +49,18 @@ function evaluatedStatements(policies: Policies): readonly Json[] {
 }
 
 /** An Allow with a condition, a variable or an exclusion has no simple opposite, so it exempts nothing. */
-function deniesOutside(statements: readonly Json[]): readonly Json[] {
+function resourcesByAction(statements: readonly Json[]): ReadonlyMap<string, string[]> {
   const allowed = new Map<string, string[]>();
   for (const { Effect, Action, Resource, Condition = {} } of statements) {
     const resources = (textsOf(Resource) ?? []).filter((one) => !one.includes('${'));
     if (Effect !== 'Allow' || JSON.stringify(Condition) !== '{}' || resources.length === 0) continue;
     for (const action of textsOf(Action) ?? []) getOrCreate(allowed, action, () => []).push(...resources);
   }
+  return allowed;
+}
+
+function deniesOutside(statements: readonly Json[]): readonly Json[] {
+  const allowed = resourcesByAction(statements);
   if (allowed.size === 0) return [DENY_ALL];
   const denies = new Map<string, { Effect: string; Action: string[]; NotResource: string[] }>();
   for (const [action, NotResource] of allowed) {
