@@ -38,6 +38,9 @@ export const RELABEL_CAPABILITY = 'relabel';
 /** The member applies MinIO's rules to imported users, so that bucket policies grant them nothing. */
 export const IMPORTED_USERS_CAPABILITY = 'imported-users';
 
+/** The member keeps copies of the KMS keys outside its view (features/kms/copies/key-copies.ts). */
+export const KEY_COPIES_CAPABILITY = 'key-copies';
+
 const REMOVAL = 'or remove a lost one with predastore node remove --force';
 
 export interface VersionRecord {

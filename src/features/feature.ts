@@ -45,6 +45,7 @@ export interface MetadataContext extends BusContext {
   readonly metadata: MetadataPlane;
   readonly directory: DataDirectory;
   readonly outdatedMirrors: () => readonly string[];
+  readonly untilMirrored: () => Promise<void>;
   /** Derive secrets from it at once, because the node zeroes it after the start. */
   readonly clusterKey: Uint8Array;
 }

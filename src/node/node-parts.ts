@@ -170,8 +170,14 @@ export class NodeParts {
     await services.time.refresh();
     const storage = await this.#startStorage(base);
     const storageParts = { ...storage, ...(await this.#startRecoveryState(services, storage)) };
-    const { outdatedMirrors } = storageParts.disks;
-    const opened = { metadata, clusterKey: keys.clusterKey, directory: this.#directory, outdatedMirrors };
+    const { outdatedMirrors, untilMirrored } = storageParts.disks;
+    const opened = {
+      metadata,
+      clusterKey: keys.clusterKey,
+      directory: this.#directory,
+      outdatedMirrors,
+      untilMirrored,
+    };
     await services.features.start('metadata', opened);
     const joins = {
       ...this.#settings,

@@ -288,10 +288,9 @@ export class NodeServices {
     const survey = await this.#parts.run('survey', () => new Survey(surveyed));
     const stored = { ...data, metadata, store, heldDisks, scrubMirrors, scheduler, survey, gate };
     const { maintenance, sweeps } = await this.#startMaintenance({ ...others, bus, membership }, stored);
-    const lost = await this.#parts.start(
-      'lost objects',
-      () => startLostObjects({ bus, layout, maintenance, ...stored }, this.#runtime),
-      ({ count }) => count.stop(),
+    const searched = { bus, layout, maintenance, secrets: this.features.started(startKms).keyService };
+    const lost = await this.#parts.run('lost objects', () =>
+      startLostObjects({ ...searched, ...stored }, this.#runtime),
     );
     const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
     const reencoding = await this.#startReencoding({ statuses, firstCode, ...stored });

@@ -44,6 +44,7 @@ export function kmsNodes(vault = undefined, clock = new TestClock()) {
     buckets: () => [],
     cipher,
     vault,
+    copies: { requireDurable: async () => {}, restore: async () => ({ silent: [], isPostponed: false }) },
     erasure: { refresh: async () => {}, reportOn: () => ({ pending: [], other_nats_servers: false }) },
     region: 'here',
     clock: {
@@ -55,5 +56,13 @@ export function kmsNodes(vault = undefined, clock = new TestClock()) {
     random: systemRandom,
     logger: silentLogger,
   };
-  return { start: () => new KmsKeys(parts), clock, rows, forgotten, skew, gate };
+  return {
+    start: (more = {}) => new KmsKeys({ ...parts, ...more }),
+    keys,
+    clock,
+    rows,
+    forgotten,
+    skew,
+    gate,
+  };
 }

@@ -44,7 +44,7 @@ export interface DiskMetadataPlan {
 
 export interface DiskMetadata {
   readonly histories: Pick<DiskHistories, 'reason' | 'accept' | 'areAllReadable'>;
-  readonly mirrors: Pick<MetadataMirrors, 'status' | 'outdated' | 'pausesReclaim' | 'scrub'>;
+  readonly mirrors: Pick<MetadataMirrors, 'status' | 'outdated' | 'untilSynced' | 'pausesReclaim' | 'scrub'>;
   /** Completes the mirrors and writes the last changes. It waits only a limited time for a slow disk. */
   stop(): Promise<void>;
 }

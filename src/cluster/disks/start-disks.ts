@@ -63,6 +63,7 @@ export interface RunningDisks {
   readonly held: DiskMetadata['histories'];
   readonly scrubMirrors: DiskMetadata['mirrors']['scrub'];
   readonly outdatedMirrors: () => readonly string[];
+  readonly untilMirrored: () => Promise<void>;
   readonly pausesReclaim: () => boolean;
   /** Whether the ring has the last change of the disks. */
   readonly arePublished: () => boolean;
@@ -134,6 +135,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     held: histories,
     scrubMirrors: (signal) => mirrors.scrub(signal),
     outdatedMirrors: () => mirrors.outdated(),
+    untilMirrored: () => mirrors.untilSynced(),
     pausesReclaim: () => mirrors.pausesReclaim,
     arePublished: () => plan.weights.isPublished,
     answer: (request) => admin.answer(request),

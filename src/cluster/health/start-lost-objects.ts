@@ -9,6 +9,11 @@ import type { NodeId } from '../../base/core/ids.ts';
 import { askOverBus } from './observe.ts';
 import { discardLost, listLost, type LostParts } from '../../objects/maintenance/lost/lost-admin.ts';
 import { LossCount } from '../../objects/maintenance/lost/loss-count.ts';
+import {
+  searchMissingSecrets,
+  secretProbe,
+  type SecretSource,
+} from '../../objects/maintenance/lost/missing-secrets.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
@@ -22,15 +27,17 @@ export interface LostObjectsPlan {
   readonly objects: Pick<BlobContext, 'shards'>;
   readonly scheduler: LostParts['scheduler'];
   readonly maintenance: Maintenance;
+  readonly secrets: SecretSource;
 }
 
 export interface LostObjects {
   readonly admin: AdminAnswers<'AdminListLost' | 'AdminDiscardLost'>;
   readonly count: LossCount;
+  stop(): Promise<void>;
 }
 
 export function startLostObjects(plan: LostObjectsPlan, { clock, random, logger }: Runtime): LostObjects {
-  const { bus, layout, metadata, ring, objects, maintenance, scheduler } = plan;
+  const { bus, layout, metadata, ring, objects, maintenance, scheduler, secrets } = plan;
   const ask = askOverBus(bus);
   const membersNow = (): ReadonlySet<NodeId> => {
     const known = [...ring.record.nodes, ...storageNodes(layout.config), ...metadata.members.list()];
@@ -42,6 +49,7 @@ export function startLostObjects(plan: LostObjectsPlan, { clock, random, logger 
     return {
       shards: objects.shards,
       damaged,
+      secretFault: secretProbe(secrets),
       // A node may join and take shards during a long search.
       get members() {
         return membersNow();
@@ -58,8 +66,16 @@ export function startLostObjects(plan: LostObjectsPlan, { clock, random, logger 
   };
   const count = new LossCount(parts, () => maintenance.ask('repair'));
   maintenance.losses = count;
+  const search = searchMissingSecrets({ ...parts, keys: metadata.kmsKeys, secrets }, (isMissing) => {
+    count.lacksSecrets = isMissing;
+    maintenance.ask('repair');
+  });
   return {
     count,
+    stop: () => {
+      count.stop();
+      return search.stop();
+    },
     admin: {
       AdminListLost: (request) => listLost(parts, request),
       AdminDiscardLost: (request) => discardLost(parts, request),

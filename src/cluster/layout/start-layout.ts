@@ -8,6 +8,7 @@ import { lacksKinds } from './update-ring.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import {
   IMPORTED_USERS_CAPABILITY,
+  KEY_COPIES_CAPABILITY,
   RELABEL_CAPABILITY,
   VERSION_3_CAPABILITIES,
 } from '../../contracts/cluster-version.ts';
@@ -31,7 +32,12 @@ export async function startMember(
   const described = {
     ...record,
     ...selfDescription(layout, clusterKey),
-    capabilities: [...VERSION_3_CAPABILITIES, RELABEL_CAPABILITY, IMPORTED_USERS_CAPABILITY],
+    capabilities: [
+      ...VERSION_3_CAPABILITIES,
+      RELABEL_CAPABILITY,
+      IMPORTED_USERS_CAPABILITY,
+      KEY_COPIES_CAPABILITY,
+    ],
   };
   await withStartupRetry(runtime, 'joining', () => members.register(described, isRecovered));
   await withStartupRetry(runtime, 'announcing the address', () => layout.announce());

@@ -18,6 +18,8 @@ import {
   type LaterWritesPlan,
   type LaterWritesReport,
 } from '../../objects/recovery/later-writes.ts';
+import { keylessObjects } from '../../objects/recovery/keyless-objects.ts';
+import type { NamedKeys } from '../../objects/recovery/name-list.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
 import type { StoreKeys } from '../../storage/data-directory/node-keys.ts';
 import { gather, type ScanReport, type StoppedNode } from './shard-metadata.ts';
@@ -31,7 +33,9 @@ export interface CompletionPlan extends Omit<LaterWritesPlan, 'seals' | 'view' |
   readonly publish: (report: CompletionReport) => Promise<void>;
 }
 
-export type CompletionReport = LaterWritesReport & ScanReport;
+export interface CompletionReport extends LaterWritesReport, ScanReport {
+  readonly keyless?: NamedKeys;
+}
 
 /** Undefined for a view that has been rebuilt or completed already. */
 export async function completeView(
@@ -81,7 +85,8 @@ async function completeCopy(
     const scan = await gather({ nodes: [node], keys, recordFiles: await plan.recordFiles() }, seals);
     const report = { ...scan, ...(await addLaterWrites({ ...plan, seals, view })) };
     await view.adopt(rebuiltStreamName({ stream, applied: view.position.applied }));
-    return report;
+    const keyless = await keylessObjects(view, [node.directory.path]);
+    return { ...report, keyless };
   } finally {
     await seals.close();
   }

@@ -59,6 +59,10 @@ function describeShards(report: Omit<ShardMetadataReport, 'refusedCopies'>): rea
     ...describeLists([
       [report.lost, 'keys have a later write that cannot be restored'],
       [
+        report.keyless ?? { count: 0, names: [] },
+        'of these objects are lost, unless another machine has a copy of their KMS secret: see `predastore lost list` after the start',
+      ],
+      [
         report.incomplete,
         'keys had appends whose earlier bytes were not found: each is absent, or in an earlier state',
       ],

@@ -23,6 +23,8 @@ import { verifyBackup, type VerifiedBackup } from '../../objects/recovery/backup
 import { rebuildMetadata, type RebuildReport } from '../../objects/recovery/metadata-rebuild.ts';
 import { BackupDirectory, type BackupFile } from '../../objects/recovery/backup-directory.ts';
 import { EmbeddedRecordTable, type FoundShard } from '../../objects/recovery/embedded-record-table.ts';
+import { keylessObjects } from '../../objects/recovery/keyless-objects.ts';
+import type { NamedKeys } from '../../objects/recovery/name-list.ts';
 import { isBeyond, type TruncatedStream } from '../../objects/recovery/stream-replay.ts';
 import { rebuiltStreamName } from '../../metadata/recovery/stream-succession.ts';
 import { View } from '../../metadata/view/view.ts';
@@ -80,6 +82,8 @@ export interface ScanReport {
 }
 
 export interface ShardMetadataReport extends RebuildReport, ScanReport {
+  /** Objects whose KMS secret was not found on this machine. */
+  readonly keyless?: NamedKeys;
   /** Backups that were rejected, newest first. */
   readonly refusedCopies: readonly RefusedCopy[];
 }
@@ -174,6 +178,10 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
       stream,
       ...(copy && { copy }),
     });
+    const keyless = await keylessObjects(
+      view,
+      plan.nodes.map((node) => node.directory.path),
+    );
     await view.adopt(streamNameOf(plan));
     await view.close();
     if (plan.applies) {
@@ -182,7 +190,7 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
       await rename(made, directory.view);
       await markForRestoring(directory);
     }
-    return { ...gathered, ...report, refusedCopies: [] };
+    return { ...gathered, ...report, keyless, refusedCopies: [] };
   } finally {
     await seals.close();
     await rm(working, { recursive: true, force: true });

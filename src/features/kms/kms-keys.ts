@@ -5,6 +5,7 @@
 //   1. A secret leaves this file only to encrypt and decrypt objects, or wrapped for the metadata. No
 //      operator sees it.
 //   2. A key that is disabled or pending deletion neither encrypts nor decrypts, on any node.
+//   3. A secret encrypts only after its copies are durable (copies/key-copies.ts).
 
 import { createHash } from 'node:crypto';
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
@@ -14,12 +15,16 @@ import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, KEY_BUCKETS_MAX } from '../../base/core/limits.ts';
 import { withDeletionCancelled } from '../../metadata/tables/key-tables.ts';
-import type { CustomerKey, KmsSecrets } from '../../objects/customer-key.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { keyIdOf } from '../../metadata/view/key-use.ts';
+import { isKeyRefusal, unlock, type CustomerKey, type KmsSecrets } from '../../objects/customer-key.ts';
+import type { Encryption, SecretSource } from '../../objects/maintenance/lost/missing-secrets.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Random } from '../../base/platform/random.ts';
 import { supervise, Task } from '../../base/platform/task.ts';
 import { requestedKmsKey } from '../../s3/service/encryption/rules.ts';
 import type { ChosenKey, KeyService } from '../../s3/service/handler.ts';
+import type { KeyCopies } from './copies/key-copies.ts';
 import type { KeyErasure } from './erasure/key-erasure.ts';
 import { KeyDeletion, type KeyDeletionParts } from './key-deletion.ts';
 import { VaultSecrets, type VaultSecretsParts } from './vault-secrets.ts';
@@ -39,6 +44,7 @@ const LOOK_EVERY_MS = 3_600_000;
 export interface KmsKeysParts extends VaultSecretsParts, KeyDeletionParts {
   readonly buckets: () => readonly BucketRecord[];
   readonly cipher: SecretCipher;
+  readonly copies: Pick<KeyCopies, 'requireDurable' | 'restore'>;
   readonly erasure: Pick<KeyErasure, 'refresh' | 'reportOn'>;
   readonly region: string;
   readonly random: Random;
@@ -54,7 +60,7 @@ const NO_SECRETS: NextSecrets = { secret: '', rewrapped: new Map() };
 type NewKey = Pick<KmsKeyRecord, 'id' | 'account' | 'alias' | 'description' | 'guard'>;
 type Description = ReplyOf<'AdminKms'>['keys'][number];
 
-export class KmsKeys implements KmsSecrets, KeyService {
+export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
   readonly #parts: KmsKeysParts;
   /** By wrapped secret. Unwrapping costs as much as a small read. */
   readonly #unwrapped = new Map<string, CustomerKey>();
@@ -86,8 +92,44 @@ export class KmsKeys implements KmsSecrets, KeyService {
   }
 
   secretOf({ key: arn, generation }: KmsUse): CustomerKey | Promise<CustomerKey> {
-    const record = this.#parts.keys.get(arn.slice(arn.lastIndexOf('/') + 1));
+    const record = this.#parts.keys.get(keyIdOf(arn));
+    if (lacksGeneration(record, generation)) return this.#restoredSecret(arn, generation);
     return this.#secret(this.#usable(record, arn), generation);
+  }
+
+  async #restoredSecret(arn: string, generation: number): Promise<CustomerKey> {
+    const silent = await this.restoreKey(arn);
+    const record = this.#parts.keys.get(keyIdOf(arn));
+    if (!lacksGeneration(record, generation)) return this.#secret(this.#usable(record, arn), generation);
+    const remedy =
+      silent.length > 0 ? 'A node that does not answer may have a copy.' : 'Upload the object anew.';
+    throw new S3Error(
+      'KMS.NotFoundException',
+      `Secret ${generation} of key '${arn}' was lost with the metadata. ${remedy}`,
+    );
+  }
+
+  async restoreKey(arn: string): Promise<readonly NodeId[]> {
+    return (await this.#parts.copies.restore(keyIdOf(arn))).silent;
+  }
+
+  /** A later secret may have taken the number of a lost one. That shows only without Vault. */
+  lacksSecretOf({ kms, customerKey }: Encryption): boolean {
+    if (kms === undefined) return false;
+    const record = this.#parts.keys.get(keyIdOf(kms.key));
+    if (record === undefined || lacksGeneration(record, kms.generation)) return true;
+    if (record.state === 'deleted' || record.guard !== undefined) return false;
+    const secret = this.#unwrap(record, kms.generation);
+    return secret !== undefined && isKeyRefusal(unlock(customerKey, secret));
+  }
+
+  /** A new secret must not take the number of one that only the copies have. */
+  async #withRestoredSecrets(id: string): Promise<KmsKeyRecord | undefined> {
+    if (!(await this.#parts.copies.restore(id)).isPostponed) return this.#parts.keys.get(id);
+    throw new S3Error(
+      'ServiceUnavailable',
+      'The KMS key cannot be restored until most nodes answer. Start them.',
+    );
   }
 
   async choose(
@@ -102,6 +144,7 @@ export class KmsKeys implements KmsSecrets, KeyService {
     // Other accounts must not learn which keys an account has.
     else if ((KEY_ARN.exec(name ?? '')?.[2] ?? account) !== account) throw new S3Error('AccessDenied');
     const usable = this.#usable(record, name ?? DEFAULT_ALIAS);
+    await this.#parts.copies.requireDurable(usable);
     const generation = usable.secrets.length;
     return { arn: this.#arnOf(usable), generation, secret: await this.#secret(usable, generation) };
   }
@@ -128,7 +171,10 @@ export class KmsKeys implements KmsSecrets, KeyService {
 
   async #change(found: KmsKeyRecord, request: Request): Promise<KmsKeyRecord> {
     const { action } = request;
-    const next = action === 'rotate' ? await this.#nextSecrets(found) : NO_SECRETS;
+    const next =
+      action === 'rotate'
+        ? await this.#nextSecrets((await this.#withRestoredSecrets(found.id)) ?? found)
+        : NO_SECRETS;
     const changed = await this.#parts.keys.change(found.id, (before) => this.#changed(before, request, next));
     if (changed === undefined) throw invalidRequest(`there is no key ${found.id}`);
     this.#deletion.observe();
@@ -206,6 +252,8 @@ export class KmsKeys implements KmsSecrets, KeyService {
 
   async #createDefault(account: string): Promise<KmsKeyRecord | undefined> {
     const id = this.#defaultId(account);
+    const restored = await this.#withRestoredSecrets(id);
+    if (restored !== undefined) return restored.state === 'deleted' ? this.#createDefault(account) : restored;
     const description = 'The default key of the account.';
     const record = await this.#newRecord({ id, account, alias: DEFAULT_ALIAS, description });
     if (await this.#parts.keys.add(record)) return record;
@@ -310,11 +358,18 @@ export class KmsKeys implements KmsSecrets, KeyService {
     const wrapped = secrets[generation - 1];
     if (vaultKey !== undefined && wrapped !== undefined)
       return this.#vault.unwrap({ vaultKey, wrapped, arn: this.#arnOf(record) });
-    const known = wrapped === undefined ? undefined : this.#unwrapped.get(wrapped);
+    const secret = this.#unwrap(record, generation);
+    if (secret !== undefined) return secret;
+    throw new PredastoreError('metadata-corrupt', `encryption key ${id} cannot be read`);
+  }
+
+  #unwrap({ id, secrets }: KmsKeyRecord, generation: number): CustomerKey | undefined {
+    const wrapped = secrets[generation - 1];
+    if (wrapped === undefined) return undefined;
+    const known = this.#unwrapped.get(wrapped);
     if (known !== undefined) return known;
-    const text = wrapped === undefined ? undefined : this.#parts.cipher.decrypt(id, wrapped);
-    if (wrapped === undefined || text === undefined)
-      throw new PredastoreError('metadata-corrupt', `encryption key ${id} cannot be read`);
+    const text = this.#parts.cipher.decrypt(id, wrapped);
+    if (text === undefined) return undefined;
     const secret = { bytes: Buffer.from(text, 'base64') };
     this.#unwrapped.set(wrapped, secret);
     return secret;
@@ -345,6 +400,11 @@ export class KmsKeys implements KmsSecrets, KeyService {
     this.#unwrapped.clear();
     return this.#deletion.deleteDue();
   }
+}
+
+/** A deleted key has no secrets, but lacks none. */
+function lacksGeneration(key: KmsKeyRecord | undefined, generation: number): boolean {
+  return key === undefined || (key.state !== 'deleted' && key.secrets.length < generation);
 }
 
 function uuidOf(bytes: Uint8Array): string {

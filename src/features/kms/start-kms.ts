@@ -1,6 +1,10 @@
 // Starts the KMS keys, handles their admin operations, and reports the state of Vault.
 
 import { natsNodes, storageNodes } from '../../contracts/config/config.ts';
+import { KEY_COPIES_CAPABILITY } from '../../contracts/cluster-version.ts';
+import { KeyFiles } from '../../objects/recovery/key-files.ts';
+import { highestParity } from '../../storage/placement/wanted-layout.ts';
+import { KeyCopies } from './copies/key-copies.ts';
 import { KeyErasure } from './erasure/key-erasure.ts';
 import { KmsKeys } from './kms-keys.ts';
 import { VaultTransit } from './vault-transit.ts';
@@ -11,15 +15,16 @@ import type { StatusFields } from '../../cluster/node-status.ts';
 import { resultHandlers } from '../../s3/service/handler.ts';
 import type { MetadataContext } from '../feature.ts';
 
-export function startKms(
-  { config, time, gate, metadata, clusterKey, directory, outdatedMirrors }: MetadataContext,
-  { clock, random, logger, metrics }: Runtime,
-) {
+export function startKms(node: MetadataContext, { clock, random, logger, metrics }: Runtime) {
+  const { config, time, gate, metadata, clusterKey, directory, outdatedMirrors } = node;
   const runtime = { clock, random, metrics, logger: logger.child({ part: 'key service' }) };
   const vault = config.vault && new VaultTransit(config.vault, runtime);
+  const copies = keyCopiesOf(node, runtime);
   const erasure = new KeyErasure({
     ...runtime,
     steps: metadata.keyErasure,
+    gate,
+    copies,
     outdatedMirrors,
     directories: { ...directory, natsStore: natsStoreOf(directory.nats) },
     needsBackup: () => storageNodes(config).length === 1 && config.maintenance.copies.enabled,
@@ -34,13 +39,15 @@ export function startKms(
     buckets: () => metadata.usage.buckets(),
     cipher: kmsKeyCipher(clusterKey),
     vault,
+    copies,
     erasure,
     region: config.region,
   });
-  for (const part of [vault, erasure, keyService]) part?.start();
+  for (const part of [vault, copies, erasure, keyService]) part?.start();
   const stop = async (): Promise<void> => {
     vault?.stop();
     await Promise.all([keyService.stop(), erasure.stop()]);
+    await copies.stop();
   };
   const status = (): StatusFields => {
     if (vault === undefined) return {};
@@ -50,6 +57,29 @@ export function startKms(
       : { vault_up: false, vault_problem: problem.slice(0, 1024) };
   };
   return { keyService, handlers: () => kmsOperations(keyService), status, stop };
+}
+
+function keyCopiesOf(
+  { config, self, bus, metadata, directory, untilMirrored }: MetadataContext,
+  { clock, logger }: Runtime,
+): KeyCopies {
+  const keepsCopies = (node: number): boolean =>
+    metadata.members
+      .list()
+      .every(({ id, capabilities = [] }) => id !== node || capabilities.includes(KEY_COPIES_CAPABILITY));
+  return new KeyCopies({
+    ...{ self, clock, logger, untilMirrored },
+    connection: bus.control,
+    keys: metadata.kmsKeys,
+    files: new KeyFiles(directory.path, self, logger),
+    nodes: () =>
+      storageNodes(config).map(({ id, storage }) => ({
+        id,
+        host: storage.host,
+        keepsCopies: keepsCopies(id),
+      })),
+    parity: () => highestParity(config),
+  });
 }
 
 /** @internal Tests serve the operations without a node. */

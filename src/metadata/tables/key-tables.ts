@@ -6,8 +6,8 @@
 import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import type { AccessKeyRecord, KmsKeyRecord } from '../../contracts/records.ts';
 import { decodeAccessKey, decodeKmsKey } from '../records/record-codec.ts';
-import { accessKeySubject, kmsKeySubject, METADATA_STREAM } from '../subjects.ts';
-import { keyUse, type KeyUsePage } from '../view/key-use.ts';
+import { accessKeySubject, kmsKeySubject, METADATA_STREAM, SUCCESSION_SUBJECT } from '../subjects.ts';
+import { encryptedRecords, keyUse, type EncryptedRecord, type KeyUsePage } from '../view/key-use.ts';
 import { aliasName } from '../view/decoded-tables.ts';
 import { compareAndSet, storedAt } from './record-table.ts';
 import type { CommitHolds, TableParts } from './table-parts.ts';
@@ -68,6 +68,9 @@ export function kmsKeyTable(parts: TableParts, admin: Pick<StreamAdmin, 'forget'
       await parts.catchUp();
       return keyUse(view, id, after);
     },
+    /** Pages of the objects whose secret a recovery may have lost. None if the stream was never restored. */
+    recoveredUses: async (): Promise<Iterable<readonly EncryptedRecord[]>> =>
+      (await read(SUCCESSION_SUBJECT)) === undefined ? [] : encryptedRecords(view),
     /**
      * Makes the earlier records of a key unreadable for clients of NATS. The files keep them
      * (space/key-erasure.ts).

@@ -1,8 +1,11 @@
-// Counts the objects, versions and uploads that are encrypted under a KMS key.
+// Counts and lists the objects, versions and uploads that are encrypted under a KMS key.
 //
-// The view has no index for this, because the count is needed only before a key is deleted. The scan reads
-// every record, in pages.
+// The view has no index for this, because it is needed only before a key is deleted and after a recovery.
+// The scan reads every record, in pages.
 
+import type { KmsUse, ObjectProperties } from '../../contracts/records.ts';
+import { subjectOfRow } from '../rows/stored-row.ts';
+import { parseSubject } from '../subjects.ts';
 import type { Usage } from '../../contracts/usage.ts';
 import { nextTurn } from '../../base/platform/clock.ts';
 import { decodeSummary, decodeUpload } from '../records/record-codec.ts';
@@ -34,12 +37,49 @@ export async function keyUse(view: View, keyId: string, after: string): Promise<
   const use = { objects: 0, bytes: 0, versions: 0, versionBytes: 0, uploads: 0 };
   let place = placeOf(after);
   for (let rows = 0; rows < ROWS_PER_PAGE; rows += ROWS_PER_TURN) {
-    const next = view.read((tables) => countTurn(tables, keyId, place, use));
+    const next = view.read((tables) =>
+      scanTurn(tables, `:key/${keyId}"`, place, (name, record) =>
+        count(name === 'retained' ? 'versions' : name, record, keyId, use),
+      ),
+    );
     if (next === undefined) return { ...use, next: '' };
     place = next;
     await nextTurn();
   }
   return { ...use, next: `${place.table}.${place.start.toString('base64url')}` };
+}
+
+export function keyIdOf(arn: string): string {
+  return arn.slice(arn.lastIndexOf('/') + 1);
+}
+
+export interface EncryptedRecord extends Pick<ObjectProperties, 'customerKey'> {
+  readonly bucketId: string;
+  readonly key: string;
+  readonly kms: KmsUse;
+}
+
+/** Yields the objects and versions under any KMS key. Pages may be empty. */
+export function* encryptedRecords(view: View): Generator<readonly EncryptedRecord[]> {
+  for (let next: Place | undefined = placeOf(''); next !== undefined;) {
+    const place: Place = next;
+    const page: EncryptedRecord[] = [];
+    next = view.read((tables) =>
+      scanTurn(tables, ':key/', place, (table, record, rowKey) => {
+        if (table === 'uploads') return;
+        const { kms, customerKey } = decodeSummary(record);
+        const name = parseSubject(subjectOfRow(table, rowKey, record));
+        if (kms === undefined || !('key' in name)) return;
+        page.push({
+          bucketId: name.bucketId,
+          key: name.key.toString(),
+          kms,
+          ...(customerKey && { customerKey }),
+        });
+      }),
+    );
+    yield page;
+  }
 }
 
 function placeOf(text: string): Place {
@@ -50,15 +90,14 @@ function placeOf(text: string): Place {
 type Counts = { -readonly [Name in keyof KeyUse]: number };
 
 /** Returns undefined at the end of the scan. */
-function countTurn(
+function scanTurn(
   tables: ViewTables,
-  keyId: string,
+  mark: string,
   { table, start }: Place,
-  use: Counts,
+  onMatch: (table: (typeof TABLES)[number], record: Buffer, rowKey: Buffer) => void,
 ): Place | undefined {
   const name = TABLES[table];
   if (name === undefined) return undefined;
-  const mark = `:key/${keyId}"`;
   let rows = 0;
   let last = start;
   for (const { key, value } of tables[name].getRange({
@@ -68,8 +107,8 @@ function countTurn(
     rows += 1;
     last = key;
     const record = storedRecord(value);
-    // A substring search is cheaper than decoding. A match may be in a client's text, so `count` checks it.
-    if (record.includes(mark)) count(name === 'retained' ? 'versions' : name, record, keyId, use);
+    // A substring search is cheaper than decoding. A match may be in a client's text, so `onMatch` checks it.
+    if (record.includes(mark)) onMatch(name, record, key);
   }
   if (rows < ROWS_PER_TURN) return { table: table + 1, start: Buffer.alloc(0) };
   return { table, start: Buffer.concat([last, ZERO]) };

@@ -150,7 +150,9 @@ export class Maintenance {
     const { missing, protection } = this.#sweep.report;
     if (missing === 0) this.#queue.expedite();
     // A failed move between two members leaves no shard missing.
-    this.#isCountDue = missing + (protection?.unplaced ?? 0) + this.damagedWrites.length > 0;
+    this.#isCountDue =
+      missing + (protection?.unplaced ?? 0) + this.damagedWrites.length > 0 ||
+      this.losses?.lacksSecrets === true;
     if (this.#isCountDue) this.#counting.wake();
     else this.losses?.clear();
   }

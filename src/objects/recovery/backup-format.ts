@@ -84,6 +84,22 @@ export async function writeBackup(
   return { records: counts.records, bytes };
 }
 
+/** Like `writeBackup`, for a few records that belong to no position in a stream. */
+export async function writeRecords(
+  file: OpenFile,
+  node: NodeId,
+  records: readonly { readonly subject: string; readonly payload: Uint8Array }[],
+): Promise<void> {
+  const head: BackupHeader = { v: 1, node, stream: '', applied: 0, takenMs: 0 };
+  const hash = createHash('sha256');
+  const body = hashed(hash, [
+    frame(HEAD, '', Buffer.from(JSON.stringify(head))),
+    ...records.map(({ subject, payload }) => frame(RECORD, subject, payload)),
+  ]);
+  const end = { records: records.length, replaced: 0, sha256: hash.digest('hex') };
+  await writeCompressed(file, [body, frame(END, '', Buffer.from(JSON.stringify(end)))]);
+}
+
 /** Returns the payload to store for a record: the same buffer if it stays. */
 export type RecordReplacer = (subject: string, payload: Buffer) => Buffer;
 
@@ -128,7 +144,10 @@ async function* changedChunks(plain: AsyncIterable<Buffer>, replace: RecordRepla
 }
 
 /** Returns the bytes written. */
-async function writeCompressed(file: OpenFile, chunks: AsyncIterable<Buffer>): Promise<number> {
+async function writeCompressed(
+  file: OpenFile,
+  chunks: AsyncIterable<Buffer> | Iterable<Buffer>,
+): Promise<number> {
   let bytes = 0;
   await pipeline(chunks, createGzip({ level: GZIP_LEVEL }), async (source: AsyncIterable<Buffer>) => {
     for await (const chunk of source) {

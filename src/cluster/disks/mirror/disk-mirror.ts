@@ -45,6 +45,10 @@ export class DiskMirror {
     return this.#writer?.isCurrent === true || this.#replacement?.isCurrent === true;
   }
 
+  isSyncing(untilMs: number): boolean {
+    return [this.#writer, this.#replacement].some((writer) => writer?.isSyncing(untilMs) === true);
+  }
+
   /** Whether the disk receives changes, even if it lags. */
   get isLive(): boolean {
     return this.#writer !== undefined;

@@ -28,6 +28,8 @@ export interface MirrorsParts extends DiskMirrorParts {
   readonly histories: Pick<DiskHistories, 'isDescribed' | 'failureOf'>;
 }
 
+const SYNC_LOOK_MS = 20;
+
 export class MetadataMirrors {
   readonly #parts: MirrorsParts;
   readonly #mirrors = new Map<Disk, DiskMirror>();
@@ -98,6 +100,14 @@ export class MetadataMirrors {
     return this.#candidates().some(
       (disk) => disk.store !== undefined && disk.holdReason === undefined && this.#mirrorOf(disk).isBehind,
     );
+  }
+
+  /** Resolves when every mirror that counts as current has synced the changes that the view has now. */
+  async untilSynced(): Promise<void> {
+    const { clock } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    while ([...this.#mirrors.values()].some((mirror) => mirror.isSyncing(nowMs)))
+      await clock.sleep(SYNC_LOOK_MS);
   }
 
   /** Where secrets of deleted KMS keys may remain once the view is free of them, as full sentences. */

@@ -85,6 +85,11 @@ export class MirrorWriter {
     return sinceMs === undefined || this.#parts.clock.monotonicMs() - sinceMs < LAG_MS_MAX;
   }
 
+  /** Whether the mirror counts as current, but has not yet synced a change from up to that monotonic time. */
+  isSyncing(untilMs: number): boolean {
+    return this.isCurrent && (this.#writingSinceMs ?? this.#pending?.sinceMs ?? Infinity) <= untilMs;
+  }
+
   get isOversized(): boolean {
     return this.#changesBytes > this.#changesBytesMax;
   }

@@ -8,6 +8,7 @@ import { basename, dirname, join } from 'node:path';
 import { errorCodeOf, messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { BackupDirectory } from '../../../objects/recovery/backup-directory.ts';
 import { rewriteBackupFile } from '../../../objects/recovery/backup-rewrite.ts';
+import { keyFilesDirectory } from '../../../objects/recovery/key-files.ts';
 import {
   withoutSecrets,
   type DeletedKeys,
@@ -161,8 +162,13 @@ export class FileErasure {
     for (const parent of [...roots, dirname(directories.natsStore)])
       for (const name of (await ifExists(readdir(parent))) ?? [])
         if (/^(?:view|nats|store)\.aside-/.test(name)) files.push(...(await filesBelow(join(parent, name))));
+    // KeyCopies erases its own files, which must have only one writer.
+    const copies = keyFilesDirectory(directories.path);
     return files.filter(
-      (path) => path !== steps.viewPath && !/(?:-lock|-erasing|\.log(?:\.[\d.]+)?)$/.test(path),
+      (path) =>
+        path !== steps.viewPath &&
+        dirname(path) !== copies &&
+        !/(?:-lock|-erasing|\.log(?:\.[\d.]+)?)$/.test(path),
     );
   }
 }

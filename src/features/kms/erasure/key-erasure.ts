@@ -7,6 +7,7 @@
 //   1. No file that may be the only copy of other records is removed or damaged. What cannot be rewritten is
 //      reported.
 //   2. A key is reported as erased only by a pass that began after its deletion.
+//   3. A pass begins only while the deletion gate admits it.
 
 import { createHash } from 'node:crypto';
 import { messageOf } from '../../../base/core/errors.ts';
@@ -15,6 +16,8 @@ import { settledWithin } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { GaugeMetric } from '../../../base/platform/metrics.ts';
 import { Task } from '../../../base/platform/task.ts';
+import type { DeletionGate } from '../../../objects/deletion-gate.ts';
+import type { KeyCopies } from '../copies/key-copies.ts';
 import { FileErasure, type Remainder } from './file-erasure.ts';
 import { StreamErasure, type StreamErasureParts } from './stream-erasure.ts';
 
@@ -28,6 +31,8 @@ const REPORTED_CHARACTERS_MAX = 1024;
 
 export interface KeyErasureParts
   extends Omit<StreamErasureParts, 'signal'>, Pick<Runtime, 'logger' | 'metrics'> {
+  readonly gate: Pick<DeletionGate, 'refusalOf'>;
+  readonly copies: Pick<KeyCopies, 'erase'>;
   /** The metadata mirrors that were begun before the view was last rewritten, as full sentences. */
   readonly outdatedMirrors?: () => readonly string[];
   /** True if some NATS server does not belong to a storage node, so that no node can search its files. */
@@ -95,11 +100,15 @@ export class KeyErasure {
   }
 
   #pendingFor(id: string): string[] {
-    if (this.#last?.ids.has(id) !== true) return ['The node has not finished checking its files.'];
-    return this.#last.remainders
-      .filter(({ ids }) => ids?.has(id) !== false)
+    const places =
+      this.#last?.ids.has(id) === true
+        ? this.#last.remainders.filter(({ ids }) => ids?.has(id) !== false).map(({ text }) => text)
+        : ['The node has not finished checking its files.'];
+    const hold = places.length > 0 ? this.#parts.gate.refusalOf('keys') : undefined;
+    return [hold ?? [], places]
+      .flat()
       .slice(0, REPORTED_MAX)
-      .map(({ text }) => text.slice(0, REPORTED_CHARACTERS_MAX));
+      .map((text) => text.slice(0, REPORTED_CHARACTERS_MAX));
   }
 
   #pass({ onlyIfDue = false } = {}): Promise<void> {
@@ -128,6 +137,7 @@ export class KeyErasure {
       this.#retryMs = TICK_MS;
       this.#gauge.set(1);
     }
+    if (this.#parts.gate.refusalOf('keys') !== undefined) return;
     const view = await this.#attempt('The metadata view', async () => {
       await steps.compactView(deleted, this.#stopping.signal);
       return [];
@@ -135,6 +145,7 @@ export class KeyErasure {
     const { viewGeneration } = steps;
     const remainders = [
       ...view,
+      ...(await this.#attempt('The copies of the keys', () => this.#parts.copies.erase(records))),
       ...(await this.#attempt('The data directory', () => this.#files.erase(deleted))),
       ...(await this.#attempt('The metadata stream', () => this.#stream.erase(deleted))),
       ...(this.#parts.outdatedMirrors?.() ?? []).map((text) => ({ text })),

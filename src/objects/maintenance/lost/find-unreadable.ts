@@ -6,9 +6,10 @@
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { BlobRecord } from '../../../contracts/records.ts';
 import { sumOf } from '../../../base/core/amounts.ts';
-import type { BlobHolder, HolderQuery } from '../../../metadata/ledger/blob-holders.ts';
+import type { BlobHolder, HolderPage, HolderQuery } from '../../../metadata/ledger/blob-holders.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { versionName } from '../../../metadata/subjects.ts';
+import type { SecretProbe } from './missing-secrets.ts';
 import { probeBlobs, type BlobFault, type ProbeParts } from './shard-probe.ts';
 
 /** The limits of the reply's schema. */
@@ -30,9 +31,13 @@ export interface FindingsPage {
   readonly next: Buffer | undefined;
 }
 
+export interface Probes extends ProbeParts {
+  readonly secretFault: SecretProbe;
+}
+
 export async function findUnreadable(
   metadata: MetadataPlane,
-  probe: ProbeParts,
+  probe: Probes,
   query: Omit<HolderQuery, 'limit'>,
 ): Promise<FindingsPage> {
   const { rows, next } = metadata.blobs.holderPage({ ...query, limit: PAGE_RECORDS });
@@ -40,18 +45,37 @@ export async function findUnreadable(
     probe,
     rows.flatMap(({ blobs }) => blobs),
   );
-  if (faults.size === 0) return { findings: [], next };
+  const keyless = await keylessRows(probe, rows);
+  if (faults.size + keyless.size === 0) return { findings: [], next };
   const nameOf = await bucketNames(metadata);
   await metadata.blobs.catchUp();
   const byPlace = new Map([...faults].map(([blob, fault]) => [placeOf(blob), fault]));
-  const findings = rows.flatMap(({ blobs, read }) => {
-    const holder = blobs.some((blob) => faults.has(blob)) ? read() : undefined;
-    const own = holder?.record.blobs.map((blob) => byPlace.get(placeOf(blob))) ?? [];
-    if (holder === undefined || own.every((fault) => fault === undefined)) return [];
+  const findings = rows.flatMap((row) => {
+    const withoutKey = keyless.get(row);
+    const holder =
+      withoutKey !== undefined || row.blobs.some((blob) => faults.has(blob)) ? row.read() : undefined;
+    if (holder === undefined) return [];
+    const ofSecret = withoutKey?.revision === holder.revision ? withoutKey.fault : undefined;
+    const own = holder.record.blobs.map((blob) => ofSecret ?? byPlace.get(placeOf(blob)));
+    if (own.every((fault) => fault === undefined)) return [];
     const names = { bucket: nameOf(holder.bucketId), ...namesOf(holder), ...snapshotsOf(metadata, holder) };
     return { holder, object: { ...names, ...extentOf(holder, own) } };
   });
   return { findings, next };
+}
+
+type Row = HolderPage['rows'][number];
+
+/** The rows whose KMS secret is missing, with the revision that was checked. */
+async function keylessRows({ secretFault }: Probes, rows: readonly Row[]) {
+  const keyless = new Map<Row, { readonly revision: number; readonly fault: BlobFault }>();
+  for (const row of rows) {
+    const holder = row.read();
+    if (holder === undefined || holder.kind === 'part') continue;
+    const fault = await secretFault(holder.record);
+    if (fault !== undefined) keyless.set(row, { revision: holder.revision, fault });
+  }
+  return keyless;
 }
 
 function placeOf({ write, nodes }: BlobRecord): string {

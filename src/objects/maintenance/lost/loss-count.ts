@@ -1,7 +1,7 @@
 // Counts the unreadable objects of the cluster for the health verdict, and names the lost ones in the log.
 //
-// An object can be unreadable only if repair fails for one of its shards. So a node counts only after a sweep
-// that left it with such a failure, and a sound cluster does no work here.
+// An object can be unreadable only if repair fails for one of its shards, or if its KMS secret is
+// missing. So a node counts only after a sweep in such a state, and a sound cluster does no work here.
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { WriteId } from '../../../base/core/ids.ts';
@@ -16,6 +16,8 @@ const LOGGED_MAX = 1_000;
 type Counts = Pick<ReplyOf<'AdminStatus'>, 'lost_objects' | 'unavailable_objects'>;
 
 export class LossCount {
+  /** Whether the KMS secret of some object is missing. */
+  lacksSecrets = false;
   readonly #parts: LostParts;
   #counts: Counts = {};
   /** The blobs of the objects that were counted, and whether the log has named them as lost. */

@@ -10,8 +10,7 @@ import type { Scheduler } from '../../../base/scheduler/scheduler.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
 import { TimeSlice } from '../../../base/platform/steps.ts';
 import { discardRecord } from './discard-record.ts';
-import { findUnreadable, type Finding } from './find-unreadable.ts';
-import type { ProbeParts } from './shard-probe.ts';
+import { findUnreadable, type Finding, type Probes } from './find-unreadable.ts';
 
 /** A request that finds nothing ends after this time, and the caller continues with the next one. */
 const REQUEST_MS = 2_000;
@@ -23,7 +22,7 @@ const WITH_CHECK_MS = 30 * 60_000;
 export interface LostParts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly metadata: MetadataPlane;
   readonly scheduler: Scheduler;
-  readonly probe: () => Promise<ProbeParts>;
+  readonly probe: () => Promise<Probes>;
 }
 
 type Selection = RequestOf<'AdminListLost'>;

@@ -37,7 +37,13 @@ afterEach(() => shards.faults.clear());
 afterAll(() => bench.base.stores.close());
 
 function partsWith({ clock = systemClock, metadata = plane, ...probe } = {}) {
-  const nodes = { shards, members: new Set(shards.stored.keys()), damaged: new Set(), ...probe };
+  const nodes = {
+    shards,
+    members: new Set(shards.stored.keys()),
+    damaged: new Set(),
+    secretFault: async () => undefined,
+    ...probe,
+  };
   return { metadata, probe: async () => nodes, clock, random: systemRandom, logger: silentLogger };
 }
 

@@ -1,0 +1,67 @@
+// Decides which records a node keeps as copies of a KMS key, and what they add to outdated metadata.
+//
+// After a recovery, one id can have several histories: the default key of an account may be created again,
+// and a key may be rotated again. The copies then hold the last record of each.
+//
+// Invariants:
+//   1. Adding a copy never drops a secret. Only `withoutErased` does.
+//   2. The record of a deletion stays, so that an older copy on another node cannot bring the key back.
+
+import type { KmsKeyRecord } from '../../../contracts/records.ts';
+
+type Keys = readonly KmsKeyRecord[];
+
+function isSameKey(one: KmsKeyRecord, other: KmsKeyRecord): boolean {
+  return one.id === other.id && one.created === other.created;
+}
+
+/** Whether `later` has every secret of `key`. A rotation wraps the secrets of a Vault key anew. */
+export function hasSecretsOf(later: KmsKeyRecord, key: KmsKeyRecord): boolean {
+  if (!isSameKey(later, key) || (later.state === 'deleted') !== (key.state === 'deleted')) return false;
+  if (key.guard !== undefined && later.secrets.length > key.secrets.length) return true;
+  return key.secrets.every((secret, at) => later.secrets[at] === secret);
+}
+
+/** The deletion that ends the history of `key`. A record with more cancellations is not part of that one. */
+function deletionOf(key: KmsKeyRecord, copies: Keys): KmsKeyRecord | undefined {
+  if (key.state === 'deleted') return undefined;
+  return copies.find(
+    (one) =>
+      one.state === 'deleted' && isSameKey(one, key) && (one.cancellations ?? 0) >= (key.cancellations ?? 0),
+  );
+}
+
+export function withCopy(copies: Keys, key: KmsKeyRecord): Keys {
+  if (deletionOf(key, copies) !== undefined) return copies;
+  const at = copies.findIndex((one) => hasSecretsOf(key, one));
+  if (at >= 0) return copies.with(at, key);
+  return copies.some((one) => hasSecretsOf(one, key)) ? copies : [...copies, key];
+}
+
+export function withoutErased(copies: Keys, deleted: Keys): Keys {
+  return deleted.reduce(withCopy, copies).filter((key) => deletionOf(key, deleted) === undefined);
+}
+
+/** What the metadata should have instead of `stored`, given the copies of its id; undefined if nothing. */
+export function restoredKey(stored: KmsKeyRecord | undefined, copies: Keys): KmsKeyRecord | undefined {
+  const live = copies
+    .filter((key) => key.state !== 'deleted' && deletionOf(key, copies) === undefined)
+    .sort((a, b) => b.secrets.length - a.secrets.length);
+  if (stored === undefined)
+    return live[0] === undefined ? copies.find(({ state }) => state === 'deleted') : returned(live[0], live);
+  const deletion = deletionOf(stored, copies);
+  // The key is unusable at once, and the usual deletion follows. An operator can still cancel that.
+  if (deletion !== undefined)
+    return stored.state === 'deleting'
+      ? undefined
+      : { ...deletion, state: 'deleting', secrets: stored.secrets };
+  const rotated = live.find((key) => key.secrets.length > stored.secrets.length && hasSecretsOf(key, stored));
+  return rotated && { ...stored, secrets: rotated.secrets };
+}
+
+/** Any copy may have missed a change of state, so a key in doubt is neither enabled nor pending deletion. */
+function returned(key: KmsKeyRecord, live: Keys): KmsKeyRecord {
+  const { deletes: _deletes, waitDays: _waitDays, ...kept } = key;
+  const isEnabled = live.every((one) => one.state === 'enabled' || !hasSecretsOf(one, key));
+  return { ...kept, state: isEnabled ? 'enabled' : 'disabled' };
+}
