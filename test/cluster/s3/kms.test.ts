@@ -478,7 +478,7 @@ test('a deleted key is erased from every file of every node, including a node th
   await mkdir(third('view.aside-1'));
   for (const name of ['view/replaced.lmdb', 'view.aside-1/view-10.lmdb', 'view/damaged-1-view-10.lmdb'])
     await cp(third('view/view-10.lmdb'), third(name));
-  const places = [/KV_s3\/msgs/, /view-10/, /\.copy$/];
+  const places = [/KV_s3\/msgs/, /view-10/, /metadata-.*\.copy$/, /kms-keys/];
   const before = await filesWith(secrets);
   for (const node of [1, 2, 3])
     for (const place of places)
