@@ -7,6 +7,7 @@
 import { BUCKET_POLICY_BYTES_MAX, POLICY_STATEMENTS_MAX } from '../../base/core/limits.ts';
 import { getOrCreate } from '../../base/core/maps.ts';
 import type { IamIdentity } from '../../contracts/iam.ts';
+import { IS_SNAPSHOT_KEY } from './condition-keys.ts';
 import { openDocument, textsOf, VERSION_WITH_VARIABLES, type Json } from './document.ts';
 import { evaluatedForm, NO_STATEMENT } from './enforceable.ts';
 
@@ -15,6 +16,9 @@ type Policies = IamIdentity['policies'];
 export const OF_TENANT = { neverOperator: true };
 const EARLIER_ID = 'for-cluster-version-4';
 const DENY_ALL: Json = { Effect: 'Deny', Action: '*', Resource: '*' };
+/** The import limits nearly every Allow to live data, and `DENY_SNAPSHOTS` is the opposite of that. */
+const PLAIN_CONDITIONS = [{}, { Bool: { [IS_SNAPSHOT_KEY]: ['false'] } }].map((one) => JSON.stringify(one));
+const DENY_SNAPSHOTS: Json = { ...DENY_ALL, Condition: { Bool: { [IS_SNAPSHOT_KEY]: 'true' } } };
 
 export function statementsOf(policies: Policies): readonly Json[] {
   return policies.flatMap(({ document }) => openDocument(document).statements);
@@ -48,12 +52,13 @@ function evaluatedStatements(policies: Policies): readonly Json[] {
   return statements.length === 0 ? [NO_STATEMENT] : statements;
 }
 
-/** An Allow with a condition, a variable or an exclusion has no simple opposite, so it exempts nothing. */
+/** An Allow with another condition, a variable or an exclusion has no simple opposite, so it exempts nothing. */
 function resourcesByAction(statements: readonly Json[]): ReadonlyMap<string, string[]> {
   const allowed = new Map<string, string[]>();
   for (const { Effect, Action, Resource, Condition = {} } of statements) {
     const resources = (textsOf(Resource) ?? []).filter((one) => !one.includes('${'));
-    if (Effect !== 'Allow' || JSON.stringify(Condition) !== '{}' || resources.length === 0) continue;
+    if (Effect !== 'Allow' || !PLAIN_CONDITIONS.includes(JSON.stringify(Condition)) || resources.length === 0)
+      continue;
     for (const action of textsOf(Action) ?? []) getOrCreate(allowed, action, () => []).push(...resources);
   }
   return allowed;
@@ -75,5 +80,5 @@ function deniesOutside(statements: readonly Json[]): readonly Json[] {
   const NotAction = [...allowed.keys()];
   // The length of a list is limited too.
   if ([NotAction, ...allowed.values()].some((list) => textsOf(list) === undefined)) return [DENY_ALL];
-  return [{ Effect: 'Deny', NotAction, Resource: '*' }, ...denies.values()];
+  return [{ Effect: 'Deny', NotAction, Resource: '*' }, DENY_SNAPSHOTS, ...denies.values()];
 }

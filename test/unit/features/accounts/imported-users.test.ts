@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { expect, test } from '@jest/globals';
 import { AccessKeys } from '../../../../src/auth/access-keys.ts';
+import { IS_SNAPSHOT_KEY } from '../../../../src/auth/policy/condition-keys.ts';
 import { evaluate, parseIdentityPolicy } from '../../../../src/auth/policy/document.ts';
 import { SecretCipher } from '../../../../src/auth/secret-cipher.ts';
 import { silentLogger as logger } from '../../../../src/base/platform/log.ts';
@@ -112,13 +113,20 @@ test.each([
       (_one, at) => `arn:aws:s3:::b${at}/${'x'.repeat(10 * at)}*`,
     );
     const Condition = { Bool: { 'aws:SecureTransport': 'true' } };
-    const policy = policyOf({ ...allow('s3:GetObject'), Resource }, { ...allow('s3:PutObject'), Condition });
+    const policy = policyOf(
+      { ...allow('s3:GetObject'), Resource, Condition: { Bool: { [IS_SNAPSHOT_KEY]: ['false'] } } },
+      { ...allow('s3:PutObject'), Condition },
+    );
     await put({ ...FIRST, policy });
     const verdictsOf = (parsed) =>
       ['getobject b0', 'getobject public', 'abortmultipartupload b0', 'putobject b0'].map((text) => {
         const [action, bucket] = text.split(' ');
         const request = { action: `s3:${action}`, resource: `arn:aws:s3:::${bucket}/k` };
-        return evaluate(parsed, { ...request, caller: { arns: [] }, values: () => 'true' });
+        return evaluate(parsed, {
+          ...request,
+          caller: { arns: [] },
+          values: (key) => String(key === 'aws:securetransport'),
+        });
       });
     expect(verdictsOf(parseIdentityPolicy(usable().policy))).toEqual(earlier);
     const find = (id) => records.get(id);
