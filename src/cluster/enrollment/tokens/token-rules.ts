@@ -52,7 +52,7 @@ export function claimsOf({ claim, laterClaims = [] }: StoredJoinToken): readonly
   return claim === undefined ? [] : [claim, ...laterClaims];
 }
 
-/** Returns `record` itself if there is nothing to remove. `passedMs` is the time that has certainly passed. */
+/** Returns `record` itself if there is nothing to remove. `passedMs` has certainly passed. */
 export function withoutOldTokens(
   record: JoinTokensRecord,
   nowMs: number,

@@ -129,8 +129,8 @@ export class KvBucket {
   }
 
   /**
-   * NATS expires messages in order, so one that it stored while its clock was ahead keeps all later ones until
-   * the stream is full. This removes them by position, after twice their time.
+   * NATS expires messages in order, so one that it stored while its clock was ahead keeps all later ones
+   * until the stream is full. This removes them by position, after twice their time.
    */
   async #removeOverdue(admin: StreamAdmin, state: StreamState): Promise<void> {
     const { name, ageMaxMs = Infinity } = this.#stream;
