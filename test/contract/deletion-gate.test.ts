@@ -1,0 +1,70 @@
+// Code that deletes or weakens stored data either asks the deletion gate, or is listed here with the reason why
+// it need not. A new task that deletes therefore fails this test until it asks.
+
+import { readdirSync, readFileSync } from 'node:fs';
+import { expect, test } from '@jest/globals';
+import { GATED_STEPS } from '../../src/contracts/deletion-holds.ts';
+
+const DESTROYS = new RegExp(
+  [
+    String.raw`(objects|versions|uploads|buckets|shards)\s*\.remove\(`,
+    String.raw`store\s*\.delete\(|multipart\s*\.abort\(|objects\s*\.transition\(|catalog\s*\.change\(`,
+    String.raw`[dD]irectory\s*\.prune\(|\.purgeHistory\(|new ReencodingPass\(`,
+    String.raw`\b(deleteSnapshot|removeObject|withdrawVersion|transitionObject|discardRecord)\(`,
+  ].join('|'),
+);
+const ASKS = /(gate|parts)\s*\.(admit|refusalOf)\(/;
+
+const EXEMPT = {
+  'A client or an operator has asked for it.': [
+    'cluster/reencoding/bucket-conversion',
+    'features/recovery/reopened-uploads',
+    'features/rename/rename-object',
+    'features/snapshots/operations',
+    'features/spinifex/account-removal/account-snapshots',
+    'features/spinifex/account-removal/bucket-emptier',
+    'objects/buckets/stored-buckets',
+    'objects/maintenance/lost/lost-admin',
+    'objects/maintenance/reclaimer',
+    'objects/multipart/complete-upload',
+    'objects/restore/restore-key',
+    's3/service/buckets/operations',
+    's3/service/multipart/end-upload',
+    's3/service/objects/delete-objects',
+  ],
+  'It takes back its own unacknowledged write.': [
+    'features/snapshots/take-snapshot',
+    'objects/commit/commit-object',
+    'objects/write/after-write',
+    'objects/write/blob-shards',
+  ],
+  'The node keeps another copy of the same shard.': ['storage/disks/disk-mover'],
+  'It implements a call that this test finds.': [
+    'features/access-log/internal-accesses',
+    'features/snapshots/locks',
+    'objects/commit/remove-object',
+    'objects/commit/transition-object',
+    'objects/commit/withdraw-version',
+    'objects/maintenance/lost/discard-record',
+    'objects/multipart/stored-uploads',
+    'objects/stored-objects',
+    'storage/disks/disk-set',
+    'storage/segments/index/shard-index',
+    'storage/shard-server',
+    'storage/shards/client/traced-shard-client',
+    'storage/stored-shards',
+  ],
+};
+
+const sources = readdirSync('src', { recursive: true, encoding: 'utf8' })
+  .filter((name) => name.endsWith('.ts') && !name.startsWith('tools/'))
+  .map((name) => ({ name: name.slice(0, -3), text: readFileSync(`src/${name}`, 'utf8') }));
+
+test('only the listed files delete without asking the gate', () => {
+  const ungated = sources.filter(({ text }) => DESTROYS.test(text) && !ASKS.test(text));
+  expect(ungated.map(({ name }) => name).sort()).toEqual(Object.values(EXEMPT).flat().sort());
+});
+
+test.each(GATED_STEPS)('some task asks the gate for the step %s', (step) => {
+  expect(sources.some(({ text }) => ASKS.test(text) && text.includes(`'${step}'`))).toBe(true);
+});
