@@ -166,6 +166,7 @@ export class NodeParts {
     );
     await this.#parts.run('usage gauges', () => startUsageGauges(metadata.usage, this.#runtime));
     this.#timeFile.mayHaveContent = () => metadata.members.clusterVersion >= VERSION_5;
+    services.time.isStoreEmpty = () => metadata.blobs.complete && metadata.usage.buckets().length === 0;
     // The peers are reachable by now, and nothing has been dated or deleted yet.
     await services.time.refresh();
     const storage = await this.#startStorage(base);

@@ -36,6 +36,8 @@ interface Parts extends PeerClocksParts {
 }
 
 export class ClusterTime implements TrustedTime {
+  /** Whether the store is known to have no bucket. */
+  isStoreEmpty = (): boolean => false;
   readonly #parts: Parts;
   readonly #timeline: Timeline;
   readonly #subscription: Subscription;
@@ -131,6 +133,9 @@ export class ClusterTime implements TrustedTime {
     const comparison = await compareClocks(this.#parts);
     if (comparison === undefined) this.#task.wake();
     else this.#apply(comparison);
+    // A machine that was installed with a clock ahead has nothing to protect yet.
+    if (comparison && this.#timeline.setBackMs > 0 && countMachines(this.#parts) === 1 && this.isStoreEmpty())
+      this.#timeline.confirm('operator', comparison.wallOriginMs);
     this.#logProblem();
     // A disk that hangs must not stop the comparisons.
     if (Math.abs(this.#timeline.saved.provenMs - this.#savedMs) >= SAVE_INTERVAL_MS) void this.#saveOrWarn();

@@ -121,6 +121,14 @@ describe('a single machine', () => {
     expect(node.time.hold.reason).toContain('went back by 400 days');
   });
 
+  test('forgets the time of its installation if the clock is set back before the first bucket', async () => {
+    const { node, compare } = await site('a');
+    node.time.isStoreEmpty = () => true;
+    node.errorMs = -400 * DAY_MS;
+    await compare();
+    expect([node.days(), node.time.hold]).toEqual([[-400, -400], undefined]);
+  });
+
   test('follows a correction by a time zone, but not a series of them', async () => {
     const { node } = await site('a');
     node.errorMs = -0.5 * DAY_MS;
