@@ -142,7 +142,7 @@ function flawsOf(mirror: MirrorSummary, descriptions: ReviewedDisks['description
   return flaws.length === 0 ? '' : ` (${flaws.join('; ')})`;
 }
 
-/** The name of a rebuilt view begins with that of its stream, or is no date. No mirror of it undoes a rebuild. */
+/** A mirror replaces a rebuilt view only if it is of a later stream than the backup of that rebuild. */
 function isBetter(mirror: MirrorSummary, other: Omit<FoundView, 'fence'>, nowMs: number): boolean {
   if (mirror.stream !== other.stream) {
     const { stream } = viewOriginOf({ stream: other.stream, position: { applied: 0, safe: 0 } });

@@ -1,6 +1,6 @@
 // Remembers the writes that a recovery has found in shards and dismissed as deleted, replaced or failed.
 //
-// They are rows of the reclaim queue that never become due. Views, mirrors and backups therefore know them, so
+// They are rows of the reclaim queue that never become due. Views, mirrors and backups thus know them, so
 // they hold no disk and no later recovery restores them. Their shards stay until `releaseDismissed`.
 
 import type { BlobRecord } from '../../contracts/records.ts';

@@ -1,6 +1,6 @@
 // Orders backups, views, mirrors and disk descriptions by how late they are in the history of the metadata.
 //
-// What one of them records as superseded comes after it. In one stream the position decides. Dates decide only
+// Each is later than what it records as superseded. In one stream the position decides. Dates decide only
 // between streams whose lineage is not recorded, and never if they lie in the future.
 
 import { isFutureStamp } from '../../base/core/time-stamps.ts';

@@ -92,7 +92,7 @@ export class StreamLineage {
   }
 }
 
-/** Names the stream that the stream of the view was restored from, if there is one and the view can tell. */
+/** Names the stream that the stream of the view was restored from, if the view knows of one. */
 export function predecessorOf(view: View): { readonly continues?: string } {
   try {
     const note = view.damage === undefined ? view.recordAt(SUCCESSION_SUBJECT) : undefined;

@@ -12,7 +12,7 @@ import type { EmbeddedRecord } from '../write/embedded-record.ts';
 
 /** What is known of one key. */
 export interface KeyWrites {
-  /** The embedded records that may be restored. */
+  /** The embedded records that may be restored, oldest first. */
   readonly candidates: readonly ObjectRecord[];
   /** All embedded records, and those that the view has. */
   readonly records: readonly ObjectRecord[];
@@ -36,7 +36,7 @@ interface Link {
 export function reassemble(writes: KeyWrites): Reassembly {
   const { candidates, records, isReadable } = writes;
   const complete = candidates.filter((record) => !isFragment(record) && record.blobs.every(isReadable));
-  const fragments = candidates.filter(isFragment).sort((a, b) => b.modified.localeCompare(a.modified));
+  const fragments = candidates.filter(isFragment).reverse();
   const [newest] = fragments;
   if (newest === undefined) return { written: complete, outcome: undefined };
   const made = firstCompleted(fragments, writes);

@@ -7,8 +7,8 @@
 // Invariants:
 //   1. A file is complete and synced before it gets the name of a backup.
 //   2. Pruning never removes the newest backup. Of those with more than twice its records, it keeps the
-//      newest and the largest, so that an accident that empties the metadata does not rotate out the last good
-//      backup.
+//      newest and the largest, so that an accident that empties the metadata does not rotate out the last
+//      good backup.
 
 import { join } from 'node:path';
 import type { Files } from '../../base/platform/files.ts';

@@ -23,6 +23,7 @@ import {
   decodeNode,
   decodeObject,
   decodePart,
+  decodeSuccession,
   encodeObject,
   encodeRecord,
 } from '../../metadata/records/record-codec.ts';
@@ -31,6 +32,7 @@ import {
   nodeSubject,
   objectSubject,
   parseSubject,
+  SUCCESSION_SUBJECT,
   uploadSubject,
   versionName,
   versionSubject,
@@ -88,7 +90,7 @@ export async function addLaterWrites(plan: LaterWritesPlan): Promise<LaterWrites
   const { seals, view, completesUploads, nowMs } = plan;
   seals.flush();
   const blobs = new FoundBlobs(seals, EVERY_NODE);
-  const base = new LaterWrites(plan);
+  const base = new LaterWrites(plan, blobs);
   const { applied } = view.position;
   const relocated = await relocateRecords(plan, blobs);
   const report = await rebuildMetadata({ seals, view, nodes: EVERY_NODE, completesUploads, nowMs, base });
@@ -96,7 +98,7 @@ export async function addLaterWrites(plan: LaterWritesPlan): Promise<LaterWrites
   if (view.position.applied > applied) await new SnapshotLoader(view, new ViewFiller(view)).finish([]);
   const { appliedMs, overwritten } = base;
   const origin = { stream: view.stream, applied, appliedMs };
-  return { ...report, later: { ...origin, ...base.outcome(blobs), overwritten, relocated } };
+  return { ...report, later: { ...origin, ...base.outcome(), overwritten, relocated } };
 }
 
 /** Points the records whose shards have left their places to those shards. Returns their number. */
@@ -136,13 +138,15 @@ class LaterWrites implements BaseView {
   readonly order: WriteOrder;
   readonly overwritten = new NameList();
   readonly #plan: LaterWritesPlan;
+  readonly #blobs: FoundBlobs;
   readonly #buckets: readonly BucketRecord[];
   /** The writes that no view knows, and for each whether it is selected. */
   readonly #unknown = new Map<WriteId, boolean>();
 
-  constructor(plan: LaterWritesPlan) {
+  constructor(plan: LaterWritesPlan, blobs: FoundBlobs) {
     const { view, seals } = plan;
     this.#plan = plan;
+    this.#blobs = blobs;
     this.#buckets = view.decoded.buckets.list().map(({ record }) => record);
     this.applied = view.position.applied;
     this.order = new WriteOrder(seals, plan.nowMs, {
@@ -172,7 +176,7 @@ class LaterWrites implements BaseView {
   }
 
   /** What has become of the unknown writes. Call it after the rebuild. */
-  outcome(blobs: FoundBlobs): Pick<LaterWritesReport['later'], 'added' | 'open' | 'leftOut' | 'hasOrphans'> {
+  outcome(): Pick<LaterWritesReport['later'], 'added' | 'open' | 'leftOut' | 'hasOrphans'> {
     const { view, seals } = this.#plan;
     const [added, open, leftOut] = [new NameList(), new NameList(), new NameList()];
     let hasOrphans = false;
@@ -185,7 +189,7 @@ class LaterWrites implements BaseView {
       const name = this.#nameOf(sealed);
       const isOpen = upload !== undefined && view.recordAt(uploadSubject(bucket, upload, key)) !== undefined;
       if (unknown.every(({ write }) => this.#isLeftOut(write))) {
-        if (unknown.some((found) => blobs.isReadable(found.sealed.record))) leftOut.add(name);
+        if (unknown.some((found) => this.#blobs.isReadable(found.sealed.record))) leftOut.add(name);
       } else if (isOpen) open.add(`${name}?uploadId=${upload}`);
       else added.add(name);
     }
@@ -225,10 +229,16 @@ class LaterWrites implements BaseView {
   }
 
   /** A wrong clock may have dated the write, or the end of the other history. */
-  #isForeign({ write, sealed: { at } }: FoundEmbeddedRecord): boolean {
+  #isForeign({ write, sealed: { at, record } }: FoundEmbeddedRecord): boolean {
     const { foreignUntilMs, view } = this.#plan;
     if (foreignUntilMs === 0) return false;
-    if (at !== undefined && at[0] !== Date.parse(view.stream)) return true;
+    if (at !== undefined && at[0] !== Date.parse(view.stream)) {
+      const restored = decoded(view.recordAt(SUCCESSION_SUBJECT), decodeSuccession)?.record;
+      const wasKnown =
+        restored !== undefined && at[0] === Date.parse(restored.from) && at[1] < restored.applied;
+      // The restored metadata had deleted such a write, and the other disks have reclaimed it.
+      return !(wasKnown && this.#blobs.lacksShard(record));
+    }
     return writeTimeMs(write) < foreignUntilMs || this.order.isFuture(writeTimeMs(write));
   }
 

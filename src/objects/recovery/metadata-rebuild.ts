@@ -407,7 +407,7 @@ class MetadataRebuild {
     const uncovered = news.filter((found) => this.#replay?.covers(found) !== true);
     const current = this.#recordAt(objectSubject(bucket, key), decodeObject);
     const { written, outcome } = reassemble({
-      candidates: uncovered.flatMap(objectOf),
+      candidates: this.#fates.order.sorted([], uncovered.flatMap(objectOf), byTime),
       records: group.flatMap(objectOf).concat(current ?? []),
       embeddedIn: (origin) => this.#plan.seals.embeddedIn(origin),
       isReadable: (blob) => this.#blobs.isReadable({ blobs: [blob] }),

@@ -64,7 +64,7 @@ export class WriteOrder {
     return isBackdated(found) || !this.precedesStart(found.write);
   }
 
-  /** Whether the shards were written before the last change of the source. The commit may have followed it. */
+  /** Whether the shards were written before the last change of the source. The commit may be later. */
   isBeforeSource({ sealed: { at } }: FoundEmbeddedRecord): boolean {
     const source = this.#source;
     return source !== undefined && at?.[0] === Date.parse(source.stream) && at[1] < source.applied;
@@ -89,8 +89,8 @@ export class WriteOrder {
   }
 
   /**
-   * Returns the records of one key or part in the order of their commits. `known` are those of the source, and
-   * `byAge` is the order under correct clocks.
+   * Returns the records of one key or part in the order of their commits. `known` are those of the source,
+   * and `byAge` is the order under correct clocks.
    */
   sorted<T extends Written>(known: readonly T[], written: readonly T[], byAge: (a: T, b: T) => number): T[] {
     const records = [...known, ...written].sort(byAge);
@@ -101,8 +101,12 @@ export class WriteOrder {
       // An object without a version id cannot follow a version.
       if (write === undefined || ('versionId' in other && !('versionId' in one))) return false;
       if (!writes.has(other)) return this.isAfterSource(write) || this.#followsFutureRecord(write, other);
-      if (otherWrite === undefined || this.#isMisdated(write) === this.#isMisdated(otherWrite)) return false;
-      return this.compare(write, otherWrite) > 0;
+      if (otherWrite === undefined) return false;
+      // An append inherits the date of its object if that is in the future.
+      const isOneAhead =
+        this.isFuture(Date.parse(one.modified)) !== this.isFuture(Date.parse(other.modified));
+      const isOneWrong = isOneAhead || this.#isMisdated(write) !== this.#isMisdated(otherWrite);
+      return isOneWrong && this.compare(write, otherWrite) > 0;
     };
     return records.sort((a, b) => Number(overtakes(a, b)) - Number(overtakes(b, a)) || byAge(a, b));
   }

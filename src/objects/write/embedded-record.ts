@@ -39,8 +39,8 @@ interface SealedBase {
   readonly key: string;
   readonly in?: EmbeddedBucket;
   /**
-   * The creation time of the metadata stream in milliseconds, and a position in it before the commit, at which
-   * the bucket and the upload existed. It is written from cluster version 5 on.
+   * The creation time of the metadata stream in milliseconds, and a position in it before the commit, at
+   * which the bucket and the upload existed. It is written from cluster version 5 on.
    */
   readonly at?: WritePosition | undefined;
   /**

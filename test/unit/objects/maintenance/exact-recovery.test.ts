@@ -1,13 +1,15 @@
 // What a backup knew as deleted or replaced never returns, and every later write is restored or named.
 
+import { readFile } from 'node:fs/promises';
 import { expect, test } from '@jest/globals';
 import { composeVersionId } from '../../../../src/base/core/ids.ts';
 import { releaseDismissed } from '../../../../src/metadata/blobs/dismissed-writes.ts';
-import { encodeObject } from '../../../../src/metadata/records/record-codec.ts';
-import { objectSubject, versionSubject } from '../../../../src/metadata/subjects.ts';
+import { encodeObject, encodeRecord } from '../../../../src/metadata/records/record-codec.ts';
+import { objectSubject, SUCCESSION_SUBJECT, versionSubject } from '../../../../src/metadata/subjects.ts';
+import { verifyBackup } from '../../../../src/objects/recovery/backup-loader.ts';
 import { addLaterWrites } from '../../../../src/objects/recovery/later-writes.ts';
 import { rebuildMetadata } from '../../../../src/objects/recovery/metadata-rebuild.ts';
-import { embeddedBucketOf } from '../../../../src/objects/write/embedded-record.ts';
+import { decodeEmbeddedRecord, embeddedBucketOf } from '../../../../src/objects/write/embedded-record.ts';
 import {
   blobAt,
   BUCKET,
@@ -60,6 +62,21 @@ test('the remedy for a held disk undoes no deletion and no rename of the backup'
   await rebuild([named('erased', erased), removed('erased'), named('key', bad), named('key', good)]);
   await complete({ foreignUntilMs: AT + HOUR, isViewComplete: true });
   expect([etagOf('erased'), etagOf('key')]).toEqual([undefined, good.etag]);
+});
+
+test('a disk that returns after the others have reclaimed an object does not bring it back', async () => {
+  await rebuild();
+  await view.adopt(new Date(AT + 2 * HOUR).toISOString());
+  const payload = encodeRecord({ v: 2, from: STREAM, applied: 5_000, upTo: 5_001 });
+  await view.apply({
+    messages: [{ subject: SUCCESSION_SUBJECT, payload, sequence: 5_002 }],
+    applied: 5_002,
+    safe: 5_002,
+  });
+  stored('erased', AT - HOUR, { position: BEFORE, shards: [1, 2] });
+  stored('later', AT + HOUR, { position: AFTER, shards: [1, 2] });
+  const { later } = await complete({ foreignUntilMs: AT + 2 * HOUR, isViewComplete: true });
+  expect([later.added.names, later.leftOut.names]).toEqual([['kept/later'], ['kept/erased']]);
 });
 
 test('dismissed writes are listed in the next backup, and are reclaimed only after their release', async () => {
@@ -154,4 +171,26 @@ test.each([
   const record = stored('key', AT + HOUR, { position, bucket: NEW_BUCKET });
   await complete();
   expect(etagOf('key', 'b2')).toBe(record.etag);
+});
+
+test('the samples of a position and of a superseded stream keep their meaning', async () => {
+  const { at } = decodeEmbeddedRecord(await readFile('test/golden/recovery/embedded-position-v1.json'));
+  const { summary } = await verifyBackup('test/golden/metadata-backup/v1-supersedes.copy');
+  expect([at, summary.supersedes]).toEqual([[Date.parse(STREAM), AFTER], [STREAM]]);
+});
+
+test('an append that has inherited a future date does not outrank a later upload and its appends', async () => {
+  const append = ({ size, etag }, timeMs, more) =>
+    stored('log', timeMs, {
+      size: 2 * size,
+      appended: { id: etag, from: size, parts: 2, after: etag },
+      ...more,
+    });
+  const first = stored('log', AT + YEAR, { position: BEFORE });
+  append(first, AT + HOUR, { position: AFTER, modified: new Date(AT + YEAR + 1).toISOString() });
+  const last = append(stored('log', AT + 2 * HOUR, { position: AFTER + 1 }), AT + 3 * HOUR, {
+    position: AFTER + 2,
+  });
+  await rebuild([named('log', first)]);
+  expect(etagOf('log')).toBe(last.etag);
 });
