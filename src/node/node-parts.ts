@@ -38,6 +38,7 @@ import { describeFile } from '../cluster/layout/file-differences.ts';
 import { serveSettings } from '../cluster/settings/serve-settings.ts';
 import { keepRollbackEvidence, rollbackPlanOf } from '../cluster/disks/history/start-rollback-check.ts';
 import { startMetadata } from './start/start-metadata.ts';
+import { watchStore } from '../cluster/nats-server/store-watch.ts';
 import { natsServers } from '../cluster/nats-server/stream-replicas.ts';
 import { startTransport } from '../storage/start-storage.ts';
 import { createScheduler } from '../cluster/background-load.ts';
@@ -85,6 +86,7 @@ export class NodeParts {
   readonly #viewTransport: ShardViewTransport;
   #members: MetadataMembers | undefined;
   #maintenanceState: MaintenanceState | undefined;
+  #storeWatch: ReturnType<typeof watchStore>;
   #recovery: FinishedRecovery | undefined;
 
   constructor(parts: RunningParts, settings: NodeSettings, runtime: Runtime, resources: ProcessResources) {
@@ -117,6 +119,9 @@ export class NodeParts {
       await this.#startWithoutStorage(services, bus, keys);
       return undefined;
     }
+    this.#storeWatch = await this.#parts.run('store watch', () =>
+      watchStore(this.#directory.nats, this.#showWaiting, this.#runtime),
+    );
     this.#recovery = await this.#withClusterKeyCheck(keys, () => this.#finishRecovery(bus, keys));
     const metadata = await this.#withClusterKeyCheck(keys, () => this.#startMetadata(bus, keys.clusterKey));
     await this.#parts.start(
@@ -131,6 +136,7 @@ export class NodeParts {
     const identities = await this.#startIdentities({ bus, clusterKey: keys.clusterKey, ...tables });
     if ((await metadata.status()).fenced) {
       this.isFenced = true;
+      await this.#storeWatch?.stop();
       await services.startFenced(bus, metadata, identities);
       return undefined;
     }
@@ -195,6 +201,7 @@ export class NodeParts {
     const gateways = await this.#parts.run('gateway registry', () =>
       startGatewayRegistry({ bus, metadata, layout: this.#layout }, this.#runtime),
     );
+    await this.#storeWatch?.stop();
     await services.start({ ...storageParts, members, gateways }, { identities, enrollment, opened });
     const leader = observeThroughView(metadata, this.#layout);
     await this.#answerProbes(leader, {
@@ -264,12 +271,14 @@ export class NodeParts {
     return withClusterKeyCheck({ ...keys, config, self: node.id }, this.#runtime, work);
   }
 
-  #rollbackPlan(clusterKey: Uint8Array): ReturnType<typeof rollbackPlanOf> {
+  readonly #showWaiting = (reason: string): Promise<void> => {
     const { config, node } = this.#settings;
     const { endpoint, certificate } = this.#resources;
-    const showWaiting = (reason: string): Promise<void> =>
-      endpoint.showWaiting(reason, { config, node, certificate });
-    return rollbackPlanOf({ ...this.#resources, clusterKey, showWaiting });
+    return endpoint.showWaiting(reason, { config, node, certificate });
+  };
+
+  #rollbackPlan(clusterKey: Uint8Array): ReturnType<typeof rollbackPlanOf> {
+    return rollbackPlanOf({ ...this.#resources, clusterKey, showWaiting: this.#showWaiting });
   }
 
   async #finishRecovery({ control: connection }: Bus, keys: NodeKeys): Promise<FinishedRecovery | undefined> {

@@ -21,6 +21,7 @@ import { AT_ONCE, supervise, Task } from '../../base/platform/task.ts';
 import { SILENCE_MAX_MS, ProgressWatchdog } from './progress-watchdog.ts';
 import { greetingAt } from './port-probes.ts';
 import { currentActivityIn, tailOf } from './log-tail.ts';
+import { findStoreDamage } from './store-damage.ts';
 import {
   endProcess,
   recordOf,
@@ -237,7 +238,16 @@ export class NatsSupervisor {
       }
       await clock.sleep(READY_POLL_MS);
     }
-    throw await this.#unsuitable(`ended ${this.#exits} times (${this.#lastEnding})`);
+    // A further run would be cut short, and would hide the cause from `predastore recover`.
+    this.#stopping.abort();
+    const { directory } = this.#options;
+    const damage = await findStoreDamage(directory, clock);
+    if (damage?.stopsMetadata !== true)
+      throw await this.#unsuitable(`ended ${this.#exits} times (${this.#lastEnding})`);
+    throw new PredastoreError(
+      'store-damaged',
+      `nats-server cannot load its store in ${directory} (${damage.reason}). Stop the node, run "predastore recover --apply", and start it (docs/guide/recovery.md).`,
+    );
   }
 
   async #unsuitable(what: string): Promise<PredastoreError> {

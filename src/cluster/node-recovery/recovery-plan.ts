@@ -18,7 +18,7 @@ import {
 import { persistKeyChoice } from '../../storage/data-directory/node-keys.ts';
 import { notedPeers } from '../../storage/data-directory/rollback-evidence.ts';
 import type { VerifiedBackup } from '../../objects/recovery/backup-loader.ts';
-import { discardStream, holdsStream } from './discard-stream.ts';
+import { holdsStream } from './discard-stream.ts';
 import { recoveryFile, writeRecoveryRequest, type RecoveryRequest } from './recovery-request.ts';
 import { nodesNamedByShards, type StoppedNode } from './shard-metadata.ts';
 import { bestBackup, namedBackups } from './review-backups.ts';
@@ -33,6 +33,7 @@ import {
 import { reviewDisks, reviewIndexes, type ReviewedDisks } from './review-disks.ts';
 import { configOf, reviewPeers, type ReviewedPeers } from './review-peers.ts';
 import { exportShards, reviewShards } from './review-shards.ts';
+import { reviewStore } from './review-store.ts';
 import { reviewView, type ReviewedView } from './review-view.ts';
 import { refusal, type Step, type Review } from './review.ts';
 
@@ -96,6 +97,7 @@ async function planMetadata(
   const stopped = { id: node.id, directory, disks: await reviewIndexes(review, disks) };
   const peers = storageNodes(configOf(review, layout)).flatMap(({ id }) => (id === node.id ? [] : [id]));
   const isAlone = peers.length === 0 && !hasPeers;
+  await reviewStore(review, { isServed: answered.served !== undefined, needsRebuild });
   if (needsRebuild) {
     if (isAlone && local === undefined) await requireNoOtherNodes(review, stopped);
     planRebuild(review, { disks, backup, isAlone });
@@ -127,16 +129,11 @@ export async function applyRecovery({ review, request, firstStep }: RecoveryPlan
 }
 
 /** Such a node has at most a replica of the stream. */
-function planWithoutStorage(given: Review): RecoveryPlan {
+async function planWithoutStorage(given: Review): Promise<RecoveryPlan> {
   const place = existsSync(given.directory.nats) ? undefined : reviewMetadataPlace(given, undefined);
   const review = { ...given, directory: place?.directory ?? given.directory };
-  if (review.options.rebuilds) planDiscard(review);
+  await reviewStore(review, { isServed: false, needsRebuild: false });
   return { review, source: 'peers', peers: [], silent: [], firstStep: place?.step };
-}
-
-function planDiscard({ directory, runtime, steps }: Review): void {
-  if (existsSync(directory.nats))
-    steps.push({ text: `move ${directory.nats} aside`, run: () => discardStream(directory, runtime) });
 }
 
 function notePeers({ found, options }: Review, { reports, served }: ReviewedPeers): void {
@@ -185,16 +182,13 @@ function planRebuild(
   review: Review,
   { disks, backup, isAlone }: { disks: ReviewedDisks; backup: VerifiedBackup | undefined; isAlone: boolean },
 ): void {
-  const { directory, options, steps } = review;
+  const { directory, steps } = review;
   const hasDisk = disks.all.some(({ problem }) => problem === undefined);
   if (isAlone && !hasDisk && !holdsStream(directory))
     throw refusal(
       `no disk, view or stream of this node was found in ${directory.path}, and no other node is known`,
       'Name a surviving disk with --disk, or another machine of the cluster with --peer',
     );
-  if (options.rebuilds) planDiscard(review);
-  else if (holdsStream(directory))
-    review.found.push('a metadata stream, which is used if it still has every record');
   if (backup !== undefined)
     steps.push({
       text: 'keep a copy of the backup for the rebuild',

@@ -38,10 +38,23 @@ export async function reviewPeers(review: Review, known: ClusterRecord | undefin
     if (reports.some(({ id }) => id === self))
       throw refusal(`node ${self} is running, here or on another machine`, 'Stop it first');
     const stream = connection && (await streamOf(review, connection));
-    return { layout, reports, served: stream && isServed(stream, reports) ? stream : undefined };
+    const serves =
+      stream && isServed(stream, reports) && (await hasQuorum(configOf(review, layout), reports));
+    return { layout, reports, served: serves === true ? stream : undefined };
   } finally {
     await connected?.bus.close();
   }
+}
+
+/** A leader that has lost its followers still describes the stream until it steps down. */
+async function hasQuorum(config: Config, reports: readonly NodeReport[]): Promise<boolean> {
+  const running = await Promise.all(
+    natsNodes(config).map(
+      async ({ id, natsServer: { host, port } }) =>
+        reports.some((report) => report.id === id) || (await greetingAt(host, port)) !== undefined,
+    ),
+  );
+  return running.length === 0 || running.filter(Boolean).length > running.length / 2;
 }
 
 export function configOf({ settings: { config, node } }: Review, layout: ClusterRecord | undefined): Config {
