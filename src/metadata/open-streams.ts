@@ -61,6 +61,9 @@ const WAITING_LOOK_MS = 500;
 /** A restore waits this long for a third server. The stream then starts with two replicas. */
 const THIRD_SERVER_MS = 6_000;
 const JOURNAL_OPEN_WAIT_MS = 100;
+/** Metadata may appear lost for this long while another node creates or restores the stream. */
+const LOSS_REPORT_MS = 2_000;
+const OPENING = 'opening the metadata';
 const UNLIMITED = -1;
 
 export interface StreamsOptions
@@ -386,13 +389,35 @@ function missingStream(): PredastoreError {
   );
 }
 
+/** Lets health checks name a loss while `work` is retried, because the node has no status yet. */
+function reportingLoss<T>(
+  { clock, rollback, isForming }: StreamsOptions,
+  work: () => Promise<T>,
+): () => Promise<T> {
+  if (rollback === undefined || isForming === true) return work;
+  let reportAtMs = Infinity;
+  return async () => {
+    try {
+      const result = await work();
+      if (clock.monotonicMs() >= reportAtMs) await rollback.onWaiting(OPENING);
+      return result;
+    } catch (error) {
+      if (!(error instanceof MetadataLoss)) throw error;
+      reportAtMs = Math.min(reportAtMs, clock.monotonicMs() + LOSS_REPORT_MS);
+      if (clock.monotonicMs() >= reportAtMs)
+        await rollback.onWaiting(`the metadata is lost, because ${error.message}`);
+      throw error;
+    }
+  };
+}
+
 async function withRetries<T>(options: StreamsOptions, work: () => Promise<T>): Promise<T> {
   const { clock, random, logger, startTimeoutMs: retryTimeoutMs } = options;
   try {
     return await withStartupRetry(
       { clock, random, logger, retryTimeoutMs },
-      'opening the metadata',
-      work,
+      OPENING,
+      reportingLoss(options, work),
       (error) => {
         const isDefinite = error instanceof MetadataLoss || isJetStreamRejection(error);
         return isDefinite || !isPredastoreError(error) ? 'temporary' : classifyStartupFailure(error);

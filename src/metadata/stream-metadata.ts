@@ -63,7 +63,7 @@ const SNAPSHOT_ATTEMPTS = 5;
 /** An election takes less time. A stream without a leader for longer counts as unreachable. */
 const ELECTION_MS = 15_000;
 /** Servers that start, or whose members change, may deny for a moment that the stream exists. */
-const STREAM_GONE_MS = 30_000;
+const STREAM_GONE_MS = { single: 5_000, replicated: 30_000 };
 /** Delays the warming, so that the rest of the startup can use the disk first. */
 const WARMING_AFTER_MS = 3_000;
 const REPLACEMENT_LOOK_MS = 200;
@@ -438,8 +438,14 @@ export class StreamMetadata {
     return this.#parts.view.decoded.buckets.get(name);
   }
 
+  #isStreamGone(): boolean {
+    const { admin, clock } = this.#parts;
+    const kind = admin.lastState(METADATA_STREAM)?.replicas.configured === 1 ? 'single' : 'replicated';
+    return clock.monotonicMs() - admin.absentSinceMs(METADATA_STREAM) >= STREAM_GONE_MS[kind];
+  }
+
   async status(): Promise<PlaneStatus> {
-    const { view, trust, durability, admin, clock } = this.#parts;
+    const { view, trust, durability } = this.#parts;
     const { reachable, state } = await this.#lookAtStream();
     const buckets = view.decoded.buckets.list();
     const commitProblem = this.#parts.commitProbe?.problem;
@@ -449,7 +455,7 @@ export class StreamMetadata {
       isViewDamaged: view.damage !== undefined,
       durability,
       reachable,
-      isStreamGone: clock.monotonicMs() - admin.absentSinceMs(METADATA_STREAM) >= STREAM_GONE_MS,
+      isStreamGone: this.#isStreamGone(),
       appliedRevision: view.position.applied,
       safeRevision: view.position.safe,
       lastRevision: state?.lastSequence ?? view.position.applied,

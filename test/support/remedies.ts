@@ -73,6 +73,20 @@ export async function followRemedy(
   await untilValue(look, isGone, LIMIT_MS);
 }
 
+/** For a message that names `recover` without --apply: it prints the plan, which names the next step. */
+export async function recoverAfterPlan({ run }: PrintedRemedy, ...machines: Machine[]): Promise<void> {
+  await Promise.all(machines.map((machine) => machine.stop()));
+  await Promise.all(
+    machines.map(async (on) => {
+      const plan = await run('predastore recover', { on });
+      const [, append] = /Repeat the command with (\S+)\./.exec(plan) ?? [];
+      if (append === undefined) throw new Error(`The plan names no next step: ${plan}`);
+      await run('predastore recover', { on, append });
+    }),
+  );
+  await Promise.all(machines.map((machine) => machine.start()));
+}
+
 /** A shell on a node of the cluster. */
 export function terminalOf(cluster: TestCluster, node = 1): Terminal {
   return {

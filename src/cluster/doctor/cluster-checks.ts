@@ -8,6 +8,7 @@ import type { ReplyOf } from '../../contracts/operations.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { releaseText } from '../../base/platform/version.ts';
+import { notReadyReasonOf } from '../health/shard-state.ts';
 import { checkExpiry } from './certificates.ts';
 import { failed, ok, unknown, warning, type Check } from './check.ts';
 import { checkOffset, measureOffset, type ClockOffset } from './clocks.ts';
@@ -20,6 +21,8 @@ type Answer =
 export interface NodeAccess {
   /** Undefined if the node does not answer. */
   status(node: NodeId): Promise<Status | undefined>;
+  /** Why a node that does not answer is not ready, if it runs and says so in another way. */
+  waiting?(node: NodeId): Promise<string | undefined>;
   doctor(node: NodeId, request: { readonly clock_only?: boolean }): Promise<Answer>;
 }
 
@@ -27,12 +30,15 @@ export interface NodeReport {
   readonly node: NodeId;
   /** The node ran the checks of its machine itself. */
   readonly isSelfChecked: boolean;
+  /** The node runs, but has not finished its start. */
+  readonly isWaiting?: boolean;
   readonly checks: readonly Check[];
 }
 
 interface Observation {
   readonly node: NodeId;
   readonly status?: Status;
+  readonly waiting?: string | undefined;
   readonly offset?: ClockOffset | undefined;
   readonly answer?: Answer;
 }
@@ -48,7 +54,7 @@ export async function checkCluster(
 ): Promise<readonly NodeReport[]> {
   const observe = async (node: NodeId): Promise<Observation> => {
     const status = await access.status(node);
-    if (status === undefined) return { node };
+    if (status === undefined) return { node, waiting: await access.waiting?.(node) };
     const offset = await measureOffset(async () => {
       const answer = await access.doctor(node, { clock_only: true });
       return answer.kind === 'answer' ? answer.result.time_ms : undefined;
@@ -58,15 +64,17 @@ export async function checkCluster(
   const all = await Promise.all(nodes.map(observe));
   const offsets = all.flatMap(({ offset }) => offset ?? []);
   const versions = new Set(all.flatMap(({ status }) => (status === undefined ? [] : releaseText(status))));
-  return all.map(({ node, status, offset, answer }) => {
+  return all.map(({ node, status, waiting, offset, answer }) => {
     const own = answer?.kind === 'answer' ? answer.result.checks : undefined;
     const checks = [
       ...(own ?? (isLocal(node) ? [] : [notChecked(answer)])),
-      ...(status === undefined ? [silentNode()] : checkStatus(status, own !== undefined, clock.nowMs())),
+      ...(status === undefined
+        ? [silentNode(waiting)]
+        : checkStatus(status, own !== undefined, clock.nowMs())),
       ...(status !== undefined && versions.size > 1 ? [mixedVersions(status, versions)] : []),
       ...(status !== undefined && nodes.length > 1 ? [checkOffset(offset, offsets)] : []),
     ];
-    return { node, isSelfChecked: own !== undefined, checks };
+    return { node, isSelfChecked: own !== undefined, isWaiting: waiting !== undefined, checks };
   });
 }
 
@@ -82,7 +90,9 @@ export function notChecked(answer?: Answer): Check {
   );
 }
 
-function silentNode(): Check {
+function silentNode(waiting: string | undefined): Check {
+  if (waiting !== undefined)
+    return failed('node', 'The node runs, but is not ready.', `It reports: ${waiting.replace(/\.$/, '')}.`);
   const remedy =
     'Start it if it is stopped. Otherwise see the `ports` checks and `journalctl -u predastore`.';
   return failed('node', 'The node does not answer over NATS.', remedy);
@@ -100,6 +110,7 @@ function checkStatus(status: Status, isSelfChecked: boolean, nowMs: number): rea
     expires === undefined ? [] : [checkExpiry('The served certificate', Date.parse(expires), nowMs)];
   return [
     checkReadiness(status),
+    ...(status.deletion_holds ?? []).map(holdWarning),
     ...checkConflicts(status, isSelfChecked),
     ...(coreProblem === undefined
       ? []
@@ -117,12 +128,18 @@ function checkStatus(status: Status, isSelfChecked: boolean, nowMs: number): rea
   ];
 }
 
-function checkReadiness({ ready, not_ready: reason, state }: Status): Check {
+function holdWarning(hold: NonNullable<Status['deletion_holds']>[number]): Check {
+  const detail = `${hold.only_delays ? 'Delayed' : 'Held'}: ${hold.summary}. ${hold.reason}`;
+  return warning('node', detail, hold.remedy);
+}
+
+function checkReadiness(status: Status): Check {
+  const { ready } = status;
   if (ready === true) return ok('node', 'The node is ready.');
   if (ready === undefined)
     return unknown('node', 'The node does not say whether it is ready.', 'Upgrade it.');
   const remedy = 'Correct the other failures first. Then see `predastore status` and the log of the node.';
-  return failed('node', `The node is not ready: ${reason ?? state}.`, remedy);
+  return failed('node', `The node is not ready: ${notReadyReasonOf(status)}.`, remedy);
 }
 
 /** A node omits the field if it has no conflicts, and so does an earlier release that never looks for any. */

@@ -46,6 +46,11 @@ export async function checkPorts(
   return [...probed.flatMap(({ problems }) => problems), ...(reached.length > 0 ? [summary] : [])];
 }
 
+/** Whether a result only says that the shard port of this node is closed. Other nodes send it as text. */
+export function isClosedShardPort({ check, detail }: Check, id: NodeId): boolean {
+  return check === 'ports' && /^Node (\d+) [a-z ]+ at \S+ \(shards\)\.$/.exec(detail)?.[1] === String(id);
+}
+
 function targetsOf(config: PortsConfig, node: NodeConfig, self: NodeId | undefined): readonly Target[] {
   const storesShards = config.nodes.some(({ id, storage }) => id === self && storage !== undefined);
   const shards =

@@ -11,6 +11,8 @@ export interface NodeObservation {
   readonly id: number;
   /** Undefined if the node did not answer. */
   readonly status: Status | undefined;
+  /** Why its S3 endpoint is not ready. That endpoint answers before the node has a status. */
+  readonly waiting?: string | undefined;
   /** Only needed from a node of an earlier version, whose status has no `shards_missing`. */
   readonly repair?: Repair | undefined;
 }
@@ -27,12 +29,23 @@ interface SweepResult {
   readonly incomplete: string | undefined;
 }
 
-export function shardStateOf({ id, status, repair }: NodeObservation, ring: Ring | undefined): ShardState {
-  if (status === undefined) return { faults: [`Node ${id} does not answer.`], unknowns: [] };
-  if (!isReady(status)) {
-    const reason = (status.not_ready ?? status.state).replace(/\.$/, '');
-    return { faults: [`Node ${id} is not ready: ${reason}.`], unknowns: [] };
-  }
+/** A fenced node names no remedy itself. */
+export function notReadyReasonOf({ state, not_ready: reason = state }: Status): string {
+  if (state !== 'Fenced') return reason;
+  return `${reason}. Stop it, or every node if none serves, and run "predastore recover" on each stopped node`;
+}
+
+function notServing(id: number, reason: string | undefined): ShardState {
+  const fault = reason === undefined ? 'does not answer' : `is not ready: ${reason.replace(/\.$/, '')}`;
+  return { faults: [`Node ${id} ${fault}.`], unknowns: [] };
+}
+
+export function shardStateOf(
+  { id, status, waiting, repair }: NodeObservation,
+  ring: Ring | undefined,
+): ShardState {
+  if (status === undefined) return notServing(id, waiting);
+  if (!isReady(status)) return notServing(id, notReadyReasonOf(status));
   const sweep =
     status.shards_missing === undefined
       ? sweepOfEarlierVersion(repair, ring)

@@ -182,7 +182,10 @@ function outageOf(
   parity: number | undefined,
   { withoutShards }: Reachability,
 ): string | undefined {
-  if (statuses.length === 0) return 'Unavailable: no node reports its status.';
+  if (statuses.length === 0)
+    return holders.some(({ waiting }) => waiting !== undefined)
+      ? 'Unavailable: no node reports that it is ready.'
+      : 'Unavailable: no node reports its status.';
   if (statuses.every(({ state }) => state === 'Fenced'))
     return 'Unavailable: the metadata is fenced, because its stream lost acknowledged records.';
   if (statuses.every(({ state }) => state === 'Fenced' || state === 'Unavailable')) return NO_LEADER;
@@ -387,7 +390,7 @@ function replicaFaultsOf({ id, status }: NodeObservation): readonly string[] {
   const problem = status?.metadata_replica_problem;
   if (problem === undefined) return [];
   return [
-    `Node ${id} does not count as a metadata member: ${problem}. If this lasts, check that its metadata disk has free space and takes writes.`,
+    `Node ${id} does not count as a metadata member: ${problem}. If this lasts, check that its metadata disk has free space and takes writes. If it does, stop the node, and run "predastore recover" there to look for a damaged NATS store.`,
   ];
 }
 

@@ -121,6 +121,14 @@ export class ClusterWatcher {
     return answer?.kind === 'answer' ? answer.result : answer?.reason;
   }
 
+  /** Why a node is not ready according to its S3 endpoint, which answers before the node has a status. */
+  async waitingReasonOf(id: NodeId, membership: Membership | undefined): Promise<string | undefined> {
+    const { config } = this.#access;
+    const member = membership?.nodes.find(({ node }) => node === id);
+    const configured = config?.nodes.find((node) => node.id === id);
+    return refusalIn(await this.#probe(addressesOf(config, configured, member).endpoint, READY_PATH));
+  }
+
   /** Why NATS was unavailable at the last poll. */
   get natsProblem(): string | undefined {
     return this.#natsProblem;
@@ -164,6 +172,7 @@ export class ClusterWatcher {
       endpoint,
       pid,
       status,
+      waiting: refusalIn(ready),
       repair: observed?.repair,
       traffic: samples === undefined ? undefined : trafficIn(samples),
       trafficProblem: withTraffic ? trafficProblemOf(metrics, config !== undefined) : undefined,
@@ -245,6 +254,10 @@ function judgeWithoutStatus({ ready, pid, gateway }: Findings, unseen: Pick<Judg
 
 function judged(ready: boolean, reason: string): Judgement {
   return { ready, condition: ready ? 'ready' : `not ready (${reason})` };
+}
+
+function refusalIn(ready: ProbeOutcome | undefined): string | undefined {
+  return ready?.kind === 'answer' && ready.status === 503 ? ready.body.trim() : undefined;
 }
 
 function samplesIn(metrics: ProbeOutcome | undefined): string | undefined {

@@ -22,7 +22,7 @@ import {
   notChecked,
   type NodeReport,
 } from '../../../cluster/doctor/cluster-checks.ts';
-import { checkPorts } from '../../../cluster/doctor/ports.ts';
+import { checkPorts, isClosedShardPort } from '../../../cluster/doctor/ports.ts';
 import type { InstalledNode } from '../../../cluster/enrollment/installed-node.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
@@ -30,6 +30,7 @@ import type { DOCTOR } from '../declarations/doctor.ts';
 import type { Input } from '../input.ts';
 import { EXIT, report } from '../command.ts';
 import { clusterAccess, variable, type ClusterAccess } from './cluster-access.ts';
+import { ClusterWatcher } from './cluster-state.ts';
 import { defaultNode } from './default-node.ts';
 import { checkLocalNode, localNodes, type LocalNode } from './doctor-local.ts';
 import { NodeCalls } from './node-calls.ts';
@@ -55,7 +56,9 @@ export async function doctor(input: Input<typeof DOCTOR>): Promise<number> {
   );
   const ofNodes = [...reports, ...direct]
     .sort((a, b) => a.node - b.node)
-    .flatMap(({ node, checks }) => checks.map((check) => ({ node, ...check })));
+    .flatMap(({ node, checks }) => checks.map((check) => ({ node, ...check })))
+    // A node opens its shard port only after its metadata, so no firewall is to blame.
+    .filter((row) => !reports.some(({ node, isWaiting }) => isWaiting && isClosedShardPort(row, node)));
   const general = await checkThisMachine(access?.config, local.length > 0, connection);
   const rows = worstFirst<Row>([...problems, connection, ...general, ...ofNodes]);
   const result = rows[0]?.result ?? 'unknown';
@@ -108,6 +111,7 @@ async function askCluster(access: ClusterAccess, local: readonly LocalNode[]): P
       ids,
       {
         status: (node) => connected.report(node, 'AdminStatus'),
+        waiting: (node) => new ClusterWatcher(access).waitingReasonOf(node, membership),
         doctor: (node, request) => connected.ask<ReplyOf<'AdminDoctor'>>(node, 'AdminDoctor', request),
       },
       { clock: systemClock, isLocal },

@@ -46,6 +46,7 @@ test('a node that is down fails and passes no check, and a single clock is not r
 test.each([
   [{ aheadMs: 3_000 }, 'clock:warning'],
   [{ aheadMs: -600_000 }, 'clock:failed'],
+  [{ deletion_holds: [{ summary: 'expiry', reason: 'Why.', remedy: 'How.' }] }, 'node:warning'],
   [{ ready: false, not_ready: 'metadata is fenced' }, 'node:failed'],
   [{ config_conflicts: ['the file has 2+1'] }, 'configuration:warning'],
   [{ native_core_problem: 'Install it again' }, 'versions:warning'],
