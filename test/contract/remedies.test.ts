@@ -33,32 +33,6 @@ const SOURCES = [
 const COMMAND =
   /["`](predastore|s3d|systemctl|journalctl|timedatectl|ulimit|chown|chmod|df|smartctl|npm) |^sysctl |with predastore [a-z]/;
 
-/** The words of the messages whose command no test runs, by the reason. */
-const NOT_RUN = {
-  'The command changes or needs the system of the test machine': [
-    'timedatectl set-ntp',
-    'sysctl -w',
-    'ulimit -n',
-    'journalctl -u',
-    'smartctl -a',
-    'npm run build:native',
-  ],
-  'Only a node of an earlier release causes the message': [
-    'because earlier releases do not report them',
-    'no repair sweep has found all of them yet',
-  ],
-  'The operator of the simulation follows it': ['have no metadata stream', 'A disk without a kind'],
-  'Only `rs set` and `class set` print the message': ['does not report its disk space'],
-  'No test reaches the state with running nodes': [
-    'See `predastore disk list`',
-    'the upgrade is not finalized. Run',
-    'mount a new one and run',
-    'its index cannot be read',
-    'the sidecar marks in the index are damaged',
-    'If the disk is lost, run',
-  ],
-};
-
 function filesIn(directory: string): string[] {
   const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
   return names.filter((name) => name.endsWith('.ts')).map((name) => join(directory, name));
@@ -96,7 +70,6 @@ const messages = SOURCES.flatMap((file) => collect(file, textOf)).filter((text) 
 const followed = filesIn('test')
   .filter((file) => readFileSync(file, 'utf8').includes('followRemedy('))
   .flatMap((file) => collect(file, followedWordsOf, true));
-const notRun = Object.values(NOT_RUN).flat();
 
 /** Words stand for one message only: the shortest that has them. */
 function messageWith(words: string): string | undefined {
@@ -104,11 +77,6 @@ function messageWith(words: string): string | undefined {
 }
 
 test('each message that names a command has a test that follows it', () => {
-  const covered = [...followed, ...notRun].map(messageWith);
+  const covered = followed.map(messageWith);
   expect(messages.filter((text) => !covered.includes(text))).toEqual([]);
-});
-
-test('each exception names a message, which no test follows', () => {
-  const stale = [undefined, ...followed.map(messageWith)];
-  expect(notRun.filter((words) => stale.includes(messageWith(words)))).toEqual([]);
 });

@@ -434,7 +434,7 @@ export interface NativeCoreAbsence {
   readonly detail: string;
 }
 
-const REMEDY = 'Install the package again, or run `npm run build:native` in a clone';
+const REMEDY = 'Install the package again, or run `npm run build:native` in a clone, and restart the node';
 
 function load(): NativeCore | NativeCoreAbsence {
   // For tests, and to rule the core out as the cause of a problem.

@@ -67,9 +67,9 @@ export function checkOffset(own: ClockOffset | undefined, all: readonly ClockOff
 }
 
 /** Covers what the comparison cannot see: a single node, and nodes that are all wrong in the same way. */
-export async function checkSynchronization(): Promise<Check> {
+export async function checkSynchronization(program = 'timedatectl'): Promise<Check> {
   const args = ['show', '--property=NTPSynchronized', '--value'];
-  const answer = await promisify(execFile)('timedatectl', args, { timeout: TIMEDATECTL_TIMEOUT_MS }).then(
+  const answer = await promisify(execFile)(program, args, { timeout: TIMEDATECTL_TIMEOUT_MS }).then(
     ({ stdout }) => stdout.trim(),
     () => undefined, // reported below as unknown
   );

@@ -16,7 +16,7 @@ const SAMPLING_MS = 2_000;
 /** A healthy hard disk takes 10 to 30 ms. */
 const SLOW_MS = 50;
 const UNUSABLE_MS = 1_000;
-const CHECK_DISK = 'Look for errors in `dmesg` and `smartctl -a`, and replace the disk if it has any.';
+const CHECK_DISK = 'Look for errors in `dmesg` and `smartctl -a DEVICE`, and replace the disk if it has any.';
 
 export interface DiskRuntime {
   readonly files: Files;

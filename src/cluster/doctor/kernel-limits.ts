@@ -10,7 +10,8 @@ const UDP_BUFFER_BYTES = 4 * 1024 * 1024;
 /** With less, the gateway accepts fewer connections than it otherwise would. */
 const DESCRIPTORS_WANTED = 60_000;
 const DESCRIPTORS_USED_MAX = 0.9;
-const RAISE_LIMIT = 'Set LimitNOFILE=65536 in the systemd unit, or `ulimit -n 65536`, and restart the node.';
+const RAISE_LIMIT =
+  'Set LimitNOFILE=65536 in the systemd unit, or run `ulimit -n 65536` as root in the shell that starts the node. Then restart the node.';
 
 /** `proc` is the mount point of the proc file system. The native core does not use the default size. */
 export async function checkUdpBuffers(hasNativeCore: boolean, proc = '/proc'): Promise<readonly Check[]> {

@@ -266,7 +266,10 @@ export class Disk {
       return store && lookup(store);
     } catch (error) {
       if (errorCodeOf(error) !== 'store-failed') throw error;
-      this.#fail(`its index cannot be read (${messageOf(error)}). Run \`s3d rebuild-index\`.`, RETRY_TICKS);
+      this.#fail(
+        `its index cannot be read (${messageOf(error)}). Stop the node, run \`s3d rebuild-index\`, and start it.`,
+        RETRY_TICKS,
+      );
       return undefined;
     }
   }

@@ -468,7 +468,7 @@ function decodeMarks(row: Buffer): SidecarMarks {
   if (!whole || row.readUInt32BE(0) !== MARKS_VERSION)
     throw new PredastoreError(
       'store-damaged',
-      'the sidecar marks in the index are damaged. Run `s3d rebuild-index`.',
+      'the sidecar marks in the index are damaged. Stop the node, run `s3d rebuild-index`, and start it.',
     );
   const marks = new Map<number, number>();
   for (let at = 4; at < end; at += MARK_BYTES) marks.set(readUint64(row, at), readUint64(row, at + 8));

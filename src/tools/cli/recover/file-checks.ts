@@ -38,6 +38,7 @@ export async function checkIndex(diskPath: string): Promise<IndexCheck> {
   let index: ShardIndex | undefined;
   try {
     index = ShardIndex.open(directory, openLmdbTablesReadOnly);
+    index.marks.keys(); // reading the marks throws if their row is damaged
     const { damagedRows } = index.recount();
     return damagedRows === 0 ? {} : { problem: `${damagedRows} rows are damaged` };
   } catch (error) {

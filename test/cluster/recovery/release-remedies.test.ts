@@ -1,0 +1,121 @@
+// The remedies that concern the release of a node work as they are printed. A checkout has no earlier
+// release, so the reports of a real node stand in for those of one, without the fields that it lacks.
+
+import { cp, readFile, symlink, writeFile } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { ListBucketsCommand } from '@aws-sdk/client-s3';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { nativeCore, platformName } from '../../../src/base/native/addon.ts';
+import { reachabilityOf } from '../../../src/cluster/health/reachability.ts';
+import { shardStateOf } from '../../../src/cluster/health/shard-state.ts';
+import { refusalOf } from '../../../src/cluster/reencoding/cluster-checks.ts';
+import { METADATA_STREAM, VERSION_SUBJECT } from '../../../src/metadata/subjects.ts';
+import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
+import { clusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts';
+import { NodeCalls } from '../../../src/tools/cli/commands/node-calls.ts';
+import { nodeBusOf } from '../../support/cluster.ts';
+import { Machines, type Machine } from '../../support/machines.ts';
+import { ringWith } from '../../support/placement.ts';
+import { followRemedy } from '../../support/remedies.ts';
+
+jest.setTimeout(400_000);
+
+const testWithCore = nativeCore === null ? test.skip : test;
+let machines: Machines, machine: Machine, calls: NodeCalls;
+
+const access = () => clusterAccess({ flags: { 'config-dir': machine.configDir } });
+const statusWith = async (fields: object) => ({ ...(await calls.askAny('AdminStatus', {})), ...fields });
+
+beforeAll(async () => {
+  machines = await Machines.create();
+  machine = machines.add();
+  await machine.init();
+  await machine.json('status', '--wait', '--timeout', '2m');
+  calls = await NodeCalls.connect(access());
+});
+
+afterAll(async () => {
+  await calls.close();
+  await machines.close();
+});
+
+test('a release that does not report its connections', async () => {
+  let earlier: object = { unreachable_ports: undefined };
+  const report = async () => {
+    const nodes = [
+      { id: 1, status: await statusWith(earlier) },
+      { id: 2, status: await statusWith({}) },
+    ];
+    return reachabilityOf(nodes, nodes).limits.join('\n');
+  };
+  await followRemedy(machine, report, 'because earlier releases do not report them', async ({ run }) => {
+    expect(await run('predastore doctor', { append: '--all', code: 'any' })).toMatch(/ok +node 1, ports/);
+    earlier = {};
+  });
+});
+
+test('a release that does not sweep after a change of the ring', async () => {
+  const ring = { changed: new Date().toISOString() };
+  const report = async () => {
+    const { repair } = (await calls.report(1, 'AdminMaintenance'))!;
+    const status = await statusWith({ shards_missing: undefined });
+    return Object.values(shardStateOf({ id: 1, status, repair }, ring))
+      .flat()
+      .join('\n');
+  };
+  await followRemedy(machine, report, 'no repair sweep has found all of them yet', ({ run }) =>
+    run('predastore tasks'),
+  );
+  expect(await report()).toBe('');
+});
+
+test('a release that does not report its disk space', async () => {
+  let earlier: object = { capacity_bytes: undefined };
+  const ring = ringWith([{ id: 1, weight: 1, state: 'active', since: 1 }]);
+  const watermark = { fullFraction: 0, nearFullFraction: 0 };
+  const report = async () =>
+    refusalOf({ ring, watermark, reports: new Map([[1, await statusWith(earlier)]]) }, { k: 1, m: 0 }, 1) ??
+    '';
+  await followRemedy(machine, report, 'does not report its disk space', async ({ run }) => {
+    expect(await run('predastore status')).toMatch(/version \d.*\n +disk 1 .* free of/);
+    earlier = {};
+  });
+  expect(await report()).toBe('');
+});
+
+test('a gateway that gets another port before the upgrade is finalized', async () => {
+  const gateway = machines.add();
+  await gateway.join(machine, '--no-storage');
+  await gateway.stop();
+  // Earlier releases have no version record.
+  const bus = await nodeBusOf(access());
+  const deletion = { subject: VERSION_SUBJECT, payload: new Uint8Array(), messageId: 'deletion' };
+  await new StreamClient(bus.control, METADATA_STREAM).append(deletion, 5_000).finally(() => bus.close());
+  const file = join(gateway.configDir, 'cluster.toml');
+  await writeFile(file, (await readFile(file, 'utf8')).replaceAll('port = 8443', 'port = 8444'));
+  await gateway.launch();
+  await followRemedy(gateway, 'status', 'the upgrade is not finalized. Run', ({ run }) =>
+    run('predastore upgrade finalize'),
+  );
+  expect((await gateway.s3(8).send(new ListBucketsCommand())).Buckets).toEqual([]);
+});
+
+testWithCore('a clone whose native core is damaged', async () => {
+  const clone = join(machine.directory, 'clone');
+  for (const name of ['package.json', 'bin', 'dist', 'scripts/build', 'src/base/native/core'])
+    await cp(name, join(clone, name), { recursive: true });
+  for (const name of ['node_modules', '.cache']) await symlink(resolve(name), join(clone, name));
+  // The copy of dist/ is current, and the cache has the core of these sources.
+  await writeFile(join(clone, 'scripts/build/compile.sh'), '#!/bin/sh\n');
+  await writeFile(join(clone, 'dist/native', `${platformName()}.node`), 'damaged');
+  await machine.stop();
+  machine.release = clone;
+  await machine.start();
+  await followRemedy(machine, 'status', 'npm run build:native', async ({ message, run }) => {
+    await run('npm', { on: { run: (command) => machine.run(['env', '-C', clone, ...command]) } });
+    expect(message).toContain('restart the node');
+    await machine.stop();
+    await machine.start();
+  });
+  expect((await machine.predastore('status')).stdout).toContain('The native core is loaded on node 1');
+});
