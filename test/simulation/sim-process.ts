@@ -31,8 +31,8 @@ export class SimProcess {
     this.#isSuspended = isSuspended;
     this.ended = new Promise((resolve) => (this.#end = resolve));
     this.clock = {
-      nowMs: () => EPOCH_MS + Math.floor(rate * time.nowMs) + this.skewMs,
-      monotonicMs: () => rate * ((this.#frozenAtMs ?? time.nowMs) - this.#suspendedMs),
+      nowMs: () => EPOCH_MS + Math.floor(rate * time.nowMs) + time.skippedMs + this.skewMs,
+      monotonicMs: () => rate * ((this.#frozenAtMs ?? time.nowMs) - this.#suspendedMs) + time.skippedMs,
       after: (delayMs, action) => {
         let isCancelled = false;
         const timer = time.after(delayMs / rate, () => this.run(() => !isCancelled && action()));

@@ -19,6 +19,8 @@ export const EPOCH_MS = Date.UTC(2026, 0, 1);
 
 export class SimTime {
   nowMs = 0;
+  /** Time that has passed on every clock without any event. All pending timers are late by it. */
+  skippedMs = 0;
   steps = 0;
   /** Turns of the real loop after which everything that can go on has: the real engine waits for the end of turns itself. */
   turns = 1;

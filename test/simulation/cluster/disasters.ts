@@ -49,22 +49,21 @@ export const RECOVERABLE: Disasters = {
 /** These lose some writes, so they end a run. */
 export const LOSSY: Disasters = {
   'every stream is lost, and every view is old': async (context) => {
-    const { sinceMs, restore } = await writeAfterSaving(context, 'view');
+    const restore = await writeAfterSaving(context, 'view');
     loseEverywhere(context, ['nats', 'view']);
     restore();
-    await recoverAll(context, sinceMs);
+    await recoverAll(context);
   },
   'every data directory is restored from a backup': (context) =>
-    restoreDataDirectory(context)?.then((sinceMs) => recoverAll(context, sinceMs)),
+    restoreDataDirectory(context)?.then(() => recoverAll(context)),
   'a restored data directory serves before it is recovered': (context) =>
-    restoreDataDirectory(context)?.then(async (sinceMs) => {
+    restoreDataDirectory(context)?.then(async () => {
       const { site, clients, chance, operator, host } = context;
       await host.stop();
       host.machine.boot();
       await site.require(host, 'node', 'start-alone');
       host.start();
       await site.until(`${host.name} is ready`, () => host.isReady);
-      await clients.do((workload) => workload.forgetSince(sinceMs));
       await clients.do((workload) => workload.run());
       await site.time.sleep(chance.integer(2_000, 6_000));
       await clients.do((workload) => workload.run());
@@ -73,13 +72,14 @@ export const LOSSY: Disasters = {
       await operator.recover(site.hosts);
     }),
   'all metadata is lost': async (context) => {
-    const sinceMs = await stopWriting(context);
+    await writeBeforeBackup(context);
     await context.site.insist('backups', 'start');
     await context.site.time.sleep(VIEW_LAG_MS);
-    await writeMore(context);
+    await writeAfterBackup(context);
     if (context.shape.codes[0] !== '1+0' && context.chance.chance(0.5)) await loseSomeShards(context);
     loseEverywhere(context, ['nats', 'view']);
-    await recoverAll(context, sinceMs);
+    if (context.chance.chance(0.6)) loseMirrors(context);
+    await recoverAll(context);
   },
   'every shard disk is lost': (context) => {
     const { hosts } = context.site;
@@ -90,45 +90,56 @@ export const LOSSY: Disasters = {
   },
 };
 
-/** Resolves with the time, once every view has every write. */
-async function stopWriting({ site, clients }: Context): Promise<number> {
+/** Resolves once every view has every write. */
+async function stopWriting({ site, clients }: Context): Promise<void> {
   await clients.do((workload) => workload.pause());
   await site.time.sleep(VIEW_LAG_MS);
-  return clients.do(() => Date.now());
 }
 
-async function writeMore(context: Context): Promise<void> {
-  await context.clients.do((workload) => workload.run());
-  await context.site.time.sleep(context.chance.integer(2_000, 9_000));
-  await stopWriting(context);
+async function writeBriefly({ site, clients, chance }: Context): Promise<void> {
+  await clients.do((workload) => (chance.chance(0.5) ? workload.burst() : workload.run()));
+  await site.time.sleep(chance.integer(2_000, 9_000));
+  await clients.do((workload) => workload.pause());
 }
 
-/** Saves this part of every node's directory, and then lets the clients write on. */
+/** The shards of what the clients delete now may still exist at the recovery. */
+async function writeBeforeBackup(context: Context): Promise<void> {
+  await context.clients.do(({ dated }) => dated.prepareForBackup());
+  await writeBriefly(context);
+  await context.clients.do(({ recovery }) => recovery.noteBackup());
+}
+
+async function writeAfterBackup(context: Context): Promise<void> {
+  await context.clients.do(({ dated }) => dated.changeAfterBackup());
+  await writeBriefly(context);
+  await context.site.time.sleep(context.chance.pick([1_000, VIEW_LAG_MS]));
+  await context.clients.do(({ dated }) => dated.check());
+  await context.clients.do(({ recovery }) => recovery.noteLoss());
+}
+
+/** Saves this part of every node's directory, and then lets the clients write on. Returns what restores it. */
 async function writeAfterSaving(context: Context, name: string) {
-  const sinceMs = await stopWriting(context);
+  await writeBeforeBackup(context);
+  await context.site.time.sleep(VIEW_LAG_MS);
   const saved = context.site.hosts.map(({ machine: { files }, nodeDirectory }) => {
     const path = join(nodeDirectory, name);
     return { files, path, archive: files.save(path) };
   });
-  await writeMore(context);
-  return {
-    sinceMs,
-    restore: () => saved.forEach(({ files, path, archive }) => files.restore(path, archive)),
-  };
+  await writeAfterBackup(context);
+  return () => saved.forEach(({ files, path, archive }) => files.restore(path, archive));
 }
 
 /**
- * Takes the data directory of a single machine back in time, and resolves with that time. The shards of the
- * other disks prove the later uploads, with or without the mirrors.
+ * Takes the data directory of a single machine back in time. The shards of the other disks prove the later
+ * uploads, with or without the mirrors.
  */
-function restoreDataDirectory(context: Context): Promise<number> | undefined {
-  const { site, shape, host, chance } = context;
+function restoreDataDirectory(context: Context): Promise<void> | undefined {
+  const { site, shape, chance } = context;
   if (site.hosts.length > 1 || shape.furtherDisks === 0) return undefined;
-  return writeAfterSaving(context, '').then(({ sinceMs, restore }) => {
+  return writeAfterSaving(context, '').then((restore) => {
     loseEverywhere(context, ['']);
-    if (chance.chance(0.5)) for (const mirror of mirrorsOf(host)) loseWhileOff(context, mirror);
+    if (chance.chance(0.5)) loseMirrors(context);
     restore();
-    return sinceMs;
   });
 }
 
@@ -154,8 +165,12 @@ function loseEverywhere(context: Context, names: readonly string[]): void {
     for (const name of names) loseWhileOff({ ...context, host }, join(host.nodeDirectory, name));
 }
 
-async function recoverAll({ site, operator, clients }: Context, sinceMs: number): Promise<void> {
+function loseMirrors(context: Context): void {
+  for (const host of context.site.hosts)
+    for (const mirror of mirrorsOf(host)) loseWhileOff({ ...context, host }, mirror);
+}
+
+async function recoverAll({ site, operator }: Context): Promise<void> {
   for (const { machine } of site.hosts) machine.boot();
   await operator.recover(site.hosts);
-  await clients.do((workload) => workload.forgetSince(sinceMs));
 }

@@ -111,7 +111,7 @@ export function mirrorsOf({ disks, machine }: Host): string[] {
   return disks.map((path) => `${path}/metadata-mirror`).filter((path) => machine.files.exists(path));
 }
 
-function cutPower({ host, checks }: Context): void {
+export function cutPower({ host, checks }: Context): void {
   host.machine.cutPower();
   checks.noteDamage(host.machine, 'power-cut');
 }

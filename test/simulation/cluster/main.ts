@@ -6,6 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { setFlagsFromString } from 'node:v8';
+import { CLOCKS } from './clocks.ts';
 import { COMMANDS, PROCEDURES } from './commands.ts';
 import { LOSSY, RECOVERABLE } from './disasters.ts';
 import { LOSSES, OUTAGES } from './faults.ts';
@@ -75,7 +76,7 @@ requireKnown('shape', Object.keys(SHAPES));
 requireKnown('plant', Object.keys(PLANTED_BUGS));
 requireKnown(
   'only',
-  [OUTAGES, LOSSES, RECOVERABLE, LOSSY, COMMANDS, PROCEDURES].flatMap((table) => Object.keys(table)),
+  [OUTAGES, CLOCKS, LOSSES, RECOVERABLE, LOSSY, COMMANDS, PROCEDURES].flatMap((table) => Object.keys(table)),
 );
 for (const option of ['seconds', 'episodes'])
   if (!/^\d+$/.test(flags[option] ?? '0')) throw new Error(`--${option} takes a whole number`);

@@ -27,6 +27,8 @@ const FAILED_DISK = /^Disk (\d+) of node (\d+) (?:has failed|is read-only)/;
 /** Printed commands that are safe to run as they stand. */
 const HARMLESS = /"predastore (tasks start repair|rs resume)"/;
 
+type ReopenedUpload = Readonly<Record<'bucket' | 'key' | 'upload_id', string> & { locked: boolean }>;
+
 export interface OperatorEvents {
   /** Called with every verdict, and the time at which it was asked for. */
   verdict(health: Health, askedAtMs: number): void;
@@ -51,11 +53,15 @@ export class Operator {
   hasPaused = false;
   /** The failures that the cluster tolerated when it last settled. */
   tolerated = 0;
+  /** How long the cluster was without power since the operator last confirmed the clock. */
+  unconfirmedMs = 0;
   readonly #site: Site;
   readonly #chance: SeededChance;
   readonly #events: OperatorEvents;
   readonly #dueMs = new Map<string, number>();
-  #hasRecovered = false;
+  readonly #named = new Set<string>();
+  /** The recoveries since the cluster last settled. */
+  #recoveries = 0;
   #changedMs = -Infinity;
   #wake: (() => void) | undefined;
 
@@ -95,6 +101,7 @@ export class Operator {
       const text = health ? [health.summary, ...health.reasons].join(' ') : 'No node answers.';
       if (text !== last) this.#site.note(`verdict: ${(last = text)}`);
       if (health !== undefined && this.#isSettled(health)) {
+        this.#recoveries = 0;
         this.tolerated = health.failures_tolerated ?? 0;
         if (this.unscrubbed.size === 0) return health;
         await this.#scrub();
@@ -123,6 +130,7 @@ export class Operator {
   async recover(hosts: readonly Host[], ...flags: readonly string[]): Promise<void> {
     const site = this.#site;
     await Promise.all(hosts.map((host) => site.within(`${host.name} stops`, host.stop())));
+    this.#readReports();
     for (const host of hosts) {
       const options = host.machine.files.exists(`${host.nodeDirectory}/cluster.json`)
         ? []
@@ -131,11 +139,63 @@ export class Operator {
       await site.require(host, 'recover', '--apply', ...options, ...flags);
     }
     for (const host of hosts) host.start();
-    this.#hasRecovered = true;
+    this.#recoveries += 1;
   }
 
-  /** Step 5 of docs/guide/recovery.md. */
-  async acceptOrphans(): Promise<void> {
+  /** Whether the last recovery awaits its acceptance, and each `bucket/key` that its reports put in doubt. */
+  async readRecovery(): Promise<{ isProvisional: boolean; named: ReadonlySet<string> }> {
+    this.#readReports();
+    const isProvisional = await this.#isHeldBy('recovery');
+    if (isProvisional)
+      for (const { bucket, key } of await this.#reopenedUploads()) this.#named.add(`${bucket}/${key}`);
+    return { isProvisional, named: this.#named };
+  }
+
+  /** Completes the reopened uploads that `selects` chooses. */
+  async completeUploads(selects: (upload: ReopenedUpload) => boolean): Promise<void> {
+    for (const upload of (await this.#reopenedUploads()).filter(selects)) {
+      this.#events.remedy('recovery complete');
+      await this.#site.insist('recovery', 'complete', '--upload', upload.upload_id, '--yes');
+    }
+  }
+
+  /** Accepts a provisional recovery and held orphans, so that the cluster deletes again. */
+  async endHolds(): Promise<void> {
+    if (!(await this.#isHeldBy('recovery'))) return this.#acceptOrphans();
+    this.#events.remedy('recovery accept');
+    await this.#site.insist('recovery', 'accept', '--yes', '--keep-uploads');
+  }
+
+  /** Every clock must be right. */
+  async confirmClock(): Promise<void> {
+    if (!(await this.#isHeldBy('clock'))) return;
+    this.#events.remedy('clock confirm');
+    await this.#site.insist('clock', 'confirm', '--yes');
+    this.unconfirmedMs = 0;
+  }
+
+  async #isHeldBy(cause: string): Promise<boolean> {
+    const statuses = [...(await this.#site.statuses()).values()];
+    return statuses.some(({ deletion_holds: holds = [] }) => holds.some((hold) => hold.cause === cause));
+  }
+
+  async #reopenedUploads(): Promise<readonly ReopenedUpload[]> {
+    return JSON.parse((await this.#site.insist('recovery', 'status', '--json')).stdout).uploads;
+  }
+
+  /** A further recovery replaces these files. */
+  #readReports(): void {
+    for (const { machine, nodeDirectory } of this.#site.hosts) {
+      const path = `${nodeDirectory}/rebuild-report.json`;
+      if (!machine.files.exists(path)) continue;
+      JSON.parse(machine.files.readFile(path).toString(), (list, value) => {
+        if (list !== 'added') for (const name of value?.names ?? []) this.#named.add(name.split('?')[0]);
+        return value;
+      });
+    }
+  }
+
+  async #acceptOrphans(): Promise<void> {
     const site = this.#site;
     if (!(await site.insist('tasks', 'status', 'orphans')).stdout.includes('HELD')) return;
     this.#events.remedy('orphans start --accept');
@@ -260,9 +320,10 @@ export class Operator {
     }
   }
 
-  /** The shards of a held disk are given up only after a recovery has taken what it can from them. */
+  /** A held disk has two remedies. Giving its shards up loses data unless a recovery has read them. */
   #release(): Promise<void> {
-    return this.#hasRecovered ? this.acceptOrphans() : this.recover(this.#survivors);
+    const givesUp = this.#recoveries > 1 || (this.#recoveries === 1 && this.#chance.chance(0.4));
+    return givesUp ? this.#acceptOrphans() : this.recover(this.#survivors);
   }
 
   async #discard(command: string): Promise<void> {

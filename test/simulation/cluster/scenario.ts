@@ -4,6 +4,7 @@
 import type { Health } from '../../../src/cluster/health/verdict.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { Clients } from './clients.ts';
+import { awaitRules, CLOCKS, passDays } from './clocks.ts';
 import { COMMANDS, PROCEDURES } from './commands.ts';
 import type { Context } from './context.ts';
 import { LOSSY, RECOVERABLE } from './disasters.ts';
@@ -16,7 +17,7 @@ import { PATIENCE_MS, Site, type SiteOptions } from './site.ts';
 import { Violation } from './violation.ts';
 
 /** What an episode is about. A table is listed as often as it should be drawn. */
-const KINDS = [RECOVERABLE, PROCEDURES, ...Array(4).fill(LOSSES), ...Array(5).fill(OUTAGES)];
+const KINDS = [RECOVERABLE, PROCEDURES, CLOCKS, ...Array(4).fill(LOSSES), ...Array(5).fill(OUTAGES)];
 const VERDICT_INTERVAL_MS = 3_000;
 /** A round of the clients changes the disks of a machine about this often, within the time below. */
 const CHANGES_MAX = 60;
@@ -112,10 +113,34 @@ export class Scenario {
       this.#mayLoseObjects = true;
       await clients.do((workload) => workload.allowInternalErrors());
       await this.#draw(LOSSY);
-      await this.#operator.settle();
-      await this.#readAll();
+      await this.#followRecovery();
     }
     await this.#deleteAll();
+  }
+
+  /** What a recovery promises must hold at once, days later, and after the operator has accepted it. */
+  async #followRecovery(): Promise<void> {
+    const [operator, clients] = [this.#operator, this.#clients];
+    const context = this.#context(this.#site.hosts[0]!);
+    await operator.settle();
+    const { isProvisional, named } = await operator.readRecovery();
+    const compare = async () => {
+      await clients.do(({ recovery }) => recovery.check(named));
+      await this.#readAll();
+    };
+    await clients.do(({ dated }) => (dated.isHeld = isProvisional));
+    await compare();
+    await passDays(context);
+    await clients.do(({ dated }) => dated.check());
+    // Of the uploads in these buckets, the clients have completed the locked ones, and keep the others open.
+    if (isProvisional && this.#chance.chance(0.5))
+      await operator.completeUploads(({ bucket, locked }) => bucket.startsWith('dated-') && locked);
+    await clients.do(({ dated }) => dated.redo(named));
+    await clients.do(({ recovery }) => recovery.completeUploads());
+    await clients.do(({ dated }) => (dated.isHeld = false));
+    await awaitRules(context);
+    await operator.settle();
+    await compare();
   }
 
   async #episode({ failures_tolerated: tolerated = 0 }: Health): Promise<void> {
@@ -127,6 +152,7 @@ export class Scenario {
       await this.#untilQuiet();
       return void (await this.#draw(RECOVERABLE));
     }
+    if (kind === CLOCKS) return void (await this.#draw(CLOCKS));
     if (kind === PROCEDURES) return void (await this.#draw(PROCEDURES));
     const command = chance.chance(0.6) ? this.#draw(COMMANDS) : undefined;
     await this.#site.time.sleep(chance.pick([0, 100, 300, 2_000]) * chance.fraction());
@@ -233,6 +259,7 @@ export class Scenario {
 
   async #readAll(): Promise<void> {
     await this.#clients.do((workload) => workload.readAll());
+    await this.#clients.do(({ dated }) => dated.check());
     await this.#clients.check();
   }
 
@@ -249,7 +276,7 @@ export class Scenario {
     for (let looks = 1; this.checks.unfinishedWork().length > 0 && time.nowMs < deadlineMs; looks += 1) {
       await time.sleep(VERDICT_INTERVAL_MS);
       // Held orphans wait for the operator.
-      if (looks % 10 === 0) await this.#operator.acceptOrphans();
+      if (looks % 10 === 0) await this.#operator.endHolds();
     }
     this.checks.checkQuiet();
   }

@@ -1,7 +1,9 @@
 // The machines of one simulated cluster, and how an operator sets them up with `init` and `join`.
 
 import { parse, stringify } from 'smol-toml';
+import type { NodeId } from '../../../src/base/core/ids.ts';
 import type { Health } from '../../../src/cluster/health/verdict.ts';
+import type { ReplyOf } from '../../../src/contracts/operations.ts';
 import type { NodeCalls } from '../../../src/tools/cli/commands/node-calls.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import type { SimTime } from '../sim-time.ts';
@@ -134,6 +136,20 @@ export class Site {
     const monitor = await this.#connectMonitor();
     // A command fails with an error, and the monitor must outlast it.
     return monitor?.process.call(() => monitor.calls.askAny('AdminHealth', {}).catch(() => undefined));
+  }
+
+  /** The status of each node that answers. */
+  async statuses(): Promise<Map<Host, ReplyOf<'AdminStatus'>>> {
+    const monitor = await this.#connectMonitor();
+    const statuses = new Map<Host, ReplyOf<'AdminStatus'>>();
+    for (const host of this.hosts) {
+      const id = host.id as NodeId;
+      const answer = await monitor?.process.call(() =>
+        monitor.calls.ask<ReplyOf<'AdminStatus'>>(id, 'AdminStatus', {}),
+      );
+      if (answer !== undefined && 'result' in answer) statuses.set(host, answer.result);
+    }
+    return statuses;
   }
 
   /** Starts a process on the clients' machine, which does only what `call` gives it. */

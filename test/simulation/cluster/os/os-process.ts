@@ -27,6 +27,7 @@ export class OsProcess extends SimProcess {
   readonly env: Record<string, string | undefined>;
   readonly chance: SeededChance;
   readonly startedMs: number;
+  readonly monotonicStartMs: number;
   /** The handlers of signals. A signal without one ends the process. */
   readonly signals = new EventEmitter();
   readonly write: NonNullable<Launch['output']>;
@@ -47,6 +48,7 @@ export class OsProcess extends SimProcess {
     this.write = output;
     this.chance = machine.chance.fork(`process ${pid}`);
     this.startedMs = machine.time.nowMs;
+    this.monotonicStartMs = this.clock.monotonicMs();
   }
 
   /** The wall clock of the machine. */

@@ -1,7 +1,7 @@
 // Reads every listing, version, snapshot and open upload once more, when the cluster should be readable.
 
 import type { Bucket } from './bucket.ts';
-import { listPage, listVersionPage, readObject, type Page, type Target } from './reads.ts';
+import { listPage, listVersionPage, readObject, type Target } from './reads.ts';
 import { Retries } from './retries.ts';
 import type { View } from './snapshot.ts';
 import { checkSnapshotList } from './snapshots.ts';
@@ -37,23 +37,9 @@ export class Audit {
       await this.#retries.until('ListParts', () => checkParts(world, upload));
   }
 
-  async #pages<Entry>(
-    what: string,
-    list: (after: string | undefined) => Promise<Page<Entry> | undefined>,
-  ): Promise<Entry[]> {
-    const entries: Entry[] = [];
-    let after: string | undefined;
-    do {
-      const page = await this.#retries.until(`listing ${what}`, () => list(after));
-      entries.push(...(page?.entries ?? []));
-      after = page?.next;
-    } while (after !== undefined);
-    return entries;
-  }
-
   async #listBucket(bucket: Bucket): Promise<void> {
     const world = this.#world;
-    const keys = await this.#pages(bucket.name, (after) => listVersionPage(world, bucket, { after }));
+    const keys = await this.#retries.pages(bucket.name, (after) => listVersionPage(world, bucket, { after }));
     for (const { key, objects, latest } of keys) {
       const place = { bucket, group: bucket.groupOf(key)!, key };
       for (const [id] of objects) this.#reads.push({ ...place, at: id === latest ? undefined : id });
@@ -61,14 +47,14 @@ export class Audit {
     // The listing of a bucket that has disappeared shows nothing, so the keys that must be there are asked for.
     const kept = bucket.isForgotten && keys.length === 0 ? [...bucket.groups.values()] : [];
     for (const group of kept) if (!group.isForgotten) this.#reads.push(world.placeIn(bucket, group));
-    await this.#pages(bucket.name, (after) => listPage(world, { bucket }, { after }));
+    await this.#retries.pages(bucket.name, (after) => listPage(world, { bucket }, { after }));
     await this.#retries.until(`watching ${bucket.name}`, () => poll(world, bucket, true));
   }
 
   async #listView(view: View): Promise<void> {
     const { bucket, snapshot, isFork } = view;
     if (!isFork && !snapshot.isDeleted.during(this.#world.fromNow()).includes(false)) return;
-    for (const key of await this.#pages(view.name, (after) =>
+    for (const key of await this.#retries.pages(view.name, (after) =>
       listPage(this.#world, { bucket, view }, { after }),
     )) {
       const group = bucket.groupOf(key);

@@ -42,6 +42,8 @@ export class KeyGroup {
   readonly feeds: readonly number[][];
   /** Violations that are reported unless the group is excused. */
   readonly problems: string[] = [];
+  /** Every change that was requested, whatever its outcome. */
+  readonly attempts: KeyEvent[] = [];
   /** The operator has reported one of its objects as lost. */
   isExcused = false;
   /** The metadata went back in time, so the history has ended. */
@@ -75,6 +77,7 @@ export class KeyGroup {
   attempt(change: Change, { beganAt, by }: Omit<Span, 'endedAt'>): Attempt {
     const pending = { action: change, beganAt, endedAt: Infinity, by };
     if (change.kind === 'write') this.#offeredSizes.add(change.size);
+    this.attempts.push(pending);
     this.#add(pending);
     const settle = (action: Change, span: Span): void => {
       if (this.isForgotten) return;

@@ -52,7 +52,7 @@ export interface Write extends Properties {
   /** The condition: the size that the current object must have. */
   readonly over?: number | undefined;
   /** An `upload` is a PutObject whose shards are enough to restore it. */
-  readonly how?: 'append' | 'restore' | 'upload';
+  readonly how?: 'append' | 'multipart' | 'restore' | 'upload';
 }
 
 export type Change = { readonly key: string; readonly isRefused?: true } & (

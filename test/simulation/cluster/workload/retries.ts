@@ -2,6 +2,7 @@
 
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import type { KeyGroup } from './key-group.ts';
+import type { Page } from './reads.ts';
 import type { World } from './world.ts';
 
 const RETRY_MS = 1_000;
@@ -15,6 +16,20 @@ export class Retries {
   constructor(world: World, limitMs: number) {
     this.#world = world;
     this.#leftMs = limitMs;
+  }
+
+  async pages<Entry>(
+    what: string,
+    list: (after: string | undefined) => Promise<Page<Entry> | undefined>,
+  ): Promise<Entry[]> {
+    const entries: Entry[] = [];
+    let after: string | undefined;
+    do {
+      const page = await this.until(`listing ${what}`, () => list(after));
+      entries.push(...(page?.entries ?? []));
+      after = page?.next;
+    } while (after !== undefined);
+    return entries;
   }
 
   /** Returns the first result that is neither undefined nor false, or reports that there was none. */

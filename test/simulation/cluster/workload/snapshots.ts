@@ -13,7 +13,7 @@ import type { Place, World } from './world.ts';
 const HELD_MAX = 5;
 const FORKS_MAX = 2;
 /** A lock outlasts the run. */
-const LOCK_MS = 30 * 24 * 3_600_000;
+const LOCK_MS = 300 * 24 * 3_600_000;
 
 function heldSnapshots(world: World): Snapshot[] {
   const now = world.fromNow();

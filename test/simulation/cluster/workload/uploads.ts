@@ -109,7 +109,15 @@ export async function complete(world: World, upload: Upload): Promise<boolean> {
   const answer = await perform(world, upload, {
     name: 'CompleteMultipartUpload',
     request: { UploadId: upload.id, MultipartUpload: { Parts }, ...condition },
-    change: { kind: 'write', key: upload.key, size: bytes.length, over, tags: '', class: upload.class },
+    change: {
+      kind: 'write',
+      how: 'multipart',
+      key: upload.key,
+      size: bytes.length,
+      over,
+      tags: '',
+      class: upload.class,
+    },
     disallowed: ['PreconditionFailed'],
     expects: ['NoSuchKey', 'NoSuchUpload'],
     idOf: writtenId,
@@ -117,8 +125,10 @@ export async function complete(world: World, upload: Upload): Promise<boolean> {
   upload.isEnding = answer.mayHaveApplied;
   judgeAbsence(world, upload, answer);
   seeAbsence(world, upload, answer);
-  if (answer.reply !== undefined) noteEtag(world, bytes.length, answer.reply.ETag, answer);
-  return upload.isEnding;
+  if (answer.reply === undefined) return upload.isEnding;
+  noteEtag(world, bytes.length, answer.reply.ETag, answer);
+  upload.completion = { Parts, endedAt: answer.endedAt };
+  return true;
 }
 
 export async function completeMultipartUpload(world: World, bucket: Bucket): Promise<void> {

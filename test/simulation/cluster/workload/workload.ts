@@ -11,10 +11,10 @@ import { addBucket } from './buckets.ts';
 import { Caller } from './caller.ts';
 import { Cleanup } from './cleanup.ts';
 import { Connections, type ConnectionOptions } from './connections.ts';
+import { DatedItems } from './dated-items.ts';
 import { EXAMPLE_ACCOUNT, exampleModel, type Examples } from './examples.ts';
-import type { KeyGroup } from './key-group.ts';
-import { checkLastUploads, lastUploadsOf, type LastUpload } from './last-uploads.ts';
 import { BURSTS, MODELS, type OperationModel } from './models.ts';
+import { RecoveryCheck } from './recovery-check.ts';
 import { World } from './world.ts';
 
 /** After so many calls, the clients wait longer between two rounds. */
@@ -43,6 +43,8 @@ export async function startWorkload(options: WorkloadOptions): Promise<Workload>
 }
 
 export class Workload {
+  readonly dated: DatedItems;
+  readonly recovery: RecoveryCheck;
   readonly #world: World;
   readonly #connections: Connections;
   readonly #models: readonly OperationModel[];
@@ -53,7 +55,6 @@ export class Workload {
   readonly #creating = new Set<BucketKind>();
   readonly #shares: World['shares'];
   #burst = { models: [] as readonly OperationModel[], roundsLeft: 0 };
-  #lastUploads: LastUpload[] = [];
   #nextRound: NodeJS.Timeout | undefined;
 
   constructor(options: WorkloadOptions, connections: Connections) {
@@ -64,6 +65,8 @@ export class Workload {
     const caller = new Caller(connections, chance.fork('calls'), note);
     caller.onSelfCopy = options.onSelfCopy;
     this.#world = new World(requests, caller, classes);
+    this.dated = new DatedItems(this.#world);
+    this.recovery = new RecoveryCheck(this.#world);
     const all = [
       ...Object.values(MODELS).flat(),
       ...(examples === undefined ? [] : [exampleModel(examples)]),
@@ -140,13 +143,12 @@ export class Workload {
   async readAll(timeoutMs = TIMEOUT_MS): Promise<void> {
     await this.pause();
     await new Audit(this.#world, timeoutMs).run();
-    await checkLastUploads(this.#world, this.#lastUploads.splice(0), timeoutMs);
   }
 
   /** Pauses, ends the history, and deletes all that no lock protects. Returns the number of things left. */
   async deleteAll(timeoutMs = TIMEOUT_MS): Promise<number> {
     await this.pause();
-    this.forgetSince(-Infinity);
+    this.#world.endHistories(-Infinity, () => false);
     return new Cleanup(this.#world, timeoutMs).run();
   }
 
@@ -162,34 +164,12 @@ export class Workload {
   excuse({ lostObjects }: { readonly lostObjects: readonly { bucket: string; key: string }[] }): void {
     const { buckets, views } = this.#world;
     for (const { bucket: name, key } of lostObjects) {
+      this.dated.excuse(name);
       const bucket =
         buckets.find((one) => one.name === name) ?? views.find((one) => one.name === name)?.bucket;
       const group = bucket?.groupOf(key);
       if (group !== undefined) group.isExcused = true;
     }
-  }
-
-  /**
-   * The metadata has gone back to its state at `sinceMs` (as of Date.now), or was rebuilt from a backup of that
-   * time. Call it while the clients are paused, before they read the recovered cluster. The history so far is
-   * still checked. Objects that were written once before that time must remain, and so must snapshots, forks
-   * and the last upload of a key. Other keys may show any content that was ever sent to them. The clients go
-   * on in new buckets.
-   */
-  forgetSince(sinceMs: number): void {
-    const world = this.#world;
-    const since = performance.now() - (Date.now() - sinceMs);
-    this.#lastUploads = lastUploadsOf(world, since);
-    for (const bucket of world.buckets) {
-      bucket.isForgotten = bucket.isWatchOver = true;
-      for (const group of bucket.groups.values()) group.isForgotten ||= !wasWrittenOnceBefore(group, since);
-    }
-    const isKept = ({ readyAt, isFork, snapshot }: World['views'][number]): boolean =>
-      readyAt < since && (isFork || !snapshot.mayBeGone(world.fromNow()));
-    world.views.splice(0, Infinity, ...world.views.filter(isKept));
-    for (const snapshot of world.snapshots) snapshot.mayVanish ||= snapshot.seenAt >= since;
-    world.schedules.clear();
-    world.kmsKeys.clear();
   }
 
   /** The violations so far, each with the history of its keys. */
@@ -222,9 +202,4 @@ export class Workload {
     let rest = this.#world.chance.fraction() * models.reduce((sum, { weight }) => sum + weight, 0);
     return models.find(({ weight }) => (rest -= weight) < 0) ?? models[0];
   }
-}
-
-/** A rebuild may bring back any object that was replaced or deleted, so only a single write is certain. */
-function wasWrittenOnceBefore({ changes }: KeyGroup, since: number): boolean {
-  return changes.length === 1 && changes[0].endedAt < since;
 }

@@ -32,6 +32,8 @@ export interface Upload extends Place {
   lastNumber: number;
   /** A completion or an abort has begun, and was not refused. */
   isEnding: boolean;
+  /** The acknowledged completion. */
+  completion?: { readonly Parts: { PartNumber: number; ETag: string }[]; readonly endedAt: number };
 }
 
 export interface Asking extends Sending {
@@ -164,7 +166,7 @@ export class World {
   }
 
   judgeRefusal(bucket: Bucket, answer: Answer, group?: KeyGroup): void {
-    if (answer.refusal === 'QuotaExceeded' && !bucket.mayHaveQuota(answer))
+    if (answer.refusal === 'QuotaExceeded' && !bucket.isForgotten && !bucket.mayHaveQuota(answer))
       this.report(answer, `${bucket.name} has no quota, but it is exceeded`);
     if (answer.refusal !== 'NoSuchBucket') return;
     if (bucket.isForgotten && group?.isForgotten !== false) return;
@@ -174,6 +176,24 @@ export class World {
 
   report({ by }: Pick<Span, 'by'>, problem: string, group?: KeyGroup): void {
     (group?.problems ?? this.violations).push(`${by}: ${problem}`);
+  }
+
+  /**
+   * The changes after `since` may be undone, so clients stop writing to the present buckets. Only the groups
+   * that `continues` selects, and earlier snapshots and forks, must still agree with their histories.
+   */
+  endHistories(since: number, continues: (group: KeyGroup) => boolean): void {
+    for (const bucket of this.buckets) {
+      bucket.isForgotten = bucket.isWatchOver = true;
+      for (const group of bucket.groups.values())
+        group.isForgotten ||= group.changes.length === 0 || !continues(group);
+    }
+    const isKept = ({ readyAt, isFork, snapshot }: View): boolean =>
+      readyAt < since && (isFork || !snapshot.mayBeGone(this.fromNow()));
+    this.views.splice(0, Infinity, ...this.views.filter(isKept));
+    for (const snapshot of this.snapshots) snapshot.mayVanish ||= snapshot.seenAt >= since;
+    this.schedules.clear();
+    this.kmsKeys.clear();
   }
 
   /** Everything that is wrong with the replies so far. */

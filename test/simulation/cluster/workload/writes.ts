@@ -102,7 +102,7 @@ export async function putAt(world: World, place: Place): Promise<void> {
   const body = chance.chance(0.03) ? contents.bytesOf(0) : contents.create(contents.drawLength());
   const { over, ...condition } = drawCondition(world, place);
   const { properties, members } = drawProperties(world, place.bucket);
-  const how = body.length > 0 && members.ServerSideEncryption === undefined ? 'upload' : undefined;
+  const how = body.length > 0 ? 'upload' : undefined;
   const answer = await perform(world, place, {
     name: 'PutObject',
     request: { ...members, ...condition },

@@ -194,7 +194,7 @@ export class MachineFiles implements DiskHost {
   }
 
   nowMs(): number {
-    return EPOCH_MS + this.time.nowMs;
+    return EPOCH_MS + this.time.nowMs + this.time.skippedMs;
   }
 
   noteChange(): number {

@@ -55,7 +55,7 @@ export const sleep = (delayMs: number): Promise<void> => new Promise((done) => s
 
 export function monotonicMs(): number {
   const process = runningProcess();
-  return process.clock.monotonicMs() - process.startedMs;
+  return process.clock.monotonicMs() - process.monotonicStartMs;
 }
 
 function timeoutSignal(delayMs: number): AbortSignal {

@@ -1,0 +1,121 @@
+// The requests of one case of dated-cases.ts. Its bucket has one key and one client, so it needs no history.
+
+import { createHash } from 'node:crypto';
+import type { OperationName, ReplyOf } from '../../../../src/contracts/operations.ts';
+import type { Answer } from './caller.ts';
+import { ABSENCES } from './reads.ts';
+import { ACCOUNTS, type Request, type World } from './world.ts';
+
+const [ACCOUNT] = ACCOUNTS;
+/** Each request goes to a node that is drawn anew. */
+const TRIES = 4;
+
+/** A request was refused, or its outcome is unknown. */
+export class FailedRequest extends Error {
+  readonly isRefusal: boolean;
+
+  constructor({ by, error, refusal }: Answer) {
+    super(`${by}: ${error?.code} ${error?.message}`);
+    this.isRefusal = refusal !== undefined;
+  }
+}
+
+interface Stored {
+  readonly body: Buffer;
+  readonly VersionId?: string | undefined;
+  readonly isLocked?: true;
+}
+
+export class CaseBucket {
+  readonly name: string;
+  readonly title: string;
+  readonly object: { readonly Bucket: string; readonly Key: string };
+  readonly otherClass: string;
+  readonly #world: World;
+
+  constructor(world: World, title: string) {
+    this.#world = world;
+    this.title = title;
+    this.name = world.newName('dated');
+    this.object = { Bucket: this.name, Key: 'a' };
+    this.otherClass = world.classes[0];
+  }
+
+  report(problem: string): void {
+    this.#world.report({ by: `${this.title} (${this.name})` }, problem);
+  }
+
+  async send<Name extends OperationName>(name: Name, request: object, body?: Buffer): Promise<ReplyOf<Name>> {
+    const answer = await this.#ask(name, request, body);
+    if (answer.reply === undefined) throw new FailedRequest(answer);
+    return answer.reply;
+  }
+
+  /** Sends a request that a lock may refuse to several nodes. */
+  async tryEverywhere(name: OperationName, request: object): Promise<void> {
+    for (let tries = 0; tries < TRIES; tries += 1) await this.#ask(name, request);
+  }
+
+  async kms(request: object): Promise<ReplyOf<'AdminKms'>['keys']> {
+    return (await this.send('AdminKms', { account: ACCOUNT, ...request })).keys;
+  }
+
+  /** Object Lock also enables versioning. */
+  async create({ hasLock, rule }: { readonly hasLock?: true; readonly rule?: object }): Promise<void> {
+    const Bucket = this.name;
+    await this.send('CreateBucket', { Bucket, ObjectLockEnabledForBucket: hasLock });
+    if (rule === undefined) return;
+    const Rules = [{ ID: 'rule', Status: 'Enabled', Filter: { Prefix: '' }, ...rule }];
+    await this.send('PutBucketLifecycleConfiguration', { Bucket, LifecycleConfiguration: { Rules } });
+  }
+
+  async put(members: object = {}): Promise<Stored> {
+    const body = this.#newBody();
+    const { VersionId } = await this.send('PutObject', { ...this.object, ...members }, body);
+    return { body, VersionId };
+  }
+
+  /** Opens an upload, and sends one part. */
+  async beginUpload(members: object = {}) {
+    const { UploadId } = await this.send('CreateMultipartUpload', { ...this.object, ...members });
+    const [upload, body] = [{ ...this.object, UploadId }, this.#newBody()];
+    const { ETag } = await this.send('UploadPart', { ...upload, PartNumber: 1 }, body);
+    const MultipartUpload = { Parts: [{ PartNumber: 1, ETag }] };
+    return {
+      body,
+      complete: () => this.send('CompleteMultipartUpload', { ...upload, MultipartUpload }),
+      isOpen: async () => (await this.#find('ListParts', upload))?.reply?.Parts?.length === 1,
+    };
+  }
+
+  /** Reads the version, and compares its bytes. */
+  async has({ body, VersionId, isLocked }: Stored): Promise<boolean> {
+    const answer = await this.#find('GetObject', { ...this.object, VersionId });
+    if (answer === undefined) return false;
+    if (answer.bytes?.equals(body) !== true) this.report('it has wrong bytes');
+    if (isLocked && answer.reply?.ObjectLockMode !== 'COMPLIANCE') this.report('it has lost its lock');
+    return true;
+  }
+
+  /** Undefined: it does not exist. */
+  async #find<Name extends OperationName>(name: Name, request: object) {
+    const answer = await this.#ask(name, request);
+    if ([...ABSENCES, 'NoSuchUpload', 'NoSuchBucket'].includes(answer.refusal ?? '')) return undefined;
+    if (answer.reply === undefined || answer.error !== undefined) throw new FailedRequest(answer);
+    return answer;
+  }
+
+  #ask<Name extends OperationName>(name: Name, request: object, body?: Buffer) {
+    const digest = body && { ContentMD5: createHash('md5').update(body).digest('base64') };
+    const account = name.startsWith('Admin') ? undefined : ACCOUNT;
+    return this.#world.ask(name, { ...request, ...digest } as Request<Name>, {
+      account,
+      body,
+      expects: 'any',
+    });
+  }
+
+  #newBody(): Buffer {
+    return this.#world.contents.create(this.#world.chance.integer(100, 9_000));
+  }
+}
