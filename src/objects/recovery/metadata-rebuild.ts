@@ -422,17 +422,22 @@ class MetadataRebuild {
     const current = this.#recordAt(objectSubject(bucketId, key), decodeObject);
     const archivedNull = this.#recordAt(nullSubject, decodeObject);
     const known = [current, archivedNull].filter((record) => record !== undefined);
-    const records = this.#fates.order.sorted(known, written, byAge);
+    const placed = this.#placedVersions(bucketId, key, written);
+    const others = written.filter((record) => !placed.has(record));
+    const records = this.#fates.order.sorted([...known, ...placed], others, byAge);
     const isVersioned = records.some(({ versionId }) => versionId !== undefined);
     const lastNull = records.findLast((record) => versionName(record) === NULL_VERSION);
     // Without versions every write is named `null`, and the last one counts.
-    const kept = records.filter((record) => versionName(record) !== NULL_VERSION || record === lastNull);
+    const last = new Map(records.map((record) => [record.versionId, record]));
+    const kept = records.filter(
+      (record) => record === (versionName(record) === NULL_VERSION ? lastNull : last.get(record.versionId)),
+    );
     this.#counts.replaced += records.length - kept.length;
     if (this.#replay?.hasKey(bucketId, key) !== true)
       this.#noteGuesses(bucketId, key, { known, written, kept });
     if (isVersioned && lastNull !== undefined && !known.includes(lastNull))
       await this.#filler.remove(nullSubject);
-    const versions = withAscendingIds(kept, new Set(written));
+    const versions = withAscendingIds(kept, new Set(others));
     const head = versions.pop();
     for (const record of versions) {
       if (record === archivedNull) continue;
@@ -443,6 +448,19 @@ class MetadataRebuild {
     if (head === undefined || head === current) return;
     await this.#filler.put(objectSubject(bucketId, key), encodeObject(this.#blobs.relocated(head)));
     this.#counts.objects += 1;
+  }
+
+  /** The writes that store an existing version again, which keeps its id and its place. */
+  #placedVersions(
+    bucketId: string,
+    key: string,
+    written: readonly ObjectRecord[],
+  ): ReadonlySet<ObjectRecord> {
+    const counts = new Map<string | undefined, number>();
+    for (const { versionId } of written) counts.set(versionId, (counts.get(versionId) ?? 0) + 1);
+    const exists = (id: string): boolean =>
+      counts.get(id) !== 1 || this.#plan.view.recordAt(versionSubject(bucketId, id, key)) !== undefined;
+    return new Set(written.filter(({ versionId }) => versionId !== undefined && exists(versionId)));
   }
 
   #noteGuesses(

@@ -10,6 +10,7 @@ import {
   composeVersionId,
   isLaterVersion,
   versionIdBytes,
+  versionIdTimeMs,
   writerOf,
   writeTimeMs,
   type NodeId,
@@ -98,8 +99,7 @@ export class WriteOrder {
     const writes = new Map(written.map((record) => [record, this.#writeOf(record)]));
     const overtakes = (one: T, other: T): boolean => {
       const [write, otherWrite] = [writes.get(one), writes.get(other)];
-      // An object without a version id cannot follow a version.
-      if (write === undefined || ('versionId' in other && !('versionId' in one))) return false;
+      if (write === undefined || !mayOvertake(one, other, write)) return false;
       if (!writes.has(other)) return this.isAfterSource(write) || this.#followsFutureRecord(write, other);
       if (otherWrite === undefined) return false;
       // An append inherits the date of its object if that is in the future.
@@ -168,6 +168,15 @@ export function withAscendingIds(
     const modified = previous.modified > record.modified ? previous.modified : record.modified;
     return (previous = { ...record, versionId: id, modified });
   });
+}
+
+/**
+ * Version ids keep their order, unless a wrong clock has put that of `other` ahead of the write of `one`.
+ * That write may store an old version again, for example under another encryption key.
+ */
+function mayOvertake(one: Written, other: Written, { write }: FoundEmbeddedRecord): boolean {
+  if (!('versionId' in other)) return true;
+  return 'versionId' in one && versionIdTimeMs(other.versionId) > writeTimeMs(write) + CLOCK_SLACK_MS;
 }
 
 /** Whether the write is dated before the creation of its own stream. */

@@ -194,3 +194,28 @@ test('an append that has inherited a future date does not outrank a later upload
   await rebuild([named('log', first)]);
   expect(etagOf('log')).toBe(last.etag);
 });
+
+test.each([
+  ['noncurrent', 0, -1_000],
+  ['noncurrent, below one that is dated ahead,', 0, YEAR],
+  ['current', 1, -1_000],
+])(
+  'a version that is %s keeps its id and its place when it is encrypted again',
+  async (_, which, secondMs) => {
+    const versions = [AT - 2_000, AT + secondMs].map((timeMs) =>
+      stored('key', timeMs, {
+        position: BEFORE,
+        versionId: composeVersionId(timeMs, Buffer.alloc(16), undefined),
+      }),
+    );
+    const archived = versions.map(({ versionId }) => versionSubject('b1', versionId, 'key'));
+    const records = [[archived[0], encodeObject(versions[0])], named('key', versions[1])];
+    const { versionId, modified } = versions[which];
+    versions[which] = stored('key', AT + 1_000, { position: AFTER, versionId, modified });
+    await rebuild(records);
+    expect([archived[0], objectSubject('b1', 'key'), archived[1]].map(recordOf)).toEqual([
+      ...versions,
+      undefined,
+    ]);
+  },
+);
