@@ -63,6 +63,7 @@ export async function completeView(
     });
     if (report !== undefined) await plan.publish(report);
     if (!isChanged) return report;
+    await systemFiles.syncDirectory(made);
     await moveAside(directory.view, clock);
     await rename(made, directory.view);
     await systemFiles.syncDirectory(directory.metadata);

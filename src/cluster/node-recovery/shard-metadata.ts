@@ -187,7 +187,9 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
     if (plan.applies) {
       // It may hold a damaged view, or one of a later version, with records that exist nowhere else.
       if (existsSync(directory.view)) await moveAside(directory.view, systemClock);
+      await systemFiles.syncDirectory(made);
       await rename(made, directory.view);
+      await systemFiles.syncDirectory(directory.metadata);
       await markForRestoring(directory);
     }
     return { ...gathered, ...report, keyless, refusedCopies: [] };
