@@ -49,8 +49,10 @@ export async function reviewView(
   return { ...chosen, isOfHeldDisk };
 }
 
-function isAt(view: FoundView | undefined, { stream, applied }: MirrorSummary): boolean {
-  return view?.stream === stream && view.applied === applied;
+/** A stream that went back uses a position twice, but stores the two changes at different times. */
+function isAt(view: FoundView | undefined, { stream, applied, appliedMs }: MirrorSummary): boolean {
+  if (view?.stream !== stream || view.applied !== applied) return false;
+  return appliedMs === undefined || view.appliedMs === undefined || view.appliedMs === appliedMs;
 }
 
 function chooseLocally(
@@ -125,11 +127,20 @@ async function bestMirror(
     found.push(
       `a metadata mirror on disk ${id} up to change ${mirror.applied} of the stream of ${mirror.stream}${flawsOf(mirror, descriptions)}`,
     );
-    const isHeld = descriptions.some(({ disk, held }) => disk === id && held !== undefined);
+    const description = descriptions.find(({ disk }) => disk === id);
     if (best === undefined || isBetter(mirror, best, runtime.clock.nowMs()))
-      best = { ...mirror, path, isHeld };
+      best = { ...withDescription(mirror, description), path };
   }
   return best;
+}
+
+function withDescription(
+  mirror: MirrorSummary,
+  description: ReviewedDisks['descriptions'][number] | undefined,
+): Omit<FoundMirror, 'path'> {
+  const { position, positionMs: appliedMs, held } = description ?? {};
+  const isDated = position === mirror.applied && appliedMs !== undefined;
+  return { ...(isDated && { appliedMs }), ...mirror, isHeld: held !== undefined };
 }
 
 function flawsOf(mirror: MirrorSummary, descriptions: ReviewedDisks['descriptions']): string {

@@ -21,6 +21,7 @@ export interface RecoverOptions {
 export interface FoundView {
   readonly stream: string;
   readonly applied: number;
+  readonly appliedMs?: number | undefined;
   readonly fence: string;
   /** The stream that its stream was restored from. */
   readonly continues?: string | undefined;

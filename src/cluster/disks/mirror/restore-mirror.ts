@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { removeView, type ViewDirectoryOptions } from '../../../metadata/view/view-directory.ts';
+import type { TailMessage } from '../../../net/bus/jetstream/stream-session.ts';
 import { View } from '../../../metadata/view/view.ts';
 import { systemFiles, type Files, type OpenFile } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
@@ -16,6 +17,8 @@ export interface MirrorSummary {
   readonly stream: string;
   /** The last change that the mirror includes. */
   readonly applied: number;
+  /** When the stream stored that change. Absent if only the image has it. */
+  readonly appliedMs?: number;
   /** When that change was written to it, in milliseconds since 1970. */
   readonly writtenMs: number;
   /** The length of an incomplete or damaged end. A power loss leaves at most one frame there. */
@@ -87,16 +90,17 @@ async function forEachFrame(
 }
 
 async function scan(source: Source): Promise<{ head: MirrorHead; summary: MirrorSummary }> {
-  const seen: { head?: MirrorHead } = {};
+  const seen: { head?: MirrorHead; last?: TailMessage | undefined } = {};
   const totals = { imageBytes: 0, applied: 0, writtenMs: 0, endsAt: 0 };
   const bytes = await forEachFrame(source, (frame) => {
     totals.endsAt = frame.endsAt;
     if (frame.kind === 'head') seen.head = frame.head;
     else if (frame.kind === 'image') totals.imageBytes += frame.bytes.length;
     else [totals.applied, totals.writtenMs] = [frame.batch.applied, frame.writtenMs];
+    if (frame.kind === 'changes') seen.last = frame.batch.messages.at(-1) ?? seen.last;
     return undefined;
   });
-  const { head } = seen;
+  const { head, last } = seen;
   if (head?.bytes !== totals.imageBytes) throw unusable(source, `it is damaged at byte ${totals.endsAt}`);
   const summary = {
     stream: head.stream,
@@ -104,7 +108,8 @@ async function scan(source: Source): Promise<{ head: MirrorHead; summary: Mirror
     writtenMs: Math.max(head.writtenMs, totals.writtenMs),
     unreadBytes: bytes - totals.endsAt,
   };
-  return { head, summary };
+  const appliedMs = last?.sequence === summary.applied ? last.storedMs : undefined;
+  return { head, summary: appliedMs === undefined ? summary : { ...summary, appliedMs } };
 }
 
 async function copyImage(source: Source, target: OpenFile): Promise<void> {

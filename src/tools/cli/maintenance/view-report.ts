@@ -16,6 +16,8 @@ export interface ViewReport {
   readonly stream: string;
   /** The last change of that stream in the view. Restore from the node with the highest value. */
   readonly applied: number;
+  /** When the stream stored that change. */
+  readonly appliedMs?: number | undefined;
   /** Why the node does not trust the current stream; empty if it does. */
   readonly fence: string;
   /** The stream that its stream was restored from. */
@@ -43,6 +45,7 @@ export async function inspectView(directory: string, node: NodeId): Promise<View
     return {
       stream,
       applied: position.applied,
+      appliedMs: view.appliedMs,
       fence,
       ...predecessorOf(view),
       records: damage === undefined ? countRecords(view) : {},
