@@ -14,7 +14,7 @@ export const VERSION_4 = 4;
 /** Releases 0.4.0 and 0.5.0 refuse such a cluster, so nodes may write what those would misread. */
 export const VERSION_5 = 5;
 
-/** The highest version that this release supports. It gives that version to the clusters that it finalizes. */
+/** The highest version that this release supports, and gives to the clusters that it finalizes. */
 export const CLUSTER_VERSION: number = VERSION_5;
 
 /**

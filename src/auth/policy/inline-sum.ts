@@ -52,7 +52,7 @@ function evaluatedStatements(policies: Policies): readonly Json[] {
   return statements.length === 0 ? [NO_STATEMENT] : statements;
 }
 
-/** An Allow with another condition, a variable or an exclusion has no simple opposite, so it exempts nothing. */
+/** An Allow with another condition, a variable or an exclusion has no simple opposite, and is left out. */
 function resourcesByAction(statements: readonly Json[]): ReadonlyMap<string, string[]> {
   const allowed = new Map<string, string[]>();
   for (const { Effect, Action, Resource, Condition = {} } of statements) {

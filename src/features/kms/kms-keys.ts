@@ -102,7 +102,7 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
     const record = this.#parts.keys.get(keyIdOf(arn));
     if (!lacksGeneration(record, generation)) return this.#secret(this.#usable(record, arn), generation);
     const remedy =
-      silent.length > 0 ? 'A node that does not answer may have a copy.' : 'Upload the object anew.';
+      silent.length > 0 ? 'A node that does not answer may have a copy.' : 'The object cannot be decrypted.';
     throw new S3Error(
       'KMS.NotFoundException',
       `Secret ${generation} of key '${arn}' was lost with the metadata. ${remedy}`,

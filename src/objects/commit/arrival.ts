@@ -1,7 +1,7 @@
 // Decides how a record stores that its version arrived later than its date says.
 //
-// Lifecycle rules count from `arrived`, but release 0.4.0 and earlier ones read only `modified`. Before cluster
-// version 5, the arrival therefore replaces that date wherever such a node could delete another version early.
+// Lifecycle rules count from `arrived`, but releases up to 0.4.0 read only `modified`. Before cluster
+// version 5, the arrival replaces that date wherever such a node could delete another version early.
 
 import { VERSION_5 } from '../../contracts/cluster-version.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';

@@ -15,7 +15,7 @@ function isSameKey(one: KmsKeyRecord, other: KmsKeyRecord): boolean {
   return one.id === other.id && one.created === other.created;
 }
 
-/** Whether `later` has every secret of `key`. A rotation wraps the secrets of a Vault key anew. */
+/** Whether `later` has every secret of `key`. A rotation wraps the secrets of a Vault key again. */
 export function hasSecretsOf(later: KmsKeyRecord, key: KmsKeyRecord): boolean {
   if (!isSameKey(later, key) || (later.state === 'deleted') !== (key.state === 'deleted')) return false;
   if (key.guard !== undefined && later.secrets.length > key.secrets.length) return true;
