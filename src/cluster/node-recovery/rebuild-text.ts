@@ -97,7 +97,7 @@ function describeReplayed({ isOutdated, changes, uncommitted }: ReplayReport): r
 }
 
 const REOPENED =
-  'keys have an open multipart upload that may have been a complete object; `predastore recovery complete` or --complete-uploads restores it';
+  'keys have an open multipart upload that may have been a complete object. Run `predastore recovery complete` after the start, or add --complete-uploads';
 const NAMES_SHOWN = 20;
 
 function describeCopied(copied: BackupRestoreReport): readonly string[] {

@@ -85,7 +85,7 @@ async function unreferencedWrites(parts: Parts): Promise<NamedKeys> {
     for (const key of keys) {
       const isRepeated = key.writeId === last?.writeId;
       last = key;
-      if (isRepeated || isNew(key.writeId) || metadata.blobs.stateOf(key.writeId) !== 'unknown') continue;
+      if (isRepeated || isNew(key.writeId) || !metadata.blobs.isUnreferenced(key.writeId)) continue;
       writes += 1;
       if (names.size < NAMES_MAX && writes <= RECORD_READS_MAX) names.add(await nameOf(parts, key));
     }

@@ -101,8 +101,9 @@ function withReleases({ recovery }: FeatureContext, table: OperationTable): Oper
       return table.AdminMaintenance(call);
     },
     AdminErasure: async (call) => {
+      const reply = await table.AdminErasure(call);
       if (call.parameters['action'] === 'resume') await recovery.resumeMoves();
-      return table.AdminErasure(call);
+      return reply;
     },
   };
 }

@@ -4,10 +4,10 @@
 // they hold no disk and no later recovery restores them. Their shards stay until `releaseDismissed`.
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import { writeIdBytes } from '../../base/core/ids.ts';
+import { writeIdBytes, type WriteId } from '../../base/core/ids.ts';
 import type { ViewEdit } from '../rows/view-store.ts';
 import type { ViewTables } from '../rows/view-tables.ts';
-import { queuedBlob, queueKey, queueRow, referenceIn } from './blob-references.ts';
+import { queuedBlob, queueKey, queueRow, readReference, referenceIn } from './blob-references.ts';
 
 const NEVER_MS = Number.MAX_SAFE_INTEGER;
 /** No reader uses these blobs, so they need no grace period of their own. */
@@ -37,6 +37,11 @@ export async function dismissWrites(view: QueueView, blobs: Iterable<BlobRecord>
   const waiting: BlobRecord[] = [];
   for (const blob of blobs) if (waiting.push(blob) === BATCH_ROWS) await store(waiting.splice(0));
   if (waiting.length > 0) await store(waiting);
+}
+
+export function isDismissed({ references }: ViewTables, write: WriteId): boolean {
+  const { queued } = readReference(references, write);
+  return queued !== undefined && queued.compare(queueKey(NEVER_MS, 0, 0)) >= 0;
 }
 
 /** Lets the reclaimer delete the shards of all dismissed writes. */

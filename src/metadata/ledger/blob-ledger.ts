@@ -24,7 +24,7 @@ import type { TableParts } from '../tables/table-parts.ts';
 import { holderAt, holderPage, type BlobHolder, type HolderPage, type HolderQuery } from './blob-holders.ts';
 import { BlobReplacement, type Replacement, type ReplacementOutcome } from './blob-replacement.ts';
 import { recordAt, recordsAt, scanRecords, type ScannedRecord } from '../blobs/record-scan.ts';
-import { releaseDismissed } from '../blobs/dismissed-writes.ts';
+import { isDismissed, releaseDismissed } from '../blobs/dismissed-writes.ts';
 import { ViewBlobs } from '../blobs/view-blobs.ts';
 import { withBlobs } from '../records/record-codec.ts';
 
@@ -95,6 +95,14 @@ export class BlobLedger extends ViewBlobs {
   async replace(replacements: readonly Replacement[], stopping: AbortSignal): Promise<ReplacementOutcome> {
     const holdings = await runInSlices(this.holdings(replacements.map(({ replaces }) => replaces)));
     return new BlobReplacement(this.#parts, replacements).run([...holdings.keys()], stopping);
+  }
+
+  /** Whether only the orphan collector decides about the shards of this write. */
+  isUnreferenced(write: WriteId): boolean {
+    const state = this.stateOf(write);
+    return state === 'queued'
+      ? this.#parts.view.read((tables) => isDismissed(tables, write))
+      : state === 'unknown';
   }
 
   /** Lets the reclaimer delete the shards that a recovery has dismissed (dismissed-writes.ts). */

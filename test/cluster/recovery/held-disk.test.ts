@@ -80,6 +80,9 @@ async function recoverAsPrinted({ run }) {
 
 test('a disk that is ahead of the restored data directory is held until the operator accepts the loss', async () => {
   await forget('given up');
+  expect((await machine.predastore('recovery', 'status')).stdout).toMatch(
+    /is provisional.*disk 2 is held.*bucket\/given up/s,
+  );
   await machine.predastore('orphans', 'start');
   await until(async () => (await machine.predastore('orphans')).stdout.includes('disk 2 is held'), WAIT_MS);
   expect((await machine.predastore('status')).stdout).toContain('bucket/given%20up');
