@@ -78,6 +78,9 @@ export async function compareClocks(parts: PeerClocksParts): Promise<Comparison 
   );
   const wallOriginMs = sentMs - beganMs;
   if (Math.abs(clock.nowMs() - clock.monotonicMs() - wallOriginMs) >= JUMP_MS_MIN) return undefined;
+  // A gateway has no vote, except as the second clock beside a single storage machine.
+  if (ownHost === undefined && machines === 1)
+    byHost.set('', { clockMs: 0, provenMs: -sentMs, isSteady: false });
   const readings = [...byHost.values()];
   return { wallOriginMs, readings, agreedMs: agreedOf(readings, machines) };
 }

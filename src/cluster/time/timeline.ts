@@ -153,7 +153,7 @@ export class Timeline implements TrustedTime {
       return this.#read();
     }
     if (jumpMs > 0) this.#open(Math.floor(wallMs), jumpMs, monotonicMs < this.#startingUntilMs);
-    else this.#behindMs = -jumpMs > gapsMs + CLOCK_DIFFERENCE_MAX_MS ? -jumpMs : this.#close(-jumpMs);
+    else this.#behindMs = -jumpMs > gapsMs + SET_BACK_MS_MAX ? -jumpMs : this.#close(-jumpMs);
     return wallMs;
   }
 

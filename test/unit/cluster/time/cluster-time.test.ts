@@ -29,8 +29,11 @@ async function site(...hosts) {
           subscribe: (_subject, { onMessage }) => Object.assign(node, { onMessage, unsubscribe: () => {} }),
         },
         self: node.id,
-        nodes: () => nodes,
-        file: { read: async () => node.saved, write: async (saved) => void (node.saved = saved) },
+        nodes: () => nodes.filter(({ host }) => host !== 'gateway'),
+        file:
+          node.host === 'gateway'
+            ? undefined
+            : { read: async () => node.saved, write: async (saved) => void (node.saved = saved) },
         clock: {
           nowMs: () => real.nowMs() + node.errorMs,
           monotonicMs: () => real.nowMs() - bootMs,
@@ -127,6 +130,21 @@ describe('a single machine', () => {
     node.errorMs = -400 * DAY_MS;
     await compare();
     expect([node.days(), node.time.hold]).toEqual([[-400, -400], undefined]);
+  });
+
+  test('forgets a jump whose correction also removes an earlier error of some hours', async () => {
+    const { node } = await site('a');
+    await node.restart({ errorMs: 400 * DAY_MS });
+    node.errorMs = -0.25 * DAY_MS;
+    expect([node.days(), node.time.hold]).toEqual([[-0.25, -0.25], undefined]);
+  });
+
+  test('ends the wrong start time of its gateway once their clocks agree', async () => {
+    const { node, compare } = await site('gateway', 'a');
+    await node.restart({ errorMs: 400 * DAY_MS });
+    node.errorMs = 0;
+    await compare();
+    expect(node.days()).toEqual([0, 0]);
   });
 
   test('follows a correction by a time zone, but not a series of them', async () => {
