@@ -42,6 +42,7 @@ test('a recovery takes the secrets from their copies, and an object without one 
     60_000,
   );
   expect((await machine.predastore('lost', 'list')).stdout).toMatch(/^lost +secrets "keyless"/);
+  expect((await machine.predastore('recovery', 'status')).stdout).toContain('keyless');
   await machine.json('lost', 'discard', '--all', '--yes');
   await machine.json('status', '--wait');
   expect(await get('kept')).toBe('kept');

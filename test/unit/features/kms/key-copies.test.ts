@@ -170,3 +170,8 @@ test('an object without its secret is lost once every node has answered', async 
   expect((await encrypt()).kms).toEqual(object.kms);
   expect(await fault()).toEqual({ kind: 'lost', waitingFor: [] });
 });
+
+test('the sample of a key file is readable', async () => {
+  const { keys } = await readKeyFile('test/golden/upgrade/kms-keys-v1.copy');
+  expect(keys).toMatchObject([{ account, alias: 'sample', secrets: ['c2FtcGxl'] }]);
+});

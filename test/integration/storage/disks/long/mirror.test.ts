@@ -282,3 +282,13 @@ test('a stop does not wait for a disk that hangs', async () => {
   await expect(one.carried.stop()).resolves.toBeUndefined();
   release();
 }, 30_000);
+
+test('a caller can wait until the mirrors have a change', async () => {
+  await one.start(2);
+  await one.untilMirrors('current');
+  await one.plane.objects.put({ bucketId: 'id-b', key: 'k' }, someObject(), 'any');
+  await one.plane.blobs.catchUp();
+  const { localSequence } = one.plane;
+  await one.carried.mirrors.untilSynced();
+  expect((await inspectMirror(one.node.path(2), CLUSTER_KEY)).applied).toBeGreaterThanOrEqual(localSequence);
+});
