@@ -15,7 +15,7 @@ export const VERSION_4 = 4;
 export const VERSION_5 = 5;
 
 /** The highest version that this release supports, and gives to the clusters that it finalizes. */
-export const CLUSTER_VERSION: number = VERSION_5;
+export const CLUSTER_VERSION = 5;
 
 /**
  * What a node of version 3 announces in its member record. 4a6b62f turns a feature off while a member lacks

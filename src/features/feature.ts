@@ -19,6 +19,7 @@ import type { Restorer } from '../objects/restore/restorer.ts';
 import type { OperationTable, ServiceParts } from '../s3/service/handler.ts';
 import type { ServedCertificate } from '../net/pki/served-certificate.ts';
 import type { ExtraListener } from '../s3/endpoint/listeners.ts';
+import type { KeyDisk } from '../storage/disks/disk-key-files.ts';
 import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
 import type { StatusCache } from '../cluster/health/status-cache.ts';
 import type { ClusterTime } from '../cluster/time/cluster-time.ts';
@@ -45,6 +46,7 @@ export interface MetadataContext extends BusContext {
   readonly metadata: MetadataPlane;
   readonly directory: DataDirectory;
   readonly outdatedMirrors: () => readonly string[];
+  readonly keyDisks: () => readonly KeyDisk[];
   readonly untilMirrored: () => Promise<void>;
   /** Derive secrets from it at once, because the node zeroes it after the start. */
   readonly clusterKey: Uint8Array;

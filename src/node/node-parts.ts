@@ -177,13 +177,14 @@ export class NodeParts {
     await services.time.refresh();
     const storage = await this.#startStorage(base);
     const storageParts = { ...storage, ...(await this.#startRecoveryState(services, storage)) };
-    const { outdatedMirrors, untilMirrored } = storageParts.disks;
+    const { outdatedMirrors, untilMirrored, keyDisks } = storageParts.disks;
     const opened = {
       metadata,
       clusterKey: keys.clusterKey,
       directory: this.#directory,
       outdatedMirrors,
       untilMirrored,
+      keyDisks,
     };
     await services.features.start('metadata', opened);
     const joins = {

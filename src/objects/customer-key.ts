@@ -160,6 +160,8 @@ export function unlock(
 export interface KmsSecrets {
   /** Throws an S3Error for a key that is disabled or gone, or whose guard does not answer in time. */
   secretOf(use: KmsUse): CustomerKey | Promise<CustomerKey>;
+  /** Further secrets of that number. After a recovery, a new secret may have taken the place of one. */
+  displacedSecretsOf?(use: KmsUse): Promise<readonly CustomerKey[]>;
 }
 
 /** The keys and permissions that a request supplies to decrypt an object. */
@@ -178,7 +180,12 @@ export function unlockObject(
   if (kms === undefined) return unlock(kept, shown.customerKey);
   if (shown.customerKey !== undefined) return { kind: 'key-unneeded' };
   if (shown.permitKms === undefined) return { kind: 'key-wrong' };
-  return shown.permitKms(kms).then(async () => unlockOnce(kept, await secrets.secretOf(kms)));
+  return shown.permitKms(kms).then(async () => {
+    const cipher = unlockOnce(kept, await secrets.secretOf(kms));
+    if (!isKeyRefusal(cipher)) return cipher;
+    const others = (await secrets.displacedSecretsOf?.(kms)) ?? [];
+    return others.map((secret) => unlock(kept, secret)).find((one) => !isKeyRefusal(one)) ?? cipher;
+  });
 }
 
 /**

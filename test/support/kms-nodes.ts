@@ -44,7 +44,10 @@ export function kmsNodes(vault = undefined, clock = new TestClock()) {
     buckets: () => [],
     cipher,
     vault,
-    copies: { requireDurable: async () => {}, restore: async () => ({ silent: [], isPostponed: false }) },
+    copies: {
+      requireDurable: async () => {},
+      restore: async () => ({ copies: [], silent: [], isPostponed: false }),
+    },
     erasure: { refresh: async () => {}, reportOn: () => ({ pending: [], other_nats_servers: false }) },
     region: 'here',
     clock: {

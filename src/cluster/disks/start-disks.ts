@@ -35,6 +35,7 @@ import { cpuUtilization, memoryLimitBytes } from '../../base/platform/process-us
 import type { ShardStore } from '../../storage/segments/shard-store.ts';
 import { usesAllDisks } from '../../storage/placement/blob-layout.ts';
 import type { Pool } from '../../storage/placement/pool.ts';
+import type { KeyDisk } from '../../storage/disks/disk-key-files.ts';
 import { highestParity } from '../../storage/placement/wanted-layout.ts';
 
 /** Of the memory: an image that was just imported is read from there. */
@@ -63,6 +64,8 @@ export interface RunningDisks {
   readonly held: DiskMetadata['histories'];
   readonly scrubMirrors: DiskMetadata['mirrors']['scrub'];
   readonly outdatedMirrors: () => readonly string[];
+  /** The disks outside the data directory. */
+  readonly keyDisks: () => readonly KeyDisk[];
   readonly untilMirrored: () => Promise<void>;
   readonly pausesReclaim: () => boolean;
   /** Whether the ring has the last change of the disks. */
@@ -134,8 +137,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     spaceOf: ({ kind }) => kindSpace(disks, kind),
     held: histories,
     scrubMirrors: (signal) => mirrors.scrub(signal),
-    outdatedMirrors: () => mirrors.outdated(),
-    untilMirrored: () => mirrors.untilSynced(),
+    ...placesOfKeys(disks, mirrors),
     pausesReclaim: () => mirrors.pausesReclaim,
     arePublished: () => plan.weights.isPublished,
     answer: (request) => admin.answer(request),
@@ -200,4 +202,16 @@ function startCarriedMetadata(plan: DisksPlan, disks: NodeDisks, runtime: Runtim
     { node: disks, metadata, clusterKey: keys.clusterKey, cluster, scannedDisks },
     runtime,
   );
+}
+
+function placesOfKeys(
+  disks: NodeDisks,
+  mirrors: DiskMetadata['mirrors'],
+): Pick<RunningDisks, 'keyDisks' | 'outdatedMirrors' | 'untilMirrored'> {
+  return {
+    keyDisks: () =>
+      disks.all.filter(({ entry, path }) => entry.isSeparate || path !== disks.directory.segments),
+    outdatedMirrors: () => mirrors.outdated(),
+    untilMirrored: () => mirrors.untilSynced(),
+  };
 }

@@ -60,7 +60,7 @@ function describeShards(report: Omit<ShardMetadataReport, 'refusedCopies'>): rea
       [report.lost, 'keys have a later write that cannot be restored'],
       [
         report.keyless ?? { count: 0, names: [] },
-        'of these objects are lost, unless another machine has a copy of their KMS secret: see `predastore lost list` after the start',
+        'of these objects are lost, unless another machine or disk has a copy of their KMS secret: see `predastore lost list` after the start',
       ],
       [
         report.incomplete,

@@ -15,7 +15,7 @@ import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, KEY_BUCKETS_MAX } from '../../base/core/limits.ts';
 import { withDeletionCancelled } from '../../metadata/tables/key-tables.ts';
-import type { NodeId } from '../../base/core/ids.ts';
+import { getOrCreate } from '../../base/core/maps.ts';
 import { keyIdOf } from '../../metadata/view/key-use.ts';
 import { isKeyRefusal, unlock, type CustomerKey, type KmsSecrets } from '../../objects/customer-key.ts';
 import type { Encryption, SecretSource } from '../../objects/maintenance/lost/missing-secrets.ts';
@@ -24,7 +24,7 @@ import type { Random } from '../../base/platform/random.ts';
 import { supervise, Task } from '../../base/platform/task.ts';
 import { requestedKmsKey } from '../../s3/service/encryption/rules.ts';
 import type { ChosenKey, KeyService } from '../../s3/service/handler.ts';
-import type { KeyCopies } from './copies/key-copies.ts';
+import type { KeyCopies, Restoration } from './copies/key-copies.ts';
 import type { KeyErasure } from './erasure/key-erasure.ts';
 import { KeyDeletion, type KeyDeletionParts } from './key-deletion.ts';
 import { VaultSecrets, type VaultSecretsParts } from './vault-secrets.ts';
@@ -64,6 +64,8 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
   readonly #parts: KmsKeysParts;
   /** By wrapped secret. Unwrapping costs as much as a small read. */
   readonly #unwrapped = new Map<string, CustomerKey>();
+  /** By ARN, so that concurrent reads ask the nodes once. */
+  readonly #restoring = new Map<string, Promise<Restoration>>();
   readonly #vault: VaultSecrets;
   readonly #deletion: KeyDeletion;
   #task: Task | undefined;
@@ -98,9 +100,12 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
   }
 
   async #restoredSecret(arn: string, generation: number): Promise<CustomerKey> {
-    const silent = await this.restoreKey(arn);
+    const { silent, copies } = await this.restoreKey(arn);
     const record = this.#parts.keys.get(keyIdOf(arn));
-    if (!lacksGeneration(record, generation)) return this.#secret(this.#usable(record, arn), generation);
+    if (record !== undefined) {
+      const holder = [this.#usable(record, arn), ...copies].find((key) => !lacksGeneration(key, generation));
+      if (holder !== undefined) return this.#secret(holder, generation);
+    }
     const remedy =
       silent.length > 0 ? 'A node that does not answer may have a copy.' : 'The object cannot be decrypted.';
     throw new S3Error(
@@ -109,18 +114,28 @@ export class KmsKeys implements KmsSecrets, KeyService, SecretSource {
     );
   }
 
-  async restoreKey(arn: string): Promise<readonly NodeId[]> {
-    return (await this.#parts.copies.restore(keyIdOf(arn))).silent;
+  async displacedSecretsOf({ key: arn, generation }: KmsUse): Promise<readonly CustomerKey[]> {
+    const holders = (await this.restoreKey(arn)).copies.filter((key) => !lacksGeneration(key, generation));
+    return Promise.all(holders.map(async (key) => this.#secret(key, generation)));
+  }
+
+  restoreKey(arn: string): Promise<Restoration> {
+    return getOrCreate(this.#restoring, arn, () =>
+      this.#parts.copies.restore(keyIdOf(arn)).finally(() => this.#restoring.delete(arn)),
+    );
   }
 
   /** A later secret may have taken the number of a lost one. That shows only without Vault. */
-  lacksSecretOf({ kms, customerKey }: Encryption): boolean {
+  lacksSecretOf({ kms, customerKey }: Encryption, copies: readonly KmsKeyRecord[]): boolean {
     if (kms === undefined) return false;
     const record = this.#parts.keys.get(keyIdOf(kms.key));
-    if (record === undefined || lacksGeneration(record, kms.generation)) return true;
-    if (record.state === 'deleted' || record.guard !== undefined) return false;
-    const secret = this.#unwrap(record, kms.generation);
-    return secret !== undefined && isKeyRefusal(unlock(customerKey, secret));
+    if (record === undefined) return true;
+    return [record, ...copies].every((key) => {
+      if (lacksGeneration(key, kms.generation)) return true;
+      if (key.state === 'deleted' || key.guard !== undefined) return false;
+      const secret = this.#unwrap(key, kms.generation);
+      return secret !== undefined && isKeyRefusal(unlock(customerKey, secret));
+    });
   }
 
   /** A new secret must not take the number of one that only the copies have. */

@@ -1,9 +1,12 @@
 // Starts the KMS keys, handles their admin operations, and reports the state of Vault.
 
 import { natsNodes, storageNodes } from '../../contracts/config/config.ts';
-import { KEY_COPIES_CAPABILITY } from '../../contracts/cluster-version.ts';
+import { KEY_COPIES_CAPABILITY, VERSION_5 } from '../../contracts/cluster-version.ts';
 import { KeyFiles } from '../../objects/recovery/key-files.ts';
 import { highestParity } from '../../storage/placement/wanted-layout.ts';
+import { DiskCipher } from '../../storage/disks/disk-cipher.ts';
+import { DiskKeyFiles } from '../../storage/disks/disk-key-files.ts';
+import { NodeKeyFiles } from './copies/node-key-files.ts';
 import { KeyCopies } from './copies/key-copies.ts';
 import { KeyErasure } from './erasure/key-erasure.ts';
 import { KmsKeys } from './kms-keys.ts';
@@ -60,8 +63,8 @@ export function startKms(node: MetadataContext, { clock, random, logger, metrics
 }
 
 function keyCopiesOf(
-  { config, self, bus, metadata, directory, untilMirrored }: MetadataContext,
-  { clock, logger }: Runtime,
+  { config, self, bus, metadata, directory, untilMirrored, keyDisks, clusterKey }: MetadataContext,
+  { clock, logger, random }: Runtime,
 ): KeyCopies {
   const keepsCopies = (node: number): boolean =>
     metadata.members
@@ -71,7 +74,13 @@ function keyCopiesOf(
     ...{ self, clock, logger, untilMirrored },
     connection: bus.control,
     keys: metadata.kmsKeys,
-    files: new KeyFiles(directory.path, self, logger),
+    files: new NodeKeyFiles({
+      home: new KeyFiles(directory.path, self, logger),
+      onDisks: new DiskKeyFiles(new DiskCipher(clusterKey), random),
+      disks: keyDisks,
+      mayCreate: () => metadata.members.clusterVersion >= VERSION_5,
+      logger,
+    }),
     nodes: () =>
       storageNodes(config).map(({ id, storage }) => ({
         id,

@@ -59,7 +59,7 @@ export interface EncryptedRecord extends Pick<ObjectProperties, 'customerKey'> {
   readonly kms: KmsUse;
 }
 
-/** Yields the objects and versions under any KMS key. Pages may be empty. */
+/** Yields the objects and versions that have bytes under any KMS key. Pages may be empty. */
 export function* encryptedRecords(view: View): Generator<readonly EncryptedRecord[]> {
   for (let next: Place | undefined = placeOf(''); next !== undefined;) {
     const place: Place = next;
@@ -67,9 +67,9 @@ export function* encryptedRecords(view: View): Generator<readonly EncryptedRecor
     next = view.read((tables) =>
       scanTurn(tables, ':key/', place, (table, record, rowKey) => {
         if (table === 'uploads') return;
-        const { kms, customerKey } = decodeSummary(record);
+        const { kms, customerKey, size } = decodeSummary(record);
         const name = parseSubject(subjectOfRow(table, rowKey, record));
-        if (kms === undefined || !('key' in name)) return;
+        if (kms === undefined || size === 0 || !('key' in name)) return;
         page.push({
           bucketId: name.bucketId,
           key: name.key.toString(),

@@ -3,7 +3,7 @@
 // The keys are spread over 256 small metadata backups, so that a change rewrites few records. They lie below
 // `rebuild/`, because earlier releases also erase deleted keys from every backup there.
 //
-// Invariant: a file is replaced by one rename after it was synced, and by one change at a time.
+// Invariant: a file is replaced by one rename after it was synced.
 
 import { hash } from 'node:crypto';
 import { join } from 'node:path';
@@ -48,8 +48,6 @@ export class KeyFiles {
   readonly directory: string;
   readonly #self: NodeId;
   readonly #logger: Logger;
-  /** By file name, the end of the last change that was asked for. */
-  readonly #changes = new Map<string, Promise<unknown>>();
 
   constructor(dataDirectory: string, self: NodeId, logger: Logger) {
     this.directory = keyFilesDirectory(dataDirectory);
@@ -58,22 +56,11 @@ export class KeyFiles {
   }
 
   async names(): Promise<readonly string[]> {
-    const names = (await ifExists(systemFiles.readdir(this.directory))) ?? [];
-    return names.filter((name) => /^[0-9a-f]{2}\.copy$/.test(name)).sort();
+    return (await ifExists(systemFiles.readdir(this.directory))) ?? [];
   }
 
-  /** Resolves with the keys of the file once they are durable. It writes only if `changed` alters them. */
-  change(name: string, changed: (keys: Keys) => Keys): Promise<Keys> {
-    const result = Promise.resolve(this.#changes.get(name)).then(() => this.#change(name, changed));
-    this.#changes.set(name, Promise.allSettled([result]));
-    return result;
-  }
-
-  async untilIdle(): Promise<void> {
-    await Promise.all(this.#changes.values());
-  }
-
-  async #change(name: string, changed: (keys: Keys) => Keys): Promise<Keys> {
+  /** Resolves with the keys once they are durable. The caller changes a file only once at a time. */
+  async change(name: string, changed: (keys: Keys) => Keys): Promise<Keys> {
     const [path, temporary] = [join(this.directory, name), join(this.directory, `unfinished-${name}`)];
     await ifExists(systemFiles.unlink(temporary));
     const { keys: before, damage } = await readKeyFile(path);

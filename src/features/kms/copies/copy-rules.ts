@@ -19,6 +19,14 @@ function isSameKey(one: KmsKeyRecord, other: KmsKeyRecord): boolean {
 export function hasSecretsOf(later: KmsKeyRecord, key: KmsKeyRecord): boolean {
   if (!isSameKey(later, key) || (later.state === 'deleted') !== (key.state === 'deleted')) return false;
   if (key.guard !== undefined && later.secrets.length > key.secrets.length) return true;
+  return beginsWith(later, key);
+}
+
+function cancellationsOf({ cancellations = 0 }: KmsKeyRecord): number {
+  return cancellations;
+}
+
+function beginsWith(later: KmsKeyRecord, key: KmsKeyRecord): boolean {
   return key.secrets.every((secret, at) => later.secrets[at] === secret);
 }
 
@@ -26,16 +34,25 @@ export function hasSecretsOf(later: KmsKeyRecord, key: KmsKeyRecord): boolean {
 function deletionOf(key: KmsKeyRecord, copies: Keys): KmsKeyRecord | undefined {
   if (key.state === 'deleted') return undefined;
   return copies.find(
-    (one) =>
-      one.state === 'deleted' && isSameKey(one, key) && (one.cancellations ?? 0) >= (key.cancellations ?? 0),
+    (one) => one.state === 'deleted' && isSameKey(one, key) && cancellationsOf(one) >= cancellationsOf(key),
   );
 }
 
 export function withCopy(copies: Keys, key: KmsKeyRecord): Keys {
   if (deletionOf(key, copies) !== undefined) return copies;
-  const at = copies.findIndex((one) => hasSecretsOf(key, one));
+  const own = copies.filter((one) => isSameKey(one, key));
+  // The secrets of a Vault key cannot be compared, so only a single rotation of a single history counts.
+  const replaces = (later: KmsKeyRecord, one: KmsKeyRecord): boolean =>
+    hasSecretsOf(later, one) &&
+    cancellationsOf(later) >= cancellationsOf(one) &&
+    (beginsWith(later, one) || (own.length === 1 && later.secrets.length === one.secrets.length + 1));
+  const at = copies.findIndex((one) => replaces(key, one));
   if (at >= 0) return copies.with(at, key);
-  return copies.some((one) => hasSecretsOf(one, key)) ? copies : [...copies, key];
+  return own.some((one) => replaces(one, key)) ? copies : [...copies, key];
+}
+
+export function liveCopies(copies: Keys): Keys {
+  return copies.filter((key) => key.state !== 'deleted' && deletionOf(key, copies) === undefined);
 }
 
 export function withoutErased(copies: Keys, deleted: Keys): Keys {
@@ -44,9 +61,7 @@ export function withoutErased(copies: Keys, deleted: Keys): Keys {
 
 /** What the metadata should have instead of `stored`, given the copies of its id; undefined if nothing. */
 export function restoredKey(stored: KmsKeyRecord | undefined, copies: Keys): KmsKeyRecord | undefined {
-  const live = copies
-    .filter((key) => key.state !== 'deleted' && deletionOf(key, copies) === undefined)
-    .sort((a, b) => b.secrets.length - a.secrets.length);
+  const live = liveCopies(copies).toSorted((a, b) => b.secrets.length - a.secrets.length);
   if (stored === undefined)
     return live[0] === undefined ? copies.find(({ state }) => state === 'deleted') : returned(live[0], live);
   const deletion = deletionOf(stored, copies);
@@ -56,7 +71,10 @@ export function restoredKey(stored: KmsKeyRecord | undefined, copies: Keys): Kms
       ? undefined
       : { ...deletion, state: 'deleting', secrets: stored.secrets };
   const rotated = live.find((key) => key.secrets.length > stored.secrets.length && hasSecretsOf(key, stored));
-  return rotated && { ...stored, secrets: rotated.secrets };
+  const cancellations = Math.max(...live.filter((key) => isSameKey(key, stored)).map(cancellationsOf));
+  if (stored.state === 'deleted' || cancellations <= cancellationsOf(stored))
+    return rotated && { ...stored, secrets: rotated.secrets };
+  return { ...returned(stored, [stored]), cancellations, secrets: (rotated ?? stored).secrets };
 }
 
 /** Any copy may have missed a change of state, so a key in doubt is neither enabled nor pending deletion. */

@@ -19,9 +19,10 @@ import { decodeKmsKey } from '../../../metadata/records/record-codec.ts';
 import type { KmsKeyTable } from '../../../metadata/tables/key-tables.ts';
 import type { BusConnection } from '../../../net/bus/connection.ts';
 import { json, PeerEndpoint, plainText, type Subscription } from '../../../net/bus/peer-endpoint.ts';
-import { keyFileOf, type KeyFiles } from '../../../objects/recovery/key-files.ts';
+import { keyFileOf } from '../../../objects/recovery/key-files.ts';
 import type { Remainder } from '../erasure/file-erasure.ts';
-import { hasSecretsOf, restoredKey, withCopy, withoutErased } from './copy-rules.ts';
+import { hasSecretsOf, liveCopies, restoredKey, withCopy, withoutErased } from './copy-rules.ts';
+import type { NodeKeyFiles } from './node-key-files.ts';
 
 const KEY_COPY = new PeerEndpoint({
   subject: 's3.keycopy',
@@ -46,7 +47,7 @@ export interface KeyCopiesParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly self: NodeId;
   readonly connection: Pick<BusConnection, 'ask' | 'subscribe'>;
   readonly keys: KmsKeyTable;
-  readonly files: KeyFiles;
+  readonly files: NodeKeyFiles;
   /** All storage nodes, including this one. */
   readonly nodes: () => readonly CopyHolder[];
   /** The highest parity of any storage class. */
@@ -55,6 +56,8 @@ export interface KeyCopiesParts extends Pick<Runtime, 'clock' | 'logger'> {
 }
 
 export interface Restoration {
+  /** The copies that were not deleted. They may be of other histories than the metadata. */
+  readonly copies: Keys;
   /** The nodes that did not answer, and may have further secrets. */
   readonly silent: readonly NodeId[];
   /** The metadata lacks something, but too few nodes have answered. */
@@ -70,6 +73,9 @@ export class KeyCopies {
   /** The ids of which this node's copies know more than the metadata. */
   readonly #ahead = new Set<string>();
   #recheckMs = -Infinity;
+  #checkedPlaces = '';
+  /** The files that are yet to be compared with the view and with each other. */
+  readonly #unchecked = new Set<string>();
   #running: { readonly task: Task; readonly subscription: Subscription } | undefined;
 
   constructor(parts: KeyCopiesParts) {
@@ -118,7 +124,11 @@ export class KeyCopies {
     const wanted = restoredKey(keys.get(id), copies);
     const hasMajority = asked.length - silent.length > silent.filter(({ keepsCopies }) => keepsCopies).length;
     if (wanted !== undefined && hasMajority) await this.#writeBack(wanted, copies);
-    return { silent: silent.map((node) => node.id), isPostponed: wanted !== undefined && !hasMajority };
+    return {
+      copies: liveCopies(copies),
+      silent: silent.map((node) => node.id),
+      isPostponed: wanted !== undefined && !hasMajority,
+    };
   }
 
   /** Removes the secrets of deleted keys from this node's copies. */
@@ -126,13 +136,18 @@ export class KeyCopies {
     const { files } = this.#parts;
     const remainders: Remainder[] = [];
     for (const [name, own] of byFile(deleted)) {
-      const kept = await files.change(name, (copies) => withoutErased(copies, own));
+      const { keys: kept, skipped } = await files.change(name, (copies) => withoutErased(copies, own));
+      for (const disk of skipped)
+        remainders.push({
+          text: `Disk ${disk} may still have a copy of the key. Repair or remove that disk.`,
+          ids: new Set(own.map(({ id }) => id)),
+        });
       const left = own.filter(({ id, created }) =>
         kept.some((key) => key.id === id && key.created === created && key.secrets.length > 0),
       );
       if (left.length === 0) continue;
       remainders.push({
-        text: `${files.directory}/${name} has a later state of the key, in which the deletion was cancelled. Move the file to protected storage.`,
+        text: `${files.directory}/${name} has a later state of the key, in which the deletion was cancelled. Stop the node, and move the file and those of its name in kms-keys/ on the disks to protected storage.`,
         ids: new Set(left.map(({ id }) => id)),
       });
     }
@@ -181,7 +196,7 @@ export class KeyCopies {
   async #save(id: string): Promise<Keys> {
     const { keys, files, untilMirrored } = this.#parts;
     await keys.caughtUp();
-    const copies = await files.change(keyFileOf(id), (before) => this.#withCurrent(before, id));
+    const { keys: copies } = await files.change(keyFileOf(id), (before) => this.#withCurrent(before, id));
     await untilMirrored();
     return copies.filter((key) => key.id === id);
   }
@@ -202,23 +217,31 @@ export class KeyCopies {
 
   async #pass(stopping: AbortSignal): Promise<void> {
     const { keys, files, clock } = this.#parts;
-    const isRecheck = clock.monotonicMs() >= this.#recheckMs;
-    if (isRecheck) this.#saved = new WeakSet();
+    const { places } = files;
+    if (clock.monotonicMs() >= this.#recheckMs || places !== this.#checkedPlaces) {
+      for (const name of await files.names()) this.#unchecked.add(name);
+      this.#saved = new WeakSet();
+      [this.#recheckMs, this.#checkedPlaces] = [clock.monotonicMs() + RECHECK_MS, places];
+    }
     const unsaved = byFile(keys.list().filter((key) => !this.#saved.has(key)));
-    for (const name of new Set([...unsaved.keys(), ...(isRecheck ? await files.names() : [])]))
-      if (!stopping.aborted) await this.#update(name, unsaved.get(name) ?? []);
-    if (isRecheck) this.#recheckMs = clock.monotonicMs() + RECHECK_MS;
+    // One file that fails must not hold up the other keys.
+    const failures: unknown[] = [];
+    for (const name of new Set([...unsaved.keys(), ...this.#unchecked]))
+      if (!stopping.aborted)
+        await this.#update(name, unsaved.get(name) ?? []).catch((error: unknown) => failures.push(error));
     for (const id of this.#ahead) {
-      if (stopping.aborted || (await this.restore(id)).isPostponed) return;
+      if (stopping.aborted || (await this.restore(id)).isPostponed) break;
       this.#ahead.delete(id);
     }
+    if (failures.length > 0) throw failures[0];
   }
 
   async #update(name: string, unsaved: Keys): Promise<void> {
     const { keys, files } = this.#parts;
-    const copies = await files.change(name, (before) =>
+    const { keys: copies } = await files.change(name, (before) =>
       unsaved.reduce((all, { id }) => this.#withCurrent(all, id), before),
     );
+    this.#unchecked.delete(name);
     for (const key of unsaved) this.#saved.add(key);
     for (const copy of copies)
       if (restoredKey(keys.get(copy.id), [copy]) !== undefined) this.#ahead.add(copy.id);

@@ -9,30 +9,33 @@ import type { Runtime } from '../../../base/platform/runtime.ts';
 import { DONE, Task } from '../../../base/platform/task.ts';
 import type { Scheduler } from '../../../base/scheduler/scheduler.ts';
 import type { KmsKeyTable } from '../../../metadata/tables/key-tables.ts';
-import type { ObjectProperties } from '../../../contracts/records.ts';
+import type { KmsKeyRecord, ObjectProperties } from '../../../contracts/records.ts';
 import type { BlobFault } from './shard-probe.ts';
 
 const LOOK_AGAIN_MS = 10_000;
+const REST_FACTOR = 10;
 
 export type Encryption = Pick<ObjectProperties, 'kms' | 'customerKey'>;
 
 export interface SecretSource {
-  /** As of the local view. */
-  lacksSecretOf(object: Encryption): boolean;
-  /** Takes a key back from its copies. Resolves with the nodes that did not answer. */
-  restoreKey(arn: string): Promise<readonly NodeId[]>;
+  /** Whether neither the local view nor one of `copies` has it. */
+  lacksSecretOf(object: Encryption, copies: readonly KmsKeyRecord[]): boolean;
+  /** Takes a key back from its copies. `silent` are the nodes that did not answer. */
+  restoreKey(
+    arn: string,
+  ): Promise<{ readonly silent: readonly NodeId[]; readonly copies: readonly KmsKeyRecord[] }>;
 }
 
 export type SecretProbe = (object: Encryption) => Promise<BlobFault | undefined>;
 
 /** The result serves one search, in which it asks the nodes once for each key. */
 export function secretProbe(source: SecretSource): SecretProbe {
-  const restorations = new Map<string, Promise<readonly NodeId[]>>();
+  const restorations = new Map<string, ReturnType<SecretSource['restoreKey']>>();
   return async (object) => {
     const arn = object.kms?.key;
-    if (arn === undefined || !source.lacksSecretOf(object)) return undefined;
-    const waitingFor = await getOrCreate(restorations, arn, () => source.restoreKey(arn));
-    if (!source.lacksSecretOf(object)) return undefined;
+    if (arn === undefined || !source.lacksSecretOf(object, [])) return undefined;
+    const { silent: waitingFor, copies } = await getOrCreate(restorations, arn, () => source.restoreKey(arn));
+    if (!source.lacksSecretOf(object, copies)) return undefined;
     return { kind: waitingFor.length > 0 ? 'unavailable' : 'lost', waitingFor };
   };
 }
@@ -59,7 +62,9 @@ export function searchMissingSecrets(parts: SearchParts, onChange: (isMissing: b
       const first = await firstFinding(parts, interrupted);
       if (first !== last) onChange(first !== undefined);
       last = first;
-      return first === undefined ? DONE : Math.max(LOOK_AGAIN_MS, clock.monotonicMs() - startMs);
+      return first === undefined
+        ? DONE
+        : Math.max(LOOK_AGAIN_MS, REST_FACTOR * (clock.monotonicMs() - startMs));
     },
   }).start(logger);
 }

@@ -57,6 +57,7 @@ import type { RESET } from '../declarations/routine.ts';
 import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { accessOfNode } from '../commands/cluster-access.ts';
+import { KEYS_DIRECTORY } from '../../../storage/disks/disk-key-files.ts';
 import { confirm } from '../commands/confirm.ts';
 import { NodeCalls } from '../commands/node-calls.ts';
 import { printMessage } from '../terminal.ts';
@@ -65,7 +66,7 @@ import { printMessage } from '../terminal.ts';
 const STOP_MS_MAX = 60_000;
 /** What a node writes on a disk, in the order of deletion. The label comes last. */
 const DISK_ENTRIES = [
-  ...[SEGMENTS_DIRECTORY, INDEX_DIRECTORY, STATE_FILE],
+  ...[SEGMENTS_DIRECTORY, INDEX_DIRECTORY, KEYS_DIRECTORY, STATE_FILE],
   ...[PROBE_FILE, MIRROR_FILE, DESCRIPTION_FILE, LABEL_FILE],
 ];
 const SETUP_VARIABLES = ['PREDASTORE_NODE', 'PREDASTORE_BASE_PATH', 'PREDASTORE_CLUSTER_KEY_FILE'];

@@ -10,7 +10,7 @@ import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { KeyCopies } from '../../../../src/features/kms/copies/key-copies.ts';
 import { KeyErasure } from '../../../../src/features/kms/erasure/key-erasure.ts';
-import { newKeyRecord } from '../../../../src/objects/customer-key.ts';
+import { newKeyRecord, ObjectCipher, unlockObject } from '../../../../src/objects/customer-key.ts';
 import { secretProbe } from '../../../../src/objects/maintenance/lost/missing-secrets.ts';
 import {
   KeyFiles,
@@ -18,11 +18,18 @@ import {
   keyFilesDirectory,
   readKeyFile,
 } from '../../../../src/objects/recovery/key-files.ts';
+import { systemFiles } from '../../../../src/base/platform/files.ts';
+import { withCopy } from '../../../../src/features/kms/copies/copy-rules.ts';
+import { NodeKeyFiles } from '../../../../src/features/kms/copies/node-key-files.ts';
+import { DiskCipher } from '../../../../src/storage/disks/disk-cipher.ts';
+import { DiskKeyFiles } from '../../../../src/storage/disks/disk-key-files.ts';
 import { kmsNodes } from '../../../support/kms-nodes.ts';
 import { until } from '../../../support/until.ts';
 
 const account = '111122223333';
-let root, metadata, nodes, servers, holders;
+const onDisks = new DiskKeyFiles(new DiskCipher(Buffer.alloc(32, 1)), systemRandom);
+const diskAt = (path) => ({ id: 2, path, files: systemFiles, guard: (work) => work, store: {} });
+let disks, root, metadata, nodes, servers, holders;
 
 const connection = {
   subscribe: (subject, { onMessage }) => {
@@ -41,7 +48,14 @@ const connection = {
 };
 
 function start(self) {
-  const files = new KeyFiles(join(root, `${self}`), self, logger);
+  const home = new KeyFiles(join(root, `${self}`), self, logger);
+  const files = new NodeKeyFiles({
+    home,
+    onDisks,
+    disks: () => (self === 1 ? disks : []),
+    mayCreate: () => true,
+    logger,
+  });
   const cluster = { nodes: () => holders, parity: () => 2, untilMirrored: async () => {} };
   const copies = new KeyCopies({ ...metadata, ...cluster, self, connection, files, logger });
   copies.start();
@@ -69,6 +83,7 @@ function markDeleted({ id, record }) {
 
 beforeEach(() => {
   [root, metadata, nodes, servers] = [mkdtempSync(join(tmpdir(), 'key-copies-')), kmsNodes(), {}, new Map()];
+  disks = [];
   holders = [1, 2, 3].map((id) => ({ id, host: `host-${id}`, keepsCopies: true }));
   for (const { id } of holders) start(id);
 });
@@ -128,7 +143,7 @@ test('an erased key does not return from a node that was down, or from an old ba
   await stop(1, 2);
   metadata.rows.clear();
   start(3);
-  expect(await nodes[3].copies.restore(id)).toEqual({ silent: [1, 2], isPostponed: true });
+  expect(await nodes[3].copies.restore(id)).toMatchObject({ silent: [1, 2], isPostponed: true });
   start(1);
   await until(async () => metadata.rows.has(id));
   expect([metadata.rows.get(id)]).toEqual(deleted);
@@ -174,4 +189,50 @@ test('an object without its secret is lost once every node has answered', async 
 test('the sample of a key file is readable', async () => {
   const { keys } = await readKeyFile('test/golden/upgrade/kms-keys-v1.copy');
   expect(keys).toMatchObject([{ account, alias: 'sample', secrets: ['c2FtcGxl'] }]);
+  expect(JSON.parse(await onDisks.read(diskAt('test/golden/upgrade'), '00.copy'))).toEqual(keys[0]);
+});
+
+test('a disk restores a key without any data directory, and is erased once it works', async () => {
+  disks = [diskAt(join(root, 'disk'))];
+  const object = await encrypt();
+  metadata.rows.clear();
+  for (const { id } of holders) rmSync(join(root, `${id}`), { recursive: true });
+  expect(await nodes[2].kms.secretOf(object.kms)).toEqual(object.secret);
+  const deleted = markDeleted(object);
+  disks[0].isStalled = true;
+  expect(await nodes[1].copies.erase(deleted)).toMatchObject([{ text: expect.stringMatching(/^Disk 2/) }]);
+  disks[0].isStalled = false;
+  expect(await nodes[1].copies.erase(deleted)).toEqual([]);
+  expect([JSON.parse(await onDisks.read(disks[0], keyFileOf(object.id)))]).toEqual(deleted);
+});
+
+test('a secret whose number was taken while its only holder was down still decrypts', async () => {
+  const first = await encrypt();
+  await stop(3);
+  metadata.rows.clear();
+  for (const id of [1, 2]) rmSync(join(root, `${id}`), { recursive: true });
+  const second = await encrypt();
+  start(3);
+  for (const object of [first, second]) {
+    expect(await unlockObject(nodes[2].kms, object, { permitKms: async () => {} })).toBeInstanceOf(
+      ObjectCipher,
+    );
+    expect(await secretProbe(nodes[2].kms)(object)).toBeUndefined();
+  }
+});
+
+test('a deletion that was cancelled is not pending again after a recovery', async () => {
+  const { id } = await encrypt();
+  await nodes[1].kms.answer({ action: 'delete', key: id });
+  const pending = metadata.rows.get(id);
+  await nodes[1].kms.answer({ action: 'restore', key: id });
+  await nodes[1].copies.restore(id);
+  metadata.rows.set(id, pending);
+  await nodes[1].copies.restore(id);
+  expect(metadata.rows.get(id)).toMatchObject({ state: 'disabled', cancellations: 1 });
+});
+
+test('a rotation of a Vault key does not replace the copy of another history', () => {
+  const keys = ['a', 'bc', 'de', 'fgh'].map((text) => ({ id: 'k', guard: 'vault', secrets: text.split('') }));
+  expect(keys.reduce(withCopy, [])).toEqual(keys.slice(1));
 });
