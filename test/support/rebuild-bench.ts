@@ -105,7 +105,7 @@ export const COPIED_MS = 100_000_000;
 /** What a copy has: made of a view of its own. */
 export async function copyOf(
   records: readonly (readonly [string, Buffer])[],
-  { stream = 'the lost stream', takenMs = COPIED_MS } = {},
+  { stream = 'the lost stream', takenMs = COPIED_MS, supersedes = [] } = {},
 ): Promise<VerifiedBackup> {
   const source = await View.open({
     directory: join(directory, 'source'),
@@ -131,7 +131,7 @@ export async function copyOf(
   const snapshot = source.snapshot();
   const pace = (): Promise<void> => Promise.resolve();
   const shelf = new BackupDirectory(join(directory, 'copies'), systemFiles);
-  const { path } = await shelf.add({ snapshot, node: NODES[0]!, takenMs, pace });
+  const { path } = await shelf.add({ snapshot, node: NODES[0]!, takenMs, supersedes, pace });
   snapshot.close();
   await source.close();
   return verifyBackup(path);

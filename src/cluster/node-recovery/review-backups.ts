@@ -66,16 +66,36 @@ export async function bestBackup(
   found.push(
     `a backup of ${new Date(takenMs).toISOString()} with ${records} records up to change ${applied}: ${best.path}`,
   );
+  found.push(
+    ...datedLater(
+      best,
+      usable.map(({ path, summary }) => ({ ...summary, path })),
+    ),
+  );
   return best;
 }
 
+/** Such a backup had a wrong clock, unless the stream went back before backups recorded that. */
+function datedLater(
+  chosen: VerifiedBackup,
+  others: readonly { readonly path: string; readonly takenMs?: number }[],
+): readonly string[] {
+  const later = others.find(({ takenMs = 0 }) => takenMs > chosen.summary.takenMs);
+  if (later === undefined) return [];
+  return [
+    `a backup with a later date that is earlier in the metadata: ${later.path}. If you went back to an archive before that date, choose it with --rebuild --backup`,
+  ];
+}
+
 async function firstWhole(
-  files: readonly { readonly path: string }[],
+  files: readonly { readonly path: string; readonly takenMs?: number }[],
   problems: string[],
 ): Promise<VerifiedBackup | undefined> {
-  for (const { path } of files) {
+  for (const [at, { path }] of files.entries()) {
     try {
-      return await verifyBackup(path);
+      const backup = await verifyBackup(path);
+      problems.push(...datedLater(backup, files.slice(at + 1)));
+      return backup;
     } catch (error) {
       problems.push(`an unusable backup ${path}: ${messageOf(error)}`);
     }

@@ -21,8 +21,8 @@ interface QueueView {
   update(edit: ViewEdit): Promise<void>;
 }
 
-/** Skips the blobs that the view names or has queued. Call it once at a position. */
-export async function dismissWrites(view: QueueView, blobs: Iterable<BlobRecord>): Promise<void> {
+/** Skips the blobs that the view names or has queued, and counts the others. Call it once at a position. */
+export async function dismissWrites(view: QueueView, blobs: Iterable<BlobRecord>): Promise<number> {
   let place = 0;
   const store = (batch: readonly BlobRecord[]): Promise<void> =>
     view.update(({ reclaim, references }) => {
@@ -37,6 +37,7 @@ export async function dismissWrites(view: QueueView, blobs: Iterable<BlobRecord>
   const waiting: BlobRecord[] = [];
   for (const blob of blobs) if (waiting.push(blob) === BATCH_ROWS) await store(waiting.splice(0));
   if (waiting.length > 0) await store(waiting);
+  return place;
 }
 
 export function isDismissed({ references }: ViewTables, write: WriteId): boolean {

@@ -27,6 +27,7 @@ import {
   encodeObject,
   encodeRecord,
 } from '../../metadata/records/record-codec.ts';
+import { predecessorOf } from '../../metadata/recovery/stream-lineage.ts';
 import { markIn } from '../../metadata/rows/retained-rows.ts';
 import {
   nodeSubject,
@@ -152,6 +153,7 @@ class LaterWrites implements BaseView {
     this.order = new WriteOrder(seals, plan.nowMs, {
       stream: view.stream,
       applied: this.applied,
+      supersedes: [predecessorOf(view).continues ?? ''],
       timeMs: view.appliedMs,
       startedAt: (node) => decoded(view.recordAt(nodeSubject(node)), decodeNode)?.record.startedAt,
       knows: (write) => this.#isKnown(write),

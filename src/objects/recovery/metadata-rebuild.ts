@@ -311,10 +311,12 @@ class MetadataRebuild {
   }
 
   async #report(): Promise<RebuildReport> {
-    const { copy } = this.#plan;
+    const { copy, base } = this.#plan;
     const counts = { ...this.#counts, ...this.#guesses, lost: this.#fates.findLost(this.#replay) };
-    const released = await this.#filler.takeReleased(this.#plan.base?.applied ?? 0);
-    await dismissWrites(this.#plan.view, this.#fates.dismissed(released, this.#buckets));
+    const released = await this.#filler.takeReleased(base?.applied ?? 0);
+    const dismissed = await dismissWrites(this.#plan.view, this.#fates.dismissed(released, this.#buckets));
+    // Only a view that has advanced is installed, and fetched by the other nodes.
+    if (base !== undefined && dismissed > 0) await this.#filler.reach(base.applied + 1);
     if (this.#copied === undefined || copy === undefined) return counts;
     const { path, summary } = copy;
     const { node, takenMs, stream, applied, records } = summary;

@@ -95,14 +95,13 @@ export class WriteFates {
     const { seals, view, copy } = this.#plan;
     for (const group of seals.groups()) {
       for (const { write, sealed } of group) {
+        // A re-encoded copy may be all that is left of a live object.
+        if (seals.copiesOf(write).some((one) => view.blobs.stateOf(one) === 'named')) continue;
         const isDecided =
           this.#isListed(write) ||
           seals.isKnownElsewhere(write) ||
           (buckets.has(sealed.bucket) && this.#blobs.isReadable(sealed.record));
-        if (!isDecided) continue;
-        yield* this.#blobs
-          .allCopies(sealed.record)
-          .filter((one) => view.blobs.stateOf(one.write) === 'unknown');
+        if (isDecided) yield* this.#blobs.allCopies(sealed.record);
       }
     }
     yield* released;

@@ -27,6 +27,8 @@ const VERSION_CHANCE_BYTES = 16;
 export interface RecoverySource {
   readonly stream: string;
   readonly applied: number;
+  /** Earlier streams, which may have gone beyond `applied`. */
+  readonly supersedes?: readonly string[] | undefined;
   /** When it was at that position, by a clock that may have been wrong. */
   readonly timeMs: number | undefined;
   /** The last start of a node that it knows of. */
@@ -62,6 +64,7 @@ export class WriteOrder {
   isAfterSource(found: FoundEmbeddedRecord): boolean {
     const { at } = found.sealed;
     if (at === undefined || this.#source === undefined || at[1] < this.#source.applied) return false;
+    if (this.#source.supersedes?.some((stream) => Date.parse(stream) === at[0]) === true) return false;
     return isBackdated(found) || !this.precedesStart(found.write);
   }
 

@@ -219,3 +219,27 @@ test.each([
     ]);
   },
 );
+
+test('a view that only dismisses a write counts as changed', async () => {
+  await rebuild();
+  const failed = stored('failed', AT - HOUR);
+  await complete({ isViewComplete: true });
+  expect([stateOf(failed), view.position.applied]).toEqual(['queued', 5_002]);
+});
+
+test('a re-encoded copy of a live object is not dismissed while some of its disks are absent', async () => {
+  const record = stored('key', AT - HOUR, { shards: [0] });
+  await rebuild([named('key', record)]);
+  const blobs = [{ ...blobAt(AT + HOUR), origin: record.etag }];
+  const moved = stored('key', AT - HOUR, { blobs, shards: [0] });
+  await complete();
+  expect(stateOf(moved)).toBe('unknown');
+});
+
+test('a high position in a superseded stream does not replace an object of the backup', async () => {
+  stored('key', AT - 2 * HOUR, { position: AFTER, shards: [1, 2] });
+  const live = stored('key', AT - HOUR);
+  const copy = await copyOf([named('key', live)], { takenMs: AT, supersedes: [STREAM] });
+  await rebuildMetadata({ ...PLAN, seals, view, nodes: new Set(NODES), copy });
+  expect(etagOf('key')).toBe(live.etag);
+});
