@@ -356,5 +356,5 @@ export class Operator {
 }
 
 function asksForRecovery({ recentLog }: Host): boolean {
-  return recentLog.some((line) => /predastore recover|docs\/guide\/recovery\.md/.test(line));
+  return recentLog.some((line) => /predastore recover\b|docs\/guide\/recovery\.md/.test(line));
 }

@@ -2,6 +2,7 @@
 // episode the cluster has to become healthy again. At the end every object is read, and then deleted.
 
 import type { Health } from '../../../src/cluster/health/verdict.ts';
+import { VIEW_FILE } from '../../../src/metadata/view/view-file.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { Clients } from './clients.ts';
 import { awaitRules, CLOCKS, passDays } from './clocks.ts';
@@ -123,6 +124,9 @@ export class Scenario {
     const [operator, clients] = [this.#operator, this.#clients];
     const context = this.#context(this.#site.hosts[0]!);
     await operator.settle();
+    for (const { name, machine, nodeDirectory } of this.#site.hosts)
+      if (!machine.files.exists(`${nodeDirectory}/view/${VIEW_FILE}`, 'synced'))
+        throw new Violation(`a power cut would lose the recovered view of ${name}`);
     const { isProvisional, named } = await operator.readRecovery();
     const compare = async () => {
       await clients.do(({ recovery }) => recovery.check(named));

@@ -3,6 +3,7 @@
 
 import { execFile } from 'node:child_process';
 import { describe, expect, test } from '@jest/globals';
+import { LOSSY } from '../disasters.ts';
 import type { RunResult } from '../run.ts';
 
 const LIMIT_MS = 15 * 60_000;
@@ -20,6 +21,16 @@ const REGRESSIONS = {
   'the verdict names the remedy for a recovered disk that has no kind': [
     'four-machines',
     'the system disk is lost',
+  ],
+  'a clock that is ahead ends no lock and expires nothing': ['two-machines', 'a clock is ahead'],
+  'restarts do not add to the error of a clock': ['one-disk', 'a clock gains days at every start'],
+  'a rebuild keeps deletions and later KMS secrets, and holds the rules': [
+    'one-disk',
+    'all metadata is lost',
+  ],
+  'a view that a recovery has completed survives a power cut': [
+    'one-disk',
+    'every stream is lost, and every view is old',
   ],
 };
 
@@ -55,7 +66,7 @@ describe('every invariant holds', () => {
 test.each(Object.entries(REGRESSIONS))(
   '%s',
   async (_title, [shape, fault]) => {
-    const options = ['--shape', shape!, '--only', fault!, '--episodes', '1'];
+    const options = ['--shape', shape!, '--only', fault!, '--episodes', fault! in LOSSY ? '0' : '1'];
     const { results, problems } = await simulate('--seed', '1', ...options);
     expect(problems).toBe('');
     expect(results[0]!.counts[fault!]).toBeGreaterThan(0);
