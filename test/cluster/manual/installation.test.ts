@@ -55,7 +55,7 @@ test('the pages name the files of this release', () => {
   const versions = [...text.matchAll(/predastore[-_](\d+\.\d+\.\d+)/g)].map(([, version]) => version);
   expect(new Set(versions)).toEqual(new Set([predastoreVersion()]));
   expect(pageText('upgrade.md')).toContain(`dpkg -i predastore_${predastoreVersion()}-1_amd64.deb`);
-  expect(/^## (.*)/m.exec(pageText('changelog.md'))![1]).toBe(predastoreVersion());
+  expect(/^## (\d.*)/m.exec(pageText('changelog.md'))![1]).toBe(predastoreVersion());
 });
 
 step('one machine serves a first object, and a user gets a key', async () => {
