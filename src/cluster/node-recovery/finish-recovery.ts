@@ -23,6 +23,7 @@ import { DAY_MS } from '../../base/platform/clock.ts';
 import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
 import { MaintenanceState, NEXT_STREAM } from '../../objects/maintenance/maintenance-state.ts';
 import { verifyBackup } from '../../objects/recovery/backup-loader.ts';
+import { MIRROR_FILE } from '../disks/mirror/mirror-format.ts';
 import { catchUpView } from './catch-up-view.ts';
 import { completeView } from './complete-view.ts';
 import { StreamDiscarded } from './discard-stream.ts';
@@ -83,8 +84,6 @@ export interface FinishedRecovery {
   readonly isCopy: boolean;
   /** This node restores the stream, and REPORT_FILE says what it has taken from the shards. */
   readonly hasReport: boolean;
-  /** Its view has every change of the stream, and got nothing from the shards. */
-  readonly isLossless: boolean;
 }
 
 /**
@@ -106,13 +105,11 @@ export async function finishRecovery(
     scannedDisks: await recovery.settleDisks(),
     isCopy: await isCopy(plan.directory),
     hasReport: recovery.hasReport,
-    isLossless: recovery.isLossless,
   };
 }
 
 class Recovery {
   hasReport = false;
-  isLossless = false;
   readonly #plan: FinishPlan;
   #request: RecoveryRequest;
   readonly #runtime: Runtime;
@@ -169,9 +166,12 @@ class Recovery {
     if (this.#scan.mayHaveOrphans && ['', NEXT_STREAM].includes(state.notes.stream))
       await state.update({ stream: this.#scan.stream });
     const disks = await storedDisks(directory);
-    const readable = disks.flatMap(({ id, problem }) => (problem === undefined ? id : []));
+    const readable = disks.filter(({ problem }) => problem === undefined);
     // A disk that was mounted after the export has objects that the metadata lacks.
-    return readable.length === disks.length && (await this.#hasSentPartialExport()) ? [] : readable;
+    if (readable.length === disks.length && (await this.#hasSentPartialExport())) return [];
+    // A rebuild uses no mirror. One that is ahead may be the only exact metadata, and needs the hold.
+    const isRebuilt = this.#scan.stream === UNKNOWN_STREAM;
+    return readable.flatMap(({ id, path }) => (isRebuilt && existsSync(join(path, MIRROR_FILE)) ? [] : id));
   }
 
   async #hasSentPartialExport(): Promise<boolean> {
@@ -325,11 +325,7 @@ class Recovery {
       },
       this.#runtime,
     );
-    if (report === undefined) return;
-    const { stream, hasOrphans, added, open } = report.later;
-    this.#scan = { stream, mayHaveOrphans: hasOrphans };
-    // An object of a forgotten history may have been locked or completed there.
-    this.isLossless = this.#request.isViewComplete === true && added.count + open.count === 0;
+    if (report) this.#scan = { stream: report.later.stream, mayHaveOrphans: report.later.hasOrphans };
   }
 
   /** The other nodes that answer, but have not exported the records of their shards. */

@@ -4,7 +4,7 @@
 // Invariants:
 //   1. A completed upload gets its own locks, or else the default retention of its bucket.
 //   2. It is dated by its last part. In a bucket with versions, it therefore hides no later one.
-//   3. It replaces an object only if the operator forces that.
+//   3. It replaces or hides an older object only if the operator forces that, and never a newer one.
 
 import { createHash } from 'node:crypto';
 import { composeVersionId } from '../../base/core/ids.ts';
@@ -19,7 +19,7 @@ import type { FeatureContext } from '../feature.ts';
 
 type UploadName = NonNullable<RequestOf<'AdminRecovery'>['upload']>;
 type Listed = NonNullable<ReplyOf<'AdminRecovery'>['uploads']>[number];
-type Stores = Pick<FeatureContext, 'metadata' | 'multipart'>;
+type Stores = Pick<FeatureContext, 'metadata' | 'multipart' | 'time'>;
 
 interface Reopened {
   readonly bucket: BucketRecord;
@@ -29,6 +29,7 @@ interface Reopened {
 
 const PAGE_ROWS = 500;
 const NOT_REOPENED = 'it has ended, or the recovery did not reopen it';
+const NEWER_OBJECT = 'it would replace a newer object';
 const REFUSALS: Readonly<Record<string, string>> = {
   'too-small': 'a part before the last one is smaller than 5 MiB',
   'precondition-failed': 'a client has just written its key',
@@ -59,11 +60,12 @@ export class ReopenedUploads {
   async complete(name: UploadName, isForced: boolean): Promise<string | undefined> {
     const reopened = await this.#find(name);
     if (reopened === undefined) return NOT_REOPENED;
-    const obstacle = isForced ? undefined : await this.#obstacleTo(reopened);
-    if (obstacle !== undefined) return obstacle;
+    const obstacle = await this.#obstacleTo(reopened);
+    if (obstacle === NEWER_OBJECT || (obstacle !== undefined && !isForced)) return obstacle;
     const { bucket, upload } = reopened;
     const { kind } = await this.#stores.multipart.complete({
-      ...{ bucket, key: upload.key, uploadId: upload.id, parts: [], replica: placeOf(reopened) },
+      ...{ bucket, key: upload.key, uploadId: upload.id, parts: [] },
+      replica: placeOf(reopened, this.#stores.time.latestMs()),
       conditions: isForced || bucket.versioning !== undefined ? {} : { ifNoneMatch: '*' },
       // The operator reads nothing, and the uploader was permitted to use the key.
       permitKms: () => Promise.resolve(),
@@ -127,15 +129,16 @@ export class ReopenedUploads {
   }
 
   async #obstacleTo({ bucket, upload, parts }: Reopened): Promise<string | undefined> {
+    const found = await this.#stores.metadata.objects.get({ bucketId: bucket.id, key: upload.key });
+    const other = found?.record.upload === upload.id ? undefined : found?.record;
+    const isOlder = other !== undefined && other.modified <= lastModified(parts);
+    const isVersioned = bucket.versioning !== undefined;
+    if (other !== undefined && !isOlder && !isVersioned) return NEWER_OBJECT;
     const gap = parts.findIndex(({ number }, at) => number !== at + 1);
     if (gap >= 0) return `part ${gap + 1} is missing`;
     if (Date.parse(lastModified(parts)) > Date.parse(this.#recovery.since))
       return 'a part is dated after the recovery, so its client may still be uploading';
-    if (bucket.versioning !== undefined) return undefined;
-    const current = (await this.#stores.metadata.objects.get({ bucketId: bucket.id, key: upload.key }))
-      ?.record;
-    if (current === undefined || current.upload === upload.id) return undefined;
-    return `it would replace ${current.modified < lastModified(parts) ? 'an older' : 'a newer'} object`;
+    return isOlder ? `it would ${isVersioned ? 'hide' : 'replace'} an older object` : undefined;
   }
 }
 
@@ -143,10 +146,10 @@ function lastModified(parts: readonly PartRecord[]): string {
   return parts.reduce((last, { modified }) => (modified > last ? modified : last), '');
 }
 
-/** The object is stored like an imported one. `arrived` makes the default retention apply to it. */
-function placeOf({ bucket, upload, parts }: Reopened): Replica {
+/** The object is stored like an imported one. The default retention and lifecycle ages begin now. */
+function placeOf({ bucket, upload, parts }: Reopened, nowMs: number): Replica {
   const modified = lastModified(parts);
-  const place = { isImported: true, modified, arrived: modified } as const;
+  const place = { isImported: true, modified, arrived: new Date(nowMs).toISOString() } as const;
   if (bucket.versioning === undefined) return place;
   // A repeated completion then finds its version, and adds no second one.
   const chance = createHash('sha256').update(upload.id).digest();

@@ -131,8 +131,7 @@ async function recoveryOptionsOf({ self, layout, rollback, recovery, restoreMark
   return {
     rollback: { ...rollback, isRecoveredCopy: recovery?.isCopy === true },
     isForming: layout.record?.metadata?.change?.forming === true,
-    isCarriedOver:
-      recovery?.isLossless === true || (await ifExists(readFile(restoreMarker, 'utf8'))) === CARRIED_OVER,
+    isCarriedOver: (await ifExists(readFile(restoreMarker, 'utf8'))) === CARRIED_OVER,
     reportedBy: recovery?.hasReport === true ? self : undefined,
     hasLostNodes: recovery?.hasLostNodes === true,
   };

@@ -75,6 +75,8 @@ test('a rule that returns with a backup deletes nothing, and the report names wh
   await (
     await upload('plain', 'large')
   )();
+  await send('PutObject', { Bucket: 'vault', Key: 'whole', Body: 'whole' });
+  await upload('vault', 'whole');
   await recoverWithout('view', 'nats');
   await first.json('tasks', 'start', 'lifecycle');
   for (const Bucket of ['plain', 'vault']) await send('PutObject', { Bucket, Key: 'large', Body: 'later' });
@@ -85,6 +87,7 @@ test('a rule that returns with a backup deletes nothing, and the report names wh
   expect(uploads).toMatchObject([
     { bucket: 'plain', key: 'large', obstacle: 'it would replace a newer object' },
     { bucket: 'vault', key: 'large', locked: true, size: body.length },
+    { bucket: 'vault', key: 'whole', obstacle: 'it would hide an older object' },
   ]);
   const named = Object.fromEntries(findings.map(({ kind, names }) => [kind, names]));
   expect(named).toMatchObject({ expiry: ['plain: "new"'], rules: ['plain: empty'], guessed: ['plain/new'] });
@@ -110,8 +113,10 @@ test('a completed upload has its locks, and neither hides nor replaces a later o
   expect(await refusal()).toContain('Complete or abort them first');
   expect(await second.predastore('recovery', 'complete', '--all', '--yes')).toMatchObject({
     code: 1,
-    stdout: expect.stringContaining('1 upload completed; 1 kept'),
+    stdout: expect.stringContaining('1 upload completed; 2 kept'),
   });
+  const [{ upload_id: id }] = (await first.json('recovery', 'status')).uploads;
+  expect((await first.predastore('recovery', 'complete', '--upload', id, '--force', '--yes')).code).toBe(1);
   await followRemedy(first, report, 'Check their sizes, and run', ({ run }) =>
     run('predastore recovery abort', { append: '--yes' }),
   );

@@ -22,7 +22,7 @@ const NAMES_SHOWN = 20;
 const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
   uploads: [
     'Reopened uploads, which may have been complete objects',
-    'Check their sizes, and run "predastore recovery complete --all". Or choose with --upload ID, and remove the others with "predastore recovery abort --all".',
+    'Check their sizes, and run "predastore recovery complete --all". One with a remark needs --upload ID --force. Remove those that you do not want with "predastore recovery abort --all".',
   ],
   lost: ['Objects that cannot be read', '"predastore lost list" has the details.'],
   unrestored: ['Later writes that could not be restored', 'Upload them again, unless they were deleted.'],

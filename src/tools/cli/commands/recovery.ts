@@ -131,8 +131,8 @@ async function endUploads(cluster: Cluster, action: 'complete' | 'abort', flags:
     await confirm(`${verb} ${counted(chosen.length, 'upload')}, ${locked} of them under Object Lock?`);
   const force = flags.force === true;
   const uploads = [];
-  // The newest upload of a key becomes its object: it comes first, or last if each replaces the one before.
-  for (const upload of force ? chosen : chosen.toReversed()) {
+  // The newest upload of a key comes first, so that it becomes the object.
+  for (const upload of chosen.toReversed()) {
     // A full quota or a disabled key of one account must not stop the uploads of the others.
     const request = { action, upload: nameOf(upload), force };
     const answer = await cluster.calls.ask<Reply>(cluster.node, 'AdminRecovery', request);

@@ -19,7 +19,7 @@ export const RECOVERY = {
     status: { summary: 'list what needs a decision, and what the restored rules would delete' },
     complete: {
       summary: 'make objects of reopened multipart uploads, with their locks',
-      options: { ...SELECTION, '--force': 'also if it replaces an object, or may lack parts' },
+      options: { ...SELECTION, '--force': 'also if it replaces or hides an older object, or may lack parts' },
     },
     abort: { summary: 'permanently remove reopened multipart uploads', options: SELECTION },
     accept: {
