@@ -120,3 +120,8 @@ export function percentEncoded(text: string): string {
     (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`,
   );
 }
+
+/** Quotes a path for a command in a remedy, which an operator may paste into a shell. */
+export function shellQuoted(path: string): string {
+  return /^[\w./@:+-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
+}

@@ -63,8 +63,3 @@ export async function attempt(
     return [unknown(name, `The check could not be made: ${messageOf(error)}.`, remedy)];
   }
 }
-
-/** Quotes a path for a command in a remedy, which an operator may paste into a shell. */
-export function shellQuoted(path: string): string {
-  return /^[\w./@:+-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`;
-}

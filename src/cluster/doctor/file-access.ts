@@ -7,8 +7,9 @@ import type { Stats } from 'node:fs';
 import { access, constants, lstat, opendir, readFile, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { ifExists } from '../../base/platform/if-exists.ts';
-import { failed, ok, shellQuoted, warning, type Check } from './check.ts';
+import { failed, ok, warning, type Check } from './check.ts';
 import { PROBE_FILE_PREFIX } from './fsync-latency.ts';
+import { shellQuoted } from '../../base/core/text.ts';
 
 /** A store may have millions of files, so the check takes a sample from every directory. */
 const ENTRIES_PER_DIRECTORY_MAX = 200;

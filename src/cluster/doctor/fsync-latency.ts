@@ -7,7 +7,8 @@ import { messageOf, systemCodeOf } from '../../base/core/errors.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { PAGE_BYTES, type Files, type OpenFile } from '../../base/platform/files.ts';
 import type { Random } from '../../base/platform/random.ts';
-import { failed, ok, shellQuoted, unknown, warning, type Check } from './check.ts';
+import { failed, ok, unknown, warning, type Check } from './check.ts';
+import { shellQuoted } from '../../base/core/text.ts';
 
 export const PROBE_FILE_PREFIX = '.doctor-';
 const SAMPLES_MAX = 9;

@@ -18,12 +18,13 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files } from '../../base/platform/files.ts';
 import { nativeCoreState } from '../../base/platform/native-status.ts';
 import { checkCertificate } from './certificates.ts';
-import { attempt, failed, shellQuoted, unknown, warning, type Check, type CheckName } from './check.ts';
+import { attempt, failed, unknown, warning, type Check, type CheckName } from './check.ts';
 import { checkConfigFile } from './config-file.ts';
 import { checkDirectory, checkFile, type Account, type NeededFile } from './file-access.ts';
 import { checkFsync, hungDisk } from './fsync-latency.ts';
 import { checkDescriptors, checkUdpBuffers } from './kernel-limits.ts';
 import { checkPorts } from './ports.ts';
+import { shellQuoted } from '../../base/core/text.ts';
 
 const DISK_TIMEOUT_MS = 10_000;
 

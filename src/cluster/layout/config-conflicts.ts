@@ -9,10 +9,10 @@ import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { MemberTable } from '../../metadata/tables/member-table.ts';
-import { shellQuoted } from '../doctor/check.ts';
 import { codeText, describeFile, fileDifferences } from './file-differences.ts';
 import type { ClusterLayout } from './cluster-layout.ts';
 import { fileDecidesErasure, machineOf } from './machines.ts';
+import { shellQuoted } from '../../base/core/text.ts';
 
 const CONFLICTS_MAX = 100;
 const SENTENCE_CHARACTERS_MAX = 1024;

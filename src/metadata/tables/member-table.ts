@@ -68,8 +68,7 @@ export function memberTable(parts: TableParts, disclosures: Pick<Disclosures, 'j
       const subject = nodeSubject(id);
       const last = await read(subject);
       if (last === undefined) return false;
-      const { revision } = last;
-      const outcome = await log.commit({ subject, record: undefined, expected: { revision } });
+      const outcome = await log.commit({ subject, record: undefined, expected: { revision: last.revision } });
       return outcome.kind === 'committed';
     },
 

@@ -84,7 +84,7 @@ async function onLeader(context: Context): Promise<Context> {
   return { ...context, host };
 }
 
-/** The rules have to run although nobody corrects the clock. */
+/** The rules have to run although no operator corrects the clock. */
 async function leaveUnattended({ site, clients }: Context): Promise<void> {
   await clients.do((workload) => workload.pause());
   site.note('9 days pass with the wrong clock');

@@ -66,7 +66,7 @@ describe('every invariant holds', () => {
 test.each(Object.entries(REGRESSIONS))(
   '%s',
   async (_title, [shape, fault]) => {
-    const options = ['--shape', shape!, '--only', fault!, '--episodes', fault! in LOSSY ? '0' : '1'];
+    const options = ['--shape', shape!, '--only', fault!, '--episodes', fault in LOSSY ? '0' : '1'];
     const { results, problems } = await simulate('--seed', '1', ...options);
     expect(problems).toBe('');
     expect(results[0]!.counts[fault!]).toBeGreaterThan(0);

@@ -7,7 +7,7 @@ import { ABSENCES } from './reads.ts';
 import { ACCOUNTS, type Request, type World } from './world.ts';
 
 const [ACCOUNT] = ACCOUNTS;
-/** Each request goes to a node that is drawn anew. */
+/** Each request goes to a random node. */
 const TRIES = 4;
 
 /** A request was refused, or its outcome is unknown. */
