@@ -113,9 +113,11 @@ export async function openStreams(options: StreamsOptions, admin: StreamAdmin, v
   const check = plan && new RollbackCheck({ ...parts, plan, connection, admin, replicas, clock });
   // The answers go on after the view is closed, so they must not read its rows.
   const [{ stream }, predecessor] = [view, predecessorOf(view)];
+  const openedMs = clock.monotonicMs();
   const stored = (): StoredData => ({
     ...storedDataOf(view, holdsShards, check),
     ...(view.stream === stream && predecessor),
+    openForMs: Math.floor(clock.monotonicMs() - openedMs),
   });
   if (peers !== undefined) answerPeers(connection, self, stored);
   // A backup that was made during the step to three members resumes that step, however long ago it ended.

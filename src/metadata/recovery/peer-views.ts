@@ -28,6 +28,8 @@ const storedFields = fields(
     isOriginal: flag,
     /** The stream that its stream was restored from. */
     continues: text,
+    /** How long the process has had its view open. Releases up to 0.5.0 do not send it. */
+    openForMs: count,
   },
 );
 

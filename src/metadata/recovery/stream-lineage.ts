@@ -7,11 +7,13 @@ import type { BusConnection } from '../../net/bus/connection.ts';
 import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
+import type { Clock } from '../../base/platform/clock.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import { decodeSuccession } from '../records/record-codec.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS, SUCCESSION_SUBJECT } from '../subjects.ts';
 import type { View } from '../view/view.ts';
+import { askPeer } from './peer-views.ts';
 
 export interface HistoryPoint {
   readonly stream: string;
@@ -37,6 +39,7 @@ interface LineageParts {
   readonly feed: ViewFeed;
   readonly log: Pick<MetadataLog, 'mark'>;
   readonly connection: BusConnection;
+  readonly clock: Pick<Clock, 'nowMs'>;
   readonly catchUp: () => Promise<void>;
 }
 
@@ -79,6 +82,21 @@ export class StreamLineage {
     const storedMs = await storedMsOf(connection, position);
     if (storedMs === undefined || positionMs === undefined) return 'unproven';
     return storedMs === positionMs ? 'included' : 'diverged';
+  }
+
+  /**
+   * Whether a node has served since before an `unproven` point. The stream cannot go back under a node that
+   * goes on serving, so the metadata then includes the point. The clocks of both nodes must show that.
+   */
+  async isServedSince({ stream, positionMs }: HistoryPoint): Promise<boolean> {
+    const { view, connection, clock } = this.#parts;
+    if (positionMs === undefined || positionMs > clock.nowMs()) return false;
+    const earlier = view.decoded.nodes().filter(({ startedAt }) => Date.parse(startedAt) < positionMs);
+    const answers = await Promise.all(earlier.map(({ id }) => askPeer(connection, id)));
+    const ageMs = clock.nowMs() - positionMs;
+    return answers.some(
+      (peer) => peer?.state === 'serving' && peer.stream === stream && (peer.openForMs ?? 0) > ageMs,
+    );
   }
 
   #ofOtherStream({ stream, position }: HistoryPoint): Lineage {

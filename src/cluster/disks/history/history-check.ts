@@ -60,14 +60,23 @@ async function holdReasonOf(
   if (lineage === 'diverged')
     return `it has seen change ${position} of the metadata, which has since gone back to an earlier state`;
   if (lineage === 'unproven' && held !== undefined) return held;
-  const isNoted = lineage === 'unproven' && parts.positions.covers(disk.entry.store ?? '', description);
+  const isProven = lineage === 'unproven' && (await hasOtherProof(disk, description, parts));
   // A disk that was held has also taken shards under the metadata that held it.
-  if (held === undefined && (lineage === 'included' || isNoted)) return undefined;
+  if (held === undefined && (lineage === 'included' || isProven)) return undefined;
   const origin =
     stream === parts.metadata.blobs.stream
       ? 'it may have been used with another state of the metadata'
       : `it was used with another metadata stream (${stream}, up to change ${position})`;
   return ifUnknownData(disk, parts, origin);
+}
+
+/** The noted positions are lost with the data directory, but the other nodes may have served throughout. */
+async function hasOtherProof(
+  disk: Disk,
+  description: DiskDescription,
+  { positions, metadata }: HistoryCheckParts,
+): Promise<boolean> {
+  return positions.covers(disk.entry.store ?? '', description) || metadata.lineage.isServedSince(description);
 }
 
 async function ifUnknownData(

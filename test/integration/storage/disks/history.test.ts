@@ -1,6 +1,6 @@
 // A disk that has seen metadata which the node does not know is held, until the operator gives that up.
 
-import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { jetstreamManager } from '@nats-io/jetstream';
@@ -8,6 +8,8 @@ import { dataDirectoryOf } from '../../../../src/storage/data-directory/data-dir
 import { readDescription } from '../../../../src/cluster/disks/history/disk-description.ts';
 import { earlierDataOf } from '../../../../src/cluster/disks/history/earlier-data.ts';
 import { NotedPositions } from '../../../../src/cluster/disks/history/noted-positions.ts';
+import { nodeId } from '../../../../src/base/core/ids.ts';
+import { answerPeers } from '../../../../src/metadata/recovery/peer-views.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { DescribedNode } from '../../../support/described-node.ts';
 import { keyOf, store } from '../../../support/segment-stores.ts';
@@ -108,6 +110,37 @@ test('a disk that was only away is not held, even with an orphan and after trunc
   await one.untilChecked();
   expect(one.holds).toEqual([undefined, undefined]);
 }, 90_000);
+
+test.each([
+  ['is not held if a peer has served throughout', { state: 'serving', openForMs: 3_600_000 }, undefined],
+  ['is held if that peer has started since', { state: 'serving', openForMs: 0 }, expect.any(String)],
+  ['is held if that peer is fenced', { state: 'fenced', openForMs: 3_600_000 }, expect.any(String)],
+])(
+  'without its noted position, a disk with an orphan %s',
+  async (_name, peer, hold) => {
+    await one.node.disks.all[1].use((target) => store(target, keyOf(1), 100));
+    await untilDescribed();
+    await removeDisk();
+    await one.stop();
+    await rm(join(one.node.directory.metadata, 'disk-positions.json'));
+    await one.start();
+    await growAndTruncate();
+    const [id, startedAt] = [nodeId(2), new Date(Date.now() - 3_600_000).toISOString()];
+    await one.plane.members.register({ v: 1, id, host: '127.0.0.1', port: 1, peerId: 'peer', startedAt });
+    const { stream } = one.plane.blobs;
+    answerPeers(one.opened.bus.control, id, () => ({
+      stream,
+      applied: 0,
+      holdsShards: true,
+      isDamaged: false,
+      ...peer,
+    }));
+    await one.node.add(2);
+    await one.untilChecked();
+    expect(one.holds[1]).toEqual(hold);
+  },
+  90_000,
+);
 
 test('a disk of another stream is held for one shard, and also for its mirror alone', async () => {
   await one.untilMirrors('current');
