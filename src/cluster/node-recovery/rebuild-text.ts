@@ -17,7 +17,7 @@ export function shardMetadataLines(report: ShardMetadataReport): readonly string
     ...(report.copied === undefined ? [] : describeCopied(report.copied)),
     ...report.refusedCopies.map(({ path, reason }) => `Passed over: ${path}: ${reason}`),
     ...(report.replayed === undefined ? [] : describeReplayed(report.replayed)),
-    `${report.copied === undefined ? 'Without a backup' : 'Of the changes after the backup'}, only uploads return (docs/reference/recovered-data.md).`,
+    `${report.copied === undefined ? 'Without a backup' : 'Of the changes after the backup'}, only uploads with content return (docs/reference/recovered-data.md).`,
     'The recovery stays provisional until you accept it. After the start, run `predastore recovery status`.',
   ];
 }

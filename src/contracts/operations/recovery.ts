@@ -36,7 +36,7 @@ export const adminRecovery = operation('AdminRecovery', {
       object({
         kind: text(
           64,
-          '`unrestored`, `guessed`, `disabled-keys`, `unreferenced`, `held-disk`, `expiry`, `rules`, `snapshots` or `keys`.',
+          '`backup`, `buckets`, `unrestored`, `guessed`, `disabled-keys`, `unreferenced`, `held-disk`, `expiry`, `rules`, `snapshots` or `keys`.',
         ),
         count: counter('How many there are.'),
         names: list(20, text(2048), 'The first of them.'),

@@ -24,7 +24,8 @@ const reportFields = fields(
   {},
   {
     ...{ lost: named, incomplete: named, guessed: named, contested: named, reassembled: named },
-    copied: fields({}, { undecided: named, early: named, keptKeys: named, leftOut: named }),
+    withoutSettings: named,
+    copied: fields({}, { takenMs: count, undecided: named, early: named, keptKeys: named, leftOut: named }),
     later: fields({}, { overwritten: named, leftOut: named }),
   },
 );
@@ -52,7 +53,10 @@ export async function nodeFindings(parts: Parts): Promise<readonly Finding[]> {
 async function reportedFindings({ directory }: Parts): Promise<readonly Finding[]> {
   const report = parsed(reportFields, await ifExists(readFile(join(directory.path, REPORT_FILE))));
   const { lost, incomplete, guessed, contested, reassembled, copied = {}, later = {} } = report ?? {};
+  const backups = copied.takenMs === undefined ? [] : [new Date(copied.takenMs).toISOString()];
   return [
+    ...findingOf('backup', { count: backups.length, names: backups }),
+    ...findingOf('buckets', report?.withoutSettings),
     ...findingOf('unrestored', lost, incomplete),
     ...findingOf(
       'guessed',

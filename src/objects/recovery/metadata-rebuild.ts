@@ -83,7 +83,8 @@ import type { SnapshotsReport } from './snapshot-loader.ts';
 import { StreamReplay, type TruncatedStream } from './stream-replay.ts';
 import { ViewFiller } from './view-filler.ts';
 import { WriteFates } from './write-fates.ts';
-import { CLOCK_SLACK_MS, positionDifference, withAscendingIds, type WriteOrder } from './write-order.ts';
+import { CLOCK_SLACK_MS, withAscendingIds, type WriteOrder } from './write-order.ts';
+import { findBuckets, restoredBucket } from './found-buckets.ts';
 
 /** What a view that is not empty decides for the rebuild. */
 export interface BaseView {
@@ -152,6 +153,8 @@ export interface RebuildReport {
    * left, its bucket or upload is gone, or a wrong clock has dated it. It may have failed or been deleted.
    */
   readonly lost: NamedKeys;
+  /** Buckets that only the shards know. */
+  readonly withoutSettings: NamedKeys;
   /** Present if a truncated stream was found. The counts above do not include its changes. */
   readonly replayed?: ReplayReport;
   /** Present if a backup was used. */
@@ -201,6 +204,7 @@ type Counts = Record<
     | 'reassembled'
     | 'incomplete'
     | 'lost'
+    | 'withoutSettings'
     | 'replayed'
   >,
   number
@@ -239,6 +243,7 @@ class MetadataRebuild {
     contested: new NameList(),
     reassembled: new NameList(),
     incomplete: new NameList(),
+    withoutSettings: new NameList(),
   };
   #replay: StreamReplay | undefined;
   /** For each key that has readable parts, by its subject: the ids of its uploads. */
@@ -344,15 +349,19 @@ class MetadataRebuild {
   /** Returns the buckets of the backup whose names belong to newer buckets. */
   async #restoreBuckets(): Promise<readonly BucketRecord[]> {
     const known = this.#plan.view.decoded.buckets.list().map(({ record }) => record);
-    this.#nameBuckets();
+    const isLater = (bucket: EmbeddedBucket, found: FoundEmbeddedRecord): boolean =>
+      !this.#fates.isKnown(found.write) &&
+      this.#blobs.isReadable(found.sealed.record) &&
+      !this.#fates.wasBucketBefore(bucket, found) &&
+      this.#plan.base?.knowsVersioning(bucket, found) !== true;
     const deleted: BucketRecord[] = [];
-    for (const [id, sealed] of this.#buckets) {
-      const before = known.find(({ name }) => name === sealed.name);
-      // Shards hold no bucket settings. Keep those of the backup, but take the versioning state from newer
-      // writes.
-      const bucket: BucketRecord =
-        before?.id === id ? { ...before, ...versioningOf(sealed) } : { ...sealed, id, state: 'active' };
+    for (const found of findBuckets(this.#plan.seals.groups(), this.#fates.order, isLater)) {
+      const { id } = found.bucket;
+      this.#buckets.set(id, found.bucket);
+      const before = known.find(({ name }) => name === found.bucket.name);
+      const bucket = restoredBucket(found, before);
       await this.#filler.put(bucketSubject(bucket.name), encodeRecord(bucket));
+      if (before?.id !== id) this.#guesses.withoutSettings.add(bucket.name);
       if (before === undefined) this.#counts.buckets += 1;
       else if (before.id !== id) deleted.push(before);
     }
@@ -361,35 +370,6 @@ class MetadataRebuild {
       this.#buckets.set(bucket.id, bucket);
     await this.#filler.flush();
     return deleted;
-  }
-
-  /** A name belongs to the bucket that was written last: an earlier one of the same name had been deleted. */
-  #nameBuckets(): void {
-    const byName = new Map<
-      string,
-      { readonly found: FoundEmbeddedRecord; readonly bucket: EmbeddedBucket }
-    >();
-    for (const group of this.#plan.seals.groups()) {
-      for (const found of group) {
-        const { in: bucket, record } = found.sealed;
-        if (bucket === undefined || this.#fates.isKnown(found.write) || !this.#blobs.isReadable(record))
-          continue;
-        if (this.#fates.wasBucketBefore(bucket, found) || this.#plan.base?.knowsVersioning(bucket, found))
-          continue;
-        const known = byName.get(bucket.name);
-        if (known === undefined || this.#hasNewerBucket(found, known.found))
-          byName.set(bucket.name, { found, bucket });
-      }
-    }
-    for (const { bucket } of byName.values()) this.#buckets.set(bucket.id, bucket);
-  }
-
-  #hasNewerBucket(one: FoundEmbeddedRecord, other: FoundEmbeddedRecord): boolean {
-    const [created = '', otherCreated = ''] = [one, other].map(({ sealed }) => sealed.in?.created);
-    const order = this.#fates.order.compare(one, other);
-    // Two signs that agree overrule the dates of the buckets.
-    const isOrderCertain = order * positionDifference(one, other) > 0;
-    return created === otherCreated || isOrderCertain ? order >= 0 : created > otherCreated;
   }
 
   async #restoreGroup(group: readonly FoundEmbeddedRecord[]): Promise<void> {
@@ -610,10 +590,6 @@ class MetadataRebuild {
 function lastParts(parts: readonly PartRecord[]): readonly PartRecord[] {
   const byNumber = new Map(parts.map((part) => [part.number, part]));
   return [...byNumber.values()].sort((a, b) => a.number - b.number);
-}
-
-function versioningOf({ versioning }: EmbeddedBucket): Pick<BucketRecord, 'versioning'> {
-  return versioning === undefined ? {} : { versioning };
 }
 
 function byTime(a: { readonly modified: string }, b: { readonly modified: string }): number {

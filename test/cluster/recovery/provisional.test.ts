@@ -91,6 +91,7 @@ test('a rule that returns with a backup deletes nothing, and the report names wh
   ]);
   const named = Object.fromEntries(findings.map(({ kind, names }) => [kind, names]));
   expect(named).toMatchObject({ expiry: ['plain: "new"'], rules: ['plain: empty'], guessed: ['plain/new'] });
+  expect(named['backup']).toHaveLength(1);
   expect(named['unreferenced']).toEqual(['plain/new']);
   // A held disk would also keep the shards that clients delete.
   expect(named).not.toHaveProperty('held-disk');

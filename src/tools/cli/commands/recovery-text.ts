@@ -20,9 +20,14 @@ const NAMES_SHOWN = 20;
 
 /** The title and the advice for each kind of finding. */
 const SECTIONS: Readonly<Record<string, readonly [string, string]>> = {
+  backup: ['The backup that was used', 'Of the changes after it, uploads with content have returned.'],
+  buckets: [
+    'Buckets that have returned without their settings',
+    'Set their policies, rules, encryption and default retention again.',
+  ],
   uploads: [
     'Reopened uploads, which may have been complete objects',
-    'Check their sizes, and run "predastore recovery complete --all". One with a remark needs --upload ID --force. Remove those that you do not want with "predastore recovery abort --all".',
+    'Check their sizes, and run "predastore recovery complete --all". If it keeps one, it says why; --upload ID --force overrides that. Remove those that you do not want with "predastore recovery abort --all".',
   ],
   lost: ['Objects that cannot be read', '"predastore lost list" has the details.'],
   unrestored: ['Later writes that could not be restored', 'Upload them again, unless they were deleted.'],
@@ -65,6 +70,7 @@ export function reportLines(report: Report): readonly string[] {
     ...lines,
     '',
     'Repeat recent changes of locks, legal holds, rules, policies and access keys, which may be lost.',
+    'Recent copies, renames, deletions and empty objects may be lost too.',
     'Then run "predastore recovery accept".',
   ];
 }

@@ -157,6 +157,8 @@ async function accept(cluster: Cluster, flags: Flags): Promise<Outcome> {
   const answers = await Promise.all(
     nodes.map((node) => calls.ask(node, 'AdminMaintenance', { start: 'orphans', accept: true })),
   );
+  // The newest backup still has the rules and the locks that the operator has just corrected.
+  await Promise.all(nodes.map((node) => calls.ask(node, 'AdminMaintenance', { start: 'copies' })));
   const silent = answers.flatMap(({ node, kind }) => (kind === 'silent' ? node : []));
   const later = `No answer came from ${nodeList(silent)}. When such a node is back, "predastore status" says what it still holds.`;
   return {

@@ -166,7 +166,8 @@ function linesOf(plan: RecoveryPlan, applied: boolean): readonly string[] {
   const { review, source, silent } = plan;
   const section = (title: string, lines: readonly string[]): readonly string[] =>
     lines.map((line, at) => `  ${(at === 0 ? title : '').padEnd(10)}${line}`);
-  const waits = source === 'peers' ? '' : ': the start waits for it, unless you add --without ID';
+  const waits =
+    source === 'peers' ? '' : ': the start waits for it. Add --without ID only if it is permanently lost';
   return [
     `Node ${review.settings.node.id} in ${review.directory.path}`,
     ...section('found', review.found),

@@ -243,3 +243,14 @@ test('a high position in a superseded stream does not replace an object of the b
   await rebuildMetadata({ ...PLAN, seals, view, nodes: new Set(NODES), copy });
   expect(etagOf('key')).toBe(live.etag);
 });
+
+test('a later bucket is named, and has Object Lock again if one of its writes is locked', async () => {
+  const bucket = { ...NEW_BUCKET, versioning: 'Enabled' };
+  stored('locked', AT + HOUR, { position: AFTER, bucket, legalHold: 'ON' });
+  stored('plain', AT + 2 * HOUR, { position: AFTER, bucket });
+  const { withoutSettings } = await rebuild();
+  expect(view.decoded.buckets.get('new').record.settings).toEqual({
+    objectLock: { ObjectLockEnabled: 'Enabled' },
+  });
+  expect(withoutSettings.names).toEqual(['new']);
+});
