@@ -15,6 +15,7 @@ import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import { holdGate, openGate } from '../../../support/open-gate.ts';
 import { openStore, temporaryDirectory } from '../../../support/segment-stores.ts';
 import { NEXT_STREAM } from '../../../../src/objects/maintenance/maintenance-state.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const GRACE_MS = 60;
 const planes = new MetadataPlanes();
@@ -62,12 +63,15 @@ async function looks(orphans: Orphans): Promise<void> {
 
 test('an unreferenced shard is collected after its grace period, not before', async () => {
   const key = await storeShard(store, oldWrite());
-  const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
+  const clock = new TestClock({ startMs: Date.now(), hasRealTimers: true });
+  const orphans = new Orphans({ ...context, clock }, { graceMs: GRACE_MS, stopping });
   await orphans.pass();
+  clock.skip(GRACE_MS - 1);
   await orphans.pass();
   expect(await store.stat(key)).toBeDefined();
   expect(orphans.report).toMatchObject({ suspects: 1, collected: 0, held: '' });
-  await looks(orphans);
+  clock.skip(1);
+  await orphans.pass();
   expect(await store.stat(key)).toBeUndefined();
   expect(orphans.report).toMatchObject({ suspects: 0, collected: 1 });
 });
