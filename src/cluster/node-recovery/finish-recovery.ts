@@ -20,6 +20,7 @@ import { METADATA_STREAM, SUCCESSION_SUBJECT } from '../../metadata/subjects.ts'
 import { View } from '../../metadata/view/view.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
+import { Limiter } from '../../base/platform/limiter.ts';
 import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
 import { MaintenanceState, NEXT_STREAM } from '../../objects/maintenance/maintenance-state.ts';
 import { verifyBackup } from '../../objects/recovery/backup-loader.ts';
@@ -115,9 +116,7 @@ class Recovery {
   readonly #runtime: Runtime;
   #reports: readonly PeerReport[] = [];
   #hasRebuilt = false;
-  #hasSentRecords = false;
-  /** Set when the shards of this node have gone into the metadata that replaces `stream`. */
-  #scan: { readonly stream: string; readonly mayHaveOrphans: boolean } | undefined;
+  readonly #saves = new Limiter(1, Infinity);
   #stable = { kind: '', sinceMs: 0 };
   readonly #notice = new RepeatedNotice(NOTICE_INTERVAL_MS);
 
@@ -161,21 +160,21 @@ class Recovery {
    */
   async settleDisks(): Promise<readonly number[]> {
     const { directory } = this.#plan;
-    if (this.#scan === undefined) return [];
+    const { scan } = this.#request;
+    if (scan === undefined) return [];
     const state = await MaintenanceState.open(directory.maintenanceFile, this.#runtime.logger);
-    if (this.#scan.mayHaveOrphans && ['', NEXT_STREAM].includes(state.notes.stream))
-      await state.update({ stream: this.#scan.stream });
+    if (scan.mayHaveOrphans && ['', NEXT_STREAM].includes(state.notes.stream))
+      await state.update({ stream: scan.stream });
     const disks = await storedDisks(directory);
-    const readable = disks.filter(({ problem }) => problem === undefined);
+    const readable = disks.filter(({ id, problem }) => problem === undefined && scan.disks.includes(id));
     // A disk that was mounted after the export has objects that the metadata lacks.
-    if (readable.length === disks.length && (await this.#hasSentPartialExport())) return [];
+    if (scan.isExport && readable.length === disks.length && (await this.#hasSentPartialExport())) return [];
     // A rebuild uses no mirror. One that is ahead may be the only exact metadata, and needs the hold.
-    const isRebuilt = this.#scan.stream === UNKNOWN_STREAM;
+    const isRebuilt = scan.stream === UNKNOWN_STREAM;
     return readable.flatMap(({ id, path }) => (isRebuilt && existsSync(join(path, MIRROR_FILE)) ? [] : id));
   }
 
   async #hasSentPartialExport(): Promise<boolean> {
-    if (!this.#hasSentRecords) return false;
     let isPartial = false;
     await readRecordFile(recoveryFile(this.#plan.directory, 'records'), {
       node: (_id, lacksDisk) => void (isPartial = lacksDisk),
@@ -184,16 +183,26 @@ class Recovery {
     return isPartial;
   }
 
-  readonly #onSent = (file: string): void => {
+  readonly #onSent = async (file: string): Promise<void> => {
     if (file !== 'records') return;
     const [newest = UNKNOWN_STREAM] = this.#reports
       .filter(({ applied }) => applied > 0)
       .map(({ stream }) => stream)
       .sort()
       .reverse();
-    this.#hasSentRecords = true;
-    this.#scan = { stream: newest, mayHaveOrphans: true };
+    await this.#noteScan({ stream: newest, mayHaveOrphans: true, isExport: true });
   };
+
+  /** The node may restart before it opens its disks, and the shards are not scanned a second time. */
+  async #noteScan(scan: Omit<NonNullable<RecoveryRequest['scan']>, 'disks'>): Promise<void> {
+    const readable = (await storedDisks(this.#plan.directory)).filter(({ problem }) => problem === undefined);
+    await this.#save({ scan: { ...scan, disks: readable.map(({ id }) => id) } });
+  }
+
+  #save(change: Partial<RecoveryRequest>): Promise<void> {
+    this.#request = { ...this.#request, ...change };
+    return this.#saves.run(() => writeRecoveryRequest(this.#plan.directory, this.#request));
+  }
 
   /** Delays the steps that take the stream for final. */
   #whenStable(step: RecoveryStep): RecoveryStep {
@@ -313,19 +322,21 @@ class Recovery {
 
   async #complete(): Promise<void> {
     const { directory, self, keys } = this.#plan;
-    const report = await completeView(
+    await completeView(
       {
         ...{ node: { id: self, directory }, keys, completesUploads: this.#completesUploads },
         recordFiles: () => this.#obtainRecords(),
         foreignUntilMs: Math.max(...this.#reports.map(({ foreignUntilMs = 0 }) => foreignUntilMs)),
         isViewComplete: this.#request.isViewComplete === true,
         unscanned: this.#unscanned,
-        publish: (made) =>
-          this.#publish('the view was completed from the shards', made, describeCompletion(made)),
+        publish: async (made) => {
+          await this.#publish('the view was completed from the shards', made, describeCompletion(made));
+          const { stream, hasOrphans } = made.later;
+          await this.#noteScan({ stream, mayHaveOrphans: hasOrphans, isExport: false });
+        },
       },
       this.#runtime,
     );
-    if (report) this.#scan = { stream: report.later.stream, mayHaveOrphans: report.later.hasOrphans };
   }
 
   /** The other nodes that answer, but have not exported the records of their shards. */
@@ -340,10 +351,7 @@ class Recovery {
   }
 
   async #discardStream(reason: string): Promise<never> {
-    await writeRecoveryRequest(this.#plan.directory, {
-      ...this.#request,
-      discards: this.#request.discards + 1,
-    });
+    await this.#save({ discards: this.#request.discards + 1 });
     // The other members decide a moment later, and need this server for that.
     if (natsNodes(this.#plan.config).length > 1) await this.#runtime.clock.sleep(DISCARD_AFTER_MS / 2);
     throw new StreamDiscarded(reason);
@@ -387,7 +395,7 @@ class Recovery {
       stream: facts && truncatedStream(connection, facts, this.#runtime),
     });
     this.#hasRebuilt = true;
-    this.#scan = { stream: UNKNOWN_STREAM, mayHaveOrphans: true };
+    await this.#noteScan({ stream: UNKNOWN_STREAM, mayHaveOrphans: true, isExport: false });
     await this.#publish('the metadata was rebuilt', report, describeShardMetadata(report));
   }
 

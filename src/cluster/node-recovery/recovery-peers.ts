@@ -84,7 +84,7 @@ const FILES = new PeerEndpoint({ ...RECOVER, reply: rawBytes, timeoutMs: CHUNK_T
 export function serveOffer(
   { connection, self, directory }: OfferParts,
   offer: () => Offer,
-  onSent: (file: SharedFile) => void,
+  onSent: (file: SharedFile) => Promise<void>,
 ): () => void {
   const answer = async (request: string): Promise<Buffer> => {
     if (request === '') return Buffer.from(JSON.stringify(offer()));
@@ -92,7 +92,7 @@ export function serveOffer(
     const handle = await open(recoveryFile(directory, file));
     try {
       const { buffer, bytesRead } = await handle.read(Buffer.alloc(VIEW_CHUNK_BYTES), { position: offset });
-      if (bytesRead === 0) onSent(file);
+      if (bytesRead === 0) await onSent(file);
       return buffer.subarray(0, bytesRead);
     } finally {
       await handle.close();

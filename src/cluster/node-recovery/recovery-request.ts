@@ -42,6 +42,8 @@ const requestFields = fields(
     foreignUntilMs: count,
     /** The start has discarded an intact stream that ended with the best view. */
     isViewComplete: flag,
+    /** The shards on `disks` have gone into the metadata that replaces `stream`. */
+    scan: fields({ stream: text, mayHaveOrphans: flag, isExport: flag, disks: list(count) }, {}),
   },
 );
 

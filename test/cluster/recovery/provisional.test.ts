@@ -77,10 +77,15 @@ test('a rule that returns with a backup deletes nothing, and the report names wh
   )();
   await send('PutObject', { Bucket: 'vault', Key: 'whole', Body: 'whole' });
   await upload('vault', 'whole');
+  // A rebuild neither restores nor dismisses a write whose bucket was replaced.
+  const again = { Bucket: 'again', Key: 'gone' };
+  await send('CreateBucket', again);
+  await send('PutObject', { ...again, Body: 'gone' });
+  for (const name of ['DeleteObject', 'DeleteBucket', 'CreateBucket']) await send(name, again);
+  await send('PutObject', { ...again, Key: 'kept', Body: 'kept' });
   await recoverWithout('view', 'nats');
   await first.json('tasks', 'start', 'lifecycle');
   for (const Bucket of ['plain', 'vault']) await send('PutObject', { Bucket, Key: 'large', Body: 'later' });
-  await upload('plain', 'begun after the recovery');
   expect(await first.predastore('status', '--wait')).toMatchObject({ code: 0 });
   expect(await keys()).toEqual(['large', 'new']);
   const { uploads, findings } = await first.json('recovery', 'status');
@@ -92,9 +97,20 @@ test('a rule that returns with a backup deletes nothing, and the report names wh
   const named = Object.fromEntries(findings.map(({ kind, names }) => [kind, names]));
   expect(named).toMatchObject({ expiry: ['plain: "new"'], rules: ['plain: empty'], guessed: ['plain/new'] });
   expect(named['backup']).toHaveLength(1);
-  expect(named['unreferenced']).toEqual(['plain/new']);
+  expect(named['unreferenced'].sort()).toEqual(['again/gone', 'plain/new']);
   // A held disk would also keep the shards that clients delete.
   expect(named).not.toHaveProperty('held-disk');
+});
+
+// The recovery above has left a truncated stream, which the node discards by starting again.
+test('a rebuild that restarts the node holds no disk for the shards that it has left out', async () => {
+  await recoverWithout('view');
+  await upload('plain', 'begun after the recovery');
+  const { uploads, findings } = await first.json('recovery', 'status');
+  expect(uploads).toHaveLength(3);
+  const kinds = findings.map(({ kind }) => kind);
+  expect(kinds).toContain('unreferenced');
+  expect(kinds).not.toContain('held-disk');
 });
 
 test('a machine that joins holds too, and accepting the orphans allows nothing else', async () => {

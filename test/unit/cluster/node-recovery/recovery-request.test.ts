@@ -30,6 +30,11 @@ test('the request of an earlier release that names an outdated mirror is read', 
   expect(await readRecoveryRequest(directory)).toMatchObject({ isPrepared: true });
 });
 
+test('the golden sample with scanned disks is read', async () => {
+  await cp(new URL('../../../golden/recovery/request-v1-scan.json', import.meta.url), file);
+  expect(await readRecoveryRequest(directory)).toMatchObject({ scan: { disks: [1, 2] } });
+});
+
 test('another version is refused with the remedy', async () => {
   await writeFile(file, JSON.stringify({ ...JSON.parse(await readFile(file, 'utf8')), v: 2 }));
   await expect(readRecoveryRequest(directory)).rejects.toThrow('Run `predastore recover --apply` again');
