@@ -215,13 +215,19 @@ export class NodeParts {
 
   /** It closes the deletion gate, so it comes before every task and feature that deletes. */
   async #startRecoveryState(
-    { gate }: NodeServices,
+    { gate, statuses }: NodeServices,
     { bus, metadata, disks }: Pick<StorageParts, 'bus' | 'metadata' | 'disks'>,
   ): Promise<Pick<StorageParts, 'recovery' | 'maintenanceState'>> {
     const maintenanceState = present(this.#maintenanceState, 'the maintenance state');
     const plan = { self: this.#settings.node.id, metadata, disks, gate, maintenanceState };
     const recovery = await this.#parts.run('recovery state', () =>
-      RecoveryState.start({ ...this.#runtime, ...plan, ask: askOverBus(bus) }),
+      RecoveryState.start({
+        ...this.#runtime,
+        ...plan,
+        statuses,
+        connection: bus.control,
+        ask: askOverBus(bus),
+      }),
     );
     return { recovery, maintenanceState };
   }

@@ -1,12 +1,11 @@
 // Knows whether a recovery is provisional, and closes the deletion gate meanwhile. It also closes the gate
-// while this node holds a disk, which is other evidence of outdated metadata.
+// while a node holds a disk (disk-holds.ts).
 //
 // From cluster version 5 on, one record says so for all nodes. Before that, each node has a mark in its
 // maintenance state. It gets the mark when it restores the stream, when its shards were written under the
 // stream that was lost, or at its start from a peer. Finalizing the upgrade turns a mark into the record.
 
 import type { NodeId } from '../../base/core/ids.ts';
-import type { Runtime } from '../../base/platform/runtime.ts';
 import { DONE, Task, warnOfFailure } from '../../base/platform/task.ts';
 import { VERSION_5 } from '../../contracts/cluster-version.ts';
 import { GATED_STEPS, type GatedStep } from '../../contracts/deletion-holds.ts';
@@ -17,23 +16,16 @@ import { RECOVERY, type ProvisionalRecovery } from '../../metadata/recovery/prov
 import type { RecordTable } from '../../metadata/tables/record-table.ts';
 import type { DeletionGate, Hold } from '../../objects/deletion-gate.ts';
 import type { MaintenanceState } from '../../objects/maintenance/maintenance-state.ts';
+import { DiskHolds, type DiskHoldsParts } from './disk-holds.ts';
 
 const LOOK_MS = 2_000;
 /** Peers of an earlier release never answer. */
 const PEER_LOOKS_MAX = 60;
 
-const HELD_DISK: Hold = {
-  cause: 'held-disk',
-  reason: 'A disk is held, so the metadata may be outdated.',
-  remedy: 'Run "predastore recovery status", which lists the keys on it and your choices.',
-};
-
-export interface RecoveryStateParts extends Pick<Runtime, 'clock' | 'logger'> {
-  readonly self: NodeId;
+export interface RecoveryStateParts extends DiskHoldsParts {
   readonly metadata: MetadataPlane;
   readonly maintenanceState: MaintenanceState;
   readonly gate: DeletionGate;
-  readonly disks: { readonly held: { reason(): string } };
   /** Resolves with undefined if the node does not answer. */
   readonly ask: (
     node: NodeId,
@@ -46,6 +38,7 @@ export class RecoveryState {
   readonly #parts: RecoveryStateParts;
   readonly #records: RecordTable<ProvisionalRecovery>;
   readonly #local: MaintenanceState;
+  readonly #diskHolds: DiskHolds;
   /** The peers that have yet to say whether they have a mark. */
   readonly #unasked: Set<NodeId>;
   #looks = 0;
@@ -55,6 +48,7 @@ export class RecoveryState {
     this.#parts = parts;
     this.#records = parts.metadata.records(RECOVERY);
     this.#local = parts.maintenanceState;
+    this.#diskHolds = new DiskHolds(parts, () => this.#peers());
     this.#unasked = new Set(this.#hasRecords() ? [] : this.#peers());
   }
 
@@ -63,9 +57,10 @@ export class RecoveryState {
     const { gate, clock, logger } = parts;
     const state = new RecoveryState(parts);
     gate.holdWhile(() => holdOf(state.#records.get(SINGLE) ?? state.#local.notes.provisional));
-    gate.holdWhile(() => (parts.disks.held.reason() === '' ? undefined : HELD_DISK));
+    gate.holdWhile(() => state.#diskHolds.hold);
     await state.#noticeRestore();
     await state.#askPeers();
+    await state.#diskHolds.start();
     if (state.#isSettled()) return state;
     const name = 'sharing the state of a recovery';
     const onFailure = warnOfFailure(logger, `${name} was interrupted`);
@@ -93,6 +88,7 @@ export class RecoveryState {
 
   /** Allows one step while the recovery stays provisional. */
   async release(step: GatedStep): Promise<void> {
+    if (step === 'orphans') this.#diskHolds.allowOrphans();
     const edit = (before: ProvisionalRecovery | undefined): ProvisionalRecovery | undefined =>
       before === undefined || before.released?.includes(step) === true
         ? before
@@ -110,7 +106,7 @@ export class RecoveryState {
   }
 
   async stop(): Promise<void> {
-    await this.#task?.stop();
+    await Promise.all([this.#task?.stop(), this.#diskHolds.stop()]);
   }
 
   #hasRecords(): boolean {

@@ -19,6 +19,13 @@ jest.setTimeout(60_000);
 
 const planes = new MetadataPlanes();
 const states = [];
+/** The reason of the held disk of each node that answers, or ''. */
+const heldReasons = new Map();
+const statuses = {
+  of: jest.fn(async (id) =>
+    heldReasons.has(id) ? { disks: [{ held: heldReasons.get(id) || undefined }] } : undefined,
+  ),
+};
 let nats, opened, directory;
 
 beforeEach(async () => {
@@ -28,6 +35,7 @@ beforeEach(async () => {
 });
 afterEach(async () => {
   for (const state of states.splice(0)) await state.stop();
+  heldReasons.clear();
   await planes.closeAll();
   await nats.stop();
 });
@@ -51,12 +59,14 @@ async function restore(options = {}) {
 }
 
 /** The nodes share one view here, and differ in their files. */
-async function start(self, { peerReply = undefined, heldReason = '' } = {}) {
+async function start(self, { peerReply = undefined } = {}) {
   const gate = openGate();
   jest.spyOn(opened.plane.members, 'list').mockReturnValue([{ id: 1 }, { id: 2 }]);
   const state = await RecoveryState.start({
     ...{ self, gate, clock, logger, metadata: opened.plane, maintenanceState: await fileOf(self) },
-    disks: { held: { reason: () => heldReason } },
+    disks: { held: { reason: () => heldReasons.get(self) ?? '' } },
+    connection: opened.bus.control,
+    statuses,
     ask: async () => peerReply,
   });
   states.push(state);
@@ -96,8 +106,31 @@ test('before finalizing, a node holds if its shards are of the lost stream, or i
   expect(follower.isHeld()).toBe(true);
 });
 
-test('a held disk closes the gate of its node', async () => {
-  expect((await start(1, { heldReason: 'disk 2 is held' })).isHeld()).toBe(true);
+test('a held disk closes the gate of every node, also while its node is down', async () => {
+  const [other, holder] = [await start(1), await start(2)];
+  heldReasons.set(2, 'disk 2 is held');
+  expect(holder.isHeld()).toBe(true);
+  await until(async () => other.isHeld(), 10_000);
+  await holder.state.stop();
+  heldReasons.delete(2);
+  statuses.of.mockClear();
+  await until(async () => statuses.of.mock.calls.length > 1, 10_000);
+  expect(other.isHeld('orphans')).toBe(true);
+  await other.state.release('orphans');
+  expect([other.isHeld(), other.isHeld('orphans')]).toEqual([true, false]);
+  heldReasons.set(2, '');
+  await until(async () => !other.isHeld(), 10_000);
+  statuses.of.mockClear();
+  await clock.sleep(2_000);
+  expect(statuses.of).not.toHaveBeenCalled();
+});
+
+test('a node starts with the hold of a peer, and ends it when that peer is removed', async () => {
+  heldReasons.set(2, 'disk 2 is held');
+  const { isHeld } = await start(1);
+  expect(isHeld()).toBe(true);
+  opened.plane.members.list.mockReturnValue([{ id: 1 }]);
+  await until(async () => !isHeld(), 10_000);
 });
 
 test('both stored forms keep opening', async () => {
