@@ -56,7 +56,7 @@ import {
   type RecoveryStep,
   type StreamFacts,
 } from './recovery-rules.ts';
-import { markForRestoring, rebuildView } from './shard-metadata.ts';
+import { diskStatesOf, markForRestoring, rebuildView } from './shard-metadata.ts';
 import { truncatedStream } from './truncated-stream.ts';
 
 const LOOK_MS = 250;
@@ -233,6 +233,7 @@ class Recovery {
         ...(described && { described }),
         ...(foreignUntilMs !== undefined && { foreignUntilMs }),
         isRebuild: isRebuild || this.#hasRebuilt,
+        diskStates: await diskStatesOf([{ id: this.#plan.self, directory }]),
         holdsShards: await mayHoldShards(directory),
         hasRecords: existsSync(recoveryFile(directory, 'records')),
         isDamaged: view.position.applied > 0 && (isDamaged || view.damage !== undefined),

@@ -32,8 +32,8 @@ import { RECOVERING, type NodeReport, type StreamFacts } from './recovery-rules.
 
 const CHUNK_TIMEOUT_MS = 20_000;
 
-/** The place of the offered backup in the history. Earlier releases send only its time. */
-const backupState = fields({ stream: text, applied: count, takenMs: count }, { supersedes: list(text) });
+/** The place of a backup or a disk in the history. Earlier releases send only the time of the backup. */
+const historyState = fields({ stream: text, applied: count, takenMs: count }, { supersedes: list(text) });
 
 const offerFields = fields(
   {
@@ -54,7 +54,8 @@ const offerFields = fields(
     described: positionFields,
     foreignUntilMs: count,
     continues: text,
-    backupState,
+    backupState: historyState,
+    diskStates: list(historyState),
   },
 );
 
@@ -130,6 +131,7 @@ export function backupHolder(reports: readonly PeerReport[], nowMs: number): Pee
     reports.filter(({ backup }) => backup !== undefined),
     (report) => report.backupState ?? { stream: '', applied: 0, ...report.backup },
     nowMs,
+    reports.flatMap(({ diskStates = [] }) => diskStates),
   );
   return holders.find(({ backup }) => backup?.isChosen === true) ?? holders[0];
 }

@@ -60,7 +60,11 @@ export async function planRecovery(given: Review): Promise<RecoveryPlan> {
   const { directory, step: firstStep } = reviewMetadataPlace(given, disks.descriptions[0]);
   const review = { ...given, directory };
   const local = newestLayout([own, ...disks.descriptions.map(({ layout }) => layout)]);
-  const named = await namedBackups(review, review.settings.config.clusterId ?? local?.id);
+  const named = await namedBackups(
+    review,
+    review.settings.config.clusterId ?? local?.id,
+    nodeOf(review, disks),
+  );
   const answered = await reviewPeers(review, newestLayout([local, ...named.map(({ layout }) => layout)]));
   notePeers(review, answered);
   return { ...(await planMetadata(review, { own, local, disks, named, answered })), firstStep };
@@ -73,6 +77,10 @@ interface Sources {
   readonly disks: ReviewedDisks;
   readonly named: readonly VerifiedBackup[];
   readonly answered: ReviewedPeers;
+}
+
+function nodeOf({ settings, directory }: Review, { all }: ReviewedDisks): StoppedNode {
+  return { id: settings.node.id, directory, disks: all };
 }
 
 function sourceOf({ served }: ReviewedPeers, { source }: ReviewedView, isAlone: boolean): MetadataSource {
@@ -89,7 +97,7 @@ async function planMetadata(
   const mayBeAlone = !hasPeers && storageNodes(configOf(review, answered.layout)).length === 1;
   const view = await reviewView(review, disks, { served: answered.served, isAlone: mayBeAlone });
   const needsRebuild = view.source === undefined && answered.served === undefined;
-  const backup = needsRebuild ? await bestBackup(review, named) : undefined;
+  const backup = needsRebuild ? await bestBackup(review, named, nodeOf(review, disks)) : undefined;
   const layout = newestLayout([answered.layout, backup?.layout]) ?? assumedLayout(review, hasPeers);
   planLayout(review, own, layout);
   planNodeKey(review, disks.descriptions);
@@ -196,9 +204,9 @@ function planRebuild(
     });
 }
 
-function planExport(review: Review, { all }: ReviewedDisks, view: ReviewedView): void {
-  const { directory, settings, steps } = review;
-  const node = { id: settings.node.id, directory, disks: all };
+function planExport(review: Review, disks: ReviewedDisks, view: ReviewedView): void {
+  const { directory, steps } = review;
+  const node = nodeOf(review, disks);
   steps.push({
     text: 'export the records beside the shards, in case another node restores the metadata',
     run: () => produce(recoveryFile(directory, 'records'), (path) => exportShards(review, node, view, path)),

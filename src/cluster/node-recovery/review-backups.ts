@@ -2,24 +2,25 @@
 
 import { stat } from 'node:fs/promises';
 import { selfDescription } from '../layout/config-conflicts.ts';
-import { latestFirst } from '../../metadata/recovery/history-order.ts';
+import { latestFirst, type HistoryState } from '../../metadata/recovery/history-order.ts';
 import { messageOf, systemCodeOf } from '../../base/core/errors.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { BackupDirectory } from '../../objects/recovery/backup-directory.ts';
 import { verifyBackup, type VerifiedBackup } from '../../objects/recovery/backup-loader.ts';
 import { recoveryFile } from './recovery-request.ts';
-import { copiesOf } from './shard-metadata.ts';
+import { copiesOf, diskStatesOf, type StoppedNode } from './shard-metadata.ts';
 import { refusal, type Review } from './review.ts';
 
 /** The newest whole backup of each place that the operator names. `clusterId` is that of this node. */
 export async function namedBackups(
   review: Review,
   clusterId: string | undefined,
+  node: StoppedNode,
 ): Promise<readonly VerifiedBackup[]> {
   const backups: VerifiedBackup[] = [];
   for (const place of review.options.backups) {
-    const files = await filesAt(place).catch((error: unknown) => {
+    const files = await filesAt(review, place, await diskStatesOf([node])).catch((error: unknown) => {
       if (systemCodeOf(error) !== 'EACCES') throw error;
       throw refusal(
         `the user of the node cannot read ${place}`,
@@ -40,27 +41,35 @@ export async function namedBackups(
   return backups;
 }
 
-async function filesAt(place: string): Promise<readonly { readonly path: string }[]> {
+async function filesAt(
+  { runtime }: Review,
+  place: string,
+  disks: readonly HistoryState[],
+): Promise<readonly { readonly path: string }[]> {
   const found = await ifExists(stat(place));
   if (found === undefined) throw refusal(`${place} does not exist`, 'Check --backup');
-  return found.isDirectory() ? new BackupDirectory(place, systemFiles).copies() : [{ path: place }];
+  if (!found.isDirectory()) return [{ path: place }];
+  const copies = await new BackupDirectory(place, systemFiles).copies();
+  return latestFirst(copies, (copy) => copy, runtime.clock.nowMs(), disks);
 }
 
 /** With --rebuild, a named backup is the operator's choice. Otherwise the newest one is used. */
 export async function bestBackup(
   review: Review,
   named: readonly VerifiedBackup[],
+  node: StoppedNode,
 ): Promise<VerifiedBackup | undefined> {
-  const { directory, settings, options, found } = review;
+  const { directory, options, found } = review;
   const candidates: (VerifiedBackup | undefined)[] = [...named];
   if (!options.rebuilds || named.length === 0) {
     const earlier = recoveryFile(directory, 'backup');
-    candidates.push(await firstWhole(await copiesOf([{ id: settings.node.id, directory }]), found));
+    candidates.push(await firstWhole(await copiesOf([node]), found));
     if ((await ifExists(stat(earlier))) !== undefined)
       candidates.push(await firstWhole([{ path: earlier }], found));
   }
   const usable = candidates.filter((one) => one !== undefined);
-  const [best] = latestFirst(usable, ({ summary }) => summary, review.runtime.clock.nowMs());
+  const disks = await diskStatesOf([node]);
+  const [best] = latestFirst(usable, ({ summary }) => summary, review.runtime.clock.nowMs(), disks);
   if (best === undefined) return undefined;
   const { takenMs, records, applied } = best.summary;
   found.push(
@@ -75,7 +84,7 @@ export async function bestBackup(
   return best;
 }
 
-/** Such a backup had a wrong clock, unless the stream went back before backups recorded that. */
+/** Such a backup had a wrong clock, unless the stream went back and nothing shows that. */
 function datedLater(
   chosen: VerifiedBackup,
   others: readonly { readonly path: string; readonly takenMs?: number }[],

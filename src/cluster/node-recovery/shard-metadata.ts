@@ -9,8 +9,8 @@ import { existsSync } from 'node:fs';
 import { readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
-import { latestFirst } from '../../metadata/recovery/history-order.ts';
-import { invalidConfig, isPredastoreError, messageOf } from '../../base/core/errors.ts';
+import { latestFirst, type HistoryState } from '../../metadata/recovery/history-order.ts';
+import { errorCodeOf, invalidConfig, isPredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import {
   claimDataDirectory,
@@ -32,7 +32,7 @@ import { decodeEmbeddedRecord } from '../../objects/write/embedded-record.ts';
 import { systemClock } from '../../base/platform/clock.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { createLogger } from '../../base/platform/json-logger.ts';
-import { DESCRIPTION_FILE } from '../disks/history/disk-description.ts';
+import { DESCRIPTION_FILE, readDescription } from '../disks/history/disk-description.ts';
 import { storedDisks, type StoredDisk } from '../../storage/disks/stored-disks.ts';
 import { liveRows } from '../../storage/segments/store-inspection.ts';
 import { openLmdbTables } from '../../storage/segments/index/lmdb-tables.ts';
@@ -249,7 +249,25 @@ export async function copiesOf(nodes: readonly StoppedNode[]): Promise<readonly 
   const found: BackupFile[] = [];
   for (const directory of directories)
     found.push(...(await new BackupDirectory(directory, systemFiles).copies()));
-  return latestFirst(found, (copy) => copy, systemClock.nowMs());
+  return latestFirst(found, (copy) => copy, systemClock.nowMs(), await diskStatesOf(nodes));
+}
+
+/** How far the disks have seen the metadata. A held disk describes a history that its node has left. */
+export async function diskStatesOf(
+  nodes: readonly StoppedNode[],
+): Promise<readonly Required<Omit<HistoryState, 'supersedes'>>[]> {
+  const disks = (await Promise.all(nodes.map(disksOf))).flat();
+  const states = [];
+  for (const { path } of disks.filter(({ problem }) => problem === undefined)) {
+    const found = await readDescription(path).catch((error: unknown) => {
+      // The plan of the recovery reports it.
+      if (errorCodeOf(error) !== 'store-damaged') throw error;
+      return undefined;
+    });
+    if (found !== undefined && found.held === undefined)
+      states.push({ stream: found.stream, applied: found.position, takenMs: Math.floor(found.writtenMs) });
+  }
+  return states;
 }
 
 /** Fills `seals` from the disks of the local nodes and from the files of the others. */

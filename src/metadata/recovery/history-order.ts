@@ -1,7 +1,8 @@
 // Orders backups, views, mirrors and disk descriptions by how late they are in the history of the metadata.
 //
-// Each is later than what it records as superseded. In one stream the position decides. Dates decide only
-// between streams whose lineage is not recorded, and never if they lie in the future.
+// Each is later than what it records as superseded. In one stream the position decides, unless the disks show
+// that the stream went back. Otherwise dates decide only between streams whose lineage is not recorded. Dates
+// in the future never count.
 
 import { isFutureStamp } from '../../base/core/time-stamps.ts';
 
@@ -18,9 +19,18 @@ export function stateName({ stream, applied, takenMs = 0 }: HistoryState): strin
   return `${stream}, change ${applied} at ${takenMs}`;
 }
 
-/** Equal items keep their order. */
-export function latestFirst<T>(items: readonly T[], stateOf: (item: T) => HistoryState, nowMs: number): T[] {
-  const names = new Set(items.flatMap((item) => stateOf(item).supersedes ?? []));
+/** Equal items keep their order. `disks`: the states in the descriptions of disks that are not held. */
+export function latestFirst<T>(
+  items: readonly T[],
+  stateOf: (item: T) => HistoryState,
+  nowMs: number,
+  disks: readonly HistoryState[] = [],
+): T[] {
+  const states = items.map(stateOf);
+  const names = new Set([
+    ...states.flatMap(({ supersedes = [] }) => supersedes),
+    ...abandoned(states, disks, nowMs).map(stateName),
+  ]);
   const isSuperseded = (item: T): boolean =>
     names.has(stateOf(item).stream) || names.has(stateName(stateOf(item)));
   const earlier = items.filter(isSuperseded);
@@ -28,6 +38,28 @@ export function latestFirst<T>(items: readonly T[], stateOf: (item: T) => Histor
   if (earlier.length === items.length) return byPosition(items, stateOf, nowMs);
   const latest = items.filter((item) => !isSuperseded(item));
   return [...byPosition(latest, stateOf, nowMs), ...latestFirst(earlier, stateOf, nowMs)];
+}
+
+/**
+ * A later date at an earlier position comes from a wrong clock, or from a stream that went back. Only in the
+ * second case do the disks, although written later, end before the higher position.
+ */
+function abandoned(
+  states: readonly HistoryState[],
+  disks: readonly HistoryState[],
+  nowMs: number,
+): readonly HistoryState[] {
+  const isOvertaken = (state: HistoryState, { stream, applied, takenMs = 0 }: HistoryState): boolean =>
+    state.stream === stream &&
+    state.applied > applied &&
+    (state.takenMs ?? Infinity) < takenMs &&
+    !isFutureStamp(takenMs, nowMs);
+  return states.flatMap((later) => {
+    const [end] = disks.filter(({ stream }) => stream === later.stream).sort((a, b) => b.applied - a.applied);
+    if (end === undefined || end.applied < later.applied) return [];
+    const overtaken = states.filter((state) => isOvertaken(state, later));
+    return overtaken.some((state) => isOvertaken(state, end)) ? overtaken : [];
+  });
 }
 
 function byPosition<T>(items: readonly T[], stateOf: (item: T) => HistoryState, nowMs: number): T[] {

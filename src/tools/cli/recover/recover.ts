@@ -19,7 +19,11 @@ import {
   type RecoveryPlan,
 } from '../../../cluster/node-recovery/recovery-plan.ts';
 import { REPORT_FILE } from '../../../cluster/node-recovery/recovery-request.ts';
-import { rebuildView, type ShardMetadataReport } from '../../../cluster/node-recovery/shard-metadata.ts';
+import {
+  diskStatesOf,
+  rebuildView,
+  type ShardMetadataReport,
+} from '../../../cluster/node-recovery/shard-metadata.ts';
 import { NATS_PORT_DEFAULT } from '../../../cluster/node-recovery/review-directory.ts';
 import { refusal, type RecoverOptions, type Review } from '../../../cluster/node-recovery/review.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
@@ -134,7 +138,8 @@ async function previewRebuild(plans: readonly RecoveryPlan[]): Promise<ShardMeta
   if (first.source !== 'rebuild' && (first.peers.length === 0 || !first.peers.every(isHere)))
     return undefined;
   const backups = sources.flatMap(({ backup }) => backup ?? []);
-  const [copy] = latestFirst(backups, ({ summary }) => summary, first.review.runtime.clock.nowMs());
+  const disks = await diskStatesOf(nodes);
+  const [copy] = latestFirst(backups, ({ summary }) => summary, first.review.runtime.clock.nowMs(), disks);
   // The temporary directory may be too small, but a dry run does not create the data directory.
   const isOurs = statSync(directory.metadata, { throwIfNoEntry: false })?.uid === process.getuid?.();
   const working = await mkdtemp(join(isOurs ? directory.metadata : tmpdir(), 'predastore-rebuild-'));

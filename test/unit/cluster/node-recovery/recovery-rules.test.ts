@@ -157,4 +157,10 @@ test('a rebuild takes the backup that goes furthest, unless the operator has cho
   const offers = [offer(1, 16, 9_000), offer(2, 35, 1_000), { id: 3 }];
   expect(backupHolder(offers, Date.parse(NEW)).id).toBe(2);
   expect(backupHolder([...offers, offer(4, 5, 5, true)], Date.parse(NEW)).id).toBe(4);
+  // Only disks that end between the two backups show that the stream went back.
+  const chosen = (positions, takenMs = 9_500) => {
+    const diskStates = positions.map((applied) => ({ stream: OLD, applied, takenMs }));
+    return backupHolder([...offers, offer(4, 18, 500), { id: 5, diskStates }], Date.parse(NEW)).id;
+  };
+  expect([chosen([20]), chosen([10]), chosen([20, 35]), chosen([20], 900)]).toEqual([1, 2, 2, 2]);
 });
