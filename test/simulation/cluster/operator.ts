@@ -243,7 +243,9 @@ export class Operator {
   async #applyRemedies(health: Health | undefined): Promise<void> {
     const site = this.#site;
     const serves = health !== undefined && health.state !== 'unavailable';
-    const asking = site.hosts.filter((host) => (!serves || !host.isReady) && asksForRecovery(host));
+    // Lost objects also make the cluster unavailable, but have their own remedy.
+    const isDown = !serves && health?.lost_objects === undefined;
+    const asking = site.hosts.filter((host) => (isDown || !host.isReady) && asksForRecovery(host));
     if (asking.length > 0)
       return this.#remedy('recover', () => this.recover(serves ? asking : this.#survivors));
     for (const host of [...this.lostHosts])
