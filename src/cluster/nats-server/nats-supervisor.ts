@@ -21,7 +21,6 @@ import { AT_ONCE, supervise, Task } from '../../base/platform/task.ts';
 import { SILENCE_MAX_MS, ProgressWatchdog } from './progress-watchdog.ts';
 import { greetingAt } from './port-probes.ts';
 import { currentActivityIn, tailOf } from './log-tail.ts';
-import { findStoreDamage } from './store-damage.ts';
 import {
   endProcess,
   recordOf,
@@ -241,6 +240,8 @@ export class NatsSupervisor {
     // A further run would be cut short, and would hide the cause from `predastore recover`.
     this.#stopping.abort();
     const { directory } = this.#options;
+    // Commands that only stop a server must not load the metadata layer.
+    const { findStoreDamage } = await import('./store-damage.ts');
     const damage = await findStoreDamage(directory, clock);
     if (damage?.stopsMetadata !== true)
       throw await this.#unsuitable(`ended ${this.#exits} times (${this.#lastEnding})`);

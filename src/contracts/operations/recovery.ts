@@ -48,7 +48,7 @@ export const adminRecovery = operation('AdminRecovery', {
       object({
         ...upload,
         parts: counter('Its parts.'),
-        size: counter('Their bytes.'),
+        size: counter('The bytes of all parts.'),
         locked: flag('The object would have a retention or a legal hold.'),
         obstacle: text(1024, 'Why `complete` needs `force`.').optional(),
       }),
