@@ -24,6 +24,20 @@ export const diskStatus = object({
   ).optional(),
   capacity_bytes: bytes('Size of its file system; 0 if the disk has failed.'),
   used_bytes: bytes('Bytes of its shards, including deleted ones that await compaction.'),
+  live_bytes: bytes('The used bytes that are neither waiting nor dead.').optional(),
+  waiting_bytes: bytes(
+    'The used bytes of deleted or replaced objects whose shards the node has not deleted yet. An estimate.',
+  ).optional(),
+  waiting_seconds: bytes(
+    'Until the reclaim grace of all waiting bytes ends. Absent if there are none, or if deletion is held.',
+  ).optional(),
+  dead_bytes: bytes('The used bytes of deleted shards.').optional(),
+  due_bytes: bytes('The dead bytes that the next or the running compaction frees.').optional(),
+  due_seconds: bytes('Until that compaction begins; absent if none is planned.').optional(),
+  stuck_bytes: bytes(
+    'The dead bytes that cannot be freed now. Those that are neither due nor stuck are freed when the disk needs the space.',
+  ).optional(),
+  reserved_bytes: bytes('The free bytes of its file system that running writes have reserved.').optional(),
   free_bytes: bytes('Free bytes of its file system.'),
   shards: bytes('Shards on the disk.'),
 });
