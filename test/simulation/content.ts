@@ -4,6 +4,8 @@ import { crc32 } from 'node:zlib';
 
 export const PAGE_BYTES = 4096;
 const EMPTY_PAGE = Buffer.alloc(PAGE_BYTES);
+/** A page that was punched out, and takes no space. */
+const HOLE = Buffer.alloc(PAGE_BYTES);
 const checksums = new WeakMap<Buffer, number>();
 
 function checksumOf(page: Buffer): number {
@@ -17,15 +19,39 @@ function checksumOf(page: Buffer): number {
 export class Content {
   #pages: Buffer[] = [];
   #sizeBytes = 0;
+  #holes = 0;
 
   get sizeBytes(): number {
     return this.#sizeBytes;
+  }
+
+  get holeBytes(): number {
+    return this.#holes * PAGE_BYTES;
+  }
+
+  isInHole(position: number): boolean {
+    return this.#pages[Math.floor(position / PAGE_BYTES)] === HOLE;
+  }
+
+  /** Zeros the range, and frees the pages that lie wholly within it. The size stays. */
+  punch(position: number, lengthBytes: number): void {
+    const end = Math.min(position + lengthBytes, this.#sizeBytes);
+    for (let at = position, count = 0; at < end; at += count) {
+      count = Math.min(PAGE_BYTES - (at % PAGE_BYTES), end - at);
+      if (this.isInHole(at)) continue;
+      if (count < PAGE_BYTES) this.write(EMPTY_PAGE.subarray(0, count), at);
+      else {
+        this.#pages[at / PAGE_BYTES] = HOLE;
+        this.#holes += 1;
+      }
+    }
   }
 
   copy(): Content {
     const copy = new Content();
     copy.#pages = [...this.#pages];
     copy.#sizeBytes = this.#sizeBytes;
+    copy.#holes = this.#holes;
     return copy;
   }
 
@@ -46,6 +72,7 @@ export class Content {
       const target = count === PAGE_BYTES ? part : Buffer.from(this.#pages[page] ?? EMPTY_PAGE);
       if (target !== part) target.set(part, within);
       while (this.#pages.length < page) this.#pages.push(EMPTY_PAGE);
+      if (this.#pages[page] === HOLE) this.#holes -= 1;
       this.#pages[page] = target;
       done += count;
     }
@@ -55,10 +82,11 @@ export class Content {
   /** Grows by zeros, or cuts off. */
   resize(sizeBytes: number): void {
     if (sizeBytes < this.#sizeBytes) {
-      this.#pages.length = Math.ceil(sizeBytes / PAGE_BYTES);
+      const cutOff = this.#pages.splice(Math.ceil(sizeBytes / PAGE_BYTES));
+      this.#holes -= cutOff.filter((page) => page === HOLE).length;
       const within = sizeBytes % PAGE_BYTES;
       const last = this.#pages.at(-1);
-      if (within > 0 && last !== undefined)
+      if (within > 0 && last !== undefined && last !== HOLE)
         this.#pages[this.#pages.length - 1] = Buffer.from(last).fill(0, within);
     } else while (this.#pages.length < Math.ceil(sizeBytes / PAGE_BYTES)) this.#pages.push(EMPTY_PAGE);
     this.#sizeBytes = sizeBytes;
@@ -80,7 +108,7 @@ export class Content {
 
   /** Equal for equal contents; a page costs once. */
   fingerprint(): string {
-    return `${this.#sizeBytes}:${this.#pages.map(checksumOf).join()}`;
+    return `${this.#sizeBytes}:${this.#holes}:${this.#pages.map(checksumOf).join()}`;
   }
 
   bytes(): Buffer {

@@ -4,7 +4,7 @@
 // the interfaces of the engine (files.ts, tables.ts).
 // Rules, no stricter than a POSIX file system and LMDB keep them:
 //   D1. Written bytes are durable after a sync of the file. Before, each write survives whole, in part or not at all, independently of
-//       the others; the size may have grown while the bytes read as zeros.
+//       the others; the size may have grown while the bytes read as zeros. A punched hole counts as a write.
 //   D2. A name (created, renamed, removed) is durable after a sync of its directory, whatever was synced of the file. Before, either a
 //       prefix of all changes survives (a journal), or each name keeps any one of its states.
 //   D3. After a failed sync the writes before it are never made durable, although the cache still shows them and later syncs succeed.
@@ -27,8 +27,9 @@ export interface Loss {
 }
 
 export interface UnsyncedWrite {
-  /** Undefined if the file was cut off or extended to `position`. */
+  /** Undefined if the file was cut off or extended to `position`, or if a hole was punched there. */
   readonly bytes: Buffer | undefined;
+  readonly holeBytes?: number;
   /** The version of the disk after this write. */
   readonly version: number;
   readonly position: number;
@@ -49,8 +50,13 @@ export class FileNode {
 
   crashed(loss: Loss): Content {
     const content = this.synced.copy();
-    for (const { bytes, position, doomed } of this.unsynced) {
+    for (const { bytes, holeBytes, position, doomed } of this.unsynced) {
       if (doomed) continue;
+      if (holeBytes !== undefined) {
+        const [from, to] = loss.keepWrite(holeBytes);
+        content.punch(position + from, to - from);
+        continue;
+      }
       if (bytes === undefined) {
         if (loss.keepTransaction()) content.resize(position);
         continue;
@@ -190,7 +196,8 @@ export class SimulatedDisk {
 
   usedBytes(): number {
     let bytes = 0;
-    for (const node of this.nodes()) if (node.kind === 'file') bytes += node.live.sizeBytes;
+    for (const node of this.nodes())
+      if (node.kind === 'file') bytes += node.live.sizeBytes - node.live.holeBytes;
     return bytes;
   }
 
@@ -303,12 +310,24 @@ export class SimulatedDisk {
     });
   }
 
+  punch(file: FileNode, position: number, holeBytes: number): void {
+    file.live.punch(position, holeBytes);
+    file.unsynced.push({
+      bytes: undefined,
+      holeBytes,
+      position,
+      doomed: false,
+      version: (this.version += 1),
+    });
+  }
+
   /** A sync covers the writes up to `begunAt`, the version of the disk when it was asked for. */
   syncFile(file: FileNode, begunAt = Infinity): void {
     const isLeft = ({ doomed, version }: UnsyncedWrite): boolean => doomed || version > begunAt;
     if (file.unsynced.some(isLeft)) {
-      for (const { bytes, position } of file.unsynced.filter((write) => !isLeft(write))) {
-        if (bytes === undefined) file.synced.resize(position);
+      for (const { bytes, holeBytes, position } of file.unsynced.filter((write) => !isLeft(write))) {
+        if (holeBytes !== undefined) file.synced.punch(position, holeBytes);
+        else if (bytes === undefined) file.synced.resize(position);
         else file.synced.write(bytes, position);
       }
       file.unsynced = file.unsynced.filter(isLeft);

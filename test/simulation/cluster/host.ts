@@ -67,6 +67,7 @@ export class Host {
     this.#onCommand = onCommand;
     this.machine = machine;
     this.#log = log;
+    machine.files.hasHoles = machine.chance.fork('holes').chance(0.5);
     provideKernelFiles(machine);
     machine.files.writeFile(`${INSTALLED_AT}/package.json`, '{ "version": "0.0.0" }');
     machine.files.mount(DATA_DIRECTORY);

@@ -2,6 +2,7 @@
 
 import { causeOfCommit } from '../../../../../src/base/platform/lmdb-commit.ts';
 import { BINARY, fileBench, LMDB_OPTIONS } from './bench.ts';
+import { fileHolesOf } from './file-holes.ts';
 import { readTables } from './lmdb-file.ts';
 import type { lmdbOf } from './lmdb.ts';
 
@@ -32,6 +33,25 @@ describe('files', () => {
     }
     expect([...tails]).toEqual(expect.arrayContaining(['', ' and more']));
     expect(tails.size).toBeGreaterThan(2);
+  });
+
+  test('a hole and a truncation free space at once, and a power cut may undo them until a sync', async () => {
+    const [synced, unsynced] = [new Set<number>(), new Set<number>()];
+    for (const seed of SEEDS) {
+      const { machine, files, start, finish } = fileBench(seed);
+      const disk = files.mount('/disk', { totalBytes: 64 * KIB });
+      const { fs } = start();
+      files.writeFile('/disk/file', Buffer.alloc(64 * KIB, 1));
+      const descriptor = fs.openSync('/disk/file', 'r+');
+      expect(await finish(fileHolesOf(fs).punchHole(descriptor, KIB, 12 * KIB))).toBe(0);
+      await finish(new Promise((resolve) => fs.ftruncate(descriptor, 48 * KIB, resolve)));
+      expect([disk.availableBytes, fs.fstatSync(descriptor).blocks * 512]).toEqual([24 * KIB, 40 * KIB]);
+      if (seed % 8 === 0) fs.fdatasyncSync(descriptor);
+      machine.cutPower();
+      (seed % 8 === 0 ? synced : unsynced).add(disk.availableBytes / KIB);
+    }
+    expect([...synced]).toEqual([24]);
+    expect([...unsynced]).toEqual(expect.arrayContaining([0, 8, 16, 24]));
   });
 
   test('a sync does not cover a write that came after it was asked for', async () => {

@@ -30,6 +30,8 @@ export interface DiskHost {
   readonly chance: SeededChance;
   /** Whether a sync of anything makes all names of its disk durable, as on ext4. POSIX does not promise it. */
   readonly syncsAllNames: boolean;
+  /** Whether the file systems can punch holes. */
+  readonly hasHoles: boolean;
   nowMs(): number;
   /** Counts a change, and returns the new count. */
   noteChange(): number;
@@ -82,6 +84,10 @@ export class MachineDisk {
 
   get isMounted(): boolean {
     return this.#isMounted;
+  }
+
+  get hasHoles(): boolean {
+    return this.#host.hasHoles;
   }
 
   get isHung(): boolean {
@@ -255,7 +261,8 @@ export class MachineDisk {
   #allocate(node: Entry): void {
     if (node.kind !== 'file') return;
     const inode = this.inodeOf(node);
-    const bytes = inode.links + inode.descriptors > 0 ? inPages(node.live.sizeBytes) : 0;
+    const bytes =
+      inode.links + inode.descriptors > 0 ? inPages(node.live.sizeBytes) - node.live.holeBytes : 0;
     this.#usedBytes += bytes - inode.allocatedBytes;
     inode.allocatedBytes = bytes;
   }

@@ -43,6 +43,7 @@ export class MachineFiles implements DiskHost {
   /** Grows whenever anything on a disk of this machine changes or is synced. */
   version = 0;
   syncsAllNames = false;
+  hasHoles = true;
   readonly #providers: (readonly [prefix: string, provider: Provider])[] = [];
   readonly #calls = new PathCalls(
     { diskAt: (path) => this.diskAt(path), generated: () => undefined },

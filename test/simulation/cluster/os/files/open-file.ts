@@ -76,12 +76,25 @@ export class DiskFile implements OpenFile {
     return count;
   }
 
-  /** Holes take space like data. */
+  /** The zeros by which a file grows take space like data. */
   truncate(sizeBytes: number): void {
     const file = this.#file('change', 'ftruncate');
     if (sizeBytes > this.#sizeLimit(file)) throw fileError('ENOSPC', { syscall: 'ftruncate' });
     if (sizeBytes !== file.live.sizeBytes) this.#medium.resize(file, sizeBytes);
     this.disk.modified(file, this.#caller.nowMs());
+  }
+
+  punchHole(position: number, lengthBytes: number): void {
+    const file = this.#file('change', 'fallocate');
+    if (lengthBytes <= 0) throw fileError('EINVAL', { syscall: 'fallocate' });
+    if (!this.disk.hasHoles) throw fileError('ENOTSUP', { syscall: 'fallocate' });
+    this.#medium.punch(file, position, lengthBytes);
+    this.disk.modified(file, this.#caller.nowMs());
+  }
+
+  isInHole(position: number): boolean {
+    if (!this.disk.hasHoles) throw fileError('ENOTSUP', { syscall: 'lseek' });
+    return this.#file('read', 'lseek').live.isInHole(position);
   }
 
   stat(): Stats {

@@ -160,6 +160,15 @@ export class SyncFs {
     onDisk(this.#file(descriptor, 'ftruncate'), 'ftruncate').truncate(sizeBytes);
   }
 
+  /** This and `isInHole` are for file-holes.ts. They are no functions of `node:fs`. */
+  punchHole(descriptor: Descriptor, position: number, lengthBytes: number): void {
+    onDisk(this.#file(descriptor, 'fallocate'), 'fallocate').punchHole(position, lengthBytes);
+  }
+
+  isInHole(descriptor: Descriptor, position: number): boolean {
+    return onDisk(this.#file(descriptor, 'lseek'), 'lseek').isInHole(position);
+  }
+
   futimes(descriptor: Descriptor, atime: Time, mtime: Time): void {
     const times = { atimeMs: millisecondsOf(atime), mtimeMs: millisecondsOf(mtime) };
     onDisk(this.#file(descriptor, 'futime'), 'futime').setAttributes('futime', times);

@@ -16,6 +16,12 @@ export const INSTALLED_AT = '/usr/lib/predastore';
 /** Stack traces name the lines of this file. */
 const BUNDLE_FILE = join(ROOT, '.cache/simulation/programs.cjs');
 
+const SIMULATED_HOLES: Plugin = {
+  name: 'holes',
+  setup: (builder) =>
+    builder.onResolve({ filter: /\/file-holes\.ts$/ }, () => ({ path: 'file-holes', external: true })),
+};
+
 /** Replaces a text that occurs exactly once in a source file. The path is relative to the repository. */
 export type SourceEdit = readonly [path: string, from: string, to: string];
 
@@ -28,7 +34,7 @@ export async function bundle<Exports>(entry: string, edits: readonly SourceEdit[
     ...{ platform: 'node', format: 'cjs', target: 'node20', supported: { 'dynamic-import': false } },
     external: [...EXTERNAL_PACKAGES, '@opentelemetry/*'],
     define: { 'import.meta.url': `"file://${INSTALLED_AT}/dist/src/base/platform/version.js"` },
-    plugins: [editing(edits)],
+    plugins: [SIMULATED_HOLES, editing(edits)],
   });
   await stop();
   // Without an argument, the constructor reads the real clock and not `Date.now`.

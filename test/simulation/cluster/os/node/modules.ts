@@ -6,6 +6,7 @@ import { createRequire } from 'node:module';
 import { Transform } from 'node:stream';
 import zlib from 'node:zlib';
 import * as nist from '@noble/curves/nist.js';
+import { fileHolesOf } from '../files/file-holes.ts';
 import { lmdbOf } from '../files/lmdb.ts';
 import { nodeFsOf } from '../files/node-fs.ts';
 import type { OsProcess } from '../os-process.ts';
@@ -124,7 +125,7 @@ export function requireOf(own: OsProcess, processObject: object): (name: string)
   const fs = nodeFsOf(own);
   const modules = {
     ...SHARED,
-    ...{ fs, 'fs/promises': fs.promises, lmdb: lmdbOf(own) },
+    ...{ fs, 'fs/promises': fs.promises, lmdb: lmdbOf(own), 'file-holes': fileHolesOf(fs) },
     ...{ process: processObject, child_process: childProcessOf(own), os: osOf(own) },
   };
   return (name) => {
