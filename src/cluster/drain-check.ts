@@ -6,7 +6,7 @@
 import { invalidRequest } from '../contracts/s3-errors.ts';
 import type { BlobRecord, RingRecord } from '../contracts/records.ts';
 import type { NodeId } from '../base/core/ids.ts';
-import { shardBytes } from '../objects/stripes.ts';
+import { shardBytes } from '../storage/placement/stripes.ts';
 import { movesOf } from '../storage/placement/shard-moves.ts';
 import { PoolSpace } from '../storage/placement/pool-space.ts';
 import { usesAllDisks, kindPhrase } from '../storage/placement/blob-layout.ts';

@@ -12,7 +12,7 @@ import { bulkCoreFor, inBulk } from '../base/platform/bulk-work.ts';
 import type { ErasureCode } from '../storage/shards/erasure/reed-solomon.ts';
 import type { ObjectCipher } from './customer-key.ts';
 import type { StripeRun } from './stripe-reader.ts';
-import { storedCellBytes, type BlobShape } from './stripes.ts';
+import { storedCellBytes, type BlobShape } from '../storage/placement/stripes.ts';
 
 const NOTHING = Buffer.alloc(0);
 

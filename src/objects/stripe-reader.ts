@@ -7,7 +7,13 @@
 import { bodyBuffers } from '../base/core/buffer-pool.ts';
 import { PredastoreError } from '../base/core/errors.ts';
 import { HeldBytes, PINNED_BYTES_MAX } from '../base/core/held-bytes.ts';
-import { runStripes, stripeAt, storedCellBytes, type BlobShape, type Stripe } from './stripes.ts';
+import {
+  runStripes,
+  storedCellBytes,
+  stripeAt,
+  type BlobShape,
+  type Stripe,
+} from '../storage/placement/stripes.ts';
 import type { SenderSpeed } from '../base/core/body.ts';
 import type { Clock } from '../base/platform/clock.ts';
 import type { DigestCheck } from './write/digest-check.ts';

@@ -361,7 +361,7 @@ export const SHARD_READ_STALL_MS = 1_000;
 export const SHARD_WRITE_STALL_MS = 3_000;
 /**
  * Runs of stripes queued for one shard of a PUT before the body is paused. With its parity, a run has at most
- * 2 MiB, or one stripe (objects/stripes.ts).
+ * 2 MiB, or one stripe (storage/placement/stripes.ts).
  */
 export const SHARD_QUEUE_RUNS_MAX = 2;
 

@@ -13,7 +13,7 @@ import { slotsOf } from '../../storage/placement/spread.ts';
 import { holds } from '../../storage/disks/disk-set.ts';
 import type { ClusterLink, NodeDisks } from '../../storage/disks/node-disks.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
-import { hasBytes } from '../../objects/read/read-plan.ts';
+import { hasBytes } from '../../storage/placement/stripes.ts';
 import type { BlobLayout } from '../../storage/placement/blob-layout.ts';
 import { Pool, type PlacementRing } from '../../storage/placement/pool.ts';
 import { classLayoutsOf } from '../../storage/placement/wanted-layout.ts';

@@ -20,7 +20,7 @@ import type { WriteId } from '../../base/core/ids.ts';
 import type { Replacement } from '../../metadata/ledger/blob-replacement.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
 import { openBlob } from '../../objects/read/read-blob.ts';
-import { hasBytes } from '../../objects/read/read-plan.ts';
+import { hasBytes } from '../../storage/placement/stripes.ts';
 import { describeBlob } from '../../objects/repair/rebuild-shard.ts';
 import { dropBlobs } from '../../objects/write/after-write.ts';
 import {

@@ -15,7 +15,7 @@ import { mayRelabel } from '../../contracts/cluster-version.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
-import { hasBytes } from '../../objects/read/read-plan.ts';
+import { hasBytes } from '../../storage/placement/stripes.ts';
 import { copyShard } from '../../objects/repair/rebuild-shard.ts';
 import {
   differsOnlyInKind,

@@ -8,7 +8,7 @@
 import type { BlobRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { BlobContext } from '../object-context.ts';
-import { hasBytes } from '../read/read-plan.ts';
+import { hasBytes } from '../../storage/placement/stripes.ts';
 import { isOnTarget } from '../../storage/placement/blob-layout.ts';
 import { classLayoutsOf, wantedLayout } from '../../storage/placement/wanted-layout.ts';
 

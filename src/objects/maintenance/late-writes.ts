@@ -6,7 +6,7 @@
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { BlobChange, RecordWatcher } from '../../metadata/blobs/record-changes.ts';
-import { hasBytes } from '../read/read-plan.ts';
+import { hasBytes } from '../../storage/placement/stripes.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
 import type { SweepCoverage } from './repair-coverage.ts';
 

@@ -23,7 +23,7 @@ import { writeTimeMs, type WriteId } from '../../base/core/ids.ts';
 import type { ReferencedBlob, BlobWalk } from '../../metadata/blobs/blob-walk.ts';
 import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
 import { SHARD_KEYS_PER_REQUEST_MAX, SHARDS_MAX } from '../../base/core/limits.ts';
-import { hasBytes } from '../read/read-plan.ts';
+import { hasBytes } from '../../storage/placement/stripes.ts';
 import { decodeEmbeddedRecord } from '../write/embedded-record.ts';
 import { presencesOf } from '../../storage/shards/shard-presence.ts';
 import { classLayoutsOf } from '../../storage/placement/wanted-layout.ts';

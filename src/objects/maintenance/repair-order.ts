@@ -2,7 +2,7 @@
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { WorkOrder } from '../../base/scheduler/work.ts';
-import { hasBytes } from '../read/read-plan.ts';
+import { hasBytes } from '../../storage/placement/stripes.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
 import { isSpreading, type ShardMove } from '../../storage/placement/shard-moves.ts';
 

@@ -13,7 +13,7 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import { sumOf } from '../../base/core/amounts.ts';
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
-import { hasBytes } from '../read/read-plan.ts';
+import { hasBytes } from '../../storage/placement/stripes.ts';
 import { isSpreading, type ShardMove } from '../../storage/placement/shard-moves.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import type { Protection } from '../survey/census.ts';

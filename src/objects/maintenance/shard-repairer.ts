@@ -17,7 +17,7 @@ import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import type { WriteWatch } from '../../metadata/records/commits.ts';
 import { copyShard, rebuildShard, type ShardRebuild } from '../repair/rebuild-shard.ts';
 import { moved as movedBlob, type ShardMove } from '../../storage/placement/shard-moves.ts';
-import { hasBytes } from '../read/read-plan.ts';
+import { hasBytes } from '../../storage/placement/stripes.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';

@@ -21,7 +21,7 @@ import {
   stripesOf,
   type BlobShape,
   type Stripe,
-} from '../stripes.ts';
+} from '../../storage/placement/stripes.ts';
 import type { ReadPlan, SourcePlan } from './read-plan.ts';
 import { columnsOf, emptyCells, rebuiltCells, storedBytes } from './rebuilt-cells.ts';
 import { rebuiltRun } from './rebuilt-run.ts';

@@ -9,7 +9,13 @@ import { present } from '../../base/core/assert.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { ByteRange } from '../../base/core/body.ts';
 import type { NodeCondition } from '../../storage/shards/shard-client.ts';
-import { dataShardRange, rebuildShardRange, shardBytes, type BlobShape } from '../stripes.ts';
+import {
+  dataShardRange,
+  rebuildShardRange,
+  shapeOf,
+  shardBytes,
+  type BlobShape,
+} from '../../storage/placement/stripes.ts';
 
 export interface SourcePlan {
   readonly index: number;
@@ -48,15 +54,6 @@ const LATENCY_FREE_FACTOR = 2;
 const LATENCY_COST_BYTES_PER_MS = 65_536;
 /** Suspect nodes are read only if there is no alternative. */
 const DOUBT_COST_BYTES = 64 * 1024 * 1024;
-
-export function shapeOf(blob: BlobRecord): BlobShape {
-  return { sizeBytes: blob.size, k: blob.k, m: blob.m, cellBytes: blob.cell };
-}
-
-/** Small blobs leave some data shards empty. Those are not stored, and losing one costs nothing. */
-export function hasBytes(blob: BlobRecord, index: number): boolean {
-  return shardBytes(shapeOf(blob), index) > 0;
-}
 
 /**
  * Plans a non-empty range of a blob without the shards in `excluded` (failed already) and those recorded as

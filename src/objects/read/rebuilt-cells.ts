@@ -3,7 +3,12 @@
 import { present } from '../../base/core/assert.ts';
 import type { ByteRange } from '../../base/core/body.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
-import { cellColumns, storedCellBytes, type BlobShape, type Stripe } from '../stripes.ts';
+import {
+  cellColumns,
+  storedCellBytes,
+  type BlobShape,
+  type Stripe,
+} from '../../storage/placement/stripes.ts';
 import type { BlobContext } from '../object-context.ts';
 
 interface GatheredStripe {

@@ -8,7 +8,7 @@ import type { HeldBytes } from '../../base/core/held-bytes.ts';
 import type { NativeCore } from '../../base/native/addon.ts';
 import { inBulk } from '../../base/platform/bulk-work.ts';
 import type { ErasureCode } from '../../storage/shards/erasure/reed-solomon.ts';
-import { cellColumns, stripeAt, type BlobShape } from '../stripes.ts';
+import { cellColumns, stripeAt, type BlobShape } from '../../storage/placement/stripes.ts';
 import type { ShardSource } from './shard-source.ts';
 
 interface RunToRebuild {

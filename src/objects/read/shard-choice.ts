@@ -8,9 +8,9 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import type { PeerLatency } from '../../storage/shards/client/peer-latency.ts';
 import type { ShardOnDisks } from '../../base/core/shard-key.ts';
 import { shardOf } from '../../storage/placement/blob-layout.ts';
-import type { BlobShape } from '../stripes.ts';
+import { shapeOf, type BlobShape } from '../../storage/placement/stripes.ts';
 import type { BlobContext } from '../object-context.ts';
-import { planRead, shapeOf, type ReadPlan, type ShardAvailability } from './read-plan.ts';
+import { planRead, type ReadPlan, type ShardAvailability } from './read-plan.ts';
 
 const NONE: ReadonlySet<number> = new Set();
 

@@ -22,7 +22,13 @@ import {
 } from '../../base/core/limits.ts';
 import { settled } from '../../base/platform/task.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
-import { cellColumns, rebuildShardRange, stripeAt, stripesOf, type BlobShape } from '../stripes.ts';
+import {
+  cellColumns,
+  rebuildShardRange,
+  stripeAt,
+  stripesOf,
+  type BlobShape,
+} from '../../storage/placement/stripes.ts';
 import type { BlobContext } from '../object-context.ts';
 import { openChosen, type FindSuccessor } from './read-blob.ts';
 import type { ReadPlan, SourcePlan } from './read-plan.ts';

@@ -10,7 +10,7 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { SHARDS_MAX } from '../../base/core/limits.ts';
 import type { EmbeddedRecordTable } from './embedded-record-table.ts';
-import { hasBytes } from '../read/read-plan.ts';
+import { hasBytes } from '../../storage/placement/stripes.ts';
 
 interface WithBlobs {
   readonly blobs: readonly BlobRecord[];

@@ -11,8 +11,7 @@
 import { present } from '../../base/core/assert.ts';
 import { errorOf, PredastoreError } from '../../base/core/errors.ts';
 import { openBlob } from '../read/read-blob.ts';
-import { hasBytes, shapeOf } from '../read/read-plan.ts';
-import { shardBytes } from '../stripes.ts';
+import { hasBytes, shapeOf, shardBytes } from '../../storage/placement/stripes.ts';
 import { encodeRun } from '../run-encoder.ts';
 import { readStripes } from '../stripe-reader.ts';
 import type { BlobRecord } from '../../contracts/records.ts';

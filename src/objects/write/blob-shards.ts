@@ -13,7 +13,7 @@ import { lagFree, type Timer } from '../../base/platform/clock.ts';
 import { settled } from '../../base/platform/task.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { AppendRequest, CommitReceipt } from '../../base/core/shard-requests.ts';
-import { shardBytes, type BlobShape } from '../stripes.ts';
+import { shardBytes, type BlobShape } from '../../storage/placement/stripes.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { NewBlob, NodeChoice } from '../../storage/placement/pool.ts';
 

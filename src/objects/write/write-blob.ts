@@ -16,7 +16,7 @@ import { CELL_BYTES, SHARD_COALESCE_BYTES, SHARD_WRITE_STALL_MS } from '../../ba
 import { within } from '../../base/platform/clock.ts';
 import { BlobShards, type BlobName } from './blob-shards.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
-import type { BlobShape } from '../stripes.ts';
+import type { BlobShape } from '../../storage/placement/stripes.ts';
 import { uploadBytes } from '../transfer-memory.ts';
 import { MeteredUpload } from './metered-upload.ts';
 import { ShardUploadQueue } from './shard-upload-queue.ts';

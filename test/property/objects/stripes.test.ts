@@ -11,7 +11,7 @@ import {
   stripeCount,
   stripesOf,
   type BlobShape,
-} from '../../../src/objects/stripes.ts';
+} from '../../../src/storage/placement/stripes.ts';
 
 const shapes: fc.Arbitrary<BlobShape> = fc.record({
   sizeBytes: fc.oneof(

@@ -2,7 +2,7 @@
 
 import type { BlobRecord, ObjectRecord } from '../../../src/contracts/records.ts';
 import { shardKeyText } from '../../../src/base/core/shard-key.ts';
-import { shardBytes } from '../../../src/objects/stripes.ts';
+import { shardBytes } from '../../../src/storage/placement/stripes.ts';
 import type { SimMetadata } from './sim-metadata.ts';
 import type { NodeDisk } from './sim-store.ts';
 

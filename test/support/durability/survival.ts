@@ -3,7 +3,7 @@
 // A shard counts only on the node that the record names, because readers look nowhere else.
 
 import type { BlobRecord } from '../../../src/contracts/records.ts';
-import { shardBytes } from '../../../src/objects/stripes.ts';
+import { shardBytes } from '../../../src/storage/placement/stripes.ts';
 import type { Holder } from './stored-records.ts';
 import type { Disk, ShardCopy } from './stored-shards.ts';
 

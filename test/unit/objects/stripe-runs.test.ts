@@ -13,7 +13,7 @@ import { rebuiltRun } from '../../../src/objects/read/rebuilt-run.ts';
 import { ShardSource } from '../../../src/objects/read/shard-source.ts';
 import { encodeRun } from '../../../src/objects/run-encoder.ts';
 import { readStripes } from '../../../src/objects/stripe-reader.ts';
-import { shardBytes, stripeAt, stripeCount } from '../../../src/objects/stripes.ts';
+import { shardBytes, stripeAt, stripeCount } from '../../../src/storage/placement/stripes.ts';
 import { DigestCheck } from '../../../src/objects/write/digest-check.ts';
 import { createErasureCode, createErasureCodeOn } from '../../../src/storage/shards/erasure/reed-solomon.ts';
 import { TestClock } from '../../support/test-clock.ts';

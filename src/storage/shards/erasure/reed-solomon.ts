@@ -1,6 +1,6 @@
 // The erasure code of the store: systematic Reed–Solomon over GF(2^8), for any K ≥ 1 and M ≥ 0 with K + M ≤
 // SHARDS_MAX. There is one instance for each (K, M), with a bounded cache of reconstruction matrices.
-// objects/stripes.ts divides objects into stripes and cells.
+// storage/placement/stripes.ts divides objects into stripes and cells.
 //
 // The code is systematic Vandermonde: `V[r][c] = r^c`, `E = V · inverse(V[0..K-1])`. It is byte-compatible
 // with Backblaze JavaReedSolomon and with `New(k, m)` of klauspost/reedsolomon, and it is part of the disk

@@ -9,9 +9,10 @@
 //   L1. The lengths of the data shards add up to the size of the blob.
 //   L2. In every stripe each cell is at most as long as cell 0, and parity is exactly as long as cell 0.
 
-import { FRAGMENT_BODY_BYTES, MIB } from '../base/core/limits.ts';
-import { assert } from '../base/core/assert.ts';
-import type { ByteRange } from '../base/core/body.ts';
+import { FRAGMENT_BODY_BYTES, MIB } from '../../base/core/limits.ts';
+import { assert } from '../../base/core/assert.ts';
+import type { ByteRange } from '../../base/core/body.ts';
+import type { BlobRecord } from '../../contracts/records.ts';
 
 /** A run has this much data if the other two limits allow it. */
 const RUN_DATA_BYTES = MIB;
@@ -38,6 +39,15 @@ export interface Stripe {
   readonly cellBytes: number;
   /** Where the stripe's cells begin in their shards. */
   readonly shardStart: number;
+}
+
+export function shapeOf(blob: BlobRecord): BlobShape {
+  return { sizeBytes: blob.size, k: blob.k, m: blob.m, cellBytes: blob.cell };
+}
+
+/** Small blobs leave some data shards empty. Those are not stored, and losing one costs nothing. */
+export function hasBytes(blob: BlobRecord, index: number): boolean {
+  return shardBytes(shapeOf(blob), index) > 0;
 }
 
 export function stripeCount(shape: BlobShape): number {
