@@ -21,7 +21,7 @@ import { LIST_SHARDS_MAX } from '../../base/core/limits.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { shardKeyText, type ShardKey, type ShardOnDisks } from '../../base/core/shard-key.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import type { Watermarks } from '../segments/free-space.ts';
+import type { Watermarks } from '../../base/platform/space-account.ts';
 import { mergedPages } from '../segments/index/shard-index.ts';
 import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import {

@@ -17,7 +17,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { createSystemFiles, POOL_THREADS, systemFiles, type Files } from '../../base/platform/files.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import { memoryLimitBytes } from '../../base/platform/process-usage.ts';
-import type { Watermarks } from '../segments/free-space.ts';
+import type { Watermarks } from '../../base/platform/space-account.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import { Disk, TICK_MS, type DiskParts, type MasterKeys } from './disk.ts';
 import { DiskAllocator } from './disk-allocator.ts';

@@ -31,10 +31,10 @@ import {
 } from './format/data-key.ts';
 import { lockDirectory, type DirectoryLock } from './directory-lock.ts';
 import { onDisk } from './disk-errors.ts';
-import { extentBytes } from './format/extent.ts';
+import { ALLOCATION_BYTES } from './write/window-sink.ts';
 import { FileCache } from './read/file-cache.ts';
 import { rejectForeignSegments, INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from './store-directory.ts';
-import { FreeSpace } from './free-space.ts';
+import { SpaceAccounts, type SpaceAccount, type SpaceClaim } from '../../base/platform/space-account.ts';
 import { randomNonces, type NonceSource } from './format/nonces.ts';
 import { ShardNumbers, StateFile, storeRewound } from './format/state-file.ts';
 import { OpenWriters } from './write/open-writers.ts';
@@ -55,15 +55,17 @@ import {
   type StoreStatus,
   type StoreTotals,
 } from './shard-store.ts';
-import { SegmentShardWriter } from './write/shard-writer.ts';
+import { SegmentShardWriter, claimBytesOf, diskFull } from './write/shard-writer.ts';
 import { tornTailBytes } from './format/sidecar.ts';
 import { storeMetrics, type StoreMetrics } from './store-metrics.ts';
 import {
   checkOptions,
   masterKeysOf,
+  segmentBytesFor,
   type CheckedOptions,
   type SegmentStoreOptions,
 } from './store-options.ts';
+import { INLINE_BYTES_MAX } from './format/extent.ts';
 
 const FIRST_KEY_EPOCH = 1;
 /** Keys that one index transaction removes at most, so that a long list does not hold up commits. */
@@ -78,6 +80,7 @@ interface StoreParts {
   readonly index: ShardIndex;
   readonly segments: SegmentSet;
   readonly cache: FileCache;
+  readonly space: SpaceAccount;
 }
 
 /**
@@ -181,6 +184,8 @@ async function assemble(
     });
   }
   const cache = new FileCache(files, options.openFilesMax, logger);
+  const accounts = options.accounts ?? new SpaceAccounts(options);
+  const space = await onDisk('looking at the data directory', accounts.of(files, directory));
   const segments = await SegmentSet.open({
     files,
     clock,
@@ -193,10 +198,10 @@ async function assemble(
     isReadOnly,
     inlineBytesMax: options.inlineBytesMax,
     directory: segmentsDirectory,
-    segmentBytesMax: options.segmentBytesMax,
+    segmentBytesMax: () => options.segmentBytesMax ?? segmentBytesFor(space.totalBytes),
   });
   await reportTornTail(options, keys, segments);
-  return { options, lock, state, keys, index, segments, cache };
+  return { options, lock, state, keys, index, segments, cache, space };
 }
 
 /**
@@ -270,7 +275,7 @@ class SegmentStore implements DiskStore {
   readonly #parts: StoreParts;
   readonly #numbers: ShardNumbers;
   readonly #nonces: NonceSource;
-  readonly #space: FreeSpace;
+  readonly #space: SpaceAccount;
   readonly #takePageCache: (bytes: number) => boolean;
   readonly #committer: Committer;
   readonly #metrics: StoreMetrics;
@@ -288,7 +293,7 @@ class SegmentStore implements DiskStore {
     this.#parts = parts;
     this.#numbers = new ShardNumbers(state);
     this.#nonces = randomNonces(options.random, clock);
-    this.#space = new FreeSpace(options);
+    this.#space = parts.space;
     this.#takePageCache = pageCacheBudget(clock, options.cachedBurstBytes, options.cpuUtilization);
     this.#metrics = storeMetrics(metrics);
     this.#latency = new RecentLatency(clock);
@@ -345,12 +350,29 @@ class SegmentStore implements DiskStore {
     assert(request.objectHash.length === 32, 'an object hash has 32 bytes');
     assert(key.index >= 0 && key.index < SHARDS_MAX, 'a shard index is within the code');
     assert(Number.isSafeInteger(lengthBytes) && lengthBytes >= 0, 'a shard has a length');
-    const judged = this.#space.pressureAfter(extentBytes({ format: 2, lengthBytes }));
-    const pressure = judged instanceof Promise ? await judged : judged;
-    if (pressure !== 'none') this.#compactor.startUnderPressure();
-    if (pressure === 'full') {
-      throw new PredastoreError('store-full', 'the disk is full: free space is below the full watermark');
+    // A sender that announces much and sends little holds little room: the writer extends its claim.
+    const wantedBytes = claimBytesOf(lengthBytes);
+    const aheadBytes =
+      this.#writers.count < LARGE_WRITERS_MAX ? ALLOCATION_BYTES : claimBytesOf(INLINE_BYTES_MAX);
+    const firstBytes = Math.min(wantedBytes, aheadBytes);
+    const claiming = this.#space.reserve(firstBytes, 'shards');
+    const claim = claiming instanceof Promise ? await claiming : claiming;
+    if (claim === undefined || this.#space.roomFor('shards') < wantedBytes - firstBytes) {
+      claim?.release();
+      this.#compactor.startUnderPressure();
+      throw diskFull();
     }
+    if (this.#space.pressure !== 'none') this.#compactor.startUnderPressure();
+    try {
+      return await this.#openWriter(request, claim);
+    } catch (error) {
+      claim.release();
+      throw error;
+    }
+  }
+
+  async #openWriter(request: AppendRequest, claim: SpaceClaim): Promise<SegmentShardWriter<CommitReceipt>> {
+    const { key, lengthBytes } = request;
     const identity = { key, objectHash: Buffer.from(request.objectHash) };
     const taken = this.#numbers.take();
     const shardNumber = taken instanceof Promise ? await taken : taken;
@@ -366,12 +388,14 @@ class SegmentStore implements DiskStore {
       shardNumber,
       lengthBytes,
       reservation,
+      claim,
       nonces: this.#nonces,
       hasRoom,
       clock: this.#parts.options.clock,
       commit: (shard) => this.#commit({ expects, isSynced: false, ...shard }),
       release: (unused) => {
         this.#writers.remove(writer);
+        claim.release();
         if (unused) segments.giveBack(reservation);
         segments.releaseWriter(reservation);
       },
@@ -479,6 +503,8 @@ class SegmentStore implements DiskStore {
       ...status,
       storeId: state.current.storeId.toString('hex'),
       segments: segments.count,
+      reservedBytes: this.#space.reservedBytes,
+      ...this.#compactor.outlook(),
     };
   }
 

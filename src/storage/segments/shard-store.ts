@@ -132,7 +132,20 @@ export interface ShardStore {
 }
 
 /** The part of the status that needs no system call. */
-export type StoreTotals = Omit<StoreStatus, 'freeFraction' | 'pressure'>;
+export interface StoreTotals extends Omit<StoreStatus, 'freeFraction' | 'pressure'>, ReclaimOutlook {
+  /** What running writers have reserved on the store's file system. */
+  readonly reservedBytes: number;
+}
+
+/** When dead bytes will be free. Those that are neither due nor stuck are freed when the space is needed. */
+export interface ReclaimOutlook {
+  /** What the running or next pass of compaction frees. */
+  readonly dueBytes: number;
+  /** What compaction has failed to free. */
+  readonly stuckBytes: number;
+  /** The time until that pass: 0 while it runs, and Infinity if none is scheduled. */
+  readonly nextPassMs: number;
+}
 
 /** The store of one directory. Its synchronous lookups let a caller decide across disks in one step. */
 export interface DiskStore extends ShardStore {

@@ -2,7 +2,7 @@
 
 import { assert } from '../../base/core/assert.ts';
 import { invalidConfig, PredastoreError } from '../../base/core/errors.ts';
-import { SEGMENT_BYTES_MAX } from '../../base/core/limits.ts';
+import { MIB, SEGMENT_BYTES_MAX } from '../../base/core/limits.ts';
 import { systemClock, type Clock } from '../../base/platform/clock.ts';
 import { systemFiles, type Files } from '../../base/platform/files.ts';
 import { silentLogger, type Logger } from '../../base/platform/log.ts';
@@ -11,7 +11,11 @@ import { kernelRandom, type Random } from '../../base/platform/random.ts';
 import type { CompactionSettings } from './compaction/compaction-throttle.ts';
 import { KEY_BYTES } from './format/data-key.ts';
 import { FILE_HEADER_BYTES, FRAGMENT_BYTES, INLINE_BYTES_MAX } from './format/extent.ts';
-import { DEFAULT_WATERMARKS, type Watermarks } from './free-space.ts';
+import {
+  DEFAULT_WATERMARKS,
+  type SpaceAccounts,
+  type Watermarks,
+} from '../../base/platform/space-account.ts';
 import type { OpenIndexTables } from './index/index-tables.ts';
 import { openLmdbTables, openLmdbTablesReadOnly } from './index/lmdb-tables.ts';
 import type { IndexFlushLimits } from './write/publisher.ts';
@@ -33,11 +37,13 @@ export interface SegmentStoreOptions {
   readonly files?: Files;
   /** The storage of the index. Default: LMDB. */
   readonly openIndexTables?: OpenIndexTables;
-  /** A segment rolls before it grows past this. */
+  /** A segment rolls before it grows past this. Default: `segmentBytesFor` its file system. */
   readonly segmentBytesMax?: number;
   /** Shards up to this length are stored in the sidecar with their row, and committed with one sync. */
   readonly inlineBytesMax?: number;
   readonly watermarks?: Watermarks;
+  /** Shared with the node's other writers. Default: an account of its own, with `watermarks`. */
+  readonly accounts?: SpaceAccounts;
   /** Segment and sidecar files kept open for reading. */
   readonly openFilesMax?: number;
   /**
@@ -59,7 +65,7 @@ export interface SegmentStoreOptions {
   readonly compaction?: CompactionSettings;
 }
 
-type Optional = 'compaction' | 'previousMasterKey';
+type Optional = 'accounts' | 'segmentBytesMax' | 'compaction' | 'previousMasterKey';
 
 export type CheckedOptions = Required<Omit<SegmentStoreOptions, Optional>> &
   Pick<SegmentStoreOptions, Optional>;
@@ -70,6 +76,14 @@ const LATENESS: IndexFlushLimits = { msMax: 1000, rowsMax: 512 };
 const DIRECT_BYTES_MIN = 256 * 1024;
 /** Enough for a range of one cell at any offset. */
 const BLOCKING_READ_BYTES_MAX = 9 * FRAGMENT_BYTES;
+
+/** With so many, even the largest shard that shares a segment can be moved on a disk at its watermark. */
+const SEGMENTS_PER_DISK = 64;
+
+/** The size at which a segment rolls on a file system of `totalBytes`. */
+export function segmentBytesFor(totalBytes: number): number {
+  return Math.min(SEGMENT_BYTES_MAX, Math.max(MIB, Math.floor(totalBytes / SEGMENTS_PER_DISK)));
+}
 
 /** The master keys that may open the directory. The current one comes first. */
 export function masterKeysOf({
@@ -88,7 +102,6 @@ export function checkOptions(options: SegmentStoreOptions): CheckedOptions {
     metrics: noMetrics,
     files: systemFiles,
     openIndexTables: options.isReadOnly === true ? openLmdbTablesReadOnly : openLmdbTables,
-    segmentBytesMax: SEGMENT_BYTES_MAX,
     inlineBytesMax: INLINE_BYTES_MAX,
     watermarks: DEFAULT_WATERMARKS,
     openFilesMax: OPEN_FILES_MAX,
@@ -107,7 +120,7 @@ export function checkOptions(options: SegmentStoreOptions): CheckedOptions {
   if (!(full >= 0 && full <= nearFull && nearFull < 1)) {
     throw invalidConfig(`watermarks must satisfy 0 ≤ full ≤ near full < 1, got ${full} and ${nearFull}`);
   }
-  assert(checked.segmentBytesMax > FILE_HEADER_BYTES, 'a segment holds more than its header');
+  assert((checked.segmentBytesMax ?? Infinity) > FILE_HEADER_BYTES, 'a segment holds more than its header');
   assert(checked.inlineBytesMax <= INLINE_BYTES_MAX, 'an inline shard fits a sidecar entry');
   return checked;
 }

@@ -8,7 +8,7 @@
 //       full, and there are no pauses when it is full.
 
 import type { Clock } from '../../../base/platform/clock.ts';
-import type { Pressure } from '../free-space.ts';
+import type { Pressure } from '../../../base/platform/space-account.ts';
 import { DutyCycle } from '../../../base/platform/throttle.ts';
 
 export interface CompactionSettings {

@@ -16,7 +16,7 @@ import type { OpenWriters } from '../write/open-writers.ts';
 import type { Segment } from '../write/segment.ts';
 import type { SegmentSet } from '../write/segment-set.ts';
 import type { MoveCount, ShardMover } from './shard-mover.ts';
-import type { CompactionReport } from '../shard-store.ts';
+import type { CompactionReport, ReclaimOutlook } from '../shard-store.ts';
 import type { StoreMetrics } from '../store-metrics.ts';
 
 export interface CompactorParts extends CompactionThrottleParts {
@@ -97,6 +97,16 @@ export class Compactor {
   run(): Promise<CompactionReport> {
     this.#pace.expedite();
     return this.#sharedPass();
+  }
+
+  outlook(): ReclaimOutlook {
+    let [dueBytes, stuckBytes] = [0, 0];
+    for (const segment of this.#parts.segments.all()) {
+      if (this.#setAside.has(segment.number)) stuckBytes += segment.deadBytes;
+      else if (isCandidate(segment)) dueBytes += segment.deadBytes;
+    }
+    const intervalMs = this.#parts.settings?.intervalMs ?? Infinity;
+    return { dueBytes, stuckBytes, nextPassMs: this.#pass === undefined ? intervalMs : 0 };
   }
 
   #sharedPass(): Promise<CompactionReport> {

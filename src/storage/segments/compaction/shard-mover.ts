@@ -25,7 +25,9 @@ import type { Committer } from '../write/committer.ts';
 import type { PublishOutcome } from '../write/publisher.ts';
 import type { SegmentSet } from '../write/segment-set.ts';
 import type { Segment } from '../write/segment.ts';
-import { SegmentShardWriter } from '../write/shard-writer.ts';
+import { SegmentShardWriter, claimBytesOf, diskFull } from '../write/shard-writer.ts';
+import type { SpaceAccount, SpaceClaim } from '../../../base/platform/space-account.ts';
+import { sumOf } from '../../../base/core/amounts.ts';
 
 export interface ShardMoverParts {
   readonly files: Files;
@@ -35,6 +37,7 @@ export interface ShardMoverParts {
   readonly access: ShardAccess;
   readonly nonces: NonceSource;
   readonly committer: Committer;
+  readonly space: SpaceAccount;
   readonly logger: Logger;
 }
 
@@ -124,9 +127,12 @@ export class ShardMover {
   async #step(source: Segment, live: readonly Live[]): Promise<MoveCount> {
     const copies: Copy[] = [];
     let stuck = 0;
+    const wantedBytes = sumOf(live, ({ entry }) => claimBytesOf(entry.extent.lengthBytes));
+    const claim = await this.#parts.space.reserve(wantedBytes, 'compaction');
+    if (claim === undefined) throw diskFull();
     try {
       for (const one of live) {
-        const copy = await this.#copy(source, one);
+        const copy = await this.#copy(source, one, claim);
         if (copy === undefined) stuck += 1;
         else copies.push(copy);
       }
@@ -139,11 +145,12 @@ export class ShardMover {
       return { shards: ends.filter(isMoved).length, bytes, stuck };
     } finally {
       for (const { writer } of copies) await writer.abort();
+      claim.release();
     }
   }
 
   /** Resolves with `undefined` if the source shard is corrupt or unreadable. */
-  async #copy(source: Segment, { entry, row }: Live): Promise<Copy | undefined> {
+  async #copy(source: Segment, { entry, row }: Live, claim: SpaceClaim): Promise<Copy | undefined> {
     const { segments, committer, nonces, logger } = this.#parts;
     const { extent } = entry;
     const reservation = await segments.reserve(extent.lengthBytes, 'moved');
@@ -153,6 +160,7 @@ export class ShardMover {
       shardNumber: extent.shardNumber,
       lengthBytes: extent.lengthBytes,
       reservation,
+      claim,
       nonces,
       hasRoom: true,
       commit: (shard) => committer.commit({ expects: { kind: 'extent', extent }, isSynced: true, ...shard }),

@@ -39,7 +39,7 @@ export interface SegmentSetParts extends Pick<Runtime, 'clock' | 'logger' | 'ran
   readonly index: ShardIndex;
   readonly cache: FileCache;
   readonly keys: KeyRing;
-  readonly segmentBytesMax: number;
+  readonly segmentBytesMax: () => number;
   readonly inlineBytesMax: number;
   /** Dead segments are not removed. */
   readonly isReadOnly: boolean;
@@ -142,7 +142,7 @@ export class SegmentSet {
     const bytes = extentBytes({ format: 2, lengthBytes });
     const isInline = lengthBytes <= inlineBytesMax;
     const writeClass = isInline && wanted === 'direct' ? 'new' : wanted;
-    const roomBytes = segmentBytesMax - FILE_HEADER_BYTES - bytes;
+    const roomBytes = segmentBytesMax() - FILE_HEADER_BYTES - bytes;
     if (roomBytes < 0) {
       const own = await this.#create(writeClass);
       const reservation = this.#take(own, bytes, isInline);
@@ -391,7 +391,7 @@ export class SegmentSet {
   }
 
   #activeReclaimBytes(): number {
-    return Math.min(ACTIVE_RECLAIM_BYTES, this.#parts.segmentBytesMax / 2);
+    return Math.min(ACTIVE_RECLAIM_BYTES, this.#parts.segmentBytesMax() / 2);
   }
 
   #inBackground(what: string, work: Promise<void>): void {

@@ -22,13 +22,15 @@ import {
   WINDOW_FRAGMENTS,
   extentBytes,
   fragmentsOf,
+  runBytes,
   type Format2Extent,
   type ShardIdentity,
 } from '../format/extent.ts';
 import { FragmentRuns } from '../format/fragment-runs.ts';
 import type { WatchedWriter } from './open-writers.ts';
 import type { Reservation } from './segment-set.ts';
-import { createWindowSink, type WindowSink } from './window-sink.ts';
+import { ALLOCATION_BYTES, createWindowSink, type WindowSink } from './window-sink.ts';
+import type { SpaceClaim } from '../../../base/platform/space-account.ts';
 
 /** A window that has taken no byte for this long is written early, so that a slow upload holds none. */
 const IDLE_FLUSH_MS = 200;
@@ -40,6 +42,17 @@ const SHARED_MEMORY_BYTES_MAX = 2 * 1024 * 1024;
 const LARGE_WINDOW_BYTES = LARGE_WINDOW_FRAGMENTS * FRAGMENT_BODY_BYTES;
 
 const NO_WRITE = Promise.resolve();
+/** About what the rows of a shard take in the sidecar and the index. */
+const ROWS_BYTES = 1024;
+
+/** The room that a shard needs on its disk. */
+export function claimBytesOf(lengthBytes: number): number {
+  return extentBytes({ format: 2, lengthBytes }) + ROWS_BYTES;
+}
+
+export function diskFull(): PredastoreError {
+  return new PredastoreError('store-full', 'the disk is full: free space is below the full watermark');
+}
 
 /** A shard whose fragments are all sealed, ready for the committer. */
 type SealedShard = Omit<CommitRequest, 'expects' | 'isSynced'>;
@@ -49,6 +62,8 @@ export interface WriterParts<Receipt> {
   readonly shardNumber: number;
   readonly lengthBytes: number;
   readonly reservation: Reservation;
+  /** The writer extends it before a write that it does not cover. The owner releases it. */
+  readonly claim: SpaceClaim;
   readonly nonces: NonceSource;
   /** The store has few writers, so this one may collect large windows. */
   readonly hasRoom: boolean;
@@ -291,7 +306,13 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   async #writeWindow({ first, count, bytes }: FullWindow): Promise<void> {
     this.#isWriting = true;
     try {
+      const { claim } = this.#parts;
+      const windowBytes = runBytes(this.#extent, first, count);
+      const leftBytes = runBytes(this.#extent, first, Infinity);
+      const isCovered = claim.cover(this.#isDirect ? Math.min(leftBytes, ALLOCATION_BYTES) : windowBytes);
+      if (!(isCovered instanceof Promise ? await isCovered : isCovered)) throw diskFull();
       await this.#outlet.write({ first, count, pieces: bytes.parts, nonce: this.#parts.nonces() });
+      claim.written(windowBytes);
     } catch (error) {
       this.#failure ??= error;
       throw diskError('writing a segment', error);
@@ -305,6 +326,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   #end(unused: boolean): void {
     this.#idleTimer?.cancel();
     this.#pending.release();
+    if (!unused) this.#parts.claim.written(ROWS_BYTES + (this.#inlineFragments?.length ?? 0));
     if (this.#inlineFragments !== undefined) bodyBuffers.give(this.#inlineFragments);
     this.#parts.release(unused);
   }

@@ -19,7 +19,7 @@ import type { Segment, SegmentHandles } from './segment.ts';
  * Space is preallocated only this far ahead, so a sender that announces much and sends little holds no more
  * disk.
  */
-const ALLOCATION_BYTES = 8 * 1024 * 1024;
+export const ALLOCATION_BYTES = 8 * 1024 * 1024;
 
 export interface WindowSink {
   /** Windows are written one at a time, in order. The pieces are in use until the call has settled. */
