@@ -13,6 +13,7 @@ import { STREAM_MESSAGES_DEFAULT } from '../base/core/limits.ts';
 import type { SpaceStat } from '../base/platform/files.ts';
 import type { Logger } from '../base/platform/log.ts';
 import type { Metrics } from '../base/platform/metrics.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 import { RepairJournal } from './blobs/repair-journal.ts';
 import { CommitProbe } from './log/commit-probe.ts';
 import { Disclosures } from './log/disclosures.ts';
@@ -38,6 +39,7 @@ import type { RecordKind } from './records/record-kind.ts';
 export interface MetadataOptions
   extends
     StreamsOptions,
+    Pick<Runtime, 'spaceAccounts'>,
     Pick<TruncationOptions, 'keepForStragglers' | 'publishedSequence'>,
     Pick<ServerDisksOptions, 'members'>,
     Pick<ViewMaintenanceParts, 'viewReserveBytes'> {

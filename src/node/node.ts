@@ -26,6 +26,7 @@ import {
 import { nodeOf } from '../contracts/config/config.ts';
 import type { NodeSettings } from '../contracts/config/node-settings.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
+import { SpaceAccounts } from '../base/platform/space-account.ts';
 import { startServedCertificate, type ServedCertificate } from '../net/pki/served-certificate.ts';
 import { SpaceReserve } from '../storage/data-directory/space-reserve.ts';
 import { startAdmission } from '../s3/start-admission.ts';
@@ -115,7 +116,13 @@ class NodeBuilder {
     this.#parts = parts;
     this.#layout = new ClusterLayout(settings, runtime);
     this.#settings = { ...settings, config: this.#layout.config, node: this.#layout.node };
-    this.#runtime = runtime;
+    const { nearFullFraction: nearFull, fullFraction: full } = this.#settings.config.watermark;
+    const spaceAccounts = new SpaceAccounts({
+      ...runtime,
+      watermarks: { nearFull, full },
+      keepsMetadataRoom: true,
+    });
+    this.#runtime = { ...runtime, spaceAccounts };
     this.#directory = dataDirectoryOf(settings.basePath, settings.node.id);
   }
 
@@ -204,9 +211,8 @@ class NodeBuilder {
 
   async #claimDirectory(): Promise<void> {
     const { path, nats, view } = this.#directory;
-    const { clock, logger } = this.#runtime;
     const directories = [path, nats, view];
-    const reserve = new SpaceReserve({ files: systemFiles, clock, logger, directories });
+    const reserve = new SpaceReserve({ ...this.#runtime, files: systemFiles, directories });
     await reserve.makeRoom();
     await requireStartupSpace(systemFiles, directories);
     await this.#parts.start(

@@ -6,12 +6,16 @@
 //   2. Shards stop at the full watermark, and copies of the metadata at the metadata's room below it.
 //   3. Compaction may borrow three quarters of what is free, even below that room, because it is the only
 //      way to free more. It returns those bytes before it borrows again.
+//   4. In a node, no watermark gives away the metadata's room. The NATS server, the view and the shard
+//      indexes grow there without a claim, so that deletions can be recorded on a full disk.
 
-import { messageOf } from '../core/errors.ts';
+import { bytesText } from '../core/amounts.ts';
+import { messageOf, PredastoreError } from '../core/errors.ts';
 import { MIB } from '../core/limits.ts';
 import type { MaybePromise } from '../core/maybe-promise.ts';
-import type { Files, SpaceStat } from './files.ts';
-import type { Runtime } from './runtime.ts';
+import type { Files, OpenFile, SpaceStat } from './files.ts';
+import type { Clock } from './clock.ts';
+import type { Logger } from './log.ts';
 
 /** Fractions of the file system that are still free. */
 export interface Watermarks {
@@ -25,14 +29,27 @@ export const DEFAULT_WATERMARKS: Watermarks = { nearFull: 0.15, full: 0.05 };
 
 export type Pressure = 'none' | 'nearfull' | 'full';
 
-/** `shards` are uploads, repairs and moves. `copies` are backups, mirrors and copies of the view. */
-export type SpaceUse = 'shards' | 'copies' | 'compaction';
+/**
+ * `shards` are uploads, repairs and moves. `copies` are backups, mirrors and copies of the view. A `view`
+ * replaces one that cannot be used, so it may borrow as compaction does. `reserve` is the space reserve file.
+ */
+export type SpaceUse = 'shards' | 'copies' | 'compaction' | 'view' | 'reserve';
 
 /** A `statfs` result is valid for this long … */
 const LOOK_INTERVAL_MS = 1000;
 /** … or for this many bytes, whichever ends first. */
 const LOOK_INTERVAL_BYTES = 64 * MIB;
 const METADATA_ROOM_BYTES_MAX = 4096 * MIB;
+
+/** The free bytes at which a file system refuses shards. */
+export function fullBytesOf(totalBytes: number, fullFraction: number): number {
+  return Math.max(totalBytes * fullFraction, Math.min(totalBytes / 20, 512 * MIB));
+}
+
+/** The free bytes that are left to the metadata. With a `fullFraction` of 0, the least of any watermark. */
+export function metadataRoomOf(totalBytes: number, fullFraction: number): number {
+  return Math.min(fullBytesOf(totalBytes, fullFraction) / 2, METADATA_ROOM_BYTES_MAX);
+}
 
 /** What the writers of one file system have in common. */
 interface SharedCounts {
@@ -41,8 +58,12 @@ interface SharedCounts {
   writtenBytes: number;
 }
 
-interface AccountsParts extends Pick<Runtime, 'clock' | 'logger'> {
+interface AccountsParts {
+  readonly clock: Clock;
+  readonly logger: Logger;
   readonly watermarks: Watermarks;
+  /** Whether shards leave the metadata its room even if the watermark is lower. Default false. */
+  readonly keepsMetadataRoom?: boolean;
 }
 
 /** The accounts of one node. */
@@ -66,6 +87,22 @@ export class SpaceAccounts {
     await account.refresh();
     return account;
   }
+
+  /** What has been written under claims to the file system on this device, since the start of the node. */
+  writtenBytesOn(device: string): number {
+    return this.#counts.get(device)?.writtenBytes ?? 0;
+  }
+}
+
+/** The accounts of the node. A program that runs no node gets new ones. */
+export function spaceAccountsOf({
+  spaceAccounts,
+  clock,
+  logger,
+}: Omit<AccountsParts, 'watermarks'> & {
+  readonly spaceAccounts?: SpaceAccounts | undefined;
+}): SpaceAccounts {
+  return spaceAccounts ?? new SpaceAccounts({ clock, logger, watermarks: DEFAULT_WATERMARKS });
 }
 
 /** Room that is set aside for one writer. */
@@ -85,6 +122,23 @@ export class SpaceClaim {
   cover(bytes: number): MaybePromise<boolean> {
     if (bytes <= this.#bytes) return true;
     return this.#account.isStale ? this.#account.refresh().then(() => this.#grow(bytes)) : this.#grow(bytes);
+  }
+
+  /** Like `cover`, but rejects with `store-full`. */
+  async require(bytes: number): Promise<void> {
+    if (await this.cover(bytes)) return;
+    const cause = `the disk has no room for ${bytesText(bytes)} more`;
+    throw new PredastoreError('store-full', `${cause}; delete objects or other files there`);
+  }
+
+  /** Counts every write to a growing file against the claim, which grows too if there is room. */
+  writerOf(file: Pick<OpenFile, 'pwrite'>): Pick<OpenFile, 'pwrite'> {
+    return {
+      pwrite: async (bytes, position) => {
+        await this.require(bytes.length);
+        await file.pwrite(bytes, position).finally(() => this.written(bytes.length));
+      },
+    };
   }
 
   /** Notes that the file system now counts these bytes as used. */
@@ -135,12 +189,27 @@ export class SpaceAccount {
     return isCovered ? claim : undefined;
   }
 
+  /** Holds a claim while `work` runs. Rejects with `store-full` if there is no room. */
+  async withClaim<T>(bytes: number, use: SpaceUse, work: (claim: SpaceClaim) => Promise<T>): Promise<T> {
+    const claim = new SpaceClaim(this, this.#counts, use);
+    try {
+      await claim.require(bytes);
+      return await work(claim);
+    } finally {
+      claim.release();
+    }
+  }
+
   /** The bytes that could be reserved now. Negative if the file system is beyond the limit of that use. */
   roomFor(use: SpaceUse): number {
     if (this.#last === undefined) return Infinity;
-    const watermarkBytes = this.#last.totalBytes * this.#parts.watermarks.full;
-    if (use === 'shards') return this.#freeBytes - watermarkBytes;
-    const room = this.#freeBytes - Math.min(watermarkBytes / 2, METADATA_ROOM_BYTES_MAX);
+    const { totalBytes } = this.#last;
+    const { full } = this.#parts.watermarks;
+    const fullBytes =
+      this.#parts.keepsMetadataRoom === true ? fullBytesOf(totalBytes, full) : totalBytes * full;
+    if (use === 'shards') return this.#freeBytes - fullBytes;
+    if (use === 'reserve') return this.#freeBytes - fullBytesOf(totalBytes, 0);
+    const room = this.#freeBytes - metadataRoomOf(totalBytes, full);
     return use === 'copies' ? room : Math.max(room, this.#freeBytes * 0.75);
   }
 

@@ -9,6 +9,7 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { supervise, Task } from '../../base/platform/task.ts';
+import { spaceAccountsOf } from '../../base/platform/space-account.ts';
 import { DiskCipher } from '../../storage/disks/disk-cipher.ts';
 import { deviceOf } from '../../storage/disks/disk-probe.ts';
 import { encryptNodeKey } from './history/disk-description.ts';
@@ -69,6 +70,7 @@ export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime
   const mirrors = new MetadataMirrors({
     ...{ ...shared, cluster, histories, random, tickMs, changesBytesMax },
     source: metadata.viewExport,
+    accounts: spaceAccountsOf(runtime),
     nearFull: node.plan.storeOptions.watermarks.nearFull,
     home: { path: directory.metadata, device: deviceOf(await systemFiles.identityOf(directory.metadata)) },
   });

@@ -32,6 +32,7 @@ import { OLDER_THAN_STREAM } from '../../objects/maintenance/orphans.ts';
 import { allowsAnyDisk } from '../../objects/write/embedded-record.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { cpuUtilization, memoryLimitBytes } from '../../base/platform/process-usage.ts';
+import { spaceAccountsOf } from '../../base/platform/space-account.ts';
 import type { ShardStore } from '../../storage/segments/shard-store.ts';
 import { usesAllDisks } from '../../storage/placement/blob-layout.ts';
 import type { Pool } from '../../storage/placement/pool.ts';
@@ -92,6 +93,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
   const own = { ...runtime, logger: runtime.logger.child({ part: 'segments' }) };
   const storeOptions = {
     metrics: runtime.metrics,
+    accounts: spaceAccountsOf(runtime),
     cpuUtilization,
     compaction: config.compaction,
     cachedBurstBytes: memoryLimitBytes() * CACHED_BURST_SHARE,

@@ -27,8 +27,8 @@ import { busOptionsOf } from './start-bus.ts';
 const LOOK_INTERVAL_MS = 5_000;
 const PAUSE_MS = { least: 10_000, max: 300_000 };
 const NOTICE_INTERVAL_MS = 60_000;
-/** Enough for a block of a stream and one of its Raft log. A small file system needs 5 % of its size. */
-const ROOM_BYTES = 16 * 1024 * 1024;
+/** The server allocates nothing in advance. This is less than any released space reserve leaves free. */
+const ROOM_BYTES = 2 * 1024 * 1024;
 /** The complaints of the server's health check that only a restart ends. */
 const STOPPED =
   /not enabled|write error|meta layer is not running|no space left|input\/output error|read-only file system/i;
@@ -137,8 +137,8 @@ export class JetStreamRecovery {
   /** Why the server could not work on its disk; undefined if it could. Rejects on an I/O error. */
   async #obstacle(): Promise<string | undefined> {
     const { files, store } = this.#parts;
-    const { availableBytes, totalBytes } = await files.statfs(store);
-    if (availableBytes < Math.min(ROOM_BYTES, totalBytes / 20)) return 'the disk is full';
+    const { availableBytes } = await files.statfs(store);
+    if (availableBytes < ROOM_BYTES) return 'the disk is full';
     return (await probeWrite(files, store)) === 'read-only' ? 'the disk is read-only' : undefined;
   }
 }

@@ -18,13 +18,14 @@ import type { StatusFields } from '../../cluster/node-status.ts';
 import { resultHandlers } from '../../s3/service/handler.ts';
 import type { MetadataContext } from '../feature.ts';
 
-export function startKms(node: MetadataContext, { clock, random, logger, metrics }: Runtime) {
+export function startKms(node: MetadataContext, { clock, random, logger, metrics, spaceAccounts }: Runtime) {
   const { config, time, gate, metadata, clusterKey, directory, outdatedMirrors } = node;
   const runtime = { clock, random, metrics, logger: logger.child({ part: 'key service' }) };
   const vault = config.vault && new VaultTransit(config.vault, runtime);
   const copies = keyCopiesOf(node, runtime);
   const erasure = new KeyErasure({
     ...runtime,
+    spaceAccounts,
     steps: metadata.keyErasure,
     gate,
     copies,

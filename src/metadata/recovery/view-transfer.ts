@@ -25,6 +25,7 @@ import type { Timer } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { systemFiles, type OpenFile } from '../../base/platform/files.ts';
 import { settled } from '../../base/platform/task.ts';
+import { spaceAccountsOf, type SpaceClaim } from '../../base/platform/space-account.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import type { ViewImage } from '../view/view-image.ts';
 import { VIEW_FORMAT } from '../rows/view-state.ts';
@@ -45,7 +46,6 @@ const COPIED_AFTER_MS = 3 * 60_000;
 /** Chunks in flight. More would not speed up the transfer, and would delay other traffic. */
 const PIECES_AT_ONCE = 2;
 const LOOK_MS = 200;
-const SPACE_MARGIN = 1.1;
 const PIECE_TRIES_MAX = 5;
 /** Enough for half a megabit a second, and less than IDLE_MS. */
 const PIECE_TIMEOUT_MS_MAX = 20_000;
@@ -261,7 +261,7 @@ export class ViewSender {
   /** Never rejects. If there is no space for a copy, the snapshot is released. */
   async #copyAway(image: ViewImage): Promise<void> {
     try {
-      await image.copyAway(this.#copyPath);
+      await image.copyAway(this.#copyPath, await this.#options.view.space());
     } catch (error) {
       this.#options.logger.warn(
         'failed to copy the view for a slow transfer: the receiver must start again',
@@ -291,7 +291,7 @@ export class ViewSender {
   }
 }
 
-export interface FetchOptions extends Pick<Runtime, 'clock' | 'logger'> {
+export interface FetchOptions extends Pick<Runtime, 'clock' | 'logger' | 'spaceAccounts'> {
   readonly connection: BusConnection;
   readonly lines?: ViewTransport;
   /** The stream that the view must follow. */
@@ -309,20 +309,25 @@ export interface FetchOptions extends Pick<Runtime, 'clock' | 'logger'> {
 export async function fetchOnce(options: FetchOptions): Promise<NodeId> {
   const visit = options.lines?.visit();
   try {
-    return await fetchOn(options, visit);
+    const space = await spaceAccountsOf(options).of(systemFiles, dirname(options.path));
+    return await space.withClaim(0, 'view', (claim) => fetchOn(options, visit, claim));
   } finally {
     await visit?.close();
   }
 }
 
-async function fetchOn(options: FetchOptions, visit: ViewTransportClient | undefined): Promise<NodeId> {
+async function fetchOn(
+  options: FetchOptions,
+  visit: ViewTransportClient | undefined,
+  claim: SpaceClaim,
+): Promise<NodeId> {
   const { connection, clock, logger, stream, upTo, not, path, signal } = options;
   const ask = (node: NodeId | 'any', question: ViewTransferRequest, timeoutMs?: number): Promise<Buffer> =>
     VIEW_TRANSFER.at(node).ask(connection, question, timeoutMs);
   const found = read(
     await ask('any', { ask: 'holding', stream, upTo, not, reads: FETCHED_FORMATS }),
   ) as ViewPosition;
-  await requireSpace(path, found.bytes ?? 0);
+  await requireSpace(claim, path, found.bytes ?? 0);
   const { node } = found;
   let written = read(await ask(node, { ask: 'write', upTo, guest: visit?.guest })) as WrittenView;
   while (written.bytes === undefined && !signal.aborted) {
@@ -334,7 +339,8 @@ async function fetchOn(options: FetchOptions, visit: ViewTransportClient | undef
   logger.info('fetching the metadata view of another node', { from: node, applied, bytes });
   const file = await systemFiles.open(path, 'create');
   try {
-    await fetchPieces(file, bytes, options, async (offset, timeoutMs) => {
+    const target = { ...claim.writerOf(file), datasync: () => file.datasync() };
+    await fetchPieces(target, bytes, options, async (offset, timeoutMs) => {
       const question = { ask: 'read', offset, applied } as const;
       return (
         (endpoint && (await visit?.ask(endpoint, JSON.stringify(question)))) ?? ask(node, question, timeoutMs)
@@ -348,17 +354,16 @@ async function fetchOn(options: FetchOptions, visit: ViewTransportClient | undef
 }
 
 /** A fetch that fills the disk would also stop the NATS server on it, and would be repeated at once. */
-async function requireSpace(path: string, bytes: number): Promise<void> {
-  const { availableBytes } = await systemFiles.statfs(dirname(path));
-  if (availableBytes >= bytes * SPACE_MARGIN) return;
+async function requireSpace(claim: SpaceClaim, path: string, bytes: number): Promise<void> {
+  if (await claim.cover(bytes)) return;
   throw new PredastoreError(
     'metadata-unavailable',
-    `the view of another node has ${bytes} bytes, but ${dirname(path)} has only ${availableBytes} free: free some space there`,
+    `the view of another node has ${bytes} bytes, but ${dirname(path)} has no room for it: free some space there`,
   );
 }
 
 async function fetchPieces(
-  file: OpenFile,
+  file: Pick<OpenFile, 'pwrite' | 'datasync'>,
   bytes: number,
   { clock, logger, signal, onFetched }: FetchOptions,
   ask: (offset: number, timeoutMs: number) => Promise<Buffer>,

@@ -9,6 +9,7 @@ import { Limiter } from '../../base/platform/limiter.ts';
 import { lmdbCommit } from '../../base/platform/lmdb-commit.ts';
 import { runInSlices, type Steps } from '../../base/platform/steps.ts';
 import { settled } from '../../base/platform/task.ts';
+import type { SpaceAccount, SpaceClaim } from '../../base/platform/space-account.ts';
 import { RowChanges } from './row-changes.ts';
 import { bytesOf, encodeGroup, FIRST_KEY, groupOf, NO_NEXT } from './row-group.ts';
 import { encodeState, readState, STATE_KEY, type ViewState } from './view-state.ts';
@@ -38,6 +39,26 @@ function* writesOf(changes: ChangedTables): Steps<Writes> {
 
 /** Receives the key of every group that a transaction wrote or removed, once that transaction has ended. */
 type WriteWatcher = (table: TableName, key: string) => void;
+
+/** The size of the pages in use. */
+export function usedBytesOf({ root }: ViewTables): number {
+  const { lastPageNumber } = root.getStats() as { readonly lastPageNumber: number };
+  return (lastPageNumber + 1) * VIEW_PAGE_BYTES;
+}
+
+/**
+ * Returns a function to call after each transaction on a new view. It counts the growth of the file against
+ * the claim, and rejects if there was no room for it.
+ */
+export function growthCounter(tables: ViewTables, claim: SpaceClaim): () => Promise<void> {
+  let countedBytes = 0;
+  return async () => {
+    const bytes = usedBytesOf(tables) - countedBytes;
+    countedBytes += bytes;
+    await claim.require(bytes);
+    claim.written(bytes);
+  };
+}
 
 export class ViewStore {
   readonly #turns = new Limiter(1, Infinity);
@@ -100,8 +121,7 @@ export class ViewStore {
 
   /** The size of the pages in use. */
   get usedBytes(): number {
-    const { lastPageNumber } = this.tables.root.getStats() as { readonly lastPageNumber: number };
-    return (lastPageNumber + 1) * VIEW_PAGE_BYTES;
+    return usedBytesOf(this.tables);
   }
 
   /** Runs one transaction. Nothing changes if it fails. */
@@ -129,10 +149,14 @@ export class ViewStore {
    * Extends the file at `path` with zeros to `reserveBytes` beyond the pages in use. LMDB grows into that
    * space.
    */
-  reserve(path: string, reserveBytes: number): Promise<void> {
+  reserve(path: string, reserveBytes: number, space: SpaceAccount): Promise<void> {
     return this.#turns.run(async () => {
       const missingBytes = this.usedBytes + reserveBytes - (await stat(path)).size;
-      if (missingBytes > 0) await appendFile(path, Buffer.alloc(missingBytes));
+      if (missingBytes <= 0) return;
+      await space.withClaim(missingBytes, 'copies', async (claim) => {
+        await appendFile(path, Buffer.alloc(missingBytes));
+        claim.written(missingBytes);
+      });
     });
   }
 

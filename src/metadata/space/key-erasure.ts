@@ -111,12 +111,17 @@ export class KeyErasureSteps {
   }
 
   /** Rewrites a view that was set aside, with these keys deleted and all other records unchanged. */
-  compactKeptView(path: string, { records, fingerprint }: DeletedKeys, signal: AbortSignal): Promise<void> {
+  async compactKeptView(
+    path: string,
+    { records, fingerprint }: DeletedKeys,
+    signal: AbortSignal,
+  ): Promise<void> {
     const replacements = new Map(
       records.map((key) => [kmsKeyRow(key.id), (record: Buffer) => withoutSecrets(record, key)]),
     );
     const temporaryPath = this.#parts.view.fetchedPath;
-    return compactKeptView(path, { temporaryPath, erasedKeys: fingerprint, replacements, signal });
+    const space = await this.#parts.view.space();
+    return compactKeptView(path, { space, temporaryPath, erasedKeys: fingerprint, replacements, signal });
   }
 }
 

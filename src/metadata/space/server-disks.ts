@@ -8,14 +8,17 @@ import type { BusConnection } from '../../net/bus/connection.ts';
 import { json, PeerNotice, type Subscription } from '../../net/bus/peer-endpoint.ts';
 import { fields, is, type Check } from '../../contracts/stored-fields.ts';
 import type { NodeId } from '../../base/core/ids.ts';
+import { MIB } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { SpaceStat } from '../../base/platform/files.ts';
-import { reserveOf, type CapacityReading } from '../log/metadata-capacity.ts';
+import { metadataRoomOf } from '../../base/platform/space-account.ts';
+import type { CapacityReading } from '../log/metadata-capacity.ts';
 
 const size: Check<number> = is((value) => typeof value === 'number');
 const DISK_USAGE = new PeerNotice('s3.room', json(fields({ usedBytes: size, limitBytes: size }, {})));
 /** Three checks of metadata-capacity.ts. If a node is silent for longer, its server may be gone too. */
 const REPORT_TTL_MS = 30_000;
+const ALLOWANCE_BYTES_MAX = 10 * 1024 * MIB;
 
 export interface ServerDisksOptions {
   readonly connection: BusConnection;
@@ -76,10 +79,12 @@ export class ServerDisks {
 
 /**
  * Models a disk that holds only metadata. Space that other files take from the metadata's allowance counts as
- * used.
+ * used. New objects are refused only within the metadata's room. The allowance is limited, so that the
+ * hysteresis of that refusal, which is a hundredth of it, ends below every full watermark. Compaction
+ * therefore runs for as long as this reading refuses objects.
  */
 function diskOf({ totalBytes, availableBytes }: SpaceStat, metadataBytes: number): Disk {
-  const limitBytes = Math.min(metadataBytes, totalBytes);
-  const reserveBytes = Math.min(reserveOf(metadataBytes), totalBytes / 20);
+  const limitBytes = Math.min(metadataBytes, totalBytes, ALLOWANCE_BYTES_MAX);
+  const reserveBytes = metadataRoomOf(totalBytes, 0);
   return { limitBytes, usedBytes: Math.max(0, limitBytes + reserveBytes - availableBytes) };
 }

@@ -14,6 +14,7 @@ import { systemFiles } from '../../base/platform/files.ts';
 import { lmdbCommit } from '../../base/platform/lmdb-commit.ts';
 import { runInSlices } from '../../base/platform/steps.ts';
 import { settled } from '../../base/platform/task.ts';
+import type { SpaceAccount, SpaceClaim } from '../../base/platform/space-account.ts';
 import { legacyStateOf } from './legacy-view.ts';
 import { RowChanges } from '../rows/row-changes.ts';
 import { bytesOf, latin1Of } from '../rows/row-group.ts';
@@ -22,7 +23,7 @@ import { removeView } from './view-directory.ts';
 import { canBeOpened } from './view-file.ts';
 import { decodedRow, stored } from '../rows/view-rows.ts';
 import { encodeState, STATE_KEY, type StoredState } from '../rows/view-state.ts';
-import { ViewStore } from '../rows/view-store.ts';
+import { growthCounter, ViewStore } from '../rows/view-store.ts';
 import {
   byTable,
   openTables,
@@ -33,8 +34,6 @@ import {
 } from '../rows/view-tables.ts';
 
 const BYTES_PER_TRANSACTION = 1024 * 1024;
-/** The copy leaves this part of the disk free. */
-const FREE_FRACTION_MIN = 0.05;
 const ZERO = Buffer.from([0]);
 
 /** `undefined` removes the group. */
@@ -45,6 +44,8 @@ export interface Compaction {
   readonly temporaryPath: string;
   /** See `ViewState.erasedKeys`. */
   readonly erasedKeys: string;
+  /** Of the file system of `temporaryPath`. */
+  readonly space: SpaceAccount;
   readonly signal: AbortSignal;
 }
 
@@ -58,9 +59,12 @@ export interface RunningCompaction extends Compaction {
 }
 
 /** Compacts a view that is being written. Transactions wait only while the last changes are copied. */
-export async function compactRunningView(store: ViewStore, plan: RunningCompaction): Promise<void> {
+export function compactRunningView(store: ViewStore, plan: RunningCompaction): Promise<void> {
+  return plan.space.withClaim(store.usedBytes, 'copies', (claim) => copyRunningView(store, plan, claim));
+}
+
+async function copyRunningView(store: ViewStore, plan: RunningCompaction, claim: SpaceClaim): Promise<void> {
   const { temporaryPath, erasedKeys, signal } = plan;
-  await requireSpace(store, temporaryPath);
   const source = (): ViewTables => {
     signal.throwIfAborted();
     if (!plan.isCurrent())
@@ -68,13 +72,14 @@ export async function compactRunningView(store: ViewStore, plan: RunningCompacti
     return store.tables;
   };
   const copy = openTables(temporaryPath);
+  const target = { copy, countGrowth: growthCounter(copy, claim) };
   const changed = byTable(() => new Set<string>());
   const stopWatching = store.watchWrites((name, key) => changed[name].add(key));
   const copyChanges = async (): Promise<void> => {
     for (const name of TABLES) {
       const keys = [...changed[name]];
       changed[name].clear();
-      await writeGroups(copy, name, groupsAt(source, name, keys));
+      await writeGroups(target, name, groupsAt(source, name, keys));
     }
   };
   const synchronize = async (): Promise<void> => {
@@ -82,7 +87,7 @@ export async function compactRunningView(store: ViewStore, plan: RunningCompacti
     await writeState(copy, { ...store.state, erasedKeys, totals: byTable((name) => source()[name].totals) });
   };
   try {
-    for (const name of TABLES) await writeGroups(copy, name, allGroups(source, name));
+    for (const name of TABLES) await writeGroups(target, name, allGroups(source, name));
     await copyChanges();
     await store.exclusively(synchronize);
     await verify(copy, signal);
@@ -116,7 +121,8 @@ export async function compactKeptView(path: string, plan: KeptCompaction): Promi
     const store = await ViewStore.open(path);
     const isErased = store.state.erasedKeys === plan.erasedKeys;
     try {
-      if (!isErased) await copyKeptView(store, plan);
+      if (!isErased)
+        await plan.space.withClaim(store.usedBytes, 'copies', (claim) => copyKeptView(store, plan, claim));
     } finally {
       await store.close();
     }
@@ -130,9 +136,8 @@ export async function compactKeptView(path: string, plan: KeptCompaction): Promi
   }
 }
 
-async function copyKeptView(store: ViewStore, plan: KeptCompaction): Promise<void> {
+async function copyKeptView(store: ViewStore, plan: KeptCompaction, claim: SpaceClaim): Promise<void> {
   const { temporaryPath, erasedKeys, replacements, signal } = plan;
-  await requireSpace(store, temporaryPath);
   const source = (): ViewTables => {
     signal.throwIfAborted();
     return store.tables;
@@ -146,10 +151,11 @@ async function copyKeptView(store: ViewStore, plan: KeptCompaction): Promise<voi
   }
   const replaced = await runInSlices(keys.writes());
   const copy = openTables(temporaryPath);
+  const target = { copy, countGrowth: growthCounter(copy, claim) };
   try {
     for (const name of TABLES) {
       const groups = allGroups(source, name);
-      await writeGroups(copy, name, name === 'accessKeys' ? withReplacements(groups, replaced) : groups);
+      await writeGroups(target, name, name === 'accessKeys' ? withReplacements(groups, replaced) : groups);
     }
     const totals = { ...byTable((name) => store.tables[name].totals), accessKeys: keys.totals };
     await writeState(copy, { ...store.state, erasedKeys, totals });
@@ -198,7 +204,11 @@ function* groupsAt(
   for (const key of keys.map(bytesOf)) yield [key, source()[name].groups.getBinary(key)];
 }
 
-async function writeGroups(copy: ViewTables, name: TableName, groups: Iterable<GroupWrite>): Promise<void> {
+async function writeGroups(
+  { copy, countGrowth }: { readonly copy: ViewTables; readonly countGrowth: () => Promise<void> },
+  name: TableName,
+  groups: Iterable<GroupWrite>,
+): Promise<void> {
   let waiting: GroupWrite[] = [];
   let bytes = 0;
   for (const write of groups) {
@@ -206,6 +216,7 @@ async function writeGroups(copy: ViewTables, name: TableName, groups: Iterable<G
     bytes += write[0].length + (write[1]?.length ?? 0);
     if (bytes < BYTES_PER_TRANSACTION) continue;
     await commit(copy, copy[name].groups, waiting);
+    await countGrowth();
     [waiting, bytes] = [[], 0];
   }
   if (waiting.length > 0) await commit(copy, copy[name].groups, waiting);
@@ -229,10 +240,4 @@ async function verify(copy: ViewTables, signal: AbortSignal): Promise<void> {
   const transaction = copy.root.useReadTransaction();
   const damage = await checkView(copy, transaction, signal).finally(() => transaction.done());
   if (damage !== undefined) throw new PredastoreError('metadata-corrupt', damage.reason);
-}
-
-async function requireSpace({ usedBytes }: ViewStore, temporaryPath: string): Promise<void> {
-  const { availableBytes, totalBytes } = await systemFiles.statfs(dirname(temporaryPath));
-  if (availableBytes - usedBytes < totalBytes * FREE_FRACTION_MIN)
-    throw new PredastoreError('store-full', 'the disk has no space for a second copy of the view');
 }

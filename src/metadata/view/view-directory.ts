@@ -12,6 +12,7 @@ import type { TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
 import { messageOf, wrapError } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { systemFiles } from '../../base/platform/files.ts';
+import { spaceAccountsOf, type SpaceAccount } from '../../base/platform/space-account.ts';
 import { convertView, legacyStateOf } from './legacy-view.ts';
 import { canBeOpened, VIEW_FILE, VIEW_VERSION } from './view-file.ts';
 import { isViewCorruption, ViewCorruptionError } from '../rows/view-rows.ts';
@@ -32,8 +33,13 @@ const EARLIER_FILES = [
 const TEMPORARY = /^(?:metadata|records)\.fetch(?:ed|ing)-[0-9]+\.lmdb(?:-lock)?$/;
 const REPLACED_FILE = 'replaced.lmdb';
 
-export interface ViewDirectoryOptions extends Pick<Runtime, 'clock' | 'logger'> {
+export interface ViewDirectoryOptions extends Pick<Runtime, 'clock' | 'logger' | 'spaceAccounts'> {
   readonly directory: string;
+}
+
+/** The account of the file system that holds the view. */
+export function spaceOf(place: ViewDirectoryOptions): Promise<SpaceAccount> {
+  return spaceAccountsOf(place).of(systemFiles, place.directory);
 }
 
 let temporaries = 0;

@@ -7,6 +7,7 @@
 
 import { PredastoreError } from '../../base/core/errors.ts';
 import { systemFiles, type OpenFile } from '../../base/platform/files.ts';
+import type { SpaceAccount } from '../../base/platform/space-account.ts';
 import { declaredFileBytes, readMetaPages } from './view-file.ts';
 
 const META_READS_MAX = 100;
@@ -50,14 +51,17 @@ export class ViewImage {
    * Copies the image, closes the snapshot and continues from the copy. `path` is used briefly and must not
    * exist.
    */
-  async copyAway(path: string): Promise<void> {
+  async copyAway(path: string, space: SpaceAccount): Promise<void> {
     const copy = await systemFiles.open(path, 'create');
     // An unlinked file stays readable until it is closed, and a crash cannot leave it behind.
     await systemFiles.unlink(path);
     const piece = Buffer.allocUnsafeSlow(COPIED_AT_ONCE_BYTES);
     try {
-      for (let offset = 0; offset < this.bytes; offset += piece.length)
-        await copy.pwrite(piece.subarray(0, await this.read(piece, offset)), offset);
+      await space.withClaim(this.bytes, 'copies', async (claim) => {
+        const writer = claim.writerOf(copy);
+        for (let offset = 0; offset < this.bytes; offset += piece.length)
+          await writer.pwrite(piece.subarray(0, await this.read(piece, offset)), offset);
+      });
     } catch (error) {
       await copy.close();
       if (this.#isClosed) return;

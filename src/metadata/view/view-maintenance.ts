@@ -2,7 +2,6 @@
 // it into the page cache.
 
 import { freemem } from 'node:os';
-import { dirname } from 'node:path';
 import { messageOf } from '../../base/core/errors.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -105,8 +104,9 @@ export class ViewMaintenance {
       signal,
       intervalMs: RESERVE_INTERVAL_MS,
       step: async () => {
-        const { totalBytes } = await systemFiles.statfs(dirname(view.path));
-        await view.reserve(Math.min(viewReserveBytes, Math.floor(totalBytes * RESERVE_FRACTION_MAX)));
+        const space = await view.space();
+        const bytes = Math.min(viewReserveBytes, Math.floor(space.totalBytes * RESERVE_FRACTION_MAX));
+        await view.reserve(bytes, space);
         hasFailed = false;
       },
       onFailure: (reason) => {

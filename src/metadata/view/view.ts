@@ -21,6 +21,7 @@ import { systemFiles } from '../../base/platform/files.ts';
 import { causeOfCommit } from '../../base/platform/lmdb-commit.ts';
 import { majorPageFaults } from '../../base/platform/process-usage.ts';
 import { supervise } from '../../base/platform/task.ts';
+import type { SpaceAccount } from '../../base/platform/space-account.ts';
 import { ViewBlobs } from '../blobs/view-blobs.ts';
 import { AccountTotals } from './account-totals.ts';
 import { queuedBlob } from '../blobs/blob-references.ts';
@@ -39,6 +40,7 @@ import { checkView, type ViewDamage } from './view-check.ts';
 import { compactRunningView } from './view-compaction.ts';
 import { digestOf, ViewDigests } from './view-digests.ts';
 import {
+  spaceOf,
   convertFetched,
   keepReplaced,
   openViewStore,
@@ -131,8 +133,8 @@ export class View {
   }
 
   /** Opens the view. A file that cannot be opened is moved aside, and an empty view takes its place. */
-  static async open({ directory, clock, logger }: ViewDirectoryOptions): Promise<View> {
-    const place = { directory, clock, logger };
+  static async open({ directory, clock, logger, spaceAccounts }: ViewDirectoryOptions): Promise<View> {
+    const place = { directory, clock, logger, spaceAccounts };
     return new View(await openViewStore(place), place);
   }
 
@@ -317,8 +319,12 @@ export class View {
    * Allocates disk space beyond the pages in use, so that the view can still be written when the disk is
    * full.
    */
-  reserve(bytes: number): Promise<void> {
-    return this.#store.reserve(this.path, bytes);
+  reserve(bytes: number, space: SpaceAccount): Promise<void> {
+    return this.#store.reserve(this.path, bytes, space);
+  }
+
+  space(): Promise<SpaceAccount> {
+    return spaceOf(this.#place);
   }
 
   /**
@@ -497,7 +503,8 @@ export class View {
    * Moves the rows into a new file, which has no earlier versions of them. A crash leaves one of the two
    * files.
    */
-  compact(erasedKeys: string, signal: AbortSignal): Promise<void> {
+  async compact(erasedKeys: string, signal: AbortSignal): Promise<void> {
+    const space = await this.space();
     const [store, temporaryPath] = [this.#store, this.fetchedPath];
     const install = async (tables: ViewTables): Promise<void> => {
       const { root } = store.tables;
@@ -511,7 +518,7 @@ export class View {
       await this.syncCompaction();
     };
     const isCurrent = (): boolean => store === this.#store;
-    return compactRunningView(store, { temporaryPath, erasedKeys, signal, isCurrent, install });
+    return compactRunningView(store, { temporaryPath, erasedKeys, signal, space, isCurrent, install });
   }
 
   /**

@@ -112,6 +112,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     random: runtime.random,
     logger: runtime.logger.child({ part: 'metadata' }),
     metrics: runtime.metrics,
+    spaceAccounts: runtime.spaceAccounts,
   });
   if (restores) {
     await discardCarriedStreams(natsServer);

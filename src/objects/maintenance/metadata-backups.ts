@@ -1,12 +1,12 @@
 // Schedules online backups of all metadata, for disaster recovery after JetStream and every view are lost.
 // backup-format.ts defines the file format, and backup-directory.ts names and prunes the files.
 //
-// Backups are rate-limited, and fail when free disk space is below the watermark for shards, so that they do
-// not use space that shards need. Nodes back up at different times: their first backups are spread over
-// several minutes, and each later one is timed from the previous. A failed backup is retried within RETRY_MS,
-// and `predastore_metadata_copy_failing` is 1 until one succeeds.
+// Backups are rate-limited. Their size is not known in advance, so they reserve room for each write, and fail
+// before they would take the metadata's room. Nodes back up at different times: their first backups are
+// spread over several minutes, and each later one is timed from the previous. A failed backup is retried
+// within RETRY_MS, and `predastore_metadata_copy_failing` is 1 until one succeeds.
 
-import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { isFutureStamp } from '../../base/core/time-stamps.ts';
@@ -18,6 +18,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files } from '../../base/platform/files.ts';
 import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
+import { spaceAccountsOf } from '../../base/platform/space-account.ts';
 
 export interface BackupLimits {
   readonly intervalMs: number;
@@ -25,17 +26,12 @@ export interface BackupLimits {
   readonly keep: number;
   readonly bytesPerSecondMax: number;
   /**
-   * The fraction of the disk that must be free for a backup: the watermark below which shards are rejected
-   * too.
-   */
-  readonly freeMin: number;
-  /**
    * This node's offset in the backup schedule, from 0 to 1, so that nodes do not back up at the same time.
    */
   readonly share: number;
 }
 
-export interface BackupSources extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
+export interface BackupSources extends Pick<Runtime, 'clock' | 'logger' | 'metrics' | 'spaceAccounts'> {
   readonly self: NodeId;
   readonly metadata: Pick<MetadataPlane, 'snapshot' | 'lineage' | 'members'>;
   readonly gate: Pick<DeletionGate, 'admit'>;
@@ -64,8 +60,6 @@ const FIRST_AFTER_MS = 60_000;
 /** The first backups of all nodes are spread over this period. */
 const FIRST_SPREAD_MS = 10 * 60_000;
 const RETRY_MS = 10 * 60_000;
-/** Free space is checked again after this many bytes. */
-const LOOK_BYTES = 8 * 1024 * 1024;
 
 export class MetadataBackups {
   readonly #sources: BackupSources;
@@ -164,28 +158,19 @@ export class MetadataBackups {
     const { metadata, clock, self, directory, files, logger, gate } = this.#sources;
     const { keep, intervalMs } = this.#limits;
     await files.mkdir(directory);
-    await this.#requireSpace();
+    const space = await spaceAccountsOf(this.#sources).of(files, directory);
     const snapshot = await metadata.snapshot();
     const [takenMs, beganMs] = [clock.nowMs(), clock.monotonicMs()];
     const current = { stream: snapshot.state.stream, applied: snapshot.state.position.applied };
-    let unseen = 0;
     const pace = async (bytes: number): Promise<void> => {
-      unseen += bytes;
-      if (unseen >= LOOK_BYTES) {
-        unseen = 0;
-        await this.#requireSpace();
-      }
       await this.#pace.take(bytes, stopping);
       stopping.throwIfAborted();
     };
     try {
-      const { applied, records, bytes } = await this.#backupDirectory.add({
-        snapshot,
-        node: self,
-        takenMs,
-        supersedes: await this.#supersededBy(current),
-        pace,
-      });
+      const job = { snapshot, node: self, takenMs, supersedes: await this.#supersededBy(current), pace };
+      const { applied, records, bytes } = await space.withClaim(0, 'copies', (claim) =>
+        this.#backupDirectory.add(job, claim),
+      );
       logger.info('metadata backup finished', { applied, records, bytes });
     } finally {
       snapshot.close();
@@ -204,17 +189,6 @@ export class MetadataBackups {
       ...current,
       supersedes: continues === undefined ? [] : [continues],
     });
-  }
-
-  async #requireSpace(): Promise<void> {
-    const { files, directory } = this.#sources;
-    const { availableBytes, totalBytes } = await files.statfs(directory);
-    const { freeMin } = this.#limits;
-    if (availableBytes >= totalBytes * freeMin) return;
-    throw new PredastoreError(
-      'store-full',
-      `less than ${Number((freeMin * 100).toFixed(2))} % of the disk are free`,
-    );
   }
 
   #see(copies: readonly BackupFile[]): void {

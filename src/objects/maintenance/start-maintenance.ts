@@ -59,10 +59,9 @@ export async function startMaintenance(parts: MaintenanceParts, runtime: Runtime
   const { objects: objectStore, multipart } = stores;
   const place = { self: objects.self, directory: parts.copiesDirectory, files: systemFiles };
   const copies = await MetadataBackups.open(
-    { ...place, gate: context.gate, metadata, clock, logger, metrics },
+    { ...runtime, ...place, gate: context.gate, metadata, logger },
     {
       ...config.maintenance.copies,
-      freeMin: config.watermark.fullFraction,
       share: shareOf(config, objects.self),
     },
   );

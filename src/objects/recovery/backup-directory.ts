@@ -14,6 +14,7 @@ import { join } from 'node:path';
 import type { Files } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { systemClock, type Clock } from '../../base/platform/clock.ts';
+import type { SpaceClaim } from '../../base/platform/space-account.ts';
 import { latestFirst, stateName, type HistoryState } from '../../metadata/recovery/history-order.ts';
 import { readBackupHeader, writeBackup, type BackupHeader, type BackupJob } from './backup-format.ts';
 
@@ -63,14 +64,14 @@ export class BackupDirectory {
   }
 
   /** Writes a backup durably and returns it with its size. A failure leaves no backup file. */
-  async add(work: BackupJob): Promise<BackupFile & { readonly bytes: number }> {
+  async add(work: BackupJob, claim?: SpaceClaim): Promise<BackupFile & { readonly bytes: number }> {
     await this.#files.mkdir(this.#directory);
     await this.#removeUnfinished();
     const { takenMs, snapshot } = work;
     const { applied } = snapshot.state.position;
     const temporary = join(this.#directory, `metadata-${takenMs}${UNFINISHED_END}`);
     try {
-      const { records, bytes } = await this.#write(temporary, work);
+      const { records, bytes } = await this.#write(temporary, work, claim);
       const path = join(this.#directory, `metadata-${takenMs}-${applied}-${records}.copy`);
       await this.#files.rename(temporary, path);
       await this.#files.syncDirectory(this.#directory);
@@ -96,10 +97,14 @@ export class BackupDirectory {
     for (const { path } of copies.filter((copy) => isIncluded(copy, current))) await this.#files.unlink(path);
   }
 
-  async #write(path: string, work: BackupJob): Promise<{ readonly records: number; readonly bytes: number }> {
+  async #write(
+    path: string,
+    work: BackupJob,
+    claim: SpaceClaim | undefined,
+  ): Promise<{ readonly records: number; readonly bytes: number }> {
     const file = await this.#files.open(path, 'create');
     try {
-      const written = await writeBackup(file, work);
+      const written = await writeBackup(claim?.writerOf(file) ?? file, work);
       await file.datasync();
       return written;
     } finally {

@@ -76,7 +76,7 @@ export interface BackupJob extends Pick<BackupHeader, 'supersedes'> {
 
 /** Writes a backup to an empty file without syncing it. Returns the numbers of records and bytes written. */
 export async function writeBackup(
-  file: OpenFile,
+  file: Pick<OpenFile, 'pwrite'>,
   work: BackupJob,
 ): Promise<{ readonly records: number; readonly bytes: number }> {
   const counts = { records: 0, replaced: 0 };
@@ -86,7 +86,7 @@ export async function writeBackup(
 
 /** Like `writeBackup`, for a few records that belong to no position in a stream. */
 export async function writeRecords(
-  file: OpenFile,
+  file: Pick<OpenFile, 'pwrite'>,
   node: NodeId,
   records: readonly { readonly subject: string; readonly payload: Uint8Array }[],
 ): Promise<void> {
@@ -107,7 +107,7 @@ export type RecordReplacer = (subject: string, payload: Buffer) => Buffer;
  * Fills an empty file with the copy at `path` and some records replaced. The caller has verified that copy.
  */
 export async function writeChangedBackup(
-  file: OpenFile,
+  file: Pick<OpenFile, 'pwrite'>,
   path: string,
   replace: RecordReplacer,
   signal: AbortSignal,
@@ -145,7 +145,7 @@ async function* changedChunks(plain: AsyncIterable<Buffer>, replace: RecordRepla
 
 /** Returns the bytes written. */
 async function writeCompressed(
-  file: OpenFile,
+  file: Pick<OpenFile, 'pwrite'>,
   chunks: AsyncIterable<Buffer> | Iterable<Buffer>,
 ): Promise<number> {
   let bytes = 0;

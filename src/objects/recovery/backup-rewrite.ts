@@ -7,6 +7,7 @@ import { rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { systemFiles } from '../../base/platform/files.ts';
+import type { SpaceAccounts } from '../../base/platform/space-account.ts';
 import { readBackup, writeChangedBackup, type RecordReplacer } from './backup-format.ts';
 
 /** Leaves the file untouched if `replace` returns every payload as it is. Rejects for a damaged backup. */
@@ -14,18 +15,20 @@ export async function rewriteBackupFile(
   path: string,
   replace: RecordReplacer,
   signal: AbortSignal,
+  accounts: SpaceAccounts,
 ): Promise<void> {
   // There is one at a time, so a file that a crash has left is removed by the next attempt.
   const temporary = `${dirname(path)}/metadata.rewriting`;
   await rm(temporary, { force: true });
   if ((await countReplaced(path, replace, signal)) === 0) return;
-  const { availableBytes } = await systemFiles.statfs(dirname(path));
-  if (availableBytes < 2 * (await stat(path)).size)
-    throw new PredastoreError('store-full', 'the disk has no space for a second copy');
+  const space = await accounts.of(systemFiles, dirname(path));
+  const { size } = await stat(path);
   try {
     const file = await systemFiles.open(temporary, 'create');
     try {
-      await writeChangedBackup(file, path, replace, signal);
+      await space.withClaim(size, 'copies', (claim) =>
+        writeChangedBackup(claim.writerOf(file), path, replace, signal),
+      );
       await file.datasync();
     } finally {
       await file.close();

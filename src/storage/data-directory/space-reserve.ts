@@ -1,36 +1,43 @@
-// Reserves disk space on every file system of a node, so that the node can start after another program has
-// filled the disk.
-//
-// A start needs a few blocks for the process record, a new state file and LMDB pages. A node that cannot
-// start cannot delete objects either, so an operator could not free space through it.
+// Keeps a file on every file system of a node, and gives up its space when another program has filled the
+// disk. A start, the NATS server, the indexes and compaction all have to write before a deletion frees
+// anything.
 //
 // Invariants:
-//   1. Each file system under the node's directories has at most one reserve file of RESERVE_BYTES.
-//   2. The reserve is released only before a start that might otherwise fail, and is recreated only when
-//      there is ample free space.
-//   3. The reserve is optional. A failure to create or release it is logged and does not stop the node.
+//   1. Each file system under the node's directories has at most one reserve file. Any length is valid.
+//   2. The reserve is released only well within the metadata's room, and grows only above the lowest full
+//      watermark. Uploads therefore never cause a release, and growth never causes the next one.
+//   3. A running node keeps the second half until the free space has stopped falling, because the program
+//      that fills the disk would take that too.
+//   4. The reserve is optional. A failure to create or release it is logged and does not stop the node.
 
 import { randomFillSync } from 'node:crypto';
-import { stat } from 'node:fs/promises';
+import { stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../base/core/errors.ts';
+import { MIB } from '../../base/core/limits.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import type { Files } from '../../base/platform/files.ts';
+import type { Files, SpaceStat } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
+import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
+import { metadataRoomOf, spaceAccountsOf } from '../../base/platform/space-account.ts';
 import { Task } from '../../base/platform/task.ts';
 
-const MIB = 1024 * 1024;
-/** Enough for dozens of starts, and small compared with the 5 % of a disk that writers leave free. */
-export const RESERVE_BYTES = 8 * MIB;
-/** With less free space a start may fail, because it writes a few hundred KiB. */
+/** Enough to rewrite a JetStream block of 8 MiB, to copy a shard of 4 MiB, and to record the deletions. */
+const USUAL_BYTES = 24 * MIB;
+const RESERVE_BYTES = { least: 8 * MIB, max: 256 * MIB };
+/** A large disk has larger indexes and shards. It reserves 32 MiB for each TiB. */
+const LARGE_DISK_FRACTION = 2 ** -15;
+/** A smaller file system has no reserve. */
+const DISK_BYTES_MIN = 64 * MIB;
+/** With less free space, a start may fail and JetStream is not restarted. */
 const START_ROOM_BYTES = 2 * MIB;
-/** The reserve is created only if this much space is free. */
-const PLENTY_BYTES = 8 * RESERVE_BYTES;
-/** A released reserve is recreated at most this long after space becomes available. */
-const LOOK_INTERVAL_MS = 10 * 60_000;
+/** The free space counts as falling if it has lost this much since the last look. */
+const FALLING_BYTES = MIB / 4;
+const LOOK_INTERVAL_MS = 5_000;
+const NOTICE_INTERVAL_MS = 10 * 60_000;
 const RESERVE_FILE = 'space-reserve';
 
-export interface SpaceReserveParts extends Pick<Runtime, 'clock' | 'logger'> {
+export interface SpaceReserveParts extends Pick<Runtime, 'clock' | 'logger' | 'spaceAccounts'> {
   readonly files: Files;
   /** The node's directory first; then those below it that an operator may have mounted from elsewhere. */
   readonly directories: readonly string[];
@@ -39,6 +46,9 @@ export interface SpaceReserveParts extends Pick<Runtime, 'clock' | 'logger'> {
 export class SpaceReserve {
   readonly #parts: SpaceReserveParts;
   readonly #task: Task;
+  readonly #notice = new RepeatedNotice(NOTICE_INTERVAL_MS);
+  /** By directory, as of the last look. */
+  readonly #availableBytes = new Map<string, number>();
 
   constructor(parts: SpaceReserveParts) {
     this.#parts = parts;
@@ -46,27 +56,20 @@ export class SpaceReserve {
       name: 'making the space reserve',
       clock: parts.clock,
       intervalMs: LOOK_INTERVAL_MS,
-      step: () => this.#makeMissing(),
-      onFailure: (reason) => parts.logger.error('making the space reserve failed', { reason }),
+      sharedTickMs: LOOK_INTERVAL_MS,
+      step: () => this.look(),
+      onFailure: (reason) => this.#warn(reason),
     });
   }
 
   /** Releases the reserve on each full disk. Call it before a start writes anything. */
-  async makeRoom(): Promise<void> {
-    const { files, logger } = this.#parts;
-    for (const directory of await this.#places()) {
-      try {
-        const { availableBytes } = await files.statfs(directory);
-        if (availableBytes >= START_ROOM_BYTES || !(await isThere(join(directory, RESERVE_FILE)))) continue;
-        await files.unlink(join(directory, RESERVE_FILE));
-        logger.warn('the disk is full: the space reserve was released for this start', { directory });
-      } catch (error) {
-        logger.warn('failed to release the space reserve', { directory, reason: messageOf(error) });
-      }
-    }
+  makeRoom(): Promise<void> {
+    return this.#inEachPlace(async (directory, space, heldBytes) => {
+      if (heldBytes > 0 && isShort(space)) await this.#shrink(directory, 0);
+    });
   }
 
-  /** Creates the missing reserve files now, and checks again periodically. */
+  /** Looks now, and then periodically. */
   start(): void {
     this.#task.start(this.#parts.logger);
   }
@@ -75,37 +78,71 @@ export class SpaceReserve {
     return this.#task.stop();
   }
 
-  async #makeMissing(): Promise<void> {
-    const { files, logger } = this.#parts;
+  /** Releases the reserve where space is short, and completes it where there is room. */
+  look(): Promise<void> {
+    return this.#inEachPlace(async (directory, space, heldBytes) => {
+      const wantedBytes = reserveBytesOf(space.totalBytes);
+      const lostBytes = (this.#availableBytes.get(directory) ?? Infinity) - space.availableBytes;
+      this.#availableBytes.set(directory, space.availableBytes);
+      if (!isShort(space)) return this.#grow(directory, heldBytes, wantedBytes);
+      const keptBytes = lostBytes >= FALLING_BYTES ? wantedBytes / 2 : 0;
+      if (heldBytes <= keptBytes) return;
+      await this.#shrink(directory, keptBytes);
+      this.#availableBytes.set(directory, space.availableBytes + heldBytes - keptBytes);
+    });
+  }
+
+  async #inEachPlace(
+    work: (directory: string, space: SpaceStat, heldBytes: number) => Promise<void>,
+  ): Promise<void> {
     for (const directory of await this.#places()) {
       try {
-        if (await isThere(join(directory, RESERVE_FILE))) continue;
-        const { availableBytes } = await files.statfs(directory);
-        if (availableBytes >= PLENTY_BYTES) await this.#make(directory);
+        const space = await this.#parts.files.statfs(directory);
+        const held = await ifExists(stat(join(directory, RESERVE_FILE)));
+        await work(directory, space, held?.size ?? 0);
       } catch (error) {
         this.#task.noteFailure(messageOf(error));
-        logger.warn('failed to create the space reserve', { directory, reason: messageOf(error) });
+        this.#warn(`${directory}: ${messageOf(error)}`);
       }
     }
   }
 
-  /**
-   * Writes to a temporary name first, so that a file truncated by a crash is not mistaken for a full reserve.
-   */
-  async #make(directory: string): Promise<void> {
+  #warn(reason: string): void {
+    const { clock, logger } = this.#parts;
+    if (this.#notice.isDue(reason, clock.monotonicMs()))
+      logger.warn('failed to create or release the space reserve', { reason });
+  }
+
+  async #shrink(directory: string, keptBytes: number): Promise<void> {
+    const { files, logger } = this.#parts;
+    const path = join(directory, RESERVE_FILE);
+    await (keptBytes === 0 ? files.unlink(path) : truncate(path, keptBytes));
+    logger.warn('the disk is full: the space reserve was released', { directory, keptBytes });
+  }
+
+  /** Takes whatever room there is, because uploads may never leave enough for the whole reserve. */
+  async #grow(directory: string, heldBytes: number, wantedBytes: number): Promise<void> {
+    if (heldBytes >= wantedBytes) return;
     const { files } = this.#parts;
-    const unfinished = join(directory, `${RESERVE_FILE}.new`);
-    if (await isThere(unfinished)) await files.unlink(unfinished);
-    const file = await files.open(unfinished, 'create');
-    try {
-      // Random, so that no file system compresses it away.
-      const block = randomFillSync(Buffer.alloc(MIB));
-      for (let at = 0; at < RESERVE_BYTES; at += MIB) await file.pwrite(block, at);
-      await file.datasync();
-    } finally {
-      await file.close();
-    }
-    await files.rename(unfinished, join(directory, RESERVE_FILE));
+    const space = await spaceAccountsOf(this.#parts).of(files, directory);
+    const bytes = Math.min(wantedBytes - heldBytes, wholeMib(space.roomFor('reserve')));
+    if (bytes <= 0) return;
+    await space.withClaim(bytes, 'reserve', async (claim) => {
+      const path = join(directory, RESERVE_FILE);
+      // A crash of an earlier release may have left this file.
+      await ifExists(files.unlink(`${path}.new`));
+      const file = (await ifExists(files.open(path, 'update'))) ?? (await files.open(path, 'create'));
+      try {
+        // Random, so that no file system compresses it away.
+        const block = randomFillSync(Buffer.alloc(MIB));
+        const writer = claim.writerOf(file);
+        for (let at = 0; at < bytes; at += MIB)
+          await writer.pwrite(block.subarray(0, bytes - at), heldBytes + at);
+        await file.datasync();
+      } finally {
+        await file.close();
+      }
+    });
     await files.syncDirectory(directory);
   }
 
@@ -120,6 +157,17 @@ export class SpaceReserve {
   }
 }
 
-async function isThere(path: string): Promise<boolean> {
-  return (await ifExists(stat(path))) !== undefined;
+function reserveBytesOf(totalBytes: number): number {
+  if (totalBytes < DISK_BYTES_MIN) return 0;
+  const bytes = Math.max(Math.min(USUAL_BYTES, totalBytes / 40), totalBytes * LARGE_DISK_FRACTION);
+  return wholeMib(Math.min(RESERVE_BYTES.max, Math.max(RESERVE_BYTES.least, bytes)));
+}
+
+function isShort({ availableBytes, totalBytes }: SpaceStat): boolean {
+  const bytes = Math.min(reserveBytesOf(totalBytes), metadataRoomOf(totalBytes, 0)) / 2;
+  return availableBytes < Math.max(START_ROOM_BYTES, bytes);
+}
+
+function wholeMib(bytes: number): number {
+  return Math.floor(bytes / MIB) * MIB;
 }

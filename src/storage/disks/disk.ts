@@ -81,8 +81,6 @@ export class Disk {
   readonly path: string;
   /** Writers that have been given this disk and have not ended. */
   writers = 0;
-  /** As of the last probe. */
-  space: SpaceStat = { totalBytes: 0, availableBytes: 0 };
   /** As of the last opening. The kind that counts is in `entry`. */
   detectedKind: DiskKind | undefined;
   /** Why the store could not be opened although the disk is there. */
@@ -106,6 +104,7 @@ export class Disk {
   #opened: OpenedDisk | undefined;
   #closing: Promise<void> = Promise.resolve();
   #checking: Promise<void> | undefined;
+  #measured = { totalBytes: 0, availableBytes: 0, writtenBytes: 0 };
   #isNew = false;
   #tick = 0;
   #nextWriteProbeTick = 0;
@@ -152,6 +151,13 @@ export class Disk {
   /** Undefined unless the disk can be read. */
   get store(): DiskStore | undefined {
     return this.#condition === 'ok' || this.#condition === 'read-only' ? this.#opened?.store : undefined;
+  }
+
+  /** As of the last probe, less what the node has written to the file system since. */
+  get space(): SpaceStat {
+    const { totalBytes, availableBytes, writtenBytes } = this.#measured;
+    const sinceBytes = Math.max(0, this.#writtenBytes - writtenBytes);
+    return { totalBytes, availableBytes: Math.max(0, availableBytes - sinceBytes) };
   }
 
   get totals(): StoreTotals | undefined {
@@ -360,7 +366,7 @@ export class Disk {
       return;
     }
     this.#opened = outcome;
-    this.space = await this.#files.statfs(this.path);
+    await this.#measure();
     this.detectedKind = await this.#files.diskKindOf(this.path);
     const isSeparate = deviceOf(this.#files.identity ?? '') !== homeDevice;
     this.entry = { ...this.entry, store: outcome.store.totals().storeId, isSeparate };
@@ -375,7 +381,6 @@ export class Disk {
   }
 
   async #probe(): Promise<void> {
-    const files = this.#files;
     const isThorough = this.#tick >= this.#nextWriteProbeTick || this.#condition === 'hung';
     if (isThorough) this.#nextWriteProbeTick = this.#tick + WRITE_PROBE_TICKS;
     if (this.#condition === 'hung' && this.isSlow) return;
@@ -383,8 +388,17 @@ export class Disk {
       this.#fail(`${this.path} is no longer mounted. Mount it again. ${this.#replaceRemedy()}`, 0);
       return;
     }
-    this.space = await files.statfs(this.path);
+    await this.#measure();
     if (isThorough) await this.#probeWrites();
+  }
+
+  async #measure(): Promise<void> {
+    const writtenBytes = this.#writtenBytes;
+    this.#measured = { writtenBytes, ...(await this.#files.statfs(this.path)) };
+  }
+
+  get #writtenBytes(): number {
+    return this.#parts.storeOptions.accounts?.writtenBytesOn(deviceOf(this.#files.identity ?? '')) ?? 0;
   }
 
   async #probeWrites(): Promise<void> {

@@ -67,7 +67,13 @@ async function openReadOnly({ isNew, options }: OpenPlan, problem: string): Prom
 
 async function openWritable(plan: OpenPlan): Promise<OpenedDisk> {
   const { files, directory, clock, logger } = plan.options;
-  const reserve = new SpaceReserve({ files, clock, logger, directories: [directory] });
+  const reserve = new SpaceReserve({
+    files,
+    clock,
+    logger,
+    spaceAccounts: plan.options.accounts,
+    directories: [directory],
+  });
   await reserve.makeRoom();
   await requireStartupSpace(files, [directory]);
   // A new disk is labelled first, so that it can be added again if its creation is interrupted.

@@ -7,6 +7,9 @@ import { canBeOpened } from '../../../src/metadata/view/view-file.ts';
 import { ViewImage } from '../../../src/metadata/view/view-image.ts';
 import { openRows } from '../../../src/metadata/rows/view-tables.ts';
 import { inTemporaryDirectory } from '../../support/segment-stores.ts';
+import { spaceOf } from '../../../src/metadata/view/view-directory.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 
 const ROWS = 2_000;
 const PIECE_BYTES = 100_000;
@@ -43,7 +46,14 @@ async function copied(image, path, between) {
 
 test.each([
   ['from the view itself', () => undefined],
-  ['from a copy, because the reader is slow', (image, directory) => image.copyAway(join(directory, 'copy'))],
+  [
+    'from a copy, because the reader is slow',
+    async (image, directory) =>
+      image.copyAway(
+        join(directory, 'copy'),
+        await spaceOf({ directory, clock: systemClock, logger: silentLogger }),
+      ),
+  ],
 ])('%s', async (_how, turn) => {
   await inTemporaryDirectory(async (directory) => {
     const path = join(directory, 'view.lmdb');

@@ -9,8 +9,8 @@ const GIB = 1024 ** 3;
 
 type Hear = (message: { subject: string; data: Uint8Array }) => void;
 
-/** Nodes that hear each other; `free` says what their disks of 100 GiB have left. */
-function cluster(free: number[]) {
+/** Nodes that hear each other; `free` says what their disks have left, in GiB. */
+function cluster(free: number[], diskGib = 100, limitGib = 10) {
   const clock = new TestClock();
   const listeners: Hear[] = [];
   const connection = {
@@ -20,8 +20,15 @@ function cluster(free: number[]) {
     },
   };
   const nodes = free.map((_, index) => {
-    const ownDisk = () => Promise.resolve({ totalBytes: 100 * GIB, availableBytes: free[index]! * GIB });
-    const options = { connection, self: nodeId(index + 1), servers: 3, ownDisk, limitBytes: 10 * GIB, clock };
+    const ownDisk = () => Promise.resolve({ totalBytes: diskGib * GIB, availableBytes: free[index]! * GIB });
+    const options = {
+      connection,
+      self: nodeId(index + 1),
+      servers: 3,
+      ownDisk,
+      limitBytes: limitGib * GIB,
+      clock,
+    };
     return new ServerDisks(options as never);
   });
   /** What the first node makes of it once everybody has told. */
@@ -41,9 +48,22 @@ test('one full disk leaves a quorum, a second one would end it', async () => {
   const free = [50, 0, 50];
   const { used } = cluster(free);
   expect(await used()).toBe(0);
-  free[2] = 0.5;
+  free[2] = 0.25;
   expect(await used()).toBe(1);
 });
+
+test.each([
+  [1, 10],
+  [10, 10],
+  [20_480, 10],
+  [100, 1000],
+])(
+  'a disk of %i GiB that takes shards again also takes objects again, with a limit of %i GiB',
+  async (diskGib, limitGib) => {
+    const free = Math.min(diskGib / 20, 0.5);
+    expect(await cluster([free, free, free], diskGib, limitGib).used()).toBeLessThan(0.99);
+  },
+);
 
 test('a node that has stopped reporting counts as having no free space', async () => {
   const { clock, used, first } = cluster([0, 50, 50]);

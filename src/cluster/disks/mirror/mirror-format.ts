@@ -58,12 +58,12 @@ export type MirrorFrame = { readonly endsAt: number } & (
 /** Appends frames to an empty file, one call at a time. The caller syncs it. */
 export class MirrorAppender {
   bytes = 0;
-  readonly #file: OpenFile;
+  readonly #file: Pick<OpenFile, 'pwrite'>;
   readonly #cipher: DiskCipher;
   readonly #random: Random;
   readonly #header = Buffer.alloc(HEADER_BYTES);
 
-  constructor(file: OpenFile, cipher: DiskCipher, random: Random) {
+  constructor(file: Pick<OpenFile, 'pwrite'>, cipher: DiskCipher, random: Random) {
     this.#file = file;
     this.#cipher = cipher;
     this.#random = random;

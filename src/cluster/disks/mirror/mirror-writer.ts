@@ -9,8 +9,7 @@
 import { join } from 'node:path';
 import type { TailMessage } from '../../../net/bus/jetstream/stream-session.ts';
 import type { TailBatch } from '../../../net/bus/jetstream/stream-tail.ts';
-import { bytesText } from '../../../base/core/amounts.ts';
-import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
+import { messageOf } from '../../../base/core/errors.ts';
 import type { ExportedView, ViewExport } from '../../../metadata/recovery/view-export.ts';
 import { VIEW_FILE } from '../../../metadata/view/view-file.ts';
 import { settledWithin } from '../../../base/platform/clock.ts';
@@ -18,6 +17,7 @@ import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { OpenFile } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { settled } from '../../../base/platform/task.ts';
+import type { SpaceAccounts, SpaceClaim } from '../../../base/platform/space-account.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';
 import type { DiskCipher } from '../../../storage/disks/disk-cipher.ts';
 import { CHANGES_BYTES_MAX, encodedBytes, MIRROR_FILE, MirrorAppender, readFrames } from './mirror-format.ts';
@@ -32,10 +32,13 @@ const STOP_WAIT_MS = 5_000;
 const PIECE_BYTES = 1024 * 1024;
 /** Gigabytes that are synced at once would delay the shards of the same disk. */
 const SYNC_BYTES = 16 * PIECE_BYTES;
+/** Limits the changes on a small disk, so that a mirror and its replacement fit below the full watermark. */
+const CHANGES_FRACTION_MAX = 0.005;
 
 export interface MirrorWriterParts extends Pick<Runtime, 'clock' | 'random'> {
   readonly source: Pick<ViewExport, 'follow' | 'image'>;
   readonly cipher: DiskCipher;
+  readonly accounts: SpaceAccounts;
   /** A new mirror is due when the changes take more room than this and than the image. */
   readonly changesBytesMax: number;
 }
@@ -63,6 +66,7 @@ export class MirrorWriter {
   #pending: Pending | undefined;
   /** Since when the changes that are being written have waited. */
   #writingSinceMs: number | undefined;
+  #diskBytes = Infinity;
   #changesBytes = 0;
   #syncedBytes = 0;
   #wake = new AbortController();
@@ -131,7 +135,8 @@ export class MirrorWriter {
   }
 
   get #changesBytesMax(): number {
-    return Math.max(this.#parts.changesBytesMax, this.#exported?.image.bytes ?? 0);
+    const bytesMax = Math.min(this.#parts.changesBytesMax, this.#diskBytes * CHANGES_FRACTION_MAX);
+    return Math.max(bytesMax, this.#exported?.image.bytes ?? 0);
   }
 
   #take({ messages, applied, safe }: TailBatch): void {
@@ -158,16 +163,23 @@ export class MirrorWriter {
   }
 
   async #run(): Promise<void> {
+    const disk = this.#disk;
+    await disk.guard(removeUnfinishedMirrors(disk));
+    const space = await disk.guard(this.#parts.accounts.of(disk.files, disk.path));
+    this.#diskBytes = space.totalBytes;
+    await space.withClaim(0, 'copies', (claim) => this.#write(claim));
+  }
+
+  async #write(claim: SpaceClaim): Promise<void> {
     const { cipher, random } = this.#parts;
     const disk = this.#disk;
     const { files } = disk;
     const path = join(disk.path, MIRROR_FILE);
     const temporary = `${path}.${random.bytes(8).toString('hex')}.new`;
-    await disk.guard(removeUnfinishedMirrors(disk));
     const file = await disk.guard(files.open(temporary, 'create'));
     try {
-      const appender = new MirrorAppender(file, cipher, random);
-      const { generation } = await this.#writeImage(file, appender);
+      const appender = new MirrorAppender(claim.writerOf(file), cipher, random);
+      const { generation } = await this.#writeImage(file, appender, claim);
       await this.#flush(file, appender);
       this.#ending.signal.throwIfAborted();
       const identity = await disk.guard(files.identityOf(temporary));
@@ -185,16 +197,13 @@ export class MirrorWriter {
     }
   }
 
-  async #writeImage(file: OpenFile, appender: MirrorAppender): Promise<ExportedView> {
+  async #writeImage(file: OpenFile, appender: MirrorAppender, claim: SpaceClaim): Promise<ExportedView> {
     const { source, clock } = this.#parts;
     const disk = this.#disk;
     const exported = (this.#exported = await source.image());
     const { stream, applied, image } = exported;
     try {
-      const { availableBytes } = await disk.guard(disk.files.statfs(disk.path));
-      // The image must leave room for changes, and for the compaction that frees a full disk.
-      if (availableBytes < 2 * image.bytes)
-        throw new PredastoreError('store-full', `the disk has less than ${bytesText(2 * image.bytes)} free`);
+      await claim.require(image.bytes);
       const writtenMs = Math.floor(clock.nowMs());
       await disk.guard(
         appender.head({ stream, viewFile: VIEW_FILE, bytes: image.bytes, applied, writtenMs }),

@@ -19,6 +19,8 @@ import { kmsKeySubject } from '../../../metadata/subjects.ts';
 import { systemFiles } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { PRIVATE_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
+import { spaceAccountsOf } from '../../../base/platform/space-account.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { filesBelow, KeySearch, versionOfFile } from './key-search.ts';
 
 /** Corrupt pages can make LMDB end the process, which must not happen at every start. */
@@ -42,7 +44,7 @@ export interface Remainder {
   readonly ids?: ReadonlySet<string>;
 }
 
-export interface FileErasureParts {
+export interface FileErasureParts extends Pick<Runtime, 'clock' | 'logger' | 'spaceAccounts'> {
   readonly steps: KeyErasureSteps;
   readonly directories: ErasedDirectories;
   readonly signal: AbortSignal;
@@ -114,7 +116,7 @@ export class FileErasure {
       const key = bySubject.get(subject);
       return key === undefined ? payload : withoutSecrets(payload, key);
     };
-    return rewriteBackupFile(path, replace, this.#parts.signal);
+    return rewriteBackupFile(path, replace, this.#parts.signal, spaceAccountsOf(this.#parts));
   }
 
   async #rewriteView(path: string, deleted: DeletedKeys): Promise<void> {

@@ -24,6 +24,7 @@ import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { systemFiles, type Files } from '../../../../src/base/platform/files.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
+import { spaceAccountsOf } from '../../../../src/base/platform/space-account.ts';
 import { someBlob, someBucket, someObject } from '../../../support/metadata-planes.ts';
 
 const SELF = nodeId(2);
@@ -32,7 +33,6 @@ const LIMITS: BackupLimits = {
   intervalMs: 3_600_000,
   keep: 2,
   bytesPerSecondMax: 1e9,
-  freeMin: 0.1,
   share: 0.5,
 };
 let directory: string;
@@ -246,7 +246,7 @@ test('the last backup before an accident stays, although an earlier one is large
 test('a nearly full or failing disk skips a copy and reports it, and keeps the older copies', async () => {
   await apply(...objects(0, 20));
   await (await duty()).pass(going);
-  let left = 0.09;
+  let left = 0.001;
   const files: Files = {
     ...filesOf(systemFiles),
     statfs: () => Promise.resolve({ totalBytes: 1e12, availableBytes: 1e12 * left }),
@@ -266,11 +266,27 @@ test('a nearly full or failing disk skips a copy and reports it, and keeps the o
   expect(copying.report).toMatchObject({ kept: 1, held: '' });
   expect(copying.firstAfterMs).toBeGreaterThan(3_000_000);
   await copying.pass(going);
-  expect(copying.report).toMatchObject({ kept: 1, failures: 1, held: 'less than 10 % of the disk are free' });
+  expect(copying.report).toMatchObject({
+    kept: 1,
+    failures: 1,
+    held: expect.stringContaining('the disk has no room'),
+  });
   left = 0.5;
   await copying.pass(going);
   expect(copying.report).toMatchObject({ kept: 1, failures: 2, held: 'i/o error', running: false });
   expect(copying.restMs()).toBe(600_000);
+  expect(await readdir(copies)).toHaveLength(1);
+});
+
+test('a disk at its full watermark still gets a backup, which leaves the room of the metadata', async () => {
+  await apply(...objects(0, 600));
+  const disk = { totalBytes: 1e9, availableBytes: 4e7 };
+  const copying = await duty({}, { ...systemFiles, statfs: () => Promise.resolve(disk) });
+  await copying.pass(going);
+  expect(copying.report).toMatchObject({ kept: 1, held: '' });
+  disk.availableBytes = 2.5e7 + 100;
+  await copying.pass(going);
+  expect(copying.report).toMatchObject({ kept: 1, failures: 1 });
   expect(await readdir(copies)).toHaveLength(1);
 });
 
@@ -306,6 +322,7 @@ test('a rewritten backup differs only in the deleted key; a damaged one is left 
       path,
       (subject, payload) => (subject === kmsKeySubject('old') ? withoutSecrets(payload, key) : payload),
       signal,
+      spaceAccountsOf({ clock: systemClock, logger: silentLogger }),
     );
   const [bytes, { items, summary }] = [await readFile(path), await itemsIn(path)];
 
@@ -388,7 +405,7 @@ test('files from before a restore keep a key whose deletion was cancelled in the
   const steps = new KeyErasureSteps({ view });
   const directories = { path: directory, natsStore: join(directory, 'store'), metadataCopies: copies };
   const erase = (key) =>
-    new FileErasure({ steps, directories, signal }).erase({
+    new FileErasure({ clock: systemClock, logger: silentLogger, steps, directories, signal }).erase({
       records: [key],
       fingerprint: 'keys',
       revision: 9,

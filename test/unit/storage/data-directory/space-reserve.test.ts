@@ -1,79 +1,74 @@
-import { mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { statSync } from 'node:fs';
+import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { RESERVE_BYTES, SpaceReserve } from '../../../../src/storage/data-directory/space-reserve.ts';
-import { systemFiles, type Files } from '../../../../src/base/platform/files.ts';
+import { SpaceReserve } from '../../../../src/storage/data-directory/space-reserve.ts';
+import { systemFiles } from '../../../../src/base/platform/files.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { TestClock } from '../../../support/test-clock.ts';
-import { until } from '../../../support/until.ts';
 
 const MIB = 1024 * 1024;
-const TEN_MINUTES_MS = 10 * 60_000;
 let directory: string;
-let availableBytes: number;
-let looks: number;
-let clock: TestClock;
+let disk: { totalBytes: number; availableBytes: number };
+let reserve: SpaceReserve;
 
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'space-reserve-'));
-  availableBytes = 1024 * MIB;
-  looks = 0;
-  clock = new TestClock();
+  disk = { totalBytes: 1024 * MIB, availableBytes: 1024 * MIB };
+  const files = { ...systemFiles, statfs: () => Promise.resolve({ ...disk }) };
+  const directories = [directory, join(directory, 'missing'), directory];
+  reserve = new SpaceReserve({ files, clock: new TestClock(), logger: silentLogger, directories });
 });
 
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
-function reserveIn(...directories: readonly string[]): SpaceReserve {
-  const statfs = (): Promise<{ availableBytes: number; totalBytes: number }> => {
-    looks += 1;
-    return Promise.resolve({ availableBytes, totalBytes: 1024 * MIB });
-  };
-  const files: Files = { ...systemFiles, statfs };
-  return new SpaceReserve({ files, clock, logger: silentLogger, directories });
-}
+const file = () => statSync(join(directory, 'space-reserve'), { throwIfNoEntry: false });
 
-async function made(reserve: SpaceReserve): Promise<readonly string[]> {
-  reserve.start();
-  await reserve.stop();
-  return readdir(directory);
+/** The size of the reserve after each look at a disk with so much free, all in MiB. */
+async function sizesAt(...free: number[]): Promise<number[]> {
+  const sizes = [];
+  for (const mib of free) {
+    disk.availableBytes = mib * MIB;
+    await reserve.look();
+    sizes.push((file()?.size ?? 0) / MIB);
+  }
+  return sizes;
 }
 
 test('the reserve allocates its space once for each file system', async () => {
-  expect(await made(reserveIn(directory, join(directory, 'missing'), directory))).toEqual(['space-reserve']);
-  const { size, blocks } = await stat(join(directory, 'space-reserve'));
-  expect(size).toBe(RESERVE_BYTES);
-  expect(blocks * 512).toBeGreaterThanOrEqual(RESERVE_BYTES);
+  await writeFile(join(directory, 'space-reserve.new'), 'left by an earlier release');
+  reserve.start();
+  await reserve.stop();
+  expect(await readdir(directory)).toEqual(['space-reserve']);
+  expect(file()!.blocks * 512).toBeGreaterThanOrEqual(24 * MIB);
 });
 
-test('no reserve is created when little space is free', async () => {
-  availableBytes = 8 * RESERVE_BYTES - 1;
-  expect(await made(reserveIn(directory))).toEqual([]);
+test.each([
+  [32, 0],
+  [128, 8],
+  [1024, 24],
+  [2 ** 20, 32],
+])('a disk of %i MiB reserves %i MiB', async (total, reserved) => {
+  disk.totalBytes = total * MIB;
+  expect(await sizesAt(total)).toEqual([reserved]);
 });
 
-test('a partial reserve left by a crash does not count as a reserve', async () => {
-  await writeFile(join(directory, 'space-reserve.new'), 'half');
-  expect(await made(reserveIn(directory))).toEqual(['space-reserve']);
+test('a short reserve grows by the room above the full watermark', async () => {
+  await writeFile(join(directory, 'space-reserve'), Buffer.alloc(8 * MIB));
+  expect(await sizesAt(30, 52, 55, 500)).toEqual([8, 8, 11, 24]);
 });
 
 test('a start on a full disk releases the reserve, and any other start keeps it', async () => {
-  await made(reserveIn(directory));
-  availableBytes = 2 * MIB;
-  await reserveIn(directory).makeRoom();
+  await sizesAt(500, 12);
+  await reserve.makeRoom();
   expect(await readdir(directory)).toEqual(['space-reserve']);
-  availableBytes = 2 * MIB - 1;
-  await reserveIn(directory).makeRoom();
+  disk.availableBytes -= 1;
+  await reserve.makeRoom();
   expect(await readdir(directory)).toEqual([]);
-  await reserveIn(directory).makeRoom();
 });
 
-test('a released reserve is re-created when there is space, without a restart', async () => {
-  availableBytes = 0;
-  const reserve = reserveIn(directory);
-  reserve.start();
-  await until(() => Promise.resolve(looks === 1));
-  availableBytes = 1024 * MIB;
-  await clock.advance(TEN_MINUTES_MS);
-  await reserve.stop();
-  expect(await readdir(directory)).toEqual(['space-reserve']);
+test('a running node releases half at once, and the rest when the other program has stopped', async () => {
+  expect(await sizesAt(500, 0, 0, 0, 12, 500)).toEqual([24, 12, 12, 0, 0, 24]);
+  expect(await sizesAt(11, 9, 5, 0, 0)).toEqual([12, 12, 12, 12, 0]);
 });

@@ -168,10 +168,10 @@ test('the shards that an outdated mirror names are kept until a disk needs their
   try {
     await one.put('meanwhile', 1);
     await one.untilMirrors('failed');
-    const [first, second] = one.node.disks.all;
-    first.space = second.space = { totalBytes: 1e12, availableBytes: 1e12 };
+    const spaces = one.node.disks.all.map((disk) => jest.spyOn(disk, 'space', 'get'));
+    for (const space of spaces) space.mockReturnValue({ totalBytes: 1e12, availableBytes: 1e12 });
     expect(one.carried.mirrors.pausesReclaim).toBe(true);
-    second.space = { totalBytes: 1e12, availableBytes: 1e11 };
+    spaces[1].mockReturnValue({ totalBytes: 1e12, availableBytes: 1e11 });
     expect(one.carried.mirrors.pausesReclaim).toBe(false);
   } finally {
     failing.mockRestore();
