@@ -5,9 +5,13 @@
 // that it replaces. The only exception is a complete blob that brings the bytes into the layout which this
 // very record asks for. That layout is weaker only after a lifecycle transition or a copy of the record's
 // owner, or after an operator's `--force`.
+//
+// A merge compares each source as if it had the merged size. A small blob has fewer shards to keep apart, so
+// with few nodes or domains an appended object could otherwise never be merged, and would stop growing.
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import { isOnTarget, type BlobLayout } from '../../storage/placement/blob-layout.ts';
+import { isWeaker } from '../../storage/placement/blob-tolerance.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
 
 interface Requirement {
@@ -28,6 +32,6 @@ export function mayExchange(
   return replaced.every(
     (old) =>
       (isAsRequired && (old.k !== blob.k || !isOnTarget(old, blob))) ||
-      pool.failuresToleratedBy(old).every((failures, at) => failures <= (tolerated[at] ?? 0)),
+      !isWeaker(tolerated, pool.failuresToleratedBy({ ...old, size: Math.max(old.size, blob.size) })),
   );
 }

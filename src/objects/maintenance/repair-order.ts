@@ -3,13 +3,14 @@
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { WorkOrder } from '../../base/scheduler/work.ts';
 import { hasBytes } from '../../storage/placement/stripes.ts';
+import { toleranceOf } from '../../storage/placement/blob-tolerance.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
 import { isSpreading, type ShardMove } from '../../storage/placement/shard-moves.ts';
 
 /** The rank is the number of further shards that the blob can lose, as far as its record tells. */
 export function rebuildOrder(blob: BlobRecord, index: number, ring: PlacementRing): WorkOrder {
-  const lost = blob.nodes.filter((_node, at) => at === index || isGone(blob, at, ring));
-  return { kind: 'rebuild', rank: Math.max(0, blob.m - lost.length) };
+  const missing = [...blob.nodes.keys()].filter((at) => at === index || isGone(blob, at, ring));
+  return { kind: 'rebuild', rank: toleranceOf(blob, ring, { nodes: blob.nodes, missing }).shards };
 }
 
 export function moveOrder(blob: BlobRecord, move: ShardMove, ring: PlacementRing): WorkOrder {

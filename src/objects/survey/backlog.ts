@@ -18,7 +18,8 @@ import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
 import { Barrier } from '../../metadata/log/barrier.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { isOnTarget, isSameLayout, layoutKey, type BlobLayout } from '../../storage/placement/blob-layout.ts';
-import { nodeFailuresTolerated } from '../../storage/placement/spread.ts';
+import { toleranceOf } from '../../storage/placement/blob-tolerance.ts';
+import type { PlacementRing } from '../../storage/placement/pool.ts';
 import {
   knowsClasses,
   moveOf,
@@ -35,6 +36,7 @@ const WALKS_PER_SCAN = 2;
 
 interface BacklogParts {
   readonly ledger: MetadataPlane['blobs'];
+  readonly ring: PlacementRing;
   readonly census: () => Census | undefined;
   readonly stopping: AbortSignal;
   readonly recordsMax: number | undefined;
@@ -162,7 +164,9 @@ export class Backlog {
 
   /** Returns false if the queue has no room. `counted` are those of the blobs that count for the record. */
   #put(queue: MoveQueue, record: ScannedRecord, blobs: readonly BlobRecord[], counted = blobs): boolean {
-    for (const { nodes, m } of blobs) queue.noteTolerance(nodeFailuresTolerated(nodes, m));
+    // The verdict subtracts the nodes that lack shards.
+    for (const blob of blobs)
+      queue.noteTolerance(toleranceOf(blob, this.#parts.ring, { nodes: blob.nodes }).nodes);
     const hasRoom = queue.records.size < this.#recordsMax;
     const objects = counted.length / record.blobs.length;
     if (hasRoom) queue.add(record.subject, { objects, bytes: sumOf(counted, ({ size }) => size) });

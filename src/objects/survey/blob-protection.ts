@@ -1,10 +1,10 @@
-// Computes how well one stored blob is protected under a ring. The function is pure.
+// Computes how well one stored blob is protected under a ring once repair has done what it can. The verdict
+// subtracts the missing shards, because each node reports its own, including those that no record lists.
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import type { NodeId } from '../../base/core/ids.ts';
 import { hasBytes } from '../../storage/placement/stripes.ts';
 import { isSpreading, type ShardMove } from '../../storage/placement/shard-moves.ts';
-import { nodeFailuresTolerated } from '../../storage/placement/spread.ts';
+import { toleranceOf } from '../../storage/placement/blob-tolerance.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
 
 export interface ShardFindings {
@@ -19,8 +19,8 @@ export interface ShardFindings {
 export interface BlobProtection extends Readonly<ShardFindings> {
   /** Its parity shards, less its unplaced shards. */
   readonly parity: number;
+  readonly diskFailures: number;
   readonly nodeFailures: number;
-  /** Failure domains that hold more of its shards than it has parity shards. */
   readonly criticalDomains: readonly string[];
 }
 
@@ -30,34 +30,24 @@ export function protectionOf(
   ring: PlacementRing,
   moves: readonly ShardMove[],
 ): BlobProtection {
-  const now: NodeId[] = [];
-  const afterwards: NodeId[] = [];
-  const domains: string[] = [];
-  let unplaced = 0;
-  for (const [index, node] of blob.nodes.entries()) {
-    if (!hasBytes(blob, index)) continue;
-    const member = ring.members.get(node);
-    const target = moves.find((move) => move.index === index)?.to ?? (member && node);
-    if (member?.domain !== undefined) domains.push(member.domain);
-    if (target === undefined) unplaced += 1;
-    else {
-      // A shard of a removed node counts where it is being rebuilt, because the verdict waits for that
-      // anyway. The other moves may put two shards on one node before the next scan, so their result counts.
-      now.push(member === undefined ? target : node);
-      afterwards.push(target);
-    }
-  }
-  const parity = Math.max(0, blob.m - unplaced);
-  const tolerated = nodeFailuresTolerated(now, parity);
+  const targets = blob.nodes.map((node, index) => moves.find((move) => move.index === index)?.to ?? node);
+  // A shard of a removed node counts where it is being rebuilt, because the verdict waits for that anyway.
+  const nodes = blob.nodes.map((node, index) => (ring.members.has(node) ? node : (targets[index] ?? node)));
+  const missing: number[] = [];
+  for (const [index, node] of blob.nodes.entries())
+    if (!ring.members.has(node) && targets[index] === node && hasBytes(blob, index)) missing.push(index);
+  const now = toleranceOf(blob, ring, { nodes, missing });
+  // The other moves may put two shards on one node before the next scan, so their result counts.
+  const afterwards = moves.length === 0 ? now : toleranceOf(blob, ring, { nodes: targets, missing });
   return {
-    parity,
-    nodeFailures:
-      moves.length === 0 ? tolerated : Math.min(tolerated, nodeFailuresTolerated(afterwards, parity)),
-    unplaced,
+    parity: now.shards,
+    diskFailures: now.disks,
+    nodeFailures: Math.min(now.nodes, afterwards.nodes),
+    unplaced: missing.length,
     toMove: moves.length,
     toRestore: moves.filter((move) =>
       ring.members.has(move.from) ? isSpreading(blob, move, ring) : hasBytes(blob, move.index),
     ).length,
-    criticalDomains: domains.filter((one) => domains.filter((other) => other === one).length > blob.m),
+    criticalDomains: now.criticalDomains,
   };
 }

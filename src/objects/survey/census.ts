@@ -58,6 +58,7 @@ interface ClassTally extends Tally {
 export interface StoredProtection {
   readonly layout: BlobLayout;
   lowestParity: number;
+  diskFailures: number;
   /** The fewest node failures that any of them tolerates. */
   nodeFailures: number;
 }
@@ -216,6 +217,7 @@ export class Census {
     const group = this.#groupOf(blob);
     group.hasShards = true;
     group.lowestParity = Math.min(group.lowestParity, protection.parity);
+    group.diskFailures = Math.min(group.diskFailures, protection.diskFailures);
     group.nodeFailures = Math.min(group.nodeFailures, protection.nodeFailures);
     this.#findings.toMove += protection.toMove;
     this.#findings.toRestore += protection.toRestore;
@@ -250,6 +252,7 @@ export class Census {
     const group: Group = {
       layout: layoutOf(blob),
       lowestParity: m,
+      diskFailures: m,
       nodeFailures: m,
       hasShards: false,
       code: similar?.code ?? { k, m, ...(fullCopy && { fullCopy }), objects: 0, bytes: 0 },

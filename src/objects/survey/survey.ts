@@ -94,8 +94,8 @@ export class Survey {
   /** Replaces the backlog if the rules have changed. The census tells the new one whether there is work. */
   backlogFor(rules: PlacementRules): Backlog {
     if (this.#backlog !== undefined && isDeepStrictEqual(rules, this.#backlog.rules)) return this.#backlog;
-    const { metadata, backlogRecordsMax: recordsMax } = this.#parts;
-    const parts = { ledger: metadata.blobs, stopping: this.#stopping.signal, recordsMax };
+    const { metadata, ring, backlogRecordsMax: recordsMax } = this.#parts;
+    const parts = { ledger: metadata.blobs, ring, stopping: this.#stopping.signal, recordsMax };
     this.#backlog = new Backlog({ ...parts, census: () => this.census }, rules);
     if (this.#ended !== undefined) this.#backlog.adopt(this.#ended.census);
     return this.#backlog;

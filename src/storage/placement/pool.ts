@@ -11,8 +11,9 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { BlobRecord, RingDisks, RingMember, RingRecord } from '../../contracts/records.ts';
 import type { ShardClient } from '../shards/shard-client.ts';
 import type { BlobLayout } from './blob-layout.ts';
+import { toleranceOf } from './blob-tolerance.ts';
 import { createRing, weightOf, type Ring } from './ring.ts';
-import { byDomainTurn, nodeFailuresTolerated, slotsOf, withRepeats } from './spread.ts';
+import { byDomainTurn, failuresTolerated, slotsOf, withRepeats } from './spread.ts';
 
 type RingNodes = Pick<RingRecord, 'epoch' | 'nodes' | 'unitBytes'>;
 
@@ -152,7 +153,7 @@ export class Pool implements PlacementRing {
   /** The node failures that a blob tolerates if it is written now. */
   nodeFailures({ k, m }: BlobLayout): number {
     const nodes = this.active.map(({ id }) => id);
-    return nodeFailuresTolerated(withRepeats(nodes, k + m, this.members).slice(0, k + m), m);
+    return failuresTolerated(withRepeats(nodes, k + m, this.members).slice(0, k + m), m);
   }
 
   /** The node failures with which a write still stores `floor` shards. It uses any node that is up. */
@@ -161,12 +162,10 @@ export class Pool implements PlacementRing {
     return nodes >= k + m ? nodes - floor : this.nodeFailures({ k: floor, m: k + m - floor });
   }
 
-  /** The failures of disks, of nodes and of failure domains that a stored blob tolerates. */
-  failuresToleratedBy({ nodes, m, missing = [] }: BlobRecord): readonly number[] {
-    const parity = m - missing.length;
-    const holders = nodes.filter((_, index) => !missing.includes(index));
-    const domains = holders.map((node) => this.domainOf(node));
-    return [parity, nodeFailuresTolerated(holders, parity), nodeFailuresTolerated(domains, parity)];
+  /** The figures of `toleranceOf` that no rewrite or optional move may lower. */
+  failuresToleratedBy(blob: BlobRecord): readonly number[] {
+    const { shards, disks, nodes, domains } = toleranceOf(blob, this.poolOf());
+    return [shards, disks, nodes, domains];
   }
 
   #preferred(

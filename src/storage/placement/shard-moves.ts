@@ -13,14 +13,17 @@
 //       blob better, or reaches a preferred node without spreading it worse.
 //   V6. A blob that names a kind of disk moves within the pool of that kind, so its shards leave a node that
 //       has no such disk any more. They stay on a node whose kinds are not known.
+//   V7. Empty shards take places too, but no move crowds the shards that hold bytes for their sake.
 
 import { createHash } from 'node:crypto';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { writerOf, type NodeId } from '../../base/core/ids.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import { differsOnlyInKind, type BlobLayout } from './blob-layout.ts';
+import { isWeaker, toleranceOf } from './blob-tolerance.ts';
 import type { Pool, PlacementRing } from './pool.ts';
-import { nodeFailuresTolerated, slotsOf } from './spread.ts';
+import { countOf, slotsOf } from './spread.ts';
+import { hasBytes } from './stripes.ts';
 
 export interface ShardMove {
   readonly index: number;
@@ -75,10 +78,6 @@ function hasCrowdedDomain({ nodes }: BlobRecord, pool: Pool): boolean {
   return pool.active.some(({ id }) => !nodes.includes(id) && countOf(pool.domainOf(id), domains) + 1 < most);
 }
 
-function countOf<T>(value: T, values: readonly T[]): number {
-  return values.filter((other) => other === value).length;
-}
-
 function hasRepeats(values: readonly unknown[]): boolean {
   return new Set(values).size < values.length;
 }
@@ -124,24 +123,37 @@ class MovePlan {
       // It has drained a disk, or its only disk took a second shard while that of another node had failed.
       const lacksDisk = this.#load(from) > slotsOf(this.#pool.members.get(from));
       if (to === undefined) continue;
-      const excess = this.#excess(this.#load, from, to);
-      if (excess > 1 || (lacksDisk && (excess > 0 || this.#keepsTolerance(index, to))))
+      const relieves = (loadOf: Load): boolean => this.#excess(loadOf, from, to) > (lacksDisk ? 0 : 1);
+      const isDue = relieves(this.#load);
+      if (!isDue && !lacksDisk) continue;
+      if ((isDue && relieves(this.#withBytes(this.#load))) || this.#keepsTolerance(index, to, lacksDisk))
         this.#nodes[index] = to;
     }
   }
 
-  /** Whether the blob tolerates as many failed nodes after this further move as it does now. */
-  #keepsTolerance(index: number, to: NodeId): boolean {
-    const { nodes, m } = this.#blob;
-    const after = this.#nodes.map((node, at) => (at === index ? to : node));
-    return nodeFailuresTolerated(after, m) >= nodeFailuresTolerated(nodes, m);
+  /** Whether the blob survives as much as now after this move, with and without those planned so far. */
+  #keepsTolerance(index: number, to: NodeId, onlyOfNodes: boolean): boolean {
+    const figuresOn = (nodes: readonly NodeId[]): readonly number[] => {
+      const blob = { ...this.#blob, nodes, missing: [] };
+      return onlyOfNodes ? [toleranceOf(blob, this.#pool).nodes] : this.#pool.failuresToleratedBy(blob);
+    };
+    const before = figuresOn(this.#blob.nodes);
+    return ![this.#nodes, this.#blob.nodes].some((nodes) =>
+      isWeaker(figuresOn(nodes.with(index, to)), before),
+    );
+  }
+
+  /** Whether the domain of `from` has more than `margin` shards more than that of `to`, and V7 holds. */
+  #relievesDomain({ index, from, to }: ShardMove, margin: number): boolean {
+    if (this.#excess(this.#domainLoad, from, to) <= margin) return false;
+    return !hasBytes(this.#blob, index) || this.#excess(this.#withBytes(this.#domainLoad), from, to) > 0;
   }
 
   spreadOverDomains(): void {
     for (const [index, from] of this.#unmoved(this.#domainLoad)) {
       const to = this.#domainLoad(from) > 1 ? this.#bestTarget() : undefined;
       if (to === undefined || !this.#isFree(to)) continue;
-      if (this.#excess(this.#domainLoad, from, to) > 1) this.#nodes[index] = to;
+      if (this.#relievesDomain({ index, from, to }, 1)) this.#nodes[index] = to;
     }
   }
 
@@ -156,11 +168,11 @@ class MovePlan {
       .reverse();
     for (const to of preferred) {
       if (!this.#isFree(to) || !this.#isNew(to)) continue;
-      const keepsSpread = (from: NodeId): boolean =>
-        this.#isSameDomain(from, to) || this.#excess(this.#domainLoad, from, to) > 0;
+      const keepsSpread = (index: number, from = to): boolean =>
+        this.#isSameDomain(from, to) || this.#relievesDomain({ index, from, to }, 0);
       const index = spare
         .map((from) => this.#blob.nodes.indexOf(from))
-        .find((at, rank) => at >= 0 && this.#nodes[at] === spare[rank] && keepsSpread(this.#nodes[at] ?? to));
+        .find((at, rank) => at >= 0 && this.#nodes[at] === spare[rank] && keepsSpread(at, spare[rank]));
       if (index !== undefined) this.#nodes[index] = to;
     }
   }
@@ -208,6 +220,14 @@ class MovePlan {
   readonly #domainLoad: Load = (id, nodes = this.#nodes) =>
     nodes.filter((node) => this.#pool.isActive(node) && this.#isSameDomain(node, id)).length;
 
+  #withBytes(loadOf: Load): Load {
+    return (id, nodes = this.#nodes) =>
+      loadOf(
+        id,
+        nodes.filter((_, index) => hasBytes(this.#blob, index)),
+      );
+  }
+
   #isSameDomain(one: NodeId, other: NodeId): boolean {
     return this.#pool.domainOf(one) === this.#pool.domainOf(other);
   }
@@ -223,12 +243,11 @@ export function relabelled(source: BlobRecord, to: BlobLayout, ring: PlacementRi
   // With the current epoch, no shard moves merely because the other pool prefers other nodes.
   const labelled = { ...rest, ...(to.diskKind && { diskKind: to.diskKind }), epoch: ring.epoch };
   const blob = movesOf(labelled, ring).reduce<BlobRecord>((one, move) => moved(one, move, ring), labelled);
-  const [pool, all] = [ring.poolOf(to), ring.poolOf()];
+  const pool = ring.poolOf(to);
   const fits = (id: NodeId): boolean =>
     pool.isActive(id) && countOf(id, blob.nodes) <= slotsOf(pool.members.get(id));
-  const before = all.failuresToleratedBy(source);
-  const isWeaker = all.failuresToleratedBy(blob).some((failures, at) => failures < (before[at] ?? 0));
-  if (isWeaker || !blob.nodes.every(fits) || movesOf(blob, ring).length > 0) return undefined;
+  if (isWeaker(pool.failuresToleratedBy(blob), pool.failuresToleratedBy(source))) return undefined;
+  if (!blob.nodes.every(fits) || movesOf(blob, ring).length > 0) return undefined;
   return movesOf(source, ring).length > 0 ? { ...blob, epoch: source.epoch } : blob;
 }
 

@@ -44,8 +44,17 @@ export function withRepeats(
   return slots.slice(0, width);
 }
 
-/** How many of the nodes or domains may fail, at worst, without the loss of more than `parity` shards. */
-export function nodeFailuresTolerated(holders: readonly (NodeId | string)[], parity: number): number {
+export function countOf<T>(value: T, values: readonly T[]): number {
+  return values.filter((other) => other === value).length;
+}
+
+/**
+ * How many of the disks, nodes or domains may fail, at worst, without the loss of more than `parity` shards.
+ * For a stored blob, ask blob-tolerance.ts.
+ */
+export function failuresTolerated(holders: readonly (NodeId | string)[], parity: number): number {
+  // Every commit comes here, and its shards are usually apart.
+  if (holders.every((one, at) => holders.indexOf(one) === at)) return Math.min(parity, holders.length);
   const loads = new Map<NodeId | string, number>();
   for (const node of holders) loads.set(node, (loads.get(node) ?? 0) + 1);
   let left = parity;

@@ -8,6 +8,8 @@ import { composeWriteId, nodeId, type NodeId } from '../../../src/base/core/ids.
 import { isSpreading, moved, movesOf } from '../../../src/storage/placement/shard-moves.ts';
 import { withRepeats } from '../../../src/storage/placement/spread.ts';
 import { Pool } from '../../../src/storage/placement/pool.ts';
+import { hasBytes } from '../../../src/storage/placement/stripes.ts';
+import { failuresSurvived } from '../../support/durability/survival.ts';
 
 const WIDTH = 3;
 
@@ -191,7 +193,7 @@ test('shards that a write put anywhere spread over the failure domains without a
 });
 
 test('two shards on the only disk of a node are separated when another node has a free disk again', () => {
-  const blob = blobOn([1, 2, 2].map(nodeId), 0, 1);
+  const blob = { ...blobOn([1, 2, 2].map(nodeId), 0, 1), size: 1e6 };
   expect(movesOf(blob, ringOf(1, [member(1), member(2)]))).toEqual([]);
   const ring = ringOf(2, [member(1, { disks: 2 }), member(2)]);
   expect(isSpreading(blob, movesOf(blob, ring)[0], ring)).toBe(true);
@@ -199,8 +201,50 @@ test('two shards on the only disk of a node are separated when another node has 
 });
 
 test('the shard of a drained disk goes to an equally loaded node, unless fewer nodes could then fail', () => {
-  const blob = { ...blobOn([1, 1, 2, 2, 3, 3].map(nodeId), 0, 1), k: 4, m: 2 };
+  const blob = { ...blobOn([1, 1, 2, 2, 3, 3].map(nodeId), 0, 1), k: 4, m: 2, size: 1e6 };
   const ring = ringOf(2, [member(1), member(2, { disks: 3 }), member(3, { disks: 2 })]);
   expect(movesOf(blob, ring)).toEqual([]);
   expect(settle({ ...blob, k: 3, m: 3 }, ring).nodes).toEqual([1, 2, 2, 2, 3, 3]);
+});
+
+test('rebalancing and spreading never make a small blob survive fewer failed domains', () => {
+  const members = fc.array(
+    fc.record({ domain: fc.constantFrom('a', 'b', 'c'), since: fc.integer({ min: 1, max: 2 }) }),
+    { minLength: 6, maxLength: 9 },
+  );
+  const shapes = fc.record({
+    k: fc.integer({ min: 2, max: 4 }),
+    m: fc.integer({ min: 1, max: 2 }),
+    size: fc.constantFrom(100, 10_000),
+  });
+  fc.assert(
+    fc.property(members, shapes, fc.nat(0xffff_ffff), (list, shape, seed) => {
+      const ring = ringOf(
+        2,
+        list.map((more, at) => member(at + 1, more)),
+      );
+      const survived = (blob) => {
+        const holders = blob.nodes.filter((_, index) => hasBytes(blob, index));
+        return failuresSurvived(
+          holders.map((id) => ring.domainOf(id)),
+          blob.m,
+        );
+      };
+      const blob = { ...blobOn([...ring.members.keys()].slice(0, shape.k + shape.m), seed, 1), ...shape };
+      const states = [blob];
+      for (const move of movesOf(blob, ring))
+        for (const before of states.slice()) {
+          states.push(moved(before, move, ring));
+          expect(survived(states.at(-1))).toBeGreaterThanOrEqual(survived(blob));
+        }
+      expect(survived(settle(blob, ring, seed))).toBeGreaterThanOrEqual(survived(blob));
+    }),
+    { numRuns: 500, seed: 7 },
+  );
+});
+
+test('a crowded node gives up an empty shard if its full one would join the other copy', () => {
+  const blob = { ...blobOn([2, 1, 1, 1].map(nodeId), 0, 1), k: 3 };
+  const ring = ringOf(2, [member(1, { disks: 3 }), member(2, { disks: 2 })]);
+  expect(settle(blob, ring).nodes).toEqual([2, 1, 2, 1]);
 });

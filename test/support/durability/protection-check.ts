@@ -7,7 +7,7 @@
 // state, but must not give it weaker bytes or a weaker class that it never had.
 //
 // Protection may fall only as far as declared faults explain, or to a complete blob with the layout that the
-// object's own storage class asks for.
+// object's own storage class asks for. A merge may also fill shards that were empty.
 
 import type { BlobRecord, ObjectRecord } from '../../../src/contracts/records.ts';
 import type { ClassHistory } from './class-history.ts';
@@ -15,7 +15,7 @@ import type { DeclaredFaults } from './declared-faults.ts';
 import { areSame, hasLeft, type HeldBytes, type Inspection } from './inspection.ts';
 import type { ShardHistory } from './shard-history.ts';
 import type { Holder } from './stored-records.ts';
-import { blobOf, blobText, holderText, UNITS, type Blob, type Shard } from './survival.ts';
+import { blobOf, blobText, domainsSurvivedAt, holderText, UNITS, type Blob, type Shard } from './survival.ts';
 
 /** A shard that a repair has written is synced within this time, even on a slow disk. */
 const SYNCED_WITHIN_MS = 30_000;
@@ -163,7 +163,9 @@ class ProtectionCheck {
     // A repair may have stored a shard that the record still lists as missing.
     const unrecorded = old.shards.filter(({ index, copy }) => copy && old.record.missing?.includes(index));
     const excused = lost + (isSameWrite ? 0 : unrecorded.length);
-    const due = { ...old.survives, domains: Math.min(old.survives.domains, old.domainsIfFull) };
+    const { size } = blob.record;
+    const merged = size > old.record.size ? domainsSurvivedAt(old.record, size, before.domains) : Infinity;
+    const due = { ...old.survives, domains: Math.min(old.survives.domains, merged) };
     const lowered = UNITS.filter((unit) => unit !== 'domains' || before.domains === after.domains).filter(
       (unit) => blob.survives[unit] + excused + (unit === 'shards' ? 0 : moved) < due[unit],
     );

@@ -28,8 +28,6 @@ export interface Blob {
   /** Every copy of its shards, on any node. */
   readonly copies: readonly ShardCopy[];
   readonly survives: Survival;
-  /** The failed domains that it would survive if no shard were empty. Placement counts the empty ones. */
-  readonly domainsIfFull: number;
 }
 
 /** The failure domain of each node that has one. */
@@ -58,8 +56,20 @@ export function blobOf(record: BlobRecord, copies: readonly ShardCopy[], domains
     machines: by(({ machine }) => machine),
     domains: by(({ node, machine }) => domains.get(node) ?? `machine ${machine}`),
   };
-  const allDomains = record.nodes.map((node) => domains.get(node) ?? node);
-  return { record, shards, copies, survives, domainsIfFull: failuresSurvived(allDomains, record.m) };
+  return { record, shards, copies, survives };
+}
+
+/** The failed domains that the blob would survive on the same nodes if it had grown to this size. */
+export function domainsSurvivedAt(
+  { nodes, k, m, cell }: BlobRecord,
+  sizeBytes: number,
+  domains: Domains,
+): number {
+  const holders = nodes.filter((_, index) => shardBytes({ sizeBytes, k, m, cellBytes: cell }, index) > 0);
+  return failuresSurvived(
+    holders.map((node) => domains.get(node) ?? node),
+    m,
+  );
 }
 
 /** `places` has the place of each shard. The worst case is that the places with the most shards fail. */

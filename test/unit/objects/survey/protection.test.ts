@@ -1,6 +1,7 @@
 // The census reports the protection of what is stored, whatever the configuration says.
 
 import { expect, test } from '@jest/globals';
+import { mayExchange } from '../../../../src/objects/commit/blob-exchange.ts';
 import { protectionOf } from '../../../../src/objects/survey/blob-protection.ts';
 import { Census } from '../../../../src/objects/survey/census.ts';
 import { ringWith } from '../../../support/placement.ts';
@@ -45,4 +46,23 @@ test('a planned move that puts two shards on one node lowers the node failures t
   expect(census([blob(2, 1, [1, 2, 1])], PLAIN, [{ index: 2, from: 1, to: 3 }]).groups[0].nodeFailures).toBe(
     0,
   );
+});
+
+test('shards that share the only disk of a node do not survive its failure', () => {
+  const ring = ringWith([{ id: 1, disks: 2 }, 2]);
+  const failures = (one) => census([one], ring).groups[0].diskFailures;
+  expect([blob(2, 1, [1, 2, 1]), blob(2, 1, [1, 2, 2]), blob(2, 1, [1, 2, 2], 100)].map(failures)).toEqual([
+    1, 0, 1,
+  ]);
+});
+
+test.each([
+  ['puts both copies into one domain', blob(2, 1, [1, 3, 2], 100), false],
+  ['keeps them apart', blob(2, 1, [3, 1, 2], 100), true],
+  ['lacks one of them', { ...blob(2, 1, [1, 2, 3], 100), missing: [2] }, false],
+  ['merges it into a blob that no placement could keep apart', blob(2, 1, [1, 3, 2]), true],
+  ['merges it into a small blob in one domain', blob(2, 1, [1, 3, 2], 200), false],
+])('a rewrite of a small blob that %s', (_name, rewritten, isAllowed) => {
+  const required = { layout: { k: 2, m: 1 }, ring: ringOf('a', 'a', 'b') };
+  expect(mayExchange([blob(2, 1, [1, 2, 3], 100)], rewritten, required)).toBe(isAllowed);
 });
