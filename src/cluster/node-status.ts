@@ -234,6 +234,9 @@ function shardsOf({ config, metadata, sweeps, disks }: StatusSources): StatusFie
     ...classesOf(seen, disks),
     ...(protection && {
       ...weakestTolerance(seen, protection),
+      ...(protection.groups.length > 0 && {
+        disk_failures_tolerated: Math.min(...protection.groups.map(({ diskFailures }) => diskFailures)),
+      }),
       shards_to_move: protection.toMove,
       shards_to_restore: protection.toRestore,
       shards_unplaced: protection.unplaced,

@@ -3,8 +3,8 @@
 
 import { sumOf } from '../../base/core/amounts.ts';
 import { HOLD_REMEDY } from '../../contracts/disk-status.ts';
-import { counted } from './phrases.ts';
-import type { NodeObservation } from './shard-state.ts';
+import { counted, nodeList } from './phrases.ts';
+import type { NodeObservation, ShardState } from './shard-state.ts';
 
 type Members = readonly { readonly node: number; readonly address: string }[];
 
@@ -28,25 +28,57 @@ export function unfinishedMirrorsOf({ id, status }: NodeObservation): readonly s
     : [];
 }
 
-/** For a cluster whose nodes hold several shards of an object on separate disks. */
+interface StoredShards {
+  /** What the weakest objects have, and the failed nodes that they survive, while no shard is missing. */
+  readonly parity: number | undefined;
+  readonly nodes: number | undefined;
+  readonly states: readonly ShardState[];
+}
+
+/** Empty unless nodes hold several shards of an object. A number needs every node to have all its shards. */
 export function diskFailureLimits(
   holders: readonly NodeObservation[],
   members: Members,
-  parity: number,
-  nodes: number,
+  { parity = 0, nodes = 0, states }: StoredShards,
 ): readonly string[] {
+  if (nodes >= parity) return [];
+  const sharing = holders.filter(hasSharedFileSystem).map(({ id }) => id);
+  if (sharing.length > 0)
+    return [
+      `Disks of ${nodeList(sharing)} share a file system, so its failure can cost several shards of an object.`,
+    ];
+  const disks = Math.min(parity, ...holders.map(({ status }) => status?.disk_failures_tolerated ?? parity));
+  const layout =
+    disks < parity
+      ? 'Some nodes have fewer disks than shards of an object'
+      : 'Some nodes hold several shards of an object on separate disks';
+  const doubts = doubtsOf(states);
   // One copy has to remain.
   const spareCopies = metadataCopies(holders, members) - 1;
-  const layout = 'Some nodes hold several shards of an object on separate disks';
-  if (spareCopies >= parity)
-    return [
-      `${layout}, so objects survive ${counted(parity, 'failed disk')} but ${counted(nodes, 'failed node')}.`,
-    ];
-  const exposed =
-    spareCopies === 0
-      ? 'the metadata is on one disk only, and is lost with it'
-      : `the metadata survives only ${counted(spareCopies, 'failed disk')}`;
-  return [`${layout}, but ${exposed}.`];
+  if (spareCopies < disks) {
+    const exposed =
+      spareCopies === 0
+        ? 'the metadata is on one disk only, and is lost with it'
+        : `the metadata survives only ${counted(spareCopies, 'failed disk')}`;
+    return [...doubts, `${layout}, but ${exposed}.`];
+  }
+  if (doubts.length > 0) return doubts;
+  const survived = [counted(disks, 'failed disk'), counted(nodes, 'failed node')];
+  return [`${layout}, so objects survive ${survived.join(disks > nodes ? ' but ' : ' and ')}.`];
+}
+
+/** The reports do not say how many shards of one object a node lacks. */
+function doubtsOf(states: readonly ShardState[]): readonly string[] {
+  if (states.some(({ faults }) => faults.length > 0))
+    return ['While shards are missing, assume that the next failed disk can lose objects.'];
+  return states.some(({ unknowns }) => unknowns.length > 0)
+    ? ['It is not known yet how many disks may fail.']
+    : [];
+}
+
+/** A node counts each file system once in its capacity. */
+function hasSharedFileSystem({ status }: NodeObservation): boolean {
+  return sumOf(status?.disks ?? [], (disk) => disk.capacity_bytes) > (status?.capacity_bytes ?? Infinity);
 }
 
 /** A lower bound: the nodes of one machine may keep their views, and their mirrors, on the same disks. */

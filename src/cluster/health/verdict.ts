@@ -228,6 +228,7 @@ function assessShards(
   const parity = lowest(statuses.map(({ lowest_parity: shards }) => shards));
   const nodes = lowest(statuses.map((status) => status.node_failures_tolerated ?? status.lowest_parity));
   const failed = states.filter(({ faults }) => faults.length > 0).length;
+  const members = membership?.nodes ?? [];
   const unlisted = membership === undefined ? ['No node could list the members of the cluster.'] : [];
   return {
     margin: nodes === undefined ? undefined : nodes - failed,
@@ -241,7 +242,8 @@ function assessShards(
     unknowns: [...unlisted, ...sentencesOf(states, 'unknowns'), ...unconfirmedMovesOf(holders, states)],
     limits: [
       ...parityLimits(parity, statuses),
-      ...sharedNodeLimits(holders, membership, parity, nodes),
+      ...weakenedDomainLimits(failed, members),
+      ...diskFailureLimits(holders, members, { parity, nodes, states }),
       ...mirrorLimits(holders),
       ...writeLimits(nodes, statuses),
     ],
@@ -272,24 +274,11 @@ function assessReach(
   };
 }
 
-function sharedNodeLimits(
-  holders: readonly NodeObservation[],
-  membership: Membership | undefined,
-  parity = 0,
-  nodes = 0,
-): readonly string[] {
-  if (nodes >= parity) return [];
-  const sharing = holders.filter(({ status }) => status !== undefined && hasSharedFileSystem(status));
-  if (sharing.length > 0) {
-    const where = nodeList(sharing.map(({ id }) => id));
-    return [`Disks of ${where} share a file system, so its failure can cost several shards of an object.`];
-  }
-  return diskFailureLimits(holders, membership?.nodes ?? [], parity, nodes);
-}
-
-/** A node counts each file system once in its capacity. */
-function hasSharedFileSystem({ disks = [], capacity_bytes: capacity = Infinity }: Status): boolean {
-  return disks.reduce((sum, { capacity_bytes: bytes }) => sum + bytes, 0) > capacity;
+/** The nodes name the critical domains as if no shard were missing. */
+function weakenedDomainLimits(failed: number, members: Membership['nodes']): readonly string[] {
+  const domains = members.flatMap(({ domain }) => (domain === '' ? [] : domain));
+  if (failed === 0 || new Set(domains).size === domains.length) return [];
+  return ['While shards are missing, some objects may become unreadable if a whole failure domain fails.'];
 }
 
 function writeLimits(reads: number | undefined, statuses: readonly Status[]): readonly string[] {

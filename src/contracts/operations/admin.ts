@@ -229,9 +229,13 @@ export const adminStatus = operation('AdminStatus', {
       SHARDS_MAX,
       'The fewest parity shards of any object that its last sweep saw, or that it writes now; absent before the first sweep.',
     ).optional(),
+    disk_failures_tolerated: integer(
+      SHARDS_MAX,
+      'The disk failures that the least protected objects tolerate while no shard is missing; absent if its last sweep saw none.',
+    ).optional(),
     node_failures_tolerated: integer(
       SHARDS_MAX,
-      'The node failures that the least protected objects tolerate. It is below `lowest_parity` if a node holds several shards of one.',
+      'The node failures that the least protected objects tolerate while no shard is missing. It is below `lowest_parity` if a node holds several shards of one.',
     ).optional(),
     write_failures_tolerated: counter(
       'Nodes that may be down while writes still reach the write floor.',

@@ -126,18 +126,21 @@ class VerdictCheck {
   diskTolerance(): readonly string[] {
     const { health, askedAtMs } = this.#verdict;
     const claimed = Number(DISKS_CLAIM.exec(health.reasons.join())?.[1] ?? 0);
-    if (health.state !== 'healthy' || claimed === 0) return [];
+    if (claimed === 0) return [];
     const { inspection, faults } = this.#evidence;
     const weak = this.#weakBlobs(this.#objectsOlderThan(0), (blob) => {
-      const places = blob.shards.map((shard) => shard.copy?.disk.device ?? shard);
-      return failuresSurvived(places, blob.record.m) < claimed;
+      const usable = blob.shards.filter((shard) => !this.#lacks(blob, shard));
+      const places = usable.map((shard) => shard.copy?.disk.device ?? shard);
+      return failuresSurvived(places, blob.record.m - (blob.shards.length - usable.length)) < claimed;
     });
     const revision = this.#settledRevision();
     const copies = inspection.nodes.flatMap((node) => node.metadataCopies());
     const current = copies.filter(
       ({ stream, applied }) => stream === inspection.stream && applied >= revision,
     );
-    const isExcused = inspection.nodes.some(({ source }) => faults.hasUnnoticedDamage(source.id, askedAtMs));
+    const isExcused =
+      health.state !== 'healthy' ||
+      inspection.nodes.some(({ source }) => faults.hasUnnoticedDamage(source.id, askedAtMs));
     const disks = new Set(current.map(({ device }) => device)).size;
     const exposed = `only ${disks} disks hold the metadata up to change ${revision}: ${JSON.stringify(copies)}`;
     return [...weak, ...(disks > claimed || isExcused ? [] : [exposed])].map(

@@ -180,6 +180,15 @@ describe('with RS(3,2) on five nodes', () => {
     expect(verdict(nodes.with(0, down(1))).failures_tolerated).toBe(0);
   });
 
+  test('missing shards may make any shared failure domain critical', () => {
+    const nodes = FIVE.map((id) =>
+      up(id, { ...WIDE, metadata_nodes: FIVE, shards_missing: Number(id === 5) }),
+    );
+    const reasonsWith = (domains) => verdict(nodes, { domains }).reasons.join();
+    expect(reasonsWith({ 1: 'a', 2: 'a', 3: 'b', 4: 'b', 5: 'c' })).toContain('a whole failure domain');
+    expect(reasonsWith({})).not.toContain('failure domain');
+  });
+
   test('failure domains that the cluster cannot lose are named', () => {
     const nodes = FIVE.map((id) => up(id, { ...WIDE, metadata_nodes: FIVE, critical_domains: ['a'] }));
     expect(verdict(nodes, { domains: { 1: 'a', 2: 'a', 3: 'a', 4: 'b', 5: 'b' } }).reasons).toEqual([
@@ -274,6 +283,21 @@ describe('with several disks', () => {
       expect(health.reasons[0]).toContain('predastore recover');
     },
   );
+
+  test.each([
+    [{ shards_missing: 18, shards_without_room: 18 }, 'the next failed disk can lose objects'],
+    [{ repairs_owed: 1 }, 'the next failed disk can lose objects'],
+    [{ shards_unchecked: 'disk 2 has failed' }, 'not known yet how many disks may fail'],
+    [
+      { disk_failures_tolerated: 0 },
+      'fewer disks than shards of an object, so objects survive 0 failed disks',
+    ],
+  ])('the layout is not taken for the stored objects with %j', (report, sentence) => {
+    const mirrored = { node_failures_tolerated: 0, metadata_mirrors: { state: 'current', separate: 1 } };
+    const reasons = verdict([up(1, { ...alone, ...mirrored, ...report })]).reasons.join(' ');
+    expect(reasons).not.toContain('survive 1');
+    expect(reasons).toContain(sentence);
+  });
 
   test('directories on one file system are not said to survive the failure of a disk', () => {
     const disks = [{ capacity_bytes: 100 }, { capacity_bytes: 100 }];
