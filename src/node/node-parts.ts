@@ -170,7 +170,9 @@ export class NodeParts {
       () => keepRollbackEvidence(this.#resources, this.#runtime),
       (stop) => stop(),
     );
-    await this.#parts.run('usage gauges', () => startUsageGauges(metadata.usage, this.#runtime));
+    await this.#parts.run('usage gauges', () =>
+      startUsageGauges(metadata.usage, metadata.quotas.shared, this.#runtime),
+    );
     this.#timeFile.mayHaveContent = () => metadata.members.clusterVersion >= VERSION_5;
     services.time.isStoreEmpty = () => metadata.blobs.complete && metadata.usage.buckets().length === 0;
     // The peers are reachable by now, and nothing has been dated or deleted yet.

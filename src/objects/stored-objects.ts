@@ -11,6 +11,7 @@ import { transitionObject } from './commit/transition-object.ts';
 import type { ObjectContext } from './object-context.ts';
 import type { ObjectStore } from './object-store.ts';
 import { forkKey } from './restore/fork-key.ts';
+import { forecastQuotas } from './restore/quota-forecast.ts';
 import { restoreKey } from './restore/restore-key.ts';
 import type { Restorer } from './restore/restorer.ts';
 
@@ -39,5 +40,6 @@ export function createRestorer(context: ObjectContext): Restorer {
   return {
     restoreKey: (request) => restoreKey(context, request),
     forkKey: (request) => forkKey(context, request),
+    forecastQuotas: (request) => forecastQuotas(context, request),
   };
 }

@@ -2,6 +2,7 @@
 // decision about a key and its commit.
 
 import { forkPages, restorePages } from '../../src/net/client/snapshot-pages.ts';
+import { renameObject } from '../../src/features/rename/rename-object.ts';
 import { snapshotParts } from '../../src/features/snapshots/start-snapshots.ts';
 import { createRestorer } from '../../src/objects/stored-objects.ts';
 import { SnapshotReadBench } from './snapshot-read-bench.ts';
@@ -35,7 +36,9 @@ export class RestoreBench {
         }),
         describe: (account, name) => ({ arn: arnOf(account, name), alias: '' }),
       },
+      renameStore: (request) => renameObject(context, request),
       restorer: {
+        ...restorer,
         restoreKey: ({ permitWrite, permitRemoval, ...request }) =>
           restorer.restoreKey({
             ...request,
@@ -120,10 +123,10 @@ export class RestoreBench {
   }
 
   /** Deletes the only snapshot of its bucket, and the shards that no record names afterwards. */
-  async dropSnapshot(Snapshot: string): Promise<void> {
+  async dropSnapshot(Snapshot: string, asked = {}): Promise<void> {
     const { snapshots, usage } = this.base.stores.plane;
     const { buckets } = await snapshots.get(Number(Snapshot));
-    await this.ask('DeleteSnapshot', { Snapshot });
+    await this.ask('DeleteSnapshot', { Snapshot }, asked);
     await until(() =>
       usage.catchUp().then(() => buckets.every(({ id }) => usage.of(id).snapshotObjects === 0)),
     );

@@ -14,6 +14,8 @@
 //   4. A reservation keeps later writes from taking the room of a body that is being received. It admits no
 //      commit.
 //   5. What a snapshot retains of a write's predecessor counts as added by that write.
+//   6. Data that a snapshot retains of a key counts once (key-sharing.ts). A write of such data adds no
+//      bytes. Unlike in 3, it is refused above the quota, because a transition can give it its own shards.
 
 import type { Quota } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
@@ -30,6 +32,9 @@ import {
   type Charge,
 } from '../records/charge.ts';
 import { UnwrittenUsage, type UnwrittenMessages } from './unwritten-usage.ts';
+import { isFreeVersion, isRetained, type ObjectData } from './key-sharing.ts';
+import { SharedUsage } from './shared-usage.ts';
+import type { ObjectAddress } from '../tables/object-table.ts';
 import { QUOTAS } from '../records/kinds.ts';
 
 /** Delete markers and open uploads together may exceed the limit of objects by this many. */
@@ -45,7 +50,9 @@ export interface QuotaWrite {
   readonly added: Charge;
   /** What the write removes, as far as the view has been delivered at the time of the call. */
   readonly replaced: () => Charge;
-  /** The bytes of the current record of the key, if a snapshot will retain it because of this write. */
+  /** The write names data that counts already, so `added` has no bytes. */
+  readonly sharesData?: boolean;
+  /** The bytes of `replaced` that go on counting, because a snapshot retains them. */
   readonly retainedBytes?: () => number;
 }
 
@@ -60,6 +67,8 @@ export interface QuotaGateParts {
   /** Resolves when the rows of the view hold every commit that was acknowledged before the call. */
   readonly catchUp: () => Promise<void>;
 }
+
+type Owner = 'bucket' | 'account';
 
 interface Claim {
   readonly write: QuotaWrite;
@@ -89,6 +98,7 @@ export class QuotaGate {
   readonly #view: View;
   readonly #catchUp: () => Promise<void>;
   readonly #unwritten: UnwrittenUsage;
+  readonly shared: SharedUsage;
   /** A scope exists only while it has requests in progress. */
   readonly #scopes = new Map<string, Scope>();
 
@@ -96,6 +106,7 @@ export class QuotaGate {
     this.#view = view;
     this.#catchUp = catchUp;
     this.#unwritten = new UnwrittenUsage(view, writer);
+    this.shared = new SharedUsage(view);
   }
 
   /** Whether the bucket or its account has a quota. If not, a write needs no other method. */
@@ -103,6 +114,28 @@ export class QuotaGate {
     return (
       this.#quotaOf(bucket) !== undefined || this.#view.decoded.of(QUOTAS).get(bucket.account) !== undefined
     );
+  }
+
+  /** Whether a snapshot retains this data of the key. */
+  isRetained({ bucketId, key }: ObjectAddress, data: ObjectData): boolean {
+    return isRetained(this.#view, { bucketId, key: Buffer.from(key) }, data);
+  }
+
+  /** Whether a new record of the key with this data would count no bytes. */
+  isFree({ bucketId, key }: ObjectAddress, data: ObjectData): boolean {
+    return isFreeVersion(this.#view, { bucketId, key: Buffer.from(key) }, data);
+  }
+
+  /**
+   * Counts exactly. The returned function gives the error that a write to the bucket would get once the usage
+   * has grown by `earlier`. Nothing is reserved.
+   */
+  async forecast(bucket: BucketRecord): Promise<(write: QuotaWrite, earlier: Charge) => Error | undefined> {
+    await this.#count([bucket]);
+    return (write, earlier) => {
+      const refusal = this.#refusalOf(write, minus(addedBy(write), write.replaced()), () => earlier);
+      return refusal === undefined ? undefined : new PredastoreError('quota-exceeded', refusal);
+    };
   }
 
   /** Holds room for a body until the reservation is released or committed. Rejects with `quota-exceeded`. */
@@ -164,7 +197,7 @@ export class QuotaGate {
       if (doubtful.length === 0) break;
       try {
         for (const { commitEnded } of [...scope.held.keys()]) await commitEnded;
-        await this.#catchUp();
+        await this.#count(doubtful.map(({ claim }) => claim.write.bucket));
         scope.waiting = this.#decide(scope, doubtful, true).concat(scope.waiting);
       } catch (error) {
         for (const { reject } of doubtful) reject(error);
@@ -174,6 +207,20 @@ export class QuotaGate {
     this.#forgetIfIdle(scope);
   }
 
+  /** Brings the rows up to date, and the shared bytes under the size quotas of these buckets. */
+  async #count(buckets: readonly BucketRecord[]): Promise<void> {
+    await this.#catchUp();
+    const { accountTotals, decoded } = this.#view;
+    const ids = new Set(buckets.filter((one) => this.#quotaOf(one)?.bytes !== undefined).map(({ id }) => id));
+    for (const account of new Set(buckets.map((one) => one.account))) {
+      if (decoded.of(QUOTAS).get(account)?.record.quota.bytes === undefined) continue;
+      accountTotals.of(account);
+      for (const id of accountTotals.bucketsOf(account).keys())
+        if (decoded.snapshots.of(id).length > 0) ids.add(id);
+    }
+    for (const id of ids) await this.shared.count(id);
+  }
+
   /** Admits the writes that fit, and returns those that can be neither admitted nor refused yet. */
   #decide(scope: Scope, waiters: readonly Waiter[], isCounted: boolean): Waiter[] {
     const undecided: Waiter[] = [];
@@ -181,9 +228,11 @@ export class QuotaGate {
     for (const waiter of waiters) {
       const { claim, resolve, reject } = waiter;
       try {
-        const added = plus(claim.write.added, partCharge(claim.write.retainedBytes?.() ?? 0));
+        const added = addedBy(claim.write);
         const growth = minus(added, claim.write.replaced());
-        const refusal = this.#refusalOf(scope, claim, growth, isCounted);
+        const refusal = this.#refusalOf(claim.write, growth, (owner) =>
+          this.#pending(scope, claim, owner, isCounted),
+        );
         if (refusal === undefined) {
           const isCommit = claim.commitEnded !== undefined;
           scope.held.set(claim, isCommit ? added : positivePart(growth));
@@ -201,28 +250,47 @@ export class QuotaGate {
   }
 
   /** `isCounted`: the rows have just caught up, so what they lack is other nodes' concurrent writes. */
-  #refusalOf(scope: Scope, claim: Claim, growth: Charge, isCounted: boolean): string | undefined {
+  #pending(scope: Scope, claim: Claim, owner: Owner, isCounted: boolean): Charge {
+    const { id, account } = claim.write.bucket;
+    const held = heldAgainst(scope, claim, owner === 'bucket' ? id : undefined);
+    if (isCounted) return held;
+    return plus(held, owner === 'bucket' ? this.#unwritten.ofBucket(id) : this.#unwritten.ofAccount(account));
+  }
+
+  /** `pending` gives what counts in addition to the rows. */
+  #refusalOf(write: QuotaWrite, growth: Charge, pending: (owner: Owner) => Charge): string | undefined {
     const view = this.#view;
-    const { bucket } = claim.write;
+    const { bucket } = write;
     const ofBucket = this.#quotaOf(bucket);
     if (ofBucket !== undefined) {
-      const unwritten = isCounted ? NO_CHARGE : this.#unwritten.ofBucket(bucket.id);
-      const pending = plus(unwritten, heldAgainst(scope, claim, bucket.id));
       const usage = view.usage(bucket.id);
-      const limit = exceededLimit(ofBucket, plus(bucketCharge(usage), pending), growth);
-      if (limit !== undefined) return refusalText('bucket', limit, usage.snapshotBytes > 0 || retains(claim));
+      const used = minus(bucketCharge(usage), partCharge(this.shared.ofBucket(bucket.id)));
+      const limit = exceededLimit(ofBucket, plus(used, pending('bucket')), growth, write);
+      if (limit !== undefined) return refusalText('bucket', limit, usage.snapshotBytes > 0 || retains(write));
     }
     const ofAccount = view.decoded.of(QUOTAS).get(bucket.account)?.record.quota;
     if (ofAccount === undefined) return undefined;
-    const unwritten = isCounted ? NO_CHARGE : this.#unwritten.ofAccount(bucket.account);
-    const pending = plus(unwritten, heldAgainst(scope, claim));
-    const limit = exceededLimit(ofAccount, plus(view.accountTotals.of(bucket.account), pending), growth);
+    const limit = exceededLimit(
+      ofAccount,
+      plus(this.#usedBy(bucket.account), pending('account')),
+      growth,
+      write,
+    );
     if (limit === undefined) return undefined;
     return refusalText(
       'account',
       limit,
-      view.accountTotals.hasSnapshotBytes(bucket.account) || retains(claim),
+      view.accountTotals.hasSnapshotBytes(bucket.account) || retains(write),
     );
+  }
+
+  #usedBy(account: string): Charge {
+    const { accountTotals } = this.#view;
+    const total = accountTotals.of(account);
+    let sharedBytes = 0;
+    const buckets = accountTotals.bucketsOf(account);
+    for (const id of this.shared.bucketIds) if (buckets.has(id)) sharedBytes += this.shared.ofBucket(id);
+    return minus(total, partCharge(sharedBytes));
   }
 
   /** As the view has it by now: the request may have looked the bucket up before a long body. */
@@ -251,9 +319,10 @@ function exceededLimit(
   { bytes = Infinity, objects = Infinity }: Quota,
   used: Charge,
   growth: Charge,
+  { sharesData }: QuotaWrite,
 ): keyof Charge | undefined {
   const after = plus(used, growth);
-  if (growth.bytes > 0 && after.bytes > bytes) return 'bytes';
+  if ((growth.bytes > 0 || sharesData === true) && after.bytes > bytes) return 'bytes';
   if (growth.objects > 0 && after.objects > objects) return 'objects';
   // Every object can be hidden by a marker without a check, so too many markers also stop new objects.
   const addsRecord = growth.objects + growth.markersAndUploads > 0;
@@ -261,7 +330,11 @@ function exceededLimit(
   return addsRecord && hasTooMany ? 'markersAndUploads' : undefined;
 }
 
-function retains({ write }: Claim): boolean {
+function addedBy(write: QuotaWrite): Charge {
+  return plus(write.added, partCharge(write.retainedBytes?.() ?? 0));
+}
+
+function retains(write: QuotaWrite): boolean {
   return (write.retainedBytes?.() ?? 0) > 0;
 }
 
@@ -269,7 +342,7 @@ const HELD_BY_SNAPSHOTS =
   ' Snapshots hold some of the space: an object in a snapshot still counts after it is overwritten or deleted, until that snapshot is deleted.';
 
 /** Names no figures, because the writer may belong to another account. */
-function refusalText(owner: 'bucket' | 'account', limit: keyof Charge, hasSnapshotBytes: boolean): string {
+function refusalText(owner: Owner, limit: keyof Charge, hasSnapshotBytes: boolean): string {
   const [what, remedy] = {
     bytes: ['size', 'Delete objects or versions, abort uploads'],
     objects: ['number of objects', 'Delete objects or versions'],

@@ -3,7 +3,8 @@
 
 import type { Quota } from '../../contracts/bucket-settings.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
-import { bucketCharge } from '../records/charge.ts';
+import { bucketCharge, minus, partCharge } from '../records/charge.ts';
+import type { SharedUsage } from './shared-usage.ts';
 import type { GaugeMetric, Labels, Metrics } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -18,10 +19,16 @@ type Sample = readonly [value: number, labels: Labels];
 
 export function startUsageGauges(
   usage: UsageTable,
+  shared: SharedUsage,
   { clock, logger, metrics }: Pick<Runtime, 'clock' | 'logger' | 'metrics'>,
 ): Pick<Task, 'stop'> {
   const gauges = gaugesOf(metrics);
-  const step = (): void => update(gauges, usage);
+  const step = async ({ interrupted }: Task): Promise<void> => {
+    // This also keeps short the counts that writes wait for, and drops the sums that are no longer needed.
+    for (const id of new Set([...shared.bucketIds, ...sizeLimitedIn(usage)]))
+      await shared.count(id, interrupted);
+    update(gauges, usage, shared);
+  };
   return new Task({ name: 'publishing the usage', clock, intervalMs: INTERVAL_MS, step }).start(logger);
 }
 
@@ -59,13 +66,23 @@ function gaugesOf(metrics: Metrics): Gauges {
   };
 }
 
-function update(gauges: Gauges, usage: UsageTable): void {
+/** The ids of the buckets that count towards a size quota. */
+function sizeLimitedIn(usage: UsageTable): string[] {
+  const quotas = usage.quotas();
+  const deleted = usage.deletedBuckets().map(({ id, account }) => ({ id, account, settings: undefined }));
+  return [...usage.buckets(), ...deleted]
+    .filter(({ account, settings }) => (settings?.quota?.bytes ?? quotas.get(account)?.bytes) !== undefined)
+    .map(({ id }) => id);
+}
+
+function update(gauges: Gauges, usage: UsageTable, shared: SharedUsage): void {
   const deleted = usage
     .deletedBuckets()
     .map(({ id, alias, account }) => ({ id, name: alias, account, settings: undefined }));
   const buckets = [...usage.buckets(), ...deleted].map(({ id, name, account, settings }) => {
     const counts = usage.of(id);
-    return { labels: { bucket: name }, account, counts, used: bucketCharge(counts), quota: settings?.quota };
+    const used = minus(bucketCharge(counts), partCharge(shared.ofBucket(id)));
+    return { labels: { bucket: name }, account, counts, used, quota: settings?.quota };
   });
   const accounts = new Map<string, Used>();
   for (const { account, used } of buckets) {
@@ -73,7 +90,7 @@ function update(gauges: Gauges, usage: UsageTable): void {
     accounts.set(account, { objects: objects + used.objects, bytes: bytes + used.bytes });
   }
   for (const unit of UNITS) {
-    const samples = buckets.map(({ used, labels }): Sample => [used[unit], labels]);
+    const samples = buckets.map(({ counts, labels }): Sample => [bucketCharge(counts)[unit], labels]);
     replace(gauges[unit], samples);
   }
   const retaining = buckets.filter(({ counts }) => counts.snapshotObjects > 0);

@@ -52,9 +52,14 @@ export class AccountTotals {
     return account.total;
   }
 
+  /** What each bucket has contributed to the last result of `of`, by bucket id. */
+  bucketsOf(accountId: string): ReadonlyMap<string, Charge> {
+    return this.#accounts.get(accountId)?.counted ?? new Map();
+  }
+
   /** Whether snapshots retain bytes of the account. It reads the row of every counted bucket. */
   hasSnapshotBytes(accountId: string): boolean {
-    const bucketIds = [...(this.#accounts.get(accountId)?.counted.keys() ?? [])];
+    const bucketIds = [...this.bucketsOf(accountId).keys()];
     return bucketIds.some((id) => this.#view.usage(id).snapshotBytes > 0);
   }
 

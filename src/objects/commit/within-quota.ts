@@ -16,7 +16,8 @@ import type { ObjectLocator, PutRequest, Replica } from '../object-store.ts';
 import { addressOf, isLive } from '../read/find-record.ts';
 import { hasGivenId, replicaOf, versioningOf } from './next-version.ts';
 
-type NewRecord = Pick<ObjectRecord, 'size' | 'deleteMarker' | 'versionId' | 'nullVersion'>;
+type NewRecord = Pick<ObjectRecord, 'size' | 'deleteMarker' | 'versionId' | 'nullVersion'> &
+  Partial<Pick<ObjectRecord, 'blobs'>>;
 
 export interface QuotaTarget extends ObjectLocator {
   /**
@@ -122,8 +123,9 @@ export function commitMoveWithinQuota<T>(
   const { quotas } = context.metadata;
   if (!quotas.isLimited(bucket)) return commit();
   const { target, replaced } = objectWrite(context, { bucket, key }, { size: 0 });
-  const retained = (): number =>
-    retainedBytes(context, { bucket, key }) + retainedBytes(context, { bucket, key: sourceKey });
+  const retainedOf = (object: ObjectLocator): number =>
+    retainedBytes(context, object, context.metadata.objects.peek(addressOf(object))?.record);
+  const retained = (): number => retainedOf({ bucket, key }) + retainedOf({ bucket, key: sourceKey });
   const source = context.metadata.objects.peek(addressOf({ bucket, key: sourceKey }))?.record;
   const added = source === undefined ? NO_CHARGE : objectCharge(source);
   const write = { bucket, target, added, replaced: () => plus(added, replaced()), retainedBytes: retained };
@@ -151,23 +153,34 @@ function hidesObject({ metadata }: ObjectContext, object: ObjectLocator, record:
   return record.versionId === undefined || isLaterVersion(record.versionId, current.versionId);
 }
 
-function objectWrite(context: ObjectContext, object: QuotaTarget, record: NewRecord): QuotaWrite {
+export function objectWrite(context: ObjectContext, object: QuotaTarget, record: NewRecord): QuotaWrite {
+  const { size, blobs = [] } = record;
+  const sharesData = context.metadata.quotas.isFree(addressOf(object), { size, blobs });
   return {
     bucket: object.bucket,
     target: `object ${object.key}`,
-    added: objectCharge(record),
+    added: objectCharge(sharesData ? { size: 0 } : record),
+    sharesData,
     replaced: () => {
       const replaced = replacedVersion(context, object, record);
       return replaced === undefined ? NO_CHARGE : objectCharge(replaced);
     },
     // A delete marker must not be refused for the bytes that it hides.
-    retainedBytes: () => (isLive(record) ? retainedBytes(context, object) : 0),
+    retainedBytes: () =>
+      isLive(record) ? retainedBytes(context, object, replacedVersion(context, object, record)) : 0,
   };
 }
 
-function retainedBytes({ metadata }: ObjectContext, object: ObjectLocator): number {
+/** The bytes of a record that go on counting after its removal. */
+function retainedBytes(
+  { metadata }: ObjectContext,
+  object: ObjectLocator,
+  removed: ObjectRecord | undefined,
+): number {
+  if (removed === undefined) return 0;
   const address = addressOf(object);
-  return metadata.snapshots.wouldRetain(address) ? (metadata.objects.peek(address)?.record.size ?? 0) : 0;
+  const stays = metadata.snapshots.wouldRetain(address) || metadata.quotas.isRetained(address, removed);
+  return stays ? removed.size : 0;
 }
 
 /**

@@ -87,9 +87,9 @@ async function write(
   // Throws for a disabled or deleted key: an unreadable object must not replace a readable one.
   if (record.kms !== undefined) await context.kmsSecrets.secretOf(record.kms);
   const restored = { kind: 'restored', sizeBytes: record.size } as const;
-  if (request.dryRun) return restored;
   const { room, snapshots } = context.metadata;
   room.require('object');
+  if (request.dryRun) return restored;
   const condition = (): boolean => snapshots.isUnchanged(sourceAddressOf(request), source.revision);
   const ending = await commit(context, request, record, { current, condition });
   if (ending.kind !== 'committed') return ending;

@@ -7,6 +7,7 @@
 import type { AclRecord, BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { Requested } from '../commit/commit-note.ts';
 import type { ObjectLocator } from '../object-store.ts';
+import type { ForecastRequest, QuotaForecast } from './quota-forecast.ts';
 
 export interface RestoreKeyRequest extends ObjectLocator, Requested {
   readonly snapshot: number;
@@ -43,8 +44,9 @@ export interface ForkKeyOutcome {
   readonly kind: 'present' | 'discarded' | 'ended' | 'no-such-snapshot';
 }
 
-/** Both methods reject with `quota-exceeded` if the object does not fit. */
+/** `restoreKey` and `forkKey` reject with `quota-exceeded` if the object does not fit. */
 export interface Restorer {
   restoreKey(request: RestoreKeyRequest): Promise<RestoreKeyOutcome>;
   forkKey(request: ForkKeyRequest): Promise<ForkKeyOutcome>;
+  forecastQuotas(request: ForecastRequest): Promise<QuotaForecast>;
 }

@@ -2,9 +2,11 @@
 
 import { createHash } from 'node:crypto';
 import { invalidArgument } from '../../../contracts/s3-errors.ts';
+import { NO_CHARGE, type Charge } from '../../../metadata/records/charge.ts';
 import { decodeToken, encodeToken } from '../../../s3/service/listing/listing.ts';
 
 const DIGEST_LENGTH = 16;
+const GROWTH_MARK = '\0\0growth ';
 
 /** `identity` names the work that the token belongs to, so that it cannot continue any other. */
 export function pageToken(identity: string, position: string): string {
@@ -20,6 +22,23 @@ export function positionIn(token: string | undefined, identity: string): string 
     'The continuation token belongs to another bucket, snapshot or set of options. Start again without it.',
     'continuation-token',
   );
+}
+
+/**
+ * A restore's position, with what the pages of a dry run would have added to the usage. Release 0.5.0 takes
+ * the whole text for a key, which sorts right after `key`.
+ */
+export function withGrowth(key: string, { bytes, objects, markersAndUploads }: Charge): string {
+  return `${key}${GROWTH_MARK}${bytes} ${objects} ${markersAndUploads}`;
+}
+
+/** A caller who alters the growth changes only the report of a dry run. */
+export function splitGrowth(position: string): { readonly after: string; readonly growth: Charge } {
+  const at = position.lastIndexOf(GROWTH_MARK);
+  if (at < 0) return { after: position, growth: NO_CHARGE };
+  const numbers = position.slice(at + GROWTH_MARK.length).split(' ');
+  const [bytes = 0, objects = 0, markersAndUploads = 0] = numbers.map(Number);
+  return { after: position.slice(0, at), growth: { bytes, objects, markersAndUploads } };
 }
 
 function digestOf(identity: string): string {

@@ -5,7 +5,7 @@
 // Without one, it reverts what each page finds.
 //
 // A key that the caller may not read or write, or that does not fit the quota, is reported, and the restore
-// goes on.
+// goes on. Each page deletes first, which makes room under a quota of objects.
 // A failure of the cluster fails the call, which can be repeated.
 
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
@@ -28,8 +28,9 @@ import type { SnapshotCaller } from '../caller.ts';
 import { findSnapshot, noSuchSnapshot } from '../find-snapshot.ts';
 import type { SnapshotService } from '../snapshot-parts.ts';
 import { openSource } from '../snapshot-source.ts';
-import { pageToken, positionIn } from './pages.ts';
+import { pageToken, positionIn, splitGrowth, withGrowth } from './pages.ts';
 import { restorePermissions } from './restore-permissions.ts';
+import { NO_CHARGE } from '../../../metadata/records/charge.ts';
 import type { ChangedKey } from '../../../metadata/snapshots/snapshot-diff.ts';
 
 type Request = Readonly<RequestOf<'RestoreSnapshot'>>;
@@ -53,12 +54,14 @@ export async function restoreSnapshot(
   const restore = await authorizedRestore(parts, caller, request);
   const { bucket, snapshot, undo, prefix, dryRun } = restore;
   const identity = JSON.stringify([bucket.id, snapshot, undo, prefix, dryRun]);
+  const position = positionIn(request.ContinuationToken, identity);
+  const start = dryRun ? splitGrowth(position) : { after: position, growth: NO_CHARGE };
   const changes = await parts.snapshots.catalog.changes({
     bucketId: bucket.id,
     from: snapshot,
     to: undo,
     prefix,
-    after: positionIn(request.ContinuationToken, identity),
+    after: start.after,
     limit: request.MaxKeys ?? RESTORE_KEYS_MAX,
   });
   if (changes === 'gone') throw noSuchSnapshot(request.Snapshot);
@@ -73,9 +76,24 @@ export async function restoreSnapshot(
     const asked = { bucket, key, snapshot, expected: after?.record, dryRun, requestId, ...permissions };
     outcomes.set(key, await parts.restorer.restoreKey({ ...asked, caller: eventCaller }).catch(refusalOf));
   };
-  await inParallel(page.entries.entries(), restoreOne, RESTORE_COMMITS_AT_ONCE);
+  const removals = [...page.entries.entries()].filter(([, { before }]) => before === undefined);
+  const writes = [...page.entries.entries()].filter(([, { before }]) => before !== undefined);
+  const forecast = (planned: typeof writes) => {
+    const keys = planned.map(([, { key, before }]) => ({ key, record: before?.record }));
+    return parts.restorer.forecastQuotas({ bucket, keys, growth: start.growth });
+  };
+  await inParallel(removals.values(), restoreOne, RESTORE_COMMITS_AT_ONCE);
+  // If not all keys fit, they get the room in the order in which a dry run gives it to them.
+  const isOrdered = !dryRun && (await forecast(writes)).refusals.size > 0;
+  await inParallel(writes.values(), restoreOne, isOrdered ? 1 : RESTORE_COMMITS_AT_ONCE);
+  let next = page.truncated ? page.entries.at(-1)?.key : changes.next;
+  if (dryRun) {
+    const planned = [...removals, ...writes].filter(([, { key }]) => isChange(outcomes.get(key)));
+    const { refusals, growth } = await forecast(planned);
+    for (const [key, refusal] of refusals) outcomes.set(key, refusalOf(refusal));
+    next &&= withGrowth(next, growth);
+  }
   await waitForLeases(parts, restore, call);
-  const next = page.truncated ? page.entries.at(-1)?.key : changes.next;
   const reply = reportOf(restore, page.entries, outcomes);
   return next === undefined ? reply : { ...reply, ContinuationToken: pageToken(identity, next) };
 }
@@ -109,6 +127,10 @@ async function authorizedRestore(
       undoName,
     );
   return { bucket, snapshot: snapshot.number, undo: undo?.number, prefix, dryRun };
+}
+
+function isChange(outcome: Outcome | undefined): boolean {
+  return !(outcome instanceof S3Error) && (outcome?.kind === 'restored' || outcome?.kind === 'removed');
 }
 
 /** Returns a refusal that concerns only one key, and throws any other error. */

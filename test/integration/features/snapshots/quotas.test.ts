@@ -41,18 +41,20 @@ test('concurrent overwrites do not exceed the quota together', async () => {
   expect(outcomes.filter(({ status }) => status === 'fulfilled')).toHaveLength(3);
 });
 
-test('a version that is noncurrent and retained counts twice', async () => {
+test('a version that is noncurrent and retained counts once', async () => {
   const Bucket = await bench.newBucket();
   await bench.ask('PutBucketVersioning', { Bucket, VersioningConfiguration: { Status: 'Enabled' } });
   await bench.ask('AdminSetQuota', { bucket: Bucket, quota_bytes: 100 });
   for (const key of ['a', 'b']) await bench.put(Bucket, key, bytes(30));
   await bench.snapshot(Bucket);
-  await expect(bench.put(Bucket, 'a', bytes(11))).rejects.toThrow(HELD);
+  await expect(bench.put(Bucket, 'a', bytes(41))).rejects.toThrow(/quota for the size/);
   await bench.put(Bucket, 'a', bytes(10));
   await bench.ask('DeleteObject', { Bucket, Key: 'b' });
   expect((await bench.ask('AdminUsage', { bucket: Bucket })).buckets).toMatchObject([
     { bytes: 10, version_bytes: 60, snapshot_objects: 2, snapshot_bytes: 60 },
   ]);
+  await expect(bench.put(Bucket, 'c', bytes(31))).rejects.toThrow(HELD);
+  await bench.put(Bucket, 'c', bytes(30));
 });
 
 test.each([

@@ -66,15 +66,17 @@ test('usage gauges follow buckets and quotas, and only the full page has them', 
     quotas: () => new Map([['111122223333', { objects: 12 }]]),
   };
   const clock = { sleep: (_ms, signal) => systemClock.sleep(1, signal) };
-  const gauges = startUsageGauges(usage, { clock, metrics });
+  const shared = { bucketIds: [], count: async () => {}, ofBucket: () => 40 };
+  const gauges = startUsageGauges(usage, shared, { clock, metrics });
   const fullPage = () => metrics.render({ withTenants: true });
   try {
+    await until(async () => (await fullPage()).includes('photos'));
     expect((await fullPage()).split('\n')).toEqual(
       expect.arrayContaining([
         'predastore_bucket_bytes{bucket="photos"} 200',
         'predastore_bucket_snapshot_bytes{bucket="gone-snap-1-s3alias"} 100',
         'predastore_bucket_objects{bucket="deleted"} 3',
-        'predastore_bucket_quota_used_fraction{unit="bytes",bucket="photos"} 0.25',
+        'predastore_bucket_quota_used_fraction{unit="bytes",bucket="photos"} 0.2',
         'predastore_bucket_quota_used_fraction{unit="objects",bucket="photos"} 1',
         'predastore_account_quota_used_fraction{unit="objects",account="111122223333"} 0.5',
       ]),
