@@ -58,6 +58,7 @@ import { StatusCache } from '../cluster/health/status-cache.ts';
 import { RecoveryState } from '../features/recovery/recovery-state.ts';
 import { MaintenanceState } from '../objects/maintenance/maintenance-state.ts';
 import { Features } from './features.ts';
+import { bootId } from '../base/platform/boot-id.ts';
 import { ClusterTime } from '../cluster/time/cluster-time.ts';
 import { TimeFile } from '../cluster/time/time-file.ts';
 import { DeletionGate } from '../objects/deletion-gate.ts';
@@ -152,6 +153,7 @@ export class NodeParts {
     const plan = {
       connection,
       self: node.id,
+      bootId: bootId(),
       nodes: () => storageNodes(config),
       file: node.storage && this.#timeFile,
     };

@@ -13,13 +13,7 @@ import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
 import type { Subscription } from '../../net/bus/peer-endpoint.ts';
 import type { Hold } from '../../objects/deletion-gate.ts';
-import {
-  compareClocks,
-  countMachines,
-  serveClock,
-  type Comparison,
-  type PeerClocksParts,
-} from './peer-clocks.ts';
+import { countHosts, PeerClocks, serveClock, type Comparison, type PeerClocksParts } from './peer-clocks.ts';
 import type { TimeFile } from './time-file.ts';
 import { Timeline, type SavedTimeline } from './timeline.ts';
 
@@ -28,6 +22,8 @@ const COMPARE_INTERVAL_MS = 10_000;
 const RETRY_INTERVAL_MS = 1_000;
 /** After a crash, the time since the last save counts as downtime. */
 const SAVE_INTERVAL_MS = 5 * 60_000;
+/** A node that has never learned the time counts its proven time from 1970, and stays below this. */
+const KNOWN_TIME_MS_MIN = Date.UTC(2000, 0);
 
 interface Parts extends PeerClocksParts {
   /** Absent on a node without storage, which deletes nothing. */
@@ -39,6 +35,7 @@ export class ClusterTime implements TrustedTime {
   /** Whether the store is known to have no bucket. */
   isStoreEmpty = (): boolean => false;
   readonly #parts: Parts;
+  readonly #peers: PeerClocks;
   readonly #timeline: Timeline;
   readonly #subscription: Subscription;
   readonly #task: Task;
@@ -55,14 +52,15 @@ export class ClusterTime implements TrustedTime {
   private constructor(parts: Parts, saved: SavedTimeline) {
     const { clock, logger } = parts;
     this.#parts = parts;
+    this.#peers = new PeerClocks(parts);
     this.#timeline = new Timeline(clock, saved, () => this.#task.wake());
-    this.#timeline.setHasPeers(countMachines(parts) > 1);
+    this.#timeline.setHasPeers(countHosts(parts) > 1);
     this.#subscription = serveClock(parts, this.#timeline);
     this.#task = new Task({
       name: 'keeping the trusted time',
       clock,
       everyMs: () =>
-        this.hold !== undefined && countMachines(parts) > 1 ? RETRY_INTERVAL_MS : COMPARE_INTERVAL_MS,
+        this.hold !== undefined && this.#peers.machines > 1 ? RETRY_INTERVAL_MS : COMPARE_INTERVAL_MS,
       sharedTickMs: COMPARE_INTERVAL_MS,
       step: () => this.refresh(),
       onFailure: warnOfFailure(logger, 'the clocks could not be compared'),
@@ -72,7 +70,7 @@ export class ClusterTime implements TrustedTime {
   static async start(parts: Parts): Promise<ClusterTime> {
     const { file, clock, logger } = parts;
     // The first machine of a cluster has nothing but its clock. Any other one waits for the majority.
-    const provenMs = file !== undefined && countMachines(parts) > 1 ? 0 : clock.nowMs();
+    const provenMs = file !== undefined && countHosts(parts) > 1 ? 0 : clock.nowMs();
     const time = new ClusterTime(parts, (await file?.read()) ?? { provenMs, gaps: [] });
     await time.#saveOrWarn();
     time.#task.start(logger).wake();
@@ -113,7 +111,7 @@ export class ClusterTime implements TrustedTime {
     const lateMs = this.latestMs() - this.earliestMs();
     if (lateMs <= CLOCK_DIFFERENCE_MAX_MS) return undefined;
     const ending =
-      countMachines(this.#parts) > 1
+      this.#peers.machines > 1
         ? 'This ends when a majority of the machines runs and agrees on the time. '
         : '';
     return {
@@ -130,11 +128,11 @@ export class ClusterTime implements TrustedTime {
 
   /** Compares the clocks now. */
   async refresh(): Promise<void> {
-    const comparison = await compareClocks(this.#parts);
+    const comparison = await this.#peers.compare();
     if (comparison === undefined) this.#task.wake();
     else this.#apply(comparison);
     // A machine that was installed with a clock ahead has nothing to protect yet.
-    if (comparison && this.#timeline.setBackMs > 0 && countMachines(this.#parts) === 1 && this.isStoreEmpty())
+    if (comparison && this.#timeline.setBackMs > 0 && this.#peers.machines === 1 && this.isStoreEmpty())
       this.#timeline.confirm('operator', comparison.wallOriginMs);
     this.#logProblem();
     // A disk that hangs must not stop the comparisons.
@@ -167,17 +165,32 @@ export class ClusterTime implements TrustedTime {
       : clock.nowMs() - clock.monotonicMs() - this.#othersOriginMs;
   }
 
-  #apply({ wallOriginMs, readings, agreedMs }: Comparison): void {
+  /**
+   * New nodes on one machine never get a majority. Like a first node, they have nothing but their clock,
+   * unless one of them knows another time.
+   */
+  #firstDifferenceMs({ readings, hasMostHosts }: Comparison): 0 | undefined {
+    const { clock, bootId } = this.#parts;
+    const isNear = (ms: number): boolean => Math.abs(ms) <= CLOCK_DIFFERENCE_MAX_MS;
+    const isNew = this.#timeline.saved.provenMs < KNOWN_TIME_MS_MIN;
+    const fits = (one: Comparison['readings'][number]): boolean =>
+      one.bootId === bootId &&
+      isNear(one.clockMs) &&
+      (isNear(one.provenMs) || clock.nowMs() + one.provenMs < KNOWN_TIME_MS_MIN);
+    return isNew && hasMostHosts && readings.length > 1 && readings.every(fits) ? 0 : undefined;
+  }
+
+  #apply(comparison: Comparison): void {
+    const { wallOriginMs, readings, agreedMs } = comparison;
     const timeline = this.#timeline;
-    timeline.setHasPeers(countMachines(this.#parts) > 1);
+    timeline.setHasPeers(countHosts(this.#parts) > 1);
     this.#isAgreed = agreedMs !== undefined;
     // A steady machine has only added its monotonic clock to a confirmed time.
     const steady = timeline.isSteady ? undefined : readings.find(({ isSteady }) => isSteady);
-    const trueMs = agreedMs ?? steady?.provenMs;
-    const farMs = readings
-      .map(({ clockMs }) => clockMs)
-      .filter((ms) => Math.abs(ms) > CLOCK_DIFFERENCE_MAX_MS);
-    const isRight = timeline.isSteady && !readings.some(({ isSteady }) => isSteady);
+    const trueMs = agreedMs ?? steady?.provenMs ?? this.#firstDifferenceMs(comparison);
+    const far = readings.filter(({ clockMs }) => Math.abs(clockMs) > CLOCK_DIFFERENCE_MAX_MS);
+    const farMs = far.map(({ clockMs }) => clockMs);
+    const isRight = timeline.isSteady && !far.some(({ isSteady }) => isSteady);
     this.#disputeMs = trueMs !== undefined || isRight || farMs.length === 0 ? 0 : Math.min(...farMs);
     this.#othersOriginMs = trueMs === undefined ? undefined : wallOriginMs + trueMs;
     if (trueMs === undefined) {

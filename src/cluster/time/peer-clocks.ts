@@ -2,9 +2,10 @@
 // `s3.clock.<node id>`. Only nodes may publish on these subjects.
 //
 // The reply to an empty request, and every reply of release 0.5.0, is the wall clock in milliseconds. The
-// reply to DETAILS adds the proven time, and 1 or 0 for whether the clock is steady (timeline.ts).
+// reply to DETAILS adds the proven time, 1 or 0 for whether the clock is steady (timeline.ts), and the
+// kernel's boot id.
 //
-// Invariant: nodes with the same host address share a clock, so they have one vote.
+// Invariant: nodes with the same host address or the same boot id share a clock, so they have one vote.
 
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { PeerEndpoint, plainText, type Subscription } from '../../net/bus/peer-endpoint.ts';
@@ -28,6 +29,8 @@ export interface PeerClocksParts {
   readonly self: NodeId;
   /** All storage nodes, including this one if it has storage. */
   readonly nodes: () => readonly { readonly id: NodeId; readonly host: string }[];
+  /** Empty if it is unknown. */
+  readonly bootId: string;
   readonly clock: Clock;
 }
 
@@ -36,53 +39,102 @@ interface Reading {
   readonly clockMs: number;
   readonly provenMs: number;
   readonly isSteady: boolean;
+  readonly bootId: string;
 }
 
 export interface Comparison {
   /** The wall clock of this node minus its monotonic clock. */
   readonly wallOriginMs: number;
-  /** One for each machine that has answered. */
+  /** One for each host address that has answered. */
   readonly readings: readonly Reading[];
   /** The difference on which a majority of two or more machines agrees, if there is one. */
   readonly agreedMs: number | undefined;
+  /** More than half of the host addresses have answered. */
+  readonly hasMostHosts: boolean;
 }
 
-export function serveClock({ connection, self, clock }: PeerClocksParts, timeline: Timeline): Subscription {
+export function serveClock(
+  { connection, self, clock, bootId }: PeerClocksParts,
+  timeline: Timeline,
+): Subscription {
   return CLOCK.at(self).serve(connection, (request) =>
     request === DETAILS
-      ? `${clock.nowMs()} ${timeline.saved.provenMs} ${Number(timeline.isSteady)}`
+      ? `${clock.nowMs()} ${timeline.saved.provenMs} ${Number(timeline.isSteady)} ${bootId}`
       : String(clock.nowMs()),
   );
 }
 
-export function countMachines({ nodes }: PeerClocksParts): number {
+export class PeerClocks {
+  readonly #parts: PeerClocksParts;
+  /** By host address, as of its last reply. An address without one counts as a machine of its own. */
+  readonly #bootIds = new Map<string, string>();
+
+  constructor(parts: PeerClocksParts) {
+    this.#parts = parts;
+  }
+
+  get machines(): number {
+    return new Set(this.#parts.nodes().map(({ host }) => this.#machineOf(host))).size;
+  }
+
+  /** Undefined if the clock of this node has jumped meanwhile. */
+  async compare(): Promise<Comparison | undefined> {
+    const { connection, self, clock, bootId } = this.#parts;
+    const nodes = this.#parts.nodes();
+    const ownHost = nodes.find(({ id }) => id === self)?.host;
+    const [sentMs, beganMs] = [clock.nowMs(), clock.monotonicMs()];
+    const own = { clockMs: 0, provenMs: -sentMs, isSteady: false, bootId };
+    const byHost = new Map<string, Reading>();
+    await Promise.all(
+      nodes.map(async ({ id, host }) => {
+        const reading =
+          host === ownHost ? own : readingOf(await CLOCK.at(id).askIfReachable(connection, DETAILS), sentMs);
+        const isPrompt = clock.monotonicMs() - beganMs <= ROUND_TRIP_MS_MAX;
+        if (reading !== undefined && isPrompt) byHost.set(host, reading);
+      }),
+    );
+    const wallOriginMs = sentMs - beganMs;
+    if (Math.abs(clock.nowMs() - clock.monotonicMs() - wallOriginMs) >= JUMP_MS_MIN) return undefined;
+    this.#learn(byHost);
+    const { machines } = this;
+    const hasMostHosts = byHost.size > countHosts(this.#parts) / 2;
+    // A gateway has no vote, except as the second clock beside a single storage machine.
+    if (ownHost === undefined && machines === 1) byHost.set('', own);
+    const votes = new Map([...byHost].map(([host, reading]) => [this.#machineOf(host), reading]));
+    const agreedMs = agreedOf([...votes.values()], machines);
+    return { wallOriginMs, readings: [...byHost.values()], agreedMs, hasMostHosts };
+  }
+
+  #machineOf(host: string): string {
+    return this.#bootIds.get(host) ?? host;
+  }
+
+  /**
+   * Clones of a running virtual machine have one boot id and separate clocks. Another time under this node's
+   * own id proves that, because its clock has not jumped between the replies.
+   */
+  #learn(byHost: ReadonlyMap<string, Reading>): void {
+    const ownId = this.#parts.bootId;
+    const isCloned = [...byHost.values()].some(
+      ({ bootId, clockMs }) => bootId === ownId && Math.abs(clockMs) > CLOCK_DIFFERENCE_MAX_MS,
+    );
+    for (const [host, { bootId }] of byHost) {
+      if (bootId === '' || (isCloned && bootId === ownId)) this.#bootIds.delete(host);
+      else this.#bootIds.set(host, bootId);
+    }
+  }
+}
+
+export function countHosts({ nodes }: PeerClocksParts): number {
   return new Set(nodes().map(({ host }) => host)).size;
 }
 
-/** Undefined if the clock of this node has jumped meanwhile. */
-export async function compareClocks(parts: PeerClocksParts): Promise<Comparison | undefined> {
-  const { connection, self, clock } = parts;
-  const [nodes, machines] = [parts.nodes(), countMachines(parts)];
-  const ownHost = nodes.find(({ id }) => id === self)?.host;
-  const [sentMs, beganMs] = [clock.nowMs(), clock.monotonicMs()];
-  const byHost = new Map<string, Reading>();
-  await Promise.all(
-    nodes.map(async ({ id, host }) => {
-      const reply =
-        host === ownHost ? String(sentMs) : await CLOCK.at(id).askIfReachable(connection, DETAILS);
-      const [clockMs = NaN, provenMs = 0, steady] = reply?.split(' ').map(Number) ?? [];
-      const isPrompt = clock.monotonicMs() - beganMs <= ROUND_TRIP_MS_MAX;
-      if (Number.isFinite(clockMs + provenMs) && isPrompt)
-        byHost.set(host, { clockMs: clockMs - sentMs, provenMs: provenMs - sentMs, isSteady: steady === 1 });
-    }),
-  );
-  const wallOriginMs = sentMs - beganMs;
-  if (Math.abs(clock.nowMs() - clock.monotonicMs() - wallOriginMs) >= JUMP_MS_MIN) return undefined;
-  // A gateway has no vote, except as the second clock beside a single storage machine.
-  if (ownHost === undefined && machines === 1)
-    byHost.set('', { clockMs: 0, provenMs: -sentMs, isSteady: false });
-  const readings = [...byHost.values()];
-  return { wallOriginMs, readings, agreedMs: agreedOf(readings, machines) };
+function readingOf(reply: string | undefined, sentMs: number): Reading | undefined {
+  const [wall, proven = '0', steady, bootId = ''] = reply?.split(' ') ?? [];
+  const [clockMs, provenMs] = [Number(wall) - sentMs, Number(proven) - sentMs];
+  return Number.isFinite(clockMs + provenMs)
+    ? { clockMs, provenMs, isSteady: steady === '1', bootId }
+    : undefined;
 }
 
 /** The latest time that a majority has reached, if a majority is near it. */

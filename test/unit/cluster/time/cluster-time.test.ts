@@ -8,7 +8,10 @@ import { TestClock } from '../../../support/test-clock.ts';
 const START_MS = Date.parse('2030-01-01T00:00:00Z');
 const HOUR_MS = DAY_MS / 24;
 
-/** One running node for each host address. `errorMs` makes the clock of a node wrong. */
+/**
+ * One running node for each host address, whose first letter names the machine. `errorMs` makes the clock of
+ * a node wrong.
+ */
 async function site(...hosts) {
   const real = new TestClock({ startMs: START_MS });
   const nodes = hosts.map((host, at) => ({ id: at + 1, host, errorMs: 0 }));
@@ -29,6 +32,7 @@ async function site(...hosts) {
           subscribe: (_subject, { onMessage }) => Object.assign(node, { onMessage, unsubscribe: () => {} }),
         },
         self: node.id,
+        bootId: `${node.host[0]}-${node.boots ?? 0}`,
         nodes: () => nodes.filter(({ host }) => host !== 'gateway'),
         file:
           node.host === 'gateway'
@@ -162,6 +166,37 @@ describe('a single machine', () => {
     expect([node.days(), node.time.notReady]).toEqual([[-30, 0], undefined]);
     await node.time.answer({ confirm_ms: real.nowMs() });
     expect([node.days(), node.saved]).toEqual([[0, 0], { provenMs: real.nowMs(), gaps: [] }]);
+  });
+});
+
+describe('nodes with their own addresses on one machine', () => {
+  test.each(['a1 a2 a3', 'a1 a2 b', 'a1 a2 a3 b c'])('have one vote among %s', async (hosts) => {
+    const { nodes, compare } = await site(...hosts.split(' '));
+    for (const node of nodes) expect([node.days(), node.time.hold]).toEqual([[0, 0], undefined]);
+    for (const node of nodes) if (node.host[0] === 'a') node.errorMs = 400 * DAY_MS;
+    await compare();
+    for (const node of nodes) expect(node.days()[0]).toBe(0);
+  });
+
+  test('count the time after a reboot only when the operator confirms it, also on a new node', async () => {
+    const { node, nodes, real, compare } = await site('a1', 'a2', 'a3');
+    for (const one of nodes) await one.stop();
+    real.skip(400 * DAY_MS);
+    node.saved = undefined;
+    for (const one of nodes) await Object.assign(one, { boots: 1 }).start();
+    for (const one of nodes) expect(one.days()[0]).toBe(-400);
+    expect(node.time.hold.remedy).not.toContain('majority');
+    await node.time.answer({ confirm_ms: real.nowMs() });
+    await compare();
+    for (const one of nodes) expect(one.days()[0]).toBe(0);
+  });
+
+  test('outvote one of them whose clock proves to be another one', async () => {
+    const { node, nodes } = await site('a1', 'a2', 'a3');
+    for (const one of nodes) await one.stop();
+    node.errorMs = 400 * DAY_MS;
+    for (const one of nodes) await one.start();
+    for (const one of nodes) expect(one.days()).toEqual([0, 0]);
   });
 });
 
