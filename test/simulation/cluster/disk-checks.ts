@@ -11,6 +11,7 @@ import { DurabilityChecker, type ListedObject } from '../../support/durability/c
 import type { Damage } from '../../support/durability/declared-faults.ts';
 import { FileValue, type MachineReader, type NodeSource } from '../../support/durability/machine-reader.ts';
 import type { UnreadableObject } from '../../support/durability/quiet-check.ts';
+import type { Survival } from '../../support/durability/survival.ts';
 import type { Health } from '../../support/durability/verdict-check.ts';
 import type { SimTime } from '../sim-time.ts';
 import { storedStreamOf } from './nats/store-layout.ts';
@@ -112,6 +113,15 @@ export class DiskChecks {
   /** Wait until this is empty, or for as long as the cluster may take, and then call `checkQuiet`. */
   unfinishedWork(): readonly string[] {
     return this.#checker.unfinishedWork();
+  }
+
+  incompleteBlobs(): readonly string[] {
+    return this.unfinishedWork().filter((work) => work.includes('still lacks shards'));
+  }
+
+  /** The failures that every object survives. */
+  survival(): Survival {
+    return this.#checker.survival();
   }
 
   checkQuiet(): void {

@@ -5,7 +5,7 @@ import type { Machine } from './os/machine.ts';
 import type { OsProcess } from './os/os-process.ts';
 import { INSTALLED_AT } from './os/node/bundle.ts';
 import { provideKernelFiles } from './os/proc.ts';
-import { SMALL_LIMITS } from './small-limits.ts';
+import type { LimitChange } from './small-limits.ts';
 
 export const CONFIG_DIRECTORY = '/etc/predastore';
 export const DATA_DIRECTORY = '/var/lib/predastore';
@@ -39,7 +39,9 @@ export interface HostOptions {
   readonly log: (line: string) => void;
   /** Called with the arguments of `predastore`, before it runs. Its result is called when it has succeeded. */
   readonly onCommand: (args: readonly string[]) => () => void;
-  readonly hasSmallLimits: boolean;
+  readonly limitChanges: readonly LimitChange[];
+  /** Gives the size of each new disk. Absent: no client can fill it. */
+  readonly nextDiskBytes?: (() => number) | undefined;
 }
 
 export class Host {
@@ -60,17 +62,19 @@ export class Host {
   #nodeId: number | undefined;
   readonly #log: HostOptions['log'];
   readonly #onCommand: HostOptions['onCommand'];
+  readonly #nextDiskBytes: HostOptions['nextDiskBytes'];
   readonly #environment: Record<string, string>;
 
-  constructor(machine: Machine, { log, onCommand, hasSmallLimits }: HostOptions) {
-    this.#environment = { ...ENVIRONMENT, ...(hasSmallLimits && { [SMALL_LIMITS]: 'yes' }) };
+  constructor(machine: Machine, { log, onCommand, limitChanges, nextDiskBytes }: HostOptions) {
+    this.#environment = { ...ENVIRONMENT, ...Object.fromEntries(limitChanges.map((name) => [name, 'yes'])) };
+    this.#nextDiskBytes = nextDiskBytes;
     this.#onCommand = onCommand;
     this.machine = machine;
     this.#log = log;
     machine.files.hasHoles = machine.chance.fork('holes').chance(0.5);
     provideKernelFiles(machine);
     machine.files.writeFile(`${INSTALLED_AT}/package.json`, '{ "version": "0.0.0" }');
-    machine.files.mount(DATA_DIRECTORY);
+    this.#mount(DATA_DIRECTORY);
   }
 
   get name(): string {
@@ -94,7 +98,7 @@ export class Host {
   /** Mounts a new, empty disk, and returns its path. */
   attachDisk(): string {
     const path = `/mnt/disk${this.machine.files.disks.length}`;
-    this.machine.files.mount(path);
+    this.#mount(path);
     return path;
   }
 
@@ -147,6 +151,11 @@ export class Host {
   boot(): void {
     this.machine.boot();
     this.#startNode();
+  }
+
+  #mount(path: string): void {
+    const { totalBytes, hasHoles } = this.machine.files.mount(path, { totalBytes: this.#nextDiskBytes?.() });
+    this.#log(`${path} has ${totalBytes} bytes, and ${hasHoles ? 'can' : 'cannot'} have holes`);
   }
 
   #startNode(): void {

@@ -16,6 +16,7 @@ import type * as Programs from './programs/index.ts';
 import { runSeed, type RunResult } from './run.ts';
 import { SHAPES } from './shapes.ts';
 import { LIMIT_EDITS } from './small-limits.ts';
+import { SPACE } from './space.ts';
 
 const BATCH_SECONDS = 180;
 
@@ -76,7 +77,9 @@ requireKnown('shape', Object.keys(SHAPES));
 requireKnown('plant', Object.keys(PLANTED_BUGS));
 requireKnown(
   'only',
-  [OUTAGES, CLOCKS, LOSSES, RECOVERABLE, LOSSY, COMMANDS, PROCEDURES].flatMap((table) => Object.keys(table)),
+  [OUTAGES, CLOCKS, LOSSES, RECOVERABLE, LOSSY, COMMANDS, PROCEDURES, SPACE].flatMap((table) =>
+    Object.keys(table),
+  ),
 );
 for (const option of ['seconds', 'episodes'])
   if (!/^\d+$/.test(flags[option] ?? '0')) throw new Error(`--${option} takes a whole number`);

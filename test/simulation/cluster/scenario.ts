@@ -15,6 +15,8 @@ import { DATA_DIRECTORY, type Host } from './host.ts';
 import { Operator } from './operator.ts';
 import { addDisks, drawSettings, kindCommand, mayLackParity, setUp, SHAPES, type Shape } from './shapes.ts';
 import { PATIENCE_MS, Site, type SiteOptions } from './site.ts';
+import { drawLimitChanges } from './small-limits.ts';
+import { drawDiskSizes, fillAsPromised, SPACE } from './space.ts';
 import { Violation } from './violation.ts';
 
 /** What an episode is about. A table is listed as often as it should be drawn. */
@@ -41,6 +43,7 @@ export class Scenario {
   readonly checks: DiskChecks;
   readonly #choices: Choices;
   readonly #episodes: number;
+  readonly #hasSmallDisks: boolean;
   readonly #shape: Shape;
   readonly #chance: SeededChance;
   readonly #site: Site;
@@ -50,11 +53,14 @@ export class Scenario {
   /** Set once there were more failures than the verdict has promised to survive. */
   #mayLoseObjects = false;
 
-  constructor(options: Omit<SiteOptions, 'settings' | 'onCommand' | 'hasSmallLimits'>, choices: Choices) {
+  constructor(options: Omit<SiteOptions, 'settings' | 'onCommand' | 'limitChanges'>, choices: Choices) {
     const chance = (this.#chance = options.chance.fork('scenario'));
     const drawn = { shape: chance.pick(Object.keys(SHAPES)), episodes: chance.integer(4, 8) };
     this.#choices = choices;
-    this.#episodes = choices.episodes ?? drawn.episodes;
+    const disks = options.chance.fork('disks');
+    const isDrawn = disks.chance(0.25) && choices.shape === undefined && choices.only === undefined;
+    this.#hasSmallDisks = isDrawn || this.#isNamed(SPACE);
+    this.#episodes = choices.episodes ?? (this.#hasSmallDisks ? 3 : drawn.episodes);
     this.shapeName = choices.shape ?? drawn.shape;
     this.#shape = SHAPES[this.shapeName]!;
     const onCommand = (args: readonly string[]) => {
@@ -67,7 +73,10 @@ export class Scenario {
     };
     const hasSmallLimits = chance.chance(0.6);
     const settings = drawSettings(chance, hasSmallLimits);
-    const site = (this.#site = new Site({ ...options, settings, hasSmallLimits, onCommand }));
+    const limitChanges = drawLimitChanges(disks, { hasSmallLimits, hasSmallDisks: this.#hasSmallDisks });
+    const nextDiskBytes = this.#hasSmallDisks ? drawDiskSizes(disks) : undefined;
+    const site = (this.#site = new Site({ ...options, settings, limitChanges, nextDiskBytes, onCommand }));
+    site.note(`the changed limits are [${limitChanges.join(', ')}]`);
     const checks = (this.checks = new DiskChecks(site.time, () => site.network.machines.values()));
     this.#clients = new Clients(site, (path) => checks.noteSelfCopy(path));
     this.#operator = new Operator(site, chance.fork('operator'), {
@@ -98,6 +107,7 @@ export class Scenario {
     const [site, chance, clients] = [this.#site, this.#chance, this.#clients];
     await setUp(site, this.#operator, this.#shape, chance);
     await clients.connect(this.#choices.seed);
+    if (this.#hasSmallDisks) return this.#fillDisks();
     for (let episode = 0; episode < this.#episodes; episode += 1) {
       const health = await this.#operator.settle();
       for (const host of site.hosts)
@@ -117,6 +127,17 @@ export class Scenario {
       await this.#followRecovery();
     }
     await this.#deleteAll();
+  }
+
+  /** A full cluster is not healthy, so these episodes do not mix with the others. */
+  async #fillDisks(): Promise<void> {
+    await this.#operator.settle();
+    await fillAsPromised(this.#context(this.#site.hosts[0]!));
+    for (let episode = 0; episode < this.#episodes; episode += 1) await this.#draw(SPACE);
+    await this.#clients.do(({ filler }) => filler.read(1));
+    await this.#readAll();
+    await this.#deleteAll();
+    await this.#operator.settle();
   }
 
   /** What a recovery promises must hold at once, days later, and after the operator has accepted it. */

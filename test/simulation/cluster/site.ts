@@ -67,6 +67,11 @@ export class Site {
     return this.outside.machine.files.readFile(KEY_FILE);
   }
 
+  /** How long the shards of a deleted object are kept. */
+  get graceMs(): number {
+    return 1000 * this.#options.settings['reclaim']!['grace_seconds']!;
+  }
+
   note(line: string): void {
     this.#options.log('simulation', line);
   }

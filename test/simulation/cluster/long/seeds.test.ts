@@ -32,6 +32,15 @@ const REGRESSIONS = {
     'one-disk',
     'every stream is lost, and every view is old',
   ],
+  'unequal disks refuse a write without parity, and deleting a tenth makes room': [
+    'two-disks',
+    'a tenth of the objects is deleted',
+  ],
+  'deleting makes room on a disk that another program has filled': [
+    'one-disk',
+    'another program takes the remaining space',
+  ],
+  'a full disk frees its space across power cuts': ['one-disk', 'the power is cut while space is freed'],
 };
 
 /** One bug that the set-up shows, one that the clients notice, and one that the disks show. */

@@ -13,6 +13,7 @@ import { Cleanup } from './cleanup.ts';
 import { Connections, type ConnectionOptions } from './connections.ts';
 import { DatedItems } from './dated-items.ts';
 import { EXAMPLE_ACCOUNT, exampleModel, type Examples } from './examples.ts';
+import { Filler } from './filler.ts';
 import { BURSTS, MODELS, type OperationModel } from './models.ts';
 import { RecoveryCheck } from './recovery-check.ts';
 import { World } from './world.ts';
@@ -44,6 +45,7 @@ export async function startWorkload(options: WorkloadOptions): Promise<Workload>
 
 export class Workload {
   readonly dated: DatedItems;
+  readonly filler: Filler;
   readonly recovery: RecoveryCheck;
   readonly #world: World;
   readonly #connections: Connections;
@@ -66,6 +68,7 @@ export class Workload {
     caller.onSelfCopy = options.onSelfCopy;
     this.#world = new World(requests, caller, classes);
     this.dated = new DatedItems(this.#world);
+    this.filler = new Filler(this.#world);
     this.recovery = new RecoveryCheck(this.#world);
     const all = [
       ...Object.values(MODELS).flat(),
