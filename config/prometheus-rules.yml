@@ -77,8 +77,8 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: 'Node {{ $labels.instance }} has {{ $value | humanizePercentage }} free disk space. Below 5 % it refuses writes.'
-          action: 'Add a node (predastore node add) or a disk, or delete objects.'
+          summary: 'The fullest disk of node {{ $labels.instance }} has {{ $value | humanizePercentage }} free. Below 5 % it takes no more shards.'
+          action: 'predastore disk list shows the disk. Add a node (predastore node add) or a disk, or delete objects.'
       - alert: PredastoreDiskFailed
         expr: max by (instance, disk) (predastore_disk_failed + predastore_disk_read_only) > 0
         for: 2m

@@ -8,9 +8,14 @@ const NAME_MAX = 64;
 
 export const capacityFields = {
   raw_bytes: counter('Size of the file systems that hold shards.'),
-  usable_bytes: counter('Bytes of objects that fit into the file systems with the current erasure code.'),
+  usable_bytes: counter(
+    'Bytes of objects that fit with all shards of the current erasure code, including the stored ones.',
+  ),
   usable_full_copy_bytes: counter(
     'Bytes of objects that fit into the file systems as full copies; absent if no bucket has that option.',
+  ).optional(),
+  unusable_bytes: counter(
+    'Space that stays empty, because the other disks, nodes or failure domains are too small for the other shards. Absent if it is less than a tenth, or unknown.',
   ).optional(),
   used_bytes: counter('Bytes of shards, parity included.'),
   free_bytes: counter('Free bytes of the file systems.'),

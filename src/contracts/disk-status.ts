@@ -39,6 +39,13 @@ export const diskStatus = object({
   ).optional(),
   reserved_bytes: bytes('The free bytes of its file system that running writes have reserved.').optional(),
   free_bytes: bytes('Free bytes of its file system.'),
+  file_system: text(
+    64,
+    'Equal for disks that share a file system. It changes when the machine restarts.',
+  ).optional(),
+  room_bytes: bytes(
+    'Bytes of further shards that its file system takes, once the dead bytes are freed.',
+  ).optional(),
   shards: bytes('Shards on the disk.'),
 });
 

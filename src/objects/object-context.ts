@@ -34,7 +34,7 @@ export interface BlobContext extends Pick<Runtime, 'clock' | 'logger' | 'random'
   readonly rules: PlacementRules;
   readonly ring: PlacementRing;
   /** Absent: there is room everywhere. */
-  readonly room?: Pick<WriteRoom, 'hasRoom' | 'classHasRoom' | 'noteFull'>;
+  readonly room?: WriteRoom;
   readonly overflows?: Pick<OverflowReports, 'report'>;
   readonly erasureCode: (k: number, m: number) => ErasureCode;
   readonly shards: ShardClient;

@@ -16,6 +16,8 @@ import type {
 } from '../../src/storage/shards/shard-client.ts';
 
 export interface NodeFaults {
+  /** Refuses a shard only when its bytes arrive, as a remote node does. */
+  readonly fullLater?: boolean;
   /** Calls fail at once, and the breaker knows. */
   down?: boolean;
   /** Its connection was lost, but calls work. */
@@ -76,6 +78,7 @@ export class MemoryShards implements ShardClient {
     return {
       write: async (chunk) => {
         if (faults.stallsWrites === true) await never();
+        if (faults.fullLater === true) throw new PredastoreError('store-full', 'no room');
         length += chunk.length;
         if (length > (faults.breaksAfterBytes ?? Infinity))
           throw new PredastoreError('peer-unreachable', 'died');

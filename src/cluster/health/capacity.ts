@@ -1,33 +1,44 @@
-// Sums the disk space that the nodes report, and estimates how many bytes of objects fit into it.
+// Sums the disk space that the nodes report, and says how many bytes of objects fit with their full parity.
 
 import { sumOf } from '../../base/core/amounts.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
+import { bytesOf, disksOf, ProtectedSpace } from '../../storage/placement/protected-space.ts';
+import { nodesByFileSystem, spacesOf } from '../../storage/placement/reported-space.ts';
+import type { ReportingNode, SpaceQuestion } from '../../storage/placement/reported-space.ts';
+import { nodeId } from '../../base/core/ids.ts';
+import type { NodeObservation } from './shard-state.ts';
 
-type Status = ReplyOf<'AdminStatus'>;
+type Membership = ReplyOf<'AdminMembership'>;
 type Capacity = NonNullable<ReplyOf<'AdminHealth'>['capacity']>;
 
-/** Undefined if no node reports its capacity. `nodes` is the number of storage nodes that were asked. */
-export function capacityOf(statuses: readonly Status[], nodes: number): Capacity | undefined {
-  const reporting = statuses.filter(({ capacity_bytes: bytes }) => bytes !== undefined);
+/** Disks of one size differ by less, for example because one of them also holds the metadata. */
+const UNUSABLE_FRACTION_MIN = 0.1;
+
+/** Of the nodes that may hold shards, on disks of one kind or on all. Undefined if none reports. */
+export function capacityOf(
+  holders: readonly NodeObservation[],
+  membership: Membership | undefined,
+  kind?: string,
+): Capacity | undefined {
+  const reporting = holders.flatMap(({ status }) => (status?.capacity_bytes === undefined ? [] : status));
   const [first] = reporting;
   if (first === undefined) return undefined;
   const { data_shards: data = 1, parity_shards: parity = 0 } = first;
-  const sizes = reporting.map(({ capacity_bytes: bytes = 0 }) => bytes);
-  const rooms = reporting.flatMap(({ room_bytes: bytes }) => bytes ?? []);
-  const objectBytes = (spaces: readonly number[], k: number): number => {
-    // The same shard count as in a cluster whose nodes all answer.
-    const shardsPerNode = Math.ceil((k + parity) / nodes);
-    const shares = Math.min((k + parity) / shardsPerNode, reporting.length);
-    return Math.floor((fillableBytes(spaces, shares) * k) / (k + parity));
-  };
-  const hasFullCopies = statuses.some(({ full_copy_buckets: buckets = 0 }) => buckets > 0);
+  const nodes = takersOf(holders, membership);
+  const objectBytes = (measure: SpaceQuestion['measure'], k: number): number =>
+    Math.floor(k * depthOf(nodes, { measure, kind, width: k + parity }));
+  const hasFullCopies = reporting.some(({ full_copy_buckets: buckets = 0 }) => buckets > 0);
+  const unusable = unusableBytes(nodes, { measure: 'size', kind, width: data + parity });
   return {
-    raw_bytes: sumOf(sizes, (size) => size),
-    usable_bytes: objectBytes(sizes, data),
-    ...(hasFullCopies && { usable_full_copy_bytes: objectBytes(sizes, 1) }),
+    raw_bytes: sumOf(reporting, ({ capacity_bytes: bytes = 0 }) => bytes),
+    usable_bytes: objectBytes('size', data),
+    ...(hasFullCopies && { usable_full_copy_bytes: objectBytes('size', 1) }),
+    ...(unusable > 0 && { unusable_bytes: unusable }),
     used_bytes: sumOf(reporting, ({ used_bytes: bytes = 0 }) => bytes),
     free_bytes: sumOf(reporting, ({ free_bytes: bytes = 0 }) => bytes),
-    ...(rooms.length === reporting.length && { available_bytes: objectBytes(rooms, data) }),
+    ...(reporting.every(({ room_bytes: bytes }) => bytes !== undefined) && {
+      available_bytes: objectBytes('room', data),
+    }),
     nodes_reporting: reporting.length,
   };
 }
@@ -38,16 +49,33 @@ export function withObjectBytesOf(all: Capacity, some: Capacity | undefined): Ca
   return { usable_bytes: 0, ...some, raw_bytes, used_bytes, free_bytes, nodes_reporting };
 }
 
-/**
- * A node holds at most one of the `shares` equal parts of every object, so a node that is much larger than
- * the others cannot be filled.
- */
-function fillableBytes(sizes: readonly number[], shares: number): number {
-  const descending = [...sizes].sort((a, b) => b - a);
-  const bounds = descending.map((_, capped) =>
-    capped < shares
-      ? (sumOf(descending.slice(capped), (size) => size) * shares) / (shares - capped)
-      : Infinity,
-  );
-  return Math.min(...bounds);
+/** The nodes that take new shards. */
+export function takersOf(
+  holders: readonly NodeObservation[],
+  membership: Membership | undefined,
+): readonly ReportingNode[] {
+  return holders.flatMap(({ id, status }) => {
+    const { state, domain, disks } = membership?.nodes.find(({ node }) => node === id) ?? {};
+    if (state === 'draining') return [];
+    return { id: nodeId(id), status, disks, domain: domain === '' ? undefined : domain };
+  });
+}
+
+/** A silent node keeps its place in every blob, but its space is not counted. */
+function depthOf(nodes: readonly ReportingNode[], question: SpaceQuestion): number {
+  const { width } = question;
+  const all = spacesOf(nodes, question);
+  const known = all.filter((node) => bytesOf(node) < Infinity);
+  const { depthBytes } = new ProtectedSpace(all, width);
+  if (known.length === all.length) return depthBytes;
+  const shards = Math.min(width, sumOf(known, disksOf), known.length * Math.ceil(width / all.length));
+  return Math.min(depthBytes, (new ProtectedSpace(known, shards).depthBytes * shards) / width);
+}
+
+/** 0 if it is little, or if it is unknown: a node is silent, or several nodes draw on one file system. */
+function unusableBytes(nodes: readonly ReportingNode[], question: SpaceQuestion): number {
+  if ([...nodesByFileSystem(nodes, question.kind).values()].some((count) => count > 1)) return 0;
+  const total = sumOf(spacesOf(nodes, question), bytesOf);
+  const unusable = total - question.width * depthOf(nodes, question);
+  return unusable > UNUSABLE_FRACTION_MIN * total ? unusable : 0;
 }

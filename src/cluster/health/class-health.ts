@@ -6,8 +6,9 @@
 
 import { sumOf } from '../../base/core/amounts.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { roomStateOf } from '../../storage/placement/pool-space.ts';
-import { capacityOf } from './capacity.ts';
+import { roomStateOf, type DiskRoom } from '../../storage/placement/pool-space.ts';
+import { activeDisksOf, type ReportingNode } from '../../storage/placement/reported-space.ts';
+import { capacityOf, takersOf } from './capacity.ts';
 import { counted } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
 
@@ -19,7 +20,7 @@ type Tolerance = Pick<ClassHealth, 'failures_tolerated' | 'failures_tolerated_ma
 export interface ClassObservations {
   /** The nodes that may hold shards. */
   readonly holders: readonly NodeObservation[];
-  readonly draining: readonly number[];
+  readonly membership: ReplyOf<'AdminMembership'> | undefined;
   /** The verdict of the cluster, if every status were changed by `narrow`. */
   readonly toleranceWith: (narrow: (status: Status) => Status) => Tolerance;
 }
@@ -45,7 +46,7 @@ export function classHealthsOf(observed: ClassObservations): readonly ClassHealt
 function healthOfClass(
   own: ClassStatus,
   all: readonly ClassStatus[],
-  { holders, draining, toleranceWith }: ClassObservations,
+  { holders, membership, toleranceWith }: ClassObservations,
 ): ClassHealth {
   const { name, disk_kind: kind, data_shards, parity_shards, write_floor, overflow, pending } = own;
   const reportOf = (status: Status): ClassStatus | undefined =>
@@ -58,20 +59,19 @@ function healthOfClass(
     const limited = placed !== undefined && { node_failures_tolerated: Math.min(placed, limitOf(status)) };
     return { ...status, ...report, ...limited, storage_classes: [report] };
   };
-  const reports = holders.flatMap(({ id, status }) => {
-    const report = status && reportOf(status);
-    if (status === undefined || report === undefined) return [];
-    const leaving = draining.includes(id) && { room_bytes: 0, active_disks: 0, full_disks: 0 };
-    return { ...narrow(status), ...report, ...leaving };
-  });
-  const unreported = holders.length - reports.length;
-  const withDisks = reports.filter(({ capacity_bytes: bytes }) => bytes > 0);
-  const capacity = capacityOf(withDisks, withDisks.length + unreported);
+  const narrowed = holders.map(({ id, status }) => ({
+    id,
+    status: status && reportOf(status) && narrow(status),
+  }));
+  const withDisks = narrowed.filter(({ status }) => status?.capacity_bytes !== 0);
+  const capacity = capacityOf(withDisks, membership, kind);
+  const takers = takersOf(narrowed, membership);
+  const reports = takers.flatMap(({ status }) => status?.storage_classes ?? []);
   const { failures_tolerated: reads, failures_tolerated_max: best } = toleranceWith(narrow);
   const width = data_shards + parity_shards;
-  const shardsPerNode = Math.ceil(width / Math.max(1, withDisks.length));
+  const shardsPerNode = Math.ceil(width / Math.max(1, withDisks.filter(({ status }) => status).length));
   const writes = toleranceWith((status) => forWrites(narrow(status), shardsPerNode)).failures_tolerated ?? 0;
-  const state = stateOfDisks(width, reports, unreported);
+  const state = stateOfDisks(width, takers, kind);
   const isObserved = sumOf(reports, ({ active_disks: disks }) => disks) >= width;
   const sharing = all.filter((other) => other !== own && sharesDisks(own, other));
   return {
@@ -117,13 +117,23 @@ function sharesDisks({ disk_kind: one }: ClassStatus, { disk_kind: other }: Clas
 /** A node without a report may have any disks. The verdict counts it as failed, and names it. */
 export function stateOfDisks(
   width: number,
-  reports: readonly Pick<ClassStatus, 'active_disks' | 'full_disks'>[],
-  unreported: number,
+  nodes: readonly ReportingNode[],
+  kind?: string,
 ): ClassHealth['state'] {
-  return roomStateOf(width, [
-    ...reports.map(({ active_disks: disks, full_disks: full }) => ({ disks, withRoom: disks - full })),
-    ...Array.from({ length: unreported }, () => ({ disks: width, withRoom: width })),
-  ]);
+  const rooms = nodes.map(({ id, domain, status }) => {
+    const report = status?.storage_classes?.[0];
+    const disks = activeDisksOf(status, kind);
+    const full = (report ?? status)?.full_disks ?? 0;
+    // A node only counts its full disks, which are those with the least room.
+    const fullest = disks?.toSorted((a, b) => (a.room_bytes ?? 0) - (b.room_bytes ?? 0));
+    const length = report?.active_disks ?? disks?.length ?? width;
+    const diskAt = (at: number): DiskRoom => ({
+      fileSystem: fullest?.[at]?.file_system,
+      hasRoom: at >= full,
+    });
+    return { id, domain, disks: Array.from({ length }, (_, at) => diskAt(at)) };
+  });
+  return roomStateOf(width, rooms);
 }
 
 /** Makes the verdict count the failures that writes tolerate. For them, a node without room has failed. */

@@ -2,6 +2,7 @@
 // disks (class-health.ts).
 
 import { sumOf } from '../../base/core/amounts.ts';
+import { activeDisksOf, type ReportingNode } from '../../storage/placement/reported-space.ts';
 import { stateOfDisks } from './class-health.ts';
 import { nodeList } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
@@ -20,7 +21,7 @@ const ANY_METADATA_REMEDY = 'Check the free space and the storage limits of the 
 /** Sentences with a remedy each. `holders` are the nodes that take new shards. */
 export function fullStorageFaultsOf(
   nodes: readonly NodeObservation[],
-  holders: readonly NodeObservation[],
+  holders: readonly ReportingNode[],
 ): readonly string[] {
   return [...fullMetadataFaultsOf(nodes), ...fullDiskFaultsOf(holders)];
 }
@@ -41,20 +42,14 @@ function reachedLimitOf(status: Status): string | undefined {
   );
 }
 
-function fullDiskFaultsOf(holders: readonly NodeObservation[]): readonly string[] {
+function fullDiskFaultsOf(holders: readonly ReportingNode[]): readonly string[] {
   const full = holders.filter(({ status }) => (status?.full_disks ?? 0) > 0);
   const [first] = full;
   if (first?.status === undefined || first.status.storage_classes !== undefined) return [];
   const { data_shards: data = 1, parity_shards: parity = 0 } = first.status;
-  const reports = holders.flatMap(({ status }) => {
-    if (status?.disks === undefined) return [];
-    const active = status.disks.filter(({ state }) => state === 'active');
-    return { active_disks: active.length, full_disks: status.full_disks ?? 0 };
-  });
-  const unreported = holders.length - reports.length;
   // The verdict names failed disks already. The question here is whether the remaining ones have room.
-  const disks = unreported > 0 ? Infinity : sumOf(reports, ({ active_disks: count }) => count);
-  if (stateOfDisks(Math.min(data + parity, disks), reports, unreported) !== 'full') return [];
+  const disks = sumOf(holders, ({ status }) => activeDisksOf(status, undefined)?.length ?? Infinity);
+  if (stateOfDisks(Math.min(data + parity, disks), holders) !== 'full') return [];
   return [
     `Disks of ${nodeList(full.map(({ id }) => id))} are full, so new objects are refused (507), or stored with fewer shards. ` +
       `Free space, delete objects, or add a disk with "predastore disk add PATH --node ${first.id}".`,

@@ -8,7 +8,7 @@
 // which objects are affected. So does a node whose connections to other nodes are blocked (reachability.ts).
 
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { capacityOf, withObjectBytesOf } from './capacity.ts';
+import { capacityOf, takersOf, withObjectBytesOf } from './capacity.ts';
 import { classFaultsOf, classHealthsOf, paritiesOf, weakestClassLimits } from './class-health.ts';
 import {
   diskFailureLimits,
@@ -59,8 +59,8 @@ export function healthOf(observed: Observations): Health {
 
 /** Full storage needs an operator too. It costs no stored object, so it does not delay a restart. */
 function withFullStorage(health: Health, { nodes, membership }: Observations): Health {
-  const holders = nodes.filter(({ id }) => mayHoldShards(id, membership) && !isDraining(id, membership));
-  const faults = fullStorageFaultsOf(nodes, holders);
+  const holders = nodes.filter(({ id }) => mayHoldShards(id, membership));
+  const faults = fullStorageFaultsOf(nodes, takersOf(holders, membership));
   if (faults.length === 0 && !health.storage_classes?.some(({ state }) => state === 'full')) return health;
   const summary = `${summaryOf('degraded', health.failures_tolerated)} Storage for new objects is full.`;
   return {
@@ -75,7 +75,7 @@ function withFullStorage(health: Health, { nodes, membership }: Observations): H
 function withClasses(health: Health, { nodes, membership }: Observations): Health {
   const classes = classHealthsOf({
     holders: nodes.filter(({ id }) => mayHoldShards(id, membership)),
-    draining: (membership?.nodes ?? []).filter(({ state }) => state === 'draining').map(({ node }) => node),
+    membership,
     toleranceWith: (narrow) => {
       const narrowed = nodes.map((node) => ({ ...node, status: node.status && narrow(node.status) }));
       // The count of unreadable objects does not tell their classes.
@@ -135,11 +135,8 @@ function storageOf(
   holders: readonly NodeObservation[],
   membership: Membership | undefined,
 ): Pick<Health, 'capacity' | 'shards_to_move'> {
-  const statuses = holders.flatMap(({ id, status }) => {
-    if (status === undefined) return [];
-    return isDraining(id, membership) ? { ...status, room_bytes: 0 } : status;
-  });
-  const capacity = capacityOf(statuses, holders.length);
+  const statuses = holders.flatMap(({ status }) => status ?? []);
+  const capacity = capacityOf(holders, membership);
   const toMove = Math.max(0, ...statuses.map(({ shards_to_move: count = 0 }) => count));
   return { ...(capacity && { capacity }), ...(toMove > 0 && { shards_to_move: toMove }) };
 }
@@ -162,10 +159,6 @@ function hasUnprotectedObjects(statuses: readonly Status[]): boolean {
 function mayHoldShards(id: number, membership: Membership | undefined): boolean {
   if (membership?.source !== 'metadata') return true;
   return membership.nodes.some(({ node, state }) => node === id && state !== 'outside');
-}
-
-function isDraining(id: number, membership: Membership | undefined): boolean {
-  return membership?.nodes.some(({ node, state }) => node === id && state === 'draining') === true;
 }
 
 function toleratedBy(aspects: readonly Assessment[]): number | undefined {

@@ -6,8 +6,9 @@ import type { NodeId } from '../../base/core/ids.ts';
 import { counted, nodeList } from '../health/phrases.ts';
 import { isReady } from '../health/shard-state.ts';
 import { PoolSpace, type Reports } from '../../storage/placement/pool-space.ts';
-import { codeName, usesAllDisks, type BlobLayout } from '../../storage/placement/blob-layout.ts';
+import { codeName, type BlobLayout } from '../../storage/placement/blob-layout.ts';
 import type { PlacementRing } from '../../storage/placement/pool.ts';
+import { ProtectedSpace } from '../../storage/placement/protected-space.ts';
 
 const GIB = 1024 ** 3;
 
@@ -76,9 +77,8 @@ export function obstacleOf(
   if (!needsRoom) return observation.missingSupport;
   const reserve = reserveOf(observation);
   const full = up.filter((node) => space.isBelowReserve(node, reserve));
-  // A node can have room on a kind of disk, and yet too few such disks with room for its shards of a blob.
-  if (full.length === 0 && (usesAllDisks(layout) || space.takesBlob(layout, reserve)))
-    return observation.missingSupport;
+  // A node can have room, and yet too few disks with room for its shards of a blob.
+  if (full.length === 0 && space.takesBlob(layout, reserve)) return observation.missingSupport;
   const place = full.length === 0 ? `too many ${placesOf(space)}` : `${disksOf(space)}${nodeList(full)}`;
   return `Less than ${percent(reserve)} is free on ${place}. Re-encoding continues when the old shards have been reclaimed, or when space is added.`;
 }
@@ -90,10 +90,19 @@ function missingRoom(
   reserve: number,
 ): string | undefined {
   const { node, bytes } = space.shortfall(layout, grown(space.usedBytes, growth), reserve) ?? {};
-  if (node === undefined) return undefined;
+  if (node === undefined) return missingProtectedRoom(space, layout, grown(space.storedBytes, growth));
   if (bytes === undefined)
     return `Node ${node} does not report its disk space. Check its version and disks with "predastore status".`;
   const cause = `RS ${codeName(layout)} needs about ${gib(bytes.needed)} more on ${disksOf(space)}node ${node}, which has ${gib(bytes.available)} above its reserve of ${percent(reserve)}`;
+  return `${cause}. Add disks, delete objects, or choose a code with less overhead.`;
+}
+
+/** Every node may have room in sum, while one of its disks or a failure domain is too small. */
+function missingProtectedRoom(space: PoolSpace, layout: BlobLayout, totalBytes: number): string | undefined {
+  const width = layout.k + layout.m;
+  const fitting = width * new ProtectedSpace(space.spaces('size', width), width).depthBytes;
+  if (totalBytes <= fitting) return undefined;
+  const cause = `RS ${codeName(layout)} needs about ${gib(totalBytes)}, but the smaller disks or failure domains leave room for ${gib(fitting)} of shards that are kept apart`;
   return `${cause}. Add disks, delete objects, or choose a code with less overhead.`;
 }
 

@@ -252,6 +252,8 @@ export class ShardRepairer {
         if (copied !== undefined) return copied;
       } catch (error) {
         this.#stopping.throwIfAborted();
+        // A rebuilt shard needs the same room.
+        if (errorCodeOf(error) === 'store-full') throw error;
         const fields = { write: blob.write, index, from, reason: messageOf(error) };
         logger.info('a shard is rebuilt instead of copied', fields);
       }

@@ -1,11 +1,12 @@
 // The shards of one blob that is being written: tracks their nodes, waits until enough of them are durable,
 // and deletes them after a failure. write-blob.ts sends the bytes.
 //
-// Invariant: a node that fails, stalls or is full loses only its shard. The write succeeds as long as it
-// reaches the write floor (the minimum number of durable shards).
+// Invariants:
+//   1. A node that fails or stalls loses only its shard. The write succeeds as long as it reaches the write
+//      floor (the minimum number of durable shards).
+//   2. A write fails if one of its shards has no room, because repair could never complete it.
 
 import { hash } from 'node:crypto';
-import { present } from '../../base/core/assert.ts';
 import { errorCodeOf, PredastoreError, type ErrorCode } from '../../base/core/errors.ts';
 import { composeWriteId, type NodeId, type WriteId } from '../../base/core/ids.ts';
 import { SHARD_WRITE_STALL_MS } from '../../base/core/limits.ts';
@@ -15,7 +16,8 @@ import type { BlobRecord } from '../../contracts/records.ts';
 import type { AppendRequest, CommitReceipt } from '../../base/core/shard-requests.ts';
 import { shardBytes, type BlobShape } from '../../storage/placement/stripes.ts';
 import type { BlobContext } from '../object-context.ts';
-import type { NewBlob, NodeChoice } from '../../storage/placement/pool.ts';
+import type { NewBlob, NodeChoice, Pool } from '../../storage/placement/pool.ts';
+import { ShardTargets } from '../../storage/placement/shard-targets.ts';
 
 /** One shard on its way to a node. */
 export interface ShardWrite {
@@ -47,15 +49,16 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   readonly #context: BlobContext;
   /** That of the start of the write. The rules may change during the write. */
   readonly #layout: NewBlob['layout'];
-  /** The epoch of the ring that chose the nodes. A later epoch would hide the blob from rebalancing. */
-  readonly #epoch: number;
+  /** The pool that chose the nodes. The epoch of a later one would hide the blob from rebalancing. */
+  readonly #pool: Pool;
   /** SHA-256 of `bucket/key`: binds fragments to their object and places it on the ring. */
   readonly #objectHash: Buffer;
-  readonly #nodes: NodeId[];
-  readonly #spares: NodeId[];
+  readonly #targets: ShardTargets;
   readonly #choice: NodeChoice;
   /** Nodes that failed, but may have stored their shard. */
   readonly #replaced: Pick<ShardWrite, 'index' | 'node'>[] = [];
+  /** Set once a shard has no room. */
+  #refusal: Error | undefined;
 
   constructor(context: BlobContext, blob: BlobName & NewBlob, shape: BlobShape) {
     const { layout, isStrict = false, home = context.self } = blob;
@@ -65,19 +68,23 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
       blob.writeId ?? composeWriteId(context.clock.nowMs(), context.self, context.random.bytes(8));
     this.#context = context;
     this.#layout = layout;
-    this.#epoch = pool.epoch;
+    this.#pool = pool;
     this.#objectHash = Buffer.from(hash('sha256', `${blob.bucket}/${blob.key}`), 'hex');
     this.indices = Array.from({ length: shape.k + shape.m }, (_, index) => index).filter(
       (index) => shardBytes(shape, index) > 0,
     );
     const takesCopy = layout.fullCopy === true && context.room?.hasRoom(home, pool) !== false;
-    const wish = { layout, isStrict, home: takesCopy ? home : undefined };
+    const steer = context.room?.steering(pool, shape.k + shape.m, shardBytes(shape, 0));
+    const wish = { layout, isStrict, steer, home: takesCopy ? home : undefined };
     const choice = pool.choose(wish, this.#objectHash, this.indices, context.shards);
     if (choice === undefined)
       throw new PredastoreError('store-failed', 'no active node has a working disk of that kind');
     this.#choice = choice;
-    this.#nodes = [...choice.nodes];
-    this.#spares = [...choice.spares];
+    this.#targets = new ShardTargets(pool, choice, this.indices);
+  }
+
+  get #nodes(): readonly NodeId[] {
+    return this.#targets.nodes;
   }
 
   putOf(index: number): AppendRequest {
@@ -89,27 +96,49 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   /** The first node to try for a shard. Undefined if the write skips that node. */
   firstNode(index: number): NodeId | undefined {
     if (this.#choice.surplus.includes(index)) return undefined;
-    const node = present(this.#nodes[index], 'the node of a shard');
-    return this.#choice.skipped.includes(node) ? this.spareNode() : node;
+    const node = this.#targets.nodeOf(index);
+    return this.#choice.skipped.includes(node) ? this.#targets.leaveFailedNode(index) : node;
   }
 
-  /** A node to try instead of one that has failed. Each is returned once. */
-  spareNode(): NodeId | undefined {
-    return this.#spares.shift();
+  /** The node to try after the last one has not taken the shard. */
+  nextNode(index: number, failure: Error): NodeId | undefined {
+    if (errorCodeOf(failure) !== 'store-full') return this.#targets.leaveFailedNode(index);
+    const next = this.#leaveFullNode(index, failure);
+    if (next === 'none') return undefined;
+    return next === 'up' ? this.#targets.nodeOf(index) : this.#targets.leaveFailedNode(index);
   }
 
-  /** Like `spareNode`, after a failure that leaves open whether the node has stored the shard. */
+  /** Like `nextNode`, after a failure that leaves open whether the node has stored the shard. */
   replaceNode({ index, node }: Write, failure: Error): NodeId | undefined {
-    const spare = this.spareNode();
+    const spare = this.nextNode(index, failure);
     if (spare === undefined) return undefined;
     this.#replaced.push({ index, node });
     this.failures.push(failure);
     return spare;
   }
 
-  /** Records which node has taken a shard. */
-  assign(index: number, node: NodeId): void {
-    this.#nodes[index] = node;
+  #leaveFullNode(index: number, failure: Error): ReturnType<ShardTargets['leaveFullNode']> {
+    this.#context.room?.noteRefusal(this.#pool, this.#targets.nodeOf(index), shardBytes(this.shape, index));
+    const next = this.#targets.leaveFullNode(index);
+    if (next === 'none') this.#refusal ??= failure;
+    return next;
+  }
+
+  /**
+   * A remote node refuses a streamed shard only after its first bytes, which cannot be sent again. If other
+   * nodes have room, the client gets a retryable error, and its next attempt avoids the full node.
+   */
+  #requireRoom(): void {
+    let late: Error | undefined;
+    for (const { index, node, failure } of this.writes) {
+      if (failure === undefined || errorCodeOf(failure) !== 'store-full') continue;
+      if (this.#nodes[index] === node && this.#leaveFullNode(index, failure) === 'up') late = failure;
+    }
+    if (this.#refusal !== undefined) throw this.#refusal;
+    if (late === undefined) return;
+    if (this.#context.room?.fits(this.#pool, this.#nodes.length, shardBytes(this.shape, 0)) !== true)
+      throw late;
+    throw new PredastoreError('shards-unavailable', 'a node has just run out of room; write again', late);
   }
 
   /**
@@ -159,20 +188,20 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
     }
   }
 
-  /** Throws `store-failed` only if the blob names a kind, and too few such disks work. */
+  /**
+   * Throws `store-full` if any shard has no room. Throws `store-failed` only if the blob names a kind, and
+   * too few such disks work.
+   */
   requireFloor(): void {
+    this.#requireRoom();
     const { floor, diskKind } = this.#layout;
     const safe = this.#nodes.length - this.#missing().length;
     if (safe >= floor) return;
     const failures = [...this.failures, ...this.writes.flatMap((write) => write.failure ?? [])];
     const withCode = (code: ErrorCode): Error[] => failures.filter((error) => errorCodeOf(error) === code);
-    const full = withCode('store-full');
-    // One full disk and one node that is briefly down must still give the client a retryable error.
     const toSpare = this.#nodes.length - floor;
-    const [first] = full;
-    if (first !== undefined && full.length > toSpare) throw first;
     const detail = `${safe} of ${this.#nodes.length} shards can be written, ${floor} are needed`;
-    const withoutDisk = full.length + withCode('store-failed').length + this.#choice.surplus.length;
+    const withoutDisk = withCode('store-failed').length + this.#choice.surplus.length;
     if (diskKind !== undefined && withoutDisk > toSpare)
       throw new PredastoreError('store-failed', detail, failures[0]);
     const [busy] = withCode('overloaded');
@@ -191,7 +220,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
       k: this.shape.k,
       m: this.shape.m,
       cell: this.shape.cellBytes,
-      epoch: this.#epoch,
+      epoch: this.#pool.epoch,
       nodes: [...this.#nodes],
       ...(missing.length === 0 ? {} : { missing }),
       ...(this.#layout.fullCopy && { fullCopy: true }),

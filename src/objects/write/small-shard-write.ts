@@ -38,7 +38,6 @@ export class SmallShardWrite implements ShardWrite {
         const receipt = await this.#client.putSmall(this.node, shard);
         if (this.failure !== undefined) throw this.failure;
         this.committed = true;
-        this.#blob.assign(this.index, this.node);
         return receipt;
       } catch (error) {
         // A stall has used up the time of the request.

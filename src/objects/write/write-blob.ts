@@ -142,13 +142,14 @@ async function openQueue(
   shards: QueuedShards,
   index: number,
 ): Promise<ShardUploadQueue | undefined> {
-  for (let node = shards.firstNode(index); node !== undefined; node = shards.spareNode()) {
+  let node = shards.firstNode(index);
+  while (node !== undefined) {
     try {
       const upload = await context.shards.put(node, shards.putOf(index));
-      shards.assign(index, node);
       return new ShardUploadQueue(index, node, upload);
     } catch (error) {
       shards.failures.push(errorOf(error));
+      node = shards.nextNode(index, errorOf(error));
     }
   }
   return undefined;

@@ -1,11 +1,13 @@
 // Chooses the disk for a shard and opens a writer there. The choice is random, weighted by free space, so
-// disks of different sizes fill up at the same time.
+// disks of different sizes fill up at the same time. A disk that is too large for that gets a shard of every
+// write, because its room is of no use once the others are full.
 //
 // Invariants:
 //   1. Two shards of one write never share a disk. Checking the disks and claiming one is one synchronous
 //      step, and a claim lasts until the shard is in the index, so concurrent appends cannot collide.
 //   2. The exceptions are a node with one disk, and a shard whose neighbors are leftovers of a move.
 //   3. A shard that names a kind of disk goes only to such a disk, and does not wait for any other.
+//   4. The shards of a write are spread evenly over the working file systems, even if one of them is full.
 
 import { sumOf } from '../../base/core/amounts.ts';
 import { PredastoreError, errorCodeOf, errorOf } from '../../base/core/errors.ts';
@@ -15,8 +17,12 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import type { AppendRequest, CommitReceipt, SmallShard } from '../../base/core/shard-requests.ts';
 import type { Disk } from './disk.ts';
 import { ofKind } from './disk-kinds.ts';
-import { roomBytes } from './disk-space.ts';
+import { byFileSystem, freeableBytes, roomBytes } from './disk-space.ts';
 import { GuardedWriter } from './guarded-transfers.ts';
+
+/** Disks whose room differs by less count as equal, so that their reads stay spread. */
+const EQUAL_ROOM_FRACTION = 0.98;
+const SEGMENTS_PER_CHOICE = 8;
 
 export interface AllocatorParts extends Pick<Runtime, 'logger' | 'random'> {
   readonly disks: () => readonly Disk[];
@@ -38,6 +44,9 @@ export class DiskAllocator {
   readonly #parts: AllocatorParts;
   /** The shards that are being written. */
   readonly #claims = new Map<WriteId, Claim[]>();
+  /** The most shards of one write that were placed here, by the kind of disk that they named. */
+  readonly #widths = new Map<AppendRequest['diskKind'], number>();
+  readonly #dead = new WeakMap<Disk, { readonly bytes: number; usesLeft: number }>();
 
   constructor(parts: AllocatorParts) {
     this.#parts = parts;
@@ -78,7 +87,8 @@ export class DiskAllocator {
     for (;;) {
       const suitable = ofKind(this.#parts.disks(), request.diskKind);
       const untried = suitable.filter((disk) => disk.takesShards && !refusals.has(disk));
-      const disk = this.#choose(untried, request, leftovers ?? []);
+      const full = suitable.filter((disk) => errorCodeOf(refusals.get(disk)) === 'store-full');
+      const disk = this.#choose(untried, request, leftovers ?? [], full);
       if (disk === undefined) {
         const stalled = untried.find(({ isStalled }) => isStalled);
         if (stalled !== undefined) {
@@ -98,36 +108,61 @@ export class DiskAllocator {
     }
   }
 
-  #choose(disks: readonly Disk[], request: AppendRequest, ignored: readonly number[]): Disk | undefined {
-    const { key, replaces } = request;
-    const separate = disks.filter((disk) =>
-      this.#indicesOn(disk, key.writeId)?.every((index) => index === key.index || ignored.includes(index)),
+  /** `full` are further disks that have refused the shard for lack of room. */
+  #choose(
+    disks: readonly Disk[],
+    { key, replaces, diskKind }: AppendRequest,
+    ignored: readonly number[],
+    full: readonly Disk[] = [],
+  ): Disk | undefined {
+    const all = ofKind(this.#parts.disks(), diskKind);
+    const isNeighbor = (index: number): boolean => index !== key.index && !ignored.includes(index);
+    const neighbors = new Map(
+      all.map((disk) => [disk, this.#indicesOn(disk, key.writeId)?.filter(isNeighbor).length]),
     );
+    const separate = disks.filter((disk) => neighbors.get(disk) === 0);
     // A replacement on the same disk takes the place of the old shard in one transaction.
     const holder = replaces && separate.find((disk) => disk.lookUp((store) => store.holds(key)));
-    const apart = separate.filter((disk) => !this.#sharesFileSystem(disk, request));
-    return holder ?? this.#byFreeSpace(apart.length > 0 ? apart : separate);
-  }
-
-  /** Whether another shard of the write is on another disk of the same file system. They fail together. */
-  #sharesFileSystem(disk: Disk, { key, diskKind }: AppendRequest): boolean {
-    const { device } = disk;
-    const sharers = ofKind(this.#parts.disks(), diskKind).filter(
-      (other) => other !== disk && other.device === device,
+    if (holder) return holder;
+    const taken = all.filter((disk) => (neighbors.get(disk) ?? 0) > 0).map(({ device }) => device);
+    // The disks of one file system fail together.
+    const loadOf = ({ device }: Disk): number => taken.filter((other) => other === device).length;
+    const lowest = Math.min(...[...separate, ...full].map(loadOf));
+    const width = Math.max(this.#widths.get(diskKind) ?? 0, taken.length + 1);
+    this.#widths.set(diskKind, width);
+    return this.#byRoom(
+      separate.filter((disk) => loadOf(disk) === lowest),
+      all,
+      width,
     );
-    return sharers.some((other) => this.#indicesOn(other, key.writeId)?.some((index) => index !== key.index));
   }
 
-  #byFreeSpace(disks: readonly Disk[]): Disk | undefined {
+  #byRoom(candidates: readonly Disk[], all: readonly Disk[], width: number): Disk | undefined {
     const { fullFraction, random } = this.#parts;
-    const weighted = disks.map((disk) => {
-      const { device } = disk;
-      const sharers = disks.filter((other) => other.device === device).length;
-      return { disk, weight: roomBytes([disk], fullFraction) / sharers };
-    });
+    const rooms = byFileSystem(all.filter(({ takesShards }) => takesShards)).map((disks) => ({
+      disks: disks.filter((disk) => candidates.includes(disk)),
+      bytes: roomBytes(disks, fullFraction, (disk) => this.#deadBytesOf(disk)),
+    }));
+    const open = rooms.filter(({ disks }) => disks.length > 0);
+    const most = Math.max(...open.map(({ bytes }) => bytes));
+    const depth = EQUAL_ROOM_FRACTION * most;
+    const isTooLarge = sumOf(rooms, ({ bytes }) => Math.min(1, bytes / depth)) < width;
+    const weighted = open
+      .filter(({ bytes }) => !isTooLarge || bytes >= depth)
+      .flatMap(({ disks, bytes }) => disks.map((disk) => ({ disk, weight: bytes / disks.length })));
     let point = random.fraction() * sumOf(weighted, ({ weight }) => weight);
     // If all seem full, the store decides, because the figures here are some seconds old.
-    return weighted.find(({ weight }) => (point -= weight) < 0)?.disk ?? disks[0];
+    return weighted.find(({ weight }) => (point -= weight) < 0)?.disk ?? candidates[0];
+  }
+
+  /** The more segments a disk has, the longer a count takes, and the longer it is used. */
+  #deadBytesOf(disk: Disk): number {
+    const known = this.#dead.get(disk);
+    if (known !== undefined && (known.usesLeft -= 1) > 0) return known.bytes;
+    const { totals } = disk;
+    const bytes = freeableBytes({ totals });
+    this.#dead.set(disk, { bytes, usesLeft: (totals?.segments ?? 0) / SEGMENTS_PER_CHOICE });
+    return bytes;
   }
 
   /** Committed and claimed shards of a write; undefined if the disk cannot tell. */

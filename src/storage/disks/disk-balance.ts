@@ -13,7 +13,7 @@ import { sumOf } from '../../base/core/amounts.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 import { extentBytes } from '../segments/format/extent.ts';
 import type { Disk } from './disk.ts';
-import { roomBytes } from './disk-space.ts';
+import { byFileSystem, roomBytes } from './disk-space.ts';
 
 const GAP_MIN = 0.1;
 /** About what a sidecar row takes without its object record. */
@@ -87,11 +87,9 @@ export class BalancePlan {
 
 /** Leaves out file systems that report no size. */
 function fileSystemsOf(all: readonly Disk[], fullFraction: number): readonly FileSystem[] {
-  return [...new Set(all.map(({ device }) => device))].flatMap((device) => {
-    const disks = all.filter((disk) => disk.device === device);
-    const totals = disks.flatMap((disk) => disk.totals ?? []);
-    const liveBytes = sumOf(totals, (one) => one.liveBytes);
-    const usableBytes = liveBytes + sumOf(totals, (one) => one.deadBytes) + roomBytes(disks, fullFraction);
+  return byFileSystem(all).flatMap((disks) => {
+    const liveBytes = sumOf(disks, ({ totals }) => totals?.liveBytes ?? 0);
+    const usableBytes = liveBytes + roomBytes(disks, fullFraction);
     return usableBytes > 0 && disks[0]?.space.totalBytes !== 0 ? [{ disks, liveBytes, usableBytes }] : [];
   });
 }

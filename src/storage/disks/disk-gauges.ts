@@ -23,8 +23,17 @@ export function startDiskGauges(disks: NodeDisks, { clock, logger, metrics }: Ru
     used: metrics.gauge('predastore_disk_used_bytes', 'Bytes of live and dead shards on the disk', DISK),
     shards: metrics.gauge('predastore_disk_shards', 'Committed shards on the disk', DISK),
   };
+  const lowestFree = metrics.gauge(
+    'predastore_segments_free_fraction',
+    'Free fraction of the fullest disk that takes new shards',
+  );
   const step = (): void => {
     const status = disksStatus(disks);
+    // Some file systems report no size. The watermarks are not enforced there.
+    const fractions = status.disks
+      .filter(({ state }) => state === 'active')
+      .map(({ free_bytes: free, capacity_bytes: size }) => (size === 0 ? 1 : free / size));
+    lowestFree.set(fractions.length === 0 ? 0 : Math.min(...fractions));
     for (const gauge of Object.values(gauges)) gauge.clear();
     for (const disk of status.disks) {
       const labels = { disk: String(disk.disk) };
@@ -39,13 +48,9 @@ export function startDiskGauges(disks: NodeDisks, { clock, logger, metrics }: Ru
   return new Task({ name: 'measuring the disks', clock, intervalMs: DISKS_INTERVAL_MS, step }).start(logger);
 }
 
-/** Periodically publishes the size and free space of the shard store as gauges. */
+/** Periodically publishes the size of the shard store as gauges. */
 export function startStoreGauges(store: ShardStore, { clock, logger, metrics }: Runtime): Pick<Task, 'stop'> {
   const gauges = {
-    freeFraction: metrics.gauge(
-      'predastore_segments_free_fraction',
-      'Free fraction of the disk that holds the shards',
-    ),
     segments: metrics.gauge('predastore_segments_files', 'Segment files'),
     pinnedSegments: metrics.gauge('predastore_segments_pinned', 'Segments with an open reader or writer'),
     shards: metrics.gauge('predastore_segments_shards', 'Committed shards'),

@@ -7,7 +7,7 @@ import type { ReplyOf } from '../../contracts/operations.ts';
 import { diskHasRoom } from '../placement/pool-space.ts';
 import type { Disk } from './disk.ts';
 import { ofKind } from './disk-kinds.ts';
-import { capacityBytes, freeBytes, roomBytes } from './disk-space.ts';
+import { capacityBytes, fileSystemName, freeBytes, roomBytes } from './disk-space.ts';
 import type { NodeDisks } from './node-disks.ts';
 
 export type DiskStatus = NonNullable<ReplyOf<'AdminStatus'>['disks']>[number];
@@ -75,7 +75,20 @@ function statusOf(disk: Disk, node: NodeDisks): DiskStatus {
     capacity_bytes: capacityBytes([disk]),
     used_bytes: totals === undefined ? 0 : totals.liveBytes + totals.deadBytes,
     free_bytes: freeBytes([disk]),
+    ...fileSystemOf(disk, node),
     shards: totals?.shards ?? 0,
+  };
+}
+
+function fileSystemOf(
+  { device }: Disk,
+  { all, plan }: NodeDisks,
+): Pick<DiskStatus, 'file_system' | 'room_bytes'> {
+  if (device === undefined) return {};
+  const sharers = all.filter((disk) => disk.device === device && disk.takesShards);
+  return {
+    file_system: fileSystemName(device, plan.owner.node),
+    room_bytes: Math.floor(roomBytes(sharers, plan.storeOptions.watermarks.full)),
   };
 }
 

@@ -1,14 +1,28 @@
 // Adds up the space of disks. Directories on one file system are counted once.
 
+import { hash } from 'node:crypto';
 import { sumOf } from '../../base/core/amounts.ts';
-import { roomAbove } from '../placement/pool-space.ts';
+import { fullBytesOf } from '../../base/platform/space-account.ts';
+import { bootId } from '../segments/directory-lock.ts';
 import type { Disk } from './disk.ts';
 
-/** The first readable disk on each file system. */
+/** The readable disks of each file system. */
+export function byFileSystem(disks: readonly Disk[]): readonly (readonly Disk[])[] {
+  const groups = new Map<string, Disk[]>();
+  for (const disk of disks) {
+    const { device } = disk;
+    if (device !== undefined) groups.set(device, [...(groups.get(device) ?? []), disk]);
+  }
+  return [...groups.values()];
+}
+
 function onePerFileSystem(disks: readonly Disk[]): readonly Disk[] {
-  return disks.filter(
-    (disk) => disk.device !== undefined && disks.find(({ device }) => device === disk.device) === disk,
-  );
+  return byFileSystem(disks).flatMap(([first]) => first ?? []);
+}
+
+/** Equal for all nodes of this machine, where the system tells its machines apart. */
+export function fileSystemName(device: string, node: number): string {
+  return hash('sha256', `${bootId() || node} ${device}`).slice(0, 16);
 }
 
 /** The size of the file systems that can be read. */
@@ -22,9 +36,23 @@ export function freeBytes(disks: readonly Disk[]): number {
   return sumOf(onePerFileSystem(writable), ({ space }) => space.availableBytes);
 }
 
-/** What the disks can take before they reach the full watermark, which is a fraction of their size. */
-export function roomBytes(disks: readonly Disk[], fullFraction: number): number {
-  return sumOf(onePerFileSystem(disks), ({ space }) =>
-    roomAbove(fullFraction, { free_bytes: space.availableBytes, capacity_bytes: space.totalBytes }),
-  );
+/** The dead bytes that compaction can free. It reads the totals of every segment. */
+export function freeableBytes({ totals }: Pick<Disk, 'totals'>): number {
+  return totals === undefined ? 0 : totals.deadBytes - totals.stuckBytes;
+}
+
+/**
+ * What the disks can take before they reach the full watermark, which is a fraction of their size. It
+ * includes the dead bytes that compaction frees when the room is needed.
+ */
+export function roomBytes(
+  disks: readonly Disk[],
+  fullFraction: number,
+  deadBytesOf: (disk: Disk) => number = freeableBytes,
+): number {
+  return sumOf(byFileSystem(disks), (sharers) => {
+    const { availableBytes = 0, totalBytes = 0 } = sharers[0]?.space ?? {};
+    const deadBytes = sumOf(sharers, deadBytesOf);
+    return Math.max(0, availableBytes + deadBytes - fullBytesOf(totalBytes, fullFraction));
+  });
 }

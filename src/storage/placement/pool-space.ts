@@ -3,10 +3,13 @@
 
 import { sumOf } from '../../base/core/amounts.ts';
 import type { NodeId } from '../../base/core/ids.ts';
+import { fullBytesOf } from '../../base/platform/space-account.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { RingMember } from '../../contracts/records.ts';
 import type { BlobLayout } from './blob-layout.ts';
 import type { Pool } from './pool.ts';
+import { takesBlob, type NodeSpace } from './protected-space.ts';
+import { activeDisksOf, spacesOf, type SpaceQuestion } from './reported-space.ts';
 import { slotsOf } from './spread.ts';
 
 /** A disk refuses the shard that would take it past the watermark, so a full disk keeps a little room. */
@@ -22,10 +25,15 @@ type ReportedDisk = NonNullable<Status['disks']>[number];
 /** The nodes that were asked, each with its status. Undefined: it has not answered. */
 export type Reports = ReadonlyMap<NodeId, Status | undefined>;
 
+export interface DiskRoom {
+  /** Undefined: one of its own. */
+  readonly fileSystem?: string | undefined;
+  readonly hasRoom: boolean;
+}
+
 /** The disks of one node that a class uses. */
-interface NodeRoom {
-  readonly disks: number;
-  readonly withRoom: number;
+interface NodeRoom extends Omit<NodeSpace, 'fileSystems'> {
+  readonly disks: readonly DiskRoom[];
 }
 
 interface Shortfall {
@@ -35,11 +43,8 @@ interface Shortfall {
 }
 
 /** The bytes that fit before only the reserve is free. */
-export function roomAbove(
-  reserve: number,
-  { free_bytes: free = 0, capacity_bytes: capacity = 0 }: Space,
-): number {
-  return Math.max(0, free - reserve * capacity);
+function roomAbove(reserve: number, { free_bytes: free = 0, capacity_bytes: capacity = 0 }: Space): number {
+  return Math.max(0, free - fullBytesOf(capacity, reserve));
 }
 
 /** Whether the disk can take further shards. */
@@ -47,21 +52,23 @@ export function diskHasRoom(
   { free_bytes: free, capacity_bytes: capacity }: ReportedDisk,
   reserve: number,
 ): boolean {
-  return free - reserve * capacity >= Math.min(LAST_ROOM_FRACTION * capacity, LAST_ROOM_BYTES_MAX);
+  return (
+    free - fullBytesOf(capacity, reserve) >= Math.min(LAST_ROOM_FRACTION * capacity, LAST_ROOM_BYTES_MAX)
+  );
 }
 
-/** Whether each of the `width` shards of a new blob finds a disk, in any order of the nodes. */
+/** Whether each of the `width` shards of a new blob finds a disk, without being spread worse. */
 export function roomStateOf(width: number, nodes: readonly NodeRoom[]): 'ok' | 'full' | 'lacks-disks' {
-  const slotsWith = (perNode: number): number => sumOf(nodes, ({ disks }) => Math.min(disks, perNode));
-  if (slotsWith(width) < width) return 'lacks-disks';
-  let perNode = 1;
-  while (slotsWith(perNode) < width) perNode += 1;
-  // Only a cluster in which each node takes one shard has spare nodes (spread.ts).
-  const fits =
-    perNode === 1
-      ? nodes.filter(({ withRoom }) => withRoom > 0).length >= width
-      : nodes.every(({ disks, withRoom }) => withRoom >= Math.min(disks, perNode));
-  return fits ? 'ok' : 'full';
+  if (sumOf(nodes, ({ disks }) => disks.length) < width) return 'lacks-disks';
+  const spaces = nodes.map(({ id, domain, disks }) => {
+    const names = disks.map(({ fileSystem }, at) => fileSystem ?? at);
+    const fileSystems = [...new Set(names)].map((name) => {
+      const own = disks.filter((_, at) => names[at] === name);
+      return { disks: own.length, bytes: own.filter(({ hasRoom }) => hasRoom).length };
+    });
+    return { id, domain, fileSystems };
+  });
+  return takesBlob(spaces, width, 1) ? 'ok' : 'full';
 }
 
 export class PoolSpace {
@@ -82,6 +89,12 @@ export class PoolSpace {
     return sumOf([...this.#reports.keys()], (node) => this.#spaceOf(node)?.used_bytes ?? 0);
   }
 
+  /** The used bytes without the dead ones. */
+  get storedBytes(): number {
+    const disks = this.nodes.flatMap((node) => this.#activeDisksOf(node) ?? []);
+    return this.usedBytes - sumOf(disks, ({ dead_bytes: dead = 0 }) => dead);
+  }
+
   /** A disk counts only if its node reports it as active and the ring lets placement use it. */
   slotsOn(nodes: readonly NodeId[]): number {
     return sumOf(nodes, (node) =>
@@ -92,11 +105,26 @@ export class PoolSpace {
   /** Whether every shard of a new blob would find a disk. A node without a report is assumed to have room. */
   takesBlob({ k, m }: BlobLayout, reserve: number): boolean {
     const nodes = this.pool.active.map((member) => {
-      const disks = slotsOf(member);
-      const withRoom = this.#activeDisksOf(member.id)?.filter((disk) => diskHasRoom(disk, reserve));
-      return { disks, withRoom: withRoom?.length ?? disks };
+      const reported = this.#activeDisksOf(member.id)
+        ?.map((disk) => ({ fileSystem: disk.file_system, hasRoom: diskHasRoom(disk, reserve) }))
+        .sort((a, b) => Number(b.hasRoom) - Number(a.hasRoom));
+      const diskAt = (at: number): DiskRoom => reported?.[at] ?? { hasRoom: reported === undefined };
+      const disks = Array.from({ length: slotsOf(member) }, (_, at) => diskAt(at));
+      return { id: member.id, domain: member.domain, disks };
     });
     return roomStateOf(k + m, nodes) === 'ok';
+  }
+
+  /** The file systems of the active members, for blobs of `width` shards. */
+  spaces(measure: SpaceQuestion['measure'], width: number): readonly NodeSpace[] {
+    const { active, kind } = this.pool;
+    const nodes = active.map(({ id, domain, disks }) => ({
+      id,
+      domain,
+      disks,
+      status: this.#reports.get(id),
+    }));
+    return spacesOf(nodes, { measure, kind, width });
   }
 
   /** The bytes that a node can take, with the full watermark as `reserve`. Infinity without a report. */
@@ -183,8 +211,6 @@ export class PoolSpace {
   }
 
   #activeDisksOf(node: NodeId): readonly ReportedDisk[] | undefined {
-    const { kind } = this.pool;
-    const disks = this.#reports.get(node)?.disks;
-    return disks?.filter((disk) => disk.state === 'active' && (kind === undefined || disk.kind === kind));
+    return activeDisksOf(this.#reports.get(node), this.pool.kind);
   }
 }

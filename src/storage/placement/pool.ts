@@ -38,11 +38,18 @@ export interface NewBlob {
    * and it can wait.
    */
   readonly isStrict?: boolean;
+  /** Corrects the order of the ring for the room of the nodes. */
+  readonly steer?: ((order: readonly NodeId[]) => readonly NodeId[]) | undefined;
 }
 
 export interface NodeChoice {
   /** Node of shard 0 … K+M-1. */
   readonly nodes: readonly NodeId[];
+  /** The nodes that would have been chosen if all were up. */
+  readonly planned: readonly NodeId[];
+  /** Every active node once, in the order of preference. */
+  readonly order: readonly NodeId[];
+  readonly isUp: (node: NodeId) => boolean;
   /** Nodes that are up and were not needed, to replace one that fails at once. */
   readonly spares: readonly NodeId[];
   /** Nodes that have just lost their connection, and are probably down. Empty unless the others suffice. */
@@ -135,7 +142,8 @@ export class Pool implements PlacementRing {
   ): NodeChoice | undefined {
     const { k, m, floor } = blob.layout;
     const answers = (node: NodeId): boolean => links.condition(node) !== 'down';
-    const order = withRepeats(this.#preferred(blob, hash, answers), k + m, this.members);
+    const all = this.#orderFor(blob, hash);
+    const order = withRepeats(this.#preferred(blob, all, answers), k + m, this.members);
     if (order.length === 0) return undefined;
     const doubtful = order.filter((node) => links.isRedialled(node));
     const sound = order.filter((node) => links.condition(node) === 'up' && !doubtful.includes(node));
@@ -147,7 +155,16 @@ export class Pool implements PlacementRing {
       present(candidates[indices.includes(index) ? indices.indexOf(index) : nextEmpty++], 'a node'),
     );
     const surplus = this.kind === undefined ? [] : this.#surplusOf(indices, nodes);
-    return { nodes, spares: candidates.slice(k + m).filter(isUp), skipped, surplus };
+    const planned = withRepeats(all, k + m, this.members).slice(0, k + m);
+    return {
+      nodes,
+      planned,
+      order: all,
+      isUp,
+      spares: candidates.slice(k + m).filter(isUp),
+      skipped,
+      surplus,
+    };
   }
 
   /** The node failures that a blob tolerates if it is written now. */
@@ -168,18 +185,23 @@ export class Pool implements PlacementRing {
     return [shards, disks, nodes, domains];
   }
 
+  #orderFor({ layout, home, steer }: NewBlob, hash: Uint8Array): readonly NodeId[] {
+    let order = this.order(hash);
+    if (layout.fullCopy === true) order = this.#spreadFrom((node) => node === home, order);
+    return steer?.(order) ?? order;
+  }
+
+  #spreadFrom(isFirst: (node: NodeId) => boolean, order: readonly NodeId[]): readonly NodeId[] {
+    return byDomainTurn(firstThose(isFirst, order).map((id) => this.members.get(id) ?? { id }));
+  }
+
   #preferred(
-    { layout, home, isStrict = false }: NewBlob,
-    hash: Uint8Array,
+    { layout, isStrict = false }: NewBlob,
+    all: readonly NodeId[],
     answers: (node: NodeId) => boolean,
   ): readonly NodeId[] {
-    let order = this.order(hash);
-    if (layout.fullCopy === true) {
-      // The further copies are spread over the domains that are up, beginning after that of the first.
-      const fromHome = firstThose((node) => node === home, order);
-      const nodes = isStrict ? fromHome : firstThose(answers, fromHome);
-      order = byDomainTurn(nodes.map((id) => this.members.get(id) ?? { id }));
-    }
+    // The further copies are spread over the domains that are up, beginning after that of the first.
+    const order = layout.fullCopy === true && !isStrict ? this.#spreadFrom(answers, all) : all;
     return isStrict && this.hasSharedDomain ? order.slice(0, layout.k + layout.m) : order;
   }
 

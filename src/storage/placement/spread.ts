@@ -4,6 +4,7 @@
 // with several disks take further shards, one for each disk (the node keeps them apart, see
 // src/storage/disks/). The blob then survives M failed disks, but fewer failed nodes.
 
+import { sumOf } from '../../base/core/amounts.ts';
 import type { RingMember } from '../../contracts/records.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 
@@ -13,16 +14,43 @@ export function slotsOf(member: Pick<Member, 'disks'> | undefined): number {
   return Math.max(1, member?.disks ?? 1);
 }
 
-/** Orders the first node of every failure domain before the second of any, and otherwise keeps the order. */
-export function byDomainTurn(nodes: readonly Member[]): readonly NodeId[] {
+/** How many shards of one blob a place holds. */
+export interface Share {
+  readonly least: number;
+  readonly most: number;
+}
+
+/** The share of each place if `count` shards are spread as evenly as the slots allow. */
+export function evenShares<Place>(
+  places: readonly Place[],
+  slots: (place: Place) => number,
+  count: number,
+): readonly (readonly [Place, Share])[] {
+  const heldWith = (limit: number): number => sumOf(places, (place) => Math.min(slots(place), limit));
+  let limit = 1;
+  while (limit < count && heldWith(limit) < count) limit += 1;
+  return places.map((place) => [
+    place,
+    { least: Math.min(slots(place), limit - 1), most: Math.min(slots(place), limit) },
+  ]);
+}
+
+/**
+ * Orders the first node of every failure domain before the second of any. Within such a turn it sorts with
+ * `compare`, or keeps the order.
+ */
+export function byDomainTurn<Node extends Member>(
+  nodes: readonly Node[],
+  compare?: (one: Node, other: Node) => number,
+): readonly NodeId[] {
   const turns = new Map<string, number>();
-  const rounds: NodeId[][] = [];
-  for (const { id, domain } of nodes) {
-    const turn = domain === undefined ? 0 : (turns.get(domain) ?? 0);
-    if (domain !== undefined) turns.set(domain, turn + 1);
-    (rounds[turn] ??= []).push(id);
+  const rounds: Node[][] = [];
+  for (const node of nodes) {
+    const turn = node.domain === undefined ? 0 : (turns.get(node.domain) ?? 0);
+    if (node.domain !== undefined) turns.set(node.domain, turn + 1);
+    (rounds[turn] ??= []).push(node);
   }
-  return rounds.flat();
+  return rounds.flatMap((round) => (compare ? round.sort(compare) : round)).map(({ id }) => id);
 }
 
 /**

@@ -104,7 +104,7 @@ function startOf(processId: number): string | undefined {
   return line?.slice(line.lastIndexOf(')') + 2).split(' ')[19];
 }
 
-function bootId(): string {
+export function bootId(): string {
   return readIfPresent('/proc/sys/kernel/random/boot_id')?.trim() ?? '';
 }
 

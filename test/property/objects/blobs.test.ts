@@ -14,6 +14,7 @@ import { nodeId } from '../../../src/base/core/ids.ts';
 import { BodyTurns } from '../../../src/objects/body-turns.ts';
 import type { BlobContext } from '../../../src/objects/object-context.ts';
 import { openBlob } from '../../../src/objects/read/read-blob.ts';
+import { WriteRoom } from '../../../src/storage/placement/write-room.ts';
 import { writeBlob, type WrittenBlob } from '../../../src/objects/write/write-blob.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
@@ -144,7 +145,6 @@ describe('a blob', () => {
       { breaksAfterBytes: 70_000 },
       { stallsWrites: true },
       { stallsCommit: true },
-      { full: true },
     );
     const cases = fc.record({
       coding: fc.constantFrom([2, 1], [3, 2]),
@@ -200,24 +200,6 @@ describe('a blob', () => {
     await expect(written).rejects.toMatchObject({ code: 'shards-unavailable' });
     await new Promise((resolve) => setTimeout(resolve, 10));
     expect(shards.shardCount()).toBe(0);
-  });
-
-  test('reports a full disk when that is why the write floor is not met', async () => {
-    const shards = new MemoryShards(3);
-    shards.fault(1, { full: true });
-    shards.fault(2, { full: true });
-    await expect(write(contextOf(shards, 2, 1), bodyOf(randomBytes(300_000)))).rejects.toMatchObject({
-      code: 'store-full',
-    });
-  });
-
-  test('reports unreachable nodes when a full disk is not the only cause', async () => {
-    const shards = new MemoryShards(3);
-    shards.fault(1, { full: true });
-    shards.fault(2, { refuses: true });
-    await expect(write(contextOf(shards, 2, 1), bodyOf(randomBytes(300_000)))).rejects.toMatchObject({
-      code: 'shards-unavailable',
-    });
   });
 
   test.each([
@@ -337,6 +319,61 @@ describe('a small blob', () => {
     expect(await write(contextOf(shards, 2, 1), body).catch(errorCodeOf)).toBe(code);
     expect(calls).not.toHaveBeenCalled();
   });
+});
+
+describe.each([
+  [60_000, { full: true }],
+  [300_000, { full: true }],
+  [300_000, { fullLater: true }],
+])('a write of %i bytes that meets a node with %j', (size, fault) => {
+  /** Runs once with each node as the full one, so that the order of the ring does not matter. */
+  async function outcomes(domains: readonly string[], next = {}) {
+    const results = [];
+    for (const at of domains.keys()) {
+      const shards = new MemoryShards(domains.length);
+      const members = domains.map((domain, n) => ({
+        id: n + 1,
+        domain,
+        weight: 1,
+        state: 'active',
+        since: 1,
+      }));
+      const context = { ...contextOf(shards, 2, 1), ring: ringWith(members) };
+      context.room = new WriteRoom({ ...context, statuses: { ofAll: async () => new Map() } });
+      shards.fault(at + 1, fault);
+      shards.fault(((at + 1) % domains.length) + 1, next);
+      const attempt = () => write(context, bodyOf(randomBytes(size))).catch(errorCodeOf);
+      let result = await attempt();
+      if (fault.fullLater && result === 'shards-unavailable') result = await attempt();
+      expect(result.blob?.nodes ?? []).not.toContain(at + 1);
+      results.push(`${result.blob ? 'stored' : result} ${shards.shardCount()}`);
+    }
+    return results;
+  }
+
+  test.each([{}, { refuses: true }])('is refused without a spare, and leaves nothing (%j)', async (next) => {
+    expect(await outcomes(['a', 'b', 'c'], next)).toEqual(Array(3).fill('store-full 0'));
+  });
+
+  test('takes only a spare that keeps the shards in different failure domains', async () => {
+    expect(await outcomes(['a', 'a', 'b', 'c'])).toEqual([
+      'stored 3',
+      'stored 3',
+      'store-full 0',
+      'store-full 0',
+    ]);
+  });
+
+  test.each([{ down: true }, { refuses: true }])('is degraded while its spare is away (%j)', async (next) => {
+    expect(await outcomes(['a', 'b', 'c', 'd'], next)).toEqual(Array(4).fill('stored 2'));
+  });
+});
+
+test.each([1, 2, 3])('a tiny blob gives its empty shard to the full node %i', async (full) => {
+  const shards = new MemoryShards(3);
+  shards.fault(full, { full: true });
+  const { blob } = await write(contextOf(shards, 2, 1), bodyOf(randomBytes(1)));
+  expect([blob.missing, blob.nodes[1], shards.shardCount()]).toEqual([undefined, full, 2]);
 });
 
 test.each([

@@ -283,14 +283,14 @@ test('a class that is known to be full overflows without an error', async () => 
 });
 
 test.each([1, 2])(
-  'two machines have no room for 2+1 when one of the two disks of node %i is full',
+  'two machines have room for 2+1 but not 3+1 when one of the two disks of node %i is full',
   (full) => {
     const members = [1, 2].map((id) => ({ id, state: 'active', disks: 2 }));
     const disksOf = (id) => [diskOf('hdd', 1), diskOf('hdd', id === full ? 0.05 : 1)];
     const reports = new Map(members.map(({ id }) => [id, { disks: disksOf(id) }]));
     const space = new PoolSpace(new Pool({ epoch: 1, nodes: members }), reports);
     const hasRoom = (k) => space.takesBlob({ k, m: 1 }, 0.05);
-    expect([hasRoom(1), hasRoom(2)]).toEqual([true, false]);
+    expect([1, 2, 3].map(hasRoom)).toEqual([true, true, false]);
   },
 );
 

@@ -15,6 +15,7 @@ import { EXIT, misuse, notFound, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
+import { warnOfUnusableSpace } from './unusable-space.ts';
 
 type Reply = ReplyOf<'AdminDisks'>;
 
@@ -37,6 +38,7 @@ export async function disk(input: Input<typeof DISK>): Promise<number> {
     const done = `Disk ${result.disk ?? ''} of node ${node} ${DONE[subcommand]}.`;
     report(flags, result, [done, ...describeNode(result)]);
     for (const warning of result.warnings) printMessage(`Warning: ${warning}`);
+    if (subcommand === 'add' || subcommand === 'replace') await warnOfUnusableSpace(calls, node);
     return EXIT.ok;
   });
 }

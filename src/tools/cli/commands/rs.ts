@@ -11,6 +11,7 @@ import type { RS } from '../declarations/rs.ts';
 import type { Input } from '../input.ts';
 import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { withCalls, type NodeAnswer, type NodeCalls } from './node-calls.ts';
+import { warnOfUnusableSpace } from './unusable-space.ts';
 import { retryDuringOutage, waitUntil } from './wait-until.ts';
 
 const PROGRESS_INTERVAL_MS = 10_000;
@@ -38,7 +39,10 @@ export async function rs(input: Input<typeof RS>): Promise<number> {
   const { flags } = input;
   return withCalls(input, async (calls) => {
     const isChange = request.action !== undefined;
-    if (isChange) await retryDuringOutage(() => change(calls, request), OUTAGE);
+    if (isChange) {
+      const node = await retryDuringOutage(() => change(calls, request), OUTAGE);
+      if (request.action === 'set') await warnOfUnusableSpace(calls, node);
+    }
     const read = (): Promise<Status> => statusOf(calls);
     const first = await (isChange || flags.wait === true ? retryDuringOutage(read, OUTAGE) : read());
     const status = flags.wait === true ? await untilSettled(calls, first) : first;
@@ -87,11 +91,11 @@ function limitOf(text: string): number {
 }
 
 /** Every action can be repeated, so a node that does not answer is followed by the next one. */
-async function change(calls: NodeCalls, request: Request): Promise<void> {
+async function change(calls: NodeCalls, request: Request): Promise<NodeId> {
   const answers: NodeAnswer<Reply>[] = [];
   for (const id of await calls.storageNodes()) {
     const answer = await calls.ask<Reply>(id, 'AdminErasure', request);
-    if (answer.kind === 'answer') return;
+    if (answer.kind === 'answer') return id;
     if (answer.reason.startsWith(NOT_READY) && (await calls.report(id, 'AdminStatus'))?.metadata_changing)
       throw new PredastoreError(
         'peer-unreachable',

@@ -6,6 +6,7 @@
 import { bytesText } from '../../../base/core/amounts.ts';
 import { counted, nodeList } from '../../../cluster/health/phrases.ts';
 import type { Health, Membership } from '../../../cluster/health/verdict.ts';
+import { unusableSpaceLines } from './unusable-space.ts';
 import { classCapacityLines } from './class-capacity-text.ts';
 import { describeNode, type ClusterState, type NodeState } from './cluster-state.ts';
 
@@ -108,7 +109,11 @@ function capacityOf({ health, nodes }: ClusterState): readonly string[] {
   const { available_bytes: available } = capacity;
   const room =
     available === undefined ? [] : [`  Up to ${bytesText(available)} of further objects fit${inClass}.`];
-  return [`Capacity${scope}: ${parts.join(', ')}.`, ...room];
+  return [
+    `Capacity${scope}: ${parts.join(', ')}.`,
+    ...room,
+    ...unusableSpaceLines(health).map((line) => `  ${line}`),
+  ];
 }
 
 function upgradeOf(nodes: readonly NodeState[]): readonly string[] {

@@ -32,7 +32,20 @@ function cluster(last, count = 6) {
   };
 }
 
-const disks = (...states: string[]) => ({ disks: states.map((state) => ({ state })) });
+const disk = (gib: number, free = gib) => ({
+  state: 'active',
+  capacity_bytes: gib * GIB,
+  free_bytes: free * GIB,
+});
+const disks = (...states: string[]) => ({ disks: states.map((state) => ({ ...disk(50, 35), state })) });
+
+test('a mirror is refused if its smaller disk cannot hold the objects, and waits while that is full', () => {
+  const machine = (...both) => cluster(node(1, { disks: both }, { disks: 2 }), 1);
+  const mirror = { k: 1, m: 1 };
+  expect(refusalOf(machine(disk(10), disk(90)), mirror, 2)).toMatch(/60.00 GiB, but .* room for 20.00 GiB/);
+  expect(refusalOf(machine(disk(40), disk(60)), mirror, 2)).toBeUndefined();
+  expect(obstacleOf(machine(disk(10, 0.5), disk(90)), mirror)).toMatch(/is free on too many/);
+});
 
 test.each([
   ['six machines', cluster(node(6))],
