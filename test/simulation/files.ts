@@ -17,6 +17,8 @@ export type DiskOperation =
   | 'pread'
   | 'datasync'
   | 'size'
+  | 'truncate'
+  | 'punch'
   | 'rename'
   | 'unlink'
   | 'readdir'
@@ -59,6 +61,7 @@ export class DiskPort {
   fault: (call: DiskCall) => DiskFault | undefined = () => undefined;
   /** Told of every write when it is asked for. */
   onWrite: (written: Written) => void = () => undefined;
+  hasHoles = true;
   calls = 0;
 
   constructor(disk: SimulatedDisk, stepper: Stepper) {
@@ -206,6 +209,26 @@ class SimulatedFile implements OpenFile {
 
   sizeBytes(): Promise<number> {
     return this.#port.run('size', this.#path, () => this.#node.live.sizeBytes);
+  }
+
+  allocatedBytes(): Promise<number> {
+    return this.#port.run('size', this.#path, () => this.#node.live.sizeBytes - this.#node.live.holeBytes);
+  }
+
+  truncate(sizeBytes: number): Promise<void> {
+    return this.#port.run('truncate', this.#path, () => this.#port.disk.resize(this.#node, sizeBytes));
+  }
+
+  punchHole(position: number, lengthBytes: number): Promise<boolean> {
+    const { disk, hasHoles } = this.#port;
+    return this.#port.run('punch', this.#path, () => {
+      if (hasHoles) disk.punch(this.#node, position, lengthBytes);
+      return hasHoles;
+    });
+  }
+
+  isInHole(position: number): Promise<boolean> {
+    return this.#port.run('size', this.#path, () => this.#node.live.isInHole(position));
   }
 
   async close(): Promise<void> {

@@ -208,6 +208,10 @@ export class DiskNode {
           preadCached: () => false,
           datasync: () => hooked('datasync', path, () => file.datasync()),
           sizeBytes: () => file.sizeBytes(),
+          allocatedBytes: () => file.allocatedBytes(),
+          truncate: (sizeBytes) => file.truncate(sizeBytes),
+          punchHole: (position, bytes) => file.punchHole(position, bytes),
+          isInHole: (position) => file.isInHole(position),
           close: () => file.close(),
         };
       },

@@ -18,6 +18,8 @@ export class FaultyFiles implements Files {
   /** Free and total bytes to report instead of the disk's. */
   space: { availableBytes: number; totalBytes: number } | undefined;
 
+  hasHoles = true;
+
   count(operation: FileOperation, suffix = ''): number {
     return this.calls.filter((call) => call.operation === operation && call.path.endsWith(suffix)).length;
   }
@@ -85,6 +87,10 @@ export class FaultyFiles implements Files {
         await file.datasync();
       },
       sizeBytes: () => file.sizeBytes(),
+      allocatedBytes: () => file.allocatedBytes(),
+      truncate: (sizeBytes) => file.truncate(sizeBytes),
+      punchHole: async (position, bytes) => this.hasHoles && file.punchHole(position, bytes),
+      isInHole: (position) => file.isInHole(position),
       close: () => file.close(),
     };
   }

@@ -2,7 +2,7 @@
 // the Rust crate in `core/` (docs/internals/decisions/0018-native-core.md).
 //
 // The core is optional. Callers must check `nativeCore` and fall back to an implementation that produces the
-// same bytes. Direct I/O and HTTP over QUIC have no fallback and are unavailable without the core.
+// same bytes. Direct I/O, holes in files and HTTP over QUIC are unavailable without the core.
 
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
@@ -211,7 +211,7 @@ export const FrontInput = {
 export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
 
 /** The version of the interface below. It must equal the one in `core/src/lib.rs`. */
-const EDITION = 15;
+const EDITION = 16;
 
 export interface NativeCore {
   edition(): number;
@@ -401,6 +401,9 @@ export interface NativeCore {
   beginDirect(descriptor: number): 0 | 1;
   /** The number of bytes before the first 4 KiB page boundary in the buffer. */
   toNextPage(bytes: Uint8Array): number;
+  /** Both run on the thread pool (platform/file-holes.ts). */
+  punchHole(descriptor: number, position: number, lengthBytes: number): Promise<number>;
+  isInHole(descriptor: number, position: number): Promise<number>;
 }
 
 /** The platform name of this machine's binary, for example `linux-x64-gnu`. */

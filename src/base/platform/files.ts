@@ -15,6 +15,7 @@ import { nativeCore, type NativeCore } from '../native/addon.ts';
 import { makeDirectory, syncDirectory } from './atomic-file.ts';
 import { kindOfDevice } from './disk-kind-detection.ts';
 import { Limiter } from './limiter.ts';
+import { isInHole, punchHole } from './file-holes.ts';
 
 export const PAGE_BYTES = 4096;
 
@@ -70,6 +71,13 @@ export interface OpenFile {
   /** Makes written data, and what is needed to find it again, survive power loss. */
   datasync(): Promise<void>;
   sizeBytes(): Promise<number>;
+  /** What the file occupies on its disk, which excludes its holes. */
+  allocatedBytes(): Promise<number>;
+  truncate(sizeBytes: number): Promise<void>;
+  /** Frees a range, which then reads as zeros. Resolves with false if the system cannot make holes. */
+  punchHole(position: number, lengthBytes: number): Promise<boolean>;
+  /** Resolves with undefined if the system cannot tell. */
+  isInHole(position: number): Promise<boolean | undefined>;
   /** Waits for running operations; further ones are refused. Closing twice is harmless. */
   close(): Promise<void>;
 }
@@ -112,6 +120,11 @@ const SYSTEM_ERRORS = new Map<number, readonly [code: string, text: string]>([
   ...Object.entries(constants.errno).map(([code, number]) => [-number, [code, 'system error']] as const),
   ...getSystemErrorMap(),
 ]);
+
+/** How file systems and sandboxes refuse a call that they do not have. */
+const UNSUPPORTED_CODES = ['ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EINVAL', 'EPERM'];
+/** The unit of `blocks` in the result of `stat`. */
+const STAT_BLOCK_BYTES = 512;
 
 /** The size of Node's thread pool, which runs all asynchronous file operations. */
 export const POOL_THREADS = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
@@ -196,10 +209,14 @@ class NodeFile implements OpenFile {
   }
 
   #runJob(core: NativeCore, access: FileAccess, job: FileJob): Promise<number> {
+    return this.#runNative(access, () => job(core, this.#descriptor));
+  }
+
+  #runNative(syscall: string, call: () => Promise<number>): Promise<number> {
     return this.#run<number>((callback) => {
       void whenSettled(
-        () => job(core, this.#descriptor),
-        (result) => callback(result < 0 ? systemError(result, access) : null, result),
+        call,
+        (result) => callback(result < 0 ? systemError(result, syscall) : null, result),
         (error) => callback(errorOf(error), 0),
       );
     });
@@ -214,6 +231,27 @@ class NodeFile implements OpenFile {
   async sizeBytes(): Promise<number> {
     const stat = await this.#run<fs.Stats>((callback) => fs.fstat(this.#descriptor, callback));
     return stat.size;
+  }
+
+  async allocatedBytes(): Promise<number> {
+    const stat = await this.#run<fs.Stats>((callback) => fs.fstat(this.#descriptor, callback));
+    return stat.blocks * STAT_BLOCK_BYTES;
+  }
+
+  truncate(sizeBytes: number): Promise<void> {
+    return this.#run<undefined>((callback) =>
+      fs.ftruncate(this.#descriptor, sizeBytes, (error) => callback(error, undefined)),
+    );
+  }
+
+  async punchHole(position: number, lengthBytes: number): Promise<boolean> {
+    const punching = this.#runNative('fallocate', () => punchHole(this.#descriptor, position, lengthBytes));
+    return (await punching.catch(unlessUnsupported)) !== undefined;
+  }
+
+  isInHole(position: number): Promise<boolean | undefined> {
+    const asking = this.#runNative('lseek', () => isInHole(this.#descriptor, position));
+    return asking.then((answer) => answer === 1, unlessUnsupported);
   }
 
   close(): Promise<void> {
@@ -251,6 +289,11 @@ function isFailure(error: Error | null | undefined): error is Error {
 function systemError(errno: number, syscall: string): Error {
   const [code, text] = SYSTEM_ERRORS.get(errno) ?? ['UNKNOWN', `unknown error ${-errno}`];
   return Object.assign(new Error(`${code}: ${text}, ${syscall}`), { errno, code, syscall });
+}
+
+function unlessUnsupported(error: unknown): undefined {
+  if (!UNSUPPORTED_CODES.includes(systemCodeOf(error) ?? '')) throw error;
+  return undefined;
 }
 
 function closedFile(): Error {

@@ -2,8 +2,8 @@
 // how many threads of Node's pool they occupy, so that a disk that hangs leaves threads for everything else.
 //
 // Invariants:
-//   1. No file is created, renamed or removed once the path leads to another directory than the one that was
-//      opened. Otherwise the store would write into the mount point of an unmounted disk.
+//   1. No file is created, changed, renamed or removed once the path leads to another directory than
+//      the opened one. Otherwise the store would write into the mount point of an unmounted disk.
 //   2. A running operation is never abandoned, because the kernel may still use its buffer.
 //   3. Jobs for large shards get at most three quarters of the disk's threads, unless it has only one. Syncs
 //      and short reads therefore do not queue behind them.
@@ -106,7 +106,7 @@ export class DiskFiles implements Files {
 
   async open(path: string, mode: OpenMode): Promise<OpenFile> {
     const open = (): Promise<OpenFile> => this.#parts.files.open(path, mode);
-    const file = await (mode === 'create' ? this.#change(path, open) : this.run(path, open, true));
+    const file = await (mode !== 'read' ? this.#change(path, open) : this.run(path, open, true));
     return this.#wrap(path, file);
   }
 
@@ -219,6 +219,10 @@ export class DiskFiles implements Files {
       beginDirect,
       datasync: () => this.run(path, () => file.datasync()),
       sizeBytes: () => this.run(path, () => file.sizeBytes()),
+      allocatedBytes: () => this.run(path, () => file.allocatedBytes()),
+      truncate: (sizeBytes) => this.run(path, () => file.truncate(sizeBytes)),
+      punchHole: (position, bytes) => this.run(path, () => file.punchHole(position, bytes)),
+      isInHole: (position) => this.run(path, () => file.isInHole(position)),
       close: () => this.run(path, () => file.close()),
     };
   }

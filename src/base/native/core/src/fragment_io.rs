@@ -73,7 +73,7 @@ fn gather<'a>(pieces: &'a [&'a [u8]]) -> impl FnMut(&mut [u8]) + 'a {
     }
 }
 
-fn descriptor_of(call: &Call) -> Result<RawFd, Refusal> {
+pub fn descriptor_of(call: &Call) -> Result<RawFd, Refusal> {
     RawFd::try_from(call.number(0)?).map_err(|_| "a file descriptor is expected".into())
 }
 
@@ -88,7 +88,7 @@ fn file(descriptor: RawFd) -> ManuallyDrop<File> {
 }
 
 /// A disk that accepts no more bytes without naming an error counts as full, as in `files.ts`.
-fn failure(error: &io::Error) -> f64 {
+pub fn failure(error: &io::Error) -> f64 {
     let unnamed = if error.kind() == io::ErrorKind::WriteZero { libc::ENOSPC } else { libc::EIO };
     -f64::from(error.raw_os_error().unwrap_or(unnamed))
 }

@@ -8,6 +8,7 @@ mod direct;
 mod fragment_io;
 mod fragments;
 mod front;
+mod holes;
 mod home;
 mod md5;
 mod memory;
@@ -22,7 +23,7 @@ mod runs;
 use napi_sys as sys;
 
 /// `addon.ts` takes no core with another number. It grows with every change of an entry point.
-const EDITION: f64 = 15.0;
+const EDITION: f64 = 16.0;
 
 fn edition(call: &mut node::Call) -> node::Answer {
     call.answer(EDITION)
@@ -78,5 +79,7 @@ pub unsafe extern "C" fn napi_register_module_v1(
     node::export(env, exports, "readCached", node::entry!(page_cache::read));
     node::export(env, exports, "beginDirect", node::entry!(direct::begin));
     node::export(env, exports, "toNextPage", node::entry!(direct::to_next_page));
+    node::export(env, exports, "punchHole", node::entry!(holes::punch));
+    node::export(env, exports, "isInHole", node::entry!(holes::includes));
     exports
 }
