@@ -5,7 +5,7 @@
 
 import { loadMasterKey } from '../base/platform/master-key.ts';
 import { systemFiles } from '../base/platform/files.ts';
-import { requireKeyOfDisks } from '../storage/disks/stored-disks.ts';
+import { requireKeyOfDisks, trimStoredDisks } from '../storage/disks/stored-disks.ts';
 import { reportNativeCore } from '../base/platform/native-status.ts';
 import {
   claimDataDirectory,
@@ -160,7 +160,7 @@ class NodeBuilder {
     await this.#reportNativeCore();
     await requireFreeAddresses(this.#settings, this.#directory);
     const adminPort = await this.#startAdminPort();
-    await this.#claimDirectory();
+    await this.#claimDirectory(keys);
     await requirePreparedRecovery(this.#directory);
     await persistKeyChoice(this.#settings, this.#directory);
     await this.#startCertificate(keys.clusterKey);
@@ -209,10 +209,12 @@ class NodeBuilder {
     );
   }
 
-  async #claimDirectory(): Promise<void> {
+  async #claimDirectory({ masterKey, previousMasterKey }: NodeKeys): Promise<void> {
     const { path, nats, view } = this.#directory;
     const directories = [path, nats, view];
     const reserve = new SpaceReserve({ ...this.#runtime, files: systemFiles, directories });
+    const { logger } = this.#runtime;
+    await trimStoredDisks(this.#directory, directories, { masterKey, previousMasterKey, logger });
     await reserve.makeRoom();
     await requireStartupSpace(systemFiles, directories);
     await this.#parts.start(

@@ -418,6 +418,8 @@ export const REPAIR_JOURNAL_BYTES_MAX = GIB;
 // --- Disk
 /** A segment file rolls before it grows past this. */
 export const SEGMENT_BYTES_MAX = 4 * GIB;
+/** With less free space, a start first frees dead shards. Compaction frees the rest later. */
+export const AMPLE_STARTUP_SPACE_BYTES = 64 * MIB;
 /** A shard writer that receives no byte for this long counts as abandoned, and its extent is released. */
 export const WRITER_IDLE_TIMEOUT_MS = 15 * 60_000;
 /** Shards in one page of a store's listing: about 30 ms of one thread. */

@@ -6,6 +6,7 @@ import { dirname, resolve } from 'node:path';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { Files } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
+import { AMPLE_STARTUP_SPACE_BYTES } from '../../base/core/limits.ts';
 
 const KIB = 1024;
 /** A start was seen to take 200 KiB. */
@@ -23,6 +24,15 @@ export async function requireStartupSpace(files: Files, directories: readonly st
       `${free}, and a start needs ${STARTUP_SPACE_BYTES_MIN / KIB}. ${remedy}`,
     );
   }
+}
+
+/** Whether the node and its NATS server can work on these directories until compaction has freed more. */
+export async function hasAmpleStartupSpace(files: Files, directories: readonly string[]): Promise<boolean> {
+  for (const directory of directories) {
+    const { availableBytes } = await files.statfs(await standing(resolve(directory)));
+    if (availableBytes < AMPLE_STARTUP_SPACE_BYTES) return false;
+  }
+  return true;
 }
 
 /** The directory, or its nearest existing ancestor. */

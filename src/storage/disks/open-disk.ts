@@ -18,6 +18,7 @@ import type { DiskFiles } from './disk-files.ts';
 import { isDeviceError, storeIdAt } from './disk-probe.ts';
 import { foreignOwner, readLabel, writeLabel, type DiskEntry, type DiskOwner } from './disk-records.ts';
 import type { WriteAccess } from './write-access.ts';
+import { trimClosedStore } from '../segments/trim-closed-store.ts';
 
 export interface OpenPlan {
   readonly entry: DiskEntry;
@@ -74,6 +75,7 @@ async function openWritable(plan: OpenPlan): Promise<OpenedDisk> {
     spaceAccounts: plan.options.accounts,
     directories: [directory],
   });
+  await trimClosedStore(plan.options);
   await reserve.makeRoom();
   await requireStartupSpace(files, [directory]);
   // A new disk is labelled first, so that it can be added again if its creation is interrupted.

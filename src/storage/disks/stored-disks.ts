@@ -1,5 +1,5 @@
 // Finds the disks of a node without opening their stores, for the checks before a start and for the commands
-// that work on a stopped node. It changes nothing.
+// that work on a stopped node. It changes no shard.
 
 import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
@@ -9,6 +9,9 @@ import { requireMatchingMasterKey } from '../segments/master-key-rotation.ts';
 import { holdsSegments } from '../segments/store-directory.ts';
 import { storeIdAt } from './disk-probe.ts';
 import { newEntry, pathOf, readDiskList, type DiskEntry } from './disk-records.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { SegmentStoreOptions } from '../segments/store-options.ts';
+import { hasAmpleStartupSpace } from '../data-directory/startup-space.ts';
 
 const ANSWER_MS_MAX = 20_000;
 
@@ -81,4 +84,17 @@ export async function requireKeyOfDisks(
       if (errorCodeOf(error) !== 'invalid-key-file' || at === present.length - 1) throw error;
     }
   }
+}
+
+/** Frees dead space on the disks if one of `directories`, which a start writes to first, is nearly full. */
+export async function trimStoredDisks(
+  directory: DataDirectory,
+  directories: readonly string[],
+  options: Pick<SegmentStoreOptions, 'masterKey' | 'previousMasterKey'> & { readonly logger: Logger },
+): Promise<void> {
+  if (await hasAmpleStartupSpace(systemFiles, directories)) return;
+  // An ordinary start loads the engine later, while the NATS servers elect their leaders.
+  const { trimClosedStore } = await import('../segments/trim-closed-store.ts');
+  for (const { path, problem } of await storedDisks(directory))
+    if (problem === undefined) await trimClosedStore({ ...options, files: systemFiles, directory: path });
 }

@@ -59,6 +59,13 @@ export async function lockDirectory(
   };
 }
 
+/** Whether a running process has the lock. This needs no write. */
+export async function isLocked(index: ShardIndex, files: Files, directory: string): Promise<boolean> {
+  const mine = ownerOf(await files.identityOf(directory));
+  const owner = index.owner && parseOwner(index.owner);
+  return held.has(mine.directory) || (owner !== undefined && lives(owner, mine));
+}
+
 async function claim(index: ShardIndex, directory: string, mine: Owner): Promise<void> {
   let other: Owner | undefined;
   const claimed = await index.claim(Buffer.from(JSON.stringify(mine)), (bytes) => {

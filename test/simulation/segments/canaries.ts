@@ -187,6 +187,20 @@ export const CANARIES: readonly Canary[] = [
     caughtBy: 'crash',
   },
   {
+    bug: 'a hole is made under a reader',
+    file: 'compaction/segment-trimmer.ts',
+    find: 'segment.pinned.map(pieceOf)',
+    replace: '[]',
+    caughtBy: 'crash',
+  },
+  {
+    bug: 'a hole takes the page in which a live shard begins',
+    file: 'compaction/segment-trimmer.ts',
+    find: 'bytes = start - (start % PAGE_BYTES) - from',
+    replace: 'bytes = wholePages(start) - from',
+    caughtBy: 'crash',
+  },
+  {
     bug: 'an aborted writer keeps its segment for ever',
     file: 'segment-store.ts',
     find: 'segments.releaseWriter(reservation);',

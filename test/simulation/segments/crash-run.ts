@@ -55,13 +55,14 @@ export async function runCrashScript(
   const chance = new Chance(seed);
   const ledger = new NonceLedger();
   const expected = new Expectation();
+  const hasHoles = seed % 2 === 0;
   let disk = emptyDisk();
   for (const part of parts) {
-    const run = new PartRun({ engine, disk, chance, ledger, expected, counts });
+    const run = new PartRun({ engine, disk, chance, ledger, expected, counts, hasHoles });
     await run.play(part);
     disk = disk.crash(lossByChance(chance));
   }
-  await new PartRun({ engine, disk, chance, ledger, expected, counts }).play({
+  await new PartRun({ engine, disk, chance, ledger, expected, counts, hasHoles }).play({
     steps: [],
     compactsByItself: false,
     endsEmpty: true,
@@ -76,6 +77,7 @@ interface PartRunParts {
   readonly ledger: NonceLedger;
   readonly expected: Expectation;
   readonly counts: CrashCounts;
+  readonly hasHoles: boolean;
 }
 
 class PartRun {
@@ -90,6 +92,7 @@ class PartRun {
     const world = new World(parts.chance.below(2 ** 31));
     const port = new DiskPort(parts.disk, world);
     port.onWrite = parts.ledger.note;
+    port.hasHoles = parts.hasHoles;
     this.#bench = { world, port };
   }
 

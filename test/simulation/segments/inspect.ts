@@ -88,9 +88,9 @@ export async function expectSpaceAccounted(
   );
   demand(segments.length <= found.size, 'no segment without a live shard is left');
   const fileBytes = names.reduce((sum, name) => {
-    const { sizeBytes } = disk.file(`${SEGMENTS}/${name}`).live;
+    const { sizeBytes, holeBytes } = disk.file(`${SEGMENTS}/${name}`).live;
     const paddedBytes = name.endsWith('.idx') ? Math.ceil(sizeBytes / 64) * 64 : sizeBytes;
-    return sum + Math.max(0, paddedBytes - FILE_HEADER_BYTES);
+    return sum + Math.max(0, paddedBytes - holeBytes - FILE_HEADER_BYTES);
   }, 0);
   demand(
     status.deadBytes === fileBytes - liveBytes,

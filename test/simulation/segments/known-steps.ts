@@ -82,6 +82,16 @@ export const CRASH_SCRIPTS: readonly CrashScript[] = [
     ...together({ do: 'race', key: 1, length: 20_000 }),
     ...together({ do: 'compact' }),
   ),
+  // An even seed has holes. They are made beside a reader of a deleted shard, and beside further deletes.
+  {
+    ...scriptOf(
+      ...FULL_SEGMENTS,
+      ...together({ do: 'hold', key: 1 }),
+      ...together({ do: 'delete', keys: [0, 1, 3] }),
+      ...together({ do: 'compact' }, { do: 'delete', keys: [4] }, { do: 'repair', key: 2 }),
+    ),
+    seed: 2,
+  },
 ];
 
 function scriptOf(...steps: Step[]): CrashScript {

@@ -13,7 +13,7 @@ const UNBOUNDED = { min: 0, max: Number.MAX_SAFE_INTEGER };
 const GO_ONLY = 'Go version only: validated and ignored.';
 
 const COMPACTION = table(
-  'Compaction rewrites segments that are less than 70 % live. Its limits are lifted while disk space is low.',
+  'Compaction frees the space of deleted shards. Its limits are lifted while disk space is low.',
   {
     interval_seconds: number('Time between checks. 0 compacts only when disk space is low.', {
       ...INTERVAL,

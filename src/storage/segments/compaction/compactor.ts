@@ -1,52 +1,69 @@
-// Reclaims the space of dead shards. The compactor schedules passes and picks mostly dead segments;
-// shard-mover.ts copies their live shards elsewhere, and segment-set.ts then removes the files.
+// Reclaims the space of dead shards. The compactor schedules passes and picks segments by reclaim-policy.ts;
+// segment-reclaimer.ts frees their dead space, and segment-set.ts removes the files of empty ones.
 //
 // Invariants:
-//   P1. A segment is compacted only if it is retired, has no writer and is less than LIVE_FRACTION_MIN live.
-//       An active segment must be retired first.
+//   P1. A segment is trimmed or copied only if it is retired and has no writer.
 //   P2. An interrupted pass leaves at worst dead copies. The next pass starts from the state of the index.
-//   P3. A segment that cannot be emptied is skipped for an hour, so it never blocks the others. One that
-//       found no room is tried again as soon as more of its shards are dead.
+//   P3. Nothing is copied while holes can free space.
+//   P4. A segment that cannot be copied is set aside, so it never blocks the others.
 
-import { PredastoreError, errorCodeOf, messageOf } from '../../../base/core/errors.ts';
+import { PredastoreError, messageOf } from '../../../base/core/errors.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import { Task } from '../../../base/platform/task.ts';
 import { CompactionThrottle, type CompactionThrottleParts } from './compaction-throttle.ts';
 import type { OpenWriters } from '../write/open-writers.ts';
 import type { Segment } from '../write/segment.ts';
 import type { SegmentSet } from '../write/segment-set.ts';
-import type { MoveCount, ShardMover } from './shard-mover.ts';
+import type { MoveCount } from './shard-mover.ts';
 import type { CompactionReport, ReclaimOutlook } from '../shard-store.ts';
 import type { StoreMetrics } from '../store-metrics.ts';
+import { COPY_FRACTION, NeedMeter, isWorthCopying, isWorthTrimming, type Need } from './reclaim-policy.ts';
+import type { ReclaimOutcome, SegmentReclaimer } from './segment-reclaimer.ts';
+import type { Pressure, SpaceAccount } from '../../../base/platform/space-account.ts';
+import { sumOf } from '../../../base/core/amounts.ts';
 
-export interface CompactorParts extends CompactionThrottleParts {
+export interface CompactorParts extends Omit<CompactionThrottleParts, 'pressure'> {
   readonly segments: SegmentSet;
-  readonly mover: ShardMover;
+  readonly reclaimer: SegmentReclaimer;
+  readonly space: SpaceAccount;
   readonly writers: OpenWriters;
   readonly logger: Logger;
   readonly metrics: StoreMetrics;
 }
 
-/** A segment is compacted when its live fraction is below this: moving 70 % frees 30 %. */
-const LIVE_FRACTION_MIN = 0.7;
-/** Under disk pressure, a mostly dead active segment is retired once it has reached this size. */
-const ROLL_UNDER_PRESSURE_BYTES = 1024 * 1024;
-/**
- * The minimum time between passes triggered by disk pressure, because a full disk triggers one on every
- * write.
- */
+/** Why a segment is left alone, and when that ends. */
+interface SetAside {
+  readonly cause: Exclude<ReclaimOutcome['kind'], 'done'> | 'failed';
+  readonly untilMs: number;
+  /** It ends earlier with fewer live shards than this … */
+  readonly liveShards: number;
+  /** … or with this much room. */
+  readonly neededBytes: number;
+}
+
+/** Under pressure, an active segment with enough dead space is retired once it has this part of the disk. */
+const ROLL_FRACTION = 1 / 1024;
+const ROLL_BYTES_MAX = 1024 * 1024;
+const ORDINARY_WRITE_FRACTION = 0.025;
+/** The minimum time between passes that writes and deletions start under disk pressure. */
+const ASKED_INTERVAL_MS = 1000;
+/** The longest time between passes under disk pressure. */
 const PRESSURE_INTERVAL_MS = 10_000;
-/**
- * A segment with shards that cannot be moved is tried again after this long: repair may have replaced them.
- */
-const SET_ASIDE_MS = 3_600_000;
+/** Repair may have replaced a damaged shard after an hour. */
+const SET_ASIDE_MS = {
+  pinned: PRESSURE_INTERVAL_MS,
+  failed: 60_000,
+  'no-room': 60_000,
+  damaged: 3_600_000,
+} as const;
 
 export class Compactor {
   readonly #parts: CompactorParts;
   readonly #stopping = new AbortController();
   readonly #pace: CompactionThrottle;
-  /** Segments that could not be emptied. They are tried again at that time, or with fewer live shards. */
-  readonly #setAside = new Map<number, { readonly untilMs: number; readonly liveShards: number }>();
+  readonly #need: NeedMeter;
+  readonly #setAside = new Map<Segment, SetAside>();
+  #nextPassAtMs = Infinity;
   #pass: Promise<CompactionReport> | undefined;
   readonly #task: Task;
   #nextPressurePassMs = -Infinity;
@@ -54,20 +71,25 @@ export class Compactor {
 
   constructor(parts: CompactorParts) {
     this.#parts = parts;
-    this.#pace = new CompactionThrottle(parts);
+    this.#need = new NeedMeter(parts.space, parts.clock);
+    const pressure = (): Pressure => {
+      const need = this.#need.measure();
+      return need === 'blocked' ? 'full' : need;
+    };
+    this.#pace = new CompactionThrottle({ ...parts, pressure });
     const configuredMs = parts.settings?.intervalMs ?? 0;
     const intervalMs = configuredMs === 0 ? Infinity : configuredMs;
     this.#task = new Task({
       name: 'compaction',
       clock: parts.clock,
       signal: this.#stopping.signal,
-      everyMs: intervalMs,
+      everyMs: () => this.#schedule(intervalMs),
       step: async () => {
         const wasAsked = this.#isAskedUnderPressure;
         this.#isAskedUnderPressure = false;
         await this.#sharedPass();
         // One more pass follows, for the requests that come too soon to start their own.
-        return wasAsked ? Math.min(intervalMs, PRESSURE_INTERVAL_MS) : undefined;
+        return wasAsked ? this.#schedule(Math.min(intervalMs, ASKED_INTERVAL_MS)) : undefined;
       },
       onFailure: (reason, isStopping) => {
         if (!isStopping) parts.logger.error('compaction pass failed', { reason });
@@ -79,14 +101,27 @@ export class Compactor {
   start(): void {
     const { settings, logger } = this.#parts;
     if (settings !== undefined) this.#task.start(logger);
+    this.startUnderPressure();
   }
 
-  /** Starts a pass because of disk pressure, at most once per PRESSURE_INTERVAL_MS. */
+  /**
+   * Makes room for a write that was refused, unless it is very large and all dead space would not suffice.
+   */
+  noteRefusal(bytes: number): void {
+    const { space, segments } = this.#parts;
+    const isOrdinary = bytes <= space.totalBytes * ORDINARY_WRITE_FRACTION;
+    if (isOrdinary || bytes <= space.roomFor('shards') + sumOf([...segments.all()], (one) => one.deadBytes))
+      this.#need.noteRefusal(bytes);
+    this.startUnderPressure();
+  }
+
+  /** Starts a pass if the disk needs room, at most once per ASKED_INTERVAL_MS. */
   startUnderPressure(): void {
+    if (this.#need.measure() === 'none') return;
     this.#isAskedUnderPressure = true;
     const nowMs = this.#parts.clock.monotonicMs();
     if (nowMs < this.#nextPressurePassMs) return;
-    this.#nextPressurePassMs = nowMs + PRESSURE_INTERVAL_MS;
+    this.#nextPressurePassMs = nowMs + ASKED_INTERVAL_MS;
     this.#task.wake();
   }
 
@@ -100,13 +135,24 @@ export class Compactor {
   }
 
   outlook(): ReclaimOutlook {
+    const { segments, clock } = this.#parts;
+    const need = this.#need.measure();
     let [dueBytes, stuckBytes] = [0, 0];
-    for (const segment of this.#parts.segments.all()) {
-      if (this.#setAside.has(segment.number)) stuckBytes += segment.deadBytes;
-      else if (isCandidate(segment)) dueBytes += segment.deadBytes;
+    for (const segment of segments.all()) {
+      const cause = this.#setAside.get(segment)?.cause;
+      if (this.#canCopy(segment, need)) dueBytes += segment.deadBytes;
+      else if (this.#canTrim(segment, need)) dueBytes += segment.untrimmedBytes;
+      else if (cause !== undefined && cause !== 'pinned') stuckBytes += segment.deadBytes;
     }
-    const intervalMs = this.#parts.settings?.intervalMs ?? Infinity;
-    return { dueBytes, stuckBytes, nextPassMs: this.#pass === undefined ? intervalMs : 0 };
+    const nextPassMs = this.#pass === undefined ? Math.max(0, this.#nextPassAtMs - clock.monotonicMs()) : 0;
+    return { dueBytes, stuckBytes, nextPassMs };
+  }
+
+  /** Returns the pause before the next pass. */
+  #schedule(longestMs: number): number {
+    const pauseMs = Math.min(longestMs, this.#need.measure() === 'none' ? Infinity : PRESSURE_INTERVAL_MS);
+    this.#nextPassAtMs = this.#parts.clock.monotonicMs() + pauseMs;
+    return pauseMs;
   }
 
   #sharedPass(): Promise<CompactionReport> {
@@ -130,73 +176,127 @@ export class Compactor {
   }
 
   async #runPass(): Promise<CompactionReport> {
-    const { segments, writers, clock, logger, metrics } = this.#parts;
-    this.#forgetSetAside();
-    for (const name of await writers.abandonIdle(clock.monotonicMs())) {
-      metrics.abandonedWriters.add(1);
-      logger.warn('aborted a shard writer that made no progress', { shard: name });
-    }
-    const rollBytes = this.#parts.pressure() === 'none' ? undefined : ROLL_UNDER_PRESSURE_BYTES;
-    segments.retireWasteful(LIVE_FRACTION_MIN, rollBytes);
+    const { segments, space } = this.#parts;
     const report = { segments: 0, shards: 0, bytes: 0, stuckShards: 0, failedSegments: 0 };
-    for (let next = this.#next(); next !== undefined; next = this.#next()) {
-      if (this.#isStopping()) break;
-      await this.#empty(next, report);
+    for (let isFirst = true; !this.#isStopping(); isFirst = false) {
+      await this.#abandonIdleWriters();
+      await segments.idle();
+      await space.refresh();
+      const need = this.#need.measure();
+      this.#forgetSetAside(isFirst);
+      const rollBytes =
+        need === 'none' ? undefined : Math.min(ROLL_BYTES_MAX, space.totalBytes * ROLL_FRACTION);
+      if (isFirst || need !== 'none') segments.retireWasteful(1 - COPY_FRACTION[need], rollBytes);
+      const all = [...segments.all()];
+      const toTrim = highest(
+        all.filter((one) => this.#canTrim(one, need)),
+        (one) => one.untrimmedBytes,
+      );
+      const next =
+        toTrim ??
+        highest(
+          all.filter((one) => this.#canCopy(one, need)),
+          (one) => -one.liveFraction,
+        );
+      if (next === undefined) break;
+      await this.#reclaim(next, next === toTrim ? 'trim' : 'copy', report);
     }
     await segments.idle();
     return report;
   }
 
-  /** Removes segments from the skip list if they no longer exist or may be retried. */
-  #forgetSetAside(): void {
+  async #abandonIdleWriters(): Promise<void> {
+    const { writers, clock, logger, metrics } = this.#parts;
+    for (const name of await writers.abandonIdle(clock.monotonicMs())) {
+      metrics.abandonedWriters.add(1);
+      logger.warn('aborted a shard writer that made no progress', { shard: name });
+    }
+  }
+
+  #forgetSetAside(isNewPass: boolean): void {
     const nowMs = this.#parts.clock.monotonicMs();
-    for (const [number, { untilMs, liveShards }] of this.#setAside) {
-      const segment = this.#parts.segments.find(number);
-      if (untilMs <= nowMs || segment === undefined || segment.totals.liveShards < liveShards)
-        this.#setAside.delete(number);
+    const room = this.#parts.space.roomFor('compaction');
+    for (const [segment, { cause, untilMs, liveShards, neededBytes }] of this.#setAside) {
+      const isDue = nowMs >= untilMs || (isNewPass && cause === 'pinned');
+      if (!isDue && segment.totals.liveShards >= liveShards && room <= neededBytes) continue;
+      this.#setAside.delete(segment);
+      if (cause !== 'no-room') segment.untrimmableBytes = 0;
     }
   }
 
-  /** The segment that frees the most space for the least copying. */
-  #next(): Segment | undefined {
-    let best: Segment | undefined;
-    for (const segment of this.#parts.segments.all()) {
-      if (this.#setAside.has(segment.number) || !isCandidate(segment)) continue;
-      if (best === undefined || segment.liveFraction < best.liveFraction) best = segment;
-    }
-    return best;
+  #canTrim(segment: Segment, need: Need): boolean {
+    // A reader of a deleted shard keeps its segment from being removed, but not from being trimmed.
+    const isPossible = this.#parts.reclaimer.hasHoles || segment.totals.liveShards === 0;
+    return isPossible && isAtRest(segment) && isWorthTrimming(segment, need);
   }
 
-  async #empty(segment: Segment, report: Writable<CompactionReport>): Promise<void> {
-    const { mover, logger, metrics, clock } = this.#parts;
-    const { number, extentBytes } = segment;
-    // Whatever the outcome, a segment is tried only once per pass.
-    const untilMs = clock.monotonicMs() + SET_ASIDE_MS;
-    this.#setAside.set(number, { untilMs, liveShards: 0 });
-    const { liveShards } = segment.totals;
+  #canCopy(segment: Segment, need: Need): boolean {
+    if (this.#setAside.has(segment) || segment.totals.liveShards === 0) return false;
+    return isAtRest(segment) && isWorthCopying(segment, need);
+  }
+
+  async #reclaim(segment: Segment, way: 'trim' | 'copy', report: Writable<CompactionReport>): Promise<void> {
+    const { logger, metrics } = this.#parts;
+    const [usedBytes, movedBytes] = [usedBytesOf(segment), report.bytes];
     try {
       this.#pace.begin();
-      const moved = await mover.empty(segment, (step) => this.#afterStep(step, report));
-      if (segment.totals.liveShards > 0) {
-        const left = segment.totals.liveShards;
-        logger.warn('compaction skipped a segment: some of its shards cannot be moved', {
-          segment: number,
-          shards: left,
-        });
-        report.failedSegments += 1;
-        return;
-      }
-      report.segments += 1;
-      metrics.reclaimedBytes.add(extentBytes - moved.bytes);
-      this.#setAside.delete(number);
-      logger.info('compacted a segment', { segment: number, ...moved, extentBytes });
+      await (way === 'trim' ? this.#trim(segment) : this.#copy(segment, report));
     } catch (error) {
       if (this.#isStopping()) return;
-      if (errorCodeOf(error) === 'store-full') this.#setAside.set(number, { untilMs, liveShards });
+      this.#putAside(segment, 'failed');
+      segment.untrimmableBytes = segment.deadBytes;
       report.failedSegments += 1;
       metrics.failedCompactions.add(1);
-      logger.error('failed to compact a segment', { segment: number, reason: messageOf(error) });
+      logger.error('failed to compact a segment', { segment: segment.number, reason: messageOf(error) });
     }
+    const leftBytes = way === 'copy' && segment.totals.liveShards === 0 ? 0 : usedBytesOf(segment);
+    const freedBytes = Math.max(0, usedBytes - leftBytes - (report.bytes - movedBytes));
+    metrics.reclaimedBytes.add(freedBytes);
+    this.#need.noteFreed(freedBytes);
+  }
+
+  async #trim(segment: Segment): Promise<void> {
+    const { liveBytes } = segment.totals;
+    const { kind } = await this.#parts.reclaimer.trim(segment);
+    // Shards that were deleted meanwhile may be left for the next time.
+    segment.untrimmableBytes = Math.max(0, segment.deadBytes - (liveBytes - segment.totals.liveBytes));
+    if (kind === 'pinned') this.#putAside(segment, kind);
+    await this.#pace.rest(0);
+  }
+
+  async #copy(segment: Segment, report: Writable<CompactionReport>): Promise<void> {
+    const { reclaimer, logger } = this.#parts;
+    const { number, extentBytes } = segment;
+    const outcome = await reclaimer.copy(segment, {
+      afterStep: (step) => this.#afterStep(step, report),
+      isWanted: () => isWorthCopying(segment, this.#need.measure()),
+    });
+    const shards = segment.totals.liveShards;
+    segment.untrimmableBytes = 0;
+    if (shards === 0) {
+      report.segments += 1;
+      logger.info('compacted a segment', { segment: number, extentBytes });
+    } else if (outcome.kind === 'no-room') {
+      const { neededBytes } = outcome;
+      this.#putAside(segment, outcome.kind, neededBytes);
+      report.failedSegments += 1;
+      logger.warn('compaction skipped a segment: the disk has no room for a copy of its last shard', {
+        segment: number,
+        neededBytes,
+      });
+    } else if (outcome.kind === 'damaged') {
+      this.#putAside(segment, outcome.kind);
+      report.failedSegments += 1;
+      logger.warn('compaction skipped a segment: some of its shards cannot be moved', {
+        segment: number,
+        shards,
+      });
+    } else if (outcome.kind === 'pinned') this.#putAside(segment, outcome.kind);
+  }
+
+  #putAside(segment: Segment, cause: SetAside['cause'], neededBytes = Infinity): void {
+    const untilMs = this.#parts.clock.monotonicMs() + SET_ASIDE_MS[cause];
+    this.#setAside.set(segment, { cause, untilMs, liveShards: segment.totals.liveShards, neededBytes });
   }
 
   /** Counts a step, even if its segment fails later, and then pauses. */
@@ -219,7 +319,16 @@ export class Compactor {
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
-function isCandidate(segment: Segment): boolean {
-  const isAtRest = segment.retired && segment.writers === 0;
-  return isAtRest && segment.totals.liveShards > 0 && segment.liveFraction < LIVE_FRACTION_MIN;
+function isAtRest(segment: Segment): boolean {
+  return segment.retired && segment.writers === 0;
+}
+
+function usedBytesOf({ extentBytes, holeBytes }: Segment): number {
+  return extentBytes - holeBytes;
+}
+
+function highest(segments: readonly Segment[], score: (segment: Segment) => number): Segment | undefined {
+  let best: Segment | undefined;
+  for (const segment of segments) if (best === undefined || score(segment) > score(best)) best = segment;
+  return best;
 }

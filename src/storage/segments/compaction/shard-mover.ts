@@ -1,5 +1,4 @@
-// Copies the live shards of one segment into another and passes the copies to the committer. compactor.ts
-// chooses the segment and throttles the work.
+// Copies live shards of one segment into another and passes the copies to the committer.
 //
 // Invariants:
 //   M1. Every shard is decrypted and re-encrypted under the key of its new segment, which also converts
@@ -15,7 +14,7 @@ import type { Files } from '../../../base/platform/files.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import { onDisk } from '../disk-errors.ts';
 import type { KeyRing } from '../format/data-key.ts';
-import { INLINE_BYTES_MAX, storedBytes } from '../format/extent.ts';
+import { FILE_HEADER_BYTES, INLINE_BYTES_MAX, storedBytes } from '../format/extent.ts';
 import type { NonceSource } from '../format/nonces.ts';
 import type { SidecarRow } from '../format/sidecar-row.ts';
 import { scanSidecar } from '../format/sidecar.ts';
@@ -26,8 +25,9 @@ import type { PublishOutcome } from '../write/publisher.ts';
 import type { SegmentSet } from '../write/segment-set.ts';
 import type { Segment } from '../write/segment.ts';
 import { SegmentShardWriter, claimBytesOf, diskFull } from '../write/shard-writer.ts';
-import type { SpaceAccount, SpaceClaim } from '../../../base/platform/space-account.ts';
+import type { SpaceAccount, SpaceClaim, SpaceUse } from '../../../base/platform/space-account.ts';
 import { sumOf } from '../../../base/core/amounts.ts';
+import type { ByteRange } from '../../../base/core/body.ts';
 
 export interface ShardMoverParts {
   readonly files: Files;
@@ -50,6 +50,16 @@ export interface MoveCount {
 
 /** Called with the counts of every step. It may wait, and it throws to end the move. */
 export type MoveStepCallback = (step: MoveCount) => Promise<void>;
+
+interface MovePlan {
+  /** The limit of the room that the copies may take. */
+  readonly use: SpaceUse;
+  readonly afterStep: MoveStepCallback;
+  /** The parts of the sidecar whose shards are moved. Default: all of it. */
+  readonly rows?: readonly ByteRange[];
+}
+
+const ALL_ROWS = [{ start: FILE_HEADER_BYTES, end: Infinity }];
 
 interface Live {
   readonly entry: IndexEntry;
@@ -77,44 +87,40 @@ export class ShardMover {
     this.#parts = parts;
   }
 
-  /**
-   * Moves the live shards out of a retired segment. Once empty, the segment is removed after its last reader.
-   */
-  async empty(source: Segment, afterStep: MoveStepCallback): Promise<MoveCount> {
-    const { segments, files } = this.#parts;
-    const total = { shards: 0, bytes: 0, stuck: 0 };
+  /** Moves live shards out of a retired segment. */
+  async move(source: Segment, { use, afterStep, rows = ALL_ROWS }: MovePlan): Promise<void> {
     source.readers += 1;
     try {
-      const sidecar = await onDisk('opening a sidecar', files.open(source.sidecarPath, 'read'));
-      try {
-        let step: Live[] = [];
-        let stepBytes = 0;
-        const take = async (): Promise<void> => {
-          const moved = await this.#step(source, step);
-          total.shards += moved.shards;
-          total.bytes += moved.bytes;
-          total.stuck += moved.stuck;
-          step = [];
-          stepBytes = 0;
-          await afterStep(moved);
-        };
-        for await (const item of scanSidecar(sidecar, this.#parts.keys, source.number)) {
+      const step: Live[] = [];
+      let stepBytes = 0;
+      for await (const live of this.#liveIn(source, rows)) {
+        step.push(live);
+        const { lengthBytes } = live.entry.extent;
+        stepBytes += lengthBytes <= INLINE_BYTES_MAX ? lengthBytes * INLINE_WEIGHT : lengthBytes;
+        if (stepBytes < STEP_BYTES && step.length < STEP_SHARDS) continue;
+        stepBytes = 0;
+        await afterStep(await this.#step(source, step.splice(0), use));
+      }
+      if (step.length > 0) await afterStep(await this.#step(source, step, use));
+    } finally {
+      this.#parts.segments.releaseReader(source);
+    }
+  }
+
+  async *#liveIn(source: Segment, rows: readonly ByteRange[]): AsyncGenerator<Live> {
+    const { files, keys } = this.#parts;
+    const sidecar = await onDisk('opening a sidecar', files.open(source.sidecarPath, 'read'));
+    try {
+      for (const { start, end } of rows) {
+        for await (const item of scanSidecar(sidecar, keys, source.number, { from: start, to: end })) {
           if (item.kind === 'damage') continue;
           const entry = this.#liveAt(source, item.offset, item.row);
-          if (entry === undefined) continue;
-          step.push({ entry, row: item.row });
-          const { lengthBytes } = entry.extent;
-          stepBytes += lengthBytes <= INLINE_BYTES_MAX ? lengthBytes * INLINE_WEIGHT : lengthBytes;
-          if (stepBytes >= STEP_BYTES || step.length >= STEP_SHARDS) await take();
+          if (entry !== undefined) yield { entry, row: item.row };
         }
-        if (step.length > 0) await take();
-      } finally {
-        await sidecar.close();
       }
     } finally {
-      segments.releaseReader(source);
+      await sidecar.close();
     }
-    return total;
   }
 
   /** The index entry that refers to this sidecar row; `undefined` if there is none or it is corrupt. */
@@ -124,11 +130,11 @@ export class ShardMover {
     return isHere ? entry : undefined;
   }
 
-  async #step(source: Segment, live: readonly Live[]): Promise<MoveCount> {
+  async #step(source: Segment, live: readonly Live[], use: SpaceUse): Promise<MoveCount> {
     const copies: Copy[] = [];
     let stuck = 0;
     const wantedBytes = sumOf(live, ({ entry }) => claimBytesOf(entry.extent.lengthBytes));
-    const claim = await this.#parts.space.reserve(wantedBytes, 'compaction');
+    const claim = await this.#parts.space.reserve(wantedBytes, use);
     if (claim === undefined) throw diskFull();
     try {
       for (const one of live) {

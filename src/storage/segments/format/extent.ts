@@ -83,3 +83,9 @@ export function storedBytes(extent: Extent, rowBytes: number): number {
   if (extent.format === 1) return extentBytes(extent);
   return extent.isInline ? rowBytes : rowBytes + extentBytes(extent);
 }
+
+/** Which of two extents with the same shard key a rebuild of the index keeps. */
+export function outranks(one: Extent, other: Extent): boolean {
+  if (one.shardNumber !== other.shardNumber) return one.shardNumber > other.shardNumber;
+  return one.segment === other.segment ? one.offset > other.offset : one.segment > other.segment;
+}

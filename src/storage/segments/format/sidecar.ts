@@ -33,6 +33,8 @@ export type SidecarItem =
 export interface ScanOptions {
   /** A multiple of ENTRY_STEP_BYTES. Default: the first entry. */
   readonly from?: number;
+  /** The end of an entry. Default: the end of the file. */
+  readonly to?: number;
   /**
    * Reports an entry whose inline fragments fail authentication as damage. Required when entries are added to
    * the index: a row and its inline fragments share one sync, so a crash can leave the row without them.
@@ -42,13 +44,13 @@ export interface ScanOptions {
 
 /** Every entry of a sidecar in order, with what could not be read in between reported as damage. */
 export async function* scanSidecar(
-  file: OpenFile,
+  file: Pick<OpenFile, 'pread' | 'sizeBytes'>,
   keys: KeyRing,
   segment: number,
   options: ScanOptions = {},
 ): AsyncGenerator<SidecarItem> {
   const decode = options.verifiesInline === true ? decodeVerified : decodeRow;
-  const sizeBytes = await file.sizeBytes();
+  const sizeBytes = Math.min(await file.sizeBytes(), options.to ?? Infinity);
   let offset = options.from ?? FILE_HEADER_BYTES;
   const window = Buffer.allocUnsafe(Math.max(0, Math.min(SCAN_BYTES, sizeBytes - offset)));
   /** The end of the last entry that could be read. */

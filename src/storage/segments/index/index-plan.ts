@@ -15,6 +15,8 @@ export interface IndexPlanParts {
   /** A row of the index; throws `shard-corrupt` when it is damaged. */
   readonly find: (key: ShardKey) => IndexEntry | undefined;
   readonly totalsOf: (segment: number) => SegmentTotals | undefined;
+  /** Called for each row that the plan removes or replaces. */
+  readonly onRemoval?: (entry: IndexEntry) => void;
 }
 
 /** The planned state of a key: a row, no row, or a corrupt row. */
@@ -86,8 +88,10 @@ export class IndexPlan {
     else if (before !== undefined) this.#count(before, -1);
   }
 
-  #count({ extent, rowBytes }: IndexEntry, sign: 1 | -1): void {
+  #count(entry: IndexEntry, sign: 1 | -1): void {
+    const { extent, rowBytes } = entry;
     const { segment } = extent;
+    if (sign === -1) this.#parts.onRemoval?.(entry);
     const { liveShards, liveBytes } =
       this.#totals.get(segment) ?? this.#parts.totalsOf(segment) ?? EMPTY_SEGMENT_TOTALS;
     this.#totals.set(segment, {

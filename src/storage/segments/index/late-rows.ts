@@ -4,7 +4,7 @@
 
 import { join } from 'node:path';
 import { MIB } from '../../../base/core/limits.ts';
-import type { Files } from '../../../base/platform/files.ts';
+import type { Files, OpenFile } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { diskError } from '../disk-errors.ts';
 import { IndexPlan } from './index-plan.ts';
@@ -13,6 +13,7 @@ import type { KeyRing } from '../format/data-key.ts';
 import { FILE_HEADER_BYTES } from '../format/extent.ts';
 import { scanSidecar } from '../format/sidecar.ts';
 import { segmentFileName } from '../write/segment.ts';
+import { freedExtentsOf } from './freed-extents.ts';
 
 export interface LateRowsParts extends SidecarSource {
   readonly index: ShardIndex;
@@ -85,31 +86,32 @@ type CommittedItem =
  * Lists the complete shards in a sidecar, acknowledged or not. Recovery may add these to the index.
  *
  * The row of a shard in the `.seg` file is written after its fragments are durable, so an intact row proves
- * that the shard is complete. An inline shard shares one sync with its row, so its fragments are
- * authenticated here.
+ * that the shard is complete, unless compaction has freed it. An inline shard shares one sync with its row,
+ * so its fragments are authenticated here.
  */
 export async function* committedEntries(
   { files, directory, keys, syncs }: SidecarSource,
   segment: number,
   from = FILE_HEADER_BYTES,
 ): AsyncGenerator<CommittedItem> {
-  // A crash while a dead segment is removed can leave either file alone.
-  const data = await ifExists(files.open(join(directory, segmentFileName(segment, 'seg')), 'read'));
-  await data?.close();
   const sidecar = await ifExists(files.open(join(directory, segmentFileName(segment, 'idx')), 'read'));
   if (sidecar === undefined) {
     yield { kind: 'no sidecar' };
     return;
   }
+  let data: OpenFile | undefined;
   try {
+    // A crash while a dead segment is removed can leave either file alone.
+    data = await ifExists(files.open(join(directory, segmentFileName(segment, 'seg')), 'read'));
+    const isFreed = data && (await freedExtentsOf(data));
     if (syncs) await sidecar.datasync();
     for await (const item of scanSidecar(sidecar, keys, segment, { from, verifiesInline: true })) {
       if (item.kind === 'damage') yield item;
-      else if (item.row.extent.isInline || data !== undefined) {
+      else if (item.row.extent.isInline || (await isFreed?.(item.row.extent)) === false) {
         yield { kind: 'entry', entry: entryOf(item.row, item.offset, item.bytes) };
       }
     }
   } finally {
-    await sidecar.close();
+    await Promise.all([sidecar.close(), data?.close()]);
   }
 }

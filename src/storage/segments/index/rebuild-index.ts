@@ -1,8 +1,8 @@
 // Rebuilds the index of a data directory from its sidecars. The caller must make sure that no process uses
-// the directory. The rebuild does not read the `.seg` files; scrubbing detects corruption in them.
+// the directory. The rebuild does not verify the `.seg` files; scrubbing detects corruption in them.
 //
-// The old index is renamed, never removed. A delete changes only the index, so deleted shards reappear if
-// their segment still exists. No metadata record refers to them, and they are collected as orphans.
+// The old index is renamed, never removed. A delete changes only the index, so deleted shards reappear unless
+// their space has been freed. No metadata record refers to them, and they are collected as orphans.
 //
 // Invariants:
 //   B1. Among the rows of one key, the highest shard number wins, because it is the latest write. Rows with
@@ -25,6 +25,7 @@ import { segmentNumbersIn } from '../write/segment.ts';
 import { NO_CHANGE, ShardIndex, type IndexEntry } from './shard-index.ts';
 import type { StateFile } from '../format/state-file.ts';
 import { loadStateAndKeys, type InspectionOptions } from '../store-inspection.ts';
+import { outranks } from '../format/extent.ts';
 
 export interface RebuildOptions extends InspectionOptions {
   readonly logger: Logger;
@@ -149,7 +150,7 @@ class IndexBuilder {
       const known = put.get(name) ?? this.#index.get(key);
       if (known !== undefined) {
         this.report.supersededRows += 1;
-        if (extent.shardNumber < known.extent.shardNumber) continue;
+        if (!outranks(extent, known.extent)) continue;
       }
       put.set(name, entry);
     }

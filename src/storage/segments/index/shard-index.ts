@@ -225,6 +225,11 @@ export class ShardIndex {
     return this.#late.size;
   }
 
+  /** The totals of a segment that has late rows, including those. */
+  lateTotalsOf(segment: number): SegmentTotals | undefined {
+    return this.#lateTotals.get(segment);
+  }
+
   /** A change that only puts rows of new keys. */
   applyLate({ put, remove, totals }: IndexChange): void {
     assert(remove.length === 0, 'no row is removed late');
@@ -322,6 +327,10 @@ export class ShardIndex {
       }),
     );
     return claimed;
+  }
+
+  get owner(): Buffer | undefined {
+    return this.#tables.about.get(OWNER_KEY);
   }
 
   async disown(): Promise<void> {

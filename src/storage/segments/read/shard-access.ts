@@ -1,9 +1,9 @@
 // The read path of the store: looks up committed shards, and reads or verifies their data and object records.
-// The segment of a shard is pinned while it is read.
+// A shard is pinned while it is read.
 //
 // Invariant:
-//   A1. The lookup and the pin are one synchronous step. Otherwise a delete or a compaction could remove the
-//       segment between them.
+//   A1. The lookup and the pin are one synchronous step. Otherwise a delete or a compaction could free the
+//       shard between them.
 
 import type { ByteRange } from '../../../base/core/body.ts';
 import { PredastoreError, isPredastoreError, messageOf, systemCodeOf } from '../../../base/core/errors.ts';
@@ -112,7 +112,7 @@ export class ShardAccess {
     const { extent } = entry;
     const segment = segments.get(extent.segment);
     const runs = new FragmentRuns(keys.keyOf(extent), entry, extent);
-    segment.readers += 1;
+    segments.pin(segment, entry);
     const { lengthBytes } = extent;
     const start = Math.min(Math.max(0, range?.start ?? 0), lengthBytes);
     const end = Math.min(Math.max(start, range?.end ?? lengthBytes), lengthBytes);
@@ -126,7 +126,7 @@ export class ShardAccess {
       pace,
       streaming: this.#streaming,
       onCorrupt: (error) => this.#reportCorruption(error, segment),
-      release: () => segments.releaseReader(segment),
+      release: () => segments.unpin(segment, entry),
     });
   }
 
@@ -150,11 +150,11 @@ export class ShardAccess {
   async #held<T>(entry: IndexEntry, work: (segment: Segment) => Promise<T>): Promise<T> {
     const { segments } = this.#parts;
     const segment = segments.get(entry.extent.segment);
-    segment.readers += 1;
+    segments.pin(segment, entry);
     try {
       return await work(segment);
     } finally {
-      segments.releaseReader(segment);
+      segments.unpin(segment, entry);
     }
   }
 

@@ -71,7 +71,7 @@ interface Persisted extends DurableShard {
 
 export class Committer {
   readonly #parts: CommitterParts;
-  readonly #publisher: Publisher;
+  readonly publisher: Publisher;
   #commits: CommitTask[] = [];
   #deletes: DeleteTask[] = [];
   #busy = false;
@@ -82,7 +82,7 @@ export class Committer {
 
   constructor(parts: CommitterParts) {
     this.#parts = parts;
-    this.#publisher = new Publisher(parts);
+    this.publisher = new Publisher(parts);
   }
 
   /** Resolves when the shard is durable and visible, or refused. */
@@ -114,7 +114,7 @@ export class Committer {
     while (this.#busy) await this.#running;
     await this.#rowsFree;
     await this.#indexFree;
-    await this.#publisher.close();
+    await this.publisher.close();
   }
 
   #startIfIdle(): void {
@@ -245,7 +245,7 @@ export class Committer {
   async #publish(persisted: readonly Persisted[], deletes: readonly DeleteTask[]): Promise<void> {
     const keys = deletes.map(({ request }) => request);
     try {
-      const { outcomes, removed } = await this.#publisher.publish(persisted, keys);
+      const { outcomes, removed } = await this.publisher.publish(persisted, keys);
       for (const [at, { task }] of persisted.entries()) task.resolve(present(outcomes[at], 'an outcome'));
       for (const [at, task] of deletes.entries()) task.resolve(present(removed[at], 'a count'));
     } catch (error) {

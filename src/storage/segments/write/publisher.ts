@@ -15,7 +15,7 @@
 //   U4. A move replaces only the row that it was read from. It has no effect on a shard that was deleted,
 //       replaced or moved meanwhile.
 
-import { messageOf } from '../../../base/core/errors.ts';
+import { PredastoreError, messageOf } from '../../../base/core/errors.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
 import type { Timer } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
@@ -31,6 +31,8 @@ import {
   type ShardIndex,
 } from '../index/shard-index.ts';
 import type { SegmentSet } from './segment-set.ts';
+import type { Segment } from './segment.ts';
+import { assert } from '../../../base/core/assert.ts';
 
 /**
  * Late rows are written to the index at this age or count. This bounds how much of the sidecars recovery must
@@ -71,6 +73,16 @@ export interface PublisherParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly lateness: IndexFlushLimits;
 }
 
+/** Follows the shards that leave one retired segment, by the offsets of their sidecar rows. */
+export interface RemovalWatch {
+  /** At the beginning of the watch. Every other shard of the segment was durably dead then. */
+  readonly liveShards: number;
+  /** A row is added before a lookup in the index can miss it. */
+  readonly removedRows: ReadonlySet<number>;
+  /** Waits until those removals are durable, and takes them. Rejects if one has an unknown outcome. */
+  takeDurable(): Promise<readonly number[]>;
+}
+
 export class Publisher {
   readonly #parts: PublisherParts;
   /** For each segment that takes new shards, the end offset of its published rows. */
@@ -80,6 +92,11 @@ export class Publisher {
   /** The queue stays short, because the committer submits one batch at a time. */
   readonly #turns = new Limiter(1, Infinity);
   #timer: Timer | undefined;
+  #watch: { readonly segment: number; readonly removedRows: Set<number> } | undefined;
+  /**
+   * A publication has failed since the last watch began, so the index on disk may differ from its lookups.
+   */
+  #isInDoubt = false;
 
   constructor(parts: PublisherParts) {
     this.#parts = parts;
@@ -87,11 +104,40 @@ export class Publisher {
 
   /** Applies the shards and then the deletes. If it rejects, their outcome is unknown. */
   publish(shards: readonly DurableShard[], deletes: readonly (readonly ShardKey[])[]): Promise<Publication> {
-    if (!this.#turns.hasRoom) return this.#turns.run(() => this.#publish(shards, deletes));
+    const run = (): Promise<Publication> => this.#publish(shards, deletes).catch(this.#doubt);
+    if (!this.#turns.hasRoom) return this.#turns.run(run);
     const release = this.#turns.take();
-    const publishing = this.#publish(shards, deletes);
+    const publishing = run();
     publishing.then(release, release);
     return publishing;
+  }
+
+  /** Runs `work` with a watch on a retired segment that has no writer. Calls must not overlap. */
+  async watching<T>(segment: Segment, work: (watch: RemovalWatch) => Promise<T>): Promise<T> {
+    const { index } = this.#parts;
+    const removedRows = new Set<number>();
+    const liveShards = await this.#turns.run(async () => {
+      assert(segment.retired && segment.writers === 0, 'a watched segment gets no new shards');
+      // Without its mark, no start adds a row of this segment to the index.
+      if (this.#isInDoubt || this.#marks.has(segment.number)) await this.#catchUp();
+      // An empty transaction would not be synced.
+      if (this.#isInDoubt) await index.setStateSequence(index.stateSequence);
+      this.#isInDoubt = false;
+      this.#watch = { segment: segment.number, removedRows };
+      return segment.totals.liveShards;
+    });
+    const take = (): Promise<readonly number[]> => {
+      if (this.#isInDoubt)
+        return Promise.reject(new PredastoreError('store-failed', 'a commit of the index has failed'));
+      const rows = [...removedRows];
+      removedRows.clear();
+      return Promise.resolve(rows);
+    };
+    try {
+      return await work({ liveShards, removedRows, takeDurable: () => this.#turns.run(take) });
+    } finally {
+      this.#watch = undefined;
+    }
   }
 
   /**
@@ -106,6 +152,11 @@ export class Publisher {
     });
   }
 
+  readonly #doubt = (error: unknown): never => {
+    this.#isInDoubt = true;
+    throw error;
+  };
+
   async #publish(
     shards: readonly DurableShard[],
     deletes: readonly (readonly ShardKey[])[],
@@ -116,6 +167,9 @@ export class Publisher {
     const plan = new IndexPlan({
       find: (key) => index.get(key),
       totalsOf: (number) => segments.find(number)?.totals,
+      onRemoval: ({ extent, rowOffset }) => {
+        if (extent.segment === this.#watch?.segment) this.#watch.removedRows.add(rowOffset);
+      },
     });
     const outcomes = shards.map((shard) => planPut(plan, shard));
     const removed = deletes.map((keys) => keys.filter((key) => plan.remove(key)).length);
@@ -164,7 +218,7 @@ export class Publisher {
   async #catchUp(): Promise<void> {
     this.#timer?.cancel();
     this.#timer = undefined;
-    await this.#write(NO_CHANGE);
+    await this.#write(NO_CHANGE).catch(this.#doubt);
   }
 
   async #catchUpOrLog(): Promise<void> {

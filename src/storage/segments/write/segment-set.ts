@@ -15,7 +15,7 @@
 //       shard.
 
 import { join } from 'node:path';
-import { present } from '../../../base/core/assert.ts';
+import { assert, present } from '../../../base/core/assert.ts';
 import { PredastoreError, messageOf } from '../../../base/core/errors.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { Files, OpenFile } from '../../../base/platform/files.ts';
@@ -26,7 +26,7 @@ import { FILE_HEADER_BYTES, extentBytes } from '../format/extent.ts';
 import type { FileCache } from '../read/file-cache.ts';
 import { decodeFileHeader, encodeFileHeader, type FileHeader, type FileKind } from '../format/file-header.ts';
 import { Segment, parseSegmentFileName, segmentFileName, segmentNumbersIn } from './segment.ts';
-import { totalsIn, type LiveCount, type ShardIndex } from '../index/shard-index.ts';
+import { totalsIn, type IndexEntry, type LiveCount, type ShardIndex } from '../index/shard-index.ts';
 import { storeRewound, type StateFile } from '../format/state-file.ts';
 import { ENTRY_STEP_BYTES } from '../format/sidecar-row.ts';
 import { wholePages } from './window-sink.ts';
@@ -69,6 +69,7 @@ export interface Reservation {
 /** The state of one segment file at startup. */
 interface FoundFile {
   readonly end: number;
+  readonly allocatedBytes: number;
   /** `undefined` when it is damaged. */
   readonly header: FileHeader | undefined;
 }
@@ -171,6 +172,25 @@ export class SegmentSet {
     if (isInline) segment.pendingInlineBytes -= bytes;
     else segment.pendingBytes -= bytes;
     this.settle(segment);
+  }
+
+  /** Keeps the bytes of a shard until `unpin`, even if it is deleted or moved. */
+  pin(segment: Segment, entry: IndexEntry): void {
+    segment.readers += 1;
+    segment.pinned.push(entry);
+  }
+
+  unpin(segment: Segment, entry: IndexEntry): void {
+    const at = segment.pinned.lastIndexOf(entry);
+    assert(at >= 0, 'a shard is unpinned once');
+    segment.pinned.splice(at, 1);
+    this.releaseReader(segment);
+  }
+
+  /** Makes the copies of shards from `source` outrank their originals, which may then be freed one by one. */
+  moveOnlyBeyond(source: Segment): void {
+    const target = this.#active.get('moved');
+    if (target !== undefined && target.number < source.number) this.retire(target);
   }
 
   releaseReader(segment: Segment): void {
@@ -323,6 +343,7 @@ export class SegmentSet {
     const data = await this.#inspectFile(number, 'seg');
     const sidecar = await this.#inspectFile(number, 'idx');
     const segment = new Segment(this.#parts.directory, number, data.end);
+    segment.noteAllocated(data.allocatedBytes);
     const header = data.header ?? sidecar.header;
     const isFormat1 = header !== undefined && header.salt === undefined;
     // A crash can cut off only the padding of the last entry, which is then still whole and counts with its
@@ -337,7 +358,7 @@ export class SegmentSet {
     const file = await ifExists(files.open(join(directory, name), 'read'));
     if (file === undefined) {
       logger.warn('a file of a segment is missing', { segment, name });
-      return { end: FILE_HEADER_BYTES, header: undefined };
+      return { end: FILE_HEADER_BYTES, allocatedBytes: 0, header: undefined };
     }
     try {
       const end = Math.max(FILE_HEADER_BYTES, await file.sizeBytes());
@@ -348,7 +369,7 @@ export class SegmentSet {
       ) {
         logger.warn('a segment file header names another segment or store', { segment });
       }
-      return { end, header };
+      return { end, allocatedBytes: await file.allocatedBytes(), header };
     } finally {
       await file.close();
     }

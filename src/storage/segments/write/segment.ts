@@ -56,6 +56,12 @@ export class Segment {
   handles: SegmentHandles | undefined;
   /** The number of open readers. */
   readers = 0;
+  /** The shards that they read. A shard appears once for each reader. */
+  readonly pinned: IndexEntry[] = [];
+  /** The part of the `.seg` file that takes no disk space. */
+  holeBytes = 0;
+  /** The dead bytes that the last trimming could not free. */
+  untrimmableBytes = 0;
   /** Writers that hold an extent and are neither committed nor aborted, and how much they hold. */
   writers = 0;
   pendingBytes = 0;
@@ -87,22 +93,34 @@ export class Segment {
     return extent.lengthBytes === 0 || extent.offset + extentBytes(extent) <= fileEnd;
   }
 
-  /** All extents and sidecar entries: committed, being written, dead. */
+  /** All extents and sidecar entries: committed, being written, dead or freed by a hole. */
   get extentBytes(): number {
     return this.end + this.sidecarEnd - 2 * FILE_HEADER_BYTES;
   }
 
   /**
-   * Bytes that no committed shard uses and no writer holds: deleted, aborted, or never finished by a process
-   * that is gone.
+   * Disk space that no committed shard uses and no writer holds: deleted, aborted, or never finished by a
+   * process that is gone.
    */
   get deadBytes(): number {
-    return Math.max(0, this.extentBytes - this.totals.liveBytes - this.pendingBytes);
+    return Math.max(0, this.extentBytes - this.holeBytes - this.totals.liveBytes - this.pendingBytes);
   }
 
-  /** The part of its extents that is not dead; 1 for an empty segment. */
+  /** The bytes that have died since the last trimming. */
+  get untrimmedBytes(): number {
+    return this.deadBytes - this.untrimmableBytes;
+  }
+
+  /** The part of its disk space that is not dead; 1 for an empty segment. */
   get liveFraction(): number {
-    return this.extentBytes === 0 ? 1 : 1 - this.deadBytes / this.extentBytes;
+    return this.deadBytes === 0 ? 1 : 1 - this.deadBytes / (this.extentBytes - this.holeBytes);
+  }
+
+  /**
+   * Derives the holes from the disk space of the `.seg` file, unless the file system reports no real figure.
+   */
+  noteAllocated(bytes: number): void {
+    this.holeBytes = bytes <= FILE_HEADER_BYTES ? 0 : Math.max(0, this.end - bytes);
   }
 
   get isDead(): boolean {

@@ -1,0 +1,105 @@
+// Frees the dead space of one retired segment with the room that its disk has. compactor.ts chooses the
+// segment and throttles the work.
+//
+// Invariants:
+//   W1. A segment is copied from its beginning only with room above the watermark, because nothing is freed
+//       until its last shard has moved.
+//   W2. Otherwise it is copied from its end in batches, and truncated after each. No further batch begins
+//       until that has returned the borrowed room. A segment of any size thus needs room for one shard.
+
+import { sumOf } from '../../../base/core/amounts.ts';
+import { errorCodeOf } from '../../../base/core/errors.ts';
+import { MIB } from '../../../base/core/limits.ts';
+import { onDisk } from '../disk-errors.ts';
+import type { Segment } from '../write/segment.ts';
+import { SegmentLayout, type Piece } from './segment-layout.ts';
+import { SegmentTrimmer } from './segment-trimmer.ts';
+import { ShardMover, type MoveStepCallback, type ShardMoverParts } from './shard-mover.ts';
+
+export type ReclaimOutcome =
+  /** `pinned`: a reader still needs a dead shard. `damaged`: a live shard cannot be found or read. */
+  | { readonly kind: 'done' | 'pinned' | 'damaged' }
+  | { readonly kind: 'no-room'; readonly neededBytes: number };
+
+export interface CopyPlan {
+  readonly afterStep: MoveStepCallback;
+  /** Whether the rest of the segment is still worth copying. */
+  readonly isWanted: () => boolean;
+}
+
+const BATCH_BYTES_MAX = 32 * MIB;
+/** A batch takes at most this part of the disk, so that uploads hardly miss the room. */
+const BATCH_FRACTION_MAX = 1 / 256;
+
+export class SegmentReclaimer {
+  readonly #parts: ShardMoverParts;
+  readonly #mover: ShardMover;
+  readonly #trimmer: SegmentTrimmer;
+
+  constructor(parts: ShardMoverParts) {
+    this.#parts = parts;
+    this.#mover = new ShardMover(parts);
+    this.#trimmer = new SegmentTrimmer(parts.files);
+  }
+
+  get hasHoles(): boolean {
+    return this.#trimmer.hasHoles;
+  }
+
+  /** Frees what needs no copying. */
+  trim(segment: Segment): Promise<ReclaimOutcome> {
+    return this.#withLayout(segment, async (layout) => {
+      const outcome = await this.#trimmer.trim(layout, 'everything');
+      return { kind: outcome === 'pinned' ? 'pinned' : 'done' };
+    });
+  }
+
+  /** Moves live shards to another segment. An empty segment is removed after its last reader. */
+  async copy(segment: Segment, plan: CopyPlan): Promise<ReclaimOutcome> {
+    if (2 * segment.totals.liveBytes <= this.#parts.space.roomFor('shards')) {
+      try {
+        await this.#mover.move(segment, { use: 'shards', afterStep: plan.afterStep });
+        return { kind: segment.totals.liveShards === 0 ? 'done' : 'damaged' };
+      } catch (error) {
+        // Other writers have taken the room meanwhile.
+        if (errorCodeOf(error) !== 'store-full') throw error;
+      }
+    }
+    if (segment.totals.liveShards === 0) return { kind: 'done' };
+    return this.#withLayout(segment, (layout) => this.#copyFromEnd(layout, plan));
+  }
+
+  async #copyFromEnd(layout: SegmentLayout, { afterStep, isWanted }: CopyPlan): Promise<ReclaimOutcome> {
+    const { space, segments } = this.#parts;
+    const { segment } = layout;
+    segments.moveOnlyBeyond(segment);
+    for (let batch: readonly Piece[] = []; ;) {
+      if ((await this.#trimmer.trim(layout, 'ends')) === 'pinned') return { kind: 'pinned' };
+      if (batch.some(({ shards }) => shards > 0)) return { kind: 'damaged' };
+      await space.refresh();
+      if (layout.pieces.length === 0 || !isWanted()) return { kind: 'done' };
+      const room = space.roomFor('compaction');
+      batch = layout.lastPieces(Math.min(BATCH_BYTES_MAX, space.totalBytes * BATCH_FRACTION_MAX, room / 2));
+      const neededBytes = sumOf(batch, ({ bytes }) => bytes);
+      if (neededBytes > room) return { kind: 'no-room', neededBytes };
+      await this.#mover.move(segment, { use: 'compaction', afterStep, rows: batch.map(({ rows }) => rows) });
+    }
+  }
+
+  async #withLayout(
+    segment: Segment,
+    work: (layout: SegmentLayout) => Promise<ReclaimOutcome>,
+  ): Promise<ReclaimOutcome> {
+    const { segments, committer } = this.#parts;
+    segment.readers += 1;
+    try {
+      const working = committer.publisher.watching(segment, async (watch) => {
+        const layout = await SegmentLayout.read(this.#parts, segment, watch);
+        return layout === undefined ? ({ kind: 'damaged' } as const) : work(layout);
+      });
+      return await onDisk('freeing dead space', working);
+    } finally {
+      segments.releaseReader(segment);
+    }
+  }
+}
