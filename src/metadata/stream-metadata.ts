@@ -413,6 +413,16 @@ export class StreamMetadata {
       .filter((entry) => releasedAt(entry) <= upTo);
   }
 
+  /** A page of the reclaim queue, for reports. Only `reclaimable` says what may be deleted. */
+  queuedForReclaim(afterId: string | undefined, limit: number): readonly ReclaimEntry[] {
+    const { view, clock } = this.#parts;
+    return view.read(() => view.reclaim.entriesAfter(afterId, clock.nowMs(), limit));
+  }
+
+  graceLeftMs(queuedMs: number, graceMs: number): number {
+    return this.#reclaimClock.graceLeftMs(queuedMs, graceMs);
+  }
+
   async reclaimed(ids: readonly string[]): Promise<void> {
     const { view, feed } = this.#parts;
     await view.reclaim.remove(ids);

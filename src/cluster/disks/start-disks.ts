@@ -12,6 +12,7 @@ import { invalidConfig, messageOf, wrapError } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
+import { WaitingBytes } from './waiting-bytes.ts';
 import { clusterLink, type ClusterLinkParts } from './cluster-link.ts';
 import { configuredDiskPath, configuredPathOf } from '../../storage/disks/configured-disk.ts';
 import { DiskAdmin } from '../../storage/disks/disk-admin.ts';
@@ -126,7 +127,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     throw error;
   });
   const { histories, mirrors } = carried;
-  const [storeGauges, diskGauges] = [startStoreGauges(disks.store, runtime), startDiskGauges(disks, runtime)];
+  const measurements = startMeasurements(plan, disks, mirrors, runtime);
   const unwatch = members.onChange(() => void disks.storeDetectedKinds());
   return {
     store: disks.store,
@@ -151,11 +152,22 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     },
     stop: async () => {
       unwatch();
-      await Promise.all([diskGauges.stop(), storeGauges.stop()]);
+      await Promise.all(measurements.map((task) => task.stop()));
       await carried.stop();
       await disks.store.close();
     },
   };
+}
+
+function startMeasurements(
+  { node, metadata, config }: DisksPlan,
+  disks: NodeDisks,
+  mirrors: DiskMetadata['mirrors'],
+  runtime: Runtime,
+): readonly { stop(): Promise<void> }[] {
+  const timing = { graceMs: () => config.reclaim.graceMs, isPaused: () => mirrors.pausesReclaim };
+  const waiting = new WaitingBytes({ ...runtime, ...timing, self: node.id, metadata, disks });
+  return [startStoreGauges(disks.store, runtime), startDiskGauges(disks, runtime), waiting.start()];
 }
 
 /** A listed disk that has failed stays failed: an empty directory in its place may be a missing mount. */

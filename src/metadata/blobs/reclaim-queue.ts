@@ -63,9 +63,27 @@ export class ReclaimQueue {
 
   /** The oldest entries that are dated at or before `beforeMs`, or from `futureMs` on. */
   dueEntries(beforeMs: number, limit: number, futureMs?: number): readonly ReclaimEntry[] {
+    const entries = this.#entriesOf(this.#rows(beforeMs, futureMs), limit);
+    if (entries.length === 0 || !hasUnreadable(this.#view.tables.references)) return entries;
+    this.#logger.error('nothing is reclaimed while an object record cannot be read', {
+      ripe: entries.length,
+    });
+    return [];
+  }
+
+  /** The entries that follow the one with this id and are dated up to `nowMs`, whether due or not. */
+  entriesAfter(id: string | undefined, nowMs: number, limit: number): readonly ReclaimEntry[] {
+    const start = id === undefined ? queueKey(0, 0, 0) : Buffer.from(`${id}00`, 'hex');
+    return this.#entriesOf(
+      this.#view.tables.reclaim.getRange({ start, end: queueKey(nowMs + 1, 0, 0) }),
+      limit,
+    );
+  }
+
+  #entriesOf(rows: Iterable<{ key: Buffer; value: Buffer }>, limit: number): readonly ReclaimEntry[] {
     const { references } = this.#view.tables;
     const entries: ReclaimEntry[] = [];
-    for (const { key, value } of this.#rows(beforeMs, futureMs)) {
+    for (const { key, value } of rows) {
       if (entries.length >= limit) break;
       const blob = this.#readable(key, value);
       if (blob === undefined) continue;
@@ -73,11 +91,7 @@ export class ReclaimQueue {
       if (isNamed) this.#logger.error('a blob in use is queued for reclaim', { write: blob.write });
       else entries.push({ id: key.toString('hex'), blob, queuedMs: queuedMsOf(key) });
     }
-    if (entries.length === 0 || !hasUnreadable(references)) return entries;
-    this.#logger.error('nothing is reclaimed while an object record cannot be read', {
-      ripe: entries.length,
-    });
-    return [];
+    return entries;
   }
 
   /**
@@ -146,6 +160,12 @@ export class ReclaimClock {
     this.#logger = logger;
     this.#offsetMs = clock.nowMs() - clock.monotonicMs();
     this.#setAtMs = clock.monotonicMs();
+  }
+
+  /** How much longer an entry with this date has to wait. */
+  graceLeftMs(queuedMs: number, graceMs: number): number {
+    const waitedMs = Math.min(this.#clock.nowMs() - queuedMs, this.#clock.monotonicMs() - this.#setAtMs);
+    return Math.max(0, graceMs - waitedMs);
   }
 
   /** Entries queued at or before this wall time have passed the grace period. Zero if none has. */

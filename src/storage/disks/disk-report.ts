@@ -5,10 +5,11 @@ import { sumOf } from '../../base/core/amounts.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { diskHasRoom } from '../placement/pool-space.ts';
+import type { StoreTotals } from '../segments/shard-store.ts';
 import type { Disk } from './disk.ts';
 import { ofKind } from './disk-kinds.ts';
 import { capacityBytes, fileSystemName, freeBytes, roomBytes } from './disk-space.ts';
-import type { NodeDisks } from './node-disks.ts';
+import type { NodeDisks, WaitingShards } from './node-disks.ts';
 
 export type DiskStatus = NonNullable<ReplyOf<'AdminStatus'>['disks']>[number];
 export type DisksStatus = Pick<
@@ -74,6 +75,7 @@ function statusOf(disk: Disk, node: NodeDisks): DiskStatus {
     ...(disk.holdReason !== undefined && { held: disk.holdReason.slice(0, TEXT_LENGTH_MAX) }),
     capacity_bytes: capacityBytes([disk]),
     used_bytes: totals === undefined ? 0 : totals.liveBytes + totals.deadBytes,
+    ...(totals && usesOf(totals, node.waiting.get(disk), disk.condition === 'ok')),
     free_bytes: freeBytes([disk]),
     ...fileSystemOf(disk, node),
     shards: totals?.shards ?? 0,
@@ -98,6 +100,32 @@ function stateOf(disk: Disk, node: NodeDisks): DiskStatus['state'] {
   return disk.condition === 'read-only' ? 'read-only' : 'active';
 }
 
+/** The store counts a shard as live until the reclaimer deletes it. */
+function usesOf(
+  totals: StoreTotals,
+  waiting: WaitingShards | undefined,
+  isWritable: boolean,
+): Partial<DiskStatus> {
+  const { liveBytes, deadBytes, nextPassMs } = totals;
+  const waitingBytes = Math.min(liveBytes, waiting?.bytes ?? 0);
+  const leftMs = waitingBytes > 0 ? waiting?.leftMs : undefined;
+  const dueBytes = isWritable ? totals.dueBytes : 0;
+  return {
+    live_bytes: liveBytes - waitingBytes,
+    waiting_bytes: waitingBytes,
+    ...(leftMs !== undefined && { waiting_seconds: secondsOf(leftMs) }),
+    dead_bytes: deadBytes,
+    due_bytes: dueBytes,
+    ...(dueBytes > 0 && Number.isFinite(nextPassMs) && { due_seconds: secondsOf(nextPassMs) }),
+    stuck_bytes: isWritable ? totals.stuckBytes : deadBytes,
+    reserved_bytes: Math.ceil(totals.reservedBytes),
+  };
+}
+
+function secondsOf(timeMs: number): number {
+  return Math.max(0, Math.ceil(timeMs / MS_PER_SECOND));
+}
+
 function problemOf(disk: Disk, node: NodeDisks): string | undefined {
   const stuck = node.mover.progressOf(disk)?.stuck;
   if (stuck === undefined || stuck.count === 0 || isEmptied(disk, node)) return disk.problem;
@@ -119,7 +147,7 @@ export function movesOf(node: NodeDisks): ReplyOf<'AdminDisks'>['moves'] {
       moved_bytes: progress.bytes,
       left_bytes: complete ? 0 : bytes,
       stuck_shards: progress.stuck.count,
-      ...(!complete && remainingMs !== undefined && { eta_seconds: Math.ceil(remainingMs / MS_PER_SECOND) }),
+      ...(!complete && remainingMs !== undefined && { eta_seconds: secondsOf(remainingMs) }),
     };
   });
 }

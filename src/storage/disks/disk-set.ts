@@ -65,7 +65,7 @@ export async function whileAnyStalled(disks: readonly Disk[]): Promise<void> {
     await Promise.all(disks.map((disk) => disk.whileStalled()));
 }
 
-function allowsDeletion({ condition, isHeld }: Disk): boolean {
+export function allowsDeletion({ condition, isHeld }: Disk): boolean {
   return condition === 'ok' && !isHeld;
 }
 

@@ -35,6 +35,13 @@ export interface Capacity extends Pick<NodeRecord, 'diskKinds'> {
   readonly disks: number;
 }
 
+/** The shards of one disk that are queued for reclaim. */
+export interface WaitingShards {
+  readonly bytes: number;
+  /** Until the grace of the last one ends. Undefined while their deletion is held. */
+  readonly leftMs: number | undefined;
+}
+
 export interface NodeDisksPlan extends InitialPlan {
   readonly keys: MasterKeys;
   readonly storeOptions: DiskParts['storeOptions'] & { readonly watermarks: Watermarks };
@@ -82,6 +89,8 @@ type ListFields = Omit<DiskList, 'disks'>;
 export class NodeDisks {
   readonly store: ShardStore;
   readonly mover: DiskMover;
+  /** Only the metadata tells these shards from live ones, so cluster/disks/waiting-bytes.ts fills it in. */
+  readonly waiting = new WeakMap<Disk, WaitingShards | undefined>();
   readonly plan: Omit<NodeDisksPlan, 'keys'>;
   readonly #runtime: Runtime;
   readonly #diskParts: DiskParts;
