@@ -2,7 +2,7 @@
 // shard transport. It then starts the services (node-services.ts). This module contains only wiring.
 
 import type { Bus } from '../net/bus/connection.ts';
-import { storageNodes, type StorageNode } from '../contracts/config/config.ts';
+import { natsNodes, storageNodes, type StorageNode } from '../contracts/config/config.ts';
 import { present } from '../base/core/assert.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import { startEnrollment } from '../cluster/enrollment/server/start-enrollment.ts';
@@ -39,6 +39,10 @@ import { serveSettings } from '../cluster/settings/serve-settings.ts';
 import { keepRollbackEvidence, rollbackPlanOf } from '../cluster/disks/history/start-rollback-check.ts';
 import { startMetadata } from './start/start-metadata.ts';
 import { watchStore } from '../cluster/nats-server/store-watch.ts';
+import { systemFiles } from '../base/platform/files.ts';
+import { OWN_STREAMS } from '../cluster/nats-server/nats-permissions.ts';
+import { METADATA_STREAM } from '../metadata/subjects.ts';
+import { startStreamSizes } from '../net/bus/jetstream/stream-sizes.ts';
 import { natsServers } from '../cluster/nats-server/stream-replicas.ts';
 import { startTransport } from '../storage/start-storage.ts';
 import { createScheduler } from '../cluster/background-load.ts';
@@ -165,6 +169,19 @@ export class NodeParts {
     return { time, gate };
   }
 
+  #startStreamSizes({ bus }: Base): ReturnType<typeof startStreamSizes> {
+    const { config, node } = this.#settings;
+    const { directory } = this.#resources;
+    return startStreamSizes({
+      ...this.#runtime,
+      connection: bus.control,
+      self: node.id,
+      servers: () => natsNodes(config).map(({ id }) => id),
+      streams: OWN_STREAMS.filter((stream) => stream !== METADATA_STREAM),
+      diskBytes: async () => (await systemFiles.statfs(directory.nats)).totalBytes,
+    });
+  }
+
   async #startServing(services: NodeServices, base: Base, identities: Identities): Promise<ShardStore> {
     const { bus, metadata, keys } = base;
     await this.#parts.start(
@@ -175,6 +192,7 @@ export class NodeParts {
     await this.#parts.run('usage gauges', () =>
       startUsageGauges(metadata.usage, metadata.quotas.shared, this.#runtime),
     );
+    await this.#parts.run('stream sizes', () => this.#startStreamSizes(base));
     this.#timeFile.mayHaveContent = () => metadata.members.clusterVersion >= VERSION_5;
     services.time.isStoreEmpty = () => metadata.blobs.complete && metadata.usage.buckets().length === 0;
     // The peers are reachable by now, and nothing has been dated or deleted yet.

@@ -31,7 +31,8 @@ const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 const MAX_CONTROL_LINE_BYTES = 16 * 1024;
 /** For each connection. Logins have a lower limit, but that is checked only every few seconds. */
 const MAX_SUBSCRIPTIONS = 64 * 1024;
-export const LOG_FILE_BYTES_MAX = 32 * 1024 * 1024;
+/** All log files together take 1/64 of the smallest disk. */
+export const LOG_FILE_BYTES_MAX = 4 * 1024 * 1024;
 const LOG_FILES_MAX = 4;
 /**
  * The timeout for each of the TLS handshake and the login. NATS's default of 2 s is too short on a busy

@@ -42,6 +42,7 @@ export class DispatchSession {
   /** The last sequence of each removed webhook that still has events in the stream. */
   readonly #orphans = new Map<string, number>();
   #stream: StreamState | undefined;
+  #hasNewEvents = false;
   #lastProblem: string | undefined;
 
   constructor(parts: SessionParts) {
@@ -52,9 +53,10 @@ export class DispatchSession {
   async run(signal: AbortSignal): Promise<void> {
     const { backlog, connection, clock, random, logger, metrics } = this.#parts;
     await backlog.ensure();
+    const admin = await StreamAdmin.open(connection);
     const tail = new StreamTail({
       connection,
-      admin: await StreamAdmin.open(connection),
+      admin,
       clock,
       random,
       logger,
@@ -81,7 +83,7 @@ export class DispatchSession {
       signal: ended,
       intervalMs: UPKEEP_INTERVAL_MS,
       sharedTickMs: UPKEEP_INTERVAL_MS,
-      step: () => this.#maintain(),
+      step: () => this.#maintain(admin),
       onFailure: (reason) => this.#report(reason),
     }).run();
     await Promise.all([stopping, following]);
@@ -99,6 +101,7 @@ export class DispatchSession {
     await this.#parts.table.catchUp();
     await this.#addSenders();
     if (this.#ending.signal.aborted) return;
+    this.#hasNewEvents ||= messages.length > 0;
     for (const message of messages) {
       const { webhookId, account } = backlogAddressOf(message.subject);
       const sender = this.#senders.get(webhookId);
@@ -136,7 +139,7 @@ export class DispatchSession {
     return removed;
   }
 
-  async #maintain(): Promise<void> {
+  async #maintain(admin: StreamAdmin): Promise<void> {
     const { backlog } = this.#parts;
     await this.#addSenders();
     for (const sender of this.#dispatch()) await this.#retire(sender);
@@ -146,6 +149,11 @@ export class DispatchSession {
       await backlog.removeThrough({ webhookId }, sequence);
       if (this.#orphans.get(webhookId) === sequence) this.#orphans.delete(webhookId);
     }
+    if (!this.#hasNewEvents) return;
+    this.#hasNewEvents = false;
+    // The limit of the stream follows the disks (stream-sizes.ts).
+    const state = await admin.look(BACKLOG_STREAM);
+    if (typeof state !== 'string' && state.created === this.#stream?.created) this.#stream = state;
   }
 
   async #retire(sender: WebhookSender): Promise<void> {

@@ -20,6 +20,8 @@ import type { BusConnection } from '../../net/bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { METADATA_HISTORY, VIEW_ABSENCE_TIMEOUT_MS } from '../../base/core/limits.ts';
+import type { SpaceStat } from '../../base/platform/files.ts';
+import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { AT_ONCE, Task } from '../../base/platform/task.ts';
@@ -45,6 +47,8 @@ const COMPARISONS_MAX = 3;
 const BYTES_PER_MESSAGE = 2 * 1024;
 /** However few messages are kept, some of the largest records fit. */
 const KEPT_BYTES_MIN = 64 * 1024 * 1024;
+/** The most that the stream keeps of a small disk, also for nodes that lag. */
+const DISK_SHARE = 1 / 16;
 
 export interface TruncationOptions extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly log: Pick<MetadataLog, 'last' | 'commit'>;
@@ -60,6 +64,8 @@ export interface TruncationOptions extends Pick<Runtime, 'clock' | 'logger' | 'm
   readonly keep: number;
   /** The number of messages to keep for nodes that lag. Default: `keep`. */
   readonly keepForStragglers?: number;
+  /** The disk under this node's NATS server. It rejects with ENOENT if the node has no server. */
+  readonly serverDisk?: () => Promise<SpaceStat>;
   /** Up to where the events of commits are published. Absent if no events are published. */
   readonly publishedSequence?: () => Promise<number>;
 }
@@ -73,6 +79,7 @@ export class StreamTruncation {
   readonly #startedMs: number;
   /** The position of the view when the stream was last seen to need no truncation. */
   #shortAt: number | undefined;
+  #diskBytes = Infinity;
 
   constructor(options: TruncationOptions) {
     this.#options = options;
@@ -108,7 +115,11 @@ export class StreamTruncation {
     const applied = this.#options.applied?.();
     const state = await admin.state(METADATA_STREAM);
     if (state === undefined) return false;
-    const wanted = Math.min(withinByteLimit(state, keep), room.isLow ? state.messages / 2 : Infinity);
+    await this.#measureDisk();
+    const wanted = Math.min(
+      withinByteLimit(state, keep, this.#diskBytes),
+      room.isLow ? state.messages / 2 : Infinity,
+    );
     const isShort = state.messages <= wanted * (1 + SLACK);
     this.#shortAt = isShort ? applied : undefined;
     if (isShort) return false;
@@ -159,6 +170,11 @@ export class StreamTruncation {
     return undefined;
   }
 
+  async #measureDisk(): Promise<void> {
+    const { serverDisk } = this.#options;
+    if (serverDisk !== undefined) this.#diskBytes = (await ifExists(serverDisk()))?.totalBytes ?? Infinity;
+  }
+
   /** Precedes the first truncation (T2). */
   async #begin(): Promise<void> {
     const { admin, log, logger } = this.#options;
@@ -205,7 +221,8 @@ export class StreamTruncation {
     positions: readonly ViewPosition[],
   ): Promise<number> {
     const { nodes, room, publishedSequence, keepForStragglers } = this.#options;
-    const most = keepForStragglers === undefined ? wanted : withinByteLimit(state, keepForStragglers);
+    const most =
+      keepForStragglers === undefined ? wanted : withinByteLimit(state, keepForStragglers, this.#diskBytes);
     const upTo = Math.min(boundaryOf(state, wanted), ...positions.map(({ applied }) => applied));
     if (room.isLow) return upTo;
     const unneededTo = positions.length < nodes().length ? 0 : ((await publishedSequence?.()) ?? Infinity);
@@ -284,8 +301,8 @@ export class StreamTruncation {
  * Lowers a number of messages to keep if the stream has more bytes than that number allows. Only the average
  * size is known, and the large messages may be the oldest, so bytes never remove more than half at once.
  */
-function withinByteLimit({ messages, bytes }: StreamState, keep: number): number {
-  const bytesMax = Math.max(KEPT_BYTES_MIN, keep * BYTES_PER_MESSAGE);
+function withinByteLimit({ messages, bytes }: StreamState, keep: number, diskBytes: number): number {
+  const bytesMax = Math.max(KEPT_BYTES_MIN, Math.min(keep * BYTES_PER_MESSAGE, diskBytes * DISK_SHARE));
   return bytes > bytesMax ? Math.min(keep, messages * Math.max(0.5, bytesMax / bytes)) : keep;
 }
 

@@ -62,6 +62,8 @@ async function leftOf({
   isLow = false,
   hasQuorum = true,
   third = {},
+  bytes = 0,
+  more = {},
 }) {
   let left = 0;
   const clock = new TestClock();
@@ -71,7 +73,7 @@ async function leftOf({
       commit: async () => ({ kind: 'committed' }),
     },
     admin: {
-      state: async () => ({ created: 'ours', firstSequence: 1, lastSequence: messages, messages }),
+      state: async () => ({ created: 'ours', firstSequence: 1, lastSequence: messages, messages, bytes }),
       truncate: async (_stream, upTo) => (left = upTo),
     },
     connection: {
@@ -93,6 +95,7 @@ async function leftOf({
     publishedSequence: async () => publishedSequence,
     clock,
     logger: silentLogger,
+    ...more,
     metrics: noMetrics,
   });
   if (third.applied !== undefined) await truncation.look();
@@ -145,4 +148,13 @@ test('the servers are asked about a short stream only after it has grown, or whe
   expect(await askedInMinute()).toBe(8);
   stopping.abort();
   await running;
+});
+
+test.each([
+  [1, 36_000],
+  [20_000, 0],
+])('a stream of 100 MiB on a disk of %d GiB loses %d messages', async (gib, left) => {
+  const serverDisk = async () => ({ totalBytes: gib * 2 ** 30 });
+  const more = { keep: 200_000, keepForStragglers: 1_000_000, serverDisk };
+  expect(await leftOf({ messages: 100_000, bytes: 100 * 2 ** 20, more })).toBe(left);
 });
