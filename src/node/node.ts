@@ -3,6 +3,7 @@
 //
 // This module contains only wiring. Flags, environment variables and signals are handled in src/bin.
 
+import { join } from 'node:path';
 import { loadMasterKey } from '../base/platform/master-key.ts';
 import { systemFiles } from '../base/platform/files.ts';
 import { requireKeyOfDisks, trimStoredDisks } from '../storage/disks/stored-disks.ts';
@@ -11,6 +12,7 @@ import {
   claimDataDirectory,
   dataDirectoryOf,
   releaseDataDirectory,
+  requireUnused,
   whileClaimed,
   type DataDirectory,
 } from '../storage/data-directory/data-directory.ts';
@@ -26,7 +28,8 @@ import {
 import { nodeOf } from '../contracts/config/config.ts';
 import type { NodeSettings } from '../contracts/config/node-settings.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
-import { SpaceAccounts } from '../base/platform/space-account.ts';
+import { SpaceAccounts, WORKING_ROOM_BYTES } from '../base/platform/space-account.ts';
+import { ifExists } from '../base/platform/if-exists.ts';
 import { startServedCertificate, type ServedCertificate } from '../net/pki/served-certificate.ts';
 import { SpaceReserve } from '../storage/data-directory/space-reserve.ts';
 import { startAdmission } from '../s3/start-admission.ts';
@@ -216,6 +219,7 @@ class NodeBuilder {
     const { logger } = this.#runtime;
     await trimStoredDisks(this.#directory, directories, { masterKey, previousMasterKey, logger });
     await reserve.makeRoom();
+    await makeRoomFromView(this.#directory);
     await requireStartupSpace(systemFiles, directories);
     await this.#parts.start(
       'data directory',
@@ -235,6 +239,15 @@ class NodeBuilder {
       startServedCertificate(plan, this.#runtime),
     );
   }
+}
+
+/** For a full disk whose space reserve is gone. An ordinary start loads the code of the view later. */
+async function makeRoomFromView(directory: DataDirectory): Promise<void> {
+  const space = await ifExists(systemFiles.statfs(directory.view), ['ENOTDIR']);
+  if (space === undefined || space.availableBytes >= WORKING_ROOM_BYTES) return;
+  await requireUnused(directory);
+  const { releaseViewReserve, VIEW_FILE } = await import('../metadata/view/view-file.ts');
+  await releaseViewReserve(join(directory.view, VIEW_FILE));
 }
 
 /** An ordinary start loads the events later, while the NATS servers elect their leaders. */

@@ -35,6 +35,8 @@ export type Pressure = 'none' | 'nearfull' | 'full';
  */
 export type SpaceUse = 'shards' | 'copies' | 'compaction' | 'view' | 'reserve';
 
+/** With less free space, a start may fail and JetStream is not restarted. Any reserve frees more. */
+export const WORKING_ROOM_BYTES = 2 * MIB;
 /** A `statfs` result is valid for this long … */
 const LOOK_INTERVAL_MS = 1000;
 /** … or for this many bytes, whichever ends first. */

@@ -16,6 +16,7 @@ import { systemFiles, type Files } from '../../base/platform/files.ts';
 import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { Task } from '../../base/platform/task.ts';
+import { WORKING_ROOM_BYTES } from '../../base/platform/space-account.ts';
 import { natsUrlOf } from '../../contracts/config/config.ts';
 import { connectBus, type Bus } from '../../net/bus/connection.ts';
 import { ServerAdmin } from '../../net/bus/jetstream/server-admin.ts';
@@ -27,8 +28,6 @@ import { busOptionsOf } from './start-bus.ts';
 const LOOK_INTERVAL_MS = 5_000;
 const PAUSE_MS = { least: 10_000, max: 300_000 };
 const NOTICE_INTERVAL_MS = 60_000;
-/** The server allocates nothing in advance. This is less than any released space reserve leaves free. */
-const ROOM_BYTES = 2 * 1024 * 1024;
 /** The complaints of the server's health check that only a restart ends. */
 const STOPPED =
   /not enabled|write error|meta layer is not running|no space left|input\/output error|read-only file system/i;
@@ -138,7 +137,7 @@ export class JetStreamRecovery {
   async #obstacle(): Promise<string | undefined> {
     const { files, store } = this.#parts;
     const { availableBytes } = await files.statfs(store);
-    if (availableBytes < ROOM_BYTES) return 'the disk is full';
+    if (availableBytes < WORKING_ROOM_BYTES) return 'the disk is full';
     return (await probeWrite(files, store)) === 'read-only' ? 'the disk is read-only' : undefined;
   }
 }

@@ -9,6 +9,7 @@
 // uses native byte order, and all supported platforms are little-endian.
 
 import { truncate } from 'node:fs/promises';
+import { VIEW_RESERVE_BYTES } from '../../base/core/limits.ts';
 import { systemFiles, type OpenFile } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { VIEW_PAGE_BYTES } from '../rows/view-tables.ts';
@@ -25,6 +26,7 @@ export const VIEW_FILE = `view-${VIEW_VERSION}.lmdb`;
  * page is rare, and several have never been observed.
  */
 const UNWRITTEN_BYTES_MAX = 256 * VIEW_PAGE_BYTES;
+const KEPT_RESERVE_BYTES = 256 * VIEW_PAGE_BYTES;
 const META_PAGES = 2;
 const MAGIC = 0xbeefc0de;
 const MAGIC_AT = 24;
@@ -53,6 +55,25 @@ export async function canBeOpened(path: string): Promise<boolean> {
     if (size + UNWRITTEN_BYTES_MAX < bytes) return false;
     if (size < bytes) await truncate(path, bytes);
     return true;
+  } finally {
+    await file.close();
+  }
+}
+
+/**
+ * Gives most of the zeros at the end of a view back to the file system. Nothing may write the view meanwhile.
+ * The bytes are read first, because a damaged meta page may declare too short a length.
+ */
+export async function releaseViewReserve(path: string): Promise<void> {
+  const file = await ifExists(systemFiles.open(path, 'read'));
+  if (file === undefined) return;
+  try {
+    const keptBytes = Number(declaredFileBytes(await readMetaPages(file)) ?? Infinity) + KEPT_RESERVE_BYTES;
+    const spareBytes = (await file.sizeBytes()) - keptBytes;
+    if (spareBytes <= 0 || spareBytes > VIEW_RESERVE_BYTES) return;
+    const spare = Buffer.alloc(spareBytes);
+    await file.pread(spare, keptBytes);
+    if (spare.equals(Buffer.alloc(spareBytes))) await truncate(path, keptBytes);
   } finally {
     await file.close();
   }

@@ -8,6 +8,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { systemFiles, type Files } from '../../base/platform/files.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { Task } from '../../base/platform/task.ts';
+import { WORKING_ROOM_BYTES } from '../../base/platform/space-account.ts';
 import type { View } from './view.ts';
 
 /**
@@ -22,6 +23,8 @@ const CHECK_INTERVAL_MS = DAY_MS;
 const RECENT_MS = 10 * 60_000;
 const RESERVE_INTERVAL_MS = 5_000;
 const RESERVE_FRACTION_MAX = 0.02;
+/** The node's space reserve is released first. The view's follows if the disk is still full after that. */
+const FULL_LOOKS_MAX = 4;
 const PIECE_BYTES = 1024 * 1024;
 /** The largest share of the free memory that a preloaded view may take. */
 const SHARE_MAX = 0.75;
@@ -97,6 +100,7 @@ export class ViewMaintenance {
   async #keepReserve(signal: AbortSignal): Promise<void> {
     const { view, viewReserveBytes = 0, clock, logger } = this.#parts;
     let hasFailed = false;
+    let fullLooks = 0;
     if (viewReserveBytes <= 0) return;
     await new Task({
       name: 'reserving space for the metadata view',
@@ -105,6 +109,8 @@ export class ViewMaintenance {
       intervalMs: RESERVE_INTERVAL_MS,
       step: async () => {
         const space = await view.space();
+        fullLooks = space.freeFraction * space.totalBytes < WORKING_ROOM_BYTES ? fullLooks + 1 : 0;
+        if (fullLooks > FULL_LOOKS_MAX) await view.releaseReserve();
         const bytes = Math.min(viewReserveBytes, Math.floor(space.totalBytes * RESERVE_FRACTION_MAX));
         await view.reserve(bytes, space);
         hasFailed = false;

@@ -48,7 +48,7 @@ import {
   temporaryPath,
   type ViewDirectoryOptions,
 } from './view-directory.ts';
-import { VIEW_FILE } from './view-file.ts';
+import { releaseViewReserve, VIEW_FILE } from './view-file.ts';
 import { rebuildView } from './view-rebuild.ts';
 import { CorruptRowError, decodedRow, isViewCorruption } from '../rows/view-rows.ts';
 import { BLANK_STATE, readState, VIEW_FORMAT, type ViewState } from '../rows/view-state.ts';
@@ -321,6 +321,13 @@ export class View {
    */
   reserve(bytes: number, space: SpaceAccount): Promise<void> {
     return this.#store.reserve(this.path, bytes, space);
+  }
+
+  releaseReserve(): Promise<void> {
+    const store = this.#store;
+    return store.exclusively(async () => {
+      if (store === this.#store) await releaseViewReserve(this.path);
+    });
   }
 
   space(): Promise<SpaceAccount> {

@@ -11,7 +11,7 @@
 //   4. The reserve is optional. A failure to create or release it is logged and does not stop the node.
 
 import { randomFillSync } from 'node:crypto';
-import { stat, truncate } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../base/core/errors.ts';
 import { MIB } from '../../base/core/limits.ts';
@@ -19,7 +19,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files, SpaceStat } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
-import { metadataRoomOf, spaceAccountsOf } from '../../base/platform/space-account.ts';
+import { metadataRoomOf, spaceAccountsOf, WORKING_ROOM_BYTES } from '../../base/platform/space-account.ts';
 import { Task } from '../../base/platform/task.ts';
 
 /** Enough to rewrite a JetStream block of 8 MiB, to copy a shard of 4 MiB, and to record the deletions. */
@@ -29,8 +29,6 @@ const RESERVE_BYTES = { least: 8 * MIB, max: 256 * MIB };
 const LARGE_DISK_FRACTION = 2 ** -15;
 /** A smaller file system has no reserve. */
 const DISK_BYTES_MIN = 64 * MIB;
-/** With less free space, a start may fail and JetStream is not restarted. */
-const START_ROOM_BYTES = 2 * MIB;
 /** The free space counts as falling if it has lost this much since the last look. */
 const FALLING_BYTES = MIB / 4;
 const LOOK_INTERVAL_MS = 5_000;
@@ -116,7 +114,11 @@ export class SpaceReserve {
   async #shrink(directory: string, keptBytes: number): Promise<void> {
     const { files, logger } = this.#parts;
     const path = join(directory, RESERVE_FILE);
-    await (keptBytes === 0 ? files.unlink(path) : truncate(path, keptBytes));
+    if (keptBytes === 0) await files.unlink(path);
+    else {
+      const file = await files.open(path, 'update');
+      await file.truncate(keptBytes).finally(() => file.close());
+    }
     logger.warn('the disk is full: the space reserve was released', { directory, keptBytes });
   }
 
@@ -165,7 +167,7 @@ function reserveBytesOf(totalBytes: number): number {
 
 function isShort({ availableBytes, totalBytes }: SpaceStat): boolean {
   const bytes = Math.min(reserveBytesOf(totalBytes), metadataRoomOf(totalBytes, 0)) / 2;
-  return availableBytes < Math.max(START_ROOM_BYTES, bytes);
+  return availableBytes < Math.max(WORKING_ROOM_BYTES, bytes);
 }
 
 function wholeMib(bytes: number): number {

@@ -1,9 +1,9 @@
 // The file of a view is read piece by piece while the view goes on, and opens as it was at one moment.
 
-import { rm, writeFile } from 'node:fs/promises';
+import { appendFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
-import { canBeOpened } from '../../../src/metadata/view/view-file.ts';
+import { canBeOpened, releaseViewReserve } from '../../../src/metadata/view/view-file.ts';
 import { ViewImage } from '../../../src/metadata/view/view-image.ts';
 import { openRows } from '../../../src/metadata/rows/view-tables.ts';
 import { inTemporaryDirectory } from '../../support/segment-stores.ts';
@@ -76,3 +76,21 @@ test.each([
     await rm(path);
   });
 });
+
+test.each([
+  ['gives back its reserve', 0, true],
+  ['keeps an end that is not zeros', 1, false],
+])('an open view %s, and can still grow', (_what, filler, shrinks) =>
+  inTemporaryDirectory(async (directory) => {
+    const path = join(directory, 'view.lmdb');
+    const tables = openRows(path, ['markers']);
+    await write(tables, 1);
+    await appendFile(path, Buffer.alloc(8 << 20, filler));
+    const { size } = await stat(path);
+    await releaseViewReserve(path);
+    expect(size - (await stat(path)).size > 6 << 20).toBe(shrinks);
+    for (const generation of [2, 3, 4]) await write(tables, generation);
+    expect([...tables.markers.getRange({})].filter(({ value }) => value[0] === 4)).toHaveLength(ROWS);
+    await tables.root.close();
+  }),
+);

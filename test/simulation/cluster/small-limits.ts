@@ -44,7 +44,8 @@ export const LIMIT_EDITS: readonly SourceEdit[] = [
   // What a start writes does not shrink as much as the disk.
   change('SMALL_DISKS', 'storage/data-directory/startup-space.ts', 'STARTUP_SPACE_BYTES_MIN = ', 64 * 1024),
   scale('base/core/limits.ts', 'VIEW_RESERVE_BYTES'),
-  scale('cluster/nats-server/jetstream-recovery.ts', 'ROOM_BYTES'),
+  scale('base/platform/space-account.ts', 'WORKING_ROOM_BYTES'),
+  scale('metadata/view/view-file.ts', 'KEPT_RESERVE_BYTES'),
   [
     'src/storage/data-directory/space-reserve.ts',
     "import { MIB } from '../../base/core/limits.ts';",
