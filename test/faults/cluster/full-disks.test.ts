@@ -1,8 +1,8 @@
-// Disks that run full under nodes of a real cluster: of one node it costs the redundancy of what is written meanwhile, of two the writes;
-// reads and deletions go on, and everything recovers when there is room.
+// Another program fills the disks of a real cluster, which also hold its metadata. Writes are refused, reads
+// and deletions recover by themselves, and deleting objects or adding a disk makes room.
 
 import { randomBytes } from 'node:crypto';
-import { mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/base/core/ids.ts';
@@ -11,11 +11,11 @@ import { FaultCluster } from '../../support/faults/fault-cluster.ts';
 import type { S3Wire, WireReply } from '../../support/faults/s3-wire.ts';
 import { followRemedy } from '../../support/remedies.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
-import { untilValue } from '../../support/until.ts';
+import { until, untilValue } from '../../support/until.ts';
 
 const canMount = process.getuid?.() === 0 && process.platform === 'linux';
-const DISK_BYTES = 128 << 20;
-const OBJECT_BYTES = 300_000;
+const DISK_BYTES = 256 << 20;
+const OBJECT_BYTES = 2 << 20;
 const RECOVERY_LIMIT_MS = 60_000;
 const bodies = new Map<string, Buffer>();
 let cluster: FaultCluster | undefined;
@@ -28,6 +28,7 @@ beforeAll(async () => {
   cluster = await FaultCluster.start({
     ...shape,
     diskBytes: DISK_BYTES,
+    sharesDisk: true,
     config: '[reclaim]\ngrace_seconds = 10\n[repair]\ninterval_seconds = 60\n',
     chance: new SeededChance('full-disks'),
   });
@@ -74,41 +75,39 @@ const terminal = {
   },
 };
 
-const isDegraded = ({ status, headers }: WireReply): boolean =>
-  status === 200 && headers['x-spx-degraded-write'] !== undefined;
 const isWhole = ({ status, headers }: WireReply): boolean =>
   status === 200 && headers['x-spx-degraded-write'] === undefined;
 const isFull = ({ status }: WireReply): boolean => status === 507;
 
+const reserveOf = (node: number): string => join(cluster!.dataOf(node).path, 'space-reserve');
+
 (canMount ? test : test.skip)(
-  'one full disk degrades writes, two refuse them with 507, and all recovers when there is room',
+  'deleting objects makes room on disks that are full to the last byte, and so does another disk',
   async () => {
-    for (let n = 0; n < 10; n += 1) expect(isWhole(await put())).toBe(true);
-    await cluster!.fillDisk(2, 256 * 1024);
-    await untilPut(isDegraded);
-    for (let n = 0; n < 10; n += 1) expect(isDegraded(await put())).toBe(true);
-    await expectAll();
-
-    await cluster!.fillDisk(3, 256 * 1024);
-    const refused = await untilPut(isFull);
-    expect(refused.body.toString()).toContain('<Code>InsufficientStorage</Code>');
-    expect((await put()).status).toBe(507);
-    await untilValue(statusText, (text) => text.includes('Disks of nodes 2, 3 are full'));
-    await expectAll();
-    const [gone] = bodies.keys();
-    const removed = await wires[0]!.send({ method: 'DELETE', path: `/disks/${gone}` });
-    expect(removed.status).toBe(204);
-    bodies.delete(gone!);
-
-    // To the last byte: what a start needs comes from the space reserve.
-    await cluster!.emptyDisk(3);
-    await cluster!.fillDisk(3, 0);
+    for (let n = 0; n < 36; n += 1) expect(isWhole(await put())).toBe(true);
+    // Node 3 starts on its full disk, and has no space reserve. The others keep running.
     await cluster!.cluster.signal(nodeId(3), 'SIGKILL');
     await cluster!.untilGone(3);
+    rmSync(reserveOf(3));
+    for (const node of [3, 2, 1]) await cluster!.fillDisk(node, 0);
     await cluster!.bringUp([3]);
-    await expectAll();
+    const refused = await untilPut(isFull);
+    expect(refused.body.toString()).toContain('<Code>InsufficientStorage</Code>');
 
-    await cluster!.emptyDisk(3);
+    for (const key of [...bodies.keys()].filter((_, index) => index % 6 > 0)) {
+      const remove = () => wires[0]!.send({ method: 'DELETE', path: `/disks/${key}` });
+      await untilValue(remove, ({ status }) => status === 204);
+      bodies.delete(key);
+    }
+    await untilPut(isWhole);
+    await expectAll();
+    await until(() => cluster!.nodes.every((node) => existsSync(reserveOf(node))));
+
+    // One full disk leaves no room for the parity.
+    for (const node of cluster!.nodes) await cluster!.emptyDisk(node);
+    await cluster!.fillDisk(2, DISK_BYTES / 32);
+    await untilPut(isFull);
+    await expectAll();
     await untilValue(statusText, (text) => text.includes('Disks of node 2 are full'));
     const spareDisk = join(cluster!.cluster.directory, 'spare-disk');
     mkdirSync(spareDisk, { mode: 0o700 });

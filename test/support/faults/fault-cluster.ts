@@ -40,6 +40,8 @@ export interface FaultClusterOptions {
   readonly chance: SeededChance;
   /** Size of the disk that the shards of every node get; needs root. Absent: the disk of the machine. */
   readonly diskBytes?: number;
+  /** Whether that disk holds the whole data directory, with the view and the NATS store. Default false. */
+  readonly sharesDisk?: boolean;
   /** More tables for the configuration. */
   readonly config?: string;
   /** Default: off, because a cache would hide the loss of shards from the checks. */
@@ -119,7 +121,7 @@ export class FaultCluster {
     try {
       await links.open();
       if (options.diskBytes !== undefined)
-        for (const node of nodes) mounts.push(await mountDisk(directory, node, options.diskBytes));
+        for (const node of nodes) mounts.push(await mountDisk(directory, node, options));
       const started = new FaultCluster({ cluster, links, nodes, mounts, proxyOf });
       await started.bringUp(machines);
       return started;
@@ -323,11 +325,12 @@ export class FaultCluster {
   }
 }
 
-async function mountDisk(directory: string, node: number, bytes: number): Promise<string> {
-  const { segments } = dataDirectoryOf(directory, nodeId(node));
-  await mkdir(segments, { recursive: true, mode: 0o700 });
-  await run('mount', ['-t', 'tmpfs', '-o', `size=${bytes},mode=0700`, 'tmpfs', segments]);
-  return segments;
+async function mountDisk(directory: string, node: number, options: FaultClusterOptions): Promise<string> {
+  const { path, segments } = dataDirectoryOf(directory, nodeId(node));
+  const mount = options.sharesDisk === true ? path : segments;
+  await mkdir(mount, { recursive: true, mode: 0o700 });
+  await run('mount', ['-t', 'tmpfs', '-o', `size=${options.diskBytes},mode=0700`, 'tmpfs', mount]);
+  return mount;
 }
 
 async function endAll(cluster: NodeProcesses, links: Links, mounts: readonly string[]): Promise<void> {
