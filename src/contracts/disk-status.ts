@@ -46,6 +46,9 @@ export const diskStatus = object({
   room_bytes: bytes(
     'Bytes of further shards that its file system takes, once the dead bytes are freed.',
   ).optional(),
+  shortfall_bytes: bytes(
+    'Bytes that must become free before it has room again; absent unless it is active and full.',
+  ).optional(),
   shards: bytes('Shards on the disk.'),
 });
 

@@ -8,6 +8,8 @@ import type { ReplyOf } from '../../contracts/operations.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { releaseText } from '../../base/platform/version.ts';
+import { roomAdvice } from '../health/deleted-space.ts';
+import { counted } from '../health/phrases.ts';
 import { notReadyReasonOf } from '../health/shard-state.ts';
 import { checkExpiry } from './certificates.ts';
 import { failed, ok, unknown, warning, type Check } from './check.ts';
@@ -110,6 +112,7 @@ function checkStatus(status: Status, isSelfChecked: boolean, nowMs: number): rea
     expires === undefined ? [] : [checkExpiry('The served certificate', Date.parse(expires), nowMs)];
   return [
     checkReadiness(status),
+    ...checkRoom(status),
     ...(status.deletion_holds ?? []).map(holdWarning),
     ...checkConflicts(status, isSelfChecked),
     ...(coreProblem === undefined
@@ -126,6 +129,19 @@ function checkStatus(status: Status, isSelfChecked: boolean, nowMs: number): rea
         ]),
     ...served,
   ];
+}
+
+/** Repair rebuilds other missing shards without an operator. */
+function checkRoom({
+  disks = [],
+  full_disks: full = 0,
+  shards_without_room: refused = 0,
+}: Status): readonly Check[] {
+  const remedy = `${roomAdvice(disks)} For more room, add a disk.`;
+  const weakened = `The node had no room for ${counted(refused, 'shard')}, so some stored objects survive fewer failures than their code allows.`;
+  if (refused > 0)
+    return [failed('disks', weakened, `${remedy} The next repair sweep then stores the shards.`)];
+  return full > 0 ? [warning('disks', `The node has ${counted(full, 'full disk')}.`, remedy)] : [];
 }
 
 function holdWarning(hold: NonNullable<Status['deletion_holds']>[number]): Check {

@@ -9,6 +9,7 @@ import type { ReplyOf } from '../../contracts/operations.ts';
 import { roomStateOf, type DiskRoom } from '../../storage/placement/pool-space.ts';
 import { activeDisksOf, type ReportingNode } from '../../storage/placement/reported-space.ts';
 import { capacityOf, takersOf } from './capacity.ts';
+import { disksOf, roomAdvice } from './deleted-space.ts';
 import { counted } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
 
@@ -145,14 +146,14 @@ function forWrites(status: Status, shardsPerNode: number): Status {
 }
 
 /** What is wrong with a class, and the remedy. */
-export function classFaultsOf(one: ClassHealth): readonly string[] {
+export function classFaultsOf(one: ClassHealth, nodes: readonly NodeObservation[]): readonly string[] {
   const { name, underprotected_objects: weak } = one;
-  if (weak === undefined) return diskFaultsOf(one);
+  if (weak === undefined) return diskFaultsOf(one, nodes);
   const fault = `Storage class ${name} has ${counted(weak, 'object')} with less parity than its code. The nodes restore it in the background, unless moves are paused or the class lacks room or disks.`;
-  return [fault, ...diskFaultsOf(one)];
+  return [fault, ...diskFaultsOf(one, nodes)];
 }
 
-function diskFaultsOf(one: ClassHealth): readonly string[] {
+function diskFaultsOf(one: ClassHealth, nodes: readonly NodeObservation[]): readonly string[] {
   const { name, state, disk_kind: kind, data_shards: k, parity_shards: m, write_floor: floor } = one;
   const disks = kind === undefined ? 'disk' : `${kind} disk`;
   const add = `"predastore disk add PATH${kind === undefined ? '' : ` --kind ${kind}`}"`;
@@ -161,12 +162,13 @@ function diskFaultsOf(one: ClassHealth): readonly string[] {
     kind === undefined
       ? ''
       : ` A disk without a kind counts after "predastore disk set DISK --kind ${kind}".`;
-  const makeRoom = `Delete objects, or add a disk with ${add}.`;
+  const own = disksOf(nodes).filter((disk) => kind === undefined || disk.kind === kind);
+  const makeRoom = `${roomAdvice(own)} For more room, add a disk with ${add}.`;
   return {
     ok: [],
     // The verdict names the nodes.
     'nodes-down': [],
-    full: [`Storage class ${name} is full: its writes are refused, or stored with fewer shards. ${makeRoom}`],
+    full: [`Storage class ${name} is full: its writes are refused. ${makeRoom}`],
     overflowing: [
       `Storage class ${name} is full, and its new objects are stored like ${one.overflow ?? ''} until it has room. ${makeRoom}`,
     ],

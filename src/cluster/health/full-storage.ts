@@ -4,6 +4,7 @@
 import { sumOf } from '../../base/core/amounts.ts';
 import { activeDisksOf, type ReportingNode } from '../../storage/placement/reported-space.ts';
 import { stateOfDisks } from './class-health.ts';
+import { disksOf, roomAdvice } from './deleted-space.ts';
 import { nodeList } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
 
@@ -51,7 +52,7 @@ function fullDiskFaultsOf(holders: readonly ReportingNode[]): readonly string[] 
   const disks = sumOf(holders, ({ status }) => activeDisksOf(status, undefined)?.length ?? Infinity);
   if (stateOfDisks(Math.min(data + parity, disks), holders) !== 'full') return [];
   return [
-    `Disks of ${nodeList(full.map(({ id }) => id))} are full, so new objects are refused (507), or stored with fewer shards. ` +
-      `Free space, delete objects, or add a disk with "predastore disk add PATH --node ${first.id}".`,
+    `Disks of ${nodeList(full.map(({ id }) => id))} are full, so new objects are refused (507). ${roomAdvice(disksOf(holders))} ` +
+      `For more room, add a disk with "predastore disk add PATH --node ${first.id}".`,
   ];
 }

@@ -16,6 +16,7 @@ import {
   protectionFaultsOf,
   unfinishedMirrorsOf,
 } from './disk-protection.ts';
+import { recoveringDisks } from './deleted-space.ts';
 import { fullStorageFaultsOf } from './full-storage.ts';
 import { counted, MEMBERS_CHANGING, nodeList } from './phrases.ts';
 import { reachabilityOf, type Reachability } from './reachability.ts';
@@ -90,7 +91,11 @@ function withClasses(health: Health, { nodes, membership }: Observations): Healt
     ...health,
     ...(isDegraded && { state: 'degraded', summary: summaryOf('degraded', health.failures_tolerated) }),
     ...(health.capacity && { capacity: withObjectBytesOf(health.capacity, standard.capacity) }),
-    reasons: [...health.reasons, ...classes.flatMap(classFaultsOf), ...weakestClassLimits(classes)],
+    reasons: [
+      ...health.reasons,
+      ...classes.flatMap((one) => classFaultsOf(one, nodes)),
+      ...weakestClassLimits(classes),
+    ],
     storage_classes: [...classes],
   };
 }
@@ -442,8 +447,12 @@ function withUnreadableObjects(health: Health, statuses: readonly Status[]): Hea
 function crowdingFaultsOf({ id, status }: NodeObservation): readonly string[] {
   const { shards_to_spread: crowded = 0, shards_without_room: refused = 0 } = status ?? {};
   const waiting = `Node ${id} has yet to take ${counted(crowded, 'shard')} from a crowded failure domain or disk.`;
+  const outlook =
+    recoveringDisks(status?.disks ?? []).length > 0
+      ? 'and the space of deleted objects may not suffice'
+      : 'so waiting does not help';
   const full =
-    `Node ${id} could not store ${counted(refused, 'shard')} because its disk is full, so waiting does not help. ` +
+    `Node ${id} could not store ${counted(refused, 'shard')} because its disk is full, ${outlook}. ` +
     `Free space on it or add a disk with "predastore disk add PATH --node ${id}", then run "predastore tasks start repair".`;
   return [...(crowded > 0 ? [waiting] : []), ...(refused > 0 ? [full] : [])];
 }

@@ -20,7 +20,7 @@ const NODE_STATUS = fields(
   shards_to_spread shards_without_room lost_objects unavailable_objects critical_domains`,
   {
     disks: fields(`disk path state kind problem held capacity_bytes used_bytes free_bytes shards live_bytes
-  waiting_bytes waiting_seconds dead_bytes due_bytes due_seconds stuck_bytes reserved_bytes file_system
+  waiting_bytes waiting_seconds dead_bytes due_bytes due_seconds stuck_bytes reserved_bytes shortfall_bytes file_system
   room_bytes`),
     deletion_holds: fields('cause steps only_delays summary reason remedy'),
     metadata_mirrors: fields('state disks separate problem'),

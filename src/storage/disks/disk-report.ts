@@ -4,7 +4,7 @@
 import { sumOf } from '../../base/core/amounts.ts';
 import type { DiskKind } from '../../base/core/disk-kind.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { diskHasRoom } from '../placement/pool-space.ts';
+import { shortfallBytes } from '../placement/pool-space.ts';
 import type { StoreTotals } from '../segments/shard-store.ts';
 import type { Disk } from './disk.ts';
 import { ofKind } from './disk-kinds.ts';
@@ -52,7 +52,7 @@ export function kindSpace(node: NodeDisks, kind: DiskKind | undefined): KindSpac
     free_bytes: freeBytes(disks),
     room_bytes: Math.floor(roomBytes(active, full)),
     active_disks: active.length,
-    full_disks: active.filter((disk) => !diskHasRoom(statusOf(disk, node), full)).length,
+    full_disks: active.filter((disk) => shortfallOf(disk, node) > 0).length,
   };
 }
 
@@ -65,6 +65,7 @@ export function isEmptied(disk: Disk, { mover }: NodeDisks): boolean {
 function statusOf(disk: Disk, node: NodeDisks): DiskStatus {
   const { totals } = disk;
   const kind = disk.entry.kind ?? disk.detectedKind;
+  const shortfall = shortfallOf(disk, node);
   const problem = problemOf(disk, node)?.slice(0, TEXT_LENGTH_MAX);
   return {
     disk: disk.id,
@@ -74,12 +75,19 @@ function statusOf(disk: Disk, node: NodeDisks): DiskStatus {
     ...(problem !== undefined && { problem }),
     ...(disk.holdReason !== undefined && { held: disk.holdReason.slice(0, TEXT_LENGTH_MAX) }),
     capacity_bytes: capacityBytes([disk]),
-    used_bytes: totals === undefined ? 0 : totals.liveBytes + totals.deadBytes,
+    used_bytes: 0,
     ...(totals && usesOf(totals, node.waiting.get(disk), disk.condition === 'ok')),
     free_bytes: freeBytes([disk]),
     ...fileSystemOf(disk, node),
+    ...(shortfall > 0 && { shortfall_bytes: shortfall }),
     shards: totals?.shards ?? 0,
   };
+}
+
+function shortfallOf(disk: Disk, node: NodeDisks): number {
+  if (stateOf(disk, node) !== 'active') return 0;
+  const space = { free_bytes: freeBytes([disk]), capacity_bytes: capacityBytes([disk]) };
+  return shortfallBytes(space, node.plan.storeOptions.watermarks.full);
 }
 
 function fileSystemOf(
@@ -111,6 +119,7 @@ function usesOf(
   const leftMs = waitingBytes > 0 ? waiting?.leftMs : undefined;
   const dueBytes = isWritable ? totals.dueBytes : 0;
   return {
+    used_bytes: liveBytes + deadBytes,
     live_bytes: liveBytes - waitingBytes,
     waiting_bytes: waitingBytes,
     ...(leftMs !== undefined && { waiting_seconds: secondsOf(leftMs) }),

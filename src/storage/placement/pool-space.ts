@@ -47,14 +47,13 @@ function roomAbove(reserve: number, { free_bytes: free = 0, capacity_bytes: capa
   return Math.max(0, free - fullBytesOf(capacity, reserve));
 }
 
-/** Whether the disk can take further shards. */
-export function diskHasRoom(
-  { free_bytes: free, capacity_bytes: capacity }: ReportedDisk,
+/** What must become free before a disk has room, with the full watermark as `reserve`. */
+export function shortfallBytes(
+  { free_bytes: free = 0, capacity_bytes: capacity = 0 }: Space,
   reserve: number,
-): boolean {
-  return (
-    free - fullBytesOf(capacity, reserve) >= Math.min(LAST_ROOM_FRACTION * capacity, LAST_ROOM_BYTES_MAX)
-  );
+): number {
+  const lastRoom = Math.min(LAST_ROOM_FRACTION * capacity, LAST_ROOM_BYTES_MAX);
+  return Math.max(0, Math.ceil(fullBytesOf(capacity, reserve) + lastRoom - free));
 }
 
 /** Whether each of the `width` shards of a new blob finds a disk, without being spread worse. */
@@ -106,7 +105,7 @@ export class PoolSpace {
   takesBlob({ k, m }: BlobLayout, reserve: number): boolean {
     const nodes = this.pool.active.map((member) => {
       const reported = this.#activeDisksOf(member.id)
-        ?.map((disk) => ({ fileSystem: disk.file_system, hasRoom: diskHasRoom(disk, reserve) }))
+        ?.map((disk) => ({ fileSystem: disk.file_system, hasRoom: shortfallBytes(disk, reserve) === 0 }))
         .sort((a, b) => Number(b.hasRoom) - Number(a.hasRoom));
       const diskAt = (at: number): DiskRoom => reported?.[at] ?? { hasRoom: reported === undefined };
       const disks = Array.from({ length: slotsOf(member) }, (_, at) => diskAt(at));

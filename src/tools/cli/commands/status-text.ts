@@ -4,6 +4,7 @@
 // Scripts parse the lines that begin with "node N". Details therefore go on indented lines below them.
 
 import { bytesText } from '../../../base/core/amounts.ts';
+import { deletedSpaceSentences, disksOf } from '../../../cluster/health/deleted-space.ts';
 import { counted, nodeList } from '../../../cluster/health/phrases.ts';
 import type { Health, Membership } from '../../../cluster/health/verdict.ts';
 import { unusableSpaceLines } from './unusable-space.ts';
@@ -34,6 +35,7 @@ export function statusLines(findings: StatusFindings): readonly string[] {
     ...clocksOf(nodes),
     ...holdsOf(nodes),
     ...capacityOf(findings),
+    ...deletedSpaceSentences(disksOf(nodes)).map((sentence) => `  ${sentence}`),
     ...classCapacityLines(health.storage_classes),
     ...upgradeOf(nodes),
     ...leasesOf(nodes),
@@ -209,8 +211,16 @@ function diskLine(disk: Disk): string {
     state === 'failed' || state === 'read-only' ? state.toUpperCase() : state,
     ...(disk.held === undefined ? [] : ['HELD']),
     ...(capacity === 0 ? [] : [`${bytesText(used)} used, ${bytesText(free)} free of ${bytesText(capacity)}`]),
+    ...usesOf(disk),
     ...(problem === undefined ? [] : [problem]),
   ].join('  ');
+}
+
+/** Empty while all used bytes are live. */
+function usesOf(disk: Disk): readonly string[] {
+  const others = (['waiting', 'dead', 'reserved'] as const).filter((use) => (disk[`${use}_bytes`] ?? 0) > 0);
+  const parts = (['live', ...others] as const).map((use) => `${bytesText(disk[`${use}_bytes`] ?? 0)} ${use}`);
+  return others.length === 0 ? [] : [`(${parts.join(', ')})`];
 }
 
 function uncheckedOf({ nodes, natsProblem, hasConfig }: StatusFindings): readonly string[] {

@@ -35,7 +35,7 @@ export function capacitySummary(health: Health | undefined, nodes: readonly Obse
       capacity.usable_bytes,
       `for ${objects}${code}${asFullCopies(capacity.usable_full_copy_bytes)}`,
     ],
-    ['Used', capacity.used_bytes, 'objects and parity'],
+    ['Used', capacity.used_bytes, `objects and parity${deletedShare(nodes)}`],
     ['Free', capacity.free_bytes, 'on the disks, before parity'],
   ] as const;
   const missing = nodes.length - capacity.nodes_reporting;
@@ -62,6 +62,12 @@ export function capacitySummary(health: Health | undefined, nodes: readonly Obse
     ),
     classTable(health),
   ];
+}
+
+function deletedShare(nodes: readonly ObservedNode[]): string {
+  const disks = nodes.flatMap(({ status }) => status?.disks ?? []);
+  const bytes = disks.reduce((sum, disk) => sum + (disk.waiting_bytes ?? 0) + (disk.dead_bytes ?? 0), 0);
+  return bytes === 0 ? '' : `, including ${bytesText(bytes)} of deleted data`;
 }
 
 /** The totals count only what fits into the default class. */

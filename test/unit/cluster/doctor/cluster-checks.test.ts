@@ -75,3 +75,8 @@ test('a slow answer is not mistaken for a wrong clock, nor for a right one', asy
   const exact = { offsetMs: 0, errorMs: 0 };
   expect(checkOffset(offset, [exact, { ...exact }, offset]).result).toBe('unknown');
 });
+
+test('a full disk is a warning, and a failure if stored objects lack shards because of it', async () => {
+  const problems = await problemsOf({ full_disks: 1 }, { full_disks: 1, shards_without_room: 18 });
+  expect(problems).toEqual([['disks:warning'], ['disks:failed']]);
+});

@@ -424,6 +424,22 @@ describe('full storage', () => {
     expect(verdict([nodes[0], withDisks(2, 1, ['active', 'active']), nodes[2]]).state).toBe('healthy');
   });
 
+  const IN_GRACE = { waiting_bytes: 60, waiting_seconds: 420 };
+  test.each([
+    [[{ dead_bytes: 100 }], 'Wait: compaction', false],
+    [[{ ...IN_GRACE, dead_bytes: 40 }], 'make room in about 7 min.', false],
+    [[1, 2].map(() => ({ ...IN_GRACE, file_system: 'a' })), 'make room in about 7 min.', false],
+    [[{ ...IN_GRACE, dead_bytes: 40 }, {}], 'on 1 of 2 full disks', true],
+    [[{ ...IN_GRACE, dead_bytes: 40, stuck_bytes: 1 }], 'Old versions, snapshots', true],
+    [[{ waiting_bytes: 500 }], 'Deleting objects makes no room until', false],
+    [[{ shortfall_bytes: undefined }], 'Free space', true],
+  ])('the advice for disks that lack 100 bytes and have %j', (reports, advice, asksToDelete) => {
+    const disks = reports.map((report) => ({ ...disk('active'), shortfall_bytes: 100, ...report }));
+    const [reason] = verdict([up(1, { disks, full_disks: disks.length })]).reasons;
+    expect(reason).toContain(advice);
+    expect(reason.includes('delete objects')).toBe(asksToDelete);
+  });
+
   test('it is named beside a failed disk, and after the reasons that delay a restart', () => {
     const { reasons } = verdict([withDisks(1, 2, ['active', 'active', 'failed'])]);
     expect(reasons).toContainEqual(expect.stringContaining('Disks of node 1 are full'));

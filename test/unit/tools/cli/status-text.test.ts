@@ -108,3 +108,26 @@ test('the shared NATS system is reported only for nodes that have one, and leave
     'Node 2 does not serve the shared NATS system: the connection was lost.',
   ]);
 });
+
+test('deleted data is shown with the time at which it becomes free', () => {
+  const disk = {
+    ...{
+      disk: 1,
+      path: '/a',
+      state: 'active',
+      capacity_bytes: 20 * GIB,
+      used_bytes: 15 * GIB,
+      free_bytes: 0,
+    },
+    ...{ live_bytes: 5 * GIB, waiting_bytes: 4 * GIB, waiting_seconds: 300, reserved_bytes: 0 },
+    ...{ dead_bytes: 6 * GIB, due_bytes: 3 * GIB, due_seconds: 20, stuck_bytes: GIB },
+  };
+  const lines = linesOf([node(1, { disks: [disk] })]);
+  expect(lines.filter((line) => line.includes('deleted data'))).toEqual([
+    expect.stringMatching(/4.0 GiB .* reclaim grace, which ends in about 5 min/),
+    expect.stringMatching(/3.0 GiB .* compaction .* in about 20 s/),
+    expect.stringMatching(/2.0 GiB .* when the space is needed/),
+    expect.stringMatching(/1.0 GiB .* cannot be freed/),
+  ]);
+  expect(lines.join()).toContain('(5.0 GiB live, 4.0 GiB waiting, 6.0 GiB dead)');
+});
