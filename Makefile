@@ -14,7 +14,7 @@ CORE_TESTS := node dist/scripts/test/native-core-tests.js
 CHECKS := $(addprefix check-,format rust-and-shell lint layers asyncapi dead contracts compatibility site prose)
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev test-tools test test-long test-without-core test-long-without-core test-faults test-growth test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-overload clean \
+.PHONY: help build dev test-tools test test-long test-without-core test-long-without-core test-faults test-growth test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-overload bench-disk-space clean \
 	release package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
@@ -106,6 +106,9 @@ bench: build ## measure a cluster
 
 bench-overload: build ## slow, flooding and aborting clients against one node, 9 minutes; ARGS=--help lists the options
 	node dist/scripts/bench/overload.js $(ARGS)
+
+bench-disk-space: build ## fill, empty and overwrite small ext4 disks; needs root; ARGS=--help lists the options
+	node dist/scripts/bench/disk-space.js $(ARGS)
 
 release: $(NODE_MODULES) ## audit the clean commit, build every file of a release in dist/release, and tag it; takes the ARGS of audit
 	npm run --silent build

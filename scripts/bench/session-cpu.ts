@@ -22,7 +22,7 @@ import type { LocalCluster } from '../../src/tools/cli/local/local-cluster.ts';
 import { present } from '../../src/base/core/assert.ts';
 import { nodeId } from '../../src/base/core/ids.ts';
 import { LoadConnection } from './load/connection.ts';
-import { ACCOUNT, clusterIn, IDENTITY } from './load/one-node.ts';
+import { ACCOUNT, clusterIn, IDENTITY } from './load/local-nodes.ts';
 import { signedHead } from './load/signer.ts';
 import { threadTimesOf } from './load/thread-times.ts';
 
@@ -175,7 +175,7 @@ async function measure(cluster: LocalCluster): Promise<void> {
 }
 
 const directory = await mkdtemp(join(tmpdir(), 'predastore-session-cpu-'));
-const cluster = await clusterIn(join(directory, 'node'), `${values.network}.1`);
+const cluster = await clusterIn(join(directory, 'node'), [`${values.network}.1`]);
 try {
   await cluster.prepare();
   await cluster.start(NODE);

@@ -23,7 +23,7 @@ import { ClusterAccess } from '../../src/tools/cli/commands/cluster-access.ts';
 import { NodeCalls } from '../../src/tools/cli/commands/node-calls.ts';
 import type { LocalCluster } from '../../src/tools/cli/local/local-cluster.ts';
 import { LoadConnection } from './load/connection.ts';
-import { clusterIn } from './load/one-node.ts';
+import { clusterIn } from './load/local-nodes.ts';
 import {
   clientOf,
   reportLatencies,
@@ -152,7 +152,7 @@ execFileSync('cc', [
   '-ldl',
 ]);
 process.env['LD_PRELOAD'] = library;
-const cluster = await clusterIn(join(directory, 'node'), `${values.network}.1`, 'read_cache_mib = 0');
+const cluster = await clusterIn(join(directory, 'node'), [`${values.network}.1`], 'read_cache_mib = 0');
 try {
   await cluster.prepare();
   await cluster.start(NODE);

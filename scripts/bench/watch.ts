@@ -20,7 +20,7 @@ import { natsUrls } from '../../src/contracts/config/config.ts';
 import { nodeId } from '../../src/base/core/ids.ts';
 import { loadMasterKey } from '../../src/base/platform/master-key.ts';
 import { LoadConnection } from './load/connection.ts';
-import { ACCOUNT, clusterIn, IDENTITY } from './load/one-node.ts';
+import { ACCOUNT, clusterIn, IDENTITY } from './load/local-nodes.ts';
 import { signedHead } from './load/signer.ts';
 import { prepareLoad } from './load/workload.ts';
 
@@ -199,8 +199,8 @@ async function measure(plain: Target, target: Target, store: Store): Promise<voi
 
 const directory = await mkdtemp(join(tmpdir(), 'predastore-watch-'));
 const clusters = [
-  await clusterIn(join(directory, 'plain'), `${values.network}.1`),
-  await clusterIn(join(directory, 'watched'), `${values.network}.2`),
+  await clusterIn(join(directory, 'plain'), [`${values.network}.1`]),
+  await clusterIn(join(directory, 'watched'), [`${values.network}.2`]),
 ] as const;
 try {
   const [plain, watched] = await Promise.all([start(clusters[0]), start(clusters[1])]);

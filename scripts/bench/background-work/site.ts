@@ -21,7 +21,7 @@ import { ClusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts
 import { NodeCalls } from '../../../src/tools/cli/commands/node-calls.ts';
 import { LocalCluster } from '../../../src/tools/cli/local/local-cluster.ts';
 import { LoadConnection } from '../load/connection.ts';
-import { ACCOUNT, IDENTITY } from '../load/one-node.ts';
+import { ACCOUNT, IDENTITY } from '../load/local-nodes.ts';
 import { clientOf, type Send } from '../load/small-requests.ts';
 import { readMetrics } from '../overload/node-readings.ts';
 

@@ -12,6 +12,9 @@ export interface Answer {
   readonly errorText: string;
 }
 
+/** Receives each piece of a reply's body. The bytes are valid only during the call. */
+export type BodyListener = (piece: Buffer, offset: number) => void;
+
 /** Stores send only XML in chunks, and that cannot contain these bytes. */
 const LAST_CHUNK = '\r\n0\r\n\r\n';
 const ERROR_TEXT_MAX = 500;
@@ -23,6 +26,7 @@ export class LoadConnection {
   readonly #ca: Buffer | undefined;
   #socket: Socket | undefined;
   #settle: ((answer: Answer) => void) | undefined;
+  #onBody: BodyListener | undefined;
   #head = '';
   #status = 0;
   #left = -1;
@@ -41,9 +45,10 @@ export class LoadConnection {
     this.#socket ??= await this.#open();
   }
 
-  async request(head: string, body: Buffer | undefined): Promise<Answer> {
+  async request(head: string, body: Buffer | undefined, onBody?: BodyListener): Promise<Answer> {
     this.#socket ??= await this.#open();
     const socket = this.#socket;
+    this.#onBody = onBody;
     this.#head = '';
     this.#status = 0;
     this.#left = -1;
@@ -97,6 +102,7 @@ export class LoadConnection {
     }
     if (this.#status >= 300 && this.#errorText.length < ERROR_TEXT_MAX)
       this.#errorText += rest.toString('latin1', 0, ERROR_TEXT_MAX);
+    this.#onBody?.(rest, this.#received);
     this.#received += rest.length;
     this.#left -= rest.length;
     if (this.#tail !== undefined)

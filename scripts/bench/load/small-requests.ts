@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { LoadConnection } from './connection.ts';
-import { IDENTITY } from './one-node.ts';
+import { IDENTITY } from './local-nodes.ts';
 import { signedHead } from './signer.ts';
 
 const SMALL = randomBytes(4096);
