@@ -5,7 +5,8 @@
 //   1. Checking the room and reserving it is one synchronous step, so two writers never get the same bytes.
 //   2. Shards stop at the full watermark, and copies of the metadata at the metadata's room below it.
 //   3. Compaction may borrow three quarters of what is free, even below that room, because it is the only
-//      way to free more. It returns those bytes before it borrows again.
+//      way to free more. It returns those bytes before it borrows again. If that room is lost already,
+//      it may borrow nearly all.
 //   4. In a node, no watermark gives away the metadata's room. The NATS server, the view and the shard
 //      indexes grow there without a claim, so that deletions can be recorded on a full disk.
 
@@ -37,6 +38,8 @@ export type SpaceUse = 'shards' | 'copies' | 'compaction' | 'view' | 'reserve';
 
 /** With less free space, a start may fail and JetStream is not restarted. Any reserve frees more. */
 export const WORKING_ROOM_BYTES = 2 * MIB;
+/** What compaction leaves for the commit of its own copies. */
+const LAST_BYTES = MIB / 4;
 /** A `statfs` result is valid for this long … */
 const LOOK_INTERVAL_MS = 1000;
 /** … or for this many bytes, whichever ends first. */
@@ -212,7 +215,8 @@ export class SpaceAccount {
     if (use === 'shards') return this.#freeBytes - fullBytes;
     if (use === 'reserve') return this.#freeBytes - fullBytesOf(totalBytes, 0);
     const room = this.#freeBytes - metadataRoomOf(totalBytes, full);
-    return use === 'copies' ? room : Math.max(room, this.#freeBytes * 0.75);
+    if (use === 'copies') return room;
+    return Math.max(room < 0 ? this.#freeBytes - LAST_BYTES : room, this.#freeBytes * 0.75);
   }
 
   /** Infinity while it is unknown. */

@@ -39,6 +39,7 @@ import { usesAllDisks } from '../../storage/placement/blob-layout.ts';
 import type { Pool } from '../../storage/placement/pool.ts';
 import type { KeyDisk } from '../../storage/disks/disk-key-files.ts';
 import { highestParity } from '../../storage/placement/wanted-layout.ts';
+import { pageCacheBudget } from '../../storage/segments/write/page-cache-budget.ts';
 
 /** Of the memory: an image that was just imported is read from there. */
 const CACHED_BURST_SHARE = 1 / 16;
@@ -97,7 +98,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     accounts: spaceAccountsOf(runtime),
     cpuUtilization,
     compaction: config.compaction,
-    cachedBurstBytes: memoryLimitBytes() * CACHED_BURST_SHARE,
+    takePageCache: pageCacheBudget(runtime.clock, memoryLimitBytes() * CACHED_BURST_SHARE, cpuUtilization),
     ...(!config.segments.directWrites && { directBytesMin: Infinity }),
     watermarks: { nearFull: config.watermark.nearFullFraction, full: config.watermark.fullFraction },
   };

@@ -5,13 +5,14 @@
 // snapshot.
 
 import { isPredastoreError, undefinedOn } from '../../base/core/errors.ts';
-import type { Files } from '../../base/platform/files.ts';
+import type { Files, OpenFile } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { FILE_HEADER_BYTES, extentBytes, storedBytes } from './format/extent.ts';
 import { decodeFileHeader } from './format/file-header.ts';
 import { isLive, StoreInspection, type InspectionOptions } from './store-inspection.ts';
 import { segmentFileName } from './write/segment.ts';
 import { scanSidecar } from './format/sidecar.ts';
+import { freedExtentsOf } from './index/freed-extents.ts';
 
 export interface SegmentScan {
   /** File name without its ending. */
@@ -22,7 +23,10 @@ export interface SegmentScan {
   /** Shards that the index names. Format 2 counts their sidecar entries, too. */
   readonly liveShards: number;
   readonly liveBytes: number;
-  /** Extents with a sidecar row that the index does not name (any more): deleted, replaced, moved. */
+  /**
+   * Extents with a sidecar row that the index does not name (any more): deleted, replaced or moved, and not
+   * freed yet.
+   */
   readonly deadShards: number;
   readonly deadBytes: number;
   /** The rest: aborted, being written, or never finished. */
@@ -86,7 +90,10 @@ async function scanSegment(store: StoreInspection, segment: number): Promise<Seg
 async function countRows(store: StoreInspection, segment: number): Promise<typeof NO_ROWS> {
   const file = await store.files.open(store.path(segment, 'idx'), 'read');
   const count = { ...NO_ROWS };
+  let data: OpenFile | undefined;
   try {
+    data = await ifExists(store.files.open(store.path(segment, 'seg'), 'read'));
+    const isFreed = data && (await freedExtentsOf(data));
     count.sidecarBytes = await file.sizeBytes();
     for await (const item of scanSidecar(file, store.keys, segment)) {
       if (item.kind === 'damage') {
@@ -99,14 +106,14 @@ async function countRows(store: StoreInspection, segment: number): Promise<typeo
       if (isLive(store.index, item.row, item.offset)) {
         count.liveShards += 1;
         count.liveBytes += bytes;
-      } else {
+      } else if (extent.isInline || (await isFreed?.(extent)) !== true) {
         count.deadShards += 1;
         count.deadBytes += bytes;
       }
     }
     return count;
   } finally {
-    await file.close();
+    await Promise.all([file.close(), data?.close()]);
   }
 }
 

@@ -12,7 +12,6 @@ import type { WriteId } from '../../base/core/ids.ts';
 import { LIST_SHARDS_MAX, SHARDS_MAX } from '../../base/core/limits.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import { BatchDelay } from '../../base/platform/batch-delay.ts';
-import { pageCacheBudget } from './write/page-cache-budget.ts';
 import { Committer, type CommitRequest } from './write/committer.ts';
 import type { RowCondition } from './write/publisher.ts';
 import { Compactor } from './compaction/compactor.ts';
@@ -61,7 +60,6 @@ class SegmentStore implements DiskStore {
   readonly #numbers: ShardNumbers;
   readonly #nonces: NonceSource;
   readonly #space: SpaceAccount;
-  readonly #takePageCache: (bytes: number) => boolean;
   readonly #committer: Committer;
   readonly #metrics: StoreMetrics;
   readonly #access: ShardAccess;
@@ -79,7 +77,6 @@ class SegmentStore implements DiskStore {
     this.#numbers = new ShardNumbers(state);
     this.#nonces = randomNonces(options.random, clock);
     this.#space = parts.space;
-    this.#takePageCache = pageCacheBudget(clock, options.cachedBurstBytes, options.cpuUtilization);
     this.#metrics = storeMetrics(metrics);
     this.#latency = new RecentLatency(clock);
     this.#access = new ShardAccess({ ...parts, ...options, metrics: this.#metrics, latency: this.#latency });
@@ -164,7 +161,9 @@ class SegmentStore implements DiskStore {
     this.#assertOpen();
     const hasRoom = this.#writers.count < LARGE_WRITERS_MAX;
     const isCached =
-      lengthBytes < this.#parts.options.directBytesMin || !hasRoom || this.#takePageCache(lengthBytes);
+      lengthBytes < this.#parts.options.directBytesMin ||
+      !hasRoom ||
+      this.#parts.options.takePageCache(lengthBytes);
     const { segments } = this.#parts;
     const reservation = await segments.reserve(lengthBytes, isCached ? 'new' : 'direct');
     const expects: RowCondition = { kind: request.replaces === true ? 'anything' : 'absent' };

@@ -53,11 +53,11 @@ export interface SegmentStoreOptions {
   readonly blockingReadBytesMax?: number;
   /** Shards of at least this length use direct I/O where it is supported. Infinity disables it. */
   readonly directBytesMin?: number;
-  /** How many bytes of such shards use the page cache anyway, per five minutes. Default: none. */
-  readonly cachedBurstBytes?: number;
+  /** Whether such a shard may use the page cache anyway (write/page-cache-budget.ts). Default: never. */
+  readonly takePageCache?: (bytes: number) => boolean;
   /**
    * CPU utilization from 0 to 1. When it is high, group commit waits for more commits
-   * (platform/batch-delay.ts) and no burst is cached. Default: 0.
+   * (platform/batch-delay.ts). Default: 0.
    */
   readonly cpuUtilization?: () => number;
   readonly lateness?: IndexFlushLimits;
@@ -107,7 +107,7 @@ export function checkOptions(options: SegmentStoreOptions): CheckedOptions {
     openFilesMax: OPEN_FILES_MAX,
     blockingReadBytesMax: BLOCKING_READ_BYTES_MAX,
     directBytesMin: DIRECT_BYTES_MIN,
-    cachedBurstBytes: 0,
+    takePageCache: () => false,
     cpuUtilization: () => 0,
     lateness: LATENESS,
     ...options,

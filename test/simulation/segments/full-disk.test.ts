@@ -242,3 +242,25 @@ test('writers that begin together never get the same room', async () => {
   }
   expect(writers.filter((writer) => writer !== 'store-full')).toHaveLength(3);
 });
+
+test('without holes, a damaged last shard does not make further deletions take space', async () => {
+  const { disk, shards, remove } = await fullStore(false, [200]);
+  disk.tamper(`${FIRST}.idx`, (content) => content.write(Buffer.alloc(16), content.sizeBytes - 100));
+  const usedBytes = [];
+  for (let round = 0; round < 6; round += 1) {
+    await remove((number) => number < 300 + round);
+    await shards.compact();
+    usedBytes.push(disk.usedBytes());
+  }
+  expect(shards.totals().stuckBytes).toBeGreaterThan(100_000);
+  expect(usedBytes.at(-1)).toBe(usedBytes[0]);
+});
+
+test("without holes, a shard that is being read is not copied into the metadata's room", async () => {
+  const { disk, shards, live, remove, leaveFree } = await fullStore(false, SIZES.large);
+  leaveFree(45_000);
+  await remove((number) => number < 20);
+  await Promise.all([...live.keys()].map((number) => shards.read(keyOf(number))));
+  await shards.compact();
+  expect(DISK_BYTES - disk.usedBytes()).toBe(45_000);
+});

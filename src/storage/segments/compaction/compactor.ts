@@ -4,7 +4,7 @@
 // Invariants:
 //   P1. A segment is trimmed or copied only if it is retired and has no writer.
 //   P2. An interrupted pass leaves at worst dead copies. The next pass starts from the state of the index.
-//   P3. Nothing is copied while holes can free space.
+//   P3. A segment is not copied while holes can free its space.
 //   P4. A segment that cannot be copied is set aside, so it never blocks the others.
 
 import { PredastoreError, messageOf } from '../../../base/core/errors.ts';
@@ -29,6 +29,13 @@ export interface CompactorParts extends Omit<CompactionThrottleParts, 'pressure'
   readonly writers: OpenWriters;
   readonly logger: Logger;
   readonly metrics: StoreMetrics;
+}
+
+interface Step {
+  readonly segment: Segment;
+  readonly way: 'trim' | 'copy';
+  /** The bytes freed for each byte that is read. */
+  readonly gain: number;
 }
 
 /** Why a segment is left alone, and when that ends. */
@@ -108,10 +115,8 @@ export class Compactor {
    * Makes room for a write that was refused, unless it is very large and all dead space would not suffice.
    */
   noteRefusal(bytes: number): void {
-    const { space, segments } = this.#parts;
-    const isOrdinary = bytes <= space.totalBytes * ORDINARY_WRITE_FRACTION;
-    if (isOrdinary || bytes <= space.roomFor('shards') + sumOf([...segments.all()], (one) => one.deadBytes))
-      this.#need.noteRefusal(bytes);
+    const isOrdinary = bytes <= this.#parts.space.totalBytes * ORDINARY_WRITE_FRACTION;
+    if (isOrdinary || bytes <= this.#roomWithoutDeadBytes()) this.#need.noteRefusal(bytes);
     this.startUnderPressure();
   }
 
@@ -136,7 +141,7 @@ export class Compactor {
 
   outlook(): ReclaimOutlook {
     const { segments, clock } = this.#parts;
-    const need = this.#need.measure();
+    const need = this.#usefulNeed();
     let [dueBytes, stuckBytes] = [0, 0];
     for (const segment of segments.all()) {
       const cause = this.#setAside.get(segment)?.cause;
@@ -182,27 +187,43 @@ export class Compactor {
       await this.#abandonIdleWriters();
       await segments.idle();
       await space.refresh();
-      const need = this.#need.measure();
+      const need = this.#usefulNeed();
       this.#forgetSetAside(isFirst);
       const rollBytes =
         need === 'none' ? undefined : Math.min(ROLL_BYTES_MAX, space.totalBytes * ROLL_FRACTION);
       if (isFirst || need !== 'none') segments.retireWasteful(1 - COPY_FRACTION[need], rollBytes);
-      const all = [...segments.all()];
-      const toTrim = highest(
-        all.filter((one) => this.#canTrim(one, need)),
-        (one) => one.untrimmedBytes,
-      );
-      const next =
-        toTrim ??
-        highest(
-          all.filter((one) => this.#canCopy(one, need)),
-          (one) => -one.liveFraction,
-        );
+      const next = this.#next(need);
       if (next === undefined) break;
-      await this.#reclaim(next, next === toTrim ? 'trim' : 'copy', report);
+      await this.#reclaim(next.segment, next.way, report);
     }
     await segments.idle();
     return report;
+  }
+
+  /** The most costly copying is useless while all dead space together would not make the disk writable. */
+  #usefulNeed(): Need {
+    const need = this.#need.measure();
+    return need === 'blocked' && this.#roomWithoutDeadBytes() <= 0 ? 'full' : need;
+  }
+
+  #roomWithoutDeadBytes(): number {
+    const { space, segments } = this.#parts;
+    return space.roomFor('shards') + sumOf([...segments.all()], ({ deadBytes }) => deadBytes);
+  }
+
+  /** The step that frees the most for its work. A segment is trimmed before it is copied. */
+  #next(need: Need): Step | undefined {
+    let best: Step | undefined;
+    for (const segment of this.#parts.segments.all()) {
+      const way = this.#canTrim(segment, need) ? 'trim' : 'copy';
+      if (way === 'copy' && !this.#canCopy(segment, need)) continue;
+      const gain =
+        way === 'trim'
+          ? segment.untrimmedBytes / segment.sidecarEnd
+          : segment.deadBytes / (segment.totals.liveBytes + 1);
+      if (best === undefined || gain > best.gain) best = { segment, way, gain };
+    }
+    return best;
   }
 
   async #abandonIdleWriters(): Promise<void> {
@@ -235,7 +256,7 @@ export class Compactor {
     return isAtRest(segment) && isWorthCopying(segment, need);
   }
 
-  async #reclaim(segment: Segment, way: 'trim' | 'copy', report: Writable<CompactionReport>): Promise<void> {
+  async #reclaim(segment: Segment, way: Step['way'], report: Writable<CompactionReport>): Promise<void> {
     const { logger, metrics } = this.#parts;
     const [usedBytes, movedBytes] = [usedBytesOf(segment), report.bytes];
     try {
@@ -260,7 +281,11 @@ export class Compactor {
     const { kind } = await this.#parts.reclaimer.trim(segment);
     // Shards that were deleted meanwhile may be left for the next time.
     segment.untrimmableBytes = Math.max(0, segment.deadBytes - (liveBytes - segment.totals.liveBytes));
-    if (kind === 'pinned') this.#putAside(segment, kind);
+    if (kind === 'damaged')
+      this.#parts.logger.warn('compaction skipped a segment: its sidecar or the index has a damaged row', {
+        segment: segment.number,
+      });
+    if (kind !== 'done') this.#putAside(segment, kind);
     await this.#pace.rest(0);
   }
 
@@ -269,7 +294,7 @@ export class Compactor {
     const { number, extentBytes } = segment;
     const outcome = await reclaimer.copy(segment, {
       afterStep: (step) => this.#afterStep(step, report),
-      isWanted: () => isWorthCopying(segment, this.#need.measure()),
+      isWanted: () => isWorthCopying(segment, this.#usefulNeed()),
     });
     const shards = segment.totals.liveShards;
     segment.untrimmableBytes = 0;
@@ -325,10 +350,4 @@ function isAtRest(segment: Segment): boolean {
 
 function usedBytesOf({ extentBytes, holeBytes }: Segment): number {
   return extentBytes - holeBytes;
-}
-
-function highest(segments: readonly Segment[], score: (segment: Segment) => number): Segment | undefined {
-  let best: Segment | undefined;
-  for (const segment of segments) if (best === undefined || score(segment) > score(best)) best = segment;
-  return best;
 }

@@ -15,6 +15,7 @@ import type { Segment } from '../write/segment.ts';
 import { SegmentLayout, type Piece } from './segment-layout.ts';
 import { SegmentTrimmer } from './segment-trimmer.ts';
 import { ShardMover, type MoveStepCallback, type ShardMoverParts } from './shard-mover.ts';
+import type { ByteRange } from '../../../base/core/body.ts';
 
 export type ReclaimOutcome =
   /** `pinned`: a reader still needs a dead shard. `damaged`: a live shard cannot be found or read. */
@@ -35,6 +36,10 @@ export class SegmentReclaimer {
   readonly #parts: ShardMoverParts;
   readonly #mover: ShardMover;
   readonly #trimmer: SegmentTrimmer;
+  /**
+   * Where shards could not be moved. While they stay, copies of the shards before them would free nothing.
+   */
+  readonly #stuckRows = new WeakMap<Segment, readonly ByteRange[]>();
 
   constructor(parts: ShardMoverParts) {
     this.#parts = parts;
@@ -73,17 +78,32 @@ export class SegmentReclaimer {
     const { space, segments } = this.#parts;
     const { segment } = layout;
     segments.moveOnlyBeyond(segment);
+    if (await this.#isStillStuck(segment, afterStep)) return { kind: 'damaged' };
     for (let batch: readonly Piece[] = []; ;) {
       if ((await this.#trimmer.trim(layout, 'ends')) === 'pinned') return { kind: 'pinned' };
-      if (batch.some(({ shards }) => shards > 0)) return { kind: 'damaged' };
+      const stuckRows = batch.filter(({ shards }) => shards > 0).map(({ rows }) => rows);
+      if (stuckRows.length > 0) {
+        this.#stuckRows.set(segment, stuckRows);
+        return { kind: 'damaged' };
+      }
       await space.refresh();
       if (layout.pieces.length === 0 || !isWanted()) return { kind: 'done' };
       const room = space.roomFor('compaction');
-      batch = layout.lastPieces(Math.min(BATCH_BYTES_MAX, space.totalBytes * BATCH_FRACTION_MAX, room / 2));
+      const bytesMax = Math.min(BATCH_BYTES_MAX, space.totalBytes * BATCH_FRACTION_MAX, room / 4);
+      batch = layout.lastPieces(bytesMax);
       const neededBytes = sumOf(batch, ({ bytes }) => bytes);
       if (neededBytes > room) return { kind: 'no-room', neededBytes };
+      // A slow reader would keep the metadata's room borrowed.
+      if (neededBytes > space.roomFor('copies') && isBeingRead(segment, batch)) return { kind: 'pinned' };
       await this.#mover.move(segment, { use: 'compaction', afterStep, rows: batch.map(({ rows }) => rows) });
     }
+  }
+
+  async #isStillStuck(segment: Segment, afterStep: MoveStepCallback): Promise<boolean> {
+    const rows = this.#stuckRows.get(segment);
+    return (
+      rows !== undefined && (await this.#mover.move(segment, { use: 'compaction', afterStep, rows })) > 0
+    );
   }
 
   async #withLayout(
@@ -102,4 +122,10 @@ export class SegmentReclaimer {
       segments.releaseReader(segment);
     }
   }
+}
+
+function isBeingRead({ pinned }: Segment, pieces: readonly Piece[]): boolean {
+  return pinned.some(({ rowOffset }) =>
+    pieces.some(({ rows }) => rows.start <= rowOffset && rowOffset < rows.end),
+  );
 }

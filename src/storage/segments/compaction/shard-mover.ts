@@ -87,8 +87,14 @@ export class ShardMover {
     this.#parts = parts;
   }
 
-  /** Moves live shards out of a retired segment. */
-  async move(source: Segment, { use, afterStep, rows = ALL_ROWS }: MovePlan): Promise<void> {
+  /** Moves live shards out of a retired segment. Resolves with the number of stuck ones. */
+  async move(source: Segment, { use, afterStep, rows = ALL_ROWS }: MovePlan): Promise<number> {
+    let stuck = 0;
+    const take = async (step: readonly Live[]): Promise<void> => {
+      const count = await this.#step(source, step, use);
+      stuck += count.stuck;
+      await afterStep(count);
+    };
     source.readers += 1;
     try {
       const step: Live[] = [];
@@ -99,9 +105,10 @@ export class ShardMover {
         stepBytes += lengthBytes <= INLINE_BYTES_MAX ? lengthBytes * INLINE_WEIGHT : lengthBytes;
         if (stepBytes < STEP_BYTES && step.length < STEP_SHARDS) continue;
         stepBytes = 0;
-        await afterStep(await this.#step(source, step.splice(0), use));
+        await take(step.splice(0));
       }
-      if (step.length > 0) await afterStep(await this.#step(source, step, use));
+      if (step.length > 0) await take(step);
+      return stuck;
     } finally {
       this.#parts.segments.releaseReader(source);
     }

@@ -50,7 +50,7 @@ export async function* scanSidecar(
   options: ScanOptions = {},
 ): AsyncGenerator<SidecarItem> {
   const decode = options.verifiesInline === true ? decodeVerified : decodeRow;
-  const sizeBytes = Math.min(await file.sizeBytes(), options.to ?? Infinity);
+  let sizeBytes = Math.min(await file.sizeBytes(), options.to ?? Infinity);
   let offset = options.from ?? FILE_HEADER_BYTES;
   const window = Buffer.allocUnsafe(Math.max(0, Math.min(SCAN_BYTES, sizeBytes - offset)));
   /** The end of the last entry that could be read. */
@@ -58,6 +58,9 @@ export async function* scanSidecar(
   while (offset < sizeBytes) {
     const start = offset;
     const filled = window.subarray(0, await file.pread(window, start));
+    // Compaction may truncate the file during an inspection.
+    if (start + filled.length < Math.min(sizeBytes, start + window.length))
+      sizeBytes = Math.min(sizeBytes, await file.sizeBytes());
     // Only entries that are certain to fit the window are decoded, unless this is the last window.
     const end = start + filled.length >= sizeBytes ? sizeBytes : start + filled.length - ENTRY_BYTES_MAX + 1;
     if (end <= start) break;

@@ -21,6 +21,8 @@ import {
   store,
 } from '../../../support/segment-stores.ts';
 import { until } from '../../../support/until.ts';
+import { pageCacheBudget } from '../../../../src/storage/segments/write/page-cache-budget.ts';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
 
 const [KIB, MIB] = [1024, 1024 * 1024];
 /** At the edges of windows and of what is allocated at once; 256 fragments end with a page. */
@@ -56,7 +58,8 @@ test.each([
     await shards.close();
     shards = await openStore(directory);
     await shards.delete([keyOf(LENGTHS.length - 1)]);
-    expect(await shards.compact()).toMatchObject({ segments: 1, shards: LENGTHS.length - 1 });
+    await shards.compact();
+    expect((await shards.status()).deadBytes).toBeLessThan(LENGTHS.length * 4096);
     for (const [number, length] of LENGTHS.slice(0, -1).entries()) await expectShard(shards, number, length);
     await shards.close();
   }, parent),
@@ -120,8 +123,8 @@ test('the space of a shard that was aborted halfway is reused for the next one',
   test.each([
     [{}, false],
     [{ directBytesMin: Infinity, cpuUtilization: () => 1 }, true],
-    [{ cachedBurstBytes: 5 * MIB }, true],
-    [{ cachedBurstBytes: 5 * MIB, cpuUtilization: () => 0.9 }, false],
+    [{ takePageCache: pageCacheBudget(systemClock, 5 * MIB, () => 0) }, true],
+    [{ takePageCache: pageCacheBudget(systemClock, 5 * MIB, () => 0.9) }, false],
   ])('with %j, a large shard is in memory: %s', (options, isCached) =>
     inTemporaryDirectory(async (directory) => {
       const shards = await openStore(directory, options);
@@ -134,7 +137,10 @@ test('the space of a shard that was aborted halfway is reused for the next one',
   test('a burst stays in memory, later writes do not, and after an idle period the next burst does', () =>
     inTemporaryDirectory(async (directory) => {
       const clock = new TestClock({ startMs: 1_000_000, hasRealTimers: true });
-      const shards = await openStore(directory, { clock, cachedBurstBytes: 5 * MIB });
+      const shards = await openStore(directory, {
+        clock,
+        takePageCache: pageCacheBudget(clock, 5 * MIB, () => 0),
+      });
       const storedAfter = async (number, restMs) => {
         clock.skip(restMs);
         await store(shards, keyOf(number), 2 * MIB);
