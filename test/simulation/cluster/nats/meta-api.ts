@@ -53,7 +53,13 @@ const HANDLERS: Readonly<Record<Account, Readonly<Record<string, Handler>>>> = {
       const leaders = [...jetStream.meta.assignments.keys()].flatMap(
         (name) => leaderOf(jetStream, name) ?? [],
       );
-      return { total: leaders.length, offset: 0, limit: 256, streams: leaders.map((one) => one.describe()) };
+      return {
+        type: 'io.nats.jetstream.api.v1.stream_list_response',
+        total: leaders.length,
+        offset: 0,
+        limit: 256,
+        streams: leaders.map((one) => one.describe()),
+      };
     },
     'STREAM.CREATE.*': (call) => create(call, configOf(queryOf(call.message))),
     'STREAM.UPDATE.*': ofStream(update),
