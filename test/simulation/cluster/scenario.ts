@@ -74,7 +74,7 @@ export class Scenario {
     const hasSmallLimits = chance.chance(0.6);
     const settings = drawSettings(chance, hasSmallLimits);
     const limitChanges = drawLimitChanges(disks, { hasSmallLimits, hasSmallDisks: this.#hasSmallDisks });
-    const nextDiskBytes = this.#hasSmallDisks ? drawDiskSizes(disks) : undefined;
+    const nextDiskBytes = this.#hasSmallDisks ? drawDiskSizes(disks, this.#shape) : undefined;
     const site = (this.#site = new Site({ ...options, settings, limitChanges, nextDiskBytes, onCommand }));
     site.note(`the changed limits are [${limitChanges.join(', ')}]`);
     const checks = (this.checks = new DiskChecks(site.time, () => site.network.machines.values()));

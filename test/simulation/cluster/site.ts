@@ -56,7 +56,7 @@ export class Site {
       predastore: (process) => void load(process).predastore(),
       'nats-server': natsServerProgram(this.network),
     };
-    this.outside = this.newHost('clients');
+    this.outside = this.newHost('clients', { nextDiskBytes: undefined });
   }
 
   get natsUrls(): string[] {
@@ -76,12 +76,12 @@ export class Site {
     this.#options.log('simulation', line);
   }
 
-  newHost(name = `m${this.network.machines.size}`): Host {
+  newHost(name = `m${this.network.machines.size}`, options: Partial<HostOptions> = {}): Host {
     const { time, network } = this;
     const address = `10.0.0.${network.machines.size || 100}`;
     const chance = this.#options.chance.fork(name);
     const machine = new Machine({ name, address, time, network, chance, programs: this.#programs });
-    return new Host(machine, { ...this.#options, log: (line) => this.#options.log(name, line) });
+    return new Host(machine, { ...this.#options, ...options, log: (line) => this.#options.log(name, line) });
   }
 
   async init(): Promise<void> {

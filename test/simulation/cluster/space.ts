@@ -10,6 +10,7 @@ import type { SeededChance } from '../../support/seeded-chance.ts';
 import type { Context } from './context.ts';
 import { cutPower, endOutages } from './faults.ts';
 import { DATA_DIRECTORY, type Host } from './host.ts';
+import type { Shape } from './shapes.ts';
 import { DISK_SCALE } from './small-limits.ts';
 import { Violation } from './violation.ts';
 
@@ -24,10 +25,11 @@ const POLL_MS = 5_000;
 const FAULT_PATIENCE_MS = 60_000;
 
 /** Returns a function that gives the size of each new disk. In most runs the sizes differ. */
-export function drawDiskSizes(chance: SeededChance): () => number {
+export function drawDiskSizes(chance: SeededChance, { machines, furtherDisks }: Shape): () => number {
   const factors = chance.shuffled(chance.pick([[1], [1, 3], [1, 1, 3], [1, 1.5, 2]]));
+  const least = Math.min(...factors.slice(0, machines * (1 + furtherDisks)));
   let disks = 0;
-  return () => SMALLEST_DISK_BYTES * factors[disks++ % factors.length]!;
+  return () => (SMALLEST_DISK_BYTES * factors[disks++ % factors.length]!) / least;
 }
 
 /** Fills the empty cluster. */
@@ -75,22 +77,24 @@ export const SPACE: Readonly<Record<string, (context: Context) => Promise<void>>
   'another program takes the remaining space': async (context) => {
     const { site, chance } = context;
     await fill(context);
+    const host = fullestHost(context);
     await duringFaults(context, async () => {
-      takeRemainingSpace(context);
+      takeRemainingSpace({ ...context, host });
       await site.time.sleep(chance.pick([0, 20_000]));
       await awaitRoom(context, await deleteShare(context, 0.4));
     });
   },
   'the power is cut while space is freed': async (context) => {
-    const { site, host, chance } = context;
+    const { site, chance } = context;
     await fill(context);
+    const host = fullestHost(context);
     const deletedBytes = await deleteShare(context, 0.4);
     await duringFaults(context, async () => {
-      if (chance.chance(0.3)) takeRemainingSpace(context);
+      if (chance.chance(0.3)) takeRemainingSpace({ ...context, host });
       for (let cuts = chance.integer(1, 4); cuts > 0; cuts -= 1) {
-        if (!(await untilSegmentsChange(context))) break;
+        if (!(await untilSegmentsChange({ ...context, host }))) break;
         site.note(`the power of ${host.name} is cut`);
-        cutPower(context);
+        cutPower({ ...context, host });
         await site.time.sleep(1_000);
         host.boot();
       }
@@ -182,6 +186,11 @@ async function untilSegmentsChange({ site, host, chance }: Context): Promise<boo
   }
   await time.sleep(chance.pick([0, 10, 100]) * chance.fraction());
   return true;
+}
+
+function fullestHost({ site }: Context): Host {
+  const freeBytesOf = (host: Host) => Math.min(...disksOf(host).map((disk) => disk.availableBytes));
+  return site.hosts.toSorted((one, other) => freeBytesOf(one) - freeBytesOf(other))[0]!;
 }
 
 function disksOf({ machine, disks }: Host) {
