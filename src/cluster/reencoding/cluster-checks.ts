@@ -90,7 +90,7 @@ function missingRoom(
   reserve: number,
 ): string | undefined {
   const { node, bytes } = space.shortfall(layout, grown(space.usedBytes, growth), reserve) ?? {};
-  if (node === undefined) return missingProtectedRoom(space, layout, grown(space.storedBytes, growth));
+  if (node === undefined) return missingProtectedRoom(space, layout, grown(space.bytesOfOnlyClass, growth));
   if (bytes === undefined)
     return `Node ${node} does not report its disk space. Check its version and disks with "predastore status".`;
   const cause = `RS ${codeName(layout)} needs about ${gib(bytes.needed)} more on ${disksOf(space)}node ${node}, which has ${gib(bytes.available)} above its reserve of ${percent(reserve)}`;

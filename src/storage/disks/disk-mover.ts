@@ -41,6 +41,8 @@ const WORKERS = 8;
 const SHARD_BYTES_MIN = 4096;
 /** The pause before another pass over shards that could not be moved. */
 const RETRY_TICKS = 30;
+/** That pause doubles up to this while the other disks have no room, because each pass reads every key. */
+const NO_ROOM_TICKS_MAX = 480;
 /** A read-only disk with more shards that cannot be copied gets another whole pass. */
 const RETRY_KEYS_MAX = 10_000;
 /** Six hours. A disk may stay fuller than the others, for example beside a larger mirror. */
@@ -94,6 +96,7 @@ export class DiskMover {
   /** The only shards of a read-only disk that have no verified copy. The others stay on it too. */
   #uncopied = new WeakMap<Disk, readonly ShardKey[]>();
   #nextBalanceMs = new WeakMap<Disk, number>();
+  #roomWaits = new WeakMap<Disk, { readonly ticks: number; readonly untilMs: number }>();
 
   constructor(parts: MoverParts) {
     this.#parts = parts;
@@ -134,6 +137,7 @@ export class DiskMover {
     }
     this.#nextBalanceMs = new WeakMap();
     this.#uncopied = new WeakMap();
+    this.#roomWaits = new WeakMap();
     this.#task.wake();
   }
 
@@ -168,7 +172,7 @@ export class DiskMover {
         });
       }
     };
-    await forEachDisk((disk) => (this.#hasWork(disk) ? this.#pass(disk, undefined, signal) : undefined));
+    await forEachDisk((disk) => (this.#isDue(disk) ? this.#pass(disk, undefined, signal) : undefined));
     await forEachDisk((disk) => this.#balance(disk, signal));
     const awaitsWriters = disks().some((disk) => isLeaving(disk) && this.#awaitsWriters(disk));
     return (awaitsWriters ? 1 : RETRY_TICKS) * tickMs;
@@ -177,6 +181,20 @@ export class DiskMover {
   #awaitsWriters(disk: Disk): boolean {
     const progress = this.#progress.get(disk);
     return progress?.isComplete === false && progress.stuck.count === 0;
+  }
+
+  /** The rescue of a read-only disk does not wait, because that disk may fail at any time. */
+  #isDue(disk: Disk): boolean {
+    const isWaiting = this.#parts.clock.monotonicMs() < (this.#roomWaits.get(disk)?.untilMs ?? -Infinity);
+    return this.#hasWork(disk) && (!isWaiting || disk.condition === 'read-only');
+  }
+
+  #noteRoom(disk: Disk, refusedShards: number, movedShards: number): void {
+    const { clock, tickMs } = this.#parts;
+    const doubled = Math.max(RETRY_TICKS, 2 * (this.#roomWaits.get(disk)?.ticks ?? 0));
+    const ticks = refusedShards > 0 && movedShards === 0 ? Math.min(doubled, NO_ROOM_TICKS_MAX) : 0;
+    // The wait ends between two steps of the task, so that an early timer does not cost a whole step.
+    this.#roomWaits.set(disk, { ticks, untilMs: clock.monotonicMs() + (ticks - RETRY_TICKS / 2) * tickMs });
   }
 
   #hasWork(disk: Disk): boolean {
@@ -208,17 +226,21 @@ export class DiskMover {
     // A writer that is open now may commit behind the position of this pass.
     const hadWriters = disk.writers > 0;
     const stuckKeys: ShardKey[] = [];
+    const movedBefore = progress.shards;
+    let refusedShards = 0;
     await this.#forEachKey(disk, signal, (key) =>
       this.#settle({ disk, plan, progress, signal }, key).catch(async (error: unknown) => {
         stuck.count += 1;
         if (stuckKeys.length < RETRY_KEYS_MAX) stuckKeys.push(key);
         stuck.reason ||= messageOf(error);
+        if (errorCodeOf(error) === 'store-full') refusedShards += 1;
         if (errorCodeOf(error) === 'shard-corrupt') await this.#parts.reportDamage(key);
         return true;
       }),
     );
     if (signal.aborted) return;
     progress.stuck = stuck;
+    this.#noteRoom(disk, refusedShards, progress.shards - movedBefore);
     if (disk.condition === 'read-only' && !hadWriters && stuckKeys.length === stuck.count)
       this.#uncopied.set(disk, stuckKeys);
     if (stuck.count > 0) {

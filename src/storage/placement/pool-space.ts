@@ -88,8 +88,10 @@ export class PoolSpace {
     return sumOf([...this.#reports.keys()], (node) => this.#spaceOf(node)?.used_bytes ?? 0);
   }
 
-  /** The used bytes without the dead ones. */
-  get storedBytes(): number {
+  /** The used bytes without the dead ones. 0 with storage classes, whose shards may keep other codes. */
+  get bytesOfOnlyClass(): number {
+    const hasClasses = [...this.#reports.values()].some((status) => status?.storage_classes !== undefined);
+    if (hasClasses || this.pool.kind !== undefined) return 0;
     const disks = this.nodes.flatMap((node) => this.#activeDisksOf(node) ?? []);
     return this.usedBytes - sumOf(disks, ({ dead_bytes: dead = 0 }) => dead);
   }

@@ -108,7 +108,8 @@ test('unsuitable directories are refused, and nothing changes', async () => {
 });
 
 test('a drain is refused without room, below what the erasure code needs, and for the last disk', async () => {
-  node.spaces.set(node.path(1), { totalBytes: 2 ** 25, availableBytes: 2 ** 19 });
+  // A twentieth of a disk is never room for shards.
+  node.spaces.set(node.path(1), { totalBytes: 60 * 2 ** 20, availableBytes: 3.5 * 2 ** 20 });
   await fill(2);
   await expectRefusal({ action: 'drain', disk: '2' }, 'have room for 512 KiB');
   await expectRefusal({ action: 'remove', disk: '2' }, 'still holds 100 shards');

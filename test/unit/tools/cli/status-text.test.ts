@@ -59,6 +59,7 @@ test('capacity says when it leaves out a node, and a node that is down keeps its
     used_bytes: 0,
     free_bytes: GIB,
     available_bytes: GIB / 2,
+    unusable_bytes: GIB,
     nodes_reporting: 1,
   };
   const nodes = [
@@ -69,6 +70,7 @@ test('capacity says when it leaves out a node, and a node that is down keeps its
     expect.arrayContaining([
       'Capacity of the 1 node that answered: 3.0 GiB raw, 2.0 GiB usable with RS(2,1), 0 B used, 1.0 GiB free.',
       expect.stringMatching(/^ {2}Up to 512(\.0)? MiB of further objects fit/),
+      expect.stringMatching(/^ {2}1.0 GiB of disk space cannot be used: .* full at 2.0 GiB of objects/),
       '  address 10.0.0.1  metadata role replica',
     ]),
   );
