@@ -15,7 +15,13 @@ import type { ShardKey } from '../base/core/shard-key.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import { supervise } from '../base/platform/task.ts';
 import { BlobLedger } from './ledger/blob-ledger.ts';
-import { futureCutoffMs, ReclaimClock, releasedAt, type ReclaimEntry } from './blobs/reclaim-queue.ts';
+import {
+  futureCutoffMs,
+  inPages,
+  ReclaimClock,
+  releasedAt,
+  type ReclaimEntry,
+} from './blobs/reclaim-queue.ts';
 import type { QueuedRepair, RepairEntry, RepairJournal } from './blobs/repair-journal.ts';
 import { openLeases, type Leases } from './leases/open-leases.ts';
 import type { Versioned } from './records/commits.ts';
@@ -402,15 +408,17 @@ export class StreamMetadata {
     if (trust.fenced) return [];
     const beforeMs = this.#reclaimClock.graceCutoffMs(graceMs);
     const futureMs = futureCutoffMs(beforeMs, graceMs);
-    const due = view.read(() => view.reclaim.dueEntries(beforeMs, limit, futureMs));
+    const readDue = (): Promise<readonly ReclaimEntry[]> =>
+      inPages(limit, (count, afterId) =>
+        view.read(() => view.reclaim.dueEntries(beforeMs, count, futureMs, afterId)),
+      );
+    const due = await readDue();
     if (due.length === 0) return [];
     // A delayed copy or completion may name these blobs. After this it is in the view, or is never stored.
     const upTo = Math.max(...due.map(releasedAt));
     await this.#parts.log.revokeGuards(upTo);
     await this.#catchUpWritten();
-    return view
-      .read(() => view.reclaim.dueEntries(beforeMs, limit, futureMs))
-      .filter((entry) => releasedAt(entry) <= upTo);
+    return (await readDue()).filter((entry) => releasedAt(entry) <= upTo);
   }
 
   /** A page of the reclaim queue, for reports. Only `reclaimable` says what may be deleted. */

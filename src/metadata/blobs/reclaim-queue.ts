@@ -22,9 +22,10 @@ import {
   readReference,
   referenceIn,
 } from './blob-references.ts';
-import type { Clock } from '../../base/platform/clock.ts';
+import { nextTurn, type Clock } from '../../base/platform/clock.ts';
 import { STAMP_AHEAD_MS_MAX } from '../../base/core/time-stamps.ts';
 
+const PAGE_ENTRIES = 1_000;
 const ID_PATTERN = /^[0-9a-f]{40}$/;
 /** A smaller drift between the two clocks from one call to the next does not count as a jump. */
 const TOLERANCE_MS = 1_000;
@@ -41,6 +42,20 @@ export interface ReclaimEntry {
 /** The revision of the commit that removed the last reference to the blob. */
 export function releasedAt({ id }: ReclaimEntry): number {
   return Number(Buffer.from(id, 'hex').readBigUInt64BE(8));
+}
+
+/** Reads up to `limit` entries in pages, and lets other work run between them. */
+export async function inPages(
+  limit: number,
+  read: (limit: number, afterId: string | undefined) => readonly ReclaimEntry[],
+): Promise<readonly ReclaimEntry[]> {
+  const entries: ReclaimEntry[] = [];
+  for (;;) {
+    const page = read(Math.min(PAGE_ENTRIES, limit - entries.length), entries.at(-1)?.id);
+    entries.push(...page);
+    if (page.length < PAGE_ENTRIES || entries.length >= limit) return entries;
+    await nextTurn();
+  }
 }
 
 interface QueueView {
@@ -62,8 +77,8 @@ export class ReclaimQueue {
   }
 
   /** The oldest entries that are dated at or before `beforeMs`, or from `futureMs` on. */
-  dueEntries(beforeMs: number, limit: number, futureMs?: number): readonly ReclaimEntry[] {
-    const entries = this.#entriesOf(this.#rows(beforeMs, futureMs), limit);
+  dueEntries(beforeMs: number, limit: number, futureMs?: number, afterId?: string): readonly ReclaimEntry[] {
+    const entries = this.#entriesOf(this.#rows(beforeMs, futureMs, afterId), limit);
     if (entries.length === 0 || !hasUnreadable(this.#view.tables.references)) return entries;
     this.#logger.error('nothing is reclaimed while an object record cannot be read', {
       ripe: entries.length,
@@ -73,11 +88,7 @@ export class ReclaimQueue {
 
   /** The entries that follow the one with this id and are dated up to `nowMs`, whether due or not. */
   entriesAfter(id: string | undefined, nowMs: number, limit: number): readonly ReclaimEntry[] {
-    const start = id === undefined ? queueKey(0, 0, 0) : Buffer.from(`${id}00`, 'hex');
-    return this.#entriesOf(
-      this.#view.tables.reclaim.getRange({ start, end: queueKey(nowMs + 1, 0, 0) }),
-      limit,
-    );
+    return this.#entriesOf(this.#rows(nowMs, undefined, id), limit);
   }
 
   #entriesOf(rows: Iterable<{ key: Buffer; value: Buffer }>, limit: number): readonly ReclaimEntry[] {
@@ -113,13 +124,21 @@ export class ReclaimQueue {
     });
   }
 
-  *#rows(beforeMs: number, futureMs: number | undefined): Iterable<{ key: Buffer; value: Buffer }> {
+  *#rows(
+    beforeMs: number,
+    futureMs: number | undefined,
+    afterId: string | undefined,
+  ): Iterable<{ key: Buffer; value: Buffer }> {
     const { reclaim } = this.#view.tables;
-    yield* reclaim.getRange({ end: queueKey(beforeMs + 1, 0, 0) });
+    const start = afterId === undefined ? undefined : Buffer.from(`${afterId}00`, 'hex');
+    const end = queueKey(beforeMs + 1, 0, 0);
+    if (start === undefined || start.compare(end) < 0)
+      yield* reclaim.getRange({ end, ...(start && { start }) });
     if (futureMs === undefined) return;
+    const future = queueKey(futureMs, 0, 0);
     // A row with the highest date is never due.
     yield* reclaim.getRange({
-      start: queueKey(futureMs, 0, 0),
+      start: start !== undefined && start.compare(future) > 0 ? start : future,
       end: queueKey(Number.MAX_SAFE_INTEGER, 0, 0),
     });
   }

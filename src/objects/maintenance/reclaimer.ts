@@ -8,6 +8,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { ReclaimEntry } from '../../metadata/blobs/reclaim-queue.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { Limiter } from '../../base/platform/limiter.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { AT_ONCE, Task } from '../../base/platform/task.ts';
 import type { ShardClient } from '../../storage/shards/shard-client.ts';
@@ -25,12 +26,19 @@ export interface ReclaimerOptions extends Pick<Runtime, 'clock' | 'logger' | 'me
 }
 
 export interface Reclaimer {
-  /** Stops the loop after the current batch. */
+  /** Stops the loop after the current batches. */
   stop(): Promise<void>;
 }
 
 /** Entries per deletion: one LMDB transaction of the engine each. */
 const BATCH_ENTRIES = 500;
+/**
+ * A batch waits for the stream, the other nodes and the disk as long as several requests do. Requests run in
+ * parallel, so batches have to as well, or sustained overwrites would queue blobs faster than they leave.
+ */
+const BATCHES_AT_ONCE = 16;
+/** The view runs one transaction at a time, and new records wait behind these. */
+const VIEW_UPDATES_AT_ONCE = 4;
 
 export function startReclaimer(options: ReclaimerOptions): Reclaimer {
   const reclaimed = options.metrics.counter(
@@ -41,26 +49,36 @@ export function startReclaimer(options: ReclaimerOptions): Reclaimer {
     name: 'reclaiming replaced shards',
     clock: options.clock,
     intervalMs: options.intervalMs,
-    step: async () =>
-      (await reclaimBatch(options, (shards) => reclaimed.add(shards))) ? AT_ONCE : undefined,
+    step: async () => ((await reclaimDue(options, (shards) => reclaimed.add(shards))) ? AT_ONCE : undefined),
     onFailure: (reason) => options.logger.warn('reclaiming failed; it will be tried again', { reason }),
   }).start(options.logger);
 }
 
-/** True when the batch was full and the next one should follow at once. */
-async function reclaimBatch(options: ReclaimerOptions, count: (shards: number) => void): Promise<boolean> {
+/** True if more entries may be due already. */
+async function reclaimDue(options: ReclaimerOptions, count: (shards: number) => void): Promise<boolean> {
   if (options.isPaused?.() === true) return false;
   const graceMs = typeof options.graceMs === 'number' ? options.graceMs : options.graceMs();
-  const entries = await options.metadata.reclaimable(graceMs, BATCH_ENTRIES);
-  if (entries.length === 0) return false;
+  const limit = BATCHES_AT_ONCE * BATCH_ENTRIES;
+  const entries = await options.metadata.reclaimable(graceMs, limit);
+  const updates = new Limiter(VIEW_UPDATES_AT_ONCE, BATCHES_AT_ONCE);
+  const batches = Array.from({ length: Math.ceil(entries.length / BATCH_ENTRIES) }, async (_, at) => {
+    const batch = entries.slice(at * BATCH_ENTRIES, (at + 1) * BATCH_ENTRIES);
+    count(await deleteShards(options, batch));
+    await updates.run(() => options.metadata.reclaimed(batch.map(({ id }) => id)));
+  });
+  // No batch may still run when the next step reads the queue.
+  await Promise.allSettled(batches);
+  await Promise.all(batches);
+  return entries.length >= BATCH_ENTRIES;
+}
+
+async function deleteShards(options: ReclaimerOptions, entries: readonly ReclaimEntry[]): Promise<number> {
   // A shard that is not confirmed leaves the queue too. If it is unused after all, it is collected as an
   // orphan.
   const keys = await options.metadata.confirmUnused(
     entries.flatMap((entry) => ownShards(entry, options.self)),
   );
-  if (keys.length > 0) count(await options.shards.remove(options.self, keys));
-  await options.metadata.reclaimed(entries.map((entry) => entry.id));
-  return entries.length === BATCH_ENTRIES;
+  return keys.length === 0 ? 0 : options.shards.remove(options.self, keys);
 }
 
 function ownShards({ blob }: ReclaimEntry, self: NodeId): ShardKey[] {

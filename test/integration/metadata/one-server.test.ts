@@ -196,6 +196,21 @@ describe('reclaim queue', () => {
     expect(await isDue()).toBe(true);
   });
 
+  test('a long queue is read in pages, with each due entry once', async () => {
+    const { plane } = await planes.open(nats.urls, 1);
+    const [address, blobs] = [
+      { bucketId: 'long', key: 'k' },
+      Array.from({ length: 2_500 }, () => someBlob()),
+    ];
+    await plane.objects.put(address, someObject({ blobs }), 'any');
+    await plane.objects.remove(address, 'r', 'any');
+    await keysOf(plane, 'long');
+    const due = await plane.reclaimable(0, 10_000);
+    expect(due.slice(-2_500).map(({ blob }) => blob.write)).toEqual(blobs.map(({ write }) => write));
+    expect(await plane.reclaimable(0, 1_200)).toEqual(due.slice(0, 1_200));
+    expect(await plane.reclaimable(60_000, 10_000)).toEqual([]);
+  });
+
   test('blobs that a record no longer references are queued on every node, and the others are not', async () => {
     const one = await planes.open(nats.urls, 1);
     const two = await planes.open(nats.urls, 2);
