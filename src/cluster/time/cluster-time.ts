@@ -169,7 +169,7 @@ export class ClusterTime implements TrustedTime {
    * New nodes on one machine never get a majority. Like a first node, they have nothing but their clock,
    * unless one of them knows another time.
    */
-  #firstDifferenceMs({ readings, hasMostHosts }: Comparison): 0 | undefined {
+  #firstDifferenceMs({ readings, hasAllHosts }: Comparison): 0 | undefined {
     const { clock, bootId } = this.#parts;
     const isNear = (ms: number): boolean => Math.abs(ms) <= CLOCK_DIFFERENCE_MAX_MS;
     const isNew = this.#timeline.saved.provenMs < KNOWN_TIME_MS_MIN;
@@ -177,7 +177,7 @@ export class ClusterTime implements TrustedTime {
       one.bootId === bootId &&
       isNear(one.clockMs) &&
       (isNear(one.provenMs) || clock.nowMs() + one.provenMs < KNOWN_TIME_MS_MIN);
-    return isNew && hasMostHosts && readings.length > 1 && readings.every(fits) ? 0 : undefined;
+    return isNew && hasAllHosts && readings.length > 1 && readings.every(fits) ? 0 : undefined;
   }
 
   #apply(comparison: Comparison): void {

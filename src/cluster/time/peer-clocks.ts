@@ -49,8 +49,8 @@ export interface Comparison {
   readonly readings: readonly Reading[];
   /** The difference on which a majority of two or more machines agrees, if there is one. */
   readonly agreedMs: number | undefined;
-  /** More than half of the host addresses have answered. */
-  readonly hasMostHosts: boolean;
+  /** All host addresses have answered. */
+  readonly hasAllHosts: boolean;
 }
 
 export function serveClock(
@@ -97,12 +97,12 @@ export class PeerClocks {
     if (Math.abs(clock.nowMs() - clock.monotonicMs() - wallOriginMs) >= JUMP_MS_MIN) return undefined;
     this.#learn(byHost);
     const { machines } = this;
-    const hasMostHosts = byHost.size > countHosts(this.#parts) / 2;
+    const hasAllHosts = byHost.size === countHosts(this.#parts);
     // A gateway has no vote, except as the second clock beside a single storage machine.
     if (ownHost === undefined && machines === 1) byHost.set('', own);
     const votes = new Map([...byHost].map(([host, reading]) => [this.#machineOf(host), reading]));
     const agreedMs = agreedOf([...votes.values()], machines);
-    return { wallOriginMs, readings: [...byHost.values()], agreedMs, hasMostHosts };
+    return { wallOriginMs, readings: [...byHost.values()], agreedMs, hasAllHosts };
   }
 
   #machineOf(host: string): string {

@@ -191,6 +191,16 @@ describe('nodes with their own addresses on one machine', () => {
     for (const one of nodes) expect(one.days()[0]).toBe(0);
   });
 
+  test('do not set the time of a new cluster before another machine has answered', async () => {
+    const { nodes, compare } = await site('a1', 'a2', 'b');
+    for (const one of nodes) await one.stop();
+    for (const one of nodes)
+      Object.assign(one, { saved: undefined, errorMs: one.host === 'b' ? 0 : 400 * DAY_MS });
+    for (const one of nodes) await one.start();
+    await compare();
+    for (const one of nodes) expect(one.days()[0]).toBeLessThanOrEqual(0);
+  });
+
   test('outvote one of them whose clock proves to be another one', async () => {
     const { node, nodes } = await site('a1', 'a2', 'a3');
     for (const one of nodes) await one.stop();
