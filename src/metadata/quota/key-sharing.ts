@@ -20,7 +20,7 @@ const COMPARED_VERSIONS_MAX = 100;
 const FREE_VERSIONS_MAX = 4;
 
 type Source = Pick<View, 'read'>;
-export type ObjectData = Pick<ObjectRecord, 'size' | 'blobs'>;
+export type ObjectData = Pick<ObjectRecord, 'size' | 'blobs' | 'storageClass'>;
 
 export interface ViewedKey {
   readonly bucketId: string;
@@ -58,10 +58,15 @@ export function isRetained(view: Source, name: ViewedKey, data: ObjectData): boo
   return false;
 }
 
-/** Whether one more version of the key with this data would count no bytes. */
+/**
+ * Whether one more version of the key with this data would count no bytes. Another class gets its own shards.
+ */
 export function isFreeVersion(view: Source, name: ViewedKey, data: ObjectData): boolean {
+  const isOriginal = (row: Buffer): boolean =>
+    hasData(row, data) && decodeObject(storedRecord(row)).storageClass === data.storageClass;
   return (
     isRetained(view, name, data) &&
+    [...retainedRows(view, name)].some(isOriginal) &&
     versionRows(view, name).filter((row) => hasData(row, data)).length < FREE_VERSIONS_MAX
   );
 }

@@ -17,7 +17,7 @@ import { addressOf, isLive } from '../read/find-record.ts';
 import { hasGivenId, replicaOf, versioningOf } from './next-version.ts';
 
 type NewRecord = Pick<ObjectRecord, 'size' | 'deleteMarker' | 'versionId' | 'nullVersion'> &
-  Partial<Pick<ObjectRecord, 'blobs'>>;
+  Partial<Pick<ObjectRecord, 'blobs' | 'storageClass'>>;
 
 export interface QuotaTarget extends ObjectLocator {
   /**
@@ -154,8 +154,7 @@ function hidesObject({ metadata }: ObjectContext, object: ObjectLocator, record:
 }
 
 export function objectWrite(context: ObjectContext, object: QuotaTarget, record: NewRecord): QuotaWrite {
-  const { size, blobs = [] } = record;
-  const sharesData = context.metadata.quotas.isFree(addressOf(object), { size, blobs });
+  const sharesData = context.metadata.quotas.isFree(addressOf(object), { blobs: [], ...record });
   return {
     bucket: object.bucket,
     target: `object ${object.key}`,

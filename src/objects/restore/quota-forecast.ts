@@ -50,8 +50,9 @@ export async function forecastQuotas(
           : plus(growth, objectCharge({ size: 0, deleteMarker: true }));
       continue;
     }
-    const { size, blobs } = record;
-    const write = objectWrite(context, { bucket, key, keepsNullVersion: true }, { size, blobs });
+    const { size, blobs, storageClass } = record;
+    const data = { size, blobs, ...(storageClass !== undefined && { storageClass }) };
+    const write = objectWrite(context, { bucket, key, keepsNullVersion: true }, data);
     const replaced = write.replaced();
     const refusal = refusalOf({ ...write, retainedBytes: () => replaced.bytes }, growth);
     if (refusal === undefined) growth = plus(growth, minus(write.added, { ...replaced, bytes: 0 }));

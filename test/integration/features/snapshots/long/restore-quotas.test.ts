@@ -65,6 +65,13 @@ describe.each(['bucket', 'account'])('the quota of the %s', (scope) => {
     expect((await Promise.all([put('a', 10), put('c', 10)])).sort()).toEqual([OK, REFUSED]);
   });
 
+  test('counts a copy of a restored object into another class, which stores it again', async () => {
+    const { Bucket, ask, restore } = await tenant(scope, { quota_bytes: 100 }, { Status: 'Enabled' });
+    expect(await restore()).toEqual([]);
+    const copy = { Key: 'a', CopySource: `${Bucket}/a`, StorageClass: 'STANDARD_IA' };
+    expect(await outcomeOf(ask('CopyObject', copy))).toBe(REFUSED);
+  });
+
   test('gets no room from removing the snapshot of many restored objects', async () => {
     const keys = Array.from({ length: 70 }, (_, at) => `key-${at}`);
     const { owner, Snapshot, put, restore } = await tenant(scope, { quota_bytes: 2110 }, { keys });
