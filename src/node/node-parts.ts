@@ -169,7 +169,7 @@ export class NodeParts {
     return { time, gate };
   }
 
-  #startStreamSizes({ bus }: Base): ReturnType<typeof startStreamSizes> {
+  #startStreamSizes({ bus, metadata }: Base): ReturnType<typeof startStreamSizes> {
     const { config, node } = this.#settings;
     const { directory } = this.#resources;
     return startStreamSizes({
@@ -178,6 +178,7 @@ export class NodeParts {
       self: node.id,
       servers: () => natsNodes(config).map(({ id }) => id),
       streams: OWN_STREAMS.filter((stream) => stream !== METADATA_STREAM),
+      mayChange: () => metadata.members.clusterVersion >= VERSION_5,
       diskBytes: async () => (await systemFiles.statfs(directory.nats)).totalBytes,
     });
   }

@@ -24,6 +24,8 @@ const RETRY_BASE_MS = 20;
 const RETRY_MAX_MS = 1_000;
 /** New keys are refused above this fraction of the stream's size, which is checked once per interval. */
 const NEW_KEYS_MAX = 0.9;
+/** A stream that was fitted to a small disk keeps this much for existing keys, or half of its size. */
+const KEPT_BYTES = 24 * 1024 * 1024;
 const SIZE_CHECK_INTERVAL_MS = 1_000;
 
 export interface KvContext extends Pick<Runtime, 'clock' | 'random'> {
@@ -56,7 +58,7 @@ export class KvBucket {
   readonly #instance: string;
   #opening: Promise<StreamAdmin> | undefined;
   #writes = 0;
-  #usedFraction = 0;
+  #isFull = false;
   #checkedMs = -Infinity;
   /** An earlier state of the stream, with the monotonic time at which this node saw it. */
   #seen: { readonly state: StreamState; readonly atMs: number } | undefined;
@@ -120,12 +122,14 @@ export class KvBucket {
       this.#checkedMs = clock.monotonicMs();
       const state = await admin.look(this.#stream.name);
       if (typeof state !== 'string') {
-        this.#usedFraction = state.usedFraction;
+        const isFitted = state.bytesMax < this.#stream.bytesMax;
+        const lacksBytes =
+          isFitted && state.bytesMax - state.bytes < Math.min(KEPT_BYTES, state.bytesMax / 2);
+        this.#isFull = lacksBytes || state.usedFraction >= NEW_KEYS_MAX;
         await this.#removeOverdue(admin, state);
       }
     }
-    if (this.#usedFraction >= NEW_KEYS_MAX)
-      throw this.#full('the remaining space is reserved for existing keys');
+    if (this.#isFull) throw this.#full('the remaining space is reserved for existing keys');
   }
 
   /**

@@ -2,8 +2,8 @@
 // default limits add up to 2 GiB, and no deletion of objects frees that space.
 //
 // Invariants:
-//   1. A stream that refuses messages when it is full keeps room for twice what it holds, because JetStream
-//      would drop its oldest messages to meet a lower limit.
+//   1. A stream that refuses messages when it is full keeps room for four times what it holds. JetStream
+//      would drop its oldest messages to meet a lower limit, and webhook backlogs use only half of theirs.
 //   2. The smallest disk decides. Only the node that has lowered a limit raises it again, unless that node no
 //      longer runs a server. The metadata of the stream names the node and the original limit.
 
@@ -34,6 +34,8 @@ export interface StreamSizesOptions extends Pick<Runtime, 'clock' | 'logger'> {
   /** The nodes that run an embedded server. */
   readonly servers: () => readonly number[];
   readonly streams: readonly string[];
+  /** False while a rollback is possible, because earlier releases never raise a limit again. */
+  readonly mayChange: () => boolean;
   readonly diskBytes: () => Promise<number>;
 }
 
@@ -59,7 +61,7 @@ export function startStreamSizes(options: StreamSizesOptions): Pick<Task, 'stop'
 /** Returns the pause until the next check, if that is not the usual one. */
 export async function fitStreams(options: StreamSizesOptions): Promise<number | undefined> {
   const { connection, self, servers, streams, logger } = options;
-  if (!servers().includes(self)) return undefined;
+  if (!servers().includes(self) || !options.mayChange()) return undefined;
   const shareBytes = Math.max(
     STREAM_BYTES_MIN,
     MIB * Math.floor(((await options.diskBytes()) * DISK_SHARE) / MIB),
@@ -89,7 +91,7 @@ function changeOf(
   const { max_bytes: limitBytes, metadata = {} } = config;
   if (limitBytes <= 0) return undefined;
   const fullBytes = Math.max(limitBytes, Number(metadata[FULL_BYTES] ?? 0));
-  const neededBytes = config.discard === DiscardPolicy.New ? Math.min(limitBytes, 2 * state.bytes) : 0;
+  const neededBytes = config.discard === DiscardPolicy.New ? Math.min(limitBytes, 4 * state.bytes) : 0;
   const bytes = Math.max(neededBytes, Math.min(fullBytes, shareBytes));
   const sizedBy = Number(metadata[SIZED_BY]);
   const mayRaise = sizedBy === self || !servers().includes(sizedBy);

@@ -26,7 +26,7 @@ afterAll(async () => {
 async function streamWith(name, config) {
   await manager.streams.add({ name, subjects: [name], max_bytes: 256 * MIB, ...config });
   for (let sent = 0; sent < 20; sent += 1) await manager.jetstream().publish(name, Buffer.alloc(500_000));
-  return async (self, diskGib, servers = [1, 2]) => {
+  return async (self, diskGib, servers = [1, 2], mayChange = true) => {
     const diskBytes = async () => diskGib * 1024 * MIB;
     await fitStreams({
       connection: bus.control,
@@ -34,6 +34,7 @@ async function streamWith(name, config) {
       streams: [name],
       self,
       servers: () => servers,
+      mayChange: () => mayChange,
       diskBytes,
     });
     const info = await manager.streams.info(name);
@@ -43,8 +44,11 @@ async function streamWith(name, config) {
 
 test('the smallest disk limits a stream, until it grows or its server leaves', async () => {
   const fit = await streamWith('events', { discard: 'old' });
+  expect(await fit(1, 1, [1], false)).toEqual({ mib: 256, messages: 20 });
   expect(await fit(3, 1)).toEqual({ mib: 256, messages: 20 });
   expect(await fit(1, 1)).toEqual({ mib: 8, messages: 16 });
+  const { metadata } = (await manager.streams.info('events')).config;
+  expect(metadata).toMatchObject({ 'predastore.full_bytes': '268435456', 'predastore.sized_by': '1' });
   expect(await fit(2, 20_000)).toMatchObject({ mib: 8 });
   expect(await fit(1, 10)).toMatchObject({ mib: 80 });
   expect(await fit(2, 20_000, [2])).toMatchObject({ mib: 256 });
@@ -52,7 +56,7 @@ test('the smallest disk limits a stream, until it grows or its server leaves', a
 
 test('a stream that must keep its messages loses none', async () => {
   const fit = await streamWith('answers', { discard: 'new' });
-  expect(await fit(1, 1)).toEqual({ mib: 19, messages: 20 });
+  expect(await fit(1, 1)).toEqual({ mib: 38, messages: 20 });
   await manager.streams.purge('answers');
   expect(await fit(1, 1)).toMatchObject({ mib: 8 });
   const unlimited = await streamWith('records', { discard: 'new', max_bytes: -1 });
