@@ -9,6 +9,8 @@ const [account] = ACCOUNTS;
 const WRITERS = 3;
 /** The cluster counts as full after so many refusals in a row. */
 const REFUSALS = 9;
+/** Each node may answer 503 until it has learnt which of the others have just run out of room. */
+const ATTEMPTS = 10;
 const RETRY_MS = 3_000;
 
 export class Filler {
@@ -93,7 +95,9 @@ export class Filler {
     const { chance } = world;
     const factor = chance.chance(this.#smallShare) ? chance.fraction() / 4 : 0.5 + chance.fraction();
     const body = world.contents.create(Math.ceil(factor * this.#objectBytes));
-    const answer = await world.ask('PutObject', { Bucket: this.#bucket, Key }, { account, body });
+    const send = () => world.ask('PutObject', { Bucket: this.#bucket, Key }, { account, body });
+    let answer = await send();
+    for (let sent = 1; sent < ATTEMPTS && answer.error?.status === 503; sent += 1) answer = await send();
     if (answer.reply !== undefined) this.#sizes.set(Key, body.length);
     else if (answer.error?.status !== 507 && this.patienceMs === 0) throw failureOf(answer);
     return answer.reply === undefined ? 0 : body.length;
