@@ -7,7 +7,8 @@
 //   2. The reserve is released only well within the metadata's room, and grows only above the lowest full
 //      watermark. Uploads therefore never cause a release, and growth never causes the next one.
 //   3. A running node keeps the second half until the free space has stopped falling, because the program
-//      that fills the disk would take that too.
+//      that fills the disk would take that too. It never releases the last third, which lets the node start
+//      after such a program has taken everything else.
 //   4. The reserve is optional. A failure to create or release it is logged and does not stop the node.
 
 import { randomFillSync } from 'node:crypto';
@@ -76,14 +77,14 @@ export class SpaceReserve {
     return this.#task.stop();
   }
 
-  /** Releases the reserve where space is short, and completes it where there is room. */
+  /** Shrinks the reserve where space is short, and completes it where there is room. */
   look(): Promise<void> {
     return this.#inEachPlace(async (directory, space, heldBytes) => {
       const wantedBytes = reserveBytesOf(space.totalBytes);
       const lostBytes = (this.#availableBytes.get(directory) ?? Infinity) - space.availableBytes;
       this.#availableBytes.set(directory, space.availableBytes);
       if (!isShort(space)) return this.#grow(directory, heldBytes, wantedBytes);
-      const keptBytes = lostBytes >= FALLING_BYTES ? wantedBytes / 2 : 0;
+      const keptBytes = lostBytes >= FALLING_BYTES ? wantedBytes / 2 : wholeMib(wantedBytes / 3);
       if (heldBytes <= keptBytes) return;
       await this.#shrink(directory, keptBytes);
       this.#availableBytes.set(directory, space.availableBytes + heldBytes - keptBytes);

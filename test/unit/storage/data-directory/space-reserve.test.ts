@@ -68,7 +68,16 @@ test('a start on a full disk releases the reserve, and any other start keeps it'
   expect(await readdir(directory)).toEqual([]);
 });
 
-test('a running node releases half at once, and the rest when the other program has stopped', async () => {
-  expect(await sizesAt(500, 0, 0, 0, 12, 500)).toEqual([24, 12, 12, 0, 0, 24]);
-  expect(await sizesAt(11, 9, 5, 0, 0)).toEqual([12, 12, 12, 12, 0]);
+test('a running node releases half at once, and more when the free space has stopped falling', async () => {
+  expect(await sizesAt(500, 0, 0, 0, 12, 500)).toEqual([24, 12, 12, 8, 8, 24]);
+  expect(await sizesAt(11, 9, 5, 0, 0)).toEqual([12, 12, 12, 12, 8]);
+});
+
+test.each([
+  ['fast', [0, 0, 0, 0, 0]],
+  ['slow', [12, 11.9, 11.8, 0, 0]],
+])('a %s program that takes all released space leaves enough for a start', async (_, free) => {
+  expect((await sizesAt(500, ...free)).at(-1)).toBe(8);
+  await reserve.makeRoom();
+  expect(file()).toBeUndefined();
 });
