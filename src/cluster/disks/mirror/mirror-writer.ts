@@ -5,6 +5,7 @@
 //      mirror of the disk stays as it is.
 //   2. No request waits for the disk. Changes wait in memory, and the writer fails if they exceed its limit.
 //   3. After any failure nothing more is appended, so the file never has a gap.
+//   4. Only the image needs room for a copy. Changes are limited in size, and may use the metadata's room.
 
 import { join } from 'node:path';
 import type { TailMessage } from '../../../net/bus/jetstream/stream-session.ts';
@@ -178,7 +179,9 @@ export class MirrorWriter {
     const temporary = `${path}.${random.bytes(8).toString('hex')}.new`;
     const file = await disk.guard(files.open(temporary, 'create'));
     try {
-      const appender = new MirrorAppender(claim.writerOf(file), cipher, random);
+      const pwrite: OpenFile['pwrite'] = (bytes, position) =>
+        file.pwrite(bytes, position).finally(() => claim.written(bytes.length));
+      const appender = new MirrorAppender({ pwrite }, cipher, random);
       const { generation } = await this.#writeImage(file, appender, claim);
       await this.#flush(file, appender);
       this.#ending.signal.throwIfAborted();

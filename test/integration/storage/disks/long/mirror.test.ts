@@ -11,6 +11,7 @@ import { ViewExport } from '../../../../../src/metadata/recovery/view-export.ts'
 import { View } from '../../../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../../src/base/platform/log.ts';
+import { SpaceAccount } from '../../../../../src/base/platform/space-account.ts';
 import { CLUSTER_KEY, DescribedNode, NODE_KEY } from '../../../../support/described-node.ts';
 import { keysOf, someObject } from '../../../../support/metadata-planes.ts';
 import { until } from '../../../../support/until.ts';
@@ -157,6 +158,19 @@ test('a full disk keeps its last mirror and is reported, another disk takes over
   one.node.heal(2);
   await until(async () => !(await readdir(one.node.path(2))).some((name) => name.includes('mirror')));
   expect(one.carried.mirrors.status).toMatchObject({ state: 'current', disks: [3] });
+}, 60_000);
+
+test('a mirror stays current on a disk that has no room for another copy', async () => {
+  await one.start(2);
+  await one.untilMirrors('current');
+  const room = jest.spyOn(SpaceAccount.prototype, 'roomFor').mockReturnValue(-1);
+  try {
+    await change(1);
+    await untilMirrored();
+    expect(one.carried.mirrors.status).toMatchObject({ state: 'current' });
+  } finally {
+    room.mockRestore();
+  }
 }, 60_000);
 
 test('the shards that an outdated mirror names are kept until a disk needs their space', async () => {
