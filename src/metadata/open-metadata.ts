@@ -122,6 +122,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
       comparison,
       nodes: () => view.decoded.nodes(),
       room,
+      disks,
       applied: () => view.position.applied,
       keep: options.streamMessages ?? STREAM_MESSAGES_DEFAULT,
     }),

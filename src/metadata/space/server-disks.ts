@@ -15,7 +15,11 @@ import { metadataRoomOf } from '../../base/platform/space-account.ts';
 import type { CapacityReading } from '../log/metadata-capacity.ts';
 
 const size: Check<number> = is((value) => typeof value === 'number');
-const DISK_USAGE = new PeerNotice('s3.room', json(fields({ usedBytes: size, limitBytes: size }, {})));
+/** Releases up to 0.5.0 do not send `totalBytes`. */
+const DISK_USAGE = new PeerNotice(
+  's3.room',
+  json(fields({ usedBytes: size, limitBytes: size }, { totalBytes: size })),
+);
 /** Three checks of metadata-capacity.ts. If a node is silent for longer, its server may be gone too. */
 const REPORT_TTL_MS = 30_000;
 const ALLOWANCE_BYTES_MAX = 10 * 1024 * MIB;
@@ -34,7 +38,7 @@ export interface ServerDisksOptions {
   readonly clock: Clock;
 }
 
-type Disk = Pick<CapacityReading, 'usedBytes' | 'limitBytes'>;
+type Disk = Pick<CapacityReading, 'usedBytes' | 'limitBytes'> & { readonly totalBytes?: number };
 
 export class ServerDisks {
   readonly #options: ServerDisksOptions;
@@ -43,10 +47,14 @@ export class ServerDisks {
 
   constructor(options: ServerDisksOptions) {
     this.#options = options;
-    this.#subscription = DISK_USAGE.listen(options.connection, (node, { usedBytes, limitBytes }) => {
-      if (limitBytes > 0)
-        this.#disks.set(node, { usedBytes, limitBytes, seenMs: options.clock.monotonicMs() });
+    this.#subscription = DISK_USAGE.listen(options.connection, (node, disk) => {
+      if (disk.limitBytes > 0) this.#disks.set(node, { ...disk, seenMs: options.clock.monotonicMs() });
     });
+  }
+
+  /** The size of the smallest disk, or Infinity. A silent server counts, because it will fetch the stream. */
+  get smallestBytes(): number {
+    return Math.min(...[...this.#disks.values()].map(({ totalBytes = Infinity }) => totalBytes));
   }
 
   /**
@@ -68,7 +76,7 @@ export class ServerDisks {
     const deciding = known[Math.floor(servers / 2)];
     if (deciding === undefined) return undefined;
     const { usedBytes, limitBytes: limit } = deciding;
-    // Deletions free disk space too, so only new objects are refused near the limit.
+    // Deletions free disk space too, so only new objects and edits are refused near the limit.
     return { of: 'disk', usedBytes, limitBytes: limit, reserveBytes: Infinity };
   }
 
@@ -86,5 +94,5 @@ export class ServerDisks {
 function diskOf({ totalBytes, availableBytes }: SpaceStat, metadataBytes: number): Disk {
   const limitBytes = Math.min(metadataBytes, totalBytes, ALLOWANCE_BYTES_MAX);
   const reserveBytes = metadataRoomOf(totalBytes, 0);
-  return { limitBytes, usedBytes: Math.max(0, limitBytes + reserveBytes - availableBytes) };
+  return { totalBytes, limitBytes, usedBytes: Math.max(0, limitBytes + reserveBytes - availableBytes) };
 }

@@ -20,8 +20,6 @@ import type { BusConnection } from '../../net/bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { METADATA_HISTORY, VIEW_ABSENCE_TIMEOUT_MS } from '../../base/core/limits.ts';
-import type { SpaceStat } from '../../base/platform/files.ts';
-import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { AT_ONCE, Task } from '../../base/platform/task.ts';
@@ -31,6 +29,7 @@ import { VIEW_TRANSFER, type ViewPosition } from '../recovery/view-transfer.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../subjects.ts';
 import type { ViewComparison } from '../quorum/view-comparison.ts';
 import type { MetadataCapacity } from '../log/metadata-capacity.ts';
+import type { ServerDisks } from './server-disks.ts';
 
 /** Messages written between two checks stay in the servers' memory, in addition to those that they keep. */
 const INTERVAL_MS = 10_000;
@@ -64,8 +63,8 @@ export interface TruncationOptions extends Pick<Runtime, 'clock' | 'logger' | 'm
   readonly keep: number;
   /** The number of messages to keep for nodes that lag. Default: `keep`. */
   readonly keepForStragglers?: number;
-  /** The disk under this node's NATS server. It rejects with ENOENT if the node has no server. */
-  readonly serverDisk?: () => Promise<SpaceStat>;
+  /** The disks under the embedded NATS servers, each of which holds the whole stream. */
+  readonly disks?: Pick<ServerDisks, 'smallestBytes'>;
   /** Up to where the events of commits are published. Absent if no events are published. */
   readonly publishedSequence?: () => Promise<number>;
 }
@@ -79,7 +78,6 @@ export class StreamTruncation {
   readonly #startedMs: number;
   /** The position of the view when the stream was last seen to need no truncation. */
   #shortAt: number | undefined;
-  #diskBytes = Infinity;
 
   constructor(options: TruncationOptions) {
     this.#options = options;
@@ -115,7 +113,6 @@ export class StreamTruncation {
     const applied = this.#options.applied?.();
     const state = await admin.state(METADATA_STREAM);
     if (state === undefined) return false;
-    await this.#measureDisk();
     const wanted = Math.min(
       withinByteLimit(state, keep, this.#diskBytes),
       room.isLow ? state.messages / 2 : Infinity,
@@ -170,9 +167,8 @@ export class StreamTruncation {
     return undefined;
   }
 
-  async #measureDisk(): Promise<void> {
-    const { serverDisk } = this.#options;
-    if (serverDisk !== undefined) this.#diskBytes = (await ifExists(serverDisk()))?.totalBytes ?? Infinity;
+  get #diskBytes(): number {
+    return this.#options.disks?.smallestBytes ?? Infinity;
   }
 
   /** Precedes the first truncation (T2). */

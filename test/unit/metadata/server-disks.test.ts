@@ -10,7 +10,7 @@ const GIB = 1024 ** 3;
 type Hear = (message: { subject: string; data: Uint8Array }) => void;
 
 /** Nodes that hear each other; `free` says what their disks have left, in GiB. */
-function cluster(free: number[], diskGib = 100, limitGib = 10) {
+function cluster(free: number[], diskGib: number | number[] = 100, limitGib = 10) {
   const clock = new TestClock();
   const listeners: Hear[] = [];
   const connection = {
@@ -20,7 +20,8 @@ function cluster(free: number[], diskGib = 100, limitGib = 10) {
     },
   };
   const nodes = free.map((_, index) => {
-    const ownDisk = () => Promise.resolve({ totalBytes: diskGib * GIB, availableBytes: free[index]! * GIB });
+    const totalBytes = (Array.isArray(diskGib) ? diskGib[index]! : diskGib) * GIB;
+    const ownDisk = () => Promise.resolve({ totalBytes, availableBytes: free[index]! * GIB });
     const options = {
       connection,
       self: nodeId(index + 1),
@@ -70,4 +71,12 @@ test('a node that has stopped reporting counts as having no free space', async (
   expect(await used()).toBe(0);
   await clock.advance(60_000);
   expect(await first.read()).toBeUndefined();
+});
+
+test('a node knows the smallest disk of all servers, also while that server is down', async () => {
+  const { clock, used, first } = cluster([50, 50, 0.5], [100, 100, 1]);
+  await used();
+  await clock.advance(60_000);
+  await first.read();
+  expect(first.smallestBytes).toBe(GIB);
 });

@@ -154,7 +154,7 @@ test.each([
   [1, 36_000],
   [20_000, 0],
 ])('a stream of 100 MiB on a disk of %d GiB loses %d messages', async (gib, left) => {
-  const serverDisk = async () => ({ totalBytes: gib * 2 ** 30 });
-  const more = { keep: 200_000, keepForStragglers: 1_000_000, serverDisk };
+  const disks = { smallestBytes: gib * 2 ** 30 };
+  const more = { keep: 200_000, keepForStragglers: 1_000_000, disks };
   expect(await leftOf({ messages: 100_000, bytes: 100 * 2 ** 20, more })).toBe(left);
 });
