@@ -18,6 +18,8 @@ interface Traits {
   readonly longPoll?: true;
   /** It is refused while the metadata store is full. */
   readonly addsRecords?: true;
+  /** No deletion depends on it, so it is refused while the disks under the metadata are full. */
+  readonly needsDiskRoom?: true;
   /**
    * Its reply need not wait until the view has this node's commits. PutObject of a write-once key has already
    * waited (objects/commit/bucket-condition.ts), and UploadPart changes no object.
@@ -55,6 +57,7 @@ const KINDS = {
   watch: { readOnly: true, listsKeys: true, longPoll: true },
   'read-access-keys': { readOnly: true, revealsAccessKeys: true },
   change: { readOnly: false },
+  edit: { readOnly: false, needsDiskRoom: true },
   'change-access-keys': { readOnly: false, revealsAccessKeys: true },
   create: { readOnly: false, addsRecords: true },
   upload: { readOnly: false, addsRecords: true, skipsCommitWait: true },

@@ -41,7 +41,7 @@ export const getBucketCors = operation('GetBucketCors', {
 });
 
 export const putBucketCors = operation('PutBucketCors', {
-  kind: 'change',
+  kind: 'edit',
   about: 'Sets the CORS configuration of a bucket.',
   support: { remark: '100 rules' },
   http: 'PUT bucket?cors',

@@ -90,7 +90,7 @@ export const deleteBucketEncryption = operation('DeleteBucketEncryption', {
 });
 
 export const updateObjectEncryption = operation('UpdateObjectEncryption', {
-  kind: 'change',
+  kind: 'edit',
   about: 'Re-encrypts a version under another KMS key. Its ETag, time and other metadata are kept.',
   support: { remark: 'an object without a KMS key is rewritten on the server' },
   http: 'PUT object?encryption',

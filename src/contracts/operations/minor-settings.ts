@@ -19,7 +19,7 @@ export const getBucketAccelerateConfiguration = operation('GetBucketAccelerateCo
 });
 
 export const putBucketAccelerateConfiguration = operation('PutBucketAccelerateConfiguration', {
-  kind: 'change',
+  kind: 'edit',
   about: 'Accepts only disabled acceleration.',
   support: { partly: 'only `Suspended`' },
   http: 'PUT bucket?accelerate',

@@ -22,7 +22,7 @@ const paging = {
 const nextToken = text(32_768, 'Send it with the next call. Absent: the work is complete.').optional();
 
 export const restoreSnapshot = operation('RestoreSnapshot', {
-  kind: 'change',
+  kind: 'edit',
   about:
     'Puts one page of the keys that changed since a snapshot back to their state in it. It copies no object data, and repeating a call is harmless.',
   support: { remark: 'an extension: `POST /bucket?restore-snapshot`' },
@@ -72,7 +72,7 @@ export const restoreSnapshot = operation('RestoreSnapshot', {
 });
 
 export const forkBucket = operation('ForkBucket', {
-  kind: 'change',
+  kind: 'edit',
   about:
     'Creates a bucket from a snapshot, and adds one page of its objects without copying their data. The bucket answers ForkIncomplete until the last page is done. A repeated call resumes the fork.',
   support: { remark: 'an extension: `POST /bucket?fork`' },

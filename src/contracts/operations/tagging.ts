@@ -28,7 +28,7 @@ export const getBucketTagging = operation('GetBucketTagging', {
 });
 
 export const putBucketTagging = operation('PutBucketTagging', {
-  kind: 'change',
+  kind: 'edit',
   about: 'Replaces the tags of a bucket.',
   support: { remark: '50 tags' },
   http: 'PUT bucket?tagging',
@@ -55,7 +55,7 @@ export const deleteBucketTagging = operation('DeleteBucketTagging', {
 });
 
 export const tagResource = operation('TagResource', {
-  kind: 'change',
+  kind: 'edit',
   about: 'Adds tags to a bucket, or changes their values, and keeps its other tags.',
   support: { remark: 'S3 Control, like ListTagsForResource and UntagResource; for buckets only' },
   action: 's3:PutBucketTagging',
@@ -85,7 +85,7 @@ export const getObjectTagging = operation('GetObjectTagging', {
 });
 
 export const putObjectTagging = operation('PutObjectTagging', {
-  kind: 'change',
+  kind: 'edit',
   about: 'Replaces the tags of an object.',
   support: { remark: 'ten tags' },
   http: 'PUT object?tagging',
@@ -104,7 +104,7 @@ export const putObjectTagging = operation('PutObjectTagging', {
 });
 
 export const deleteObjectTagging = operation('DeleteObjectTagging', {
-  kind: 'change',
+  kind: 'edit',
   about: 'Removes the tags of an object.',
   http: 'DELETE object?tagging',
   action: 's3:DeleteObjectTagging',

@@ -70,7 +70,7 @@ export const resolveWebsite = operation('ResolveWebsite', {
 });
 
 export const putBucketWebsite = operation('PutBucketWebsite', {
-  kind: 'change',
+  kind: 'edit',
   about: 'Sets the website configuration of a bucket.',
   support: { remark: 'served where `[website]` is configured' },
   http: 'PUT bucket?website',

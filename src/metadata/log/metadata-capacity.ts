@@ -11,6 +11,8 @@
 //       while changes are refused, each barrier purges the older ones of its node.
 //   R3. Growth that the view observes triggers an early check, so that no threshold is passed unnoticed
 //       between two periodic checks.
+//   R4. At the limit of the disks, edits are refused like new objects. Other changes and deletions never
+//       are, because only they can free a disk.
 
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import { METADATA_LOW_FRACTION as LOW, MIB } from '../../base/core/limits.ts';
@@ -31,8 +33,11 @@ const REFUSAL_MS = 30_000;
 const MESSAGE_OVERHEAD_BYTES = 160;
 const LOOK_AFTER_BYTES_MIN = 256 * 1024;
 
-/** What the space is needed for: a new record, a new version of a record, or a deletion. */
-export type CapacityUse = 'object' | 'change' | 'deletion';
+/**
+ * What the space is needed for: a new record, a new version of a record, or a deletion. An `edit` is a
+ * request for a change on which no deletion depends. The log checks its commit as a `change` too.
+ */
+export type CapacityUse = 'object' | 'edit' | 'change' | 'deletion';
 
 /**
  * The fullness at which changes and deletions are refused. At 1 the limit is reached; at 2 the reserve is
@@ -90,6 +95,7 @@ export class MetadataCapacity {
   #fullness = 0;
   #isLow = false;
   #isFull = false;
+  #areDisksFull = false;
   #refusedMs = -Infinity;
   #grownBytes = 0;
   #lookAfterBytes = LOOK_AFTER_BYTES_MIN;
@@ -126,6 +132,7 @@ export class MetadataCapacity {
   /** Whether the remaining space is reserved for other uses. */
   refuses(use: CapacityUse): boolean {
     if (use === 'object') return this.isFull;
+    if (use === 'edit') return this.#areDisksFull;
     return this.#fullness >= FULLNESS_MAX[use] || (use === 'change' && this.#wasRefused);
   }
 
@@ -183,6 +190,7 @@ export class MetadataCapacity {
     // With several servers, the fullest comes last, so the gauge keeps its value.
     for (const { of, usedBytes, limitBytes } of readings)
       this.#gauge.set(usedBytes / limitBytes, { limit: of });
+    this.#areDisksFull = readings.some((reading) => reading.of === 'disk' && fullnessOf(reading) >= 1);
     this.#nearest = readings.at(-1);
     this.#fullness = this.#nearest === undefined ? 0 : fullnessOf(this.#nearest);
     this.#lookAfterBytes = Math.max(LOOK_AFTER_BYTES_MIN, Math.min(...readings.map(bytesToNextMark)) / 2);

@@ -11,6 +11,7 @@ import {
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { tasksOf } from '../../../src/base/platform/task.ts';
+import { withCapacityCheck } from '../../../src/s3/service/access/guards.ts';
 import { TestClock } from '../../support/test-clock.ts';
 
 const GIB = 1024 ** 3;
@@ -27,8 +28,8 @@ function bench() {
     return Promise.resolve(readings);
   };
   const room = new MetadataCapacity({ read, clock, logger: logger as never, metrics: noMetrics });
-  const at = async (usedBytes: number): Promise<void> => {
-    readings = [{ of: 'server', usedBytes, limitBytes: 100 * GIB, reserveBytes: 5 * GIB }];
+  const at = async (usedBytes: number, more = {}): Promise<void> => {
+    readings = [{ of: 'server', usedBytes, limitBytes: 100 * GIB, reserveBytes: 5 * GIB, ...more }];
     await room.look();
   };
   const refused = (): CapacityUse[] =>
@@ -99,4 +100,33 @@ test('the task reports a reading that failed as its last error', async () => {
   expect(tasksOf(clock)).toMatchObject([{ lastError: { reason: 'no answer' } }]);
   stopping.abort();
   await running;
+});
+
+test.each([
+  ['PutObjectTagging', {}, 'metadata-full'],
+  ['PutObjectAcl', {}, 'metadata-full'],
+  ['PutBucketCors', {}, 'metadata-full'],
+  ['ForkBucket', {}, 'metadata-full'],
+  ['PutObjectLegalHold', { LegalHold: { Status: 'ON' } }, 'metadata-full'],
+  ['PutObjectRetention', {}, 'metadata-full'],
+  ['PutObjectLegalHold', { LegalHold: { Status: 'OFF' } }, 'done'],
+  ['PutObjectRetention', { BypassGovernanceRetention: true }, 'done'],
+  ['DeleteObject', {}, 'done'],
+  ['DeleteSnapshot', {}, 'done'],
+  ['PutBucketPolicy', {}, 'done'],
+  ['PutBucketLifecycleConfiguration', {}, 'done'],
+  ['AdminCreateKey', {}, 'done'],
+])("within the metadata's room on the disks, %s %j ends as %s", async (name, parameters, outcome) => {
+  const { room, at, refused } = bench();
+  const table = withCapacityCheck({ [name]: async () => 'done' }, room);
+  const ask = () => table[name]({ parameters }).catch(({ code }) => code);
+  const disk = { of: 'disk', reserveBytes: Infinity };
+  await at(100 * GIB, disk);
+  expect(await ask()).toBe(outcome);
+  // The log commits a delete marker as a change.
+  expect(refused()).toEqual(['object']);
+  await at(98 * GIB, disk);
+  expect(await ask()).toBe('done');
+  await at(100 * GIB);
+  expect(await ask()).toBe('done');
 });

@@ -108,20 +108,30 @@ export function concealKeys(parts: ServiceParts, table: OperationTable): Operati
 // While the metadata store is full, requests that would add records fail with 507 before their body is sent.
 //
 // Other requests continue. Reads need no capacity. Deletions, ended uploads, and changes of policies and
-// locks are how capacity is freed, so they use a reserve (metadata/log/metadata-capacity.ts).
+// locks are how capacity is freed, so they use a reserve (metadata/log/metadata-capacity.ts). On full disks,
+// edits such as tags are refused too, because they would use up the room that deletions need.
 
 /** Checks the capacity of the metadata store. `require` throws if it is full. */
 export interface RecordCapacity {
-  require(use: 'object'): void;
+  require(use: 'object' | 'edit'): void;
 }
 
-/** Makes the operations that add records check the capacity first. */
+/** Makes the operations that add or edit records check the capacity first. */
 export function withCapacityCheck(table: OperationTable, capacity: RecordCapacity): OperationTable {
   return mapHandlers(table, (handler, name) => {
-    if (operations[name].addsRecords !== true) return handler;
+    const { addsRecords = false, needsDiskRoom = false } = operations[name];
+    if (!addsRecords && !needsDiskRoom) return handler;
     return async (call) => {
-      capacity.require('object');
+      if (addsRecords) capacity.require('object');
+      else if (!liftsLock(name, call)) capacity.require('edit');
       return handler(call);
     };
   });
+}
+
+/** Whether the request may allow the deletion of a locked version. */
+function liftsLock(name: string, { parameters }: OperationCall): boolean {
+  const request = parameters as { LegalHold?: { Status?: string }; BypassGovernanceRetention?: boolean };
+  if (name === 'PutObjectLegalHold') return request.LegalHold?.Status === 'OFF';
+  return name === 'PutObjectRetention' && request.BypassGovernanceRetention === true;
 }
