@@ -31,8 +31,9 @@ export const DEFAULT_WATERMARKS: Watermarks = { nearFull: 0.15, full: 0.05 };
 export type Pressure = 'none' | 'nearfull' | 'full';
 
 /**
- * `shards` are uploads, repairs and moves. `copies` are backups, mirrors and copies of the view. A `view`
- * replaces one that cannot be used, so it may borrow as compaction does. `reserve` is the space reserve file.
+ * `shards` are uploads, repairs and moves. `copies` are backups, mirrors, copies of the view and the access
+ * log. A `view` replaces one that cannot be used, so it may borrow as compaction does. `reserve` is the
+ * space reserve file.
  */
 export type SpaceUse = 'shards' | 'copies' | 'compaction' | 'view' | 'reserve';
 
@@ -85,18 +86,39 @@ export class SpaceAccounts {
    * own directory, because another directory of that file system may be removed or unmounted.
    */
   async of(files: Files, directory: string): Promise<SpaceAccount> {
-    const [device = ''] = (await files.identityOf(directory)).split(':');
+    const device = await deviceOf(files, directory);
+    const isNew = !this.#counts.has(device);
     const counts = this.#counts.get(device) ?? { reservedBytes: 0, writtenBytes: 0 };
     this.#counts.set(device, counts);
     const account = new SpaceAccount(this.#parts, counts, () => files.statfs(directory));
     await account.refresh();
+    if (isNew) this.#warnOfLowWatermark(directory, account.totalBytes);
     return account;
+  }
+
+  /** Like `of`, but undefined for a file system on which the node stores nothing. */
+  async ifUsed(files: Files, directory: string): Promise<SpaceAccount | undefined> {
+    return this.#counts.has(await deviceOf(files, directory)) ? this.of(files, directory) : undefined;
   }
 
   /** What has been written under claims to the file system on this device, since the start of the node. */
   writtenBytesOn(device: string): number {
     return this.#counts.get(device)?.writtenBytes ?? 0;
   }
+
+  #warnOfLowWatermark(directory: string, totalBytes: number): void {
+    const { watermarks, keepsMetadataRoom = false, logger } = this.#parts;
+    const keptBytes = Math.floor(fullBytesOf(totalBytes, watermarks.full));
+    if (keepsMetadataRoom && keptBytes > Math.ceil(totalBytes * watermarks.full))
+      logger.warn(
+        '[watermark] full_fraction leaves too little room for the metadata: the node keeps more free',
+        { directory, keptBytes },
+      );
+  }
+}
+
+async function deviceOf(files: Files, path: string): Promise<string> {
+  return (await files.identityOf(path)).split(':')[0] ?? '';
 }
 
 /** The accounts of the node. A program that runs no node gets new ones. */
@@ -192,6 +214,13 @@ export class SpaceAccount {
     const isCovered = claim.cover(bytes);
     if (isCovered instanceof Promise) return isCovered.then((fits) => (fits ? claim : undefined));
     return isCovered ? claim : undefined;
+  }
+
+  /** Counts the bytes as written if they fit, by the last measurement. For a writer that cannot wait. */
+  take(bytes: number, use: SpaceUse): boolean {
+    if (bytes > this.roomFor(use)) return false;
+    this.#counts.writtenBytes += bytes;
+    return true;
   }
 
   /** Holds a claim while `work` runs. Rejects with `store-full` if there is no room. */

@@ -3,14 +3,18 @@
 // Lines are buffered for a second, because writing one costs ten times as much as formatting it. They are
 // kept as bytes, so that the garbage collector does not copy them. A file that logrotate has moved is created
 // again within seconds. If the reader is too slow, lines are dropped and counted; no request waits for its
-// line.
+// line. On a disk of the node, lines that would take the metadata's room are dropped too.
 
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { parameterOf, type AccessRecord } from '../../s3/gateway/access-record.ts';
 import type { Timer } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
+import { systemFiles } from '../../base/platform/files.ts';
+import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
+import type { SpaceAccount } from '../../base/platform/space-account.ts';
 import { settled } from '../../base/platform/task.ts';
 import { batchDeletionsOf, copySourceOf, renameSourceOf, type Access } from './accesses.ts';
 import { redacted, redactedName } from './redact.ts';
@@ -20,12 +24,13 @@ const STANDARD_OUTPUT = '-';
 const FILE_MODE = 0o640;
 const UNWRITTEN_BYTES_MAX = 16 * 1024 * 1024;
 const LOOK_MS = 5_000;
+const NOTICE_INTERVAL_MS = 10 * 60_000;
 const GATHER_MS = 1_000;
 const GATHERED_BYTES_MAX = 256 * 1024;
 /** The maximum UTF-8 size of one UTF-16 code unit. */
 const UTF8_BYTES_MAX = 3;
 
-export interface JsonLinesOptions extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
+export interface JsonLinesOptions extends Pick<Runtime, 'clock' | 'logger' | 'metrics' | 'spaceAccounts'> {
   /** `-`: standard output. */
   readonly path: string;
 }
@@ -33,6 +38,9 @@ export interface JsonLinesOptions extends Pick<Runtime, 'clock' | 'logger' | 'me
 export class JsonLines {
   readonly #options: JsonLinesOptions;
   readonly #dropped: CounterMetric;
+  readonly #notice = new RepeatedNotice(NOTICE_INTERVAL_MS);
+  /** Undefined unless the file is on a disk of the node. */
+  #space: SpaceAccount | undefined;
   #output: WriteStream | NodeJS.WriteStream;
   #gathered: Buffer | undefined;
   #bytes = 0;
@@ -75,8 +83,22 @@ export class JsonLines {
     this.#gathered = undefined;
     this.#bytes = this.#lines = 0;
     if (bytes === undefined) return;
-    if (this.#output.destroyed || this.#output.writableLength > UNWRITTEN_BYTES_MAX) this.#dropped.add(lines);
-    else this.#output.write(bytes);
+    const isWritable = !this.#output.destroyed && this.#output.writableLength <= UNWRITTEN_BYTES_MAX;
+    if (isWritable && this.#takeRoom(bytes.length)) this.#output.write(bytes);
+    else this.#dropped.add(lines);
+  }
+
+  #takeRoom(bytes: number): boolean {
+    if (this.#space === undefined || this.#space.take(bytes, 'copies')) return true;
+    const { path, clock, logger } = this.#options;
+    if (this.#notice.isDue(path, clock.monotonicMs()))
+      logger.error('the access log drops lines until its disk has more free space', { path });
+    return false;
+  }
+
+  async #measure(): Promise<void> {
+    const { path, spaceAccounts } = this.#options;
+    this.#space = await spaceAccounts?.ifUsed(systemFiles, dirname(path));
   }
 
   #open(): WriteStream {
@@ -89,6 +111,7 @@ export class JsonLines {
   }
 
   #lookLater(): void {
+    settled(this.#measure(), 'the next look tries again');
     this.#look = this.#options.clock.after(LOOK_MS, () => {
       settled(this.#reopen(), 'the next look tries again');
       this.#lookLater();

@@ -45,7 +45,7 @@ export function startAccessLog(
 export function openAccessLog({ file, metadata, peers }: AccessLogPlan, runtime: Runtime): AccessLog {
   const { clock, random, metrics } = runtime;
   const logger = runtime.logger.child({ part: 'access log' });
-  const json = file === undefined ? undefined : new JsonLines({ path: file, clock, logger, metrics });
+  const json = file === undefined ? undefined : new JsonLines({ ...runtime, path: file, logger });
   let deliver: LogDelivery = () =>
     Promise.reject(new PredastoreError('metadata-unavailable', 'the service has not started'));
   const queues = new LogQueues({

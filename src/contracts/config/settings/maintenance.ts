@@ -52,7 +52,10 @@ export const MAINTENANCE = {
     'Free disk space thresholds, as fractions of capacity.',
     {
       near_full_fraction: number('Below this, writers are warned.', { ...FRACTION, default: 0.15 }),
-      full_fraction: number('Below this, writes fail with 507.', { ...FRACTION, default: 0.05 }),
+      full_fraction: number(
+        'Below this, writes fail with 507. A node keeps at least 5 % or 512 MiB free, whichever is less.',
+        { ...FRACTION, default: 0.05 },
+      ),
     },
     (fields, section) => {
       if (fields.fullFraction <= fields.nearFullFraction) return fields;

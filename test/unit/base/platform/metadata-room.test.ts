@@ -8,8 +8,8 @@ import { TestClock } from '../../../support/test-clock.ts';
 const MIB = 1024 * 1024;
 
 /** Two directories of one empty file system. */
-function accountsOn(totalBytes: number, full: number) {
-  const parts = { clock: new TestClock(), logger: silentLogger, keepsMetadataRoom: true };
+function accountsOn(totalBytes: number, full: number, logger = silentLogger) {
+  const parts = { clock: new TestClock(), logger, keepsMetadataRoom: true };
   const accounts = new SpaceAccounts({ ...parts, watermarks: { nearFull: 0.15, full } });
   const files = {
     identityOf: async (path) => `1:${path}`,
@@ -41,4 +41,14 @@ test('a copy cannot write into room that a shard has reserved, and returns its c
   });
   await expect(copying).rejects.toMatchObject({ code: 'store-full' });
   expect([written, segments.reservedBytes, segments.roomFor('copies')]).toEqual([[10], 950, 15]);
+});
+
+test.each([
+  [1000, 0.01, 1],
+  [1001, 0.05, 0],
+  [2e7, 0.01, 0],
+])('a disk of %i MiB with a watermark of %d causes %i warnings', async (total, full, count) => {
+  const warnings = [];
+  await accountsOn(total * MIB, full, { ...silentLogger, warn: (message) => warnings.push(message) });
+  expect(warnings).toEqual(Array(count).fill(expect.stringContaining('full_fraction')));
 });
