@@ -10,7 +10,7 @@
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import { messageOf } from '../../base/core/errors.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import { silentLogger, type Logger } from '../../base/platform/log.ts';
 import { writeIdBytes } from '../../base/core/ids.ts';
 import type { ViewEdit } from '../rows/view-store.ts';
 import type { ViewTables } from '../rows/view-tables.ts';
@@ -78,7 +78,7 @@ export class ReclaimQueue {
 
   /** The oldest entries that are dated at or before `beforeMs`, or from `futureMs` on. */
   dueEntries(beforeMs: number, limit: number, futureMs?: number, afterId?: string): readonly ReclaimEntry[] {
-    const entries = this.#entriesOf(this.#rows(beforeMs, futureMs, afterId), limit);
+    const entries = this.#entriesOf(this.#rows(beforeMs, futureMs, afterId), limit, this.#logger);
     if (entries.length === 0 || !hasUnreadable(this.#view.tables.references)) return entries;
     this.#logger.error('nothing is reclaimed while an object record cannot be read', {
       ripe: entries.length,
@@ -88,18 +88,23 @@ export class ReclaimQueue {
 
   /** The entries that follow the one with this id and are dated up to `nowMs`, whether due or not. */
   entriesAfter(id: string | undefined, nowMs: number, limit: number): readonly ReclaimEntry[] {
-    return this.#entriesOf(this.#rows(nowMs, undefined, id), limit);
+    // This runs every second. `dueEntries` reports the faulty rows.
+    return this.#entriesOf(this.#rows(nowMs, undefined, id), limit, silentLogger);
   }
 
-  #entriesOf(rows: Iterable<{ key: Buffer; value: Buffer }>, limit: number): readonly ReclaimEntry[] {
+  #entriesOf(
+    rows: Iterable<{ key: Buffer; value: Buffer }>,
+    limit: number,
+    logger: Logger,
+  ): readonly ReclaimEntry[] {
     const { references } = this.#view.tables;
     const entries: ReclaimEntry[] = [];
     for (const { key, value } of rows) {
       if (entries.length >= limit) break;
-      const blob = this.#readable(key, value);
+      const blob = this.#readable(key, value, logger);
       if (blob === undefined) continue;
       const isNamed = readReference(references, blob.write).count > 0;
-      if (isNamed) this.#logger.error('a blob in use is queued for reclaim', { write: blob.write });
+      if (isNamed) logger.error('a blob in use is queued for reclaim', { write: blob.write });
       else entries.push({ id: key.toString('hex'), blob, queuedMs: queuedMsOf(key) });
     }
     return entries;
@@ -114,7 +119,7 @@ export class ReclaimQueue {
     return this.#view.update(({ reclaim, references }) => {
       for (const key of keys) {
         const row = reclaim.get(key);
-        const write = row && this.#readable(key, row)?.write;
+        const write = row && this.#readable(key, row, this.#logger)?.write;
         reclaim.set(key, undefined);
         if (write === undefined) continue;
         const { queued } = referenceIn(references.get(writeIdBytes(write)));
@@ -143,11 +148,11 @@ export class ReclaimQueue {
     });
   }
 
-  #readable(key: Buffer, row: Buffer): BlobRecord | undefined {
+  #readable(key: Buffer, row: Buffer, logger: Logger): BlobRecord | undefined {
     try {
       return queuedBlob(row);
     } catch (error) {
-      this.#logger.error('unreadable row in the reclaim queue', {
+      logger.error('unreadable row in the reclaim queue', {
         row: key.toString('hex'),
         reason: messageOf(error),
       });
