@@ -20,9 +20,8 @@ import { startDiskGauges, startStoreGauges } from '../../storage/disks/disk-gaug
 import { startDiskMetadata, type DiskMetadata, type DiskMetadataPlan } from './disk-metadata.ts';
 import { clusterFingerprint } from '../../storage/disks/disk-records.ts';
 import {
-  disksStatus,
+  disksStatusWithRoom,
   kindSpace,
-  roomForShards,
   type DisksStatus,
   type KindSpace,
 } from '../../storage/disks/disk-report.ts';
@@ -133,8 +132,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
   return {
     store: disks.store,
     status: () => ({
-      ...disksStatus(disks),
-      ...roomForShards(disks),
+      ...disksStatusWithRoom(disks),
       ...(mirrors.status && { metadata_mirrors: mirrors.status }),
       ...(connected?.maintenance.report.orphans.held === OLDER_THAN_STREAM && { foreign_shards: true }),
     }),

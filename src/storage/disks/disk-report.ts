@@ -8,7 +8,7 @@ import { shortfallBytes } from '../placement/pool-space.ts';
 import type { StoreTotals } from '../segments/shard-store.ts';
 import type { Disk } from './disk.ts';
 import { ofKind } from './disk-kinds.ts';
-import { capacityBytes, fileSystemName, freeBytes, roomBytes } from './disk-space.ts';
+import { capacityBytes, fileSystemName, freeableBytes, freeBytes, roomBytes } from './disk-space.ts';
 import type { NodeDisks, WaitingShards } from './node-disks.ts';
 
 export type DiskStatus = NonNullable<ReplyOf<'AdminStatus'>['disks']>[number];
@@ -22,11 +22,14 @@ export type KindSpace = Record<
   number
 >;
 
+/** A count walks all segments of a disk, so a report counts once. */
+type Counts = ReadonlyMap<Disk, StoreTotals | undefined>;
+
 const TEXT_LENGTH_MAX = 1024;
 const MS_PER_SECOND = 1000;
 
-export function disksStatus(node: NodeDisks): DisksStatus {
-  const disks = node.all.map((disk) => statusOf(disk, node));
+export function disksStatus(node: NodeDisks, counts = countsOf(node.all)): DisksStatus {
+  const disks = node.all.map((disk) => statusOf(disk, node, counts));
   return {
     disks,
     capacity_bytes: capacityBytes(node.all),
@@ -35,22 +38,31 @@ export function disksStatus(node: NodeDisks): DisksStatus {
   };
 }
 
-/** What the disks which take new shards can store before they refuse writes, and how many do already. */
-export function roomForShards(node: NodeDisks): Pick<ReplyOf<'AdminStatus'>, 'room_bytes' | 'full_disks'> {
-  const { room_bytes, full_disks } = kindSpace(node, undefined);
-  return { room_bytes, ...(full_disks > 0 && { full_disks }) };
+/** Adds what the active disks can store before they refuse writes, and how many do already. */
+export function disksStatusWithRoom(
+  node: NodeDisks,
+): DisksStatus & Pick<ReplyOf<'AdminStatus'>, 'room_bytes' | 'full_disks'> {
+  const counts = countsOf(node.all);
+  const { room_bytes, full_disks } = kindSpace(node, undefined, counts);
+  return { ...disksStatus(node, counts), room_bytes, ...(full_disks > 0 && { full_disks }) };
 }
 
 /** The space of the disks of one kind, or of all disks. */
-export function kindSpace(node: NodeDisks, kind: DiskKind | undefined): KindSpace {
+export function kindSpace(
+  node: NodeDisks,
+  kind: DiskKind | undefined,
+  counts = countsOf(ofKind(node.all, kind)),
+): KindSpace {
   const disks = ofKind(node.all, kind);
   const active = disks.filter((disk) => stateOf(disk, node) === 'active');
-  const { full } = node.plan.storeOptions.watermarks;
   return {
     capacity_bytes: capacityBytes(disks),
-    used_bytes: sumOf(disks, (disk) => statusOf(disk, node).used_bytes),
+    used_bytes: sumOf(
+      disks.flatMap((disk) => counts.get(disk) ?? []),
+      ({ liveBytes, deadBytes }) => liveBytes + deadBytes,
+    ),
     free_bytes: freeBytes(disks),
-    room_bytes: Math.floor(roomBytes(active, full)),
+    room_bytes: roomOf(active, node, counts),
     active_disks: active.length,
     full_disks: active.filter((disk) => shortfallOf(disk, node) > 0).length,
   };
@@ -62,8 +74,17 @@ export function isEmptied(disk: Disk, { mover }: NodeDisks): boolean {
   return disk.writers === 0 && disk.totals?.shards === 0;
 }
 
-function statusOf(disk: Disk, node: NodeDisks): DiskStatus {
-  const { totals } = disk;
+function countsOf(disks: readonly Disk[]): Counts {
+  return new Map(disks.map((disk) => [disk, disk.totals]));
+}
+
+function roomOf(disks: readonly Disk[], { plan }: NodeDisks, counts: Counts): number {
+  const deadBytesOf = (disk: Disk): number => freeableBytes({ totals: counts.get(disk) });
+  return Math.floor(roomBytes(disks, plan.storeOptions.watermarks.full, deadBytesOf));
+}
+
+function statusOf(disk: Disk, node: NodeDisks, counts: Counts): DiskStatus {
+  const totals = counts.get(disk);
   const kind = disk.entry.kind ?? disk.detectedKind;
   const shortfall = shortfallOf(disk, node);
   const problem = problemOf(disk, node)?.slice(0, TEXT_LENGTH_MAX);
@@ -78,7 +99,7 @@ function statusOf(disk: Disk, node: NodeDisks): DiskStatus {
     used_bytes: 0,
     ...(totals && usesOf(totals, node.waiting.get(disk), disk.condition === 'ok')),
     free_bytes: freeBytes([disk]),
-    ...fileSystemOf(disk, node),
+    ...fileSystemOf(disk, node, counts),
     ...(shortfall > 0 && { shortfall_bytes: shortfall }),
     shards: totals?.shards ?? 0,
   };
@@ -92,13 +113,14 @@ function shortfallOf(disk: Disk, node: NodeDisks): number {
 
 function fileSystemOf(
   { device }: Disk,
-  { all, plan }: NodeDisks,
+  node: NodeDisks,
+  counts: Counts,
 ): Pick<DiskStatus, 'file_system' | 'room_bytes'> {
   if (device === undefined) return {};
-  const sharers = all.filter((disk) => disk.device === device && disk.takesShards);
+  const sharers = node.all.filter((disk) => disk.device === device && disk.takesShards);
   return {
-    file_system: fileSystemName(device, plan.owner.node),
-    room_bytes: Math.floor(roomBytes(sharers, plan.storeOptions.watermarks.full)),
+    file_system: fileSystemName(device, node.plan.owner.node),
+    room_bytes: roomOf(sharers, node, counts),
   };
 }
 
