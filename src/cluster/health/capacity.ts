@@ -3,7 +3,7 @@
 import { sumOf } from '../../base/core/amounts.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { bytesOf, disksOf, ProtectedSpace } from '../../storage/placement/protected-space.ts';
-import { nodesByFileSystem, spacesOf } from '../../storage/placement/reported-space.ts';
+import { activeDisksOf, nodesByFileSystem, spacesOf } from '../../storage/placement/reported-space.ts';
 import type { ReportingNode, SpaceQuestion } from '../../storage/placement/reported-space.ts';
 import { nodeId } from '../../base/core/ids.ts';
 import type { NodeObservation } from './shard-state.ts';
@@ -61,19 +61,36 @@ export function takersOf(
   });
 }
 
-/** A silent node keeps its place in every blob, but its space is not counted. */
+/** A disk that has failed may no longer report its kind. */
+export function hasBrokenDisk(
+  { status }: Pick<NodeObservation, 'status'>,
+  kind: string | undefined,
+): boolean {
+  const broken = status?.disks?.filter(({ state }) => state === 'failed' || state === 'read-only') ?? [];
+  return broken.some((disk) => kind === undefined || (disk.kind ?? kind) === kind);
+}
+
+/** A silent node or a broken disk keeps its place in every blob, but its space is not counted. */
 function depthOf(nodes: readonly ReportingNode[], question: SpaceQuestion): number {
-  const { width } = question;
-  const all = spacesOf(nodes, question);
+  const { width, kind } = question;
+  const broken = nodes.filter((node) => hasBrokenDisk(node, kind));
+  const isOut = (node: ReportingNode): boolean =>
+    broken.includes(node) && activeDisksOf(node.status, kind)?.length === 0;
+  const all = spacesOf(
+    nodes.map((node) => (isOut(node) ? { ...node, status: undefined } : node)),
+    question,
+  );
   const known = all.filter((node) => bytesOf(node) < Infinity);
-  const { depthBytes } = new ProtectedSpace(all, width);
+  const placed = broken.length === 0 ? width : Math.min(width, sumOf(all, disksOf));
+  const depthBytes = new ProtectedSpace(all, placed).depthBytes * (placed / width);
   if (known.length === all.length) return depthBytes;
   const shards = Math.min(width, sumOf(known, disksOf), known.length * Math.ceil(width / all.length));
   return Math.min(depthBytes, (new ProtectedSpace(known, shards).depthBytes * shards) / width);
 }
 
-/** 0 if it is little, or if it is unknown: a node is silent, or several nodes draw on one file system. */
+/** 0 if it is little, or unknown: a node is silent, a disk is broken, or nodes share a file system. */
 function unusableBytes(nodes: readonly ReportingNode[], question: SpaceQuestion): number {
+  if (nodes.some((node) => hasBrokenDisk(node, question.kind))) return 0;
   if ([...nodesByFileSystem(nodes, question.kind).values()].some((count) => count > 1)) return 0;
   const total = sumOf(spacesOf(nodes, question), bytesOf);
   const unusable = total - question.width * depthOf(nodes, question);

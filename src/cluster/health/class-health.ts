@@ -8,7 +8,7 @@ import { sumOf } from '../../base/core/amounts.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { roomStateOf, type DiskRoom } from '../../storage/placement/pool-space.ts';
 import { activeDisksOf, type ReportingNode } from '../../storage/placement/reported-space.ts';
-import { capacityOf, takersOf } from './capacity.ts';
+import { capacityOf, hasBrokenDisk, takersOf } from './capacity.ts';
 import { disksOf, roomAdvice } from './deleted-space.ts';
 import { counted } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
@@ -65,7 +65,9 @@ function healthOfClass(
     status: status && reportOf(status) && narrow(status),
   }));
   const withDisks = narrowed.filter(({ status }) => status?.capacity_bytes !== 0);
-  const capacity = capacityOf(withDisks, membership, kind);
+  const broken = narrowed.filter((node) => !withDisks.includes(node) && hasBrokenDisk(node, kind));
+  const asSilent = broken.map(({ id }) => ({ id, status: undefined }));
+  const capacity = capacityOf([...withDisks, ...asSilent], membership, kind);
   const takers = takersOf(narrowed, membership);
   const reports = takers.flatMap(({ status }) => status?.storage_classes ?? []);
   const { failures_tolerated: reads, failures_tolerated_max: best } = toleranceWith(narrow);

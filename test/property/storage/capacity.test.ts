@@ -179,3 +179,28 @@ test('the unequal disks of an earlier release limit the capacity too', () => {
     available_bytes: 190,
   });
 });
+
+test.each(['failed', 'read-only'])(
+  'a %s disk costs only its own size, and no space is called unusable',
+  (state) => {
+    const capacityWith = (...nodes) => {
+      const holders = nodes.map((states, at) => {
+        const status = statusOf(
+          states.flatMap((_, n) => disksOn(`${at}/${n}`, { shards: 300 })),
+          { k: 2, m: 1 },
+        );
+        for (const [n, disk] of status.disks.entries()) disk.state = states[n];
+        return { id: at + 1, status };
+      });
+      const { usable_bytes: usable, unusable_bytes: unusable } = capacityOf(holders, undefined);
+      return [Math.round(usable / SHARD_BYTES), unusable];
+    };
+    expect(capacityWith(['active'], ['active'], [state])).toEqual([400, undefined]);
+    expect(capacityWith(['active', 'active', state])).toEqual([400, undefined]);
+    expect(capacityWith(['active', 'active'], ['active', 'active'], ['active', state])).toEqual([
+      600,
+      undefined,
+    ]);
+    expect(capacityWith([state])).toEqual([0, undefined]);
+  },
+);
