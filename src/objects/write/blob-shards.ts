@@ -4,7 +4,8 @@
 // Invariants:
 //   1. A node that fails or stalls loses only its shard. The write succeeds as long as it reaches the write
 //      floor (the minimum number of durable shards).
-//   2. A write fails if one of its shards has no room, because repair could never complete it.
+//   2. A write fails if one of its shards has no room, because repair could never complete it. That
+//      includes a shard whose node is away and was full shortly before.
 
 import { hash } from 'node:crypto';
 import { errorCodeOf, PredastoreError, type ErrorCode } from '../../base/core/errors.ts';
@@ -18,6 +19,7 @@ import { shardBytes, type BlobShape } from '../../storage/placement/stripes.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { NewBlob, NodeChoice, Pool } from '../../storage/placement/pool.ts';
 import { ShardTargets } from '../../storage/placement/shard-targets.ts';
+import type { ShardOnNode } from '../../storage/placement/write-room.ts';
 
 /** One shard on its way to a node. */
 export interface ShardWrite {
@@ -57,6 +59,8 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   readonly #choice: NodeChoice;
   /** Nodes that failed, but may have stored their shard. */
   readonly #replaced: Pick<ShardWrite, 'index' | 'node'>[] = [];
+  /** The last node that had no room for each shard. */
+  readonly #refusedBy: NodeId[] = [];
   /** Set once a shard has no room. */
   #refusal: Error | undefined;
 
@@ -118,10 +122,29 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   }
 
   #leaveFullNode(index: number, failure: Error): ReturnType<ShardTargets['leaveFullNode']> {
-    this.#context.room?.noteRefusal(this.#pool, this.#targets.nodeOf(index), shardBytes(this.shape, index));
+    // A shard that found no other node comes here again, and its refusal is noted already.
+    const node = this.#targets.nodeOf(index);
+    if (this.#refusedBy[index] !== node) this.#context.room?.noteRefusal(this.#pool, this.#placeOf(index));
+    this.#refusedBy[index] = node;
     const next = this.#targets.leaveFullNode(index);
     if (next === 'none') this.#refusal ??= failure;
     return next;
+  }
+
+  #placeOf(index: number): ShardOnNode {
+    const node = this.#targets.nodeOf(index);
+    const others = this.indices.filter(
+      (other) => other !== index && this.#nodes[other] === node && this.#refusedBy[other] !== node,
+    );
+    return { node, shardBytes: shardBytes(this.shape, index), otherShards: others.length };
+  }
+
+  #requireRoomForRepair(): void {
+    for (const index of this.#missing()) {
+      const place = this.#placeOf(index);
+      if (this.#context.room?.wasFull(this.#pool, place) === true)
+        throw new PredastoreError('store-full', `node ${place.node} was full when it last answered`);
+    }
   }
 
   /**
@@ -164,12 +187,13 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
         } else if (durable >= this.#layout.floor)
           timer ??= lagFree(this.#context.clock).after(SHARD_WRITE_STALL_MS, dropStragglers);
       };
-      const stored = (receipt: CommitReceipt): void => {
+      const stored = ({ index }: Write, receipt: CommitReceipt): void => {
+        this.#context.room?.noteStored(this.#pool, this.#placeOf(index));
         durable += 1;
         nearFull ||= receipt.nearFull;
         end();
       };
-      for (const write of this.writes) write.commit(record).then(stored, end);
+      for (const write of this.writes) write.commit(record).then((receipt) => stored(write, receipt), end);
     });
   }
 
@@ -194,6 +218,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
    */
   requireFloor(): void {
     this.#requireRoom();
+    this.#requireRoomForRepair();
     const { floor, diskKind } = this.#layout;
     const safe = this.#nodes.length - this.#missing().length;
     if (safe >= floor) return;

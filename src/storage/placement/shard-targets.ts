@@ -10,7 +10,7 @@
 import { present } from '../../base/core/assert.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { NodeChoice, Pool } from './pool.ts';
-import { slotsOf } from './spread.ts';
+import { countOf, slotsOf } from './spread.ts';
 
 export class ShardTargets {
   /** Node of shard 0 … K+M-1. */
@@ -53,26 +53,43 @@ export class ShardTargets {
     const full = this.nodeOf(index);
     this.#full.push(full);
     const isStandIn = countOf(full, this.nodes) > countOf(full, this.#planned);
-    if (!isStandIn && !this.#replan(full)) return this.#swapWithEmptyShard(index) ? 'up' : 'none';
+    if (!isStandIn && !this.#replan(index)) return this.#swapWithEmptyShard(index) ? 'up' : 'none';
     const vacant = this.#planned.filter((node) => countOf(node, this.#planned) > countOf(node, this.nodes));
     const next = present(this.#bestOf(vacant), 'a planned node without its shard');
     this.nodes[index] = this.#owners[index] = next;
     return this.#isUsable(next) ? 'up' : 'down';
   }
 
-  #replan(full: NodeId): boolean {
-    const pool = this.#pool;
+  #replan(index: number): boolean {
+    const full = this.nodeOf(index);
     const at = this.#planned.indexOf(full);
     const others = this.#planned.toSpliced(at, 1);
-    const domains = others.map((node) => pool.domainOf(node));
     const keepsSpread = (node: NodeId): boolean =>
-      countOf(node, others) <= Math.min(countOf(full, others), slotsOf(pool.members.get(node)) - 1) &&
-      countOf(pool.domainOf(node), domains) <= countOf(pool.domainOf(full), domains);
+      countOf(node, others) < slotsOf(this.#pool.members.get(node)) &&
+      this.#isAsFarFrom(others, node, full) &&
+      this.#keepsShortBlobSpread(index, node);
     const next = this.#bestOf(
       this.#choice.order.filter((node) => !this.#full.includes(node) && keepsSpread(node)),
     );
     if (next !== undefined) this.#planned[at] = next;
     return next !== undefined;
+  }
+
+  /** Empty shards protect nothing, so the others must stay as well spread without them. */
+  #keepsShortBlobSpread(index: number, node: NodeId): boolean {
+    if (this.#indices.length === this.nodes.length) return true;
+    const others = this.#owners.filter((_, at) => at !== index && this.#indices.includes(at));
+    return this.#isAsFarFrom(others, node, this.nodeOf(index));
+  }
+
+  /** Whether `node` and its failure domain hold no more of the other shards than `full` and its domain. */
+  #isAsFarFrom(others: readonly NodeId[], node: NodeId, full: NodeId): boolean {
+    const pool = this.#pool;
+    const domains = others.map((other) => pool.domainOf(other));
+    return (
+      countOf(node, others) <= countOf(full, others) &&
+      countOf(pool.domainOf(node), domains) <= countOf(pool.domainOf(full), domains)
+    );
   }
 
   /** A short blob has shards without bytes, which need no room. */
@@ -81,6 +98,7 @@ export class ShardTargets {
       (node, at) =>
         !this.#indices.includes(at) &&
         this.#isUsable(node) &&
+        this.#keepsShortBlobSpread(index, node) &&
         countOf(node, this.nodes) <= slotsOf(this.#pool.members.get(node)),
     );
     if (empty < 0) return false;
@@ -96,8 +114,4 @@ export class ShardTargets {
   #isUsable(node: NodeId): boolean {
     return this.#choice.isUp(node) && !this.#failed.includes(node) && !this.#full.includes(node);
   }
-}
-
-function countOf<T>(value: T, values: readonly T[]): number {
-  return values.filter((other) => other === value).length;
 }

@@ -3,7 +3,8 @@
 // The ring alone fills small nodes before large ones, whose remaining room then has no place for its parity.
 // The first copy of a full-copy blob ignores the weights of the ring, so a node with busy clients would fill
 // up before the others. A storage class that overflows must know that it is full before it reads a body. The
-// nodes are asked in the background, and only while blobs are written for which there is a choice.
+// nodes are asked in the background, and only while blobs are written for which there is a choice, or
+// after a node has been full.
 
 import { sumOf } from '../../base/core/amounts.ts';
 import type { NodeId } from '../../base/core/ids.ts';
@@ -13,7 +14,14 @@ import { supervise } from '../../base/platform/task.ts';
 import type { Config } from '../../contracts/config/config.ts';
 import { PoolSpace, type Reports } from './pool-space.ts';
 import type { NewBlob, PlacementRing, Pool } from './pool.ts';
-import { bytesOf, ProtectedSpace, takesBlob, type NodeSpace } from './protected-space.ts';
+import {
+  bytesOf,
+  ProtectedSpace,
+  takesBlob,
+  type FileSystemSpace,
+  type NodeSpace,
+} from './protected-space.ts';
+import { activeDisksOf } from './reported-space.ts';
 import type { WantedLayout } from './wanted-layout.ts';
 
 const REFRESH_INTERVAL_MS = 30_000;
@@ -22,11 +30,22 @@ const NEAR_FULL_INTERVAL_MS = 2_000;
 /** The interval once the cluster may have written this fraction of its room since the last reports. */
 const FILLING_INTERVAL_MS = 200;
 const FILLING_FRACTION = 1 / 16;
+/** Every node may be asking, so intervals grow with the cluster. Each answers at most 20 times a second. */
+const INTERVAL_MS_PER_NODE = 50;
 /** A refusal overrides the reports of its node for at least this long. */
 const REFUSAL_MS = 5_000;
+/** What a silent node has last said counts for this long. Afterwards deletions may have made room on it. */
+const SILENCE_MS_MAX = 600_000;
 
-interface Refusal {
+export interface ShardOnNode {
+  readonly node: NodeId;
   readonly shardBytes: number;
+  /** The further shards of the same blob that the node takes. */
+  readonly otherShards: number;
+}
+
+interface Refusal extends ShardOnNode {
+  readonly kind: Pool['kind'];
   readonly atMs: number;
 }
 
@@ -42,13 +61,16 @@ interface WriteRoomParts {
 export class WriteRoom {
   readonly #parts: WriteRoomParts;
   #reports: Reports = new Map();
+  readonly #reportedMs = new Map<NodeId, number>();
+  /** When a node last stored a shard for which it had seemed too full, by node and kind of disk. */
+  readonly #storedMs = new Map<string, number>();
   /** Computed from the reports when it is first needed. */
   readonly #crowded = new Map<Pool, ReadonlySet<NodeId>>();
   /** When the nodes last refused a write of each class. */
   readonly #refusedMs = new Map<string, number>();
   /** By pool and number of shards. */
   readonly #spaces = new Map<Pool, ProtectedSpace[]>();
-  /** By node and kind of disk. */
+  /** The shortest refused shard, by node, kind of disk and number of other shards. */
   readonly #refusals = new Map<string, Refusal>();
   /** The length of one shard of each blob that was placed since the nodes were last asked. */
   #placedBytes = 0;
@@ -62,14 +84,17 @@ export class WriteRoom {
   /** How a new blob of `width` shards has to deviate from the ring. Undefined if there is no choice. */
   steering(pool: Pool, width: number, shardBytes: number): NewBlob['steer'] {
     const nodes = pool.members.size;
-    if (nodes === 1 || nodes === width) return undefined;
+    const hasChoice = nodes !== width;
+    // Without a choice, the reports only have to keep `wasFull` current.
+    if (nodes === 1 || (!hasChoice && !this.#knowsAnyNode)) return undefined;
     const space = this.#spaceOf(pool, width);
     this.#placedBytes += shardBytes;
     // Every node may be writing as much as this one.
     const isFilling = this.#placedBytes * nodes > FILLING_FRACTION * space.depthBytes;
-    const urgentMs = space.depthBytes < shardBytes ? NEAR_FULL_INTERVAL_MS : FILLING_INTERVAL_MS;
+    const urgentMs =
+      !hasChoice || space.depthBytes < shardBytes ? NEAR_FULL_INTERVAL_MS : FILLING_INTERVAL_MS;
     this.#refreshAfter(isFilling ? urgentMs : REFRESH_INTERVAL_MS);
-    return (order) => space.steer(order, shardBytes);
+    return hasChoice ? (order) => space.steer(order, shardBytes) : undefined;
   }
 
   /** Whether a blob fits with all its shards, as far as the reports and the recent refusals show. */
@@ -77,10 +102,33 @@ export class WriteRoom {
     return takesBlob(this.#roomsOf(pool, width), width, shardBytes);
   }
 
-  /** A node had no room for a shard of this length. */
-  noteRefusal(pool: Pool, node: NodeId, shardBytes: number): void {
-    this.#refusals.set(`${node} ${pool.kind}`, { shardBytes, atMs: this.#parts.clock.monotonicMs() });
-    this.#spaces.delete(pool);
+  /** A node had no room for this shard. */
+  noteRefusal(pool: Pool, shard: ShardOnNode): void {
+    const name = `${shard.node} ${pool.kind} ${shard.otherShards}`;
+    const shortest = this.#refusals.get(name)?.shardBytes ?? Infinity;
+    if (shard.shardBytes > shortest) return;
+    this.#refusals.set(name, { kind: pool.kind, atMs: this.#parts.clock.monotonicMs(), ...shard });
+    if (shard.shardBytes < shortest) this.#spaces.delete(pool);
+  }
+
+  noteStored(pool: Pool, shard: ShardOnNode): void {
+    if (this.wasFull(pool, shard))
+      this.#storedMs.set(`${shard.node} ${pool.kind}`, this.#parts.clock.monotonicMs());
+  }
+
+  /** Whether a node had no room for this shard when it last answered. A failed disk is not a full one. */
+  wasFull(pool: Pool, { node, shardBytes, otherShards }: ShardOnNode): boolean {
+    // The only node of a pool is not asked for reports, so its refusals do not expire.
+    if (pool.members.size === 1 || !this.#knowsAnyNode) return false;
+    const storedMs = this.#storedMs.get(`${node} ${pool.kind}`) ?? -Infinity;
+    const isCurrent = (atMs = -Infinity): boolean => atMs >= storedMs && this.#isRecent(atMs);
+    const applies = (one: Refusal): boolean =>
+      isCurrent(one.atMs) && one.shardBytes <= shardBytes && one.otherShards <= otherShards;
+    if (this.#refusalsOf(pool, node).some(applies)) return true;
+    if (!isCurrent(this.#reportedMs.get(node))) return false;
+    const disks = activeDisksOf(this.#reports.get(node), pool.kind) ?? [];
+    const withRoom = disks.filter(({ room_bytes: bytes = Infinity }) => bytes >= shardBytes);
+    return withRoom.length < Math.min(disks.length, otherShards + 1);
   }
 
   /** Whether a node may take more full copies than the ring gives it. */
@@ -120,19 +168,30 @@ export class WriteRoom {
     const known = nodes.filter((node) => bytesOf(node) < Infinity);
     const average = known.length === 0 ? Infinity : sumOf(known, bytesOf) / known.length;
     return nodes.map((node) => {
-      const refused = this.#refusals.get(`${node.id} ${pool.kind}`)?.shardBytes ?? Infinity;
-      const limit = Math.min(refused - 1, known.includes(node) ? Infinity : average);
-      const fileSystems = node.fileSystems.map(({ disks, bytes }) => ({
-        disks,
-        bytes: Math.min(bytes, limit),
-      }));
+      let { fileSystems } = node;
+      if (!known.includes(node))
+        fileSystems = fileSystems.map(({ disks, bytes }) => ({ disks, bytes: Math.min(bytes, average) }));
+      for (const refusal of this.#refusalsOf(pool, node.id)) fileSystems = limitedBy(refusal, fileSystems);
       return { ...node, fileSystems };
     });
   }
 
+  #refusalsOf({ kind }: Pool, node: NodeId): readonly Refusal[] {
+    return [...this.#refusals.values()].filter((one) => one.node === node && one.kind === kind);
+  }
+
+  get #knowsAnyNode(): boolean {
+    return this.#refusals.size + this.#reports.size > 0;
+  }
+
+  #isRecent(atMs: number): boolean {
+    return this.#parts.clock.monotonicMs() - atMs < SILENCE_MS_MAX;
+  }
+
   #refreshAfter(intervalMs: number): void {
     const nowMs = this.#parts.clock.monotonicMs();
-    if (this.#isRunning || nowMs - this.#refreshedMs < intervalMs) return;
+    const pauseMs = Math.max(intervalMs, INTERVAL_MS_PER_NODE * this.#reports.size);
+    if (this.#isRunning || nowMs - this.#refreshedMs < pauseMs) return;
     this.#refreshedMs = nowMs;
     this.#placedBytes = 0;
     this.#isRunning = true;
@@ -143,13 +202,36 @@ export class WriteRoom {
   async #refresh(): Promise<void> {
     const { ring, statuses } = this.#parts;
     const { active } = ring.poolOf();
-    this.#reports = await statuses.ofAll(
+    const answers = await statuses.ofAll(
       active.map(({ id }) => id),
       FILLING_INTERVAL_MS,
     );
-    for (const [name, { atMs }] of this.#refusals)
-      if (this.#refreshedMs - atMs >= REFUSAL_MS) this.#refusals.delete(name);
+    const reports = new Map(answers);
+    for (const [node, atMs] of this.#reportedMs) if (!this.#isRecent(atMs)) this.#reportedMs.delete(node);
+    for (const [node, status] of answers) {
+      if (status !== undefined) this.#reportedMs.set(node, this.#refreshedMs);
+      else if (this.#reportedMs.has(node)) reports.set(node, this.#reports.get(node));
+    }
+    this.#reports = reports;
+    for (const [name, { node, atMs }] of this.#refusals) {
+      const lifetimeMs = answers.get(node) === undefined ? SILENCE_MS_MAX : REFUSAL_MS;
+      if (this.#refreshedMs - atMs >= lifetimeMs) this.#refusals.delete(name);
+    }
     this.#crowded.clear();
     this.#spaces.clear();
   }
+}
+
+/** A refusal says nothing about the file systems that took the other shards: those with the most room. */
+function limitedBy(
+  { shardBytes, otherShards }: ShardOnNode,
+  fileSystems: readonly FileSystemSpace[],
+): readonly FileSystemSpace[] {
+  const [rounds, rest] = [Math.floor(otherShards / fileSystems.length), otherShards % fileSystems.length];
+  return fileSystems
+    .toSorted((a, b) => b.bytes - a.bytes)
+    .map(({ disks, bytes }, at) => ({
+      disks,
+      bytes: at < rest || disks <= rounds ? bytes : Math.min(bytes, (rounds + 1) * shardBytes - 1),
+    }));
 }
