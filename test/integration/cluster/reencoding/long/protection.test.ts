@@ -5,6 +5,7 @@ import { bodyOf } from '../../../../../src/base/core/body.ts';
 import { appendToObject } from '../../../../../src/features/append/append-object.ts';
 import { decodeEmbeddedRecord } from '../../../../../src/objects/write/embedded-record.ts';
 import { progressLines } from '../../../../../src/tools/cli/commands/class-text.ts';
+import { WriteRoom } from '../../../../../src/storage/placement/write-room.ts';
 import { NARROW, NEVER, ReencodingBench } from '../../../../support/reencoding-bench.ts';
 import { until } from '../../../../support/until.ts';
 import { verifiableBytes } from '../../../../support/verifiable-bytes.ts';
@@ -50,7 +51,10 @@ const inClass = ({ name }, more = {}) => ({
 });
 const blobsOf = async (key) => (await bench.record(key)).blobs;
 const spareShardsOf = (blobs) => blobs.map(({ m, missing = [] }) => m - missing.length);
-const fillWarm = () => (context.room = { classHasRoom: ({ name }) => name !== WARM.name });
+function fillWarm() {
+  context.room = new WriteRoom({ ...context, statuses: { ofAll: async () => new Map() } });
+  context.room.classHasRoom = ({ name }) => name !== WARM.name;
+}
 const stopNode = () => bench.shards.fault(3, { down: true });
 
 /** The class and the layout of every record, including versions and those that snapshots retain. */
