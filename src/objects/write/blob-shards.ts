@@ -48,6 +48,8 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   readonly writes: Write[] = [];
   /** Why nodes did not take a shard. */
   readonly failures: Error[] = [];
+  /** The write has failed on a full node, although others have room. */
+  hasRoomElsewhere = false;
   readonly #context: BlobContext;
   /** That of the start of the write. The rules may change during the write. */
   readonly #layout: NewBlob['layout'];
@@ -161,6 +163,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
     if (late === undefined) return;
     if (this.#context.room?.fits(this.#pool, this.#nodes.length, shardBytes(this.shape, 0)) !== true)
       throw late;
+    this.hasRoomElsewhere = true;
     throw new PredastoreError('shards-unavailable', 'a node has just run out of room; write again', late);
   }
 

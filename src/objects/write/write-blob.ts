@@ -16,7 +16,7 @@ import { CELL_BYTES, SHARD_COALESCE_BYTES, SHARD_WRITE_STALL_MS } from '../../ba
 import { within } from '../../base/platform/clock.ts';
 import { BlobShards, type BlobName } from './blob-shards.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
-import type { BlobShape } from '../../storage/placement/stripes.ts';
+import { shardBytes, type BlobShape } from '../../storage/placement/stripes.ts';
 import { uploadBytes } from '../transfer-memory.ts';
 import { MeteredUpload } from './metered-upload.ts';
 import { ShardUploadQueue } from './shard-upload-queue.ts';
@@ -120,7 +120,9 @@ async function writeStreamed(
   makeRecord: RecordMaker,
   sender: MeteredUpload | undefined,
 ): Promise<WrittenBlob> {
-  const shards = new BlobShards<ShardUploadQueue>(context, write, shapeOf(write));
+  const shape = shapeOf(write);
+  await context.room?.whenCurrent(context.ring.poolOf(write.layout), shape.k + shape.m, shardBytes(shape, 0));
+  const shards = new BlobShards<ShardUploadQueue>(context, write, shape);
   const queues = await Promise.all(shards.indices.map((index) => openQueue(context, shards, index)));
   shards.writes.push(...queues.filter((queue) => queue !== undefined));
   try {
@@ -131,6 +133,7 @@ async function writeStreamed(
     return { blob: shards.describe(), digests, nearFull };
   } catch (error) {
     shards.giveUp(errorOf(error));
+    if (shards.hasRoomElsewhere) await context.room?.whenOutdated();
     throw error;
   }
 }

@@ -8,7 +8,7 @@
 
 import { sumOf } from '../../base/core/amounts.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import type { Clock } from '../../base/platform/clock.ts';
+import { settledWithin, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { supervise } from '../../base/platform/task.ts';
 import type { Config } from '../../contracts/config/config.ts';
@@ -32,6 +32,8 @@ const FILLING_INTERVAL_MS = 200;
 const FILLING_FRACTION = 1 / 16;
 /** Every node may be asking, so intervals grow with the cluster. Each answers at most 20 times a second. */
 const INTERVAL_MS_PER_NODE = 50;
+/** A disk with room for fewer shards than this may have filled since its last report. */
+const FEW_SHARDS = 32;
 /** A refusal overrides the reports of its node for at least this long. */
 const REFUSAL_MS = 5_000;
 /** What a silent node has last said counts for this long. Afterwards deletions may have made room on it. */
@@ -53,14 +55,15 @@ interface WriteRoomParts {
   readonly ring: PlacementRing;
   readonly config: Pick<Config, 'watermark'>;
   readonly statuses: { ofAll(nodes: readonly NodeId[], ageMsMax: number): Promise<Reports> };
-  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** It answers from the last reports, without waiting. A node without a report is assumed to have room. */
+/** It answers from the last reports. A node without a report is assumed to have room. */
 export class WriteRoom {
   readonly #parts: WriteRoomParts;
   #reports: Reports = new Map();
+  #roomsOfDisks: readonly number[] = [];
   readonly #reportedMs = new Map<NodeId, number>();
   /** When a node last stored a shard for which it had seemed too full, by node and kind of disk. */
   readonly #storedMs = new Map<string, number>();
@@ -75,7 +78,7 @@ export class WriteRoom {
   /** The length of one shard of each blob that was placed since the nodes were last asked. */
   #placedBytes = 0;
   #refreshedMs = -Infinity;
-  #isRunning = false;
+  #refreshing: Promise<void> | undefined;
 
   constructor(parts: WriteRoomParts) {
     this.#parts = parts;
@@ -95,6 +98,30 @@ export class WriteRoom {
       !hasChoice || space.depthBytes < shardBytes ? NEAR_FULL_INTERVAL_MS : FILLING_INTERVAL_MS;
     this.#refreshAfter(isFilling ? urgentMs : REFRESH_INTERVAL_MS);
     return hasChoice ? (order) => space.steer(order, shardBytes) : undefined;
+  }
+
+  /**
+   * Waits briefly for new reports if a disk was about to fill. A streamed shard cannot be sent twice, so each
+   * node would otherwise learn of a full disk by failing a request.
+   */
+  async whenCurrent(pool: Pool, width: number, shardBytes: number): Promise<void> {
+    if (pool.members.size === 1 || pool.members.size === width) return;
+    const isFilling = this.#roomsOfDisks.some(
+      (bytes) => bytes >= shardBytes && bytes < FEW_SHARDS * shardBytes,
+    );
+    if (!isFilling) return;
+    const { clock } = this.#parts;
+    this.#refreshAfter(FILLING_INTERVAL_MS);
+    const leftMs = this.#refreshedMs + FILLING_INTERVAL_MS - clock.monotonicMs();
+    if (this.#refreshing !== undefined && leftMs > 0) await settledWithin(clock, leftMs, this.#refreshing);
+  }
+
+  /**
+   * Resolves when no node relies on its present reports any more, so that a retry through any of them can
+   * succeed.
+   */
+  whenOutdated(): Promise<void> {
+    return this.#parts.clock.sleep(2 * FILLING_INTERVAL_MS);
   }
 
   /** Whether a blob fits with all its shards, as far as the reports and the recent refusals show. */
@@ -191,12 +218,11 @@ export class WriteRoom {
   #refreshAfter(intervalMs: number): void {
     const nowMs = this.#parts.clock.monotonicMs();
     const pauseMs = Math.max(intervalMs, INTERVAL_MS_PER_NODE * this.#reports.size);
-    if (this.#isRunning || nowMs - this.#refreshedMs < pauseMs) return;
+    if (this.#refreshing !== undefined || nowMs - this.#refreshedMs < pauseMs) return;
     this.#refreshedMs = nowMs;
     this.#placedBytes = 0;
-    this.#isRunning = true;
-    const refresh = this.#refresh().finally(() => (this.#isRunning = false));
-    supervise(refresh, this.#parts.logger, 'asking the nodes for their free space');
+    this.#refreshing = this.#refresh().finally(() => (this.#refreshing = undefined));
+    supervise(this.#refreshing, this.#parts.logger, 'asking the nodes for their free space');
   }
 
   async #refresh(): Promise<void> {
@@ -213,6 +239,8 @@ export class WriteRoom {
       else if (this.#reportedMs.has(node)) reports.set(node, this.#reports.get(node));
     }
     this.#reports = reports;
+    const disks = [...answers.values()].flatMap((status) => activeDisksOf(status, undefined) ?? []);
+    this.#roomsOfDisks = disks.flatMap(({ room_bytes: bytes }) => bytes ?? []);
     for (const [name, { node, atMs }] of this.#refusals) {
       const lifetimeMs = answers.get(node) === undefined ? SILENCE_MS_MAX : REFUSAL_MS;
       if (this.#refreshedMs - atMs >= lifetimeMs) this.#refusals.delete(name);

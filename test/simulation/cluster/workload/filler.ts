@@ -9,8 +9,8 @@ const [account] = ACCOUNTS;
 const WRITERS = 3;
 /** The cluster counts as full after so many refusals in a row. */
 const REFUSALS = 9;
-/** Each node may answer 503 until it has learnt which of the others have just run out of room. */
-const ATTEMPTS = 10;
+/** As many as an SDK makes. */
+const ATTEMPTS = 3;
 const RETRY_MS = 3_000;
 
 export class Filler {
