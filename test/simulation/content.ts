@@ -36,7 +36,7 @@ export class Content {
   /** Zeros the range, and frees the pages that lie wholly within it. The size stays. */
   punch(position: number, lengthBytes: number): void {
     const end = Math.min(position + lengthBytes, this.#sizeBytes);
-    for (let at = position, count = 0; at < end; at += count) {
+    for (let at = position, count: number; at < end; at += count) {
       count = Math.min(PAGE_BYTES - (at % PAGE_BYTES), end - at);
       if (this.isInHole(at)) continue;
       if (count < PAGE_BYTES) this.write(EMPTY_PAGE.subarray(0, count), at);

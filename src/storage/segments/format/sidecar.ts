@@ -42,6 +42,8 @@ export interface ScanOptions {
   readonly verifiesInline?: boolean;
 }
 
+const WHOLE_FILE: Required<ScanOptions> = { from: FILE_HEADER_BYTES, to: Infinity, verifiesInline: false };
+
 /** Every entry of a sidecar in order, with what could not be read in between reported as damage. */
 export async function* scanSidecar(
   file: Pick<OpenFile, 'pread' | 'sizeBytes'>,
@@ -49,9 +51,10 @@ export async function* scanSidecar(
   segment: number,
   options: ScanOptions = {},
 ): AsyncGenerator<SidecarItem> {
-  const decode = options.verifiesInline === true ? decodeVerified : decodeRow;
-  let sizeBytes = Math.min(await file.sizeBytes(), options.to ?? Infinity);
-  let offset = options.from ?? FILE_HEADER_BYTES;
+  const { from, to, verifiesInline } = { ...WHOLE_FILE, ...options };
+  const decode = verifiesInline ? decodeVerified : decodeRow;
+  let sizeBytes = Math.min(await file.sizeBytes(), to);
+  let offset = from;
   const window = Buffer.allocUnsafe(Math.max(0, Math.min(SCAN_BYTES, sizeBytes - offset)));
   /** The end of the last entry that could be read. */
   let intactEnd = offset;

@@ -143,3 +143,69 @@ describe.each(names)('the golden store %s', (name) => {
     },
   );
 });
+
+// test/golden/segments/sealed_format.py computed them, from docs/formats.md and with another cryptographic library.
+describe('known answers of another implementation', () => {
+  const answersIn = async (file: string) => JSON.parse(await readFile(join(GOLDEN, file), 'utf8'));
+  const storeId = Buffer.from('000102030405060708090a0b0c0d0e0f', 'hex');
+  const masterKey = Buffer.alloc(32, 7);
+  const random = {
+    bytes: (count: number) => Buffer.alloc(count, count === 32 ? 0x42 : 0x24),
+    fraction: () => 0,
+  };
+  const keySlot = createKeySlot(masterKey, storeId, 1, random);
+  const { keys } = unwrapWith([masterKey], storeId, [keySlot]);
+  const header = { storeId, segment: 9, createdMs: 1_795_000_000_000, keySlot };
+  const objectHash = createHash('sha256').update('bucket/key').digest();
+  const identity = { key: { writeId: '101112131415161718191a1b1c1d1e1f' as WriteId, index: 2 }, objectHash };
+  const place = { segment: 9, offset: 4096, shardNumber: 77, lengthBytes: 8200, keyEpoch: 1 };
+  const record = Buffer.from('{"an":"object record"}');
+  const state = { storeId, sequence: 5, shardHighWater: 2 ** 20 + 1, nextSegment: 10, keySlots: [keySlot] };
+
+  test('format 1 is read', async () => {
+    const answers = await answersIn('known-answers.json');
+    const page = (hex: string) => Buffer.from(hex.padEnd(8192, '0'), 'hex');
+    expect(`00000001${keySlot.wrapped.toString('hex')}`).toBe(answers.keySlot);
+    expect(decodeFileHeader(page(answers.segmentHeader))).toEqual({ kind: 'segment', ...header });
+    expect(decodeFileHeader(page(answers.sidecarHeader))).toEqual({ kind: 'sidecar', ...header });
+    expect(decodeState(Buffer.from(answers.state, 'hex'))).toEqual(state);
+    const extent = { ...place, format: 1, isInline: false, firstFragment: 2 ** 32 + 2 };
+    expect(decodeRow(Buffer.from(answers.row, 'hex'), keys, place)).toEqual({ identity, extent, record });
+  });
+
+  test('format 2 is written', async () => {
+    const key = keys.newSegmentKey(random);
+    const { salt } = key;
+    const extent = { ...place, format: 2, isInline: false, salt } as const;
+    const fragments = Buffer.alloc(8200 + 2 * 48);
+    for (let at = 0; at < 8200; at += 1) fragments[32 + at + (at < 8192 ? 0 : 48)] = (at * 7 + 3) % 256;
+    new FragmentRuns(key, identity, extent).run(
+      { kind: 'seal', nonce: Buffer.alloc(12, 0x31) },
+      0,
+      2,
+      fragments,
+    );
+    const entryOf = (isInline: boolean): Buffer => {
+      const row = { identity, extent: { ...extent, isInline }, record };
+      const entry = Buffer.alloc(entryBytes(row), 0xee);
+      encodeEntry(
+        entry,
+        row,
+        { key, nonce: Buffer.alloc(12, 0x51), offset: 8192 },
+        isInline ? fragments : undefined,
+      );
+      return entry;
+    };
+    expect({
+      segmentHeader: withoutPadding(encodeFileHeader({ kind: 'segment', ...header, salt })),
+      state: encodeState(state).toString('hex'),
+      lastFragment: fragments.toString('hex', 8240),
+      entry: entryOf(false).toString('hex'),
+      inlineEntrySha256: createHash('sha256').update(entryOf(true)).digest('hex'),
+    }).toEqual(await answersIn('known-answers-2.json'));
+  });
+});
+
+function withoutPadding(page: Buffer): string {
+  return page.toString('hex').replace(/(00)+$/, '');
+}
