@@ -222,7 +222,10 @@ export class DiskNode {
       syncDirectory: (path) => hooked('syncDirectory', path, () => systemFiles.syncDirectory(path)),
       readUncached: (path) => hooked('readUncached', path, async () => systemFiles.readUncached?.(path)),
       diskKindOf: (path) => Promise.resolve(this.detectedKinds.get(path)),
-      statfs: (path) => hooked('statfs', path, async () => this.spaces.get(path) ?? systemFiles.statfs(path)),
+      statfs: (path) =>
+        hooked('statfs', path, async () => ({
+          ...(this.spaces.get(path) ?? (await systemFiles.statfs(path))),
+        })),
       identityOf: async (path) => {
         const identity = await hooked('identityOf', path, () => systemFiles.identityOf(path));
         return this.spaces.has(path) ? `${path} ${identity}` : identity;

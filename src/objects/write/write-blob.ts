@@ -121,7 +121,9 @@ async function writeStreamed(
   sender: MeteredUpload | undefined,
 ): Promise<WrittenBlob> {
   const shape = shapeOf(write);
-  await context.room?.whenCurrent(context.ring.poolOf(write.layout), shape.k + shape.m, shardBytes(shape, 0));
+  const { room, ring } = context;
+  if (room !== undefined)
+    await room.whenCurrent(ring.poolOf(write.layout), shape.k + shape.m, shardBytes(shape, 0));
   const shards = new BlobShards<ShardUploadQueue>(context, write, shape);
   const queues = await Promise.all(shards.indices.map((index) => openQueue(context, shards, index)));
   shards.writes.push(...queues.filter((queue) => queue !== undefined));

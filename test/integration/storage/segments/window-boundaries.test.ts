@@ -11,6 +11,7 @@ import {
   openStore,
   store,
 } from '../../../support/segment-stores.ts';
+import { FaultyFiles } from '../../../support/faulty-files.ts';
 
 const MIB = 1024 * 1024;
 /** Below a window, at its edges, over several; never a whole number of fragments but once. */
@@ -28,7 +29,7 @@ const LENGTHS = [
 ];
 const NUMBERS = LENGTHS.map((_, number) => number);
 
-const open = (directory) => openStore(directory, { segmentBytesMax: 6 * MIB });
+const open = (directory, options = {}) => openStore(directory, { ...options, segmentBytesMax: 6 * MIB });
 
 async function expectAll(shards, numbers) {
   await Promise.all(
@@ -55,9 +56,9 @@ test('shards of every length are read back after restarts and after compaction',
     const more = NUMBERS.map((number) => number + LENGTHS.length);
     await Promise.all(more.map((number) => store(shards, keyOf(number), LENGTHS[number % LENGTHS.length])));
     await shards.close();
-    shards = await open(directory);
+    shards = await open(directory, { files: Object.assign(new FaultyFiles(), { hasHoles: false }) });
     await expectAll(shards, more);
-    const gone = [8, 18, 19];
+    const gone = [6, 7, 8, 18, 19];
     await shards.delete(gone.map((number) => keyOf(number)));
     expect((await shards.compact()).shards).toBeGreaterThan(0);
     await expectAll(
