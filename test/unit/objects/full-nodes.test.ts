@@ -32,7 +32,11 @@ function clusterOf(members, k: number) {
   const ofAll = async () =>
     new Map(nodes.map((node) => [node.id, shards.condition(node.id) === 'up' ? statusOf(node) : undefined]));
   const parts = { self: 1, ring, shards, random: systemRandom, logger: silentLogger, clock: systemClock };
-  const room = new WriteRoom({ ...parts, statuses: { ofAll }, clock: { monotonicMs: () => state.nowMs } });
+  const room = new WriteRoom({
+    ...parts,
+    statuses: { ofAll },
+    clock: { monotonicMs: () => state.nowMs, sleep: async (ms) => void (state.nowMs += ms) },
+  });
   const context = { ...parts, room, erasureCode: createErasureCode, bodyTurns: new BodyTurns(systemClock) };
   const write = async (size = 60_000, afterMs = 31_000) => {
     state.nowMs += afterMs;
