@@ -18,7 +18,9 @@ interface Traits {
   readonly longPoll?: true;
   /** It is refused while the metadata store is full. */
   readonly addsRecords?: true;
-  /** No deletion depends on it, so it is refused while the disks under the metadata are full. */
+  /**
+   * No deletion or protection depends on it, so it is refused while the disks under the metadata are full.
+   */
   readonly needsDiskRoom?: true;
   /**
    * Its reply need not wait until the view has this node's commits. PutObject of a write-once key has already

@@ -107,7 +107,7 @@ export const getObjectAcl = operation('GetObjectAcl', {
 });
 
 export const putObjectAcl = operation('PutObjectAcl', {
-  kind: 'edit',
+  kind: 'change',
   needsAccount: NO_ANONYMOUS_USE,
   about: 'Sets the ACL of an object from a canned ACL, grant headers or a document.',
   http: 'PUT object?acl',

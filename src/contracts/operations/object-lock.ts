@@ -99,7 +99,7 @@ export const getObjectRetention = operation('GetObjectRetention', {
 });
 
 export const putObjectRetention = operation('PutObjectRetention', {
-  kind: 'edit',
+  kind: 'change',
   about: 'Sets, extends or removes the retention of a version.',
   support: { remark: 'both modes; an empty document removes it' },
   http: 'PUT object?retention',
@@ -139,7 +139,7 @@ export const getObjectLegalHold = operation('GetObjectLegalHold', {
 });
 
 export const putObjectLegalHold = operation('PutObjectLegalHold', {
-  kind: 'edit',
+  kind: 'change',
   about: 'Places or lifts the legal hold of a version.',
   http: 'PUT object?legal-hold',
   action: 's3:PutObjectLegalHold',

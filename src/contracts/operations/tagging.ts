@@ -104,7 +104,7 @@ export const putObjectTagging = operation('PutObjectTagging', {
 });
 
 export const deleteObjectTagging = operation('DeleteObjectTagging', {
-  kind: 'edit',
+  kind: 'change',
   about: 'Removes the tags of an object.',
   http: 'DELETE object?tagging',
   action: 's3:DeleteObjectTagging',

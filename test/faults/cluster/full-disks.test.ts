@@ -93,6 +93,10 @@ const reserveOf = (node: number): string => join(cluster!.dataOf(node).path, 'sp
     await cluster!.bringUp([3]);
     const refused = await untilPut(isFull);
     expect(refused.body.toString()).toContain('<Code>InsufficientStorage</Code>');
+    for (const [key, body] of bodies) {
+      const read = () => wires[0]!.send({ method: 'GET', path: `/disks/${key}` });
+      expect((await untilValue(read, ({ status }) => status === 200)).body.equals(body)).toBe(true);
+    }
 
     for (const key of [...bodies.keys()].filter((_, index) => index % 6 > 0)) {
       const remove = () => wires[0]!.send({ method: 'DELETE', path: `/disks/${key}` });

@@ -104,11 +104,12 @@ test('the task reports a reading that failed as its last error', async () => {
 
 test.each([
   ['PutObjectTagging', {}, 'metadata-full'],
-  ['PutObjectAcl', {}, 'metadata-full'],
+  ['PutObjectAcl', {}, 'done'],
   ['PutBucketCors', {}, 'metadata-full'],
   ['ForkBucket', {}, 'metadata-full'],
-  ['PutObjectLegalHold', { LegalHold: { Status: 'ON' } }, 'metadata-full'],
-  ['PutObjectRetention', {}, 'metadata-full'],
+  ['PutObjectLegalHold', { LegalHold: { Status: 'ON' } }, 'done'],
+  ['PutObjectRetention', {}, 'done'],
+  ['DeleteObjectTagging', {}, 'done'],
   ['PutObjectLegalHold', { LegalHold: { Status: 'OFF' } }, 'done'],
   ['PutObjectRetention', { BypassGovernanceRetention: true }, 'done'],
   ['DeleteObject', {}, 'done'],

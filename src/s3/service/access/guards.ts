@@ -122,16 +122,8 @@ export function withCapacityCheck(table: OperationTable, capacity: RecordCapacit
     const { addsRecords = false, needsDiskRoom = false } = operations[name];
     if (!addsRecords && !needsDiskRoom) return handler;
     return async (call) => {
-      if (addsRecords) capacity.require('object');
-      else if (!liftsLock(name, call)) capacity.require('edit');
+      capacity.require(addsRecords ? 'object' : 'edit');
       return handler(call);
     };
   });
-}
-
-/** Whether the request may allow the deletion of a locked version. */
-function liftsLock(name: string, { parameters }: OperationCall): boolean {
-  const request = parameters as { LegalHold?: { Status?: string }; BypassGovernanceRetention?: boolean };
-  if (name === 'PutObjectLegalHold') return request.LegalHold?.Status === 'OFF';
-  return name === 'PutObjectRetention' && request.BypassGovernanceRetention === true;
 }
