@@ -148,19 +148,25 @@ describe('on machines of init and join', () => {
   testAsRoot('a new disk that is too small for the shards', async () => {
     const small = await newDirectory('small');
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=32m,mode=0700', 'tmpfs', small]);
+    // A directory beside the first disk would not protect its shards.
+    const third = await newDirectory('third disk');
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=128m,mode=0700', 'tmpfs', third]);
     try {
       await pullDisk();
       await first.json('disk', 'replace', '2', '--path', small);
       await followRemedy(first, 'status', 'Free space on it or add a disk', async ({ run }) => {
-        disk = await newDirectory('third disk');
-        await run('predastore disk add', { values: { PATH: `'${disk}'` } });
+        await run('predastore disk add', { values: { PATH: `'${third}'` } });
         await run('predastore tasks start repair');
       });
       await first.json(...WAIT);
-      await first.json('disk', 'remove', '2', '--force');
-      await first.json(...WAIT);
+      disk = await newDirectory('fourth');
+      await first.json('disk', 'add', disk);
+      for (const id of ['2', '3']) {
+        await first.json('disk', 'remove', id, '--force');
+        await first.json(...WAIT);
+      }
     } finally {
-      execFileSync('umount', ['-l', small]);
+      execFileSync('umount', ['-l', small, third]);
     }
   });
 
