@@ -82,6 +82,18 @@ export const CRASH_SCRIPTS: readonly CrashScript[] = [
     ...together({ do: 'race', key: 1, length: 20_000 }),
     ...together({ do: 'compact' }),
   ),
+  // Inline shards are copied at once, without an attempt at holes. Deletes arrive at several moments of that.
+  scriptOf(
+    ...[0, 1, 2, 3, 4, 5, 6].flatMap((key) => together({ do: 'store', key, length: 9000, portion: 9000 })),
+    ...together({ do: 'delete', keys: [0, 1, 2] }),
+    ...together(
+      { do: 'compact' },
+      ...[3, 4, 5].flatMap((key, at): Deed[] => [
+        ...Array.from({ length: 3 * at + 1 }, (): Deed => ({ do: 'verify', key })),
+        { do: 'delete', keys: [key] },
+      ]),
+    ),
+  ),
   // An even seed has holes. They are made beside a reader of a deleted shard, and beside further deletes.
   {
     ...scriptOf(
