@@ -28,7 +28,12 @@ export type SourceEdit = readonly [path: string, from: string, to: string];
 /** Evaluates the bundle in a process, and returns the exports of its entry point. */
 export type Loader<Exports> = (process: OsProcess) => Exports;
 
-export async function bundle<Exports>(entry: string, edits: readonly SourceEdit[]): Promise<Loader<Exports>> {
+/** `rewrite` gets the bundled text, in which a comment such as `// src/a.ts` precedes each module. */
+export async function bundle<Exports>(
+  entry: string,
+  edits: readonly SourceEdit[],
+  rewrite = (code: string) => code,
+): Promise<Loader<Exports>> {
   const { outputFiles } = await build({
     ...{ entryPoints: [entry], absWorkingDir: ROOT, bundle: true, write: false },
     ...{ platform: 'node', format: 'cjs', target: 'node20', supported: { 'dynamic-import': false } },
@@ -38,7 +43,7 @@ export async function bundle<Exports>(entry: string, edits: readonly SourceEdit[
   });
   await stop();
   // Without an argument, the constructor reads the real clock and not `Date.now`.
-  const code = outputFiles[0]!.text.replaceAll('new Date()', 'new Date(Date.now())');
+  const code = rewrite(outputFiles[0]!.text).replaceAll('new Date()', 'new Date(Date.now())');
   mkdirSync(dirname(BUNDLE_FILE), { recursive: true });
   writeFileSync(`${BUNDLE_FILE}.${process.pid}`, code);
   renameSync(`${BUNDLE_FILE}.${process.pid}`, BUNDLE_FILE);
