@@ -48,7 +48,7 @@ export async function passDays(context: Context): Promise<void> {
 export async function awaitRules({ site, clients, operator }: Context): Promise<void> {
   // A weekend without power and a corrected clock need no operator, and neither do machines that agree.
   if (site.hosts.length === 1 && operator.unconfirmedMs > DOWNTIME_MS_MAX) await operator.confirmClock();
-  await operator.endHolds();
+  await operator.recovery.endHolds();
   await clients.do((workload) => workload.dated.check({ awaitsRules: true }));
   await clients.check();
 }

@@ -31,7 +31,7 @@ export const RECOVERABLE: Disasters = {
     return stopWriting(context).then(async () => {
       loseRunningStreams(context);
       await site.time.sleep(chance.integer(0, 10_000));
-      await operator.recover(chance.shuffled(site.hosts).slice(chance.pick([-1, -1, 1])));
+      await operator.recovery.recover(chance.shuffled(site.hosts).slice(chance.pick([-1, -1, 1])));
       await site.time.sleep(PARTIAL_RECOVERY_MS);
     });
   },
@@ -69,7 +69,7 @@ export const LOSSY: Disasters = {
       await clients.do((workload) => workload.run());
       await clients.do((workload) => workload.pause());
       if (chance.chance(0.5)) host.node?.signal('SIGKILL');
-      await operator.recover(site.hosts);
+      await operator.recovery.recover(site.hosts);
     }),
   'all metadata is lost': async (context) => {
     await writeBeforeBackup(context);
@@ -172,5 +172,5 @@ function loseMirrors(context: Context): void {
 
 async function recoverAll({ site, operator }: Context): Promise<void> {
   for (const { machine } of site.hosts) machine.boot();
-  await operator.recover(site.hosts);
+  await operator.recovery.recover(site.hosts);
 }

@@ -6,6 +6,7 @@ import type { ListedObject } from '../../support/durability/checker.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { MISUSE, type Host } from './host.ts';
 import type { MachineDisk } from './os/files/machine-disk.ts';
+import { asksForRecovery, RecoverySteps } from './recovery-steps.ts';
 import { PATIENCE_MS, type Site } from './site.ts';
 import { Violation } from './violation.ts';
 
@@ -27,8 +28,6 @@ const FAILED_DISK = /^Disk (\d+) of node (\d+) (?:has failed|is read-only)/;
 /** Printed commands that are safe to run as they stand. */
 const HARMLESS = /"predastore (tasks start repair|rs resume)"/;
 
-type ReopenedUpload = Readonly<Record<'bucket' | 'key' | 'upload_id', string> & { locked: boolean }>;
-
 export interface OperatorEvents {
   /** Called with every verdict, and the time at which it was asked for. */
   verdict(health: Health, askedAtMs: number): void;
@@ -44,6 +43,7 @@ export interface OperatorEvents {
 }
 
 export class Operator {
+  readonly recovery: RecoverySteps;
   readonly lostHosts = new Set<Host>();
   /** The disks that fail until the operator replaces them. */
   readonly lostDisks = new Set<MachineDisk>();
@@ -59,9 +59,6 @@ export class Operator {
   readonly #chance: SeededChance;
   readonly #events: OperatorEvents;
   readonly #dueMs = new Map<string, number>();
-  readonly #named = new Set<string>();
-  /** The recoveries since the cluster last settled. */
-  #recoveries = 0;
   #changedMs = -Infinity;
   #wake: (() => void) | undefined;
 
@@ -69,6 +66,7 @@ export class Operator {
     this.#site = site;
     this.#chance = chance;
     this.#events = events;
+    this.recovery = new RecoverySteps(site, chance, this.lostHosts, events.remedy);
   }
 
   noteSuccess(args: readonly string[]): void {
@@ -101,7 +99,7 @@ export class Operator {
       const text = health ? [health.summary, ...health.reasons].join(' ') : 'No node answers.';
       if (text !== last) this.#site.note(`verdict: ${(last = text)}`);
       if (health !== undefined && this.#isSettled(health)) {
-        this.#recoveries = 0;
+        this.recovery.noteSettled();
         this.tolerated = health.failures_tolerated ?? 0;
         if (this.unscrubbed.size === 0) return health;
         await this.#scrub();
@@ -126,80 +124,12 @@ export class Operator {
     }
   }
 
-  /** Steps 1 to 4 of docs/guide/recovery.md. */
-  async recover(hosts: readonly Host[], ...flags: readonly string[]): Promise<void> {
-    const site = this.#site;
-    await Promise.all(hosts.map((host) => site.within(`${host.name} stops`, host.stop())));
-    this.#readReports();
-    for (const host of hosts) {
-      const options = host.machine.files.exists(`${host.nodeDirectory}/cluster.json`)
-        ? []
-        : this.#hintsFor(host);
-      await site.require(host, 'recover', ...options, ...flags);
-      await site.require(host, 'recover', '--apply', ...options, ...flags);
-    }
-    for (const host of hosts) host.start();
-    this.#recoveries += 1;
-  }
-
-  /** Whether the last recovery awaits its acceptance, and each `bucket/key` that its reports put in doubt. */
-  async readRecovery(): Promise<{ isProvisional: boolean; named: ReadonlySet<string> }> {
-    this.#readReports();
-    const isProvisional = await this.#isHeldBy('recovery');
-    if (isProvisional)
-      for (const { bucket, key } of await this.#reopenedUploads()) this.#named.add(`${bucket}/${key}`);
-    return { isProvisional, named: this.#named };
-  }
-
-  /** Completes the reopened uploads that `selects` chooses. */
-  async completeUploads(selects: (upload: ReopenedUpload) => boolean): Promise<void> {
-    for (const upload of (await this.#reopenedUploads()).filter(selects)) {
-      this.#events.remedy('recovery complete');
-      await this.#site.insist('recovery', 'complete', '--upload', upload.upload_id, '--yes');
-    }
-  }
-
-  /** Accepts a provisional recovery and held orphans, so that the cluster deletes again. */
-  async endHolds(): Promise<void> {
-    if (!(await this.#isHeldBy('recovery'))) return this.#acceptOrphans();
-    this.#events.remedy('recovery accept');
-    await this.#site.insist('recovery', 'accept', '--yes', '--keep-uploads');
-  }
-
   /** Every clock must be right. */
   async confirmClock(): Promise<void> {
-    if (!(await this.#isHeldBy('clock'))) return;
+    if (!(await this.recovery.isHeldBy('clock'))) return;
     this.#events.remedy('clock confirm');
     await this.#site.insist('clock', 'confirm', '--yes');
     this.unconfirmedMs = 0;
-  }
-
-  async #isHeldBy(cause: string): Promise<boolean> {
-    const statuses = [...(await this.#site.statuses()).values()];
-    return statuses.some(({ deletion_holds: holds = [] }) => holds.some((hold) => hold.cause === cause));
-  }
-
-  async #reopenedUploads(): Promise<readonly ReopenedUpload[]> {
-    return JSON.parse((await this.#site.insist('recovery', 'status', '--json')).stdout).uploads;
-  }
-
-  /** A further recovery replaces these files. */
-  #readReports(): void {
-    for (const { machine, nodeDirectory } of this.#site.hosts) {
-      const path = `${nodeDirectory}/rebuild-report.json`;
-      if (!machine.files.exists(path)) continue;
-      JSON.parse(machine.files.readFile(path).toString(), (list, value) => {
-        if (list !== 'added') for (const name of value?.names ?? []) this.#named.add(name.split('?')[0]);
-        return value;
-      });
-    }
-  }
-
-  async #acceptOrphans(): Promise<void> {
-    const site = this.#site;
-    if (!(await site.insist('tasks', 'status', 'orphans')).stdout.includes('HELD')) return;
-    this.#events.remedy('orphans start --accept');
-    await site.insist('tasks', 'start', 'orphans', '--accept');
   }
 
   /**
@@ -247,7 +177,7 @@ export class Operator {
     const isDown = !serves && health?.lost_objects === undefined;
     const asking = site.hosts.filter((host) => (isDown || !host.isReady) && asksForRecovery(host));
     if (asking.length > 0)
-      return this.#remedy('recover', () => this.recover(serves ? asking : this.#survivors));
+      return this.#remedy('recover', () => this.recovery.recover(serves ? asking : undefined));
     for (const host of [...this.lostHosts])
       if (serves) await this.#remedy(`node replace ${host.id}`, () => this.replace(host));
     if (serves && this.hasPaused) await this.#remedy('rs resume', () => this.#resume());
@@ -262,9 +192,9 @@ export class Operator {
     if (disk !== undefined) await this.#remedy(`disk ${disk} ${node}`, () => this.#repairDisk(disk, node!));
     else if (discard !== undefined) await this.#remedy('lost', () => this.#discard(discard));
     else if (reason.includes('"predastore recover --apply" on each'))
-      await this.#remedy('held disk', () => this.#release());
+      await this.#remedy('held disk', () => this.recovery.releaseDisk());
     else if (reason.includes('stop every node and run "predastore recover"'))
-      await this.#remedy('recover', () => this.recover(this.#survivors));
+      await this.#remedy('recover', () => this.recovery.recover());
     else if (reason.includes('"predastore disk set DISK --kind'))
       await this.#remedy('disk set', () => this.#events.setKinds());
     else if (command !== undefined)
@@ -322,12 +252,6 @@ export class Operator {
     }
   }
 
-  /** A held disk has two remedies. Giving its shards up loses data unless a recovery has read them. */
-  #release(): Promise<void> {
-    const givesUp = this.#recoveries > 1 || (this.#recoveries === 1 && this.#chance.chance(0.4));
-    return givesUp ? this.#acceptOrphans() : this.recover(this.#survivors);
-  }
-
   async #discard(command: string): Promise<void> {
     const site = this.#site;
     const { stdout } = await site.run(site.console!, 'lost', 'list', '--json');
@@ -341,22 +265,4 @@ export class Operator {
     );
     if (code === MISUSE) throw new Violation(`the printed "predastore ${command}" is refused: ${stderr}`);
   }
-
-  get #survivors(): Host[] {
-    return this.#site.hosts.filter((host) => !this.lostHosts.has(host));
-  }
-
-  /** The options for a node whose data directory is lost. */
-  #hintsFor(host: Host): string[] {
-    const disks = host.disks.filter((path) => host.machine.files.list(path).length > 0);
-    const peers = this.#survivors.filter((other) => other !== host);
-    return [
-      ...disks.flatMap((path) => ['--disk', path]),
-      ...peers.flatMap(({ machine }) => ['--peer', machine.address]),
-    ];
-  }
-}
-
-function asksForRecovery({ recentLog }: Host): boolean {
-  return recentLog.some((line) => /predastore recover\b|docs\/guide\/recovery\.md/.test(line));
 }

@@ -148,7 +148,7 @@ export class Scenario {
     for (const { name, machine, nodeDirectory } of this.#site.hosts)
       if (!machine.files.exists(`${nodeDirectory}/view/${VIEW_FILE}`, 'synced'))
         throw new Violation(`a power cut would lose the recovered view of ${name}`);
-    const { isProvisional, named } = await operator.readRecovery();
+    const { isProvisional, named } = await operator.recovery.readRecovery();
     const compare = async () => {
       await clients.do(({ recovery }) => recovery.check(named));
       await this.#readAll();
@@ -159,7 +159,7 @@ export class Scenario {
     await clients.do(({ dated }) => dated.check());
     // Of the uploads in these buckets, the clients have completed the locked ones, and keep the others open.
     if (isProvisional && this.#chance.chance(0.5))
-      await operator.completeUploads(({ bucket, locked }) => bucket.startsWith('dated-') && locked);
+      await operator.recovery.completeUploads(({ bucket, locked }) => bucket.startsWith('dated-') && locked);
     await clients.do(({ dated }) => dated.redo(named));
     await clients.do(({ recovery }) => recovery.completeUploads());
     await clients.do(({ dated }) => (dated.isHeld = false));
@@ -301,7 +301,7 @@ export class Scenario {
     for (let looks = 1; this.checks.unfinishedWork().length > 0 && time.nowMs < deadlineMs; looks += 1) {
       await time.sleep(VERDICT_INTERVAL_MS);
       // Held orphans wait for the operator.
-      if (looks % 10 === 0) await this.#operator.endHolds();
+      if (looks % 10 === 0) await this.#operator.recovery.endHolds();
     }
     this.checks.checkQuiet();
   }
