@@ -136,9 +136,10 @@ export class DiskChecks {
   #noteFailingDisks(): void {
     for (const [{ files }, { node }] of this.#watched) {
       const fails = files.disks.some(
-        (disk) => disk.failWrites || disk.failAll || disk.isReadOnly || disk.isHung,
+        (disk) => disk.hasFailedCall || disk.failWrites || disk.failAll || disk.isReadOnly || disk.isHung,
       );
       if (fails && node !== undefined) this.#checker.noteFailingDisk(node.id);
+      for (const disk of files.disks) disk.hasFailedCall = false;
     }
   }
 

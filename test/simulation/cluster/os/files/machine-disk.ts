@@ -51,6 +51,8 @@ export type Latency = keyof typeof LATENCY_MS;
 const inPages = (bytes: number): number => Math.ceil(bytes / PAGE_BYTES) * PAGE_BYTES;
 
 export class MachineDisk {
+  /** Decides whether a single call fails. */
+  static failsCall: ((disk: MachineDisk, access: 'read' | 'change', call: Call) => boolean) | undefined;
   /** The mount point. */
   readonly path: string;
   readonly device: number;
@@ -63,6 +65,8 @@ export class MachineDisk {
   failAll = false;
   /** Changes fail with EROFS. */
   isReadOnly = false;
+  /** Set when `failsCall` fails a call. The durability checker resets it. */
+  hasFailedCall = false;
   /** Replaced by a power cut, an unmount and `erase`. Descriptors of an earlier one fail with EIO. */
   medium = new SimulatedDisk();
   readonly #host: DiskHost;
@@ -179,6 +183,10 @@ export class MachineDisk {
 
   /** Throws the error of an injected fault. */
   check(access: 'read' | 'change', call: Call): void {
+    if (MachineDisk.failsCall?.(this, access, call) === true) {
+      this.hasFailedCall = true;
+      throw fileError('EIO', call);
+    }
     if (this.failAll) throw fileError('EIO', call);
     if (access === 'read') return;
     if (this.isReadOnly) throw fileError('EROFS', call);
