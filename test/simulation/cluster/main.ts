@@ -1,22 +1,19 @@
 // The command line of the simulation (docs/internals/simulation.md). It exits with 1 if a seed has failed.
 
-import { spawnSync } from 'node:child_process';
+import { fork } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { setFlagsFromString } from 'node:v8';
-import { CLOCKS } from './clocks.ts';
-import { COMMANDS, PROCEDURES } from './commands.ts';
-import { LOSSY, RECOVERABLE } from './disasters.ts';
-import { LOSSES, OUTAGES } from './faults.ts';
 import { bundle, ROOT } from './os/node/bundle.ts';
+import { SITUATIONS } from './plan.ts';
 import { PLANTED_BUGS } from './planted/bugs.ts';
 import type * as Programs from './programs/index.ts';
 import { runSeed, type RunResult } from './run.ts';
 import { SHAPES } from './shapes.ts';
 import { LIMIT_EDITS } from './small-limits.ts';
-import { SPACE } from './space.ts';
 
 const BATCH_SECONDS = 180;
 
@@ -40,20 +37,44 @@ if (process.versions.node.startsWith('20.')) setFlagsFromString('--interrupt-bud
 
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
+/** How far a search has come. Its seeds are `NAME-0`, `NAME-1` and so on. */
+interface Search {
+  readonly name: string;
+  readonly runs: number;
+  readonly cpuSeconds: number;
+}
+
+const batch = process.env['SIMULATION_BATCH'];
+const start: Search = batch
+  ? JSON.parse(batch)
+  : { name: randomBytes(4).toString('hex'), runs: 0, cpuSeconds: 0 };
+
+/** The CPU time of this process and of the batches before it. */
+function spentSeconds(): number {
+  const { user, system } = process.cpuUsage();
+  return start.cpuSeconds + (user + system) / 1e6;
+}
+
 function* newSeeds(): Generator<string> {
-  const endMs = Date.now() + 1000 * Number(flags.seconds);
-  while (Date.now() < endMs) yield randomBytes(4).toString('hex');
+  const endSeconds = Math.min(Number(flags.seconds), start.cpuSeconds + BATCH_SECONDS);
+  let { runs } = start;
+  for (; spentSeconds() < endSeconds; runs += 1) yield `${start.name}-${runs}`;
+  process.send?.({ ...start, runs, cpuSeconds: spentSeconds() });
 }
 
 /**
  * Node.js does not free all that the killed processes of a run have left, so a long search restarts itself.
+ * A batch that crashes or finds a planted bug reports no progress, which ends the search.
  */
-function runInBatches(): void {
-  const endMs = Date.now() + 1000 * Number(flags.seconds);
-  while (Date.now() < endMs && !(process.exitCode && flags.plant)) {
-    const seconds = Math.min(BATCH_SECONDS, Math.ceil((endMs - Date.now()) / 1000));
-    const args = [...process.execArgv, ...process.argv.slice(1), '--seconds', String(seconds)];
-    if (spawnSync(process.execPath, args, { stdio: 'inherit' }).status !== 0) process.exitCode = 1;
+async function runInBatches(): Promise<void> {
+  const reports = [start];
+  for (const search of reports) {
+    if (search.cpuSeconds >= Number(flags.seconds)) return;
+    const env = { ...process.env, SIMULATION_BATCH: JSON.stringify(search) };
+    const child = fork(process.argv[1]!, process.argv.slice(2), { env });
+    child.on('message', (report: Search) => reports.push(report));
+    const [code] = await once(child, 'close');
+    if (code !== 0) process.exitCode = 1;
   }
 }
 
@@ -75,16 +96,11 @@ function requireKnown(option: string, known: readonly string[]): void {
 
 requireKnown('shape', Object.keys(SHAPES));
 requireKnown('plant', Object.keys(PLANTED_BUGS));
-requireKnown(
-  'only',
-  [OUTAGES, CLOCKS, LOSSES, RECOVERABLE, LOSSY, COMMANDS, PROCEDURES, SPACE].flatMap((table) =>
-    Object.keys(table),
-  ),
-);
+requireKnown('only', [...SITUATIONS.keys()]);
 for (const option of ['seconds', 'episodes'])
   if (!/^\d+$/.test(flags[option] ?? '0')) throw new Error(`--${option} takes a whole number`);
-if (flags.seed === undefined && Number(flags.seconds) > BATCH_SECONDS) {
-  runInBatches();
+if (flags.seed === undefined && batch === undefined && Number(flags.seconds) > BATCH_SECONDS) {
+  await runInBatches();
   process.exit();
 }
 const edits = (flags.plant ?? []).flatMap((name) => PLANTED_BUGS[name]!);
@@ -97,11 +113,14 @@ for (const seed of flags.seed ?? newSeeds()) {
   const lines: string[] = [];
   const keep = (line: string): void => void (lines.push(line) && flags.log && print(line));
   const result = await runSeed({ ...choices, seed, load, print: keep });
-  const { shape, simulatedSeconds, cpuSeconds, counts, digest, failure } = result;
+  const { shape, situation, simulatedSeconds, cpuSeconds, counts, digest, failure } = result;
   const figures = `${simulatedSeconds} s simulated in ${cpuSeconds} s of CPU, ${counts['calls']} calls, ${counts['undecided']} histories too large to check, digest ${digest}`;
-  print(flags.json ? JSON.stringify(result) : `seed ${seed}, ${shape}: ${figures}`);
+  print(flags.json ? JSON.stringify(result) : `seed ${seed}, ${shape}, ${situation}: ${figures}`);
   if (failure === undefined) continue;
   reportFailure(result, lines);
-  // A planted bug has to be found only once.
-  if (edits.length > 0) break;
+  if (edits.length === 0) continue;
+  process.stderr.write(
+    `With the planted bug, a seed has failed after ${Math.round(spentSeconds())} s of CPU.\n`,
+  );
+  break;
 }

@@ -5,8 +5,9 @@ import { SimTime } from '../sim-time.ts';
 import type { Loader } from './os/node/bundle.ts';
 import { replaceGlobals } from './os/node/globals.ts';
 import { runningProcess } from './os/node/running-process.ts';
+import type { Choices } from './plan.ts';
 import type * as Programs from './programs/index.ts';
-import { Scenario, type Choices } from './scenario.ts';
+import { Scenario } from './scenario.ts';
 import { Violation } from './violation.ts';
 
 /** A failed assertion of the product, or a gap in the simulation, which the product may have caught. */
@@ -22,6 +23,7 @@ export interface RunOptions extends Choices {
 export interface RunResult {
   readonly seed: string;
   readonly shape: string;
+  readonly situation: string;
   /** Absent: every invariant held. */
   readonly failure?: string;
   /** Equal for two runs only if they had the same history. */
@@ -67,7 +69,13 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
   }
   const { user, system } = process.cpuUsage(startUsage);
   return {
-    ...{ seed, shape: scenario.shapeName, digest: time.traceDigest().slice(0, 16), events: time.steps },
+    ...{
+      seed,
+      shape: scenario.plan.shapeName,
+      situation: scenario.plan.main.name,
+      digest: time.traceDigest().slice(0, 16),
+      events: time.steps,
+    },
     ...(ending !== undefined && 'error' in ending && { failure: describe(ending.error) }),
     simulatedSeconds: Math.round(time.nowMs / 1000),
     cpuSeconds: Math.round((user + system) / 1e5) / 10,

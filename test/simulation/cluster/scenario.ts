@@ -1,49 +1,39 @@
-// One run: a cluster is set up, clients use it, and faults and operator commands come in episodes. After each
-// episode the cluster has to become healthy again. At the end every object is read, and then deleted.
+// One run: a cluster is set up, clients use it, and the situations of its plan come in episodes. After each
+// episode the cluster has to become healthy again. At the end every object is read, and in some runs deleted.
 
-import type { Health } from '../../../src/cluster/health/verdict.ts';
 import { VIEW_FILE } from '../../../src/metadata/view/view-file.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { Clients } from './clients.ts';
-import { awaitRules, CLOCKS, passDays } from './clocks.ts';
-import { COMMANDS, PROCEDURES } from './commands.ts';
+import { awaitRules, passDays } from './clocks.ts';
+import { COMMANDS } from './commands.ts';
 import type { Context } from './context.ts';
 import { LOSSY, RECOVERABLE } from './disasters.ts';
 import { DiskChecks } from './disk-checks.ts';
 import { LOSSES, LOSSES_OF_SHARDS, endOutages, OUTAGES } from './faults.ts';
 import { DATA_DIRECTORY, type Host } from './host.ts';
 import { Operator } from './operator.ts';
+import { drawPlan, type Choices, type Plan, type Situation, type Table } from './plan.ts';
 import { addDisks, drawSettings, kindCommand, mayLackParity, setUp, SHAPES, type Shape } from './shapes.ts';
 import { PATIENCE_MS, Site, type SiteOptions } from './site.ts';
 import { drawLimitChanges } from './small-limits.ts';
 import { drawDiskSizes, fillAsPromised, SPACE } from './space.ts';
 import { Violation } from './violation.ts';
 
-/** What an episode is about. A table is listed as often as it should be drawn. */
-const KINDS = [RECOVERABLE, PROCEDURES, CLOCKS, ...Array(4).fill(LOSSES), ...Array(5).fill(OUTAGES)];
 const VERDICT_INTERVAL_MS = 3_000;
 /** A round of the clients changes the disks of a machine about this often, within the time below. */
 const CHANGES_MAX = 60;
 const BUSY_WAIT_MS = 60;
 const NOTICED_WITHIN_MS = 70_000;
+const STATE_ROUNDS = 8;
+const RACE_ROUNDS = 25;
+const DENSE_ROUND_MS_MAX = 200;
 const BURST_MS = 700;
 const BUSY_POLL_MS = 0.1;
 
-/** What is absent is drawn from the seed. */
-export interface Choices {
-  readonly seed: string;
-  readonly shape?: string | undefined;
-  readonly episodes?: number | undefined;
-  /** The names of the faults and commands to draw from. Absent: all. */
-  readonly only?: readonly string[] | undefined;
-}
-
 export class Scenario {
-  readonly shapeName: string;
+  readonly plan: Plan;
   readonly checks: DiskChecks;
-  readonly #choices: Choices;
-  readonly #episodes: number;
-  readonly #hasSmallDisks: boolean;
+  readonly #seed: string;
   readonly #shape: Shape;
   readonly #chance: SeededChance;
   readonly #site: Site;
@@ -55,14 +45,11 @@ export class Scenario {
 
   constructor(options: Omit<SiteOptions, 'settings' | 'onCommand' | 'limitChanges'>, choices: Choices) {
     const chance = (this.#chance = options.chance.fork('scenario'));
-    const drawn = { shape: chance.pick(Object.keys(SHAPES)), episodes: chance.integer(4, 8) };
-    this.#choices = choices;
+    const { main, shapeName } = (this.plan = drawPlan(choices, options.chance.fork('plan')));
     const disks = options.chance.fork('disks');
-    const isDrawn = disks.chance(0.25) && choices.shape === undefined && choices.only === undefined;
-    this.#hasSmallDisks = isDrawn || this.#isNamed(SPACE);
-    this.#episodes = choices.episodes ?? (this.#hasSmallDisks ? 3 : drawn.episodes);
-    this.shapeName = choices.shape ?? drawn.shape;
-    this.#shape = SHAPES[this.shapeName]!;
+    const hasSmallDisks = main.table === SPACE;
+    this.#seed = choices.seed;
+    this.#shape = SHAPES[shapeName]!;
     const onCommand = (args: readonly string[]) => {
       const startedMs = options.time.nowMs;
       checks.noteOperatorCommand(args);
@@ -71,10 +58,10 @@ export class Scenario {
         this.#operator.noteSuccess(args);
       };
     };
-    const hasSmallLimits = chance.chance(0.6);
-    const settings = drawSettings(chance, hasSmallLimits);
-    const limitChanges = drawLimitChanges(disks, { hasSmallLimits, hasSmallDisks: this.#hasSmallDisks });
-    const nextDiskBytes = this.#hasSmallDisks ? drawDiskSizes(disks, this.#shape) : undefined;
+    const hasSmallLimits = main.hasSmallLimits ?? chance.chance(0.8);
+    const settings = drawSettings(chance, hasSmallLimits, main.settings);
+    const limitChanges = drawLimitChanges(disks, { hasSmallLimits, hasSmallDisks });
+    const nextDiskBytes = hasSmallDisks ? drawDiskSizes(disks, this.#shape) : undefined;
     const site = (this.#site = new Site({ ...options, settings, limitChanges, nextDiskBytes, onCommand }));
     site.note(`the changed limits are [${limitChanges.join(', ')}]`);
     const checks = (this.checks = new DiskChecks(site.time, () => site.network.machines.values()));
@@ -104,47 +91,57 @@ export class Scenario {
   }
 
   async run(): Promise<void> {
-    const [site, chance, clients] = [this.#site, this.#chance, this.#clients];
-    await setUp(site, this.#operator, this.#shape, chance);
-    await clients.connect(this.#choices.seed);
-    if (this.#hasSmallDisks) return this.#fillDisks();
-    for (let episode = 0; episode < this.#episodes; episode += 1) {
-      const health = await this.#operator.settle();
-      for (const host of site.hosts)
-        if (chance.chance(0.3))
-          host.backup = { files: host.machine.files.save(DATA_DIRECTORY), disks: host.disks.length };
-      await clients.do((workload) => workload.addServers(site.natsUrls));
-      await clients.do((workload) => workload.run());
-      await site.time.sleep(chance.integer(1_000, 8_000));
-      await this.#episode(health);
-    }
+    const [site, shape] = [this.#site, this.#shape];
+    const { main, earlier, isThorough } = this.plan;
+    const codes = main.code !== undefined && shape.codes.includes(main.code) ? [main.code] : shape.codes;
+    await setUp(site, this.#operator, { ...shape, codes }, this.#chance);
+    await this.#clients.connect(this.#seed);
     await this.#operator.settle();
-    await this.#readAll();
-    if (chance.chance(0.35) || this.#isNamed(LOSSY)) {
-      this.#mayLoseObjects = true;
-      await clients.do((workload) => workload.allowInternalErrors());
-      await this.#draw(LOSSY);
-      await this.#followRecovery();
+    if (main.table === SPACE) return this.#fillDisks();
+    for (const situation of [...earlier, main]) {
+      await this.#createState();
+      await this.#episode(situation);
+      await this.#operator.settle();
     }
-    await this.#deleteAll();
+    if (main.table === LOSSY) await this.#followRecovery();
+    else await this.#readAll();
+    if (isThorough) await this.#deleteAll();
   }
 
   /** A full cluster is not healthy, so these episodes do not mix with the others. */
   async #fillDisks(): Promise<void> {
-    await this.#operator.settle();
+    const { main, earlier, isThorough } = this.plan;
     await fillAsPromised(this.#context(this.#site.hosts[0]!));
-    for (let episode = 0; episode < this.#episodes; episode += 1) await this.#draw(SPACE);
+    for (const situation of [...earlier, main]) await this.#begin(situation);
     await this.#clients.do(({ filler }) => filler.read(1));
     await this.#readAll();
+    if (!isThorough) return;
     await this.#deleteAll();
     await this.#operator.settle();
+  }
+
+  async #createState(): Promise<void> {
+    const site = this.#site;
+    await this.#clients.do((workload) => workload.addServers(site.natsUrls));
+    await this.#work(STATE_ROUNDS);
+    for (const host of site.hosts)
+      if (host.backup === undefined || this.#chance.chance(0.3))
+        host.backup = { files: host.machine.files.save(DATA_DIRECTORY), disks: host.disks.length };
+    await this.#work(STATE_ROUNDS);
+  }
+
+  /** So many rounds of the clients follow each other quickly. The clients then go on at their own pace. */
+  async #work(rounds: number): Promise<void> {
+    for (let round = 0; round < rounds; round += 1) {
+      await this.#clients.do((workload) => workload.run());
+      await this.#site.time.sleep(DENSE_ROUND_MS_MAX * this.#chance.fraction());
+    }
   }
 
   /** What a recovery promises must hold at once, days later, and after the operator has accepted it. */
   async #followRecovery(): Promise<void> {
     const [operator, clients] = [this.#operator, this.#clients];
     const context = this.#context(this.#site.hosts[0]!);
-    await operator.settle();
     for (const { name, machine, nodeDirectory } of this.#site.hosts)
       if (!machine.files.exists(`${nodeDirectory}/view/${VIEW_FILE}`, 'synced'))
         throw new Violation(`a power cut would lose the recovered view of ${name}`);
@@ -155,6 +152,7 @@ export class Scenario {
     };
     await clients.do(({ dated }) => (dated.isHeld = isProvisional));
     await compare();
+    if (!this.plan.isThorough) return;
     await passDays(context);
     await clients.do(({ dated }) => dated.check());
     // Of the uploads in these buckets, the clients have completed the locked ones, and keep the others open.
@@ -168,63 +166,84 @@ export class Scenario {
     await compare();
   }
 
-  async #episode({ failures_tolerated: tolerated = 0 }: Health): Promise<void> {
-    const chance = this.#chance;
-    const kind = this.#drawKind();
-    if (kind === RECOVERABLE) {
+  async #episode(situation: Situation): Promise<unknown> {
+    const { name, table } = situation;
+    if (table === COMMANDS) return this.#race(situation);
+    if (table === OUTAGES || name in LOSSES) return this.#fail(situation);
+    if (table === RECOVERABLE) {
       // A recovery may add a write that was refused at its last step, as long as its shards exist.
       await this.#clients.do((workload) => workload.pause());
       await this.#untilQuiet();
-      return void (await this.#draw(RECOVERABLE));
     }
-    if (kind === CLOCKS) return void (await this.#draw(CLOCKS));
-    if (kind === PROCEDURES) return void (await this.#draw(PROCEDURES));
-    const command = chance.chance(0.6) ? this.#draw(COMMANDS) : undefined;
+    if (table === LOSSY) {
+      await this.#readAll();
+      this.#mayLoseObjects = true;
+      await this.#clients.do((workload) => workload.allowInternalErrors());
+    }
+    return this.#begin(situation);
+  }
+
+  /** The clients race each other and the work that a command begins. An outage may follow. */
+  async #race(command: Situation): Promise<void> {
+    const [outage] = this.#companions(OUTAGES);
+    const meanwhile = async () => {
+      await this.#work(RACE_ROUNDS);
+      await this.#clients.do((workload) => workload.burst());
+      await this.#watch(VERDICT_INTERVAL_MS);
+    };
+    await Promise.all([this.#begin(command), meanwhile()]);
+    if (outage !== undefined && this.#chance.chance(0.6)) await this.#fail(outage);
+  }
+
+  /** An outage or a loss, often with others and during a command. */
+  async #fail(fault: Situation): Promise<void> {
+    const chance = this.#chance;
+    const { tolerated } = this.#operator;
+    const command = chance.chance(0.6) ? this.#begin(this.#companions(COMMANDS)[0]) : undefined;
     await this.#site.time.sleep(chance.pick([0, 100, 300, 2_000]) * chance.fraction());
+    if (fault.table === OUTAGES) await this.#interrupt(fault);
     // A command may lower the tolerance, but not below one failure.
-    if (kind === LOSSES) await this.#lose(command === undefined ? tolerated : Math.min(1, tolerated));
-    else await this.#interrupt();
-    const durationMs = chance.pick([300, 300, 3_000, 3_000, 15_000, 15_000, 45_000]);
-    await this.#watch(durationMs / 2);
-    if (durationMs >= 3_000 && chance.chance(0.6)) await this.#clients.do((workload) => workload.burst());
-    await this.#watch(durationMs / 2);
-    if (chance.chance(0.15)) await this.#prolong();
-    this.#endOutages();
+    else await this.#lose(fault, command === undefined ? tolerated : Math.min(1, tolerated));
+    await this.#outlast();
     await Promise.all([command, this.#operator.settle()]);
   }
 
-  #drawKind(): object {
-    const named = KINDS.filter((table) => this.#isNamed(table));
-    return this.#chance.pick(named.length > 0 ? named : KINDS);
-  }
-
-  #isNamed(table: object): boolean {
-    return this.#choices.only?.some((name) => name in table) === true;
+  /** Lets the faults last for a while, and then ends the outages. */
+  async #outlast(): Promise<void> {
+    const chance = this.#chance;
+    const durationMs = chance.pick([300, 300, 300, 3_000, 3_000, 3_000, 15_000, 15_000, 45_000]);
+    await this.#watch(durationMs / 2);
+    if (durationMs >= 3_000 && chance.chance(0.6)) await this.#clients.do((workload) => workload.burst());
+    await this.#watch(durationMs / 2);
+    if (chance.chance(0.08)) await this.#prolong();
+    this.#endOutages();
   }
 
   /** Outages of any machines, which may overlap. */
-  async #interrupt(): Promise<void> {
+  async #interrupt(first?: Situation): Promise<void> {
     const chance = this.#chance;
-    for (let count = chance.pick([1, 2, 3, 6]); count > 0; count -= 1) {
-      const host = chance.pick(this.#site.hosts);
-      await this.#untilBusy(host);
-      this.#draw(OUTAGES, host);
-      await this.#watch(chance.pick([0, 500, 5_000]));
-      if (count > 1 && chance.chance(0.5)) {
+    const outages = [...(first ? [first] : []), ...this.#companions(OUTAGES)];
+    for (const [at, outage] of outages.slice(0, chance.pick([1, 2, 3, 5])).entries()) {
+      if (at > 0 && chance.chance(0.5)) {
         this.#endOutages();
         await this.#watch(chance.pick([200, 2_000]));
       }
+      const host = chance.pick(this.#site.hosts);
+      await this.#untilBusy(host);
+      this.#begin(outage, host);
+      await this.#watch(chance.pick([0, 500, 5_000]));
     }
   }
 
   /** Losses on as many machines as may fail. */
-  async #lose(tolerated: number): Promise<void> {
+  async #lose(loss: Situation, tolerated: number): Promise<void> {
     const chance = this.#chance;
-    if (mayLackParity(this.#shape)) return this.#interrupt();
+    if (mayLackParity(this.#shape) || (tolerated === 0 && loss.table !== LOSSES_OF_SHARDS))
+      return this.#interrupt();
     const [first, ...others] = chance.shuffled(this.#site.hosts).slice(0, chance.integer(1, tolerated || 1));
     await this.#untilBusy(first!);
-    this.#draw(tolerated === 0 ? LOSSES_OF_SHARDS : LOSSES, first);
-    for (const host of others) this.#draw(chance.chance(0.5) ? LOSSES : OUTAGES, host);
+    this.#begin(loss, first);
+    for (const host of others) this.#begin(this.#companions(chance.chance(0.5) ? LOSSES : OUTAGES)[0], host);
   }
 
   /** Begins a round of the clients, and resolves between two steps of the machine's work on its disks. */
@@ -267,19 +286,18 @@ export class Scenario {
     }
   }
 
-  /** Runs one entry that applies, and returns its result. */
-  #draw<T>(
-    table: Readonly<Record<string, (context: Context) => T>>,
-    host = this.#chance.pick(this.#site.hosts),
-  ) {
-    for (const [name, action] of this.#chance.shuffled(Object.entries(table))) {
-      if (this.#choices.only?.includes(name) === false) continue;
-      const result = action(this.#context(host));
-      if (table !== OUTAGES && (result === undefined || result === false)) continue;
-      this.#note(name, ` (${host.name})`);
-      return result;
-    }
-    return undefined;
+  #companions(table: Table): Situation[] {
+    return this.#chance.shuffled(this.plan.companions.filter(({ name }) => name in table));
+  }
+
+  /** Returns the result of its action. */
+  #begin(situation: Situation | undefined, host = this.#chance.pick(this.#site.hosts)): unknown {
+    if (situation === undefined) return undefined;
+    const { name, table, action } = situation;
+    const result = action(this.#context(host));
+    const applies = table === OUTAGES || (result !== undefined && result !== false);
+    this.#note(applies ? name : `does not apply: ${name}`, ` (${host.name})`);
+    return result;
   }
 
   async #readAll(): Promise<void> {
@@ -294,7 +312,6 @@ export class Scenario {
     await this.#untilQuiet();
   }
 
-  /** Resolves when every blob has all its shards, and no other shard is left. */
   async #untilQuiet(): Promise<void> {
     const { time } = this.#site;
     const deadlineMs = time.nowMs + PATIENCE_MS;
@@ -313,7 +330,10 @@ export class Scenario {
       return where && (args.includes('--wait') ? where.runBriefly(args) : site.run(where, ...args));
     };
     const parts = { shape: this.#shape, operator: this.#operator, clients: this.#clients };
-    return { ...parts, site, host, type, checks: this.checks, chance: this.#chance };
+    const interrupt = () => this.#interrupt().then(() => this.#outlast());
+    const steps = { type, interrupt, readAll: () => this.#readAll(), untilQuiet: () => this.#untilQuiet() };
+    const { isThorough } = this.plan;
+    return { ...parts, ...steps, site, host, isThorough, checks: this.checks, chance: this.#chance };
   }
 
   #note(name: string, detail = ''): void {

@@ -8,6 +8,8 @@ import type { Settings, Site } from './site.ts';
 export const SECOND_CLASS = 'STANDARD_IA';
 
 export interface Shape {
+  /** How often short runs have it, compared with the other shapes that fit. Each machine costs time. */
+  readonly weight: number;
   readonly machines: number;
   /** The disks of each machine beside its data directory. */
   readonly furtherDisks: number;
@@ -20,26 +22,30 @@ export interface Shape {
 }
 
 export const SHAPES: Readonly<Record<string, Shape>> = {
-  'one-disk': { machines: 1, furtherDisks: 0, codes: ['1+0'] },
-  'two-disks': { machines: 1, furtherDisks: 1, codes: ['1+1'] },
-  'four-disks': { machines: 1, furtherDisks: 3, codes: ['1+1', '2+1', '2+2'] },
-  'two-machines': { machines: 2, furtherDisks: 0, codes: ['1+1'] },
-  'three-machines': { machines: 3, furtherDisks: 0, codes: ['2+1', '1+1', '1+2'] },
+  'one-disk': { weight: 12, machines: 1, furtherDisks: 0, codes: ['1+0'] },
+  'two-disks': { weight: 20, machines: 1, furtherDisks: 1, codes: ['1+1'] },
+  'four-disks': { weight: 30, machines: 1, furtherDisks: 3, codes: ['1+1', '2+1', '2+2'] },
+  'two-machines': { weight: 6, machines: 2, furtherDisks: 0, codes: ['1+1'] },
+  'three-machines': { weight: 10, machines: 3, furtherDisks: 0, codes: ['2+1', '1+1', '1+2'] },
   'three-with-classes': {
+    weight: 2,
     ...{ machines: 3, furtherDisks: 1, codes: ['2+1', '1+2'] },
     classLayouts: ['--copies 2', '--copies 3', '--code 2+1', '--code 2+1 --overflow STANDARD'],
   },
   'three-with-scratch': {
+    weight: 1,
     ...{ machines: 3, furtherDisks: 0, codes: ['2+1', '1+2'] },
     classLayouts: ['--copies 1', '--copies 2'],
   },
   'four-machines': {
+    weight: 1,
     machines: 4,
     furtherDisks: 0,
     codes: ['2+1', '3+1', '2+2'],
     classLayouts: ['--copies 2'],
   },
   'five-in-racks': {
+    weight: 0.5,
     machines: 5,
     furtherDisks: 0,
     codes: ['3+2', '2+2'],
@@ -53,16 +59,18 @@ export function mayLackParity({ codes, classLayouts = [] }: Shape): boolean {
 }
 
 /** Intervals are short, so that every background task runs several times in a few minutes. */
-export function drawSettings(chance: SeededChance, hasSmallLimits: boolean): Settings {
-  return {
+export function drawSettings(chance: SeededChance, hasSmallLimits: boolean, needed: Settings = {}): Settings {
+  const drawn: Settings = {
     nats: { stream_messages: hasSmallLimits ? chance.pick([30, 100]) : 1000 },
-    reclaim: { grace_seconds: chance.pick([10, 30]) },
-    orphans: { grace_seconds: chance.pick([10, 60]), interval_seconds: chance.pick([10, 30]) },
-    repair: { interval_seconds: chance.pick([20, 60]) },
+    reclaim: { grace_seconds: chance.pick([10, 10, 10, 30]) },
+    orphans: { grace_seconds: chance.pick([10, 10, 10, 60]), interval_seconds: chance.pick([10, 10, 30]) },
+    repair: { interval_seconds: chance.pick([20, 20, 60]) },
     lifecycle: { interval_seconds: 10 },
     compaction: { interval_seconds: hasSmallLimits ? 10 : 300 },
     metadata_copies: { interval_seconds: chance.pick([60, 21_600]) },
   };
+  const names = Object.keys({ ...drawn, ...needed });
+  return Object.fromEntries(names.map((name) => [name, { ...drawn[name], ...needed[name] }]));
 }
 
 export async function setUp(

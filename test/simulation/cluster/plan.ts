@@ -1,0 +1,122 @@
+// What a seed does. The seeds `X-0`, `X-1` and so on go through all situations in an order that `X` decides.
+// Most runs are short: they have a small cluster and one situation.
+
+import { SeededChance } from '../../support/seeded-chance.ts';
+import { CLOCKS } from './clocks.ts';
+import { COMMANDS, PROCEDURES } from './commands.ts';
+import type { Action, Needs } from './context.ts';
+import { LOSSY, RECOVERABLE } from './disasters.ts';
+import { LOSSES, LOSSES_OF_SHARDS, OUTAGES } from './faults.ts';
+import { mayLackParity, SHAPES, type Shape } from './shapes.ts';
+import { SPACE } from './space.ts';
+
+export type Table = Readonly<Record<string, Action>>;
+
+/** Every table, with what its entries need unless they say otherwise. An entry belongs to its last table. */
+const TABLES: readonly (readonly [Table, Needs])[] = [
+  // Outages and commands also accompany the other situations.
+  [OUTAGES, { weight: 0.1, fits: ({ machines }) => machines > 1 }],
+  [COMMANDS, { weight: 0.3 }],
+  [LOSSES, { fits: (shape) => shape.machines >= 3 && !mayLackParity(shape) }],
+  [LOSSES_OF_SHARDS, { fits: (shape) => shape.furtherDisks > 0 }],
+  [PROCEDURES, {}],
+  [CLOCKS, {}],
+  [RECOVERABLE, {}],
+  [LOSSY, {}],
+  [SPACE, { weight: 0.4 }],
+];
+const LONG_SHARE = 0.015;
+const OUTAGES_PER_RUN = 4;
+const COMMANDS_PER_RUN = 2;
+
+export interface Situation extends Needs {
+  readonly name: string;
+  readonly table: Table;
+  readonly action: Action;
+}
+
+export const SITUATIONS: ReadonlyMap<string, Situation> = new Map(
+  TABLES.flatMap(([table, needs]) =>
+    Object.entries(table).map(([name, action]) => [name, { ...needs, ...action.needs, name, table, action }]),
+  ),
+);
+
+/** What is absent is drawn from the seed. */
+export interface Choices {
+  readonly seed: string;
+  readonly shape?: string | undefined;
+  readonly episodes?: number | undefined;
+  /** The names of the situations to draw from. Absent: all. */
+  readonly only?: readonly string[] | undefined;
+}
+
+export interface Plan {
+  readonly shapeName: string;
+  /** The situation for which the cluster is set up. */
+  readonly main: Situation;
+  /** The situations that come before it. */
+  readonly earlier: readonly Situation[];
+  /** The outages, losses and commands that may accompany a situation. */
+  readonly companions: readonly Situation[];
+  /** Whether the run has the costly ending: days pass after a recovery, and the clients delete everything. */
+  readonly isThorough: boolean;
+}
+
+export function drawPlan({ seed, shape, episodes, only }: Choices, chance: SeededChance): Plan {
+  const allowed = [...SITUATIONS.values()].filter(({ name }) => only?.includes(name) ?? true);
+  const fitting = (name: string) => (only ? allowed : allowed.filter((one) => fits(one, SHAPES[name]!)));
+  const main = situationOf(seed, shape === undefined ? allowed : fitting(shape));
+  const isLong = chance.chance(LONG_SHARE) && only === undefined && episodes === undefined;
+  const shapes = Object.keys(SHAPES).filter((name) => fits(main, SHAPES[name]!));
+  const shapeName = shape ?? pickByWeight(chance, shapes, (name) => (isLong ? 1 : SHAPES[name]!.weight));
+  // A lossy disaster ends a run, and a full cluster is not healthy enough for the other situations.
+  const others = fitting(shapeName).filter(
+    (one) =>
+      one.table !== LOSSY && (one.table === SPACE) === (main.table === SPACE) && sharesSetUp(one, main),
+  );
+  const count = others.length === 0 ? 1 : (episodes ?? (isLong ? chance.integer(4, 6) : 1));
+  const earlier = Array.from({ length: count - 1 }, () => pickByWeight(chance, others, weightOf));
+  const some = (from: readonly Situation[], table: Table, most: number) =>
+    chance.shuffled(from.filter(({ name }) => name in table)).slice(0, most);
+  const companions = [
+    ...some(allowed, OUTAGES, OUTAGES_PER_RUN),
+    ...some(others, COMMANDS, COMMANDS_PER_RUN),
+    ...some(others, LOSSES, 1),
+  ];
+  return {
+    shapeName,
+    main,
+    earlier,
+    companions,
+    isThorough: chance.chance(main.thorough ?? 0.3) || count > 1,
+  };
+}
+
+/** In each round, a situation comes as often as its weight says, at even distances. */
+function situationOf(seed: string, situations: readonly Situation[]): Situation {
+  const [, search = seed, position = '0'] = /^(.*)-(\d{1,6})$/.exec(seed) ?? [];
+  const chance = new SeededChance(`order ${search}`);
+  const turns = situations.map((one) => ({ one, round: chance.fraction() / weightOf(one) }));
+  for (let left = Number(position); ; left -= 1) {
+    const next = turns.reduce((first, turn) => (turn.round < first.round ? turn : first));
+    if (left === 0) return next.one;
+    next.round += 1 / weightOf(next.one);
+  }
+}
+
+function weightOf({ weight = 1 }: Situation): number {
+  return weight;
+}
+
+function fits(situation: Situation, shape: Shape): boolean {
+  return situation.fits?.(shape) ?? true;
+}
+
+function sharesSetUp(one: Situation, main: Situation): boolean {
+  return one === main || (one.code ?? one.settings ?? one.hasSmallLimits) === undefined;
+}
+
+function pickByWeight<T>(chance: SeededChance, from: readonly T[], weigh: (one: T) => number): T {
+  let rest = chance.fraction() * from.reduce((sum, one) => sum + weigh(one), 0);
+  return from.find((one) => (rest -= weigh(one)) < 0) ?? chance.pick(from);
+}
