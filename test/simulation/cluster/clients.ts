@@ -28,6 +28,8 @@ export class Clients {
   async connect(seed: string): Promise<void> {
     const site = this.#site;
     const { process, programs } = site.startOutside('clients');
+    // The clients need the changed limits of the nodes.
+    Object.assign(process.env, site.console!.node!.env);
     const options = {
       ...{ seed, natsUrls: site.natsUrls, clusterKey: site.clusterKey, ca: 'not verified' },
       ...{ classes: [SECOND_CLASS], examples: EXAMPLES, onSelfCopy: this.#onSelfCopy },

@@ -1,6 +1,8 @@
 // The constants that a run of a few minutes and megabytes would never reach, and that a seed may therefore
-// change: so that segments fill up and are compacted, the stream is truncated, and the clients fill the disks.
+// change: so that segments fill up and are compacted, the stream is truncated, the clients fill the disks,
+// small bodies take the paths of large ones, and a scan of a few records has several pages.
 
+import { KIB } from '../../../src/base/core/limits.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import type { SourceEdit } from './os/node/bundle.ts';
 
@@ -9,7 +11,8 @@ export const DISK_SCALE = 32;
 const FACTOR = `(process.env.SMALL_DISKS ? ${1 / DISK_SCALE} : 1)`;
 
 /** Each is an environment variable of the programs. */
-export type LimitChange = 'SMALL_LIMITS' | 'SMALL_SEGMENTS' | 'SMALL_DISKS' | 'RELEASED_SEGMENTS';
+export type LimitChange =
+  'SMALL_LIMITS' | 'SMALL_SEGMENTS' | 'SMALL_DISKS' | 'RELEASED_SEGMENTS' | 'SMALL_BODIES' | 'SMALL_PAGES';
 
 export function drawLimitChanges(
   chance: SeededChance,
@@ -21,6 +24,9 @@ export function drawLimitChanges(
     SMALL_DISKS: hasSmallDisks,
     // Releases up to 0.5.0 wrote segments of 4 GiB, so that one of them could fill a disk.
     RELEASED_SEGMENTS: hasSmallDisks && chance.chance(0.4),
+    // Both would multiply the cost of filling a disk.
+    SMALL_BODIES: !hasSmallDisks && chance.chance(0.9),
+    SMALL_PAGES: !hasSmallDisks && chance.chance(0.75),
   };
   return (Object.keys(drawn) as LimitChange[]).filter((name) => drawn[name]);
 }
@@ -35,7 +41,65 @@ function scale(path: string, constant: string): SourceEdit {
   return [`src/${path}`, before, `${before}${FACTOR} * `];
 }
 
+/** For each file, the new values of its constants. */
+type Constants = Readonly<Record<string, Readonly<Record<string, number>>>>;
+
+function changeAll(name: LimitChange, files: Constants): SourceEdit[] {
+  return Object.entries(files).flatMap(([path, values]) =>
+    Object.entries(values).map(([constant, value]) => change(name, path, `const ${constant} = `, value)),
+  );
+}
+
+/** A cell is one fragment, which is the least that the format allows. The checker reads its size from the record. */
+const SMALL_BODIES: Constants = {
+  'base/core/limits.ts': {
+    CELL_BYTES: 8 * KIB,
+    SHARD_COALESCE_BYTES: 8 * KIB,
+    SHORT_READ_BYTES_MAX: 16 * KIB,
+    INLINE_BODY_BYTES_MAX: 32 * KIB,
+    STREAM_CHUNK_BYTES_MAX: 32 * KIB,
+    PART_BYTES_MIN: KIB,
+  },
+  'cluster/reencoding/reencoding-pass.ts': { SMALL_BLOB_BYTES: 32 * KIB },
+  'features/append/merge-plan.ts': { FAN_IN: 2.5, FINAL_BYTES: 8 * KIB },
+  'metadata/blobs/blob-records.ts': { SMALL_RECORD_BLOBS_MAX: 2 },
+  'metadata/records/blob-pack.ts': { UNPACKED_BLOBS: 1 },
+  'metadata/records/record-codec.ts': { PLAIN_BLOBS_MAX: 2 },
+  'objects/transfer-memory.ts': { SEND_WINDOW_BYTES: 16 * KIB },
+  's3/service/access/current-view.ts': { SMALL_PUT_BYTES_MAX: 32 * KIB },
+  'storage/placement/stripes.ts': { RUN_STRIPES_MAX: 2 },
+};
+
+const SMALL_PAGES: Constants = {
+  'cluster/disks/history/history-check.ts': { PAGE_KEYS: 16 },
+  'cluster/disks/waiting-bytes.ts': { PAGE_ENTRIES: 8 },
+  'cluster/reencoding/reencoding-pass.ts': { BATCH_BLOBS: 2, BATCH_PARTS: 2 },
+  'features/recovery/node-findings.ts': { PAGE_KEYS: 16 },
+  'features/recovery/reopened-uploads.ts': { PAGE_ROWS: 2 },
+  'metadata/blobs/blob-records.ts': { HOLDERS_PER_READ: 2 },
+  'metadata/blobs/blob-walk.ts': { PAGE_BLOBS: 8 },
+  'metadata/blobs/dismissed-writes.ts': { BATCH_ROWS: 4 },
+  'metadata/blobs/reclaim-queue.ts': { PAGE_ENTRIES: 6 },
+  'metadata/blobs/record-scan.ts': { PAGE_ROWS: 8 },
+  'metadata/quorum/deletion-quorum.ts': { SHARDS_PER_QUESTION: 8 },
+  'metadata/quota/shared-usage.ts': { RANGE_KEYS: 4 },
+  'metadata/snapshots/unneeded-rows.ts': { PAGE_SUBJECTS: 2 },
+  'metadata/view/view-batch.ts': { BLOBS_PER_TRANSACTION: 16 },
+  'objects/buckets/stored-buckets.ts': { UPLOADS_PAGE: 1 },
+  'objects/maintenance/lifecycle-bucket.ts': { PAGE_ROWS: 3 },
+  'objects/maintenance/lost/find-unreadable.ts': { PAGE_RECORDS: 16 },
+  'objects/maintenance/orphans.ts': { PAGE_KEYS: 16, DELETE_KEYS: 4 },
+  'objects/maintenance/reclaimer.ts': { BATCH_ENTRIES: 8 },
+  'objects/maintenance/scrub.ts': { PAGE_KEYS: 16 },
+  'objects/recovery/embedded-record-table.ts': { BATCH_SHARDS: 16 },
+  'objects/recovery/view-filler.ts': { BATCH_MESSAGES: 16 },
+  'storage/disks/disk-mover.ts': { PAGE_KEYS: 8 },
+  'storage/segments/index/rebuild-index.ts': { BATCH_ROWS: 16, PAGE: 8 },
+};
+
 export const LIMIT_EDITS: readonly SourceEdit[] = [
+  ...changeAll('SMALL_BODIES', SMALL_BODIES),
+  ...changeAll('SMALL_PAGES', SMALL_PAGES),
   change('SMALL_SEGMENTS', 'base/core/limits.ts', 'SEGMENT_BYTES_MAX = ', 128 * 1024),
   change('SMALL_LIMITS', 'storage/segments/store-options.ts', 'inlineBytesMax: ', 2 * 1024),
   change('SMALL_LIMITS', 'base/core/limits.ts', 'VIEW_ABSENCE_TIMEOUT_MS = ', 20_000),

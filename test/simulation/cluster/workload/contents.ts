@@ -1,10 +1,12 @@
 // The bytes that the clients write. No two contents have the same size, so the size identifies the content in
 // every reply that has one: a read, a range, a listing, a change of a watch or the report of a restore.
 
+import { CELL_BYTES, KIB } from '../../../../src/base/core/limits.ts';
 import type { SeededChance } from '../../../support/seeded-chance.ts';
 import { SEED_BYTES, verifiableBytes } from '../../../support/verifiable-bytes.ts';
 
-const KIB = 1024;
+/** With the smallest cells, this is several runs of stripes. */
+const LENGTH_MAX = 3 * CELL_BYTES + 48 * KIB;
 
 export class Contents {
   readonly #chance: SeededChance;
@@ -17,14 +19,15 @@ export class Contents {
 
   constructor(chance: SeededChance) {
     this.#chance = chance;
-    this.#smallShare = chance.pick([0.5, 0.85]);
+    this.#smallShare = chance.pick([0.5, 0.75]);
   }
 
   /** Most lengths are small. The others cross the limits of inline bodies, cells and stripes. */
   drawLength(): number {
-    const share = this.#chance.fraction();
-    if (share < this.#smallShare) return this.#chance.integer(1, 5 * KIB);
-    return share > 0.95 ? 64 * KIB + this.#chance.integer(-2, 2) : this.#chance.integer(5 * KIB, 200 * KIB);
+    const chance = this.#chance;
+    if (chance.chance(this.#smallShare)) return chance.integer(1, 5 * KIB);
+    if (chance.chance(0.7)) return chance.integer(5 * KIB, LENGTH_MAX);
+    return chance.integer(1, 4) * CELL_BYTES + chance.integer(-1, 1);
   }
 
   /** The first size from `least` on that no content has. */

@@ -4,6 +4,7 @@
 // The code uses only ordinary Node.js APIs, so it also runs against a real cluster. Each seed leaves out some
 // operations and varies the weights of the others, because a rare combination needs a run without the rest.
 
+import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';
 import { Audit } from './audit.ts';
 import type { BucketKind } from './bucket.ts';
@@ -18,11 +19,12 @@ import { BURSTS, MODELS, type OperationModel } from './models.ts';
 import { RecoveryCheck } from './recovery-check.ts';
 import { World } from './world.ts';
 
-/** After so many calls, the clients wait longer between two rounds. */
-const BUSY_CALLS = 440;
-const SLOWDOWN = 6;
+/** The mean time between two rounds, in each of which every client draws an operation. */
+const ROUND_MS = 40;
+const ROUND_MS_MAX = 5_000;
+/** Each pause is longer than the one before it. After so many calls, the pauses grow faster. */
+const BUSY_CALLS = 500;
 const BURST_ROUNDS = 10;
-const BURST_ROUND_MS = 100;
 const TIMEOUT_MS = 120_000;
 
 export interface WorkloadOptions extends ConnectionOptions {
@@ -31,8 +33,6 @@ export interface WorkloadOptions extends ConnectionOptions {
   readonly classes: readonly string[];
   /** From `loadExamples`. Without them, only the operations that have a model are drawn. */
   readonly examples?: Examples;
-  /** The mean time between two rounds, in each of which every client draws an operation. Default: 800. */
-  readonly roundMs?: number;
   readonly onSelfCopy?: Caller['onSelfCopy'];
 }
 
@@ -52,7 +52,6 @@ export class Workload {
   readonly #models: readonly OperationModel[];
   readonly #kinds: readonly BucketKind[];
   readonly #clients: number;
-  readonly #roundMs: number;
   readonly #busy = new Set<Promise<void>>();
   readonly #creating = new Set<BucketKind>();
   readonly #shares: World['shares'];
@@ -60,7 +59,7 @@ export class Workload {
   #nextRound: NodeJS.Timeout | undefined;
 
   constructor(options: WorkloadOptions, connections: Connections) {
-    const { seed, classes, note, examples, roundMs = 800 } = options;
+    const { seed, classes, note, examples } = options;
     const chance = new SeededChance(`workload ${seed}`);
     this.#connections = connections;
     const requests = chance.fork('requests');
@@ -80,7 +79,6 @@ export class Workload {
       .map((model) => ({ ...model, weight: model.weight * chance.pick([0.5, 1, 1, 3]) }));
     this.#kinds = ['plain', ...(['versioned', 'locked'] as const).filter(() => chance.chance(0.65))];
     this.#clients = chance.integer(3, 4);
-    this.#roundMs = roundMs;
     this.#shares = this.#world.shares;
   }
 
@@ -90,23 +88,36 @@ export class Workload {
     return { calls: caller.calls, undecided, byOperation: caller.counts };
   }
 
-  /** Lets the clients work, and begins a round at once. Call it again just before a fault that should meet one. */
+  /** Begins a round at once, and further ones less and less often. Call it just before a fault. */
   run(): void {
+    this.#round(ROUND_MS);
+  }
+
+  /** Like `run`, but the clients slow down only when they have begun so many calls, or cannot. It then resolves. */
+  async work(calls: number): Promise<void> {
+    const { caller, chance } = this.#world;
+    const wanted = caller.calls + calls;
+    for (let rounds = 0; rounds < calls && caller.calls < wanted; rounds += 1) {
+      this.run();
+      await systemClock.sleep(2 * ROUND_MS * chance.fraction());
+    }
+  }
+
+  #round(pauseMs: number): void {
     const world = this.#world;
     const { chance } = world;
     clearTimeout(this.#nextRound);
     const isBurst = (this.#burst.roundsLeft -= 1) >= 0;
     if (!isBurst) world.shares = this.#shares;
     const models = isBurst ? this.#burst.models : this.#models;
-    const meanMs = isBurst
-      ? BURST_ROUND_MS
-      : this.#roundMs * (world.caller.calls < BUSY_CALLS ? 1 : SLOWDOWN);
-    this.#nextRound = setTimeout(() => this.run(), 2 * meanMs * chance.fraction());
+    const growth = world.caller.calls < BUSY_CALLS ? 1.25 : 2;
+    const nextMs = isBurst ? ROUND_MS : Math.min(ROUND_MS_MAX, growth * pauseMs);
+    this.#nextRound = setTimeout(() => this.#round(nextMs), 2 * pauseMs * chance.fraction());
     world.focus = world.pickAny(world.buckets.filter(({ isInUse }) => isInUse));
     // A client whose call hangs is not replaced, but it must not keep the others from meeting the fault.
     const idle = Math.min(this.#clients, 2 * this.#clients - this.#busy.size);
     for (let client = 0; client < idle; client += 1) {
-      const work = this.#work(models, chance.pick([0, 0, 2, 10, 40]) * chance.fraction())
+      const work = this.#act(models, chance.pick([0, 0, 2, 10, 40]) * chance.fraction())
         .catch(
           (error: unknown) =>
             void world.violations.push(`the workload has failed: ${(error as Error).stack}`),
@@ -185,7 +196,7 @@ export class Workload {
     await this.#connections.close();
   }
 
-  async #work(models: readonly OperationModel[], delayMs: number): Promise<void> {
+  async #act(models: readonly OperationModel[], delayMs: number): Promise<void> {
     const world = this.#world;
     if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs));
     const isMissing = (kind: BucketKind): boolean =>
