@@ -51,7 +51,7 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
       classLayouts &&
       type('class', 'remove', 'STANDARD', '--apply')
         .then(() => site.time.sleep(chance.integer(1_000, 20_000)))
-        .then(() => type('class', 'set', 'STANDARD', '--kind', furtherDisks > 0 ? 'ssd' : 'hdd'))
+        .then(() => type('class', 'set', 'STANDARD', '--kind', furtherDisks === 1 ? 'ssd' : 'hdd'))
         .then(() => type('class', 'apply', 'STANDARD', ...sometimes(chance, '--wait'))),
   ),
   'rs pause': needing({ fits: ({ codes }) => codes.length > 1 }, (context) => {

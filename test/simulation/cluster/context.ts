@@ -36,6 +36,8 @@ export interface Needs {
   readonly weight?: number;
   /** The erasure code with which the cluster begins, if the shape has it. */
   readonly code?: string;
+  /** The same for the layout of the second storage class. */
+  readonly classLayout?: string;
   /** These take the place of the drawn values. */
   readonly settings?: Settings;
   readonly hasSmallLimits?: boolean;

@@ -1,15 +1,14 @@
 // One run: a cluster is set up, clients use it, and the situations of its plan come in episodes. After each
 // episode the cluster has to become healthy again. At the end every object is read, and in some runs deleted.
 
-import { VIEW_FILE } from '../../../src/metadata/view/view-file.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { Clients } from './clients.ts';
-import { awaitRules, passDays } from './clocks.ts';
 import { COMMANDS } from './commands.ts';
 import type { Context } from './context.ts';
 import { LOSSY, RECOVERABLE } from './disasters.ts';
 import { DiskChecks } from './disk-checks.ts';
 import { LOSSES, LOSSES_OF_SHARDS, endOutages, OUTAGES } from './faults.ts';
+import { followRecovery } from './follow-recovery.ts';
 import { DATA_DIRECTORY, type Host } from './host.ts';
 import { Operator } from './operator.ts';
 import { drawPlan, type Choices, type Plan, type Situation, type Table } from './plan.ts';
@@ -94,7 +93,13 @@ export class Scenario {
     const [site, shape] = [this.#site, this.#shape];
     const { main, earlier, isThorough } = this.plan;
     const codes = main.code !== undefined && shape.codes.includes(main.code) ? [main.code] : shape.codes;
-    await setUp(site, this.#operator, { ...shape, codes }, this.#chance);
+    const layout = shape.classLayouts?.find((one) => one === main.classLayout);
+    await setUp(
+      site,
+      this.#operator,
+      { ...shape, codes, ...(layout && { classLayouts: [layout] }) },
+      this.#chance,
+    );
     await this.#clients.connect(this.#seed);
     await this.#operator.settle();
     if (main.table === SPACE) return this.#fillDisks();
@@ -103,7 +108,7 @@ export class Scenario {
       await this.#episode(situation);
       await this.#operator.settle();
     }
-    if (main.table === LOSSY) await this.#followRecovery();
+    if (main.table === LOSSY) await followRecovery(this.#context(site.hosts[0]!));
     else await this.#readAll();
     if (isThorough) await this.#deleteAll();
   }
@@ -136,34 +141,6 @@ export class Scenario {
       await this.#clients.do((workload) => workload.run());
       await this.#site.time.sleep(DENSE_ROUND_MS_MAX * this.#chance.fraction());
     }
-  }
-
-  /** What a recovery promises must hold at once, days later, and after the operator has accepted it. */
-  async #followRecovery(): Promise<void> {
-    const [operator, clients] = [this.#operator, this.#clients];
-    const context = this.#context(this.#site.hosts[0]!);
-    for (const { name, machine, nodeDirectory } of this.#site.hosts)
-      if (!machine.files.exists(`${nodeDirectory}/view/${VIEW_FILE}`, 'synced'))
-        throw new Violation(`a power cut would lose the recovered view of ${name}`);
-    const { isProvisional, named } = await operator.recovery.readRecovery();
-    const compare = async () => {
-      await clients.do(({ recovery }) => recovery.check(named));
-      await this.#readAll();
-    };
-    await clients.do(({ dated }) => (dated.isHeld = isProvisional));
-    await compare();
-    if (!this.plan.isThorough) return;
-    await passDays(context);
-    await clients.do(({ dated }) => dated.check());
-    // Of the uploads in these buckets, the clients have completed the locked ones, and keep the others open.
-    if (isProvisional && this.#chance.chance(0.5))
-      await operator.recovery.completeUploads(({ bucket, locked }) => bucket.startsWith('dated-') && locked);
-    await clients.do(({ dated }) => dated.redo(named));
-    await clients.do(({ recovery }) => recovery.completeUploads());
-    await clients.do(({ dated }) => (dated.isHeld = false));
-    await awaitRules(context);
-    await operator.settle();
-    await compare();
   }
 
   async #episode(situation: Situation): Promise<unknown> {

@@ -17,7 +17,7 @@ export interface Shape {
   readonly codes: readonly string[];
   /** The failure domain of each machine. Absent: every machine is its own. */
   readonly domains?: readonly string[];
-  /** The layouts that a second storage class may have. It uses the further disks, if there are any. */
+  /** The layouts that a second storage class may have. If each machine has two disks, it alone uses the second. */
   readonly classLayouts?: readonly string[];
 }
 
@@ -25,6 +25,11 @@ export const SHAPES: Readonly<Record<string, Shape>> = {
   'one-disk': { weight: 12, machines: 1, furtherDisks: 0, codes: ['1+0'] },
   'two-disks': { weight: 20, machines: 1, furtherDisks: 1, codes: ['1+1'] },
   'four-disks': { weight: 30, machines: 1, furtherDisks: 3, codes: ['1+1', '2+1', '2+2'] },
+  'four-disks-with-scratch': {
+    weight: 8,
+    ...{ machines: 1, furtherDisks: 3, codes: ['2+1', '2+2'] },
+    classLayouts: ['--copies 1'],
+  },
   'two-machines': { weight: 6, machines: 2, furtherDisks: 0, codes: ['1+1'] },
   'three-machines': { weight: 10, machines: 3, furtherDisks: 0, codes: ['2+1', '1+1', '1+2'] },
   'three-with-classes': {
@@ -88,7 +93,7 @@ export async function setUp(
   const code = chance.pick(codes);
   if (code !== '1+0') await site.insist('rs', 'set', code, '--wait');
   if (classLayouts === undefined) return;
-  await site.insist('class', 'set', 'STANDARD', '--kind', shape.furtherDisks > 0 ? 'ssd' : 'hdd');
+  await site.insist('class', 'set', 'STANDARD', '--kind', shape.furtherDisks === 1 ? 'ssd' : 'hdd');
   await site.insist('class', 'apply', 'STANDARD');
   await site.insist(
     'class',
@@ -115,5 +120,5 @@ export async function addDisks(site: Site, host: Host, { furtherDisks, classLayo
 
 /** Names the kind of the disk with the data directory. */
 export function kindCommand({ id }: Host, furtherDisks: number): string[] {
-  return ['disk', 'set', '1', '--kind', furtherDisks > 0 ? 'ssd' : 'hdd', '--node', String(id)];
+  return ['disk', 'set', '1', '--kind', furtherDisks === 1 ? 'ssd' : 'hdd', '--node', String(id)];
 }
