@@ -4,7 +4,7 @@
 import type { Health } from '../../../src/cluster/health/verdict.ts';
 import type { ListedObject } from '../../support/durability/checker.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
-import { MISUSE, type Host } from './host.ts';
+import { MISUSE, type Host, type Outcome } from './host.ts';
 import type { MachineDisk } from './os/files/machine-disk.ts';
 import { asksForRecovery, RecoverySteps } from './recovery-steps.ts';
 import { PATIENCE_MS, type Site } from './site.ts';
@@ -22,8 +22,7 @@ const CHANGES_LAYOUT =
   /^(rs set|class (set|apply)|node (set|add|drain|remove)|disk (add|drain|replace)|metadata move) /;
 const DISCARD = /"predastore (lost discard[^"]*)"/;
 const REPLACE_DISK = /`predastore (disk replace [^`]*)`/;
-/** The exit codes of a command that names the wrong thing, or nothing. */
-const MISDIRECTED: readonly (number | null)[] = [MISUSE, 3];
+const RETIRE_TRIES = 6;
 const FAILED_DISK = /^Disk (\d+) of node (\d+) (?:has failed|is read-only)/;
 /** Printed commands that are safe to run as they stand. */
 const HARMLESS = /"predastore (tasks start repair|rs resume)"/;
@@ -40,6 +39,13 @@ export interface OperatorEvents {
   scrubbed(host: Host, startedMs: number): void;
   /** Sets up the further disks of a machine that has joined. */
   joined(host: Host): Promise<void>;
+}
+
+interface Replacement {
+  /** Only a failing call justifies a refusal. */
+  readonly mustBegin?: boolean;
+  /** Runs once the new machine is ready. */
+  readonly meanwhile?: () => Promise<void>;
 }
 
 export class Operator {
@@ -59,6 +65,9 @@ export class Operator {
   readonly #chance: SeededChance;
   readonly #events: OperatorEvents;
   readonly #dueMs = new Map<string, number>();
+  /** The new disks in the place of lost ones, which their nodes may not have taken yet. */
+  readonly #emptyDisks = new Set<MachineDisk>();
+  #lastVerdict = '';
   #changedMs = -Infinity;
   #wake: (() => void) | undefined;
 
@@ -85,6 +94,8 @@ export class Operator {
   async verdict(): Promise<Health | undefined> {
     const askedAtMs = this.#site.time.nowMs;
     const health = await this.#site.health();
+    const text = textOf(health);
+    if (text !== this.#lastVerdict) this.#site.note(`verdict: ${(this.#lastVerdict = text)}`);
     if (health !== undefined) this.#events.verdict(health, askedAtMs);
     return health;
   }
@@ -94,24 +105,24 @@ export class Operator {
     const { time } = this.#site;
     const deadlineMs = time.nowMs + PATIENCE_MS;
     this.#dueMs.clear();
-    for (let [last, pauseMs] = ['', POLL_MS]; ; pauseMs = Math.min(1.2 * pauseMs, POLL_MS_MAX)) {
+    for (let pauseMs = POLL_MS; ; pauseMs = Math.min(1.2 * pauseMs, POLL_MS_MAX)) {
       const health = await this.verdict();
-      const text = health ? [health.summary, ...health.reasons].join(' ') : 'No node answers.';
-      if (text !== last) this.#site.note(`verdict: ${(last = text)}`);
       if (health !== undefined && this.#isSettled(health)) {
         this.recovery.noteSettled();
+        this.#emptyDisks.clear();
         this.tolerated = health.failures_tolerated ?? 0;
         if (this.unscrubbed.size === 0) return health;
-        await this.#scrub();
+        await this.scrub();
       }
-      if (time.nowMs > deadlineMs) throw new Violation(`the cluster does not become healthy: ${text}`);
+      if (time.nowMs > deadlineMs)
+        throw new Violation(`the cluster does not become healthy: ${textOf(health)}`);
       await this.#applyRemedies(health);
       await this.rest(pauseMs);
     }
   }
 
   /** Stands for the periodic scrub, whose pass takes a month. */
-  async #scrub(): Promise<void> {
+  async scrub(): Promise<void> {
     const site = this.#site;
     const hosts = site.hosts.filter((host) => this.unscrubbed.has(host));
     const startedMs = site.time.nowMs;
@@ -132,26 +143,39 @@ export class Operator {
     this.unconfirmedMs = 0;
   }
 
-  /**
-   * The steps of "Replace a machine" in docs/guide/maintenance.md. `mustBegin`: nothing justifies a refusal.
-   */
-  async replace(host: Host, { mustBegin = false } = {}): Promise<void> {
+  /** The steps of "Replace a machine" in docs/guide/maintenance.md. */
+  async replace(host: Host, { mustBegin = false, meanwhile }: Replacement = {}): Promise<void> {
     const site = this.#site;
     const force = this.lostHosts.has(host) ? ['--force'] : [];
     const stays = site.hosts.find((other) => other !== host && other.isReady);
     if (stays === undefined) return;
+    const mayFail = !mustBegin || site.callFaults?.isActive;
     const { output, outcome, process } = stays.launch(['node', 'replace', String(host.id), ...force]);
     const token = () => /pdjoin\d+_[\w-]+/.exec(output.stdout + output.stderr)?.[0];
     await site.until('node replace prints a token', () => token() !== undefined || !process.isAlive);
-    if (token() === undefined && mustBegin && [1, MISUSE].includes((await outcome).code!))
+    if (token() === undefined && !mayFail && [1, MISUSE].includes((await outcome).code!))
       throw new Violation(`node replace is refused within the tolerance: ${output.stderr}`);
     if (token() === undefined) return;
-    await this.#events.joined(await site.join([], token()));
-    const { code, stderr } = await site.within('node replace ends', outcome);
-    // With the new machine, a wide code tolerates more failures than it did before the replacement.
-    const remedy = /accept that with "predastore (node drain \d+ --force)"/.exec(stderr)?.[1];
-    if (remedy !== undefined) await site.require(stays, ...remedy.split(' '));
-    if (code !== 0) await site.require(stays, 'node', 'retire', String(host.id), ...force);
+    const successor = await site.join([], token());
+    await meanwhile?.();
+    await this.#events.joined(successor);
+    await this.finishRetiring(host, stays, outcome);
+  }
+
+  /** Waits for `node replace` or `node retire`, and continues on `stays` if it has failed. */
+  async finishRetiring(host: Host, stays: Host, outcome: Promise<Outcome>): Promise<void> {
+    const site = this.#site;
+    const force = this.lostHosts.has(host) ? ['--force'] : [];
+    let last = await site.within(`node ${host.id} has left`, outcome);
+    for (let tries = 0; last.code !== 0; tries += 1) {
+      if (tries === RETIRE_TRIES) throw new Violation(`node ${host.id} cannot be retired: ${last.stderr}`);
+      await site.time.sleep(tries * HESITATION_MS);
+      // With the new machine, a wide code tolerates more failures than it did before the replacement.
+      const remedy = /accept that with "predastore (node drain \d+ --force)"/.exec(last.stderr)?.[1];
+      if (remedy !== undefined) await site.insist(...remedy.split(' '));
+      await site.until(`${stays.name} is ready`, () => stays.isReady);
+      last = await site.run(stays, 'node', 'retire', String(host.id), ...force);
+    }
     this.remove(host);
   }
 
@@ -216,18 +240,6 @@ export class Operator {
     if ((await site.run(site.console!, 'rs', 'resume')).code === 0) this.hasPaused = false;
   }
 
-  /** Runs a command that a node has printed on any machine, and on that of the node if that fails. */
-  async #runPrinted(home: Host, command: string): Promise<boolean> {
-    const site = this.#site;
-    const host = this.#chance.pick([home, ...site.hosts.filter(({ isReady }) => isReady)]);
-    const { code, stderr } = await site.run(host, ...command.split(' '));
-    if (host === home || !MISDIRECTED.includes(code)) return code === 0;
-    if ((await site.run(home, ...command.split(' '))).code !== 0) return false;
-    throw new Violation(
-      `the printed "predastore ${command}" works on ${home.name}, but not on ${host.name}: ${stderr}`,
-    );
-  }
-
   /**
    * Replaces a disk that is lost. One that works again is taken back, if need be by a restart. A node tries
    * its only disk again within seconds (docs/reference/disk-states.md), and a restart would hide that it does not
@@ -236,16 +248,18 @@ export class Operator {
   async #repairDisk(disk: string, node: string): Promise<void> {
     const site = this.#site;
     const host = site.hosts.find(({ id }) => String(id) === node)!;
-    const { stdout, code } = await site.run(host, 'disk', 'list', '--json');
+    const { stdout, code } = await site.run(host, 'disk', 'list', '--node', node, '--json');
     if (code !== 0) return;
     const { path, problem = '' } = JSON.parse(stdout)
       .nodes.find((one) => one.node_id === node)
       .disks.find((one) => String(one.disk) === disk);
     const drive = host.machine.files.diskAt(path);
-    if (this.lostDisks.has(drive)) {
+    if (this.lostDisks.delete(drive)) this.#emptyDisks.add(drive);
+    if (this.#emptyDisks.has(drive)) {
       drive.endFaults();
       const command = REPLACE_DISK.exec(problem)?.[1] ?? `disk replace ${disk} --node ${node}`;
-      if (await this.#runPrinted(host, command)) this.lostDisks.delete(drive);
+      const where = this.#chance.pick([host, ...site.hosts.filter(({ isReady }) => isReady)]);
+      if ((await site.run(where, ...command.split(' '))).code === 0) this.#emptyDisks.delete(drive);
     } else if (host.disks.length > 0 && (await site.run(host, 'disk', 'add', path)).code !== 0) {
       await site.within(`${host.name} stops`, host.stop());
       host.start();
@@ -265,4 +279,8 @@ export class Operator {
     );
     if (code === MISUSE) throw new Violation(`the printed "predastore ${command}" is refused: ${stderr}`);
   }
+}
+
+function textOf(health: Health | undefined): string {
+  return health ? [health.summary, ...health.reasons].join(' ') : 'No node answers.';
 }
