@@ -7,6 +7,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { setFlagsFromString } from 'node:v8';
+import { reachedBlocks } from './calls/hooks.ts';
+import { instrumented } from './calls/instrument.ts';
+import { judgeCoverage, recordCoverage } from './coverage/coverage-log.ts';
 import { bundle, ROOT } from './os/node/bundle.ts';
 import { SITUATIONS } from './plan.ts';
 import { PLANTED_BUGS } from './planted/bugs.ts';
@@ -25,6 +28,7 @@ const { values: flags } = parseArgs({
     episodes: { type: 'string' },
     only: { type: 'string', multiple: true },
     plant: { type: 'string', multiple: true },
+    coverage: { type: 'string' },
     log: { type: 'boolean' },
     json: { type: 'boolean' },
   },
@@ -89,6 +93,13 @@ function reportFailure({ seed, failure }: RunResult, lines: readonly string[]): 
   process.stderr.write(`  make simulate SEED=${seed} ARGS="${[...options, '--log'].join(' ')}"\n`);
 }
 
+function reportCoverage(): void {
+  if (flags.coverage === undefined || batch !== undefined) return;
+  const { report, passes } = judgeCoverage(flags.coverage);
+  process.stderr.write(`${report}\n`);
+  if (!passes) process.exitCode = 1;
+}
+
 function requireKnown(option: string, known: readonly string[]): void {
   for (const value of [flags[option] ?? []].flat())
     if (!known.includes(value)) throw new Error(`--${option} takes one of these: ${known.join(', ')}`);
@@ -101,13 +112,14 @@ for (const option of ['seconds', 'episodes'])
   if (!/^\d+$/.test(flags[option] ?? '0')) throw new Error(`--${option} takes a whole number`);
 if (flags.seed === undefined && batch === undefined && Number(flags.seconds) > BATCH_SECONDS) {
   await runInBatches();
+  reportCoverage();
   process.exit();
 }
 const edits = (flags.plant ?? []).flatMap((name) => PLANTED_BUGS[name]!);
-const load = await bundle<typeof Programs>('test/simulation/cluster/programs/index.ts', [
-  ...LIMIT_EDITS,
-  ...edits,
-]);
+const load = await bundle<typeof Programs>(
+  'test/simulation/cluster/programs/index.ts',
+  instrumented([...LIMIT_EDITS, ...edits]),
+);
 const choices = { ...flags, episodes: flags.episodes === undefined ? undefined : Number(flags.episodes) };
 for (const seed of flags.seed ?? newSeeds()) {
   const lines: string[] = [];
@@ -116,6 +128,9 @@ for (const seed of flags.seed ?? newSeeds()) {
   const { shape, situation, simulatedSeconds, cpuSeconds, counts, digest, failure } = result;
   const figures = `${simulatedSeconds} s simulated in ${cpuSeconds} s of CPU, ${counts['calls']} calls, ${counts['undecided']} histories too large to check, digest ${digest}`;
   print(flags.json ? JSON.stringify(result) : `seed ${seed}, ${shape}, ${situation}: ${figures}`);
+  if (flags.coverage !== undefined)
+    recordCoverage(flags.coverage, { cpuSeconds, blocks: [...reachedBlocks] });
+  reachedBlocks.clear();
   if (failure === undefined) continue;
   reportFailure(result, lines);
   if (edits.length === 0) continue;
@@ -124,3 +139,4 @@ for (const seed of flags.seed ?? newSeeds()) {
   );
   break;
 }
+reportCoverage();

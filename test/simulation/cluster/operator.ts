@@ -108,6 +108,7 @@ export class Operator {
     for (let pauseMs = POLL_MS; ; pauseMs = Math.min(1.2 * pauseMs, POLL_MS_MAX)) {
       const health = await this.verdict();
       if (health !== undefined && this.#isSettled(health)) {
+        if (await this.#site.callFaults.stop()) continue;
         this.recovery.noteSettled();
         this.#emptyDisks.clear();
         this.tolerated = health.failures_tolerated ?? 0;

@@ -43,6 +43,7 @@ export class RecoverySteps {
       await site.require(host, 'recover', ...options, ...flags);
       await site.require(host, 'recover', '--apply', ...options, ...flags);
     }
+    site.callFaults.renew();
     for (const host of hosts) host.start();
     this.#recoveries += 1;
   }

@@ -3,7 +3,7 @@
 
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { Clients } from './clients.ts';
-import { COMMANDS } from './commands.ts';
+import { COMMANDS, PROCEDURES } from './commands.ts';
 import type { Context } from './context.ts';
 import { LOSSY, RECOVERABLE } from './disasters.ts';
 import { DiskChecks } from './disk-checks.ts';
@@ -86,7 +86,7 @@ export class Scenario {
   /** How often each operation, fault, command and remedy ran. */
   get counts(): Record<string, number> {
     const { calls = 0, undecided = 0 } = this.#clients.counts ?? {};
-    return { ...this.#counts, calls, undecided };
+    return { ...this.#counts, calls, undecided, 'faults of calls': this.#site.callFaults.count };
   }
 
   async run(): Promise<void> {
@@ -104,6 +104,8 @@ export class Scenario {
     await this.#operator.settle();
     if (main.table === SPACE) return this.#fillDisks();
     for (const situation of [...earlier, main]) {
+      // A failed call may leave a blob without its parity, so a loss has to come before the first one.
+      if ([COMMANDS, OUTAGES].includes(situation.table)) site.callFaults.renew();
       await this.#createState();
       await this.#episode(situation);
       await this.#operator.settle();
@@ -157,7 +159,9 @@ export class Scenario {
       this.#mayLoseObjects = true;
       await this.#clients.do((workload) => workload.allowInternalErrors());
     }
-    return this.#begin(situation);
+    const work = this.#begin(situation);
+    if (table === PROCEDURES) this.#site.callFaults.renew();
+    return work;
   }
 
   /** The clients race each other and the work that a command begins. An outage may follow. */
@@ -181,6 +185,7 @@ export class Scenario {
     if (fault.table === OUTAGES) await this.#interrupt(fault);
     // A command may lower the tolerance, but not below one failure.
     else await this.#lose(fault, command === undefined ? tolerated : Math.min(1, tolerated));
+    this.#site.callFaults.renew();
     await this.#outlast();
     await Promise.all([command, this.#operator.settle()]);
   }
@@ -286,6 +291,7 @@ export class Scenario {
   async #deleteAll(): Promise<void> {
     await this.#clients.do((workload) => workload.deleteAll());
     await this.#clients.check();
+    this.#site.callFaults.renew();
     await this.#untilQuiet();
   }
 

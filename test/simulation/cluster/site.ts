@@ -7,6 +7,8 @@ import type { ReplyOf } from '../../../src/contracts/operations.ts';
 import type { NodeCalls } from '../../../src/tools/cli/commands/node-calls.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import type { SimTime } from '../sim-time.ts';
+import { CallFaults } from './calls/call-faults.ts';
+import { installHooks } from './calls/hooks.ts';
 import { CONFIG_DIRECTORY, DATA_DIRECTORY, Host, type HostOptions, type Outcome } from './host.ts';
 import { natsServerProgram } from './nats/nats-server.ts';
 import { Machine, type Program } from './os/machine.ts';
@@ -20,6 +22,8 @@ const KEY_FILE = `${CONFIG_DIRECTORY}/encryption.key`;
 const CONFIG_FILE = `${CONFIG_DIRECTORY}/cluster.toml`;
 const SETUP_FLAGS = ['--data-dir', DATA_DIRECTORY, '--no-start'];
 const NATS_PORT = 4222;
+/** A client gives a request up soon after this time. */
+const PAUSE_MS_MAX = 80_000;
 const POLL_MS = 1_000;
 /** The longest that anything may take while no fault lasts. */
 export const PATIENCE_MS = 5 * 60_000;
@@ -38,6 +42,7 @@ export interface SiteOptions extends Omit<HostOptions, 'log'> {
 export class Site {
   readonly time: SimTime;
   readonly network: Network;
+  readonly callFaults: CallFaults;
   /** The machines of the cluster, without those that were removed from it. */
   readonly hosts: Host[] = [];
   /** The machine of the clients. No fault affects it. */
@@ -51,6 +56,13 @@ export class Site {
     this.#options = options;
     this.time = time;
     this.network = new Network(time, chance.fork('network'));
+    const { grace_seconds: grace, interval_seconds: interval } = options.settings['orphans']!;
+    const beyondGracesMs = Math.min(
+      PAUSE_MS_MAX,
+      Math.max(this.graceMs + 5_000, 1000 * (grace! + 2 * interval!)),
+    );
+    this.callFaults = new CallFaults({ ...options, chance: chance.fork('calls'), beyondGracesMs });
+    installHooks(this.callFaults);
     this.#programs = {
       s3d: (process) => void load(process).s3d(),
       predastore: (process) => void load(process).predastore(),
@@ -127,13 +139,17 @@ export class Site {
   }
 
   /** Repeats a command that an election or a restart may make fail. */
-  async insist(...args: readonly string[]): Promise<Outcome> {
+  insist(...args: readonly string[]): Promise<Outcome> {
+    return this.#insistOn(() => this.console!, args);
+  }
+
+  async #insistOn(host: () => Host, args: readonly string[]): Promise<Outcome> {
     for (let tries = 1; tries < 6; tries += 1) {
-      const outcome = await this.run(this.console!, ...args);
+      const outcome = await this.run(host(), ...args);
       if (outcome.code === 0) return outcome;
       await this.time.sleep(5 * tries * POLL_MS);
     }
-    return this.require(this.console!, ...args);
+    return this.require(host(), ...args);
   }
 
   /** Undefined if no node answers. */
@@ -188,7 +204,7 @@ export class Site {
 
   /** The keys must survive a power cut right after the command. */
   async #setUp(host: Host, ...args: readonly string[]): Promise<void> {
-    await this.require(host, ...args, ...SETUP_FLAGS);
+    await this.#insistOn(() => host, [...args, ...SETUP_FLAGS]);
     const { files } = host.machine;
     const written = [CONFIG_DIRECTORY, DATA_DIRECTORY].flatMap((path) => files.filesBelow(path));
     const unsynced = written.filter((path) => !files.exists(path, 'synced'));

@@ -1,0 +1,51 @@
+// Adds the calls of hooks.ts to the sources that the simulation bundles, so that the product has none. It works
+// on lines, which the formatter keeps regular, because parsing the sources would slow down every start.
+
+import { readFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
+import { catchBlocksIn, dataSources } from '../coverage/catch-blocks.ts';
+import { editedSources, ROOT, type SourceEdit } from '../os/node/bundle.ts';
+import { FAULT_POINTS } from './points.ts';
+
+const AWAITING = /^ +(?:try \{$|(?:(?:const|let|return|if|for) .*)?await )/;
+const ENDS_STATEMENT = /[;{}]$/;
+const COMMENT = /^ *(?:\/\/|\/\*|\*|$)/;
+
+/** Returns `edits`, followed by those that add the hooks. */
+export function instrumented(edits: readonly SourceEdit[]): SourceEdit[] {
+  const edited = editedSources(edits);
+  const reporting = new Set(dataSources());
+  const paths = new Set([...reporting, ...Object.values(FAULT_POINTS).map(({ path }) => `src/${path}`)]);
+  const added = [...paths].flatMap((path, file): SourceEdit[] => {
+    const source = edited.get(path) ?? readFileSync(join(ROOT, path), 'utf8');
+    const result = (reporting.has(path) ? withReports(path, source, file) : source) + wrappingOf(path);
+    return result === source ? [] : [[path, source, result]];
+  });
+  return [...edits, ...added];
+}
+
+/** Each `catch` block, `try` statement and statement with an `await` reports that it runs. */
+function withReports(path: string, source: string, file: number): string {
+  let previous = '';
+  const lines = source.split('\n').map((line, at) => {
+    const reports = AWAITING.test(line) && ENDS_STATEMENT.test(previous);
+    if (!COMMENT.test(line)) previous = line;
+    return reports
+      ? `simulationHooks.statement(${(file << 12) + at}, ${line.endsWith('try {')});${line}`
+      : line;
+  });
+  for (const { name, line } of catchBlocksIn(path, source))
+    lines[line - 1] += `simulationHooks.caught('${name}');`;
+  return lines.join('\n');
+}
+
+function wrappingOf(path: string): string {
+  const points = Object.entries(FAULT_POINTS).filter(([, point]) => `src/${point.path}` === path);
+  if (points.length === 0) return '';
+  const errors = relative(dirname(path), 'src/base/core/errors.ts');
+  const calls = points.map(([name, { className, hasS3Errors }]) => {
+    const error = `${hasS3Errors ? 's3ErrorOf' : ''}(new InjectedError(code, 'a simulated fault'))`;
+    return `simulationHooks.wrap('${name}', ${className}.prototype, (code) => ${error});`;
+  });
+  return [`import { PredastoreError as InjectedError } from '${errors}';`, ...calls].join('\n');
+}
