@@ -55,6 +55,37 @@ export class Content {
     return copy;
   }
 
+  /** The bytes that both have, with zeros wherever they differ. */
+  commonWith(other: Content): Content {
+    const common = this.copy();
+    common.resize(Math.min(this.#sizeBytes, other.#sizeBytes));
+    common.#pages.forEach((page, index) => {
+      const theirs = other.#pages[index]!;
+      const bytes = Math.min(PAGE_BYTES, common.#sizeBytes - index * PAGE_BYTES);
+      if (page === theirs || page === EMPTY_PAGE || page.compare(theirs, 0, bytes, 0, bytes) === 0) return;
+      common.write(
+        Buffer.from(page.subarray(0, bytes).map((byte, at) => (byte === theirs[at] ? byte : 0))),
+        index * PAGE_BYTES,
+      );
+    });
+    return common;
+  }
+
+  hasPagesOf(other: Content): boolean {
+    return this.#sizeBytes === other.#sizeBytes && this.#pages.every((page, at) => page === other.#pages[at]);
+  }
+
+  /** Whether this differs from `earlier` only by appended bytes and filled zeros. */
+  keeps(earlier: Content): boolean {
+    if (this.#sizeBytes < earlier.#sizeBytes) return false;
+    return earlier.#pages.every((page, index) => {
+      const now = this.#pages[index]!;
+      const bytes = Math.min(PAGE_BYTES, earlier.#sizeBytes - index * PAGE_BYTES);
+      if (page === now || page === EMPTY_PAGE || page.compare(now, 0, bytes, 0, bytes) === 0) return true;
+      return page.every((byte, at) => byte === 0 || byte === now[at]);
+    });
+  }
+
   /** The same object until the page is written. */
   page(index: number): Buffer | undefined {
     return this.#pages[index];

@@ -118,6 +118,15 @@ export class DirectoryNode {
     return state.changes.length > 0 ? state.changes.at(-1)?.node : state.durable;
   }
 
+  /** The durable entry, unless a power cut may remove the name, or leave it on a file that was not synced. */
+  findAtWorst(name: string): Node | undefined {
+    const state = this.names.get(name);
+    const isAtRisk = state?.changes.some(
+      ({ node }) => node === undefined || (node.kind === 'file' && node.synced.sizeBytes === 0),
+    );
+    return isAtRisk === false ? state?.durable : undefined;
+  }
+
   list(): string[] {
     return [...this.names.keys()].filter((name) => this.find(name) !== undefined);
   }
@@ -218,6 +227,13 @@ export class SimulatedDisk {
     let node: Node | undefined = this.#root;
     for (const name of partsOf(path))
       node = node?.kind === 'directory' ? node.names.get(name)?.durable : undefined;
+    return node;
+  }
+
+  /** What `path` names after the worst power cut. */
+  findAtWorst(path: string): Node | undefined {
+    let node: Node | undefined = this.#root;
+    for (const name of partsOf(path)) node = node?.kind === 'directory' ? node.findAtWorst(name) : undefined;
     return node;
   }
 

@@ -14,9 +14,7 @@ import type { UnreadableObject } from '../../support/durability/quiet-check.ts';
 import type { Survival } from '../../support/durability/survival.ts';
 import type { Health } from '../../support/durability/verdict-check.ts';
 import type { SimTime } from '../sim-time.ts';
-import { storedStreamOf } from './nats/store-layout.ts';
-import { readTables } from './os/files/lmdb-file.ts';
-import type { MachineFiles } from './os/files/machine-files.ts';
+import { AFTER_POWER_CUT, LIVE, readerOf } from './disk-readers.ts';
 import type { Machine } from './os/machine.ts';
 
 /** The shortest time between two inspections. Shards are freed only seconds after their records. */
@@ -40,6 +38,8 @@ export class DiskChecks {
   readonly #checker: DurabilityChecker;
   #dueMs = 0;
   #changes = 0;
+  /** The paths that the test itself has changed in this event. */
+  #tampered: string[] = [];
 
   /** `machines` may include those without a node, and those that have left the cluster. */
   constructor(time: SimTime, machines: () => Iterable<Machine>) {
@@ -57,6 +57,7 @@ export class DiskChecks {
   /** Call it after every event. No object may survive fewer failures than before. */
   afterStep(): void {
     if (this.#time.nowMs < this.#dueMs) return;
+    this.#tampered = [];
     this.#dueMs = this.#time.nowMs + INSPECTION_INTERVAL_MS;
     this.#noteProcesses();
     this.#noteFailingDisks();
@@ -66,10 +67,17 @@ export class DiskChecks {
     this.#checker.checkProtection();
   }
 
-  /** Call it in the event that does the damage. */
-  noteDamage(machine: Machine, kind: Damage['kind']): void {
+  /**
+   * Call it after the damage, in the same event. It excuses the shards that were intact before the event and
+   * are not after it. A power cut excuses nothing, because every inspection assumes one.
+   */
+  noteDamage(machine: Machine, kind: Damage['kind'] | 'power-cut'): void {
     const node = this.#nodeOf(machine)?.id;
-    if (node !== undefined) this.#checker.noteDamage({ node, kind, isNodeDown: !runsNode(machine) });
+    if (node === undefined || kind === 'power-cut') return;
+    const sparesMetadata =
+      this.#tampered.length > 0 && this.#tampered.every((path) => /\.(seg|idx)$/.test(path));
+    this.#checker.noteDamage({ node, kind, isNodeDown: !runsNode(machine), sparesMetadata });
+    this.#dueMs = this.#changes = 0;
   }
 
   /** A scrub that began at that time has ended, so the node must know of all earlier corruption. */
@@ -82,8 +90,8 @@ export class DiskChecks {
     this.#checker.noteOperatorCommand(args);
   }
 
-  noteSelfCopy(path: string): void {
-    this.#checker.noteSelfCopy(path);
+  noteSelfCopy(requestId: string): void {
+    this.#checker.noteSelfCopy(requestId);
   }
 
   checkVerdict(health: Health, askedAtMs: number): void {
@@ -134,21 +142,28 @@ export class DiskChecks {
   }
 
   #noteFailingDisks(): void {
-    for (const [{ files }, { node }] of this.#watched) {
-      const fails = files.disks.some(
-        (disk) => disk.hasFailedCall || disk.failWrites || disk.failAll || disk.isReadOnly || disk.isHung,
-      );
-      if (fails && node !== undefined) this.#checker.noteFailingDisk(node.id);
-      for (const disk of files.disks) disk.hasFailedCall = false;
+    for (const { name, files } of this.#watched.keys()) {
+      for (const disk of files.disks) {
+        if (disk.hasFailedCall || disk.failWrites || disk.failAll || disk.isReadOnly || disk.isHung)
+          this.#checker.noteFailingDisk(`${name}:${disk.device}`);
+        disk.hasFailedCall = false;
+      }
     }
   }
 
+  /** Inspects the disks before the first such change of an event, and again after the event. */
+  readonly #beforeTampering = (path: string): void => {
+    this.#dueMs = 0;
+    if (this.#tampered.push(path) === 1) this.#checker.checkProtection();
+  };
+
   #nodeOf(machine: Machine): NodeSource | undefined {
     const watched = this.#watched.get(machine) ?? {
-      files: readerOf(machine.files),
+      files: readerOf(machine.files, LIVE),
       installed: new FileValue(),
     };
     this.#watched.set(machine, watched);
+    machine.files.beforeTampering = this.#beforeTampering;
     const { files, installed } = watched;
     watched.node =
       installed.get(files, ENVIRONMENT_FILE, () => installedNode(machine, files)) ?? watched.node;
@@ -160,46 +175,18 @@ function runsNode({ processes }: Machine): boolean {
   return [...processes.values()].some(({ argv }) => basename(argv[0]!) === 's3d');
 }
 
-function installedNode({ name }: Machine, files: MachineReader): NodeSource | undefined {
-  const variables = parseEnvironment(String(files.read(ENVIRONMENT_FILE)));
+function installedNode(machine: Machine, liveFiles: MachineReader): NodeSource | undefined {
+  const variables = parseEnvironment(String(liveFiles.read(ENVIRONMENT_FILE)));
   const { PREDASTORE_NODE: id, PREDASTORE_BASE_PATH: base = SYSTEM_DIRECTORIES.data } = variables;
   const keyFile = `${SYSTEM_DIRECTORIES.config}/${NODE_FILES.encryptionKey}`;
   if (id === undefined) return undefined;
-  return { id: Number(id), machine: name, files, directory: `${base}/node-${id}`, keyFile };
-}
-
-function readerOf(files: MachineFiles): MachineReader {
-  /** A power cut or a new disk replaces the medium, and with it every file. */
-  const media = new WeakMap<object, number>();
-  const reader: MachineReader = {
-    list: (directory) => (files.exists(directory) ? files.list(directory) : undefined),
-    stat(path) {
-      const disk = files.diskAt(path);
-      const file = disk.medium.find(disk.innerPath(path));
-      if (file?.kind !== 'file') return undefined;
-      if (!media.has(disk.medium)) media.set(disk.medium, files.version);
-      const [inode, { sizeBytes }] = [disk.inodeOf(file), file.live];
-      // A sync also counts as a change, and would make the checker verify a whole segment again.
-      const version = /\.(seg|idx)$/.test(path) ? `${inode.mtimeMs} ${sizeBytes}` : inode.version;
-      return {
-        identity: `${media.get(disk.medium)} ${file.number}`,
-        version,
-        sizeBytes,
-        device: disk.device,
-      };
-    },
-    read(path, offset = 0, length = Infinity) {
-      const content = files.contentOf(path);
-      if (content === undefined) return undefined;
-      const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(length, content.sizeBytes - offset)));
-      content.read(bytes, offset);
-      return bytes;
-    },
-    tables(path) {
-      const tables = readTables(files, path);
-      return tables && ((name) => tables.get(name) ?? []);
-    },
-    lastSequence: (store, stream) => storedStreamOf(reader, store, stream)?.lastSequence,
+  const files = readerOf(machine.files, AFTER_POWER_CUT);
+  return {
+    id: Number(id),
+    machine: machine.name,
+    files,
+    liveFiles,
+    directory: `${base}/node-${id}`,
+    keyFile,
   };
-  return reader;
 }

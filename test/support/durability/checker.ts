@@ -25,7 +25,7 @@ export interface CheckerOptions {
   readonly nowMs: () => number;
   /** The erasure code of the configuration file, which applies until the cluster has a record. */
   readonly configured?: ClassSettings;
-  /** Nothing changes the files during an inspection, as in the simulation. */
+  /** As in the simulation, no file changes during an inspection, and two of them enclose each damage. */
   readonly isAtomic?: boolean;
   /** No two contents that the clients write have the same size. */
   readonly hasUniqueSizes?: boolean;
@@ -42,9 +42,9 @@ export interface ListedObject {
 export class DurabilityChecker {
   readonly #options: CheckerOptions;
   readonly #inspector = new Inspector();
-  readonly #faults = new DeclaredFaults();
+  readonly #faults: DeclaredFaults;
   readonly #classes = new ClassHistory();
-  readonly #history = new ShardHistory(this.#faults, this.#classes);
+  readonly #history: ShardHistory;
   #last: { readonly inspection: Inspection; readonly atMs: number } | undefined;
   /** The furthest position of the current stream that any view has had. */
   #furthest = 0;
@@ -53,17 +53,19 @@ export class DurabilityChecker {
 
   constructor(options: CheckerOptions) {
     this.#options = options;
+    this.#faults = new DeclaredFaults(options.isAtomic === true);
+    this.#history = new ShardHistory(this.#faults, this.#classes);
   }
 
   /** Call it with the damage, before or after it, and with no assertion in between. */
   noteDamage(damage: Damage): void {
     this.#faults.noteDamage(damage, this.#options.nowMs());
-    if (damage.kind !== 'power-cut') this.#inspector.forget((node) => node === damage.node);
+    this.#inspector.forget((node) => node === damage.node);
   }
 
-  /** A disk of the node refuses or delays calls now. That excuses no loss, but a move to a worse place. */
-  noteFailingDisk(node: number): void {
-    this.#faults.noteFailingDisk(node, this.#options.nowMs());
+  /** This `Disk.device` refuses or delays calls now. Its shards may move to worse places, but not vanish. */
+  noteFailingDisk(device: string): void {
+    this.#faults.noteFailingDisk(device);
   }
 
   /** A scrub that began at that time has read all shards of the node. */
@@ -73,15 +75,12 @@ export class DurabilityChecker {
 
   /** Call it before the command runs, with the arguments of `predastore`. */
   noteOperatorCommand(words: readonly string[]): void {
-    // The disk commands that set a cluster up move no shard, so they must not excuse the moves of the test.
-    const isEmpty = this.#options.isAtomic === true && this.#last?.inspection.objects.length === 0;
-    if (isEmpty && words[0] === 'disk' && words[1] === 'set') return;
-    this.#faults.noteCommand(words, this.#options.nowMs());
+    this.#faults.noteCommand(words);
   }
 
-  /** Call it before a client copies the object `bucket/key` onto itself. */
-  noteSelfCopy(path: string): void {
-    this.#faults.noteSelfCopy(path, this.#options.nowMs());
+  /** The record that this request writes may be that of an object that was copied onto itself. */
+  noteSelfCopy(requestId: string): void {
+    this.#faults.noteSelfCopy(requestId);
   }
 
   /** Inspects the disks. No object may survive fewer failures than at the last inspection. */
@@ -90,7 +89,10 @@ export class DurabilityChecker {
     let attempts = this.#options.isAtomic === true ? 1 : ATTEMPTS_ON_RUNNING_NODES;
     for (;;) {
       const inspection = this.#inspector.inspect(this.#options.nodes());
-      if (inspection === undefined) return;
+      const { shards } = this.#inspector;
+      if (inspection !== undefined && this.#hasGoneBack(inspection)) this.#faults.noteRestore();
+      this.#faults.findTouched(shards, inspection, nowMs);
+      if (inspection === undefined) return this.#faults.endInspection(shards, inspection);
       this.#classes.note(inspection.records.cluster ?? this.#options.configured, nowMs);
       const problems = this.#compare(inspection);
       if (problems.length > 0 && (attempts -= 1) > 0) continue;
@@ -98,6 +100,7 @@ export class DurabilityChecker {
       this.#furthest = Math.max(isSameStream ? this.#furthest : 0, inspection.applied);
       this.#last = { inspection, atMs: nowMs };
       this.#violations.push(...problems, ...this.#history.note(inspection, nowMs));
+      this.#faults.endInspection(shards, inspection);
       return this.#fail(this.#violations);
     }
   }
@@ -171,6 +174,11 @@ export class DurabilityChecker {
       .filter((copy) => copy.stream === stream && copy.applied >= newest);
     const metadataDisks = new Set(copies.map(({ device }) => device)).size - 1;
     return { ...Object.fromEntries(lowest), objects: objects.length, metadataDisks };
+  }
+
+  #hasGoneBack({ stream, applied }: Inspection): boolean {
+    const before = this.#last?.inspection;
+    return before !== undefined && (stream !== before.stream || applied < before.applied);
   }
 
   #compare(after: Inspection): readonly string[] {

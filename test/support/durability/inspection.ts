@@ -5,7 +5,7 @@ import type { BlobRecord } from '../../../src/contracts/records.ts';
 import type { NodeSource } from './machine-reader.ts';
 import { StoredNode, type StoredView } from './stored-node.ts';
 import { predecessorOf, StoredRecords, type Holder, type Records } from './stored-records.ts';
-import type { ShardCopy } from './stored-shards.ts';
+import type { Disk, ShardCopy } from './stored-shards.ts';
 import { blobOf, type Blob, type Domains } from './survival.ts';
 
 export interface HeldBytes {
@@ -20,7 +20,8 @@ export interface Inspection {
   readonly applied: number;
   /** The nodes that have not left the cluster. */
   readonly nodes: readonly StoredNode[];
-  /** The nodes that are being drained, or of which a disk is. */
+  readonly disks: readonly Disk[];
+  /** The nodes that are being drained. */
   readonly draining: ReadonlySet<number>;
   readonly domains: Domains;
   /** The shards on their disks, by write. */
@@ -31,7 +32,10 @@ export interface Inspection {
 const NONE: readonly ShardCopy[] = [];
 
 export class Inspector {
+  /** The shards on each disk at the last call of `inspect`, even if that has found no view. */
+  shards: readonly (readonly ShardCopy[])[] = [];
   readonly #records = new StoredRecords();
+  readonly #indexedStores = new Set<string>();
   #nodes = new Map<string, StoredNode>();
   #blobs = new WeakMap<BlobRecord, Blob>();
   #disks: readonly (readonly ShardCopy[])[] = [];
@@ -48,19 +52,21 @@ export class Inspector {
     this.#nodes = new Map(
       sources.map((source) => {
         const name = `${source.machine} ${source.directory}`;
-        return [name, known.get(name) ?? new StoredNode(source)];
+        return [name, known.get(name) ?? new StoredNode(source, this.#indexedStores)];
       }),
     );
     // A record is committed after its shards, so the records are read first.
     const newest = this.#newestRecords();
+    const members = (newest ?? this.#last)?.records;
+    const nodes = [...this.#nodes.values()].filter(({ source }) => !members || !hasLeft(source.id, members));
+    this.shards = nodes.flatMap((node) => node.shards());
     if (newest === undefined) return undefined;
     const { records } = newest;
-    const nodes = [...this.#nodes.values()].filter(({ source }) => !hasLeft(source.id, records));
-    const draining = new Set([
-      ...nodes.filter((node) => node.hasDrainingDisk).map(({ source }) => source.id),
-      ...(records.ring?.nodes ?? []).filter(({ state }) => state === 'draining').map(({ id }) => id),
-    ]);
-    const [domains, copies] = [this.#domainsOf(records), this.#copiesOn(nodes)];
+    const disks = nodes.flatMap((node) => node.disks);
+    const draining = new Set(
+      records.ring?.nodes.filter(({ state }) => state === 'draining').map(({ id }) => id),
+    );
+    const [domains, copies] = [this.#domainsOf(records), this.#copiesOn(this.shards)];
     const last = this.#last;
     const objects =
       last?.records === records && last.copies === copies
@@ -69,7 +75,7 @@ export class Inspector {
             holder,
             blobs: holder.record.blobs.map((record) => this.#blobOf(record, copies, domains)),
           }));
-    return (this.#last = { ...newest, nodes, draining, domains, copies, objects });
+    return (this.#last = { ...newest, nodes, disks, draining, domains, copies, objects });
   }
 
   #newestRecords(): Pick<Inspection, 'records' | 'stream' | 'applied'> | undefined {
@@ -104,8 +110,7 @@ export class Inspector {
     return domains;
   }
 
-  #copiesOn(nodes: readonly StoredNode[]): Inspection['copies'] {
-    const disks = nodes.flatMap((node) => node.shards());
+  #copiesOn(disks: Inspector['shards']): Inspection['copies'] {
     if (this.#last !== undefined && areSame(disks, this.#disks)) return this.#last.copies;
     this.#disks = disks;
     const copies = new Map<string, ShardCopy[]>();

@@ -6,6 +6,10 @@ export interface FileState {
   readonly identity: string | number;
   /** Differs after every change of the content. */
   readonly version: string | number;
+  /** Counts the changes that did more than add bytes. Only the simulation knows it. */
+  readonly rewrites?: number | undefined;
+  /** The offsets of the bytes in which the simulation has flipped a bit. */
+  readonly flippedAt?: readonly number[] | undefined;
   readonly sizeBytes: number;
   /** The disk, among those of the machine. */
   readonly device: string | number;
@@ -34,7 +38,10 @@ export interface MachineReader {
 export interface NodeSource {
   readonly id: number;
   readonly machine: string;
+  /** In the simulation, only what a power cut would leave. */
   readonly files: MachineReader;
+  /** Also what is not synced, for the view and the stream: a record needs its shards once a node knows it. */
+  readonly liveFiles: MachineReader;
   /** `node-<id>` in the data directory. */
   readonly directory: string;
   readonly keyFile: string;

@@ -17,9 +17,6 @@ import type { ShardHistory } from './shard-history.ts';
 import type { Holder } from './stored-records.ts';
 import { blobOf, blobText, domainsSurvivedAt, holderText, UNITS, type Blob, type Shard } from './survival.ts';
 
-/** A shard that a repair has written is synced within this time, even on a slow disk. */
-const SYNCED_WITHIN_MS = 30_000;
-
 type ByOrigin = ReadonlyMap<string, readonly { readonly holder: Holder; readonly blob: Blob }[]>;
 
 export interface Comparison {
@@ -110,12 +107,12 @@ class ProtectionCheck {
 
   /** An object that changes its own class keeps its bytes until they have moved, and so do its copies. */
   #parityProblem(holder: Holder, blob: Blob): string | undefined {
-    const { classes, history, after, beforeMs, isRestored } = this.#at;
+    const { classes, history, after, beforeMs } = this.#at;
     const promised = classes.leastParity(holder.storageClass, beforeMs, history.emptyMs);
     const isCopy = holder.heldBy === 'current' && (holder.record as ObjectRecord).upload === undefined;
-    if (isRestored || !isCopy || blob.record.m >= promised) return undefined;
+    if (this.#isRestored(blob) || !isCopy || blob.record.m >= promised) return undefined;
     // A copy within one class and the change of its class may both fall between two inspections.
-    if (this.#at.faults.hadSelfCopy(`${holder.bucket}/${holder.key}`, beforeMs)) return undefined;
+    if (this.#at.faults.isSelfCopy(holder.record.request)) return undefined;
     const nameOf = ({ storageClass }: Holder) => classes.current(storageClass)?.name;
     const isForeign = (other: Holder): boolean =>
       nameOf(other) !== nameOf(holder) && (other.bucket !== holder.bucket || other.key !== holder.key);
@@ -143,19 +140,22 @@ class ProtectionCheck {
   }
 
   #floorProblem({ storageClass }: Holder, blob: Blob): string | undefined {
-    const { classes, faults, beforeMs, isRestored } = this.#at;
-    // A recovery adds records for the shards that it finds.
-    if (isRestored || faults.hasRun('recover', beforeMs)) return undefined;
+    const { classes, faults } = this.#at;
     const promised = classes.spareShardsPromised(storageClass, blob.record);
-    const explained = blob.shards.filter((shard) => this.#wasLostBeforeCommit(blob, shard)).length;
+    // A recovery adds records for the shards that it finds, and brings back those of deleted objects.
+    const explained = blob.shards.filter(
+      (shard) =>
+        this.#wasLostBeforeCommit(blob, shard) ||
+        (shard.copy === undefined && faults.wasAbsentAtRestore(blob.record.write, shard)),
+    ).length;
     if (blob.survives.shards + explained >= promised) return undefined;
     return `a write was committed with ${blob.survives.shards} spare shards, but its floor promises ${promised}: ${blobText(blob)}`;
   }
 
   #problemBetween(holder: Holder, old: Blob, blob: Blob): string | undefined {
-    const { before, after, isRestored } = this.#at;
+    const { before, after } = this.#at;
     const isSameWrite = old.record.write === blob.record.write;
-    if (isRestored && !(isSameWrite && areSame(old.record.nodes, blob.record.nodes)))
+    if (this.#isRestored(blob) && !(isSameWrite && areSame(old.record.nodes, blob.record.nodes)))
       return this.#restoreProblem(holder, old, blob);
     const lost = blob.shards.filter((shard) => this.#isLossExplained(old, blob, shard)).length;
     if (this.#isAskedFor(holder, old, blob) && blob.survives.shards + lost >= blob.record.m) return undefined;
@@ -174,6 +174,10 @@ class ProtectionCheck {
     return `they survive the failure of ${figures.join(', ')}, and no declared fault explains that. Before: ${blobText(old)}. Now: ${blobText(blob)}`;
   }
 
+  #isRestored({ record }: Blob): boolean {
+    return this.#at.isRestored && this.#at.faults.precedesRestore(record.write);
+  }
+
   #isAskedFor(holder: Holder, { record: old }: Blob, { record }: Blob): boolean {
     const { classes, history, beforeMs } = this.#at;
     const isSameLayout = old.k === record.k && old.m === record.m && old.diskKind === record.diskKind;
@@ -186,51 +190,32 @@ class ProtectionCheck {
     if (old.record.write !== blob.record.write || earlier === undefined)
       return this.#wasLostBeforeCommit(blob, shard);
     if (earlier.copy === undefined) return false;
-    const { faults, beforeMs } = this.#at;
     return (
-      faults.since(shard.node, beforeMs) !== undefined ||
-      this.#wasGivenUp(shard.node, earlier.copy.disk.path) ||
-      this.#wasUnsynced(old, earlier)
+      this.#at.faults.causeOf(old.record.write, shard) !== undefined || this.#wasUnacknowledged(old, earlier)
     );
   }
 
-  #wasLostBeforeCommit({ record }: Blob, { index, node, copy }: Shard): boolean {
-    const { faults, beforeMs } = this.#at;
-    if (copy !== undefined || record.missing?.includes(index) === true) return false;
-    return faults.beforeCommit(node, beforeMs) !== undefined || this.#wasGivenUp(node, undefined);
+  #wasLostBeforeCommit({ record }: Blob, shard: Shard): boolean {
+    if (shard.copy !== undefined || record.missing?.includes(shard.index) === true) return false;
+    return this.#at.faults.causeOf(record.write, shard) !== undefined;
   }
 
-  #wasGivenUp(node: number, diskPath: string | undefined): boolean {
-    const { faults, beforeMs, after } = this.#at;
-    if (hasLeft(node, after.records)) return faults.isForcedOut(node);
-    const stored = after.nodes.find(({ source }) => source.id === node);
-    return faults.hasRun('forced disk', beforeMs, node) && stored?.hasDisk(diskPath) !== true;
-  }
-
-  /** The node has not acknowledged this shard yet. */
-  #wasUnsynced({ record }: Blob, shard: Shard): boolean {
-    const { faults, beforeMs, history } = this.#at;
+  #wasUnacknowledged({ record }: Blob, shard: Shard): boolean {
     if (record.missing?.includes(shard.index) === true) return true;
-    const repairedMs = history.repairedAtMs(record.write, shard);
-    if (repairedMs === undefined) return false;
     // A repair is complete only when the index has its shard.
-    if (shard.copy?.isLate === true) return true;
-    return repairedMs >= beforeMs - SYNCED_WITHIN_MS && faults.hadPowerCut(shard.node, beforeMs);
+    return shard.copy?.isLate === true && this.#at.history.wasRepaired(record.write, shard);
   }
 
   /** A shard that must leave its disk may find only a place beside another shard. */
-  #hadToMove({ index, node, copy }: Shard, old: Blob, blob: Blob): boolean {
-    const { before, after } = this.#at;
-    const now = old.record.write === blob.record.write && blob.shards.find((shard) => shard.index === index);
+  #hadToMove({ index, node, copy }: Shard, { record: { write } }: Blob, blob: Blob): boolean {
+    const { before, after, faults } = this.#at;
+    const now = write === blob.record.write && blob.shards.find((shard) => shard.index === index);
     if (copy === undefined || (now && now.copy?.disk.device === copy.disk.device)) return false;
-    const isLeaving = before.draining.has(node) || after.draining.has(node) || hasLeft(node, after.records);
-    return isLeaving || this.#mayHaveLostDisk(node);
-  }
-
-  #mayHaveLostDisk(node: number): boolean {
-    const { faults, beforeMs: sinceMs } = this.#at;
-    const commands = ['forced disk', 'disk drain', 'disk set'];
-    return faults.hadFailingDisk(node, sinceMs) || commands.some((one) => faults.hasRun(one, sinceMs, node));
+    const isLeaving =
+      [before, after].some(({ draining }) => draining.has(node)) || hasLeft(node, after.records);
+    return (
+      isLeaving || faults.isDisplaced(write, node) || faults.causeOf(write, { index, node }) !== undefined
+    );
   }
 }
 

@@ -19,7 +19,7 @@ export function checkerOfProcesses({
   encryptionKeyFile: keyFile,
 }: Pick<LocalCluster, 'config' | 'directory' | 'encryptionKeyFile'>): DurabilityChecker {
   const nodes = storageNodes(config).map(({ id }) => ({
-    ...{ id, files, keyFile },
+    ...{ id, files, liveFiles: files, keyFile },
     machine: String(id),
     directory: join(directory, `node-${id}`),
   }));
@@ -31,7 +31,7 @@ export function checkerOfMachines(machines: Machines): DurabilityChecker {
     machines.all
       .filter(({ configDir }) => existsSync(join(configDir, NODE_FILES.environment)))
       .map(({ id, address, nodeDir, configDir }) => ({
-        ...{ id, files, machine: address, directory: nodeDir },
+        ...{ id, files, liveFiles: files, machine: address, directory: nodeDir },
         keyFile: join(configDir, NODE_FILES.encryptionKey),
       }));
   return new DurabilityChecker({ nodes, nowMs });

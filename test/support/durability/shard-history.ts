@@ -5,6 +5,7 @@ import type { ClassHistory } from './class-history.ts';
 import type { DeclaredDamage, DeclaredFaults } from './declared-faults.ts';
 import type { Inspection } from './inspection.ts';
 import type { Holder } from './stored-records.ts';
+import { placeOf } from './stored-shards.ts';
 import { blobText, holderText, type Blob, type Shard } from './survival.ts';
 
 export interface Absence {
@@ -28,7 +29,7 @@ export class ShardHistory {
   readonly #classes: ClassHistory;
   #holders = new Map<string, HolderHistory>();
   #absences = new Map<string, Absence>();
-  readonly #repairedMs = new Map<string, number>();
+  readonly #repaired = new Set<string>();
   readonly #contents = new Map<string, number>();
   readonly #compared = new WeakSet<Blob>();
   /** Each holder with every write and every class that it has had. */
@@ -36,7 +37,6 @@ export class ShardHistory {
   /** Null if objects of that size have had several names. */
   readonly #namesBySize = new Map<number, string | null>();
   #last: Inspection | undefined;
-  #lastMs = -Infinity;
   #hasUnreadable = false;
 
   constructor(faults: DeclaredFaults, classes: ClassHistory) {
@@ -54,7 +54,7 @@ export class ShardHistory {
     if (this.#hasUnreadable) this.unreadableMs = nowMs;
     this.#hasUnreadable = objects.some(({ blobs }) => blobs.some(({ survives }) => survives.shards < 0));
     if (this.#hasUnreadable) this.unreadableMs = nowMs;
-    [this.#last, this.#lastMs] = [inspection, nowMs];
+    this.#last = inspection;
     if (!isChanged) return [];
     return objects.flatMap(({ holder, blobs }) => blobs.flatMap((blob) => this.#changedShards(holder, blob)));
   }
@@ -80,9 +80,9 @@ export class ShardHistory {
     return this.#absences.get(placeOf(record.write, shard));
   }
 
-  /** When the shard last appeared after it had been absent. */
-  repairedAtMs(write: string, shard: Shard): number | undefined {
-    return this.#repairedMs.get(placeOf(write, shard));
+  /** Whether the shard has appeared after it had been absent. */
+  wasRepaired(write: string, shard: Shard): boolean {
+    return this.#repaired.has(placeOf(write, shard));
   }
 
   /**
@@ -131,13 +131,13 @@ export class ShardHistory {
         );
       }
     }
-    for (const place of this.#absences.keys()) if (!absences.has(place)) this.#repairedMs.set(place, nowMs);
+    for (const place of this.#absences.keys()) if (!absences.has(place)) this.#repaired.add(place);
     this.#absences = absences;
   }
 
   #causeOf({ record }: Blob, { index, node }: Shard): DeclaredDamage | undefined {
     if (record.missing?.includes(index) === true) return undefined;
-    return this.#faults.since(node, this.#lastMs) ?? this.#faults.beforeCommit(node, this.#lastMs);
+    return this.#faults.causeOf(record.write, { index, node });
   }
 
   #changedShards(holder: Holder, blob: Blob): readonly string[] {
@@ -152,8 +152,4 @@ export class ShardHistory {
       return `${holderText(holder)}: shard ${index} has other bytes than it first had: ${blobText(blob)}`;
     });
   }
-}
-
-function placeOf(write: string, { index, node }: Shard): string {
-  return `${write} ${index} ${node}`;
 }

@@ -7,7 +7,7 @@ import { VIEW_FILE } from '../../../src/metadata/view/view-file.ts';
 import type { StoredState } from '../../../src/metadata/rows/view-state.ts';
 import { FileValue, unlessDamaged, type NodeSource, type Tables } from './machine-reader.ts';
 import { viewStateOf } from './stored-records.ts';
-import { StoredShards, type ShardCopy } from './stored-shards.ts';
+import { StoredShards, type Disk, type ShardCopy } from './stored-shards.ts';
 
 export interface StoredView {
   readonly tables: Tables;
@@ -33,13 +33,16 @@ const MIRROR_FRAMES = { head: 1, image: 2, changes: 3 };
 
 export class StoredNode {
   readonly source: NodeSource;
+  readonly #indexedStores: Set<string>;
   readonly #damage = new Set<string>();
   readonly #diskList = new FileValue<DiskList>();
   readonly #pointer = new FileValue<{ readonly path: string }>();
   readonly #view = new FileValue<StoredView>();
   #disks = new Map<string, StoredShards>();
 
-  constructor(source: NodeSource) {
+  /** See `StoredShards` for `indexedStores`. */
+  constructor(source: NodeSource, indexedStores: Set<string>) {
+    this.#indexedStores = indexedStores;
     this.source = source;
   }
 
@@ -51,13 +54,15 @@ export class StoredNode {
     return [...this.#damage, ...ofDisks];
   }
 
-  get hasDrainingDisk(): boolean {
-    return this.#entries.some(({ state }) => state === 'draining');
+  /** As of the last call of `shards`. */
+  get disks(): readonly Disk[] {
+    return [...this.#disks.values()].map(({ disk }) => disk);
   }
 
-  /** Whether the node still lists a disk at this path that has shards. */
-  hasDisk(path: string | undefined): boolean {
-    return [...this.#disks.values()].some((shards) => shards.disk.path === path && !shards.isEmpty);
+  /** Undefined unless this node lists the disk, with the same store. */
+  stateOf({ node, id, store }: Disk): 'active' | 'draining' | undefined {
+    if (node !== this.source.id) return undefined;
+    return this.#entries.find((entry) => entry.id === id && entry.store === store)?.state;
   }
 
   /** The shards of each disk that the node lists. */
@@ -66,16 +71,16 @@ export class StoredNode {
     const known = this.#disks;
     this.#disks = new Map();
     return this.#entries.map(({ id, path = `${directory}/segments`, store }) => {
-      const disk = { node, machine, id, path, device: this.#deviceOf(`${path}/state`) };
-      const name = `${id} ${disk.device} ${path}`;
-      const shards = known.get(name) ?? new StoredShards(this.source, disk);
+      const disk = { node, machine, id, path, store, device: this.#deviceOf(`${path}/state`) };
+      const name = `${id} ${disk.device} ${store} ${path}`;
+      const shards = known.get(name) ?? new StoredShards(this.source, disk, this.#indexedStores);
       this.#disks.set(name, shards);
-      return shards.copies(store);
+      return shards.copies();
     });
   }
 
   view(): StoredView | undefined {
-    const { files } = this.source;
+    const { liveFiles: files } = this.source;
     const path = this.#viewFile;
     return this.#view.get(files, path, () =>
       this.decode(path, () => {
@@ -87,13 +92,13 @@ export class StoredNode {
 
   /** The last sequence in the node's replica of the metadata stream; undefined if it has none. */
   replicaSequence(): number | undefined {
-    return this.source.files.lastSequence(`${this.#metadataDirectory}/nats/store`, METADATA_STREAM);
+    return this.source.liveFiles.lastSequence(`${this.#metadataDirectory}/nats/store`, METADATA_STREAM);
   }
 
   /** Reads every mirror completely. */
   metadataCopies(): readonly MetadataCopy[] {
     const state = this.view()?.state;
-    const mirrors = [...this.#disks.values()].map(({ disk }) => `${disk.path}/metadata-mirror`);
+    const mirrors = this.disks.map((disk) => `${disk.path}/metadata-mirror`);
     const positions = [
       state && { path: this.#viewFile, stream: state.stream, applied: state.position.applied },
       ...mirrors.map((path) => this.#mirrorAt(path)),
@@ -126,7 +131,7 @@ export class StoredNode {
   }
 
   #deviceOf(path: string): string {
-    return `${this.source.machine}:${this.source.files.stat(path)?.device}`;
+    return `${this.source.machine}:${this.source.liveFiles.stat(path)?.device}`;
   }
 
   /** Undefined unless the mirror has a whole image of the view. */

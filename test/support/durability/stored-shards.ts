@@ -1,8 +1,7 @@
 // Lists the shards that one disk really holds: those of its index, and those that a start would add from the
 // sidecars (docs/formats.md). It authenticates the row and every fragment of each.
 //
-// Segment files only grow, so a shard is verified once. It is verified again if its file was replaced, or has
-// changed without growing.
+// A shard is verified once, and again only if its file was replaced or has done more than grow.
 
 import { crc32 } from 'node:zlib';
 import { unwrapWith, type KeyRing } from '../../../src/storage/segments/format/data-key.ts';
@@ -35,6 +34,8 @@ export interface Disk {
   /** Its number on the node. */
   readonly id: number;
   readonly path: string;
+  /** The id of the store that the node expects there. */
+  readonly store: string | undefined;
   /** The same for all disks that fail together. */
   readonly device: string;
 }
@@ -43,11 +44,17 @@ export interface ShardCopy {
   readonly write: string;
   readonly index: number;
   readonly disk: Disk;
+  /** See `placeOf`. */
+  readonly place: string;
   /** The length and the CRC of its data; undefined if it is corrupt. */
   readonly content: { readonly lengthBytes: number; readonly crc: number } | undefined;
-  /** Only a sidecar has it yet, so it may not have been synced. */
+  /** Only a sidecar has it yet, so its commit may still fail. */
   readonly isLate: boolean;
+  /** It is corrupt, and the simulation has flipped a bit of its row or its fragments. */
+  readonly isFlipped: boolean;
 }
+
+type Verified = Pick<ShardCopy, 'content' | 'isFlipped'>;
 
 interface Index {
   /** By their key and value, as text. */
@@ -81,25 +88,24 @@ export class StoredShards {
   /** Why something on the disk could not be read. */
   readonly damage = new Set<string>();
   readonly #node: NodeSource;
+  readonly #indexedStores: Set<string>;
   readonly #store = new FileValue<Store>();
   readonly #index = new FileValue<Index>();
   #segments = new Map<number, Segment>();
   #stamp = '';
   #copies: readonly ShardCopy[] = [];
 
-  constructor(node: NodeSource, disk: Disk) {
+  /** `indexedStores` collects the ids of the stores that have ever had an index. */
+  constructor(node: NodeSource, disk: Disk, indexedStores: Set<string>) {
+    this.#indexedStores = indexedStores;
     this.#node = node;
     this.disk = disk;
   }
 
-  get isEmpty(): boolean {
-    return this.#copies.length === 0;
-  }
-
-  /** The same array for as long as the disk does not change. `storeId` is what the node expects here. */
-  copies(storeId: string | undefined): readonly ShardCopy[] {
+  /** The same array for as long as the disk does not change. */
+  copies(): readonly ShardCopy[] {
     const { files } = this.#node;
-    const { path } = this.disk;
+    const { path, store: storeId } = this.disk;
     const store = this.#store.get(files, `${path}/state`, () => this.#decode(() => this.#readStore()));
     const indexFile = `${path}/index/data.mdb`;
     // A row is written after its shard, so the index is read first.
@@ -109,7 +115,7 @@ export class StoredShards {
     this.#segments = isExpected ? this.#listSegments() : new Map();
     const stamps = [...this.#segments.values()].flatMap((segment) => segment.files.map(stampOf));
     const stamp = `${isExpected} ${indexStamp} ${stamps.join()}`;
-    if (stamp !== this.#stamp) this.#copies = isExpected ? this.#list(index, store.keys) : [];
+    if (stamp !== this.#stamp) this.#copies = isExpected ? this.#list(index, store) : [];
     this.#stamp = stamp;
     return this.#copies;
   }
@@ -155,15 +161,17 @@ export class StoredShards {
     return segments;
   }
 
-  /** Without an index, the result is what `s3d rebuild-index` would find. */
-  #list(index: Index | undefined, keys: KeyRing): readonly ShardCopy[] {
+  /** After the loss of the index, the result is what `s3d rebuild-index` would find. */
+  #list(index: Index | undefined, { id, keys }: Store): readonly ShardCopy[] {
+    if (index !== undefined) this.#indexedStores.add(id);
+    if (!this.#indexedStores.has(id)) return [];
     const copies = new Map<string, ShardCopy>();
     const marks = index?.marks ?? [...this.#segments.keys()].map((number) => [number, FILE_HEADER_BYTES]);
     for (const [number, mark] of marks)
-      for (const copy of this.#lateCopies(number, mark, keys)) copies.set(copy.write + copy.index, copy);
+      for (const copy of this.#lateCopies(number, mark, keys)) copies.set(copy.place, copy);
     for (const [text, row] of index?.rows ?? []) {
       const copy = this.#indexedCopy(text, row, keys);
-      if (copy !== undefined) copies.set(copy.write + copy.index, copy);
+      if (copy !== undefined) copies.set(copy.place, copy);
     }
     return [...copies.values()];
   }
@@ -174,33 +182,42 @@ export class StoredShards {
     const known = segment?.indexed.get(text);
     if (known !== undefined) return known;
     const name = { write: key.toString('hex', 0, 16), index: key.readUInt16BE(key.length - 2) };
-    const corrupt = { ...name, disk: this.disk, content: undefined, isLate: false };
+    const corrupt = this.#copyOf(name);
     if (
       Number.isNaN(number) ||
       value.readUInt32BE(value.length - 4) !== crc32(value.subarray(0, -4), crc32(key))
     )
       return corrupt;
     if (segment === undefined) return undefined;
-    const copy = { ...corrupt, content: this.#contentNamedBy(value, name, keys) };
-    segment.indexed.set(text, copy);
+    const copy = { ...corrupt, ...this.#verifyNamedBy(value, name, keys) };
+    // The bytes of any other shard may yet be synced.
+    if (copy.content !== undefined || copy.isFlipped) segment.indexed.set(text, copy);
     return copy;
   }
 
+  #copyOf({ write, index }: Pick<ShardCopy, 'write' | 'index'>): ShardCopy {
+    const place = placeOf(write, { index, node: this.disk.node });
+    return { write, index, disk: this.disk, place, content: undefined, isLate: false, isFlipped: false };
+  }
+
   /** The index row and the row in the sidecar must agree. */
-  #contentNamedBy(
+  #verifyNamedBy(
     value: Buffer,
     name: Pick<ShardCopy, 'write' | 'index'>,
     keys: KeyRing,
-  ): ShardCopy['content'] {
+  ): Verified | undefined {
     const place = { segment: numberAt(value, SEGMENT_AT), offset: numberAt(value, ENTRY_AT) };
     const sidecar = this.#pathOf(place.segment, 'idx');
-    const entry = this.#node.files.read(sidecar, place.offset, value.readUInt32BE(ENTRY_LENGTH_AT));
+    const length = value.readUInt32BE(ENTRY_LENGTH_AT);
+    const entry = this.#node.files.read(sidecar, place.offset, length);
     const row = entry && decodeRow(entry, keys, place);
-    if (row?.extent.offset !== numberAt(value, EXTENT_AT)) return undefined;
+    if (row === undefined)
+      return { content: undefined, isFlipped: this.#hasFlip(sidecar, place.offset, length) };
+    if (row.extent.offset !== numberAt(value, EXTENT_AT)) return undefined;
     if (row.identity.key.writeId !== name.write || row.identity.key.index !== name.index) return undefined;
-    return (
-      this.#segments.get(place.segment)!.entries.get(place.offset)?.copy.content ?? this.#contentOf(row, keys)
-    );
+    const late = this.#segments.get(place.segment)!.entries.get(place.offset)?.copy;
+    const { content, isFlipped } = late ?? this.#verify(row, keys);
+    return { content, isFlipped };
   }
 
   *#lateCopies(number: number, mark: number, keys: KeyRing): Generator<ShardCopy> {
@@ -218,18 +235,31 @@ export class StoredShards {
     }
   }
 
-  /** Adds nothing for an entry that is torn or corrupt. */
+  /** Adds nothing for an entry that may be torn. */
   #addEntry(bytes: Buffer | undefined, place: { segment: number; offset: number }, keys: KeyRing): void {
     const row = bytes && decodeRow(bytes, keys, place);
-    const content = row && this.#contentOf(row, keys);
-    if (row === undefined || content === undefined) return;
+    if (row === undefined) return;
+    const verified = this.#verify(row, keys);
+    if (verified.content === undefined && !verified.isFlipped) return;
     const { writeId: write, index } = row.identity.key;
-    const copy = { write, index, disk: this.disk, content, isLate: true };
+    const copy = { ...this.#copyOf({ write, index }), ...verified, isLate: true };
     this.#segments.get(place.segment)!.entries.set(place.offset, { copy, bytes: entryBytes(row) });
   }
 
-  #contentOf({ identity, extent }: SidecarRow, keys: KeyRing): ShardCopy['content'] {
+  #verify(row: SidecarRow, keys: KeyRing): Verified {
+    const { extent } = row;
     const path = this.#pathOf(extent.segment, extent.isInline ? 'idx' : 'seg');
+    const content = this.#contentOf(path, row, keys);
+    return { content, isFlipped: !content && this.#hasFlip(path, extent.offset, extentBytes(extent)) };
+  }
+
+  #hasFlip(path: string, offset: number, length: number): boolean {
+    return (
+      this.#node.files.stat(path)?.flippedAt?.some((at) => at >= offset && at < offset + length) === true
+    );
+  }
+
+  #contentOf(path: string, { identity, extent }: SidecarRow, keys: KeyRing): ShardCopy['content'] {
     const bytes = this.#node.files.read(path, extent.offset, extentBytes(extent));
     if (bytes?.length !== extentBytes(extent)) return undefined;
     return this.#decode(() => {
@@ -246,11 +276,16 @@ export class StoredShards {
   }
 }
 
+/** Names a shard on a node, whichever disk has it. */
+export function placeOf(write: string, { index, node }: Readonly<Record<'index' | 'node', number>>): string {
+  return `${write} ${index} ${node}`;
+}
+
 function hasOnlyGrown(before: FileState | undefined, now: FileState | undefined): boolean {
   if (before === undefined || now === undefined) return before === now;
-  return (
-    before.identity === now.identity && (before.version === now.version || now.sizeBytes > before.sizeBytes)
-  );
+  if (before.identity !== now.identity) return false;
+  if (now.rewrites !== undefined) return now.rewrites === before.rewrites;
+  return before.version === now.version || now.sizeBytes > before.sizeBytes;
 }
 
 function numberAt(bytes: Buffer, at: number): number {

@@ -210,7 +210,7 @@ async function flipOneBit(context: StepContext): Promise<void> {
   const { area, path, offset, bit } = await flipBit(operator.cluster.dataOf(node).path, chance);
   operator.tell(`flipped bit ${bit} of byte ${offset} in ${path}`);
   operator.expectDamage(node, REMEDIES[area]);
-  operator.checker?.noteDamage({ node, kind: 'corrupt', isLasting: area !== 'segments' });
+  operator.checker?.noteDamage({ node, kind: 'corrupt', isLasting: area === 'index' });
   const startedMs = performance.now();
   await operator.cluster.launch(node);
   await operator.untilCaughtUp();

@@ -90,6 +90,7 @@ async function diskFails(site: Deployment, verdict, fault: DiskFault, isLeader: 
   }
 
   await fault.end(disk, victim);
+  site.noteLoss(victim, { isLasting: false });
   await until(async () => (await readinessOf(victim)) === 200, WAIT_MS);
   const after = await site.health((health) => health.state === 'healthy', entry);
   expect(after.failures_tolerated).toBe(verdict.failures_tolerated);

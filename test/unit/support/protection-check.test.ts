@@ -5,6 +5,7 @@ import { ClassHistory } from '../../support/durability/class-history.ts';
 import { DeclaredFaults } from '../../support/durability/declared-faults.ts';
 import { protectionProblems } from '../../support/durability/protection-check.ts';
 import { ShardHistory } from '../../support/durability/shard-history.ts';
+import { placeOf } from '../../support/durability/stored-shards.ts';
 import { blobOf } from '../../support/durability/survival.ts';
 
 const SIZE = 131_072;
@@ -22,7 +23,8 @@ function blob({ gone = [], crc = 1, ...fields } = {}) {
   const copies = record.nodes.flatMap((node, index) => {
     if ([...gone, ...(record.missing ?? [])].includes(index)) return [];
     const disk = { node, machine: `m${node}`, id: index, path: '/disk', device: `${node} ${index}` };
-    return { write: record.write, index, disk, content: { lengthBytes: record.size / record.k, crc } };
+    const place = placeOf(record.write, { index, node });
+    return { write: record.write, index, disk, place, content: { lengthBytes: record.size / record.k, crc } };
   });
   return blobOf(record, copies, DOMAINS);
 }
@@ -34,29 +36,72 @@ function object(blobs, { key = 'key', heldBy = 'current', storageClass = undefin
   return { holder: { id: key, bucket: 'bucket', key, heldBy, storageClass, record, revision }, blobs };
 }
 
-function problemsBetween(earlier, later, declare = (_faults) => undefined, options = {}) {
-  const [faults, classes] = [new DeclaredFaults(), new ClassHistory()];
+/** Each step is a declaration, or the objects at an inspection. An object without a holder has no record. */
+function problemsOf(steps, { isAtomic = true, ...options } = {}) {
+  const [faults, classes] = [new DeclaredFaults(isAtomic), new ClassHistory()];
   const history = new ShardHistory(faults, classes);
-  const [before, after] = [earlier, later].map((objects) => {
-    const records = { holders: objects.map(({ holder }) => holder) };
-    const copies = new Map([['first', blob().copies]]);
-    return { objects, records, copies, nodes: [], draining: new Set(), domains: DOMAINS };
-  });
+  const problems: string[] = [];
   classes.note(SETTINGS, 0);
-  history.note(before, 0);
-  declare(faults);
-  const comparison = { before, beforeMs: 0, after, faults, classes, history, isRestored: false, ...options };
-  return [...protectionProblems(comparison), ...history.note(after, 1)].join('\n');
+  let before;
+  for (const step of steps) {
+    if (typeof step === 'function') {
+      step(faults);
+      continue;
+    }
+    const objects = step.filter(({ holder }) => holder !== undefined);
+    const shards = step.flatMap(({ blobs }) => blobs).flatMap(({ copies }) => copies.map((copy) => [copy]));
+    const records = { holders: objects.map(({ holder }) => holder) };
+    const [copies, disks] = [new Map([['first', blob().copies]]), shards.map(([{ disk }]) => disk)];
+    const after = { objects, records, copies, disks, nodes: [], draining: new Set(), domains: DOMAINS };
+    faults.findTouched(shards, after, 0);
+    if (before)
+      problems.push(
+        ...protectionProblems({ before, beforeMs: 0, after, faults, classes, history, ...options }),
+      );
+    problems.push(...history.note(after, 0));
+    faults.endInspection(shards, (before = after));
+  }
+  return problems.join('\n');
+}
+
+function problemsBetween(earlier, later, declare = (_faults) => undefined, options = {}) {
+  return problemsOf([earlier, declare, later], options);
 }
 
 const stored = [object([blob()])];
+const without = (...gone) => [object([blob({ gone })])];
+const uncommitted = (...gone) => [{ blobs: [blob({ gone })] }];
+const damage = (node) => (faults) => faults.noteDamage({ node, kind: 'lost' }, 0);
+const command = (line) => (faults) => faults.noteCommand(line.split(' '));
 
-test('a shard may disappear only from the node whose damage was declared', () => {
-  const later = [object([blob({ gone: [1] })])];
-  const damage = (node, kind) => (faults) => faults.noteDamage({ node, kind }, 1);
-  expect(problemsBetween(stored, later, damage(2, 'lost'))).toBe('');
-  expect(problemsBetween(stored, later, damage(3, 'lost'))).toMatch(/1 instead of 2 shards/);
-  expect(problemsBetween(stored, later, damage(2, 'power-cut'))).toMatch(/1 ABSENT from node 2/);
+test('damage excuses only the shards that it has destroyed, until they are repaired', () => {
+  expect(problemsOf([stored, damage(2), without(1)])).toBe('');
+  expect(problemsOf([stored, damage(3), without(1)])).toMatch(/1 instead of 2 shards/);
+  expect(problemsOf([stored, damage(2), stored, without(1)])).toMatch(/1 ABSENT from node 2/);
+  expect(problemsOf([stored, damage(2), without(1), stored, without(1)])).toMatch(/1 ABSENT from node 2/);
+});
+
+test('a new record may lack a shard only if that was stored before the damage', () => {
+  const later = [damage(2), uncommitted(1, 3), without(1, 3)];
+  expect(problemsOf([uncommitted(3), ...later])).toBe('');
+  expect(problemsOf([[], ...later])).toMatch(/its floor promises 1/);
+  // Real processes may have stored it after the last inspection.
+  expect(problemsOf([[], ...later], { isAtomic: false })).toBe('');
+  expect(problemsOf([[], damage(2), [], without(1, 3)], { isAtomic: false })).toMatch(/its floor promises 1/);
+});
+
+test('a recovery excuses only the shards of earlier writes that it did not find', () => {
+  const recovered = (found) => problemsOf([command('recover --apply'), found, without(1, 3)]);
+  expect(recovered(uncommitted(1, 3))).toBe('');
+  expect(recovered(uncommitted())).toMatch(/its floor promises 1/);
+  expect(recovered([])).toMatch(/its floor promises 1/);
+});
+
+test('a forced command excuses only the shards of the disk that it names', () => {
+  const after = (line) => problemsOf([stored, command(line), without(1)]);
+  expect(after('disk remove 1 --node 2 --force')).toBe('');
+  expect(after('disk remove 2 --node 2 --force')).toMatch(/1 ABSENT from node 2/);
+  expect(after('disk remove 1 --node 2')).toMatch(/1 ABSENT from node 2/);
 });
 
 test('data may move to a weaker layout only if its own class asks for that', () => {
@@ -92,6 +137,9 @@ test('a copy needs the parity of its own class', () => {
   const copied = (storageClass) => [source, object([blob(WEAK)], { key: 'copy', storageClass })];
   expect(problemsBetween([source], copied(SCRATCH))).toBe('');
   expect(problemsBetween([source], copied('STANDARD'))).toMatch(/0 parity shards, but its class has 2/);
+  const later = [source, object([blob(WEAK)], { key: 'copy', request: 'A' })];
+  expect(problemsBetween([source], later, (faults) => faults.noteSelfCopy('A'))).toBe('');
+  expect(problemsBetween([source], later, (faults) => faults.noteSelfCopy('B'))).toMatch(/0 parity shards/);
 });
 
 test('a copy onto itself keeps the protection, if sizes tell it from an upload', () => {
@@ -101,7 +149,8 @@ test('a copy onto itself keeps the protection, if sizes tell it from an upload',
 });
 
 test('a restore gives an object neither the bytes nor the class of its weaker copy', () => {
-  const restored = (later) => problemsBetween(stored, [later], undefined, { isRestored: true });
+  const restored = (later) =>
+    problemsBetween(stored, [later], (faults) => faults.noteRestore(), { isRestored: true });
   expect(restored(object([blob({ write: 'second', origin: 'first', missing: [3] })]))).toBe('');
   expect(restored(object([blob(WEAK)]))).toMatch(/a restore has exchanged blob first/);
   expect(restored(object([blob()], { storageClass: SCRATCH }))).toMatch(/a weaker class/);
@@ -115,10 +164,10 @@ test('a renamed object keeps its protection', () => {
 test('a shard may join another one on a machine only to leave a failing disk', () => {
   const moved = [object([blob({ nodes: [1, 2, 3, 1] })])];
   expect(problemsBetween(stored, moved)).toMatch(/1 instead of 2 machines/);
-  expect(problemsBetween(stored, moved, (faults) => faults.noteFailingDisk(4, 1))).toBe('');
-  const drain = (node) => (faults) => faults.noteCommand(['disk', 'drain', '2', '--node', node], 1);
-  expect(problemsBetween(stored, moved, drain('4'))).toBe('');
-  expect(problemsBetween(stored, moved, drain('3'))).toMatch(/1 instead of 2 machines/);
+  const failing = (device) => (faults) => faults.noteFailingDisk(device);
+  expect(problemsBetween(stored, moved, failing('4 3'))).toBe('');
+  expect(problemsBetween(stored, moved, failing('4 2'))).toMatch(/1 instead of 2 machines/);
+  expect(problemsOf([failing('4 3'), [], stored, moved])).toMatch(/1 instead of 2 machines/);
 });
 
 test('a rebuilt shard must have the bytes that it first had', () => {

@@ -6,7 +6,7 @@
 // for each table, a table has a row for each of its leaves, and a node takes as many adjacent pages as it needs.
 
 import { PAGE_BYTES, type Content } from '../../../content.ts';
-import type { FileState, MachineFiles } from './machine-files.ts';
+import type { MachineFiles } from './machine-files.ts';
 
 export const META_PAGES = 2;
 const MAGIC = 0xbeefc0de;
@@ -221,16 +221,13 @@ function entriesOf(rows: readonly Row[]): readonly TableEntry[] {
 }
 
 /**
- * The ordered entries of each table in the data file at `path`, for the test itself; undefined if the file is
+ * The ordered entries of each table in a data file, for the test itself; undefined if the file is
  * missing or empty. Entries of unchanged leaves are the same objects in every call, and must not be changed.
  * Throws an error with LMDB's numeric `code` if the structure is damaged.
  */
-export function readTables(
-  files: MachineFiles,
-  path: string,
-  state: FileState = 'live',
+export function tablesOf(
+  content: Content | undefined,
 ): ReadonlyMap<string, readonly TableEntry[]> | undefined {
-  const content = files.contentOf(path, state);
   if (content === undefined || content.sizeBytes === 0) return undefined;
   const snapshot = new Snapshot(content);
   const tables = new Map<string, TableEntry[]>();
@@ -240,3 +237,5 @@ export function readTables(
   }
   return tables;
 }
+
+export const readTables = (files: MachineFiles, path: string) => tablesOf(files.contentOf(path));

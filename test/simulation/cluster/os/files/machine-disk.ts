@@ -24,6 +24,8 @@ export interface Inode {
   allocatedBytes: number;
   /** The machine's count of changes when this file was last changed or synced. */
   version: number;
+  /** The offsets of the bytes in which the test has flipped a bit. */
+  flippedAt?: readonly number[];
 }
 
 export interface DiskHost {
@@ -32,6 +34,8 @@ export interface DiskHost {
   readonly syncsAllNames: boolean;
   /** Whether the file systems can punch holes. */
   readonly hasHoles: boolean;
+  /** Called before the test itself removes or changes what is at a path. */
+  readonly beforeTampering: ((path: string) => void) | undefined;
   nowMs(): number;
   /** Counts a change, and returns the new count. */
   noteChange(): number;
@@ -104,6 +108,7 @@ export class MachineDisk {
 
   /** Replaces the disk by an empty one without faults. */
   erase(): void {
+    this.#host.beforeTampering?.(this.path);
     this.#format();
     this.endFaults();
     this.#host.mountsChanged();
@@ -112,6 +117,7 @@ export class MachineDisk {
   /** The disk keeps all that was written, and its mount point shows the directory below it. */
   unmount(): void {
     if (this.path === '/') throw new Error('the root file system cannot be unmounted');
+    this.#host.beforeTampering?.(this.path);
     this.#restart(keepEverything);
     this.#isMounted = false;
     this.#host.mountsChanged();
@@ -150,19 +156,22 @@ export class MachineDisk {
     this.resume();
   }
 
-  /** Inverts a bit of the file at the machine's `path`. Returns its byte's offset; undefined if it has none. */
+  /** Inverts a synced bit of the file at the machine's `path`. Returns its byte's offset, if it has one. */
   flipBit(path: string, offset?: number): number | undefined {
     const inner = this.innerPath(path);
     const file = this.medium.file(inner);
-    if (file.live.sizeBytes === 0) return undefined;
+    const sizeBytes = Math.min(file.live.sizeBytes, file.synced.sizeBytes);
+    if (sizeBytes === 0) return undefined;
+    this.#host.beforeTampering?.(path);
     const { chance } = this.#host;
-    const at = offset ?? chance.integer(0, file.live.sizeBytes - 1);
+    const at = offset ?? chance.integer(0, sizeBytes - 1);
     const bit = 1 << chance.integer(0, 7);
     this.medium.tamper(inner, (content) => {
       const byte = Buffer.alloc(1);
       if (content.read(byte, at) === 1) content.write(Buffer.of(byte[0]! ^ bit), at);
     });
-    this.#stamp(file);
+    const inode = this.#stamp(file);
+    inode.flippedAt = [...(inode.flippedAt ?? []), at];
     return at;
   }
 

@@ -44,6 +44,7 @@ export class MachineFiles implements DiskHost {
   version = 0;
   syncsAllNames = false;
   hasHoles = true;
+  beforeTampering: DiskHost['beforeTampering'];
   readonly #providers: (readonly [prefix: string, provider: Provider])[] = [];
   readonly #calls = new PathCalls(
     { diskAt: (path) => this.diskAt(path), generated: () => undefined },
@@ -131,6 +132,7 @@ export class MachineFiles implements DiskHost {
 
   /** Also creates the missing directories. `mode` applies to a new file. */
   writeFile(path: string, data: string | Uint8Array, mode = 0o600): void {
+    this.beforeTampering?.(path);
     this.#calls.mkdirs(dirname(absolute(path)));
     const file = this.#calls.open(path, constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC, mode);
     writeAll(file, typeof data === 'string' ? Buffer.from(data) : data);
@@ -148,6 +150,7 @@ export class MachineFiles implements DiskHost {
   remove(path: string): void {
     const node = this.#find(path, 'live');
     if (node === undefined) return;
+    this.beforeTampering?.(path);
     for (const name of this.list(path)) this.remove(join(path, name));
     if (node.kind === 'file') this.#calls.unlink(path);
     else if (!this.disks.some((disk) => isWithin(disk.path, absolute(path)))) this.#calls.rmdir(path);
