@@ -37,6 +37,8 @@ export class OsProcess extends SimProcess {
   exited: Exit | undefined;
   /** The number of events that have run in the process. /proc shows it as CPU time. */
   events = 0;
+  /** Runs before each event. The bundled programs switch to the variables of this process in it. */
+  onEvent: (() => void) | undefined;
   readonly #cleanups = new Set<(exit: Exit) => void>();
 
   constructor(machine: Machine, pid: number, { argv, env = {}, output = () => undefined }: Launch) {
@@ -64,6 +66,7 @@ export class OsProcess extends SimProcess {
   override run(action: () => void): void {
     super.run(() => {
       this.events += 1;
+      this.onEvent?.();
       action();
     });
   }

@@ -1,12 +1,13 @@
-// Bundles the programs from their sources, and runs them in simulated processes. Each process evaluates
-// the bundle itself, so processes share no module state.
+// Bundles the programs from their sources, and runs them in simulated processes.
 
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { readFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Script } from 'node:vm';
 import { build, stop, type Plugin } from 'esbuild';
 import type { OsProcess } from '../os-process.ts';
+import { cachedIn, type Built } from './bundle-cache.ts';
+import { withVariablesPerProcess, type SharedCode } from './module-state.ts';
 import { EXTERNAL_PACKAGES, requireOf } from './modules.ts';
 import { processObjectOf } from './processes.ts';
 
@@ -25,36 +26,38 @@ const SIMULATED_HOLES: Plugin = {
 /** Replaces a text that occurs exactly once in a source file. The path is relative to the repository. */
 export type SourceEdit = readonly [path: string, from: string, to: string];
 
-/** Evaluates the bundle in a process, and returns the exports of its entry point. */
+/** Call it once in a process. It returns the exports of the entry point, whose modules are yet to run. */
 export type Loader<Exports> = (process: OsProcess) => Exports;
 
-/** `rewrite` gets the bundled text, in which a comment such as `// src/a.ts` precedes each module. */
-export async function bundle<Exports>(
-  entry: string,
-  edits: readonly SourceEdit[],
-  rewrite = (code: string) => code,
-): Promise<Loader<Exports>> {
-  const { outputFiles } = await build({
-    ...{ entryPoints: [entry], absWorkingDir: ROOT, bundle: true, write: false },
+export async function bundle<Exports>(entry: string, edits: readonly SourceEdit[]): Promise<Loader<Exports>> {
+  const code = await cachedIn(BUNDLE_FILE, [ROOT, entry, edits, EXTERNAL_PACKAGES], () =>
+    buildBundle(entry, edits),
+  );
+  const shared: SharedCode<Exports> = new Script(code, { filename: 'programs.cjs' }).runInThisContext();
+  return (own) => {
+    const processObject = processObjectOf(own);
+    own.onEvent ??= shared.newVariables(requireOf(own, processObject), processObject);
+    own.onEvent();
+    return shared.exports;
+  };
+}
+
+async function buildBundle(entry: string, edits: readonly SourceEdit[]): Promise<Built> {
+  const { outputFiles, metafile } = await build({
+    ...{ entryPoints: [entry], absWorkingDir: ROOT, bundle: true, write: false, metafile: true },
     ...{ platform: 'node', format: 'cjs', target: 'node20', supported: { 'dynamic-import': false } },
     external: [...EXTERNAL_PACKAGES, '@opentelemetry/*'],
     define: { 'import.meta.url': `"file://${INSTALLED_AT}/dist/src/base/platform/version.js"` },
     plugins: [SIMULATED_HOLES, editing(edits)],
   });
-  await stop();
   // Without an argument, the constructor reads the real clock and not `Date.now`.
-  const code = rewrite(outputFiles[0]!.text).replaceAll('new Date()', 'new Date(Date.now())');
-  mkdirSync(dirname(BUNDLE_FILE), { recursive: true });
-  writeFileSync(`${BUNDLE_FILE}.${process.pid}`, code);
-  renameSync(`${BUNDLE_FILE}.${process.pid}`, BUNDLE_FILE);
-  const source = `(function (module, exports, require, process) {${code}\n})`;
-  const evaluate = new Script(source, { filename: 'programs.cjs' }).runInThisContext();
-  return (own) => {
-    const module = { exports: {} };
-    const processObject = processObjectOf(own);
-    evaluate(module, module.exports, requireOf(own, processObject), processObject);
-    return module.exports as Exports;
-  };
+  const code = await withVariablesPerProcess(
+    outputFiles[0]!.text.replaceAll('new Date()', 'new Date(Date.now())'),
+  );
+  await stop();
+  const tools = ['bundle.ts', 'module-state.ts'].map((name) => fileURLToPath(new URL(name, import.meta.url)));
+  const sources = ['package-lock.json', 'tsconfig.json', ...Object.keys(metafile.inputs)];
+  return { code, inputs: [...tools, ...sources.map((path) => join(ROOT, path))] };
 }
 
 function editing(edits: readonly SourceEdit[]): Plugin {

@@ -25,7 +25,14 @@ const PURE = [
   ...['assert', 'async_hooks', 'buffer', 'events', 'path', 'querystring', 'string_decoder', 'url', 'util'],
   ...['diagnostics_channel', 'readline', 'stream', 'stream/consumers', 'stream/promises'],
 ];
-const PURE_PACKAGES = ['express', 'reflect-metadata', '@peculiar/x509', '@node-rs/crc32', 'hash-wasm'];
+const PURE_PACKAGES = [
+  'express',
+  'reflect-metadata',
+  '@peculiar/x509',
+  '@node-rs/crc32',
+  'hash-wasm',
+  'lru-cache',
+];
 
 /** zlib's own streams work in the thread pool. */
 function atEnd(convert: (bytes: Buffer) => Buffer): Transform {
