@@ -3,7 +3,7 @@
 import { hash } from 'node:crypto';
 import { sumOf } from '../../base/core/amounts.ts';
 import { fullBytesOf } from '../../base/platform/space-account.ts';
-import { bootId } from '../segments/directory-lock.ts';
+import { bootId } from '../../base/platform/boot-id.ts';
 import type { Disk } from './disk.ts';
 
 /** The readable disks of each file system. */

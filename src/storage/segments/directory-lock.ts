@@ -8,6 +8,7 @@
 import { readFileSync } from 'node:fs';
 import { pid } from 'node:process';
 import { PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
+import { bootId } from '../../base/platform/boot-id.ts';
 import type { Files } from '../../base/platform/files.ts';
 import { onDisk } from './disk-errors.ts';
 import type { ShardIndex } from './index/shard-index.ts';
@@ -109,10 +110,6 @@ function lives(owner: Owner, mine: Owner): boolean {
 function startOf(processId: number): string | undefined {
   const line = readIfPresent(`/proc/${processId}/stat`);
   return line?.slice(line.lastIndexOf(')') + 2).split(' ')[19];
-}
-
-export function bootId(): string {
-  return readIfPresent('/proc/sys/kernel/random/boot_id')?.trim() ?? '';
 }
 
 function readIfPresent(path: string): string | undefined {
