@@ -13,12 +13,12 @@ import { nextTurn } from '../../base/platform/clock.ts';
 import type { Versioned } from '../../metadata/records/commits.ts';
 import { assembledObject } from './assembled-object.ts';
 import { journalMissing } from '../write/after-write.ts';
-import { commitOnce, evaluateCommit, type CommitDecision } from '../commit/commit-object.ts';
+import { commitOnce, evaluateCommit, UNCONDITIONAL, type CommitDecision } from '../commit/commit-object.ts';
 import { unconditional } from '../conditions.ts';
 import { isKeyRefusal, unlockObject, type KeyRefusal } from '../customer-key.ts';
 import { addressOf, findRecord } from '../read/find-record.ts';
 import { checksumOfParts, sameChecksum, type ChecksumPlan } from './part-checksums.ts';
-import { replicaOf, retained } from '../commit/next-version.ts';
+import { replicaOf, retained, versioningOf } from '../commit/next-version.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import { uploadAddressOf } from './upload-part.ts';
 import { versionName } from '../../metadata/subjects.ts';
@@ -58,9 +58,7 @@ async function tryToComplete(context: ObjectContext, request: CompleteUploadRequ
     await uploads.remove(address, { revision: upload.revision });
     return { kind: 'completed', record: made };
   }
-  const decision: CommitDecision = unconditional(request.conditions)
-    ? { kind: 'go', expected: 'any' }
-    : evaluateCommit(request.conditions, current);
+  const decision = decide(context, request, current);
   if (decision.kind === 'refused') return { kind: decision.verdict };
   const numbers = new Set(request.parts.map(({ number }) => number));
   // An empty list means all parts.
@@ -75,6 +73,16 @@ async function tryToComplete(context: ObjectContext, request: CompleteUploadRequ
   if (ending.kind !== 'committed') return ending;
   journalMissing(context, request, assembled.blobs);
   return { kind: 'completed', record: ending.record };
+}
+
+/** A new version expects the record that was read, or two concurrent completions would each add one. */
+function decide(
+  context: ObjectContext,
+  { bucket, conditions }: CompleteUploadRequest,
+  current: Versioned<ObjectRecord> | undefined,
+): CommitDecision {
+  const replacesAny = unconditional(conditions) && versioningOf(context, bucket) === undefined;
+  return replacesAny ? UNCONDITIONAL : evaluateCommit(conditions, current);
 }
 
 /** Each step over 10,000 parts takes tens of milliseconds. */

@@ -80,6 +80,13 @@ async function threeParts(bench: ObjectBench, checksum?: Checksum) {
   return { locator, bytes, parts };
 }
 
+function versioned(): ObjectBench {
+  const bench = new ObjectBench();
+  const record = { ...bench.bucket, versioning: 'Enabled' as const };
+  bench.metadata.heldBuckets.set(bench.bucket.name, { record, revision: 1 });
+  return bench;
+}
+
 async function digest(algorithm: DigestAlgorithm, bytes: Uint8Array): Promise<Buffer> {
   const running = await createDigest(algorithm);
   running.update(bytes);
@@ -314,6 +321,24 @@ describe('completing again', () => {
     expect(bench.metadata.heldUploads.size).toBe(0);
   });
 
+  test('while the first completion has not yet ended the upload creates one version', async () => {
+    const bench = versioned();
+    const locator = await begin(bench);
+    const parts = listed(await upload(bench, locator, 1, randomBytes(10)));
+    const { uploads } = bench.metadata;
+    const { parts: readParts, remove } = uploads;
+    let first;
+    // The second completion has read the key, and the first one then commits.
+    uploads.parts = async (...query) => {
+      Object.assign(uploads, { parts: readParts, remove: async () => ({ kind: 'conflict' }) });
+      first = await complete(bench, locator, parts);
+      uploads.remove = remove;
+      return uploads.parts(...query);
+    };
+    const second = await complete(bench, locator, parts);
+    expect(second).toMatchObject({ kind: 'completed', record: { versionId: first.record.versionId } });
+  });
+
   test('concurrently creates one object', async () => {
     const bench = new ObjectBench();
     const { locator, bytes, parts } = await threeParts(bench);
@@ -431,12 +456,6 @@ describe('an abort and a completion at the same moment', () => {
 });
 
 describe('a multipart version from another site', () => {
-  const versioned = (): ObjectBench => {
-    const bench = new ObjectBench();
-    const record = { ...bench.bucket, versioning: 'Enabled' as const };
-    bench.metadata.heldBuckets.set(bench.bucket.name, { record, revision: 1 });
-    return bench;
-  };
   const modified = '2026-11-22T10:00:00.500Z';
 
   test('keeps its name, its time and its entity tag, and hides no newer one', async () => {
