@@ -12,11 +12,11 @@ const EXAMPLES = loadExamples();
 
 export class Clients {
   readonly #site: Site;
-  readonly #onSelfCopy: (path: string) => void;
+  readonly #onSelfCopy: (requestId: string) => void;
   #process: OsProcess | undefined;
   #workload: Workload | undefined;
 
-  constructor(site: Site, onSelfCopy: (path: string) => void) {
+  constructor(site: Site, onSelfCopy: (requestId: string) => void) {
     this.#onSelfCopy = onSelfCopy;
     this.#site = site;
   }

@@ -9,6 +9,7 @@ import { LOSSY, RECOVERABLE } from './disasters.ts';
 import { LOSSES, LOSSES_OF_SHARDS, OUTAGES } from './faults.ts';
 import { mayLackParity, SHAPES, type Shape } from './shapes.ts';
 import { SPACE } from './space.ts';
+import { TRAFFIC } from './traffic.ts';
 
 export type Table = Readonly<Record<string, Action>>;
 
@@ -21,6 +22,7 @@ const TABLES: readonly (readonly [Table, Needs])[] = [
   [LOSSES_OF_SHARDS, { fits: (shape) => shape.furtherDisks > 0 }],
   [PROCEDURES, {}],
   [CLOCKS, {}],
+  [TRAFFIC, {}],
   [RECOVERABLE, {}],
   [LOSSY, {}],
   [SPACE, { weight: 0.4 }],

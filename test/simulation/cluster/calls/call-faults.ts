@@ -52,6 +52,7 @@ export class CallFaults {
   #fileFaultsLeft = 0;
   #untilMs = -Infinity;
   #overMs = -Infinity;
+  #delayMsOf: ((call: string) => number | undefined) | undefined;
 
   constructor(options: CallFaultOptions) {
     const { chance, log } = (this.#options = options);
@@ -71,6 +72,19 @@ export class CallFaults {
     this.#untilMs = time.nowMs + ACTIVE_MS;
     for (const point of this.#rates.keys()) this.#left.set(point, chance.pick([3, 10, 30]));
     this.#fileFaultsLeft = this.#failsFiles ? chance.pick([2, 8]) : 0;
+  }
+
+  /** From now on, each call for which the function returns a time pauses so long before it begins. */
+  delay(delayMsOf: ((call: string) => number | undefined) | undefined): void {
+    this.#delayMsOf = delayMsOf;
+  }
+
+  /** Undefined: `delay` has not chosen this call. */
+  delayOf(process: OsProcess, call: string): Promise<void> | undefined {
+    const delayMs = this.#delayMsOf?.(call);
+    if (delayMs === undefined) return undefined;
+    this.#options.log(process.machine.name, `delay: ${call} waits ${Math.round(delayMs)} ms`);
+    return new Promise((resolve) => process.after(delayMs, resolve));
   }
 
   /** Ends the faults. Returns true if it had to wait for the consequences of the last ones. */

@@ -40,7 +40,10 @@ function wrap(point: string, prototype: Record<string, Method>, errorOf: (code: 
     prototype[name] = function (...args) {
       const process = runningProcess();
       const [subject]: unknown[] = args;
-      const effect = faults.draw(process, point, typeof subject === 'string' ? `${call} ${subject}` : call);
+      const described = typeof subject === 'string' ? `${call} ${subject}` : call;
+      const delay = faults.delayOf(process, described);
+      if (delay !== undefined) return delay.then(() => method.apply(this, args));
+      const effect = faults.draw(process, point, described);
       if (effect === undefined) return method.apply(this, args);
       const timeout = new Promise<void>((resolve) =>
         process.after(timeoutMs?.(...args) ?? FAILURE_MS, resolve),

@@ -1,7 +1,9 @@
 // Reads every listing, version, snapshot and open upload once more, when the cluster should be readable.
 
+import { CELL_BYTES } from '../../../../src/base/core/limits.ts';
 import type { Bucket } from './bucket.ts';
-import { listPage, listVersionPage, readObject, type Target } from './reads.ts';
+import { checkPaging } from './paging.ts';
+import { drawSelection, listPage, listVersionPage, readObject, type Target } from './reads.ts';
 import { Retries } from './retries.ts';
 import type { View } from './snapshot.ts';
 import { checkSnapshotList } from './snapshots.ts';
@@ -32,9 +34,14 @@ export class Audit {
         () => readObject(world, target),
         group,
       );
+      const size = group.lastSizes.get(key) ?? 0;
+      if (size > CELL_BYTES && world.chance.chance(0.3))
+        await readObject(world, target, drawSelection(world, size));
     }
     for (const upload of openUploads(world))
       await this.#retries.until('ListParts', () => checkParts(world, upload));
+    const bucket = world.pickBucket();
+    if (bucket !== undefined) await checkPaging(world, bucket);
   }
 
   async #listBucket(bucket: Bucket): Promise<void> {
@@ -60,9 +67,13 @@ export class Audit {
       const group = bucket.groupOf(key);
       if (group === undefined) continue;
       // Snapshots share most objects with each other and with the bucket, so only some of those are read.
-      const size = snapshot.sizeOf(group, key);
-      const isShared = size === group.lastSizes.get(key);
-      if (!isShared || this.#world.chance.chance(isFork ? 0.5 : 0.1))
+      const size = snapshot.sightOf(group, key)?.size;
+      const isShared =
+        size === group.lastSizes.get(key) ||
+        this.#reads.some(
+          (one) => one.group === group && one.view?.snapshot.sightOf(group, one.key)?.size === size,
+        );
+      if (!isShared || this.#world.chance.chance(isFork ? 0.3 : 0.05))
         this.#reads.push({ bucket, group, key, view });
     }
   }

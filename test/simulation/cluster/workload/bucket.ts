@@ -1,5 +1,6 @@
 // What the clients know of one bucket: its groups of keys, the history of its settings, and its deletion.
 
+import { CUSTOMER_KEY_MARK } from './customer-keys.ts';
 import { KeyGroup, type Span } from './key-group.ts';
 import type { KeyEvent, Retention, Versioning } from './key-model.ts';
 
@@ -7,6 +8,12 @@ import type { KeyEvent, Retention, Versioning } from './key-model.ts';
 export type BucketKind = 'plain' | 'versioned' | 'locked' | 'temporary';
 /** Clients race for `hot` keys and append to `log` keys. The others are written once. */
 export type GroupKind = 'hot' | 'log' | 'kept' | 'expiring';
+
+export interface Place {
+  readonly bucket: Bucket;
+  readonly group: KeyGroup;
+  readonly key: string;
+}
 
 interface Quota {
   readonly quota_objects?: number;
@@ -28,16 +35,17 @@ export class Setting<Value> {
   }
 
   /** Runs a request that sets the value. */
-  async change(
+  async change<Result extends { readonly endedAt: number; readonly mayHaveApplied: boolean }>(
     value: Value,
     beganAt: number,
-    request: () => Promise<{ readonly endedAt: number; readonly mayHaveApplied: boolean }>,
-  ): Promise<void> {
+    request: () => Promise<Result>,
+  ): Promise<Result> {
     const change = { value, beganAt, endedAt: Infinity };
     this.#changes.add(change);
-    const { endedAt, mayHaveApplied } = await request();
-    change.endedAt = endedAt;
-    if (!mayHaveApplied) this.#changes.delete(change);
+    const result = await request();
+    change.endedAt = result.endedAt;
+    if (!result.mayHaveApplied) this.#changes.delete(change);
+    return result;
   }
 
   /** The values that it may have had at some time in the span. */
@@ -68,6 +76,8 @@ export class Bucket {
   readonly quota = new Setting<Quota | undefined>(undefined);
   readonly exists = new Setting(true);
   hasTransitions = false;
+  /** One of so many groups has objects with a customer key. */
+  customerKeyPeriod = Infinity;
   /** When the first DeleteBucket began. Even one that fails may abort the open uploads. */
   deletionBeganAt = Infinity;
   /** The first reply that showed that the bucket is deleted. */
@@ -91,7 +101,9 @@ export class Bucket {
   }
 
   newGroup(kind: GroupKind): KeyGroup {
-    const group = new KeyGroup(`${kind}-${this.groups.size + 1}/`, kind === 'hot' ? ['a', 'b'] : ['a']);
+    const number = this.groups.size + 1;
+    const mark = number % this.customerKeyPeriod === 0 ? CUSTOMER_KEY_MARK : '';
+    const group = new KeyGroup(`${kind}-${number}${mark}/`, kind === 'hot' ? ['a', 'b'] : ['a']);
     this.groups.set(group.prefix, group);
     return group;
   }
@@ -118,11 +130,14 @@ export class Bucket {
     const kept = [...this.groups.values()].filter(
       ({ prefix, isExcused }) => prefix.startsWith('kept-') && !isExcused,
     );
-    const sizes = kept
-      .flatMap(({ changes }) => changes)
-      .flatMap(({ action, endedAt }) =>
-        action.kind === 'write' && endedAt < span.beganAt ? [action.size] : [],
+    const sizes = kept.flatMap(({ changes }) => {
+      const writes = changes.flatMap(({ action, endedAt }) =>
+        action.kind === 'write' ? { ...action, endedAt } : [],
       );
+      return writes.some(({ endedAt }) => endedAt < span.beganAt)
+        ? Math.min(...writes.map((one) => one.size))
+        : [];
+    });
     const bytes = size === 0 ? 0 : sizes.reduce((sum, other) => sum + other, size);
     const isExceeded = ({ quota_objects = Infinity, quota_bytes = Infinity }: Quota = {}): boolean =>
       sizes.length >= quota_objects || bytes > quota_bytes;

@@ -7,7 +7,8 @@ import { ACCOUNTS, type World } from './world.ts';
 import { deleteAt, putAt } from './writes.ts';
 
 /** A rule with a date in the past applies at the next scan, which follows every change of the rules. */
-const LONG_AGO = '2020-01-01T00:00:00Z';
+export const LONG_AGO = '2020-01-01T00:00:00Z';
+const LEASES_MS = [100, 100, 400];
 
 /** A name is tried only once, because a request without a reply could create a deleted bucket again. */
 export async function addBucket(world: World, kind: BucketKind): Promise<void> {
@@ -18,8 +19,10 @@ export async function addBucket(world: World, kind: BucketKind): Promise<void> {
   if (reply === undefined) return;
   // A write that loses against the deletion of its bucket is committed and removed again.
   if (kind !== 'temporary' && chance.chance(0.6)) await beginWatch(world, bucket);
+  bucket.customerKeyPeriod = chance.pick([3, 5, Infinity]);
   world.buckets.push(bucket);
-  if (kind === 'versioned' && chance.chance(0.7)) await setVersioning(world, bucket, 'Enabled');
+  if (kind === 'versioned' && chance.chance(0.5)) await setVersioning(world, bucket, 'Enabled');
+  if (kind !== 'temporary' && chance.chance(0.25)) await adminFastReads(world, bucket);
 }
 
 export async function createBucket(world: World): Promise<void> {
@@ -43,13 +46,13 @@ export async function deleteBucket(world: World, bucket: Bucket): Promise<void> 
   });
 }
 
-function setVersioning(world: World, bucket: Bucket, Status: 'Enabled' | 'Suspended'): Promise<void> {
+function setVersioning(world: World, bucket: Bucket, Status: 'Enabled' | 'Suspended'): Promise<unknown> {
   return bucket.versioning.change(Status, world.caller.now(), () =>
     world.askIn(bucket, 'PutBucketVersioning', { VersioningConfiguration: { Status } }),
   );
 }
 
-export function putBucketVersioning(world: World, bucket: Bucket): Promise<void> {
+export function putBucketVersioning(world: World, bucket: Bucket): Promise<unknown> {
   return setVersioning(world, bucket, world.chance.chance(0.6) ? 'Enabled' : 'Suspended');
 }
 
@@ -60,7 +63,7 @@ export async function getBucketVersioning(world: World, bucket: Bucket): Promise
     world.report(answer, `the versioning of ${bucket.name} is ${status}`);
 }
 
-export function putObjectLockConfiguration(world: World, bucket: Bucket): Promise<void> {
+export function putObjectLockConfiguration(world: World, bucket: Bucket): Promise<unknown> {
   const retention = world.chance.chance(0.5) ? 'GOVERNANCE' : '';
   const rule =
     retention === '' ? {} : { Rule: { DefaultRetention: { Mode: retention, Days: 365 } } as const };
@@ -72,7 +75,11 @@ export function putObjectLockConfiguration(world: World, bucket: Bucket): Promis
 }
 
 /** Writes an object that the rules may delete from then on. They may delete no object of another prefix. */
-export async function putBucketLifecycleConfiguration(world: World, bucket: Bucket): Promise<void> {
+export async function putBucketLifecycleConfiguration(
+  world: World,
+  bucket: Bucket,
+  movesAll = false,
+): Promise<void> {
   const place = world.placeIn(bucket, bucket.newGroup('expiring'));
   place.group.attempt({ kind: 'write', key: place.key, size: ABSENT }, world.fromNow('the lifecycle rule'));
   // The rule also removes its delete marker, if no version is left under it.
@@ -85,10 +92,13 @@ export async function putBucketLifecycleConfiguration(world: World, bucket: Buck
     Filter: { Prefix: 'expiring-' },
     Expiration: { Date: LONG_AGO },
   };
-  const StorageClass = world.chance.chance(0.6)
-    ? world.pickAny(world.classes.filter((name) => name !== 'STANDARD'))
-    : undefined;
-  const Filter = { And: { Prefix: world.chance.pick(['kept-', 'hot-', 'log-']), ObjectSizeGreaterThan: 1 } };
+  const StorageClass =
+    movesAll || world.chance.chance(0.6)
+      ? world.pickAny(world.classes.filter((name) => name !== 'STANDARD'))
+      : undefined;
+  const Filter = {
+    And: { Prefix: movesAll ? '' : world.chance.pick(['kept-', 'hot-', 'log-']), ObjectSizeGreaterThan: 1 },
+  };
   const transitions =
     StorageClass === undefined
       ? []
@@ -103,33 +113,43 @@ export async function deleteBucketLifecycle(world: World, bucket: Bucket): Promi
   await world.askIn(bucket, 'DeleteBucketLifecycle', {});
 }
 
-/** Sets a quota that the bucket may already exceed, or lifts the present one. */
-export function adminSetQuota(world: World, bucket: Bucket): Promise<void> {
+/** Sets a quota that the bucket may already exceed. It is usually lifted soon, because it stops most writes. */
+export async function adminSetQuota(world: World, bucket: Bucket): Promise<void> {
   const { chance } = world;
-  const sets = !bucket.mayHaveQuota(world.fromNow()) && chance.chance(0.6);
   const quota = chance.chance(0.5)
-    ? { quota_objects: chance.integer(3, 40) }
-    : { quota_bytes: chance.integer(50_000, 2_000_000) };
-  return bucket.quota.change(sets ? quota : undefined, world.caller.now(), () =>
-    world.ask('AdminSetQuota', { bucket: bucket.name, ...(sets && quota) }, {}),
-  );
+    ? { quota_objects: chance.integer(1, 15) }
+    : { quota_bytes: chance.integer(5_000, 200_000) };
+  const set = (value?: typeof quota) =>
+    bucket.quota.change(value, world.caller.now(), () =>
+      world.ask('AdminSetQuota', { bucket: bucket.name, ...value }, {}),
+    );
+  await set(quota);
+  const put = () => putAt(world, world.placeIn(bucket, bucket.newGroup('kept')));
+  await world.race(put, put);
+  if (chance.chance(0.95)) await set();
 }
 
 /** Read leases and full copies must change nothing that a client sees. */
 export async function adminFastReads(world: World, { name }: Bucket): Promise<void> {
   const { chance } = world;
-  const rule = { keys: chance.pick(['kept-*', '*']), write_once: chance.chance(0.5), full_copy: true };
+  const write_once = chance.chance(0.75);
+  const rule = {
+    keys: chance.pick(['kept-*', 'hot-*', '*']),
+    write_once,
+    full_copy: !write_once || chance.chance(0.3),
+  };
+  const options = { rules: [rule], lease_ms: write_once ? chance.pick(LEASES_MS) : undefined };
   await world.ask(
     'AdminFastReads',
-    { bucket: name, rules: chance.chance(0.7) ? [rule] : [] },
+    { bucket: name, ...(chance.chance(0.8) ? options : { rules: [] }) },
     { expects: ['InvalidRequest'] },
   );
 }
 
-export async function adminClusterLeases(world: World): Promise<void> {
+export async function setClusterLeases(world: World, enabled: boolean): Promise<void> {
   await world.ask(
     'AdminClusterLeases',
-    { enabled: world.chance.chance(0.5) },
+    { enabled, lease_ms: enabled ? world.chance.pick(LEASES_MS) : undefined },
     { expects: ['InvalidRequest'] },
   );
 }

@@ -2,6 +2,8 @@
 // has had no effect, or it may take effect at any later time.
 
 import { bodyOf, type OutgoingBody } from '../../../../src/base/core/body.ts';
+import { INLINE_BODY_BYTES_MAX } from '../../../../src/base/core/limits.ts';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { operations, type OperationName, type ReplyOf } from '../../../../src/contracts/operations.ts';
 import { s3ErrorOf } from '../../../../src/contracts/s3-error-of.ts';
 import type { S3Error } from '../../../../src/contracts/s3-errors.ts';
@@ -10,6 +12,7 @@ import type { Client } from '../../../../src/net/client/client.ts';
 import { isUnapplied } from '../../../../src/net/client/failover.ts';
 import type { SeededChance } from '../../../support/seeded-chance.ts';
 import type { Connections } from './connections.ts';
+import { withCustomerKeys } from './customer-keys.ts';
 import type { Span } from './key-group.ts';
 
 /** A node that sends heartbeats can keep a call open for any time. */
@@ -24,6 +27,8 @@ const INCONCLUSIVE = new Set([
 
 /** `endedAt` is Infinity if a change may still take effect. */
 export interface Answer<Reply = unknown> extends Span {
+  /** The name of the connection. */
+  readonly via?: string;
   readonly reply?: Reply;
   /** The body of the reply, as far as it has arrived. */
   readonly bytes?: Buffer;
@@ -38,6 +43,8 @@ export interface Sending {
   /** Absent for an admin operation. */
   readonly account?: string | undefined;
   readonly body?: Buffer | undefined;
+  /** The request uses another connection than this answer did. */
+  readonly after?: Answer | undefined;
 }
 
 /** Whether the answer is a whole reply or a refusal. */
@@ -49,8 +56,9 @@ export class Caller {
   /** For each operation, the number of calls by outcome: `ok`, `unsent` or an error code. */
   readonly counts: Record<string, Record<string, number>> = {};
   calls = 0;
-  /** Called before an object is copied onto itself, which may change its storage class. */
-  onSelfCopy: ((path: string) => void) | undefined;
+  /** Called before a request that may write the record of an object that was copied onto itself. */
+  onSelfCopy: ((requestId: string) => void) | undefined;
+  readonly #selfCopied = new Set<string>();
   readonly #connections: Pick<Connections, 'pick'>;
   readonly #chance: SeededChance;
   readonly #note: (text: string) => void;
@@ -74,7 +82,7 @@ export class Caller {
     sending: Sending,
   ): Promise<Answer<ReplyOf<Name>>> {
     const beganAt = this.now();
-    const link = this.#connections.pick(this.#chance);
+    const link = this.#connections.pick(this.#chance, sending.after?.via);
     if (link === undefined) {
       this.#count(name, 'unsent');
       return { beganAt, endedAt: beganAt, by: name, mayHaveApplied: false };
@@ -82,14 +90,11 @@ export class Caller {
     this.calls += 1;
     const by = `#${this.calls} ${name} via ${link.name}`;
     this.#note(`${by} ${JSON.stringify(request)}${sending.body ? ` with ${sending.body.length} bytes` : ''}`);
-    const { Bucket, Key, CopySource } = request as Record<string, unknown>;
-    if (typeof CopySource === 'string' && CopySource.split('?')[0] === `${Bucket}/${Key}`)
-      this.onSelfCopy?.(`${Bucket}/${Key}`);
     const outcome = await this.#send<ReplyOf<Name>>(link.client, name, request, sending);
     const { error } = outcome;
     this.#count(name, error?.code ?? 'ok');
     this.#note(`${by}: ${error === undefined ? 'ok' : `${error.code} ${error.message}`}`);
-    const span = { beganAt, endedAt: this.now(), by };
+    const span = { beganAt, endedAt: this.now(), by, via: link.name };
     if (error === undefined || 'reply' in outcome) return { ...span, ...outcome, mayHaveApplied: true };
     return { ...span, error, ...meaningOf(name, error) };
   }
@@ -100,11 +105,13 @@ export class Caller {
     request: object,
     sending: Sending,
   ): Promise<Pick<Answer<Reply>, 'reply' | 'bytes' | 'error'>> {
+    const requestId = this.#chance.bytes(8).toString('hex').toUpperCase();
+    this.#noteSelfCopy(request, requestId);
     const limit = new AbortController();
     const timer = setTimeout(() => limit.abort(), CALL_LIMIT_MS);
     try {
-      const options = { ...this.#optionsOf(name, sending), signal: limit.signal };
-      const { result, body } = await client.call<Reply>(name, request, options);
+      const options = { ...this.#optionsOf(name, sending, requestId), signal: limit.signal };
+      const { result, body } = await client.call<Reply>(name, withCustomerKeys(name, request), options);
       return { reply: result, ...(body && (await receive(body))) };
     } catch (error) {
       return { error: s3ErrorOf(error) };
@@ -113,8 +120,18 @@ export class Caller {
     }
   }
 
-  #optionsOf(name: OperationName, { account, body }: Sending): CallOptions {
-    const requestId = this.#chance.bytes(8).toString('hex').toUpperCase();
+  #noteSelfCopy(
+    { Bucket, Key, CopySource }: Partial<Record<'Bucket' | 'Key' | 'CopySource', string>>,
+    requestId: string,
+  ): void {
+    const path = `${Bucket}/${Key}`;
+    const isSelfCopy = CopySource?.split('?')[0] === path;
+    if (isSelfCopy) this.#selfCopied.add(path);
+    // A later change, such as new tags, puts its own id into the same record.
+    if (isSelfCopy || (CopySource === undefined && this.#selfCopied.has(path))) this.onSelfCopy?.(requestId);
+  }
+
+  #optionsOf(name: OperationName, { account, body }: Sending, requestId: string): CallOptions {
     const hasKey = account !== undefined && !operations[name].readOnly && this.#chance.chance(0.1);
     return {
       context: {
@@ -122,10 +139,20 @@ export class Caller {
         ...(account && { accountId: account }),
         ...(hasKey && { idempotencyKey: requestId }),
       },
-      ...(body && { body: bodyOf(body) }),
+      ...(body && { body: { ...bodyOf(body), bytes: this.#piecesOf(body) } }),
       ...(name === 'PutObject' && this.#chance.chance(0.5) && { cancelIf: 'unknown' }),
       canRepeat: true,
     };
+  }
+
+  /** Some streamed bodies pause, so that other requests overtake them. */
+  async *#piecesOf(body: Buffer): AsyncGenerator<Buffer> {
+    const pauses = body.length > INLINE_BODY_BYTES_MAX && this.#chance.chance(0.3);
+    const at = pauses ? this.#chance.integer(1, body.length - 1) : body.length;
+    if (at > 0) yield body.subarray(0, at);
+    if (!pauses) return;
+    await systemClock.sleep(this.#chance.pick([20, 100, 400]));
+    yield body.subarray(at);
   }
 
   #count(name: OperationName, outcome: string): void {

@@ -56,13 +56,17 @@ export class Connections {
     await Promise.all(due.map((link) => this.#open(link)));
   }
 
-  /** One of the connections that are up. */
-  pick(chance: SeededChance): { readonly name: string; readonly client: Client } | undefined {
+  /** One of the connections that are up, if possible not the one named `avoided`. */
+  pick(
+    chance: SeededChance,
+    avoided?: string,
+  ): { readonly name: string; readonly client: Client } | undefined {
     void this.connect();
     const usable = this.#links.flatMap(({ name, open }) =>
       open?.bus.control.connected === true ? [{ name, client: open.client }] : [],
     );
-    return usable.length === 0 ? undefined : chance.pick(usable);
+    const others = usable.filter(({ name }) => name !== avoided);
+    return others.length === 0 ? usable[0] : chance.pick(others);
   }
 
   async close(): Promise<void> {

@@ -1,14 +1,28 @@
 // The bytes that the clients write. No two contents have the same size, so the size identifies the content in
 // every reply that has one: a read, a range, a listing, a change of a watch or the report of a restore.
 
+import { createHash } from 'node:crypto';
 import { CELL_BYTES, KIB } from '../../../../src/base/core/limits.ts';
+import { createDigest } from '../../../../src/base/platform/digests.ts';
 import type { SeededChance } from '../../../support/seeded-chance.ts';
 import { SEED_BYTES, verifiableBytes } from '../../../support/verifiable-bytes.ts';
 
 /** With the smallest cells, this is several runs of stripes. */
 const LENGTH_MAX = 3 * CELL_BYTES + 48 * KIB;
 
+export function md5Of(bytes: Buffer, encoding: 'hex' | 'base64' = 'hex'): string {
+  return createHash('md5').update(bytes).digest(encoding);
+}
+
+export async function crc32Of(bytes: Buffer): Promise<string> {
+  const digest = await createDigest('crc32');
+  digest.update(bytes);
+  return digest.finish().toString('base64');
+}
+
 export class Contents {
+  /** The sizes of the parts of each content that a completion has asked for. */
+  readonly partSizes = new Map<number, readonly number[]>();
   readonly #chance: SeededChance;
   readonly #smallShare: number;
   readonly #bytes = new Map<number, Buffer>([[0, Buffer.alloc(0)]]);

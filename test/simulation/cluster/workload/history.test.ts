@@ -133,6 +133,24 @@ const SCRIPTS: [string, BucketKind, Script][] = [
     },
   ],
   [
+    'a retention is shortened',
+    'locked',
+    ({ done }, isRight) => {
+      done({ size: 1, id: 'v1', retention: 'COMPLIANCE', until: 2091 });
+      done({ kind: 'revise', set: { retention: 'COMPLIANCE', until: isRight ? 2092 : 2090 } });
+    },
+  ],
+  [
+    'a repeated completion takes effect after its reply',
+    'plain',
+    ({ done, see }, isRight) => {
+      done({ size: 1 });
+      done({ size: 2, isOptional: true });
+      see({ size: 1 });
+      see({ size: isRight ? 1 : 2 });
+    },
+  ],
+  [
     'a watch skips a change',
     'plain',
     ({ done, group }, isRight) => {
@@ -167,7 +185,7 @@ const SCRIPTS: [string, BucketKind, Script][] = [
       for (const size of [1, 2]) done({ size });
       snapshot.seenAt = span().endedAt;
       world.snapshots.push(snapshot);
-      for (const size of [1, isRight ? 1 : 2]) snapshot.see(group, a, size, 'a client');
+      for (const size of [1, isRight ? 1 : 2]) snapshot.see(group, { key: a, size }, 'a client');
     },
   ],
   [
@@ -180,8 +198,8 @@ const SCRIPTS: [string, BucketKind, Script][] = [
       done({ key: other.keys[0], size: 2 }, other);
       snapshot.seenAt = span().endedAt;
       world.snapshots.push(snapshot);
-      snapshot.see(group, a, isRight ? 1 : ABSENT, 'a client');
-      snapshot.see(other, other.keys[0], 2, 'a client');
+      snapshot.see(group, { key: a, size: isRight ? 1 : ABSENT }, 'a client');
+      snapshot.see(other, { key: other.keys[0], size: 2 }, 'a client');
     },
   ],
 ];

@@ -12,21 +12,24 @@ import {
   type KeyEvent,
   type Observation,
   type Surroundings,
+  type Write,
 } from './key-model.ts';
 
 /** Each change of unknown outcome multiplies the states of the search, so a group takes only a few. */
 const UNKNOWN_MAX = 5;
-const CHANGES_MAX = 60;
+const CHANGES_MAX = 40;
 /** A search of this size takes about two seconds. */
 const STATES_MAX = 20_000;
 
 /** The call that an event belongs to. `endedAt` is Infinity while its outcome is unknown. */
 export type Span = Omit<KeyEvent, 'action'>;
 
+/** What a reply adds to a write. */
+export type Outcome = Pick<Write, 'id' | 'etag' | 'isOptional'>;
+
 /** A change that is being requested. It counts as of unknown outcome until one of these is called. */
 export interface Attempt {
-  /** `more` is what the reply adds to the request. */
-  happened(span: Span, more?: { readonly id?: string | undefined }): void;
+  happened(span: Span, more?: Outcome): void;
   refused(span: Span): void;
   withdraw(): void;
 }

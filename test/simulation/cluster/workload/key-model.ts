@@ -20,6 +20,12 @@ export interface Properties {
   readonly class?: string | undefined;
   readonly hold?: boolean | undefined;
   readonly retention?: Retention | undefined;
+  /** The year in which a requested retention ends, or 0. */
+  readonly until?: number | undefined;
+  /** Its user metadata and its content type, which are equal. */
+  readonly label?: string | undefined;
+  readonly etag?: string | undefined;
+  readonly isKms?: boolean | undefined;
 }
 
 interface Version extends Properties {
@@ -32,6 +38,9 @@ export interface Sight extends Partial<Version> {
   readonly key: string;
   readonly at?: string | undefined;
   readonly isMissing?: true;
+  /** From a refused range or condition: what the object is not. */
+  readonly notAbove?: number;
+  readonly notEtag?: string | undefined;
 }
 
 /** A listing has objects and markers in separate lists, each newest first. */
@@ -51,6 +60,8 @@ export interface Write extends Properties {
   readonly id?: string | undefined;
   /** The condition: the size that the current object must have. */
   readonly over?: number | undefined;
+  /** Its reply leaves open whether it has written the object or only found it. */
+  readonly isOptional?: true;
   /** An `upload` is a PutObject whose shards are enough to restore it. */
   readonly how?: 'append' | 'multipart' | 'restore' | 'upload';
 }
@@ -103,15 +114,18 @@ export function keyModel(around: Surroundings): Model<Action> {
     stacks: Object.fromEntries(around.keys.map((key) => [key, []])),
     counts: around.keys.map(() => 0),
   };
+  const states = new Map<string | undefined, State>([[undefined, empty]]);
   return {
     observes: (action) => !isChange(action) && action.kind !== 'close',
     variants: (event) =>
       event.action.kind === 'write' ? variantsOf(event.action, event, around) : [event.action],
     after: (text, action) => {
-      const state: State = text === undefined ? empty : JSON.parse(text);
+      const state = states.get(text)!;
       const next = after(state, action, around);
       if (next === undefined) return 'impossible';
-      return { state: next === state ? text : JSON.stringify(next) };
+      const nextText = next === state ? text : JSON.stringify(next);
+      states.set(nextText, next);
+      return { state: nextText };
     },
   };
 }
@@ -127,7 +141,8 @@ function variantsOf(write: Write & Change, event: KeyEvent, around: Surroundings
   const ids = new Set(around.versioning(event).flatMap((mode) => idsUnder(mode, write, event, around)));
   const hasDefault = write.size !== ABSENT && write.retention === undefined;
   const retentions = hasDefault ? around.defaultRetention(event) : [write.retention];
-  return [...ids].flatMap((id) => retentions.map((retention) => ({ ...write, id, retention })));
+  const writes = [...ids].flatMap((id) => retentions.map((retention) => ({ ...write, id, retention })));
+  return write.isOptional ? [...writes, { kind: 'see', sights: [] }] : writes;
 }
 
 function idsUnder(mode: Versioning, write: Write, { by }: KeyEvent, around: Surroundings): readonly string[] {
@@ -186,7 +201,7 @@ function allows(stacks: Stacks, change: Change): boolean {
       return sizeOf(stacks[change.from]) !== ABSENT && meets(change.over, stack);
     case 'drop': {
       const version = find(stack, change.at);
-      return version === undefined || (version.hold !== true && mayRetain(version, '', change.bypass));
+      return version === undefined || mayDestroy(version, change.bypass);
     }
     case 'revise':
       return mayRevise(find(stack, change.at), change.set, change.bypass === true);
@@ -197,14 +212,21 @@ function meets(over: number | undefined, stack: readonly Version[]): boolean {
   return over === undefined || over === sizeOf(stack);
 }
 
-function mayRevise(version: Version | undefined, { retention }: Properties, bypass: boolean): boolean {
+function mayRevise(version: Version | undefined, set: Properties, bypass: boolean): boolean {
   if (version === undefined || version.size === ABSENT) return false;
-  return retention === undefined || mayRetain(version, retention, bypass);
+  // The owner of the new key could delete it.
+  if (set.isKms) return mayDestroy(version, false);
+  return set.retention === undefined || mayRetain(version, set, bypass);
 }
 
-/** No retention ends during a run, and a request never names an earlier end than a version has. */
-function mayRetain({ retention = '' }: Version, next: Retention, bypass: boolean): boolean {
-  return retention === '' || retention === next || (retention === 'GOVERNANCE' && bypass);
+function mayDestroy(version: Version, bypass: boolean): boolean {
+  return version.hold !== true && mayRetain(version, {}, bypass);
+}
+
+/** No retention ends during a run. */
+function mayRetain({ retention = '', until = 0 }: Version, next: Properties, bypass: boolean): boolean {
+  const isExtension = retention === next.retention && (next.until ?? 0) >= until;
+  return retention === '' || isExtension || (retention === 'GOVERNANCE' && bypass);
 }
 
 function changed(stacks: Stacks, change: Change): Stacks {
@@ -227,12 +249,12 @@ function changed(stacks: Stacks, change: Change): Stacks {
 }
 
 function written(stack: readonly Version[], write: Write): readonly Version[] {
-  const { id = NULL_ID, size, tags, hold = false, retention = '' } = write;
+  const { id = NULL_ID, size, tags, label, etag, isKms, hold = false, retention = '', until = 0 } = write;
   if (id === NO_MARKER) return stack.filter((version) => version.id !== NULL_ID);
   const isExtension = write.how === 'append' && stack.length > 0;
   const version = isExtension
-    ? { ...stack[0], size }
-    : { id, size, tags, class: write.class, hold, retention };
+    ? { ...stack[0], size, etag }
+    : { id, size, tags, class: write.class, hold, retention, until, label, etag, isKms };
   return [version, ...stack.filter((other) => other.id !== id)];
 }
 
@@ -249,12 +271,24 @@ function shows({ stacks, counts }: State, observation: Observation, around: Surr
   }
 }
 
-const COMPARED = ['id', 'size', 'tags', 'class', 'hold', 'retention'] as const;
+const COMPARED = [
+  'id',
+  'size',
+  'tags',
+  'class',
+  'hold',
+  'retention',
+  'until',
+  'label',
+  'etag',
+  'isKms',
+] as const;
 
 function agrees(version: Version | undefined, sight: Sight, { ignoresClass }: Surroundings): boolean {
   if (sight.isMissing === true) return version === undefined;
   if (version === undefined) return sight.size === ABSENT && sight.at === undefined;
   if (version.size === ABSENT) return sight.size === ABSENT;
+  if (version.size > (sight.notAbove ?? Infinity) || version.etag === (sight.notEtag ?? '')) return false;
   return COMPARED.every(
     (name) =>
       sight[name] === undefined ||

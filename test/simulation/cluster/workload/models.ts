@@ -4,9 +4,11 @@
 
 import type { DescribedOperation } from '../../../../src/contracts/declaration.ts';
 import { operations, type OperationName } from '../../../../src/contracts/operations.ts';
+import { raceWithDeletion } from './bucket-race.ts';
 import type { Bucket, BucketKind } from './bucket.ts';
 import * as buckets from './buckets.ts';
 import * as reads from './reads.ts';
+import * as revisions from './revisions.ts';
 import * as snapshots from './snapshots.ts';
 import * as uploads from './uploads.ts';
 import * as watches from './watches.ts';
@@ -17,7 +19,7 @@ export interface OperationModel {
   /** How often it is drawn, relative to the others. Each run varies it. */
   readonly weight: number;
   /** Draws a request, sends it, and adds what it does and shows to the history. */
-  readonly run: (world: World, bucket: Bucket) => Promise<void>;
+  readonly run: (world: World, bucket: Bucket) => Promise<unknown>;
   /** The buckets that it can use. Default: all. */
   readonly fits?: (bucket: Bucket, world: World) => boolean;
   /** No run leaves it out. */
@@ -34,20 +36,24 @@ export const MODELS: Partial<Record<OperationName, readonly OperationModel[]>> =
   PutObject: [
     { weight: 30, run: writes.putObject, isEssential: true },
     { weight: 6, run: writes.appendToObject, fits: writes.mayBeUnversioned },
+    { weight: 1, run: writes.putWithWrongDigest },
   ],
-  CopyObject: [{ weight: 8, run: writes.copyObject }],
+  CopyObject: [
+    { weight: 8, run: writes.copyObject, isEssential: true },
+    { weight: 2, run: writes.copyAndReplaceSource, fits: isLasting },
+  ],
   RenameObject: [{ weight: 5, run: writes.renameObject, fits: writes.mayBeUnversioned }],
   DeleteObject: [{ weight: 8, run: writes.deleteObject }],
   DeleteObjects: [{ weight: 2, run: writes.deleteObjects }],
-  PutObjectTagging: [{ weight: 2, run: writes.putObjectTagging }],
-  DeleteObjectTagging: [{ weight: 1, run: writes.deleteObjectTagging }],
-  PutObjectAcl: [{ weight: 1, run: writes.putObjectAcl }],
-  PutObjectLegalHold: [{ weight: 2, run: writes.putObjectLegalHold, fits: only('locked') }],
-  PutObjectRetention: [{ weight: 2, run: writes.putObjectRetention, fits: only('locked') }],
+  PutObjectTagging: [{ weight: 2, run: revisions.putObjectTagging }],
+  DeleteObjectTagging: [{ weight: 1, run: revisions.deleteObjectTagging }],
+  PutObjectAcl: [{ weight: 1, run: revisions.putObjectAcl }],
+  PutObjectLegalHold: [{ weight: 2, run: revisions.putObjectLegalHold, fits: only('locked') }],
+  PutObjectRetention: [{ weight: 2, run: revisions.putObjectRetention, fits: only('locked') }],
   UpdateObjectEncryption: [
     {
       weight: 3,
-      run: writes.updateObjectEncryption,
+      run: revisions.updateObjectEncryption,
       fits: ({ account }, { kmsKeys }) => kmsKeys.has(account),
     },
   ],
@@ -63,11 +69,15 @@ export const MODELS: Partial<Record<OperationName, readonly OperationModel[]>> =
   CreateMultipartUpload: [{ weight: 2, run: uploads.createMultipartUpload }],
   UploadPart: [{ weight: 2, run: uploads.uploadPart }],
   UploadPartCopy: [{ weight: 2, run: uploads.uploadPartCopy }],
-  CompleteMultipartUpload: [{ weight: 3, run: uploads.completeMultipartUpload }],
+  CompleteMultipartUpload: [
+    { weight: 3, run: uploads.completeMultipartUpload, isEssential: true },
+    { weight: 2, run: uploads.raceWithCompletion },
+  ],
   AbortMultipartUpload: [{ weight: 0.5, run: uploads.abortMultipartUpload }],
   ListParts: [{ weight: 1, run: uploads.listParts }],
+  ListMultipartUploads: [{ weight: 0.5, run: uploads.checkUploadList }],
 
-  CreateSnapshot: [{ weight: 2, run: snapshots.createSnapshot('owner') }],
+  CreateSnapshot: [{ weight: 3, run: snapshots.createSnapshot('owner') }],
   AdminSnapshots: [{ weight: 0.5, run: snapshots.createSnapshot('operator') }],
   DeleteSnapshot: [{ weight: 1, run: snapshots.deleteSnapshot }],
   LockSnapshot: [{ weight: 0.2, run: snapshots.lockSnapshot }],
@@ -79,7 +89,10 @@ export const MODELS: Partial<Record<OperationName, readonly OperationModel[]>> =
   DiffSnapshots: [{ weight: 0.5, run: snapshots.diffSnapshots }],
 
   CreateBucket: [{ weight: 1, run: buckets.createBucket }],
-  DeleteBucket: [{ weight: 2, run: buckets.deleteBucket, fits: only('temporary') }],
+  DeleteBucket: [
+    { weight: 2, run: buckets.deleteBucket, fits: only('temporary') },
+    { weight: 0.3, run: raceWithDeletion },
+  ],
   PutBucketVersioning: [{ weight: 1.5, run: buckets.putBucketVersioning, fits: only('versioned') }],
   GetBucketVersioning: [{ weight: 0.5, run: buckets.getBucketVersioning }],
   PutObjectLockConfiguration: [
@@ -92,31 +105,11 @@ export const MODELS: Partial<Record<OperationName, readonly OperationModel[]>> =
   AdminSetQuota: [{ weight: 1, run: buckets.adminSetQuota, fits: isLasting }],
   AdminFastReads: [{ weight: 0.4, run: buckets.adminFastReads, fits: isLasting }],
   AdminConvertBucket: [{ weight: 0.4, run: buckets.adminConvertBucket, fits: isLasting }],
-  AdminClusterLeases: [{ weight: 0.2, run: buckets.adminClusterLeases }],
+  AdminClusterLeases: [
+    { weight: 0.2, run: (world) => buckets.setClusterLeases(world, world.chance.chance(0.6)) },
+  ],
   AdminKms: [{ weight: 1, run: buckets.adminKms }],
 };
-
-export interface Burst {
-  readonly models: readonly OperationModel[];
-  readonly shares: Partial<World['shares']>;
-}
-
-/** Requests that rarely meet each other, or an outage, unless the clients send nothing else for a moment. */
-export const BURSTS: readonly Burst[] = [
-  // Reads and writes of the same keys.
-  { models: [MODELS.PutObject![0], ...MODELS.GetObject!, ...MODELS.DeleteObject!], shares: { kept: 0 } },
-  { models: [MODELS.PutObject![0], ...MODELS.HeadObject!], shares: { kept: 0, conditional: 0.8 } },
-  // Requests that store existing bytes again.
-  { models: [MODELS.PutObject![1]], shares: {} },
-  {
-    models: [
-      ...MODELS.CopyObject!,
-      ...MODELS.UpdateObjectEncryption!,
-      { weight: 3, run: buckets.adminKms, fits: ({ account }, { kmsKeys }) => !kmsKeys.has(account) },
-    ],
-    shares: { kms: 0.5 },
-  },
-];
 
 /**
  * The operations without a model.

@@ -1,16 +1,21 @@
 // The models of the reads and listings of objects, in a bucket or in a view of a snapshot. Each one checks the
 // bytes of its reply at once, and adds what the reply shows to the history.
 
+import { CELL_BYTES } from '../../../../src/base/core/limits.ts';
 import type { OperationName, ReplyOf } from '../../../../src/contracts/operations.ts';
 import type { Bucket } from './bucket.ts';
 import { isDefinite, type Answer } from './caller.ts';
+import { crc32Of } from './contents.ts';
 import type { KeyGroup } from './key-group.ts';
-import { ABSENT, NULL_ID, type ListedKey, type Sight } from './key-model.ts';
+import { ABSENT, NULL_ID, type ListedKey, type Properties, type Sight } from './key-model.ts';
 import type { View } from './snapshot.ts';
 import { ACCOUNTS, type Asking, type Place, type Request, type World } from './world.ts';
 
 /** The errors that say that there is no object. */
 export const ABSENCES = ['NoSuchKey', 'NoSuchVersion', 'MethodNotAllowed'];
+
+/** No requested retention ends before this year, and every default retention and every run does. */
+export const RETENTION_YEAR = 2090;
 
 /** A version to read: the one with the id `at`, or else the current one. */
 export interface Target extends Place {
@@ -38,7 +43,7 @@ export interface Page<Entry> {
 /** Sometimes names a version, which may have been deleted. */
 export function drawVersion(world: World, { bucket, group, key }: Place, share: number): string | undefined {
   if (bucket.kind === 'plain' || bucket.kind === 'temporary' || !world.chance.chance(share)) return undefined;
-  const ids = [...group.versions.get(key)!.keys()].slice(-5);
+  const ids = [...group.versions.get(key)!.keys()].slice(world.chance.pick([-1, -2, -5]));
   return world.pickAny(bucket.kind === 'versioned' ? [...ids, NULL_ID] : ids);
 }
 
@@ -53,7 +58,7 @@ function drawSource(world: World, bucket: Bucket): Source {
 
 function drawTarget(world: World, preferred: Bucket): Target {
   const { bucket, view } = drawSource(world, preferred);
-  const place = world.anyPlace(bucket);
+  const place = world.shares.kept === 0 ? world.hotPlace(bucket) : world.anyPlace(bucket);
   return { ...place, view, at: view === undefined ? drawVersion(world, place, 0.3) : undefined };
 }
 
@@ -81,11 +86,11 @@ export function see(
   sights: readonly Sight[],
   answer: Answer,
 ): void {
-  for (const { key, size } of sights) {
-    if (size === undefined) continue;
+  for (const sight of sights) {
+    const { key, size = ABSENT } = sight;
     if (!group.wasOffered(size))
       world.report(answer, `${key} has ${size} bytes, which no client wrote there`);
-    view?.snapshot.see(group, key, size, answer.by);
+    view?.snapshot.see(group, sight, answer.by);
   }
   if (view === undefined) group.observe({ kind: 'see', sights }, answer);
 }
@@ -111,30 +116,108 @@ function seeHead(world: World, target: Target, head: ReplyOf<'HeadObject'>, answ
     size,
     id: head.VersionId ?? NULL_ID,
     class: head.StorageClass ?? 'STANDARD',
-    hold: head.ObjectLockLegalHoldStatus === 'ON',
-    retention: head.ObjectLockMode ?? '',
-  } as const;
+    etag: head.ETag,
+    isKms: head.ServerSideEncryption === 'aws:kms',
+    ...descriptionOf(head),
+  };
   see(world, target, [sight], answer);
   return size;
 }
 
-/** Reads an object, or its bytes from `range[0]` to `range[1]`. Returns whether the answer was definite. */
-export async function readObject(
+function descriptionOf(head: ReplyOf<'HeadObject'>): Properties {
+  const year = new Date(head.ObjectLockRetainUntilDate ?? 0).getUTCFullYear();
+  const label = head.Metadata?.['label'];
+  return {
+    hold: head.ObjectLockLegalHoldStatus === 'ON',
+    retention: head.ObjectLockMode ?? '',
+    until: year < RETENTION_YEAR ? 0 : year,
+    label: label === head.ContentType ? label : `${label} and ${head.ContentType}`,
+    tags: head.TagCount ? undefined : '',
+  };
+}
+
+/** What a read asks for besides the object. A negative `first` counts from the end. */
+interface Selection {
+  readonly first?: number;
+  readonly last?: number;
+  readonly PartNumber?: number;
+  readonly IfMatch?: string | undefined;
+  readonly IfNoneMatch?: string | undefined;
+}
+
+/** The refusals that a selection can cause, each with what it shows of the object. */
+function refusalsOf({
+  first = -1,
+  PartNumber = 1,
+  IfMatch,
+  IfNoneMatch,
+}: Selection): Record<string, Omit<Sight, 'key'>> {
+  return {
+    ...(first >= 0 && { InvalidRange: { notAbove: first } }),
+    ...(PartNumber > 1 && { InvalidPartNumber: {} }),
+    ...(IfMatch && { PreconditionFailed: { notEtag: IfMatch } }),
+    ...(IfNoneMatch && { NotModified: { etag: IfNoneMatch } }),
+  };
+}
+
+/** Returns whether the answer was definite. */
+export async function readObject(world: World, target: Target, selection: Selection = {}): Promise<boolean> {
+  const { key, at, group } = target;
+  const { first, last = '', ...members } = selection;
+  const Range = first === undefined ? undefined : `bytes=${first < 0 ? first : `${first}-${last}`}`;
+  const request = { Key: key, VersionId: at, Range, ChecksumMode: 'ENABLED', ...members } as const;
+  const refusals = refusalsOf(selection);
+  const expects = [...ABSENCES, ...Object.keys(refusals)];
+  const answer = await askSource(world, target, ['GetObject', request], { expects, group });
+  const { reply, refusal = '' } = answer;
+  seeAbsence(world, target, answer);
+  if (refusal in refusals) see(world, target, [{ key, at, ...refusals[refusal] }], answer);
+  if (reply !== undefined) await judgeBody(world, target, selection, answer);
+  return isDefinite(answer);
+}
+
+async function judgeBody(
   world: World,
   target: Target,
-  range?: readonly [number, number],
-): Promise<boolean> {
-  const request = { Key: target.key, VersionId: target.at, Range: range && `bytes=${range.join('-')}` };
-  const expects = range === undefined ? ABSENCES : [...ABSENCES, 'InvalidRange'];
-  const answer = await askSource(world, target, ['GetObject', request], { expects, group: target.group });
-  seeAbsence(world, target, answer);
-  if (answer.reply === undefined) return isDefinite(answer);
-  const size = seeHead(world, target, answer.reply, answer);
-  if (world.contents.has(size)) {
-    const [first, last] = range ?? [0, size];
-    compareBytes(world, target, world.contents.bytesOf(size).subarray(first, last + 1), answer);
-  }
-  return isDefinite(answer);
+  selection: Selection,
+  answer: Answer<ReplyOf<'GetObject'>>,
+): Promise<void> {
+  const reply = answer.reply!;
+  const size = seeHead(world, target, reply, answer);
+  if (reply.ETag === selection.IfNoneMatch || reply.ETag !== (selection.IfMatch ?? reply.ETag))
+    world.report(answer, `the ETag ${reply.ETag} does not meet the condition`);
+  if (!world.contents.has(size)) return;
+  const parts = reply.PartsCount === undefined ? undefined : world.contents.partSizes.get(size);
+  const written = selected(world.contents.bytesOf(size), selection, parts ?? [size]);
+  compareBytes(world, target, written, answer);
+  if (reply.ChecksumCRC32 !== undefined && reply.ChecksumCRC32 !== (await crc32Of(written)))
+    world.report(answer, `${target.key} has the wrong checksum ${reply.ChecksumCRC32}`);
+}
+
+function selected(
+  bytes: Buffer,
+  { first, last = Infinity, PartNumber }: Selection,
+  parts: readonly number[],
+): Buffer {
+  if (PartNumber === undefined) return bytes.subarray(first, last + 1);
+  const endOf = (count: number): number => parts.slice(0, count).reduce((sum, size) => sum + size, 0);
+  return bytes.subarray(endOf(PartNumber - 1), endOf(PartNumber));
+}
+
+/** Ranges often begin or end next to the boundary of a cell, a part or the object. */
+export function drawSelection({ chance, contents }: World, size: number): Selection {
+  const parts = contents.partSizes.get(size) ?? [];
+  const offset = (): number => {
+    const inside = chance.integer(0, size);
+    const near = chance.pick([inside, inside, inside - (inside % CELL_BYTES), parts[0] ?? inside, size]);
+    return Math.max(0, near + chance.integer(-1, 1));
+  };
+  const [first, last] = [offset(), offset()].sort((one, other) => one - other);
+  if (parts.length > 1 && chance.chance(0.3)) return { PartNumber: chance.integer(1, parts.length) };
+  const range = chance.pick([{ first, last }, { first, last }, { first }, { first: -1 - first }]);
+  return chance.chance(0.3)
+    ? { ...range, [chance.pick(['IfMatch', 'IfNoneMatch'])]: contents.etagOf(size) }
+    : range;
 }
 
 function compareBytes(world: World, { bucket, key }: Place, written: Buffer, answer: Answer): void {
@@ -159,32 +242,38 @@ export async function getObject(world: World, bucket: Bucket): Promise<void> {
       world.report(answer, `another account has read ${JSON.stringify(request)}`);
     return;
   }
-  const first = chance.integer(0, Math.max(0, (target.group.lastSizes.get(target.key) ?? 0) - 1));
-  await readObject(
-    world,
-    target,
-    chance.chance(0.3) ? [first, first + world.contents.drawLength()] : undefined,
-  );
+  const size = target.group.lastSizes.get(target.key) ?? 0;
+  await readObject(world, target, chance.chance(0.5) ? drawSelection(world, size) : {});
+}
+
+export async function readHead(world: World, target: Target, after?: Answer): Promise<Answer> {
+  const request = { Key: target.key, VersionId: target.at };
+  const answer = await askSource(world, target, ['HeadObject', request], { expects: ABSENCES, after });
+  seeAbsence(world, target, answer);
+  if (answer.reply !== undefined) seeHead(world, target, answer.reply, answer);
+  return answer;
+}
+
+/** What one node has just acknowledged or shown, every other one must show. */
+export async function readBack(world: World, target: Target, answer: Answer): Promise<void> {
+  const { chance, shares } = world;
+  if (!isDefinite(answer) || !chance.chance(shares.readBack)) return;
+  if (chance.chance(0.6)) await readHead(world, target, answer);
+  else if (chance.chance(0.6)) await readObject(world, target);
+  else await listPage(world, target, { Prefix: target.group.prefix });
 }
 
 export async function headObject(world: World, bucket: Bucket): Promise<void> {
   const target = drawTarget(world, bucket);
-  const request = { Key: target.key, VersionId: target.at };
-  const answer = await askSource(world, target, ['HeadObject', request], { expects: ABSENCES });
-  seeAbsence(world, target, answer);
-  if (answer.reply !== undefined) seeHead(world, target, answer.reply, answer);
+  await readBack(world, target, await readHead(world, target));
 }
 
 export async function getObjectTagging(world: World, bucket: Bucket): Promise<void> {
-  const place = world.anyPlace(bucket);
-  const target = { ...place, at: drawVersion(world, place, 0.3) };
+  const target = drawTarget(world, bucket);
   const { key, at } = target;
-  const answer = await world.askIn(
-    bucket,
-    'GetObjectTagging',
-    { Key: key, VersionId: at },
-    { expects: ABSENCES },
-  );
+  const answer = await askSource(world, target, ['GetObjectTagging', { Key: key, VersionId: at }], {
+    expects: ABSENCES,
+  });
   seeAbsence(world, target, answer);
   const tags = answer.reply?.TagSet.map(({ Key, Value }) => `${Key}=${Value}`).join('&');
   if (tags !== undefined) see(world, target, [{ key, at, tags }], answer);
@@ -228,6 +317,7 @@ export async function listPage(
       key,
       size: byKey.get(key)?.Size ?? ABSENT,
       class: byKey.get(key)?.StorageClass,
+      etag: byKey.get(key)?.ETag,
     }));
     see(world, { group, view: source.view }, sights, answer);
   }

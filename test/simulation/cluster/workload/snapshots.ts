@@ -6,7 +6,7 @@ import type { Bucket } from './bucket.ts';
 import { isDefinite, type Answer } from './caller.ts';
 import type { Attempt } from './key-group.ts';
 import { ABSENT } from './key-model.ts';
-import { listPage, see } from './reads.ts';
+import { listPage, readHead, see } from './reads.ts';
 import { Snapshot, type View } from './snapshot.ts';
 import type { Place, World } from './world.ts';
 
@@ -24,9 +24,8 @@ function heldSnapshots(world: World): Snapshot[] {
 
 function pickAlias(world: World, fits: (view: View) => boolean = () => true): View | undefined {
   const held = heldSnapshots(world);
-  return world.pickAny(
-    world.views.filter((view) => !view.isFork && held.includes(view.snapshot) && fits(view)),
-  );
+  const views = world.views.filter((view) => !view.isFork && held.includes(view.snapshot) && fits(view));
+  return world.pickAny(views.filter(({ bucket }) => bucket === world.focus)) ?? world.pickAny(views);
 }
 
 function noteSeen(
@@ -69,8 +68,8 @@ export function createSnapshot(by: 'owner' | 'operator') {
     const { reply } = answer;
     const created = reply === undefined || 'Number' in reply ? reply : reply.CreateSnapshot;
     if (created !== undefined) noteSeen(world, snapshot, created, answer);
-    for (const view of world.views.filter((one) => one.snapshot === snapshot && !one.isFork))
-      await listPage(world, { bucket: view.bucket, view }, {});
+    const view = world.views.find((one) => one.snapshot === snapshot && one.bucket === bucket);
+    if (view !== undefined) await listPage(world, { bucket, view }, {});
   };
 }
 
@@ -109,8 +108,8 @@ export async function listSnapshots(world: World, { account }: Bucket): Promise<
 }
 
 export async function deleteSnapshot(world: World): Promise<void> {
-  // The oldest one stays, so that its objects live through the faults and the repairs.
-  const snapshot = world.pickAny(heldSnapshots(world).slice(1));
+  // The oldest one usually stays, so that its objects live through the faults and the repairs.
+  const snapshot = world.pickAny(heldSnapshots(world).slice(world.chance.pick([0, 1, 1, 2, 2])));
   await snapshot?.isDeleted.change(true, world.caller.now(), async () => {
     const { account, reference, isLocked } = snapshot;
     const answer = await world.ask(
@@ -174,11 +173,15 @@ export async function restoreSnapshot(world: World): Promise<void> {
   const group = bucket.activeGroup(world.chance.chance(0.8) ? 'hot' : 'log');
   const Prefix = group.prefix;
   await listPage(world, { bucket, view }, { Prefix });
-  const sizes = group.keys.flatMap((key) => snapshot.sizeOf(group, key) ?? []);
+  await readHead(world, { ...world.placeIn(bucket, group), view });
+  const sizes = group.keys.flatMap((key) => snapshot.sightOf(group, key)?.size ?? []);
   if (sizes.length < group.keys.length) return;
   const span = world.fromNow(`RestoreSnapshot #${world.caller.calls + 1} without a reply`);
   const attempts = group.keys.map((key, index) =>
-    group.attempt({ kind: 'write', how: 'restore', key, size: sizes[index] }, span),
+    group.attempt(
+      { ...snapshot.sightOf(group, key), kind: 'write', how: 'restore', key, size: sizes[index] },
+      span,
+    ),
   );
   const answer = await world.askIn(
     bucket,
@@ -207,6 +210,7 @@ function settleRestore(
   if (Errors.some(isOfKey)) return attempt.withdraw();
   // A key also counts as unchanged if an attempt of this restore has written it.
   if (Unchanged === 0) attempt.withdraw();
+  else attempt.happened(answer, { isOptional: true });
   if (ContinuationToken === undefined) see(world, { group }, [{ key, size }], answer);
 }
 
@@ -219,7 +223,7 @@ export async function forkBucket(world: World): Promise<void> {
     Bucket: name,
     SourceBucket: bucket.name,
     Snapshot: snapshot.reference,
-    MaxKeys: world.chance.integer(5, 50),
+    MaxKeys: world.chance.pick([2, 5, 50]),
   };
   // A repeated call resumes the fork.
   for (let failures = 0; failures < 3 && !snapshot.mayBeGone(world.fromNow());) {
@@ -248,7 +252,14 @@ export async function diffSnapshots(world: World): Promise<void> {
     expects: ['NoSuchSnapshot'],
   });
   judgeAbsence(world, snapshot, answer);
-  for (const { Key: key, Before, After } of answer.reply?.Changes ?? []) {
+  if (answer.reply === undefined) return;
+  const { Changes, ContinuationToken } = answer.reply;
+  for (const group of ContinuationToken ? [] : bucket.groups.values()) {
+    const unchanged = group.keys.filter((key) => !Changes.some(({ Key }) => Key === key));
+    for (const sight of unchanged.flatMap((key) => snapshot.sightOf(group, key) ?? []))
+      see(world, { group }, [{ ...sight }], answer);
+  }
+  for (const { Key: key, Before, After } of Changes) {
     const group = bucket.groupOf(key);
     if (group === undefined) return world.report(answer, `it lists the key ${key}`);
     see(world, { group, view }, [{ key, size: Before?.Size ?? ABSENT }], answer);

@@ -7,7 +7,7 @@
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';
 import { Audit } from './audit.ts';
-import type { BucketKind } from './bucket.ts';
+import type { Bucket, BucketKind } from './bucket.ts';
 import { addBucket } from './buckets.ts';
 import { Caller } from './caller.ts';
 import { Cleanup } from './cleanup.ts';
@@ -15,7 +15,9 @@ import { Connections, type ConnectionOptions } from './connections.ts';
 import { DatedItems } from './dated-items.ts';
 import { EXAMPLE_ACCOUNT, exampleModel, type Examples } from './examples.ts';
 import { Filler } from './filler.ts';
-import { BURSTS, MODELS, type OperationModel } from './models.ts';
+import { LifecycleCase } from './lifecycle-case.ts';
+import { MIXES, type Mix, type MixName } from './mixes.ts';
+import { MODELS, type OperationModel } from './models.ts';
 import { RecoveryCheck } from './recovery-check.ts';
 import { World } from './world.ts';
 
@@ -25,6 +27,7 @@ const ROUND_MS_MAX = 5_000;
 /** Each pause is longer than the one before it. After so many calls, the pauses grow faster. */
 const BUSY_CALLS = 500;
 const BURST_ROUNDS = 10;
+const KINDS = ['plain', 'versioned', 'locked'] as const;
 const TIMEOUT_MS = 120_000;
 
 export interface WorkloadOptions extends ConnectionOptions {
@@ -50,12 +53,11 @@ export class Workload {
   readonly #world: World;
   readonly #connections: Connections;
   readonly #models: readonly OperationModel[];
-  readonly #kinds: readonly BucketKind[];
   readonly #clients: number;
   readonly #busy = new Set<Promise<void>>();
   readonly #creating = new Set<BucketKind>();
   readonly #shares: World['shares'];
-  #burst = { models: [] as readonly OperationModel[], roundsLeft: 0 };
+  #burst: { readonly mix: Mix; readonly bucket: Bucket | undefined; roundsLeft: number } | undefined;
   #nextRound: NodeJS.Timeout | undefined;
 
   constructor(options: WorkloadOptions, connections: Connections) {
@@ -77,7 +79,6 @@ export class Workload {
     this.#models = all
       .filter(({ isEssential }) => isEssential === true || chance.chance(share))
       .map((model) => ({ ...model, weight: model.weight * chance.pick([0.5, 1, 1, 3]) }));
-    this.#kinds = ['plain', ...(['versioned', 'locked'] as const).filter(() => chance.chance(0.65))];
     this.#clients = chance.integer(3, 4);
     this.#shares = this.#world.shares;
   }
@@ -107,15 +108,16 @@ export class Workload {
     const world = this.#world;
     const { chance } = world;
     clearTimeout(this.#nextRound);
-    const isBurst = (this.#burst.roundsLeft -= 1) >= 0;
-    if (!isBurst) world.shares = this.#shares;
-    const models = isBurst ? this.#burst.models : this.#models;
+    if (this.#burst !== undefined && (this.#burst.roundsLeft -= 1) < 0) this.#burst = undefined;
+    const { mix, bucket } = this.#burst ?? {};
+    world.shares = { ...this.#shares, ...mix?.shares };
+    const models = mix?.models ?? this.#models;
     const growth = world.caller.calls < BUSY_CALLS ? 1.25 : 2;
-    const nextMs = isBurst ? ROUND_MS : Math.min(ROUND_MS_MAX, growth * pauseMs);
+    const nextMs = mix ? ROUND_MS : Math.min(ROUND_MS_MAX, growth * pauseMs);
     this.#nextRound = setTimeout(() => this.#round(nextMs), 2 * pauseMs * chance.fraction());
-    world.focus = world.pickAny(world.buckets.filter(({ isInUse }) => isInUse));
+    world.focus = bucket ?? world.pickAny(world.buckets.filter(({ isInUse }) => isInUse));
     // A client whose call hangs is not replaced, but it must not keep the others from meeting the fault.
-    const idle = Math.min(this.#clients, 2 * this.#clients - this.#busy.size);
+    const idle = Math.min(this.#clients, (mix ? 8 : 2) * this.#clients - this.#busy.size);
     for (let client = 0; client < idle; client += 1) {
       const work = this.#act(models, chance.pick([0, 0, 2, 10, 40]) * chance.fraction())
         .catch(
@@ -129,10 +131,35 @@ export class Workload {
 
   /** The next rounds follow each other quickly, and use only a few operations. */
   burst(): void {
-    const { models, shares } = this.#world.chance.pick(BURSTS);
-    this.#burst = { models, roundsLeft: BURST_ROUNDS };
-    this.#world.shares = { ...this.#shares, ...shares };
+    this.#beginBurst(
+      this.#world.chance.pick(Object.values<Mix>(MIXES).filter(({ prepare }) => !prepare)),
+      BURST_ROUNDS,
+    );
     this.run();
+  }
+
+  /** The clients begin so many calls of one mix, and then no further round. Some calls may still be open. */
+  async mix(name: MixName, calls: number): Promise<void> {
+    const mix: Mix = MIXES[name];
+    clearTimeout(this.#nextRound);
+    const bucket = this.#beginBurst(mix, Infinity);
+    if (bucket !== undefined) await mix.prepare?.(this.#world, bucket);
+    await this.work(calls);
+    this.#burst = undefined;
+    clearTimeout(this.#nextRound);
+  }
+
+  /** Fills a new bucket, and checks what random lifecycle rules do to it. */
+  expire(): Promise<void> {
+    return new LifecycleCase(this.#world).run();
+  }
+
+  #beginBurst(mix: Mix, roundsLeft: number): Bucket | undefined {
+    const world = this.#world;
+    const wanted = mix.kind ?? world.chance.pick(['plain', ...KINDS]);
+    const bucket = world.pickBucket(({ kind }) => kind === wanted);
+    this.#burst = { mix, bucket, roundsLeft };
+    return bucket;
   }
 
   /** Sends requests through these servers too, such as those of machines that have joined. */
@@ -201,7 +228,7 @@ export class Workload {
     if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs));
     const isMissing = (kind: BucketKind): boolean =>
       !this.#creating.has(kind) && !world.buckets.some((bucket) => bucket.kind === kind && bucket.isInUse);
-    const missing = this.#kinds.find(isMissing);
+    const missing = KINDS.find(isMissing);
     if (missing !== undefined) {
       this.#creating.add(missing);
       await addBucket(world, missing);

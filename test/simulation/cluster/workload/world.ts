@@ -1,15 +1,18 @@
 // The state that all clients share: the buckets, snapshots and uploads that they know, and the violations that
 // they have found. It judges the errors that mean the same for every operation.
 
-import { createHash } from 'node:crypto';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
 import type { OperationName, ReplyOf, RequestOf } from '../../../../src/contracts/operations.ts';
 import { NOT_DECIDED } from '../../../support/consistency/linearizability.ts';
 import type { SeededChance } from '../../../support/seeded-chance.ts';
-import type { Bucket } from './bucket.ts';
+import type { Bucket, Place } from './bucket.ts';
 import type { Answer, Caller, Sending } from './caller.ts';
-import { Contents } from './contents.ts';
+import { Contents, md5Of } from './contents.ts';
 import type { KeyGroup, Span } from './key-group.ts';
 import type { Snapshot, View } from './snapshot.ts';
+import type { Upload } from './upload.ts';
+
+export type { Place };
 
 export const ACCOUNTS = ['111111111111', '222222222222'] as const;
 
@@ -17,24 +20,6 @@ export const ACCOUNTS = ['111111111111', '222222222222'] as const;
 export type Request<Name extends OperationName> = {
   readonly [Member in keyof RequestOf<Name>]: RequestOf<Name>[Member] | undefined;
 };
-
-export interface Place {
-  readonly bucket: Bucket;
-  readonly group: KeyGroup;
-  readonly key: string;
-}
-
-export interface Upload extends Place {
-  readonly id: string;
-  readonly class: string | undefined;
-  /** The parts that were acknowledged. Every request uses a new number, so none replaces another. */
-  readonly parts: { readonly number: number; readonly size: number; readonly etag: string }[];
-  lastNumber: number;
-  /** A completion or an abort has begun, and was not refused. */
-  isEnding: boolean;
-  /** The acknowledged completion. */
-  completion?: { readonly Parts: { PartNumber: number; ETag: string }[]; readonly endedAt: number };
-}
 
 export interface Asking extends Sending {
   /** The refusals that the caller judges itself. Any other is a violation. */
@@ -58,7 +43,7 @@ export class World {
   readonly kmsKeys = new Map<string, string>();
   readonly violations: string[] = [];
   /** The share of the writes that use each option in this run, or in the current burst. */
-  shares: Readonly<Record<'conditional' | 'kept' | 'kms' | 'largePart', number>>;
+  shares: Readonly<Record<'conditional' | 'kept' | 'kms' | 'readBack' | 'selfCopy', number>>;
   /** The bucket that most requests go to at the moment, so that they race. */
   focus: Bucket | undefined;
   allowsInternalErrors = false;
@@ -75,10 +60,11 @@ export class World {
     this.#suffix = chance.bytes(2).toString('hex');
     this.contents = new Contents(chance.fork('contents'));
     this.shares = {
-      conditional: chance.pick([0, 0.2, 0.6]),
+      conditional: chance.pick([0.1, 0.2, 0.5]),
       kept: chance.pick([0.15, 0.3, 0.5]),
-      kms: chance.pick([0, 0, 0.3]),
-      largePart: chance.pick([0, 0, 0, 0, 0, 0, 0, 0.3]),
+      kms: chance.pick([0, 0.2, 0.4]),
+      readBack: chance.pick([0.1, 0.3]),
+      selfCopy: 0.3,
     };
   }
 
@@ -96,9 +82,15 @@ export class World {
     return items.length === 0 ? undefined : this.chance.pick(items);
   }
 
+  /** Begins the steps within about the time of a commit. */
+  async race(...steps: readonly (() => Promise<unknown>)[]): Promise<void> {
+    const spreadMs = this.chance.pick([1, 5, 20]);
+    await Promise.all(steps.map((step) => systemClock.sleep(spreadMs * this.chance.fraction()).then(step)));
+  }
+
   pickBucket(fits: (bucket: Bucket) => boolean = () => true): Bucket | undefined {
     const usable = this.buckets.filter((bucket) => bucket.isInUse && fits(bucket));
-    const hasFocus = this.focus !== undefined && usable.includes(this.focus) && this.chance.chance(0.75);
+    const hasFocus = this.focus !== undefined && usable.includes(this.focus) && this.chance.chance(0.85);
     return hasFocus ? this.focus : this.pickAny(usable);
   }
 
@@ -108,7 +100,8 @@ export class World {
 
   /** A key that clients race for. */
   hotPlace(bucket: Bucket): Place {
-    return this.placeIn(bucket, bucket.activeGroup('hot'));
+    const group = bucket.activeGroup('hot');
+    return { bucket, group, key: group.keys[this.chance.chance(0.75) ? 0 : 1] };
   }
 
   /** A key to store an object under. */
@@ -150,8 +143,7 @@ export class World {
   ): Promise<Answer<ReplyOf<Name>>> {
     const { expects = [], group, body } = asking;
     // Object Lock requires a digest of the body.
-    const digest = bucket.kind === 'locked' &&
-      body && { ContentMD5: createHash('md5').update(body).digest('base64') };
+    const digest = bucket.kind === 'locked' && body && { ContentMD5: md5Of(body, 'base64') };
     const answer = await this.ask(
       name,
       { Bucket: bucket.name, ...digest, ...request } as unknown as Request<Name>,

@@ -5,15 +5,23 @@ import type { OperationName, ReplyOf } from '../../../../src/contracts/operation
 import { S3Error, type S3ErrorCode } from '../../../../src/contracts/s3-errors.ts';
 import type { Bucket } from './bucket.ts';
 import { isInconclusive, type Answer } from './caller.ts';
-import type { Attempt } from './key-group.ts';
-import { ABSENT, NO_MARKER, NULL_ID, type Change, type Properties, type Retention } from './key-model.ts';
-import { ABSENCES, drawVersion, noteEtag, see, seeAbsence, type Target } from './reads.ts';
+import { crc32Of, md5Of } from './contents.ts';
+import { hasCustomerKey } from './customer-keys.ts';
+import type { Attempt, Outcome } from './key-group.ts';
+import { ABSENT, NO_MARKER, NULL_ID, type Change, type Properties } from './key-model.ts';
+import {
+  drawVersion,
+  noteEtag,
+  readBack,
+  readHead,
+  RETENTION_YEAR,
+  see,
+  seeAbsence,
+  type Target,
+} from './reads.ts';
 import type { Place, Request, World } from './world.ts';
 
-/** It is later than the end of every default retention and of every run. */
-const RETAIN_UNTIL = '2090-01-01T00:00:00.000Z';
-
-interface Plan<Name extends OperationName> {
+export interface Plan<Name extends OperationName> {
   readonly name: Name;
   readonly request: Omit<Request<Name>, 'Bucket' | 'Key'>;
   readonly body?: Buffer;
@@ -22,8 +30,7 @@ interface Plan<Name extends OperationName> {
   readonly disallowed?: readonly string[];
   /** The other refusals that can occur. */
   readonly expects?: readonly string[];
-  /** For a write: the id of the new version. */
-  readonly idOf?: (reply: ReplyOf<Name>) => string;
+  readonly outcomeOf?: (reply: ReplyOf<Name>) => Outcome;
 }
 
 /** Sends the request of a change, and adds its outcome to the history. */
@@ -32,7 +39,7 @@ export async function perform<Name extends OperationName>(
   { bucket, group, key }: Place,
   plan: Plan<Name>,
 ): Promise<Answer<ReplyOf<Name>>> {
-  const { name, change, disallowed = [], expects = [], body, idOf } = plan;
+  const { name, change, disallowed = [], expects = [], body, outcomeOf } = plan;
   const attempt = group.attempt(change, world.fromNow(`${name} #${world.caller.calls + 1} without a reply`));
   const request = { Key: key, ...plan.request } as Omit<Request<Name>, 'Bucket'>;
   const answer = await world.askIn(bucket, name, request, {
@@ -40,10 +47,11 @@ export async function perform<Name extends OperationName>(
     group,
     expects: [...disallowed, ...expects],
   });
-  if (answer.reply !== undefined) attempt.happened(answer, idOf && { id: idOf(answer.reply) });
+  if (answer.reply !== undefined) attempt.happened(answer, outcomeOf?.(answer.reply));
   else if (disallowed.includes(answer.refusal ?? '') && isProof(world, change, answer))
     attempt.refused(answer);
   else if (!answer.mayHaveApplied) attempt.withdraw();
+  await readBack(world, { bucket, group, key, at: 'at' in change ? change.at : undefined }, answer);
   return answer;
 }
 
@@ -54,8 +62,14 @@ function isProof({ contents }: World, change: Change, { refusal }: Answer): bool
   );
 }
 
-export function writtenId({ VersionId }: { readonly VersionId?: string }): string {
-  return VersionId ?? NULL_ID;
+export function written({
+  VersionId = NULL_ID,
+  ETag,
+}: {
+  readonly VersionId?: string;
+  readonly ETag: string;
+}): Outcome {
+  return { id: VersionId, etag: ETag };
 }
 
 /** Sometimes a condition that holds unless another client has changed the key. */
@@ -69,54 +83,92 @@ export function drawCondition(
   return IfMatch === undefined ? { over: ABSENT, IfNoneMatch: '*' } : { over, IfMatch };
 }
 
-export function drawStorage({ chance, classes, shares }: World) {
+function drawStorage({ chance, classes, shares }: World, key: string) {
+  const StorageClass = chance.chance(0.7) ? chance.pick(['STANDARD', ...classes]) : undefined;
+  const isKms = !hasCustomerKey(key) && chance.chance(shares.kms);
   return {
-    StorageClass: chance.chance(0.6) ? chance.pick(['STANDARD', ...classes]) : undefined,
-    ServerSideEncryption: chance.chance(shares.kms) ? 'aws:kms' : undefined,
+    properties: { class: StorageClass ?? 'STANDARD', isKms },
+    members: { StorageClass, ServerSideEncryption: isKms ? 'aws:kms' : undefined },
   };
 }
 
 /** The properties of a new object, for the model and for the request. */
-function drawProperties(world: World, bucket: Bucket) {
+export function drawProperties(world: World, { bucket, key }: Place) {
   const { chance } = world;
-  const storage = drawStorage(world);
-  const tags = chance.chance(0.3) ? `tag=${world.newName('value')}` : '';
+  const storage = drawStorage(world, key);
+  const label = world.newName('text/label');
+  const tags = chance.chance(0.4) ? `tag=${world.newName('value')}` : '';
   const hold = bucket.kind === 'locked' && chance.chance(0.2);
-  const retention = bucket.kind === 'locked' && chance.chance(0.4) ? drawMode(world) : undefined;
+  const lock = bucket.kind === 'locked' && chance.chance(0.4) ? drawRetention(world) : undefined;
   const members = {
-    ...storage,
+    ...storage.members,
+    ContentType: label,
+    Metadata: { label },
     Tagging: tags === '' ? undefined : tags,
     ObjectLockLegalHoldStatus: hold ? 'ON' : undefined,
-    ObjectLockMode: retention,
-    ObjectLockRetainUntilDate: retention && RETAIN_UNTIL,
+    ObjectLockMode: lock?.document.Mode,
+    ObjectLockRetainUntilDate: lock?.document.RetainUntilDate,
   };
-  return { properties: { tags, class: storage.StorageClass, hold, retention }, members };
+  return { properties: { ...storage.properties, ...lock?.set, tags, label, hold }, members };
 }
 
-function drawMode({ chance }: World): Exclude<Retention, ''> {
-  return chance.chance(0.25) ? 'COMPLIANCE' : 'GOVERNANCE';
+export function drawRetention({ chance }: World) {
+  const retention = chance.chance(0.4) ? 'COMPLIANCE' : 'GOVERNANCE';
+  const until = RETENTION_YEAR + chance.integer(0, 2);
+  return {
+    set: { retention, until },
+    document: { Mode: retention, RetainUntilDate: `${until}-01-01T00:00:00.000Z` },
+  } as const;
+}
+
+/** Nothing may be stored, so the history gets no write. */
+export async function putWithWrongDigest(world: World, bucket: Bucket): Promise<void> {
+  const body = world.contents.create(world.contents.drawLength());
+  const other = body.subarray(1);
+  const digest = world.chance.pick([
+    { ContentMD5: md5Of(other, 'base64') },
+    { ChecksumCRC32: await crc32Of(other) },
+  ]);
+  const request = { Key: world.hotPlace(bucket).key, ...digest };
+  const answer = await world.askIn(bucket, 'PutObject', request, { body, expects: ['BadDigest'] });
+  if (answer.reply !== undefined) world.report(answer, 'a body with a wrong digest was accepted');
 }
 
 export async function putAt(world: World, place: Place): Promise<void> {
   const { contents, chance } = world;
   const body = chance.chance(0.03) ? contents.bytesOf(0) : contents.create(contents.drawLength());
   const { over, ...condition } = drawCondition(world, place);
-  const { properties, members } = drawProperties(world, place.bucket);
+  const { properties, members } = drawProperties(world, place);
   const how = body.length > 0 ? 'upload' : undefined;
   const answer = await perform(world, place, {
     name: 'PutObject',
-    request: { ...members, ...condition },
+    request: {
+      ...members,
+      ...condition,
+      ChecksumCRC32: chance.chance(0.4) ? await crc32Of(body) : undefined,
+    },
     body,
     change: { kind: 'write', key: place.key, size: body.length, over, how, ...properties },
     disallowed: ['PreconditionFailed'],
     expects: condition.IfMatch === undefined ? [] : ['NoSuchKey'],
-    idOf: writtenId,
+    outcomeOf: written,
   });
   seeAbsence(world, place, answer);
   if (answer.reply === undefined) return;
   noteEtag(world, body.length, answer.reply.ETag, answer);
+  judgeEtag(world, { ...place, properties }, body, answer);
   if (place.key.startsWith('kept-') && place.bucket.hadNoRoom(body.length, answer))
     world.report(answer, `${place.key} was stored beyond the quota of ${place.bucket.name}`);
+}
+
+export function judgeEtag(
+  world: World,
+  { key, properties }: Place & { readonly properties: Properties },
+  body: Buffer,
+  answer: Answer<{ readonly ETag: string }>,
+): void {
+  if (!properties.isKms && !hasCustomerKey(key) && answer.reply?.ETag !== `"${md5Of(body)}"`)
+    world.report(answer, 'the ETag is not the MD5 of the body');
 }
 
 export function putObject(world: World, bucket: Bucket): Promise<void> {
@@ -132,49 +184,47 @@ function versioningRefusals({ kind }: Bucket): string[] {
   return kind === 'versioned' ? ['InvalidRequest'] : [];
 }
 
-/** Appends several times, and mostly as many bytes, because only eight blobs of similar size are merged. */
+/** Appends several times, and mostly as many bytes, because only blobs of similar size are merged. */
 export async function appendToObject(world: World, bucket: Bucket): Promise<void> {
-  const { chance, contents } = world;
+  const { chance } = world;
   const place = chance.chance(0.8)
     ? world.placeIn(bucket, bucket.activeGroup('log'))
     : world.hotPlace(bucket);
-  const { group, key } = place;
-  for (let left = chance.integer(1, 5); left > 0 && !group.isRetired; left -= 1) {
-    const over = Math.max(0, group.lastSizes.get(key) ?? 0);
-    if (!contents.has(over)) return;
-    const whole = contents.create(
-      chance.chance(0.95) ? chance.integer(900, 1_000) : contents.drawLength(),
-      over,
-    );
-    const answer = await perform(world, place, {
-      name: 'PutObject',
-      request: { WriteOffsetBytes: over, ...(over === 0 && drawStorage(world)) },
-      body: whole.subarray(over),
-      change: { kind: 'write', how: 'append', key, size: whole.length, over, tags: '' },
-      // At offset 0, the request may meet an empty object with another class or encryption.
-      disallowed: over === 0 ? [] : ['InvalidWriteOffset'],
-      expects:
-        over === 0
-          ? ['InvalidWriteOffset', 'InvalidRequest', 'EncryptionTypeMismatch']
-          : ['NoSuchKey', ...versioningRefusals(bucket)],
-      idOf: writtenId,
-    });
-    seeAbsence(world, place, answer);
-    if (answer.reply === undefined) return learnSize(world, place);
-    noteEtag(world, whole.length, answer.reply.ETag, answer);
-  }
+  for (let left = chance.integer(1, 4); left > 0 && !place.group.isRetired; left -= 1)
+    if (!(await appendAt(world, place))) return void (await readHead(world, place));
 }
 
-async function learnSize(world: World, place: Place): Promise<void> {
-  const answer = await world.askIn(
-    place.bucket,
-    'HeadObject',
-    { Key: place.key },
-    { expects: ['NoSuchKey'] },
+/** Returns whether the append was acknowledged. */
+async function appendAt(world: World, place: Place): Promise<boolean> {
+  const { chance, contents } = world;
+  const { bucket, group, key } = place;
+  const over = Math.max(0, group.lastSizes.get(key) ?? 0);
+  if (!contents.has(over)) return false;
+  const whole = contents.create(
+    chance.chance(0.95) ? chance.integer(900, 1_000) : contents.drawLength(),
+    over,
   );
+  const body = whole.subarray(over);
+  const { properties, members } = drawStorage(world, key);
+  const answer = await perform(world, place, {
+    name: 'PutObject',
+    request: {
+      WriteOffsetBytes: over,
+      ...(over === 0 && { ...members, ChecksumCRC32: await crc32Of(body) }),
+    },
+    body,
+    change: { kind: 'write', how: 'append', key, size: whole.length, over, tags: '', ...properties },
+    // At offset 0, the request may meet an empty object with another class or encryption.
+    disallowed: over === 0 ? [] : ['InvalidWriteOffset'],
+    expects:
+      over === 0
+        ? ['InvalidWriteOffset', 'InvalidRequest', 'EncryptionTypeMismatch']
+        : ['NoSuchKey', ...versioningRefusals(bucket)],
+    outcomeOf: written,
+  });
   seeAbsence(world, place, answer);
-  if (answer.reply !== undefined)
-    see(world, place, [{ key: place.key, size: answer.reply.ContentLength }], answer);
+  if (answer.reply !== undefined) noteEtag(world, whole.length, answer.reply.ETag, answer);
+  return answer.reply !== undefined;
 }
 
 /** An object to copy. The request names its ETag, so its content is known even if the reply is lost. */
@@ -193,23 +243,45 @@ export function drawCopySource(world: World, { account }: Bucket, preferred?: Pl
 
 export const COPY_REFUSALS = ['PreconditionFailed', 'NoSuchKey', 'NoSuchVersion'];
 
+/** What a copy takes over from its source, as far as only one value is possible. */
+function inherited({ group, key }: Place, size: number): Properties {
+  const [first] = group.attempts.map(({ action }) => action);
+  const isKnown = key.startsWith('kept-') && first?.kind === 'write' && first.size === size;
+  return isKnown ? { tags: first.tags, label: first.label } : { tags: undefined, label: undefined };
+}
+
+export function copyObject(world: World, bucket: Bucket): Promise<void> {
+  if (!world.chance.chance(world.shares.selfCopy)) return copyTo(world, world.targetPlace(bucket));
+  const place = world.hotPlace(bucket);
+  return copyTo(world, place, place);
+}
+
 /** A copy reads its source and writes its destination at two moments, so it is two events. */
-export async function copyObject(world: World, bucket: Bucket): Promise<void> {
-  const isOntoItself = world.chance.chance(0.3);
-  const place = isOntoItself ? world.hotPlace(bucket) : world.targetPlace(bucket);
-  const source = drawCopySource(world, bucket, isOntoItself ? place : undefined);
+async function copyTo(world: World, place: Place, from?: Place): Promise<void> {
+  const source = drawCopySource(world, place.bucket, from);
   if (source === undefined) return putAt(world, place);
   const { target, size } = source;
   const { over, ...condition } = drawCondition(world, place);
-  const { properties, members } = drawProperties(world, bucket);
-  const directives = { MetadataDirective: 'REPLACE', TaggingDirective: 'REPLACE' } as const;
+  const { properties, members } = drawProperties(world, place);
+  const inherits = target.key !== place.key && world.chance.chance(0.5);
+  const directives = inherits
+    ? { Tagging: undefined }
+    : ({ MetadataDirective: 'REPLACE', TaggingDirective: 'REPLACE' } as const);
+  const ChecksumAlgorithm = world.chance.chance(0.2) ? 'CRC32' : undefined;
   world.contents.noteCopy(size);
   const answer = await perform(world, place, {
     name: 'CopyObject',
-    request: { ...source.members, ...members, ...condition, ...directives },
-    change: { kind: 'write', key: place.key, size, over, ...properties },
+    request: { ...source.members, ...members, ...condition, ...directives, ChecksumAlgorithm },
+    change: {
+      kind: 'write',
+      key: place.key,
+      size,
+      over,
+      ...properties,
+      ...(inherits && inherited(target, size)),
+    },
     expects: COPY_REFUSALS,
-    idOf: writtenId,
+    outcomeOf: (reply) => written({ ...reply, ...reply.CopyObjectResult }),
   });
   if (condition.IfMatch === undefined) seeAbsence(world, target, answer);
   if (answer.reply === undefined) return;
@@ -219,7 +291,8 @@ export async function copyObject(world: World, bucket: Bucket): Promise<void> {
 
 export async function renameObject(world: World, bucket: Bucket): Promise<void> {
   const group = bucket.activeGroup('hot');
-  const [from, key] = world.chance.shuffled(group.keys);
+  const keys = world.chance.shuffled(group.keys);
+  const [from, key] = (group.lastSizes.get(keys[0]) ?? ABSENT) === ABSENT ? keys.toReversed() : keys;
   const place = { bucket, group, key };
   const { over, IfMatch, IfNoneMatch } = drawCondition(world, place);
   const answer = await perform(world, place, {
@@ -241,7 +314,7 @@ function deletionOf({ key, at }: Target, bypass: boolean, over?: number): Change
   return at === undefined ? { kind: 'write', key, size: ABSENT, over } : { kind: 'drop', key, at, bypass };
 }
 
-function drawBypass({ chance }: World, { kind }: Bucket): true | undefined {
+export function drawBypass({ chance }: World, { kind }: Bucket): true | undefined {
   return kind === 'locked' && chance.chance(0.4) ? true : undefined;
 }
 
@@ -254,7 +327,7 @@ export async function deleteAt(world: World, target: Target): Promise<void> {
     change: deletionOf(target, bypass === true, IfMatch === undefined ? undefined : over),
     disallowed: ['PreconditionFailed', 'AccessDenied'],
     expects: IfMatch === undefined ? [] : ['NoSuchKey'],
-    idOf: ({ DeleteMarker, VersionId }) => (DeleteMarker === true ? (VersionId ?? NULL_ID) : NO_MARKER),
+    outcomeOf: ({ DeleteMarker, VersionId = NULL_ID }) => ({ id: DeleteMarker ? VersionId : NO_MARKER }),
   });
   seeAbsence(world, target, answer);
 }
@@ -262,6 +335,19 @@ export async function deleteAt(world: World, target: Target): Promise<void> {
 export function deleteObject(world: World, bucket: Bucket): Promise<void> {
   const place = world.hotPlace(bucket);
   return deleteAt(world, { ...place, at: drawVersion(world, place, 0.6) });
+}
+
+/** A copy races with the replacement of its source, whose blobs it may share. */
+export async function copyAndReplaceSource(world: World, bucket: Bucket): Promise<void> {
+  const from = world.placeIn(bucket, bucket.newGroup('hot'));
+  await putAt(world, from);
+  await world.race(
+    () => copyTo(world, world.targetPlace(bucket), from),
+    () =>
+      world.chance.chance(0.3)
+        ? putAt(world, from)
+        : deleteAt(world, { ...from, at: drawVersion(world, from, 1) }),
+  );
 }
 
 export async function deleteObjects(world: World, bucket: Bucket): Promise<void> {
@@ -305,69 +391,3 @@ function settleDeletion(
     world.report(answer, `the deletion of ${key} has the outcome ${code}`);
   }
 }
-
-/** The model of an operation that changes properties of a version and keeps its bytes. */
-function revision<Name extends OperationName>(
-  name: Name,
-  draw: (
-    world: World,
-    bucket: Bucket,
-  ) => { set: Properties; members: object; bypass?: boolean; expects?: string[] },
-) {
-  return async (world: World, bucket: Bucket): Promise<void> => {
-    const { set, members, bypass = false, expects = [] } = draw(world, bucket);
-    // A revision that changes no modelled property may also go to the keys that are written once.
-    const place = Object.keys(set).length === 0 ? world.anyPlace(bucket) : world.hotPlace(bucket);
-    if (place.group.isRetired) return;
-    const at = drawVersion(world, place, 0.5);
-    const answer = await perform(world, place, {
-      name,
-      request: { ...members, VersionId: at } as unknown as Plan<Name>['request'],
-      change: { kind: 'revise', key: place.key, at, set, bypass },
-      disallowed: set.retention === undefined ? [] : ['AccessDenied'],
-      expects: [...ABSENCES, ...expects],
-    });
-    seeAbsence(world, { ...place, at }, answer);
-  };
-}
-
-export const putObjectTagging = revision('PutObjectTagging', (world) => {
-  const Value = world.newName('value');
-  return { set: { tags: `tag=${Value}` }, members: { Tagging: { TagSet: [{ Key: 'tag', Value }] } } };
-});
-
-export const deleteObjectTagging = revision('DeleteObjectTagging', () => ({
-  set: { tags: '' },
-  members: {},
-}));
-
-export const putObjectAcl = revision('PutObjectAcl', () => ({
-  set: {},
-  members: { ACL: 'bucket-owner-full-control' },
-  expects: ['AccessControlListNotSupported'],
-}));
-
-export const putObjectLegalHold = revision('PutObjectLegalHold', ({ chance }) => {
-  const hold = chance.chance(0.5);
-  return { set: { hold }, members: { LegalHold: { Status: hold ? 'ON' : 'OFF' } } };
-});
-
-export const putObjectRetention = revision('PutObjectRetention', (world, bucket) => {
-  const retention = world.chance.chance(0.3) ? '' : drawMode(world);
-  const bypass = drawBypass(world, bucket);
-  const document = retention === '' ? {} : { Mode: retention, RetainUntilDate: RETAIN_UNTIL };
-  return {
-    set: { retention },
-    bypass: bypass === true,
-    members: { Retention: document, BypassGovernanceRetention: bypass },
-  };
-});
-
-export const updateObjectEncryption = revision(
-  'UpdateObjectEncryption',
-  ({ kmsKeys }, { account, kind }) => ({
-    set: {},
-    members: { ObjectEncryption: { SSEKMS: { KMSKeyArn: kmsKeys.get(account) } } },
-    expects: kind === 'locked' ? ['AccessDenied', 'InvalidRequest'] : [],
-  }),
-);

@@ -1,0 +1,146 @@
+// The situations that are about the requests of the clients. Each one lets some mixes of requests
+// (workload/mixes.ts) meet each other, slow commits, a lagging node or missing shards.
+
+import { needing, type Action, type Context } from './context.ts';
+import { endOutages, LOSSES_OF_SHARDS, OUTAGES } from './faults.ts';
+import { mayLackParity, SECOND_CLASS, type Shape } from './shapes.ts';
+import type { MixName } from './workload/mixes.ts';
+
+/** A commit before it checks its conditions, and on its way to the stream. */
+const COMMIT = /^MetadataLog\.commitAll/;
+const APPEND = /^BusConnection\.request \$KV\.s3\.[ovup]\./;
+const RACES: readonly MixName[] = [
+  'conditions',
+  'appends and renames',
+  'versions',
+  'locks',
+  'uploads',
+  'copies',
+];
+const LAGS = [
+  'the machine is cut off from its peers',
+  'one link is cut',
+  'nats-server hangs',
+  'the machine is paused',
+  'a disk is slow',
+  'the network is slow',
+];
+const PROMPT_TASKS = {
+  lifecycle: { interval_seconds: 1 },
+  reclaim: { grace_seconds: 10 },
+  orphans: { grace_seconds: 10, interval_seconds: 3 },
+};
+const BEYOND_GRACES_MS = 20_000;
+
+const isSmall = ({ machines, furtherDisks }: Shape): boolean => machines + furtherDisks <= 2;
+const hasThreeNodes = (shape: Shape): boolean => shape.machines === 3 && shape.classLayouts === undefined;
+
+export const TRAFFIC: Readonly<Record<string, Action<Promise<void>>>> = {
+  'clients race for keys and uploads': needing({ fits: isSmall, weight: 3 }, async (context) => {
+    slowDownCommits(context);
+    for (const name of context.chance.shuffled(RACES)) await send(context, name, 60);
+    await finish(context);
+  }),
+  'snapshots, buckets and expired objects are deleted': needing(
+    { fits: isSmall, weight: 2.5, settings: PROMPT_TASKS },
+    async (context) => {
+      slowDownCommits(context);
+      await send(context, 'snapshots', 130);
+      await send(context, 'deletions of buckets', 40);
+      await context.clients.do((workload) => Promise.all([workload.expire(), workload.expire()]));
+      await finish(context);
+    },
+  ),
+  'commits arrive after the graces': needing(
+    { fits: isSmall, weight: 2, settings: PROMPT_TASKS, thorough: 0.7 },
+    async (context) => {
+      const { site, chance } = context;
+      for (const name of [
+        'copies',
+        'uploads',
+        chance.pick(['versions', 'locks', 'snapshots', 'rewrites'] as const),
+      ] as const) {
+        const step = chance.pick([COMMIT, APPEND, APPEND]);
+        let left = 7;
+        site.callFaults.delay((call) =>
+          step.test(call) && chance.chance(0.3) && (left -= 1) >= 0 ? BEYOND_GRACES_MS : undefined,
+        );
+        await send(context, name, 60);
+      }
+      await Promise.all([finish(context), site.time.sleep(BEYOND_GRACES_MS)]);
+    },
+  ),
+  'clients read through a node that lags': needing(
+    { fits: hasThreeNodes, weight: 1.5, thorough: 0 },
+    async (context) => {
+      const { site, chance } = context;
+      for (const name of ['reads', 'leased reads'] as const) {
+        await send(context, name, 40);
+        const [lag, host] = [chance.pick(LAGS), chance.pick(site.hosts)];
+        site.note(`${lag} (${host.name})`);
+        OUTAGES[lag]!({ ...context, host });
+        await send(context, 'reads', 60);
+        await site.time.sleep(chance.pick([0, 6_000]));
+        await send(context, 'reads', 20);
+        endOutages(context);
+        await send(context, 'reads', 20);
+        await finish(context);
+      }
+    },
+  ),
+  'objects are rewritten during an outage': needing(
+    { fits: hasThreeNodes, code: '2+1', weight: 1.5, thorough: 0 },
+    async (context) => {
+      await send(context, 'new objects', 40);
+      await finish(context);
+      OUTAGES['the shard port is blocked']!(context);
+      await send(context, 'rewrites', 70);
+      await finish(context);
+      endOutages(context);
+    },
+  ),
+  'objects move between classes': needing(
+    { fits: ({ classLayouts }) => classLayouts !== undefined, weight: 1.5, settings: PROMPT_TASKS },
+    async (context) => {
+      const { site, type } = context;
+      await send(context, 'new objects', 30);
+      await send(context, 'copies', 60);
+      await type('class', 'apply', SECOND_CLASS, '--wait');
+      await send(context, 'transitions', 20);
+      await site.time.sleep(1_000);
+      await Promise.all([type('class', 'apply', SECOND_CLASS, '--wait'), send(context, 'copies', 20)]);
+    },
+  ),
+  'objects are encoded again, and then rebuilt': needing(
+    { fits: (shape) => shape.furtherDisks > 2 && !mayLackParity(shape), code: '2+1', weight: 1.5 },
+    async (context) => {
+      const { site, chance, operator } = context;
+      await send(context, 'new objects', 30);
+      slowDownCommits(context);
+      await Promise.all([site.insist('rs', 'set', '2+2', '--wait'), send(context, chance.pick(RACES), 50)]);
+      await finish(context);
+      await operator.settle();
+      LOSSES_OF_SHARDS['a shard disk is lost']!(context);
+      await context.readAll();
+    },
+  ),
+};
+
+function send({ site, clients }: Context, name: MixName, calls: number): Promise<void> {
+  site.note(`the clients send ${name}`);
+  return clients.do((workload) => workload.mix(name, calls));
+}
+
+/** Other requests then come between the decision of a change and its commit. In half of the runs, calls also fail. */
+function slowDownCommits({ site, chance }: Context): void {
+  if (chance.chance(0.5)) site.callFaults.renew();
+  const share = chance.pick([0.1, 0.3]);
+  site.callFaults.delay((call) =>
+    (COMMIT.test(call) || APPEND.test(call)) && chance.chance(share) ? 150 * chance.fraction() : undefined,
+  );
+}
+
+function finish({ site, clients }: Context): Promise<void> {
+  site.callFaults.delay(undefined);
+  return clients.do((workload) => workload.pause());
+}
