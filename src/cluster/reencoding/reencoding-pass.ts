@@ -17,6 +17,7 @@
 
 import { hash } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
+import { assert } from '../../base/core/assert.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { STORAGE_CLASS_DEFAULT } from '../../contracts/storage-classes.ts';
@@ -265,6 +266,11 @@ export class ReencodingPass {
   }
 
   #replacement(source: BlobRecord, blob: BlobRecord, watch: WriteWatch): Replacement {
+    assert(
+      blob.size === source.size && originOf(blob) === originOf(source),
+      'a replacement has the bytes of its source',
+    );
+    assert(blob.missing === undefined, 'a replacement has all its shards');
     return {
       replaces: source.write,
       blob,

@@ -9,7 +9,7 @@
 //      runs one for each key at a time. It is committed with the append, which goes on if the merge fails
 //      or would lower the protection of earlier bytes.
 
-import { present } from '../../base/core/assert.ts';
+import { assert, present } from '../../base/core/assert.ts';
 import type { IncomingBody } from '../../base/core/body.ts';
 import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
 import { haveSameOrigins } from '../../contracts/blob-origin.ts';
@@ -205,6 +205,8 @@ function commit(context: ObjectContext, request: AppendInput, stored: Stored): P
       merge = undefined;
     }
     const record = merged ?? longer;
+    assert(record.blobs.at(-1) === written.at(-1), 'the record names the blob whose shards are kept');
+    assert(record.size === request.offsetBytes + body.lengthBytes, 'an append begins at its offset');
     // Only the new blob needs the write floor.
     withoutRemovedNodes(context, { blobs: record.blobs.slice(-1) });
     return commitOnce(context, target, record, {

@@ -5,7 +5,7 @@
 //
 // Invariant: a merged blob that survives fewer failures than one of its sources is never committed.
 
-import { present } from '../../base/core/assert.ts';
+import { assert, present } from '../../base/core/assert.ts';
 import type { BodyAdmission } from '../../base/core/body-admission.ts';
 import { errorCodeOf, isPredastoreError, PredastoreError } from '../../base/core/errors.ts';
 import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
@@ -54,6 +54,8 @@ export function withMerge(
 }
 
 function mergedRecord(record: ObjectRecord, { count, blob }: Merge): ObjectRecord {
+  const replacedBytes = record.blobs.slice(-count).reduce((sum, { size }) => sum + size, 0);
+  assert(blob.size === replacedBytes, 'a merged blob is as long as the blobs that it replaces');
   return { ...record, blobs: [...record.blobs.slice(0, -count), blob] };
 }
 

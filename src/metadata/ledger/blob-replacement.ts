@@ -10,6 +10,7 @@
 //   3. Parts change in one atomic batch, so that a CompleteMultipartUpload loses at most one race.
 //   4. `isAllowed` is asked for each record at each try. A record that it refuses keeps the old blob.
 
+import { assert } from '../../base/core/assert.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { errorOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
@@ -67,6 +68,7 @@ export class BlobReplacement {
   async run(subjects: readonly string[], stopping: AbortSignal): Promise<ReplacementOutcome> {
     const failure = await this.#commitAll(subjects, stopping).then(() => undefined, errorOf);
     const unused = [...this.#byOldWrite.values()].filter((one) => !this.#mayBeNamed.has(one));
+    assert(!unused.some((one) => this.#committed.has(one)), 'a committed blob keeps its shards');
     return { committed: this.#committed, unused, failure };
   }
 

@@ -5,6 +5,7 @@
 //   2. A transaction sees the result of the one before it.
 
 import { appendFile, stat } from 'node:fs/promises';
+import { assert } from '../../base/core/assert.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import { lmdbCommit } from '../../base/platform/lmdb-commit.ts';
 import { runInSlices, type Steps } from '../../base/platform/steps.ts';
@@ -175,6 +176,7 @@ export class ViewStore {
    * Continues in another file that has the same rows. Call it inside `exclusively`, and close the old tables.
    */
   continueIn(tables: ViewTables, patch: Pick<ViewState, 'erasedKeys'>): void {
+    assert(!this.#turns.hasRoom, 'the file of a view is exchanged inside `exclusively`');
     this.#tables = tables;
     this.#state = { ...this.#state, ...patch };
   }

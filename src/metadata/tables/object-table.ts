@@ -207,6 +207,10 @@ async function changeHead(
   }
   if (dropped !== undefined) {
     const { version, revision } = dropped;
+    assert(
+      head !== undefined && versionName(head) === version,
+      'a version leaves the archive for a head of its name',
+    );
     const subject = versionSubject(bucketId, version, key);
     commits.push({ subject, record: undefined, expected: { revision } });
   }

@@ -10,6 +10,7 @@
 // (bucket-condition.ts), the shards that it names cannot have been deleted (`CommitTarget.condition`), and
 // their nodes are still in the ring (removed-nodes.ts). Otherwise the result is `raced`.
 
+import { assert } from '../../base/core/assert.ts';
 import type { Expectation, Versioned, ViewCondition } from '../../metadata/records/commits.ts';
 import type { ObjectAddress } from '../../metadata/tables/object-table.ts';
 import { withArrivalAfter } from './arrival.ts';
@@ -92,6 +93,10 @@ export function commitOnce(
   proposed: ObjectRecord,
   basis: CommitBasis,
 ): Promise<CommitResult> {
+  assert(
+    basis.expected !== 'any' || unconditional(target.conditions),
+    'a write with preconditions is a compare-and-set',
+  );
   const record = withoutRemovedNodes(context, proposed, target.shardsNeeded);
   const { completes } = target;
   const commit = (): Promise<CommitResult> => commitRecord(context, target, record, basis);
@@ -154,6 +159,7 @@ async function commitVersion(
   if (placed !== undefined && placed.kind !== 'new') return placed;
   const change =
     placed?.change ?? (await nextVersion(context, { object: target, versioning, record, current }));
+  assertKeepsVersions(change, current, versioning);
   const note = withCaller(context, target, target.note);
   const outcome = await metadata.objects.change(address, {
     condition,
@@ -165,6 +171,19 @@ async function commitVersion(
     return keepVersion(context, target, placed === undefined ? change.head : record, outcome.revision);
   if (current !== undefined) await repairPartialBatch(context, address, current);
   return { kind: 'raced' };
+}
+
+function assertKeepsVersions(
+  { archived, dropped }: NextVersion,
+  current: Versioned<ObjectRecord> | undefined,
+  versioning: NewVersion['versioning'],
+): void {
+  const replaced =
+    current !== undefined && archived === undefined ? versionName(current.record) : dropped?.version;
+  assert(
+    replaced === undefined || (replaced === NULL_VERSION && versioning === 'Suspended'),
+    'a write replaces only the null version, and only while versioning is suspended',
+  );
 }
 
 /** Keeps a committed version, unless its bucket was deleted before the commit. */

@@ -61,6 +61,7 @@ export function replaceRecord(
     note !== undefined || LISTED_FIELDS.every((name) => record[name] === before[name]),
     'a revision without an event changes nothing that the change feed reports',
   );
+  assert(versionName(record) === versionName(before), 'a revised version keeps its name');
   const address = addressOf(object);
   if (isCurrent) return objects.put(address, record, { expected: { revision }, condition }, note ?? REVISED);
   return versions.put({ ...address, version: versionName(before) }, record, { revision, note }, condition);

@@ -11,6 +11,7 @@
 //   6. A move is recorded only while this node is active in the ring, and a rebuilt shard only while the node
 //      has not left it. The removal of a node relies on that.
 
+import { assert } from '../../base/core/assert.ts';
 import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
@@ -194,6 +195,7 @@ export class ShardRepairer {
 
   async #stageMove(write: WriteId, move: ShardMove): Promise<StagedRepair> {
     const { metadata, ring } = this.#context;
+    assert(move.to === this.#context.self, 'a node records only moves to itself');
     const blob = await this.#find(write, ({ nodes }) => nodes[move.index] === move.from);
     if (blob === undefined) return { write, outcome: 'void', isMove: true };
     const watch = metadata.objects.watchWrite(write);

@@ -8,6 +8,7 @@
 //      includes a shard whose node is away and was full shortly before.
 
 import { hash } from 'node:crypto';
+import { assert } from '../../base/core/assert.ts';
 import { errorCodeOf, PredastoreError, type ErrorCode } from '../../base/core/errors.ts';
 import { composeWriteId, type NodeId, type WriteId } from '../../base/core/ids.ts';
 import { SHARD_WRITE_STALL_MS } from '../../base/core/limits.ts';
@@ -238,6 +239,18 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
       detail,
       busy ?? failures[0],
     );
+  }
+
+  /** Checks that `describe` claims no more than is stored, before the write is reported as complete. */
+  assertDurable(): void {
+    let durable = this.#nodes.length - this.indices.length;
+    for (const { index, node, committed, failure } of this.writes) {
+      if (failure !== undefined) continue;
+      assert(committed, 'a shard is durable or is listed as missing');
+      assert(this.#nodes[index] === node, 'a blob names the node that has stored its shard');
+      durable += 1;
+    }
+    assert(durable >= this.#layout.floor, 'a complete write has reached the write floor');
   }
 
   describe(): BlobRecord {

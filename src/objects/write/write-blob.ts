@@ -107,6 +107,7 @@ async function writeSmall(
     // A call that has failed or was given up may still read its bytes.
     if (shards.failures.length === 0 && shards.writes.every(({ committed }) => committed))
       bodyBuffers.give(run.buffer);
+    shards.assertDurable();
     return { blob: shards.describe(), digests, nearFull };
   } catch (error) {
     shards.giveUp(errorOf(error));
@@ -132,6 +133,7 @@ async function writeStreamed(
     const digests = await streamBody(context, shards, write, sender);
     const nearFull = await shards.commit(makeRecord(shards.describe(), digests));
     shards.requireFloor();
+    shards.assertDurable();
     return { blob: shards.describe(), digests, nearFull };
   } catch (error) {
     shards.giveUp(errorOf(error));

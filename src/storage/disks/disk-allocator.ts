@@ -9,6 +9,7 @@
 //   3. A shard that names a kind of disk goes only to such a disk, and does not wait for any other.
 //   4. The shards of a write are spread evenly over the working file systems, even if one of them is full.
 
+import { assert } from '../../base/core/assert.ts';
 import { sumOf } from '../../base/core/amounts.ts';
 import { PredastoreError, errorCodeOf, errorOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
@@ -199,6 +200,7 @@ export class DiskAllocator {
 
   async #openOn(disk: Disk, request: AppendRequest): Promise<GuardedWriter> {
     const { logger } = this.#parts;
+    assert(isSuitable(disk, request), 'a shard goes to the kind of disk that it names');
     const release = this.#claim(disk, request.key);
     let isAbandoned = false;
     try {
@@ -223,6 +225,7 @@ export class DiskAllocator {
     this.#claims.set(writeId, claims);
     disk.writers += 1;
     return () => {
+      assert(claims.includes(claim), 'a claim on a disk is released once');
       disk.writers -= 1;
       claims.splice(claims.indexOf(claim), 1);
       if (claims.length === 0) this.#claims.delete(writeId);

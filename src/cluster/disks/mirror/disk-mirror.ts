@@ -3,6 +3,7 @@
 // Invariant: a working mirror receives every change until its replacement is complete.
 
 import { join } from 'node:path';
+import { assert } from '../../../base/core/assert.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import type { ViewExport } from '../../../metadata/recovery/view-export.ts';
 import { DAY_MS } from '../../../base/platform/clock.ts';
@@ -91,6 +92,7 @@ export class DiskMirror {
     if (writer && !writer.isOversized && !this.isOfEarlierView && nowMs - writer.startedMs < AGE_MS_MAX)
       return;
     if (this.#stored === 'none') this.#stored = 'unknown';
+    assert(!this.disk.isHeld, 'the mirror of a held disk is not replaced');
     this.#replacement = new MirrorWriter(this.#parts, this.disk);
   }
 
@@ -114,6 +116,7 @@ export class DiskMirror {
   remove(): void {
     const { clock, logger } = this.#parts;
     if (this.#stored === 'none' || this.#isRemoving || clock.monotonicMs() < this.#retry.atMs) return;
+    assert(!this.disk.isHeld, 'the mirror of a held disk is not removed');
     this.#isRemoving = true;
     const { disk } = this;
     const removing = async (): Promise<void> => {

@@ -8,6 +8,7 @@
 //       row is unchanged (compare-and-set). Until then, or permanently if the comparison fails, the copy is
 //       dead space.
 
+import { assert } from '../../../base/core/assert.ts';
 import { PredastoreError, isPredastoreError, messageOf, undefinedOn } from '../../../base/core/errors.ts';
 import { shardKeyText } from '../../../base/core/shard-key.ts';
 import type { Files } from '../../../base/platform/files.ts';
@@ -95,6 +96,7 @@ export class ShardMover {
       stuck += count.stuck;
       await afterStep(count);
     };
+    assert(source.retired && source.writers === 0, 'a segment that is copied gets no new shards');
     source.readers += 1;
     try {
       const step: Live[] = [];

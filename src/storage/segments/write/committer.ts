@@ -10,7 +10,7 @@
 //   C3. A failed fsync is never retried, because the kernel may have dropped the dirty pages. The segment is
 //       poisoned and its pending commits fail.
 
-import { present } from '../../../base/core/assert.ts';
+import { assert, present } from '../../../base/core/assert.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
@@ -208,6 +208,7 @@ export class Committer {
   /** Appends the entries of a batch to the sidecar with one write and one sync. */
   async #syncRows(segment: Segment, tasks: readonly CommitTask[]): Promise<readonly Persisted[]> {
     const handles = handlesOf(segment);
+    assert(segment.writers >= tasks.length, 'a writer holds its segment until its commit has ended');
     const start = segment.sidecarEnd;
     const entries = bodyBuffers.take(tasks.reduce((sum, { request }) => sum + entryBytes(request), 0));
     let at = 0;
@@ -228,6 +229,7 @@ export class Committer {
     } finally {
       bodyBuffers.give(entries);
     }
+    assert(segment.sidecarEnd === start, 'one batch at a time appends to a sidecar');
     segment.sidecarEnd = start + at;
     await this.#sync(segment, handles.sidecar.datasync());
     return persisted;

@@ -123,6 +123,7 @@ export class Publisher {
       // An empty transaction would not be synced.
       if (this.#isInDoubt) await index.setStateSequence(index.stateSequence);
       this.#isInDoubt = false;
+      assert(this.#watch === undefined, 'one segment is watched at a time');
       this.#watch = { segment: segment.number, removedRows };
       return segment.totals.liveShards;
     });
@@ -190,6 +191,7 @@ export class Publisher {
   }
 
   #moveMark({ entry, expects }: DurableShard): void {
+    assert(entry.rowOffset >= (this.#marks.get(entry.extent.segment) ?? 0), 'rows are published in order');
     // Compaction's segments get no mark, because recovery would mistake a copy of a deleted shard for a new
     // shard.
     if (expects.kind !== 'extent') this.#marks.set(entry.extent.segment, entry.rowOffset + entry.rowBytes);
@@ -205,6 +207,7 @@ export class Publisher {
 
   async #applyNow(change: IndexChange): Promise<void> {
     const { index, segments } = this.#parts;
+    assert(index.lateRows === 0, 'late rows reach the index before any other change');
     try {
       await this.#write(change);
     } catch (error) {
@@ -272,6 +275,10 @@ export class Publisher {
 }
 
 function planPut(plan: IndexPlan, { entry, expects }: DurableShard): PublishOutcome {
+  assert(
+    expects.kind !== 'extent' || expects.extent.shardNumber === entry.extent.shardNumber,
+    'a moved shard keeps its number',
+  );
   if (!isExpected(plan.find(entry.key), expects)) return 'refused';
   plan.put(entry);
   return 'committed';

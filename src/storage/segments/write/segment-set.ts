@@ -168,6 +168,7 @@ export class SegmentSet {
   }
 
   releaseWriter({ segment, isInline, bytes }: Reservation): void {
+    assert(segment.writers > 0, 'a writer releases its segment once');
     segment.writers -= 1;
     if (isInline) segment.pendingInlineBytes -= bytes;
     else segment.pendingBytes -= bytes;
@@ -194,6 +195,7 @@ export class SegmentSet {
   }
 
   releaseReader(segment: Segment): void {
+    assert(segment.readers > segment.pinned.length, 'every pinned shard keeps a reader of its segment');
     segment.readers -= 1;
     this.settle(segment);
   }
@@ -251,6 +253,7 @@ export class SegmentSet {
 
   #take(segment: Segment, wantedBytes: number, isInline: boolean): Reservation {
     const { key, direct } = present(segment.handles, 'the files of a segment that takes shards');
+    assert(!segment.retired, 'a retired segment takes no shard');
     segment.writers += 1;
     if (isInline) {
       segment.pendingInlineBytes += wantedBytes;

@@ -202,6 +202,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
     try {
       const { isInline } = this.#extent;
       if (!isInline) await this.#flush();
+      assert(isInline || this.#first === fragmentsOf(lengthBytes), 'a commit includes every fragment');
       // The other commits of a batch, however small, would wait for the write of a large window.
       if (lengthBytes >= LARGE_WINDOW_BYTES) await this.#writing;
       return await this.#parts.commit({
