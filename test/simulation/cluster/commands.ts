@@ -3,30 +3,38 @@
 
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { needing, type Context } from './context.ts';
-import { LOSSES } from './faults.ts';
-import { addDisks, mayLackParity, SECOND_CLASS, type Shape } from './shapes.ts';
+import { mayLackParity, SECOND_CLASS, type Shape } from './shapes.ts';
 
-const MACHINES_MAX = 5;
 const DISKS_MAX = 3;
 
 type Command = (context: Context) => Promise<unknown> | undefined;
 
 const sometimes = (chance: SeededChance, flag: string): string[] => (chance.chance(0.5) ? [flag] : []);
+/** The work that a command has begun may be running or done after this time. */
+const drawPauseMs = (chance: SeededChance): number =>
+  chance.pick([300, 3_000, 3_000, 20_000]) * chance.fraction();
 const hasClasses = ({ classLayouts }: Shape): boolean => classLayouts !== undefined;
 const atLeast = (count: number) => (shape: Shape) => shape.machines >= count;
 
 const CHANGES_OF_CODE: Readonly<Record<string, Command>> = {
-  'rs set': needing({ fits: ({ codes }) => codes.length > 1, weight: 5 }, ({ type, shape, chance }) =>
-    type(
-      'rs',
-      'set',
-      chance.pick(shape.codes),
-      ...sometimes(chance, '--force'),
-      ...sometimes(chance, '--wait'),
-    ),
+  // At least one of the two codes is new, and the second may come while the first is being applied.
+  'rs set': needing(
+    { fits: ({ codes }) => codes.length > 1, weight: 3 },
+    async ({ type, shape, chance, site }) => {
+      for (const code of chance.shuffled(shape.codes).slice(0, 2)) {
+        await site.time.sleep(chance.integer(0, 800));
+        await type(
+          'rs',
+          'set',
+          code,
+          ...(chance.chance(0.8) ? ['--force'] : []),
+          ...sometimes(chance, '--wait'),
+        );
+      }
+    },
   ),
   'class set': needing(
-    { fits: hasClasses, weight: 2 },
+    { fits: ({ classLayouts = [] }) => classLayouts.length > 1, weight: 0.5 },
     ({ type, shape: { classLayouts }, chance }) =>
       classLayouts &&
       type(
@@ -50,7 +58,7 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
     ({ type, shape: { classLayouts, furtherDisks }, chance, site }) =>
       classLayouts &&
       type('class', 'remove', 'STANDARD', '--apply')
-        .then(() => site.time.sleep(chance.integer(1_000, 20_000)))
+        .then(() => site.time.sleep(drawPauseMs(chance)))
         .then(() => type('class', 'set', 'STANDARD', '--kind', furtherDisks === 1 ? 'ssd' : 'hdd'))
         .then(() => type('class', 'apply', 'STANDARD', ...sometimes(chance, '--wait'))),
   ),
@@ -78,12 +86,12 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
     },
   ),
   'disk drain': needing(
-    { fits: ({ furtherDisks }) => furtherDisks > 0, weight: 3 },
+    { fits: ({ furtherDisks }) => furtherDisks > 0, weight: 1.5 },
     ({ type, host, chance, site }) => {
       if (host.disks.length === 0) return undefined;
       const disk = [chance.pick(host.disks), '--node', String(host.id)];
       return type('disk', 'drain', ...disk)
-        .then(() => site.time.sleep(chance.integer(1_000, 30_000)))
+        .then(() => site.time.sleep(drawPauseMs(chance)))
         .then(() => type('disk', 'add', ...disk));
     },
   ),
@@ -95,7 +103,7 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
   'node drain': needing({ fits: atLeast(4) }, ({ type, host, chance, site }) =>
     site.hosts.length > 3
       ? type('node', 'drain', String(host.id))
-          .then(() => site.time.sleep(chance.integer(1_000, 40_000)))
+          .then(() => site.time.sleep(drawPauseMs(chance)))
           .then(() => type('node', 'add', String(host.id)))
       : undefined,
   ),
@@ -106,34 +114,7 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
   ),
   // The machine may be lost meanwhile, and by default the command waits longer than an episode may last.
   restart: ({ type, host }) => type('restart', '--node', String(host.id), '--timeout', '60s'),
-  'start a task': needing({ weight: 3 }, ({ type, chance }) =>
+  'start a task': needing({ weight: 0.5 }, ({ type, chance }) =>
     type(chance.pick(['repair', 'scrub', 'orphans', 'backups']), 'start'),
   ),
 };
-
-/** These have to succeed, so they run beside clients but not beside faults. */
-export const PROCEDURES: Readonly<Record<string, Command>> = {
-  join: ({ site, shape }) =>
-    site.hosts.length < MACHINES_MAX ? site.join().then((host) => addDisks(site, host, shape)) : undefined,
-  'node replace': needing({ fits: atLeast(3) }, ({ site, operator, host }) =>
-    site.hosts.length >= 3 ? operator.replace(host) : undefined,
-  ),
-  'a lost machine is replaced at once': needing({ fits: atLeast(3) }, (context) => {
-    const { site, operator, host } = context;
-    if (site.hosts.length < 3 || operator.tolerated === 0) return undefined;
-    LOSSES['the machine is lost']!(context);
-    return operator.replace(host, { mustBegin: true });
-  }),
-  'node retire': needing({ fits: atLeast(4) }, (context) =>
-    context.site.hosts.length > 3 ? retire(context) : undefined,
-  ),
-};
-
-/** The command has to refuse if the code has more shards than there would be machines. */
-async function retire({ site, operator, host }: Context): Promise<void> {
-  const command = ['node', 'retire', String(host.id)];
-  const { code, stderr } = await site.run(site.console!, ...command);
-  if (stderr.includes('the node failures tolerated would fall')) return;
-  if (code !== 0) await site.insist(...command);
-  operator.remove(host);
-}

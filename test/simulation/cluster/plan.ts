@@ -3,10 +3,11 @@
 
 import { SeededChance } from '../../support/seeded-chance.ts';
 import { CLOCKS } from './clocks.ts';
-import { COMMANDS, PROCEDURES } from './commands.ts';
+import { COMMANDS } from './commands.ts';
 import type { Action, Needs } from './context.ts';
 import { LOSSY, RECOVERABLE } from './disasters.ts';
 import { LOSSES, LOSSES_OF_SHARDS, OUTAGES } from './faults.ts';
+import { PROCEDURES } from './procedures.ts';
 import { mayLackParity, SHAPES, type Shape } from './shapes.ts';
 import { SPACE } from './space.ts';
 import { TRAFFIC } from './traffic.ts';
@@ -17,15 +18,15 @@ export type Table = Readonly<Record<string, Action>>;
 const TABLES: readonly (readonly [Table, Needs])[] = [
   // Outages and commands also accompany the other situations.
   [OUTAGES, { weight: 0.1, fits: ({ machines }) => machines > 1 }],
-  [COMMANDS, { weight: 0.3 }],
+  [COMMANDS, { weight: 0.15 }],
   [LOSSES, { fits: (shape) => shape.machines >= 3 && !mayLackParity(shape) }],
-  [LOSSES_OF_SHARDS, { fits: (shape) => shape.furtherDisks > 0 }],
+  [LOSSES_OF_SHARDS, { fits: (shape) => shape.furtherDisks > 0 && !mayLackParity(shape) }],
   [PROCEDURES, {}],
-  [CLOCKS, {}],
   [TRAFFIC, {}],
+  [CLOCKS, { weight: 0.5 }],
   [RECOVERABLE, {}],
   [LOSSY, {}],
-  [SPACE, { weight: 0.4 }],
+  [SPACE, { weight: 0.2 }],
 ];
 const LONG_SHARE = 0.015;
 const OUTAGES_PER_RUN = 4;
@@ -115,7 +116,7 @@ function fits(situation: Situation, shape: Shape): boolean {
 }
 
 function sharesSetUp(one: Situation, main: Situation): boolean {
-  return one === main || (one.code ?? one.settings ?? one.hasSmallLimits) === undefined;
+  return one === main || (one.code ?? one.classLayout ?? one.settings ?? one.hasSmallLimits) === undefined;
 }
 
 function pickByWeight<T>(chance: SeededChance, from: readonly T[], weigh: (one: T) => number): T {

@@ -3,7 +3,7 @@
 
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { Clients } from './clients.ts';
-import { COMMANDS, PROCEDURES } from './commands.ts';
+import { COMMANDS } from './commands.ts';
 import type { Context } from './context.ts';
 import { LOSSY, RECOVERABLE } from './disasters.ts';
 import { DiskChecks } from './disk-checks.ts';
@@ -12,7 +12,17 @@ import { followRecovery } from './follow-recovery.ts';
 import { DATA_DIRECTORY, type Host } from './host.ts';
 import { Operator } from './operator.ts';
 import { drawPlan, type Choices, type Plan, type Situation, type Table } from './plan.ts';
-import { addDisks, drawSettings, kindCommand, mayLackParity, setUp, SHAPES, type Shape } from './shapes.ts';
+import { PROCEDURES } from './procedures.ts';
+import {
+  addDisks,
+  drawSettings,
+  kindCommand,
+  mayLackParity,
+  narrowed,
+  setUp,
+  SHAPES,
+  type Shape,
+} from './shapes.ts';
 import { PATIENCE_MS, Site, type SiteOptions } from './site.ts';
 import { drawLimitChanges } from './small-limits.ts';
 import { drawDiskSizes, fillAsPromised, SPACE } from './space.ts';
@@ -23,10 +33,9 @@ const VERDICT_INTERVAL_MS = 3_000;
 const CHANGES_MAX = 60;
 const BUSY_WAIT_MS = 60;
 const NOTICED_WITHIN_MS = 70_000;
-const STATE_ROUNDS = 8;
-const RACE_ROUNDS = 25;
-const DENSE_ROUND_MS_MAX = 200;
-const BURST_MS = 700;
+const STATE_CALLS = 40;
+const RACE_CALLS = 120;
+const BURST_MS = 300;
 const BUSY_POLL_MS = 0.1;
 
 export class Scenario {
@@ -92,14 +101,7 @@ export class Scenario {
   async run(): Promise<void> {
     const [site, shape] = [this.#site, this.#shape];
     const { main, earlier, isThorough } = this.plan;
-    const codes = main.code !== undefined && shape.codes.includes(main.code) ? [main.code] : shape.codes;
-    const layout = shape.classLayouts?.find((one) => one === main.classLayout);
-    await setUp(
-      site,
-      this.#operator,
-      { ...shape, codes, ...(layout && { classLayouts: [layout] }) },
-      this.#chance,
-    );
+    await setUp(site, this.#operator, narrowed(shape, main), this.#chance);
     await this.#clients.connect(this.#seed);
     await this.#operator.settle();
     if (main.table === SPACE) return this.#fillDisks();
@@ -130,19 +132,11 @@ export class Scenario {
   async #createState(): Promise<void> {
     const site = this.#site;
     await this.#clients.do((workload) => workload.addServers(site.natsUrls));
-    await this.#work(STATE_ROUNDS);
+    await this.#clients.do((workload) => workload.work(STATE_CALLS));
     for (const host of site.hosts)
       if (host.backup === undefined || this.#chance.chance(0.3))
         host.backup = { files: host.machine.files.save(DATA_DIRECTORY), disks: host.disks.length };
-    await this.#work(STATE_ROUNDS);
-  }
-
-  /** So many rounds of the clients follow each other quickly. The clients then go on at their own pace. */
-  async #work(rounds: number): Promise<void> {
-    for (let round = 0; round < rounds; round += 1) {
-      await this.#clients.do((workload) => workload.run());
-      await this.#site.time.sleep(DENSE_ROUND_MS_MAX * this.#chance.fraction());
-    }
+    await this.#clients.do((workload) => workload.work(STATE_CALLS));
   }
 
   async #episode(situation: Situation): Promise<unknown> {
@@ -155,7 +149,7 @@ export class Scenario {
       await this.#untilQuiet();
     }
     if (table === LOSSY) {
-      await this.#readAll();
+      await this.#clients.check();
       this.#mayLoseObjects = true;
       await this.#clients.do((workload) => workload.allowInternalErrors());
     }
@@ -168,7 +162,7 @@ export class Scenario {
   async #race(command: Situation): Promise<void> {
     const [outage] = this.#companions(OUTAGES);
     const meanwhile = async () => {
-      await this.#work(RACE_ROUNDS);
+      await this.#clients.do((workload) => workload.work(RACE_CALLS));
       await this.#clients.do((workload) => workload.burst());
       await this.#watch(VERDICT_INTERVAL_MS);
     };
@@ -187,18 +181,18 @@ export class Scenario {
     else await this.#lose(fault, command === undefined ? tolerated : Math.min(1, tolerated));
     this.#site.callFaults.renew();
     await this.#outlast();
+    if (chance.chance(0.08)) await this.#prolong();
+    this.#endOutages();
     await Promise.all([command, this.#operator.settle()]);
   }
 
-  /** Lets the faults last for a while, and then ends the outages. */
+  /** Lets the faults last for a while. */
   async #outlast(): Promise<void> {
     const chance = this.#chance;
     const durationMs = chance.pick([300, 300, 300, 3_000, 3_000, 3_000, 15_000, 15_000, 45_000]);
     await this.#watch(durationMs / 2);
     if (durationMs >= 3_000 && chance.chance(0.6)) await this.#clients.do((workload) => workload.burst());
     await this.#watch(durationMs / 2);
-    if (chance.chance(0.08)) await this.#prolong();
-    this.#endOutages();
   }
 
   /** Outages of any machines, which may overlap. */
@@ -313,7 +307,11 @@ export class Scenario {
       return where && (args.includes('--wait') ? where.runBriefly(args) : site.run(where, ...args));
     };
     const parts = { shape: this.#shape, operator: this.#operator, clients: this.#clients };
-    const interrupt = () => this.#interrupt().then(() => this.#outlast());
+    const interrupt = async () => {
+      await this.#interrupt();
+      await this.#outlast();
+      this.#endOutages();
+    };
     const steps = { type, interrupt, readAll: () => this.#readAll(), untilQuiet: () => this.#untilQuiet() };
     const { isThorough } = this.plan;
     return { ...parts, ...steps, site, host, isThorough, checks: this.checks, chance: this.#chance };

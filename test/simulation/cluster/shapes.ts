@@ -63,6 +63,15 @@ export function mayLackParity({ codes, classLayouts = [] }: Shape): boolean {
   return codes.includes('1+0') || classLayouts.includes('--copies 1');
 }
 
+/** Leaves only this code and this layout to draw from, if the shape has them. */
+export function narrowed(shape: Shape, { code = '', classLayout = '' }): Shape {
+  return {
+    ...shape,
+    ...(shape.codes.includes(code) && { codes: [code] }),
+    ...(shape.classLayouts?.includes(classLayout) && { classLayouts: [classLayout] }),
+  };
+}
+
 /** Intervals are short, so that every background task runs several times in a few minutes. */
 export function drawSettings(chance: SeededChance, hasSmallLimits: boolean, needed: Settings = {}): Settings {
   const drawn: Settings = {

@@ -84,6 +84,16 @@ export const SPACE: Readonly<Record<string, (context: Context) => Promise<void>>
       await awaitRoom(context, await deleteShare(context, 0.4));
     });
   },
+  'outages come while space is freed': async (context) => {
+    await fill(context);
+    const deletedBytes = await deleteShare(context, 0.4);
+    await duringFaults(context, async () => {
+      await untilSegmentsChange(context);
+      await context.interrupt();
+      await context.clients.do((workload) => workload.pause());
+    });
+    await awaitRoom(context, deletedBytes);
+  },
   'the power is cut while space is freed': async (context) => {
     const { site, chance } = context;
     await fill(context);
