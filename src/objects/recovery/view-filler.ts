@@ -39,7 +39,8 @@ export class ViewFiller {
   /** Moves the position of the view forward to `revision`, unless it is further already. */
   async reach(revision: number): Promise<void> {
     await this.flush();
-    await this.#apply([], Math.max(revision, this.#sequence));
+    this.#sequence = Math.max(revision, this.#sequence);
+    await this.#apply([], this.#sequence);
   }
 
   /** Takes the blobs that lost their last reference after `revision` out of the reclaim queue. */
