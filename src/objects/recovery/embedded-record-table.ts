@@ -134,8 +134,8 @@ export class EmbeddedRecordTable {
       const sealed = decodeEmbeddedRecord(value);
       const [blob] = sealed.record.blobs;
       const write = blob?.origin ?? (key.toString('hex', GROUP_BYTES, GROUP_BYTES + WRITE_BYTES) as WriteId);
-      // The original must win even if clocks differed, because `reencodingsOf` does not return it.
-      if (blob?.origin === undefined || !group.has(write)) group.set(write, { write, sealed });
+      const rival = group.get(write);
+      if (rival === undefined || rankOf(sealed) > rankOf(rival.sealed)) group.set(write, { write, sealed });
     }
     if (group.size > 0) yield byOrigin(group);
   }
@@ -185,6 +185,15 @@ export class EmbeddedRecordTable {
     await this.#tables.root.close();
     await rm(join(this.#path, '..'), { recursive: true, force: true });
   }
+}
+
+/**
+ * Chooses the record that stands for all copies of a write. The original must win even if clocks differed,
+ * because `reencodingsOf` does not return it. A blob with less parity may belong to a copy of the object.
+ */
+function rankOf({ record }: EmbeddedRecord): number {
+  const [blob] = record.blobs;
+  return blob?.origin === undefined ? Infinity : blob.m;
 }
 
 function byOrigin(group: ReadonlyMap<WriteId, FoundEmbeddedRecord>): readonly FoundEmbeddedRecord[] {

@@ -81,15 +81,17 @@ export class FoundBlobs {
 
   /**
    * Of equally good copies, the given one is kept. A copy of the object in a weaker storage class has the
-   * same origin, so a blob that lacks shards is not exchanged for one that tolerates fewer further losses.
+   * same origin, so a blob that lacks shards is not exchanged for one that tolerates fewer further losses,
+   * and one that is gone is exchanged for the strongest.
    */
   #bestCopy(blob: BlobRecord): BlobRecord {
     const spare = (one: BlobRecord): number => one.m - countedShards(one).length + this.#present(one).length;
     const isSeen = (one: BlobRecord): boolean => this.#seals.holders(one.write).size > 0;
-    return this.#copies(blob).reduce((best, copy) => {
+    const strongestFirst = this.#copies(blob).toSorted((a, b) => spare(b) - spare(a));
+    return strongestFirst.reduce((best, copy) => {
       const isWeaker = isSeen(best) && spare(copy) < spare(best);
       return this.#flaws(copy) < this.#flaws(best) && !isWeaker ? copy : best;
-    });
+    }, blob);
   }
 
   /** Being unreadable is worst, then having no shard that was seen, then each missing shard. */

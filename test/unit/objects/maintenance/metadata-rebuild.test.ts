@@ -426,3 +426,19 @@ test('a backup from before re-encoding finds the new shards, and keeps its tags,
   for (const [key, record] of Object.entries(expected))
     expect(recordOf(objectSubject('b1', key))).toEqual(record);
 });
+
+test.each([
+  ['the shards alone', false],
+  ['a backup', true],
+])(
+  'a re-encoded object gets its strongest blob from %s, although that of a weaker copy is older',
+  async (_source, hasBackup) => {
+    const uploaded = objectOf(blobAt(1_000));
+    const [[weak], strong] = [reencoded(uploaded, 1).blobs, reencoded(uploaded, 2)];
+    put('key', { ...uploaded, blobs: [{ ...weak, m: 0, nodes: weak.nodes.slice(0, 1) }] }, [0]);
+    put('key', strong, [0, 1]);
+    const copy = hasBackup ? await copyOf([copied('key', uploaded, [])]) : undefined;
+    await rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: false, copy });
+    expect(recordOf(objectSubject('b1', 'key')).blobs).toEqual(strong.blobs);
+  },
+);
