@@ -1,94 +1,232 @@
-// Losses beyond what the verdict promises to survive, for which the manual says what remains. Each begins in
-// a healthy cluster, and ends when the operator can begin with the remedies.
+// Losses beyond what the verdict promises to survive, for which the manual says what remains. Each first
+// creates a state in which the recovery has to choose between several sources.
 
 import { join } from 'node:path';
-import type { Context } from './context.ts';
-import { loseShardDisk, loseWhileOff, endOutages, mirrorsOf } from './faults.ts';
-import { DATA_DIRECTORY } from './host.ts';
+import { needing, type Action, type Context } from './context.ts';
+import { cutPower, endOutages, loseShardDisk, LOSSES, loseWhileOff, mirrorsOf } from './faults.ts';
+import { DATA_DIRECTORY, type Host } from './host.ts';
+import { recoverWithOutages } from './recovery-outages.ts';
+import { SECOND_CLASS, type Shape } from './shapes.ts';
+import { Violation } from './violation.ts';
 
 /** A view or a mirror may lack its last changes for 5 s (docs/reference/recovered-data.md). */
 const VIEW_LAG_MS = 6_000;
-/** The recovered nodes get this long before the operator turns to the others. */
-const PARTIAL_RECOVERY_MS = 30_000;
+/** The nodes that run get this long to serve before the operator turns to the others. */
+const PARTIAL_START_MS = 15_000;
+/** The share of thorough runs for a disaster whose faults show at once. */
+const RARELY = 0.1;
+const NO_PARITY = '--copies 1';
 
 /** Each returns undefined if it does not apply to the cluster. */
-type Disasters = Readonly<Record<string, (context: Context) => Promise<void> | undefined>>;
+type Disasters = Readonly<Record<string, Action<Promise<void> | undefined>>>;
+
+const hasScratchClass = ({ classLayouts = [] }: Shape): boolean => classLayouts.includes(NO_PARITY);
+const hasMirrors = ({ machines, furtherDisks, classLayouts }: Shape): boolean =>
+  machines === 1 && furtherDisks > 0 && !classLayouts;
+const hasThreeMembers = ({ machines, classLayouts }: Shape): boolean => machines === 3 && !classLayouts;
 
 /** These lose nothing, because a view or a mirror survives. */
 export const RECOVERABLE: Disasters = {
-  'every stream is lost': async (context) => {
+  'every stream is lost': needing({ weight: 0.4 }, async (context) => {
+    const { site, shape, chance } = context;
+    const hasOneMember = site.hosts.length <= 2 && shape.codes[0] !== '1+0' && !hasScratchClass(shape);
     await stopWriting(context);
-    loseEverywhere(context, ['nats']);
+    if (hasOneMember && chance.chance(0.6))
+      loseWhileOff({ ...context, host: site.hosts[0]! }, DATA_DIRECTORY);
+    else loseEverywhere(context, ['nats']);
     endOutages(context);
-  },
-  'every stream is lost while the nodes run': async (context) => {
-    await stopWriting(context);
-    loseRunningStreams(context);
-  },
-  'every stream is lost, and some nodes run on during the recovery': (context) => {
-    const { site, chance, operator } = context;
-    if (site.hosts.length === 1) return undefined;
-    return stopWriting(context).then(async () => {
-      loseRunningStreams(context);
+  }),
+  'every stream is lost while the nodes run': needing({ weight: 0.2 }, loseRunningStreams),
+  'the stream is deleted and created again': needing(
+    { fits: ({ machines }) => machines === 1, thorough: RARELY },
+    recreateStream,
+  ),
+  'every stream is lost, and some nodes run on during the recovery': needing(
+    {
+      fits: (shape) => shape.machines > 1 && hasScratchClass(shape),
+      code: '2+1',
+      classLayout: NO_PARITY,
+      thorough: RARELY,
+    },
+    async (context) => {
+      const { site, chance, operator } = context;
+      await copyToSecondClass(context);
+      await loseRunningStreams(context);
       await site.time.sleep(chance.integer(0, 10_000));
-      await operator.recovery.recover(chance.shuffled(site.hosts).slice(chance.pick([-1, -1, 1])));
-      await site.time.sleep(PARTIAL_RECOVERY_MS);
-    });
-  },
-  'the system disk of the only member is lost': (context) => {
-    const { site, shape } = context;
-    const [host] = site.hosts;
-    if (site.hosts.length > 2 || shape.codes[0] === '1+0') return undefined;
-    return stopWriting(context).then(() => {
-      loseWhileOff({ ...context, host: host! }, DATA_DIRECTORY);
-      endOutages(context);
-    });
-  },
+      await operator.recovery.recover(chance.shuffled(site.hosts).slice(chance.chance(0.9) ? -1 : 1));
+      await site.time.sleep(PARTIAL_START_MS);
+    },
+  ),
 };
 
 /** These lose some writes, so they end a run. */
 export const LOSSY: Disasters = {
-  'every stream is lost, and every view is old': async (context) => {
-    const restore = await writeAfterSaving(context, 'view');
-    loseEverywhere(context, ['nats', 'view']);
-    restore();
-    await recoverAll(context);
-  },
-  'every data directory is restored from a backup': (context) =>
-    restoreDataDirectory(context)?.then(() => recoverAll(context)),
-  'a restored data directory serves before it is recovered': (context) =>
-    restoreDataDirectory(context)?.then(async () => {
-      const { site, clients, chance, operator, host } = context;
-      await host.stop();
-      host.machine.boot();
-      await site.require(host, 'node', 'start-alone');
-      host.start();
-      await site.until(`${host.name} is ready`, () => host.isReady);
-      await clients.do((workload) => workload.run());
-      await site.time.sleep(chance.integer(2_000, 6_000));
-      await clients.do((workload) => workload.run());
-      await clients.do((workload) => workload.pause());
-      if (chance.chance(0.5)) host.node?.signal('SIGKILL');
-      await operator.recovery.recover(site.hosts);
-    }),
-  'all metadata is lost': async (context) => {
-    await writeBeforeBackup(context);
-    await context.site.insist('backups', 'start');
-    await context.site.time.sleep(VIEW_LAG_MS);
-    await writeAfterBackup(context);
-    if (context.shape.codes[0] !== '1+0' && context.chance.chance(0.5)) await loseSomeShards(context);
-    loseEverywhere(context, ['nats', 'view']);
-    if (context.chance.chance(0.6)) loseMirrors(context);
-    await recoverAll(context);
-  },
-  'every shard disk is lost': (context) => {
-    const { hosts } = context.site;
-    if (hosts.every(({ disks }) => disks.length === 0)) return undefined;
-    return stopWriting(context).then(() => {
-      for (const host of hosts) for (const path of host.disks) loseShardDisk({ ...context, host }, path);
-    });
-  },
+  'every stream is lost, and every view is old': needing({ weight: 0.7 }, restoreOldViews),
+  'the data directory is restored, and the mirrors are damaged': needing(
+    { fits: hasMirrors, thorough: RARELY },
+    (context) => (context.site.hosts.length === 1 ? restoreBesideDamagedMirrors(context) : undefined),
+  ),
+  'a restored data directory serves before it is recovered': needing({ fits: hasMirrors }, (context) =>
+    context.site.hosts.length === 1 ? serveOldMetadata(context) : undefined,
+  ),
+  'a restored member starts beside one that lags': needing(
+    { fits: hasThreeMembers, code: '1+2', thorough: RARELY },
+    (context) => (context.site.hosts.length === 3 ? startOutdatedMajority(context) : undefined),
+  ),
+  'all metadata is lost': needing({ weight: 0.7 }, loseAllMetadata),
+  'all metadata is lost after copies have moved to a weaker class': needing(
+    { fits: (shape) => shape.machines === 1 && hasScratchClass(shape), code: '2+1', thorough: RARELY },
+    loseAllMetadata,
+  ),
+  'every shard disk is lost': needing(
+    { fits: ({ furtherDisks }) => furtherDisks > 1, thorough: RARELY },
+    async (context) => {
+      await stopWriting(context);
+      for (const host of context.site.hosts)
+        for (const path of host.disks) loseShardDisk({ ...context, host }, path);
+    },
+  ),
 };
+
+/** A restore replaces only a stream without records, so idle nodes must leave the new one empty. */
+async function recreateStream(context: Context): Promise<void> {
+  const { site, checks } = context;
+  await stopWriting(context);
+  for (const { machine } of site.hosts) checks.noteDamage(machine, 'lost');
+  const { process, programs } = site.startOutside('administrator');
+  const { natsUrls, clusterKey } = site;
+  const messages = await process.call(async () =>
+    (await programs().administrator()).recreateStream(natsUrls, clusterKey),
+  );
+  process.exit(0);
+  if (messages > 0)
+    throw new Violation(
+      `idle nodes have stored ${messages} messages in a stream that their views do not follow`,
+    );
+  await recoverWithOutages(context);
+}
+
+/** Each view is of another age. One of several members may be lost as a whole. */
+async function restoreOldViews(context: Context): Promise<void> {
+  const { site, chance, host: lost, operator } = context;
+  const losesMachine = site.hosts.length === 3 && operator.tolerated > 0 && chance.chance(0.5);
+  const survivors = site.hosts.filter((host) => !losesMachine || host !== lost);
+  const restores: (() => void)[] = [];
+  await writeBeforeBackup(context);
+  for (const host of chance.shuffled(survivors)) {
+    if (restores.length > 0) await writeBriefly(context);
+    restores.push(save(host, 'view'));
+  }
+  await writeUntilPowerCut(context);
+  if (losesMachine) await loseShards(context, () => LOSSES['the machine is lost']!(context));
+  loseEverywhere(context, ['nats', 'view']);
+  if (chance.chance(0.7)) loseMirrors(context);
+  for (const restore of restores) restore();
+  await recoverWithOutages(context, survivors, losesMachine ? ['--without', String(lost.id)] : []);
+}
+
+/** Most mirrors end where the backup does, so that only the shards show the later uploads. */
+async function restoreBesideDamagedMirrors(context: Context): Promise<void> {
+  const { host, chance, checks } = context;
+  const { files } = host.machine;
+  await writeBeforeBackup(context);
+  const restore = save(host, '');
+  const sizes = mirrorsOf(host).map((path) => [path, files.readFile(path).length] as const);
+  await writeUntilPowerCut(context);
+  loseEverywhere(context, ['']);
+  restore();
+  const isAnywhere = chance.chance(0.15);
+  for (const [path, size] of sizes)
+    files.flipBit(
+      path,
+      isAnywhere ? undefined : Math.min(size + chance.integer(0, 30), files.readFile(path).length - 1),
+    );
+  checks.noteDamage(host.machine, 'corrupt');
+  const plan = (await recoverWithOutages(context)).get(host)!;
+  const named = plan
+    .split('\n')
+    .filter((line) => /mirror on disk/.test(line) && /damaged|unusable/.test(line));
+  if (named.length < sizes.length)
+    throw new Violation(`the plan does not say that ${sizes.length} mirrors are damaged: ${plan}`);
+}
+
+/** The node holds its other disks, and the clients write a second history. One recovery must join the two. */
+async function serveOldMetadata(context: Context): Promise<void> {
+  const { site, clients, chance, host } = context;
+  await writeBeforeBackup(context);
+  const restore = save(host, '');
+  await writeUntilPowerCut(context);
+  loseEverywhere(context, ['']);
+  if (chance.chance(0.5)) loseMirrors(context);
+  restore();
+  await host.stop();
+  host.machine.boot();
+  await site.require(host, 'node', 'start-alone');
+  host.start();
+  await site.until(`${host.name} is ready`, () => host.isReady);
+  await writeOnce(context);
+  await clients.do(({ dated }) => dated.change(({ whileOutdated }) => whileOutdated?.()));
+  await writeBriefly(context);
+  await site.time.sleep(VIEW_LAG_MS);
+  // After a power cut, only the stream has the last change.
+  await writeOnce(context);
+  if (chance.chance(0.9)) cutPower(context);
+  await recoverWithOutages(context);
+  await clients.do(({ dated }) => dated.check());
+  await clients.check();
+}
+
+/** The two are a majority, but only the third member has the last changes. */
+async function startOutdatedMajority(context: Context): Promise<void> {
+  const { site, chance } = context;
+  const [restored, lagging, current] = chance.shuffled(site.hosts) as [Host, Host, Host];
+  const restore = save(restored, '');
+  await site.within(`${lagging.name} stops`, lagging.stop());
+  await writeOnce(context);
+  await writeBeforeBackup(context);
+  await writeUntilPowerCut(context);
+  await loseShards(context, () => {
+    loseWhileOff({ ...context, host: restored }, restored.nodeDirectory);
+    restore();
+  });
+  for (const host of [restored, lagging]) {
+    host.machine.boot();
+    host.start();
+  }
+  await site.time.sleep(PARTIAL_START_MS);
+  if (restored.isReady || lagging.isReady)
+    throw new Violation(
+      `a node serves old metadata while ${current.name}, which has the later changes, is down`,
+    );
+  if (chance.chance(0.5)) endOutages(context);
+  else await recoverWithOutages(context);
+}
+
+/** With a second class, the same bytes are in several blobs, and the blob of their upload is gone. */
+async function loseAllMetadata(context: Context): Promise<void> {
+  const { site, shape, chance, host, clients } = context;
+  if (shape.classLayouts) await copyToSecondClass(context);
+  await writeBeforeBackup(context);
+  await site.insist('backups', 'start');
+  await site.time.sleep(VIEW_LAG_MS);
+  if (shape.classLayouts) {
+    await copyToSecondClass(context);
+    await clients.do(({ dated }) => dated.change(({ afterMoves }) => afterMoves?.()));
+    await site.insist('rs', 'set', shape.codes.at(-1)!, '--wait');
+    await site.time.sleep(site.graceMs + VIEW_LAG_MS);
+  }
+  await writeUntilPowerCut(context);
+  if (shape.codes[0] !== '1+0' && chance.chance(0.9))
+    await loseShards(context, () =>
+      host.disks.length > 0
+        ? loseShardDisk(context, chance.pick(host.disks))
+        : loseWhileOff(context, `${host.nodeDirectory}/segments`),
+    );
+  // A stream that survives usually has only the newest changes.
+  loseEverywhere(context, shape.classLayouts || chance.chance(0.5) ? ['nats', 'view'] : ['view']);
+  if (shape.classLayouts || chance.chance(0.6)) loseMirrors(context);
+  await recoverWithOutages(context);
+}
 
 /** Resolves once every view has every write. */
 async function stopWriting({ site, clients }: Context): Promise<void> {
@@ -96,67 +234,72 @@ async function stopWriting({ site, clients }: Context): Promise<void> {
   await site.time.sleep(VIEW_LAG_MS);
 }
 
-async function writeBriefly({ site, clients, chance }: Context): Promise<void> {
-  await clients.do((workload) => (chance.chance(0.5) ? workload.burst() : workload.run()));
-  await site.time.sleep(chance.integer(2_000, 9_000));
+async function writeOnce({ site, clients }: Context): Promise<void> {
+  const write = async () => {
+    while (!(await clients.do((workload) => workload.tryWrite()))) await site.time.sleep(1_000);
+  };
+  await site.within('the cluster takes a write', write());
+}
+
+async function writeBriefly({ clients, chance }: Context): Promise<void> {
+  if (chance.chance(0.5)) await clients.do((workload) => workload.burst());
+  await clients.do((workload) => workload.work(chance.integer(15, 50)));
   await clients.do((workload) => workload.pause());
 }
 
-/** The shards of what the clients delete now may still exist at the recovery. */
+/** Resolves when the copies have blobs of their own. */
+async function copyToSecondClass({ site, clients }: Context): Promise<void> {
+  await clients.do((workload) => workload.pause());
+  await clients.do(({ dated }) => dated.addCopies());
+  await site.insist('class', 'apply', SECOND_CLASS, '--wait');
+}
+
+/** The shards of what the clients have deleted until now may still exist at the recovery. */
 async function writeBeforeBackup(context: Context): Promise<void> {
+  if (context.isThorough) await context.clients.do(({ dated }) => dated.add());
+  await context.clients.do((workload) => workload.pause());
   await context.clients.do(({ dated }) => dated.prepareForBackup());
-  await writeBriefly(context);
+  await context.site.time.sleep(VIEW_LAG_MS);
   await context.clients.do(({ recovery }) => recovery.noteBackup());
 }
 
-async function writeAfterBackup(context: Context): Promise<void> {
-  await context.clients.do(({ dated }) => dated.changeAfterBackup());
+/** Every machine loses power, in half of the runs while requests are under way. */
+async function writeUntilPowerCut(context: Context): Promise<void> {
+  const { site, clients, chance } = context;
+  await clients.do(({ dated }) => dated.changeAfterBackup());
   await writeBriefly(context);
-  await context.site.time.sleep(context.chance.pick([1_000, VIEW_LAG_MS]));
-  await context.clients.do(({ dated }) => dated.check());
-  await context.clients.do(({ recovery }) => recovery.noteLoss());
+  await site.time.sleep(chance.pick([1_000, VIEW_LAG_MS]));
+  if (context.isThorough) await clients.do(({ dated }) => dated.check());
+  await clients.do(({ recovery }) => recovery.listBeforeLoss());
+  if (chance.chance(0.5)) {
+    await clients.do((workload) => workload.run());
+    await site.time.sleep(50 * chance.fraction());
+  }
+  for (const host of site.hosts) cutPower({ ...context, host });
+  await clients.do((workload) => workload.pause());
+  await clients.do(({ recovery }) => recovery.noteLoss());
 }
 
-/** Saves this part of every node's directory, and then lets the clients write on. Returns what restores it. */
-async function writeAfterSaving(context: Context, name: string) {
-  await writeBeforeBackup(context);
-  await context.site.time.sleep(VIEW_LAG_MS);
-  const saved = context.site.hosts.map(({ machine: { files }, nodeDirectory }) => {
-    const path = join(nodeDirectory, name);
-    return { files, path, archive: files.save(path) };
-  });
-  await writeAfterBackup(context);
-  return () => saved.forEach(({ files, path, archive }) => files.restore(path, archive));
+/** Saves this part of the node's directory. Returns what restores it. */
+function save({ machine: { files }, nodeDirectory }: Host, name: string): () => void {
+  const path = join(nodeDirectory, name);
+  const archive = files.save(path);
+  return () => files.restore(path, archive);
 }
 
-/**
- * Takes the data directory of a single machine back in time. The shards of the other disks prove the later
- * uploads, with or without the mirrors.
- */
-function restoreDataDirectory(context: Context): Promise<void> | undefined {
-  const { site, shape, chance } = context;
-  if (site.hosts.length > 1 || shape.furtherDisks === 0) return undefined;
-  return writeAfterSaving(context, '').then((restore) => {
-    loseEverywhere(context, ['']);
-    if (chance.chance(0.5)) loseMirrors(context);
-    restore();
-  });
-}
-
-/** Loses the shards of one disk. A rebuild takes an object with too few shards for deleted. */
-async function loseSomeShards(context: Context): Promise<void> {
-  const { host, chance, checks, clients } = context;
-  if (host.disks.length > 0) loseShardDisk(context, chance.pick(host.disks));
-  else loseWhileOff(context, `${host.nodeDirectory}/segments`);
+/** A recovery takes an object with too few shards for deleted. Call it while the views are current. */
+async function loseShards({ checks, clients }: Context, lose: () => unknown): Promise<void> {
+  lose();
   const lostObjects = checks.unreadableObjects();
   await clients.do((workload) => workload.excuse({ lostObjects }));
 }
 
-function loseRunningStreams({ site, checks }: Context): void {
-  for (const { machine, natsServer, nodeDirectory } of site.hosts) {
+async function loseRunningStreams(context: Context): Promise<void> {
+  await stopWriting(context);
+  for (const { machine, natsServer, nodeDirectory } of context.site.hosts) {
     natsServer?.signal('SIGKILL');
     machine.files.remove(`${nodeDirectory}/nats/store`);
-    checks.noteDamage(machine, 'lost');
+    context.checks.noteDamage(machine, 'lost');
   }
 }
 
@@ -168,9 +311,4 @@ function loseEverywhere(context: Context, names: readonly string[]): void {
 function loseMirrors(context: Context): void {
   for (const host of context.site.hosts)
     for (const mirror of mirrorsOf(host)) loseWhileOff({ ...context, host }, mirror);
-}
-
-async function recoverAll({ site, operator }: Context): Promise<void> {
-  for (const { machine } of site.hosts) machine.boot();
-  await operator.recovery.recover(site.hosts);
 }

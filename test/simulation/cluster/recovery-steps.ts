@@ -6,6 +6,12 @@ import type { Site } from './site.ts';
 
 type ReopenedUpload = Readonly<Record<'bucket' | 'key' | 'upload_id', string> & { locked: boolean }>;
 
+interface RecoveryOptions {
+  readonly flags?: readonly string[];
+  /** May run the command and interrupt it. The operator then repeats it. */
+  readonly interrupt?: (host: Host, command: readonly string[]) => Promise<void>;
+}
+
 export class RecoverySteps {
   readonly #site: Site;
   readonly #chance: SeededChance;
@@ -31,21 +37,26 @@ export class RecoverySteps {
     this.#recoveries = 0;
   }
 
-  /** Steps 1 to 4 of docs/guide/recovery.md. */
-  async recover(hosts: readonly Host[] = this.#survivors, ...flags: readonly string[]): Promise<void> {
+  /** Steps 1 to 4. Returns the plan of each node. */
+  async recover(
+    hosts: readonly Host[] = this.#survivors,
+    { flags = [], interrupt }: RecoveryOptions = {},
+  ): Promise<Map<Host, string>> {
     const site = this.#site;
+    const plans = new Map<Host, string>();
     await Promise.all(hosts.map((host) => site.within(`${host.name} stops`, host.stop())));
     this.#readReports();
     for (const host of hosts) {
-      const options = host.machine.files.exists(`${host.nodeDirectory}/cluster.json`)
-        ? []
-        : this.#hintsFor(host);
-      await site.require(host, 'recover', ...options, ...flags);
-      await site.require(host, 'recover', '--apply', ...options, ...flags);
+      const hasLayout = host.machine.files.exists(`${host.nodeDirectory}/cluster.json`);
+      const command = ['recover', ...(hasLayout ? [] : this.#hintsFor(host)), ...flags];
+      plans.set(host, (await site.require(host, ...command)).stdout);
+      await interrupt?.(host, [...command, '--apply']);
+      await site.require(host, ...command, '--apply');
     }
     site.callFaults.renew();
     for (const host of hosts) host.start();
     this.#recoveries += 1;
+    return plans;
   }
 
   /** Whether the last recovery awaits its acceptance, and each `bucket/key` that its reports put in doubt. */

@@ -1,4 +1,4 @@
-// The requests of one case of dated-cases.ts. Its bucket has one key and one client, so it needs no history.
+// The requests of one case of dated-items.ts. Its bucket has one client, so it needs no history.
 
 import { createHash } from 'node:crypto';
 import type { OperationName, ReplyOf } from '../../../../src/contracts/operations.ts';
@@ -20,10 +20,11 @@ export class FailedRequest extends Error {
   }
 }
 
-interface Stored {
+export interface Stored {
   readonly body: Buffer;
   readonly VersionId?: string | undefined;
   readonly isLocked?: true;
+  readonly isStandard?: true;
 }
 
 export class CaseBucket {
@@ -69,6 +70,16 @@ export class CaseBucket {
     await this.send('PutBucketLifecycleConfiguration', { Bucket, LifecycleConfiguration: { Rules } });
   }
 
+  /** The objects that exist become `null` versions. */
+  async enableLock(): Promise<void> {
+    const Bucket = this.name;
+    await this.send('PutBucketVersioning', { Bucket, VersioningConfiguration: { Status: 'Enabled' } });
+    await this.send('PutObjectLockConfiguration', {
+      Bucket,
+      ObjectLockConfiguration: { ObjectLockEnabled: 'Enabled' },
+    });
+  }
+
   async put(members: object = {}): Promise<Stored> {
     const body = this.#newBody();
     const { VersionId } = await this.send('PutObject', { ...this.object, ...members }, body);
@@ -89,11 +100,13 @@ export class CaseBucket {
   }
 
   /** Reads the version, and compares its bytes. */
-  async has({ body, VersionId, isLocked }: Stored): Promise<boolean> {
+  async has({ body, VersionId, isLocked, isStandard }: Stored): Promise<boolean> {
     const answer = await this.#find('GetObject', { ...this.object, VersionId });
     if (answer === undefined) return false;
     if (answer.bytes?.equals(body) !== true) this.report('it has wrong bytes');
     if (isLocked && answer.reply?.ObjectLockMode !== 'COMPLIANCE') this.report('it has lost its lock');
+    if (isStandard && answer.reply?.StorageClass === this.otherClass)
+      this.report('it has a storage class that it never had');
     return true;
   }
 

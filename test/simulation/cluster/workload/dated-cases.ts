@@ -4,8 +4,7 @@
 import { DAY_MS } from '../../../../src/base/platform/clock.ts';
 import type { CaseBucket } from './case-bucket.ts';
 
-const LONG_AGO = '2020-01-01T00:00:00Z';
-const NONCURRENT = { NoncurrentVersionExpiration: { NoncurrentDays: 1 } };
+export const NONCURRENT = { NoncurrentVersionExpiration: { NoncurrentDays: 1 } };
 
 /** Something that the cluster must keep until a date. */
 export interface Item {
@@ -19,11 +18,15 @@ export interface Item {
   readonly isDeletedByClient?: true;
   /** What its owner does after a recovery, before the operator accepts that. `named` is from the report. */
   readonly redo?: (named: ReadonlySet<string>) => Promise<unknown>;
+  /** What its owner does once all data has moved to its class. */
+  readonly afterMoves?: () => Promise<unknown>;
+  /** What its owner does while the cluster serves the metadata of the backup. */
+  readonly whileOutdated?: () => Promise<unknown>;
 }
 
-const inDays = (days: number): number => Date.now() + days * DAY_MS;
+export const inDays = (days: number): number => Date.now() + days * DAY_MS;
 const dateOf = (atMs: number): string => new Date(atMs).toISOString();
-const lockUntil = (atMs: number) => ({
+export const lockUntil = (atMs: number) => ({
   ObjectLockMode: 'COMPLIANCE',
   ObjectLockRetainUntilDate: dateOf(atMs),
 });
@@ -133,62 +136,3 @@ export const DATED_CASES: Readonly<Record<string, (bucket: CaseBucket, days: num
     return { dueMs, exists, mayStay: true };
   },
 };
-
-/**
- * The changes that a backup lacks, and without which the cluster would destroy data. Each case prepares its
- * bucket before the backup, and returns the step that follows the backup.
- */
-export const CHANGES_AFTER_BACKUP: Readonly<
-  Record<string, (bucket: CaseBucket) => Promise<() => Promise<Item>>>
-> = {
-  'a locked multipart object from after the backup': async (bucket) => {
-    await bucket.create({
-      hasLock: true,
-      rule: { AbortIncompleteMultipartUpload: { DaysAfterInitiation: 1 } },
-    });
-    return async () => {
-      const { body, isOpen, complete } = await bucket.beginUpload(lockUntil(inDays(3_000)));
-      await complete();
-      const redo = async (named: ReadonlySet<string>) => {
-        if (!(await isOpen())) return;
-        if (!named.has(`${bucket.name}/${bucket.object.Key}`))
-          bucket.report('no report names its reopened upload');
-        await complete();
-      };
-      return {
-        dueMs: Infinity,
-        redo,
-        exists: async () => (await isOpen()) || bucket.has({ body, isLocked: true }),
-      };
-    };
-  },
-  'a version with a legal hold from after the backup': async (bucket) => {
-    await bucket.create({ hasLock: true, rule: NONCURRENT });
-    const [version] = [await bucket.put(), await bucket.put()];
-    const request = { ...bucket.object, VersionId: version.VersionId, LegalHold: { Status: 'ON' } };
-    const redo = () => bucket.send('PutObjectLegalHold', request);
-    return () => redo().then(() => ({ dueMs: Infinity, redo, exists: () => bucket.has(version) }));
-  },
-  'an object whose rule was removed after the backup': async (bucket) => {
-    await bucket.create({ rule: { Expiration: { Date: LONG_AGO } } });
-    const redo = () => bucket.send('DeleteBucketLifecycle', { Bucket: bucket.name });
-    return async () => {
-      await redo();
-      const object = await bucket.put();
-      return { dueMs: Infinity, redo, exists: () => bucket.has(object) };
-    };
-  },
-  'an object whose KMS key was rotated after the backup': async (bucket) => {
-    const [{ arn: key }] = await bucket.kms({ action: 'create' });
-    return () => encryptedObject(bucket, { action: 'rotate', key });
-  },
-  'an object whose KMS key was created after the backup': async (bucket) => () =>
-    encryptedObject(bucket, { action: 'create' }),
-};
-
-async function encryptedObject(bucket: CaseBucket, keyChange: object): Promise<Item> {
-  await bucket.create({});
-  const [{ arn }] = await bucket.kms(keyChange);
-  const object = await bucket.put({ ServerSideEncryption: 'aws:kms', SSEKMSKeyId: arn });
-  return { dueMs: Infinity, exists: () => bucket.has(object) };
-}

@@ -1,9 +1,10 @@
-// Checks the cases of dated-cases.ts by the true time, which is the clock of the clients: nothing disappears
-// before its date, and what is due does disappear.
+// Checks the cases of dated-cases.ts and recovery-cases.ts by the true time, which is the clock of the clients:
+// nothing disappears before its date, and what is due does disappear.
 
 import { DAY_MS, systemClock } from '../../../../src/base/platform/clock.ts';
 import { CaseBucket, FailedRequest } from './case-bucket.ts';
-import { CHANGES_AFTER_BACKUP, DATED_CASES, type Item } from './dated-cases.ts';
+import { DATED_CASES, type Item } from './dated-cases.ts';
+import { CHANGES_AFTER_BACKUP, COPIED_OBJECTS } from './recovery-cases.ts';
 import type { World } from './world.ts';
 
 const HOUR_MS = DAY_MS / 24;
@@ -34,9 +35,15 @@ export class DatedItems {
     }
   }
 
+  async addCopies(): Promise<void> {
+    for (const [bucket, create] of [1, 2, 3].flatMap(() => this.#draw(COPIED_OBJECTS, 1))) {
+      const item = await attempt(bucket, () => create(bucket));
+      if (item !== undefined) this.#items.set(bucket, item);
+    }
+  }
+
   async prepareForBackup(): Promise<void> {
-    await this.add();
-    for (const [bucket, prepare] of this.#draw(CHANGES_AFTER_BACKUP, 0.6)) {
+    for (const [bucket, prepare] of this.#draw(CHANGES_AFTER_BACKUP, 0.85)) {
       const change = await attempt(bucket, () => prepare(bucket));
       if (change !== undefined) this.#afterBackup.set(bucket, change);
     }
@@ -51,9 +58,15 @@ export class DatedItems {
   }
 
   /** Repeats the changes that the recovery has lost. */
-  async redo(named: ReadonlySet<string>): Promise<void> {
-    for (const [bucket, { redo }] of this.#items)
-      if (redo && !(await attempt(bucket, () => redo(named).then(() => true)))) this.#items.delete(bucket);
+  redo(named: ReadonlySet<string>): Promise<void> {
+    return this.change(({ redo }) => redo?.(named));
+  }
+
+  /** Takes a step with every item. If the step fails, the state of the item is unknown. */
+  async change(step: (item: Item) => Promise<unknown> | undefined): Promise<void> {
+    for (const [bucket, item] of this.#items)
+      if (!(await attempt(bucket, async () => step(item)?.then(() => true) ?? true)))
+        this.#items.delete(bucket);
   }
 
   excuse(name: string): void {

@@ -36,6 +36,7 @@ export class RecoveryCheck {
   readonly #world: World;
   readonly #retries: Retries;
   #backupAt = 0;
+  #listedAt = 0;
   #atBackup: Listing = new Map();
   #atLoss: Listing = new Map();
   #buckets: readonly Bucket[] = [];
@@ -51,10 +52,15 @@ export class RecoveryCheck {
     this.#backupAt = this.#world.caller.now();
   }
 
-  /** Call it while the clients are paused, before the metadata is lost. They go on in new buckets. */
-  async noteLoss(): Promise<void> {
-    const world = this.#world;
+  /** Call it while the clients are paused, before the metadata is lost. They may then write until the loss. */
+  async listBeforeLoss(): Promise<void> {
     this.#atLoss = await this.#list();
+    this.#listedAt = this.#world.caller.now();
+  }
+
+  /** Call it while the clients are paused, after the loss. They go on in new buckets. */
+  noteLoss(): void {
+    const world = this.#world;
     this.#buckets = [...world.buckets];
     world.endHistories(this.#backupAt, (group) => !expires(group) && this.#doubtful(group).length === 0);
   }
@@ -120,8 +126,9 @@ export class RecoveryCheck {
         this.#report(place, `has ${size} bytes again, which were deleted or replaced before the backup`);
     if (expires(group)) return;
     const mayBeReplaced = (id: string): boolean => id === NULL_ID && (writes.length > 0 || isRenamed);
-    this.#checkMarkers(place, recovered);
-    for (const version of versionsAt(this.#atLoss, place).objects) {
+    const isListed = group.attempts.every(({ beganAt }) => beganAt < this.#listedAt);
+    if (isListed) this.#checkMarkers(place, recovered);
+    for (const version of isListed ? versionsAt(this.#atLoss, place).objects : soleVersionOf(place)) {
       const [id, size] = version;
       if (!has(this.#atBackup, place, version)) await this.#checkLater(place, version, { recovered, named });
       else if (!has(recovered, place, version) && !mayBeReplaced(id))
@@ -200,6 +207,15 @@ export class RecoveryCheck {
     }
     return listing;
   }
+}
+
+/** The version that the key must have, if the only change of its group is an acknowledged write. */
+function soleVersionOf({ group: { attempts, changes }, key }: Place): readonly Version[] {
+  return (attempts.length === 1 ? changes : []).flatMap(({ action }) =>
+    action.kind === 'write' && action.key === key && action.id !== undefined
+      ? [[action.id, action.size] as const]
+      : [],
+  );
 }
 
 /** The acknowledged request that has stored this version. Copies and empty objects leave no shards of their own. */
