@@ -108,9 +108,14 @@ export class DiskAdmin {
     if (failed !== undefined)
       throw refusal(
         `${path} is disk ${failed.id}, which has failed`,
-        `Mount it, or run \`predastore disk replace ${failed.id}\``,
+        `Mount it, or run \`predastore disk replace ${failed.id} --node ${this.#nodeId}\``,
       );
     return this.#addUnlisted(path, candidate, kind);
+  }
+
+  /** A printed command names its node, because the operator may have asked from another machine. */
+  get #nodeId(): number {
+    return this.#node.plan.owner.node;
   }
 
   /** A disk that was removed gets its former kind back with its shards. */
@@ -127,7 +132,7 @@ export class DiskAdmin {
 
   async #setKind(disk: Disk, kind: DiskKind): Promise<Outcome> {
     if (disk.entry.kind !== kind) {
-      const remedy = `Drain it, and then run \`predastore disk add ${disk.path} --kind ${kind}\``;
+      const remedy = `Drain it, and then run \`predastore disk add ${disk.path} --kind ${kind} --node ${this.#nodeId}\``;
       // The kind changes in the same synchronous step, so no shard of the old kind can arrive in between.
       if (disk.writers > 0 || disk.totals?.shards !== 0) this.#requireSameKind(disk.entry.kind, kind, remedy);
       this.#requireEnoughOfKindWithout(disk);
@@ -168,7 +173,7 @@ export class DiskAdmin {
 
   async #drain(disk: Disk): Promise<Outcome> {
     if (disk.store === undefined) {
-      const remedy = `Run \`predastore disk replace ${disk.id}\`, or \`predastore disk remove ${disk.id} --force\``;
+      const remedy = `Run \`predastore disk replace ${disk.id} --node ${this.#nodeId}\`, or \`predastore disk remove ${disk.id} --force --node ${this.#nodeId}\``;
       throw refusal(`disk ${disk.id} has failed, so its shards cannot be copied`, remedy);
     }
     if (disk.holdReason !== undefined)
@@ -218,7 +223,7 @@ export class DiskAdmin {
     const node = this.#node;
     this.#requireEnoughWithout(disk);
     const isEmpty = isEmptied(disk, node);
-    if (!isEmpty && !force) throw notEmpty(disk);
+    if (!isEmpty && !force) throw notEmpty(disk, this.#nodeId);
     // This stops new shards in the same synchronous step as the check above.
     const { state } = disk.entry;
     disk.entry = { ...disk.entry, state: 'draining' };
@@ -245,7 +250,7 @@ export class DiskAdmin {
     if (known !== undefined)
       throw refusal(
         `${path} holds disk ${known.id}, not a new disk`,
-        `Run \`predastore disk add ${path}\` to use it`,
+        `Run \`predastore disk add ${path} --node ${this.#nodeId}\` to use it`,
       );
     if (!force && disk.entry.isSeparate && candidate.store === undefined)
       await this.#requireMounted(path, candidate);
@@ -350,7 +355,7 @@ export class DiskAdmin {
       if (removed !== undefined) removed.isBeingReplaced = false;
       throw error;
     }
-    return { disk: added.id, warnings: warningsFor(added, neighbor, node.plan.classKinds()) };
+    return { disk: added.id, warnings: warningsFor(added, neighbor, node.plan.classKinds(), this.#nodeId) };
   }
 
   #enlist(added: Disk, { store }: Candidate, removed: Disk | undefined): Promise<void> {
@@ -367,10 +372,10 @@ function normalized(path: string): string {
   return path.startsWith('/') ? resolve(path) : path;
 }
 
-function warningsFor(added: Disk, neighbor: Disk | undefined, classKinds: readonly DiskKind[]): string[] {
+function warningsFor(added: Disk, neighbor: Disk | undefined, classKinds: readonly DiskKind[], node: number): string[] {
   const { id, path, detectedKind, entry } = added;
   const warnings: string[] = [];
-  const setKind = `\`predastore disk set ${id} --kind ${detectedKind ?? 'KIND'}\``;
+  const setKind = `\`predastore disk set ${id} --kind ${detectedKind ?? 'KIND'} --node ${node}\``;
   if (neighbor !== undefined)
     warnings.push(
       `${path} is on the same file system as disk ${neighbor.id}. It adds no capacity, and the two fail together. Is the disk mounted?`,
@@ -401,12 +406,12 @@ function rejectUnusedFields({ action, node, disk, path, force, kind }: Request):
   }
 }
 
-function notEmpty(disk: Disk): S3Error {
+function notEmpty(disk: Disk, node: number): S3Error {
   const force = 'use --force to have repair rebuild its shards from the others';
   if (disk.totals === undefined)
     return refusal(`disk ${disk.id} has failed and may hold shards`, `Mount it, or ${force}`);
   const first =
-    disk.entry.state === 'draining' ? 'Wait for its drain' : `Run \`predastore disk drain ${disk.id}\``;
+    disk.entry.state === 'draining' ? 'Wait for its drain' : `Run \`predastore disk drain ${disk.id} --node ${node}\``;
   return refusal(
     `disk ${disk.id} still holds ${disk.totals.shards + disk.writers} shards`,
     `${first}, or ${force}`,

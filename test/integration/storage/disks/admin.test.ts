@@ -70,7 +70,10 @@ async function expectRefusal(
   code = 'InvalidRequest',
 ) {
   const before = await snapshot();
-  await expect(node.ask(request)).rejects.toMatchObject({ code, message: expect.stringContaining(words) });
+  const answer = node.ask(request);
+  await expect(answer).rejects.toMatchObject({ code, message: expect.stringContaining(words) });
+  // On another machine, a command without --node would change a disk of that machine.
+  await expect(answer).rejects.not.toThrow(/`predastore disk (?![^`]* --node \d)/);
   expect(await snapshot()).toEqual(before);
 }
 
