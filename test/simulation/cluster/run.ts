@@ -6,6 +6,7 @@ import type { Loader } from './os/node/bundle.ts';
 import { replaceGlobals } from './os/node/globals.ts';
 import { runningProcess } from './os/node/running-process.ts';
 import type { Choices } from './plan.ts';
+import { printedCommandProblem } from './printed-commands.ts';
 import type * as Programs from './programs/index.ts';
 import { Scenario } from './scenario.ts';
 import { Violation } from './violation.ts';
@@ -46,6 +47,8 @@ export async function runSeed(options: RunOptions): Promise<RunResult> {
     time.note(`${source} ${line.replaceAll(/(\\n|\n) +at .*/g, '')}`);
     print(`${(time.nowMs / 1000).toFixed(3)} ${source} ${line}`);
     if (FATAL.test(line)) fail(new Violation(`${source} has logged: ${line}`));
+    const problem = printedCommandProblem(line);
+    if (problem !== undefined) fail(new Violation(problem));
   };
   // What a killed process still does in its last event has no effect.
   const onCrash = (error: unknown): void =>
