@@ -1,8 +1,11 @@
 // The faults that the simulation injects. Outages lose no stored data, so any number of them may coincide.
 // Losses destroy data, and come only within the number of failures that the verdict has promised to survive.
 
-import type { Context } from './context.ts';
+import { VIEW_FILE } from '../../../src/metadata/view/view-file.ts';
+import { needing, type Context } from './context.ts';
 import { DATA_DIRECTORY, type Host } from './host.ts';
+import { natsServerIn } from './nats/server.ts';
+import { readTables } from './os/files/lmdb-file.ts';
 import type { Endpoint } from './os/network.ts';
 
 const SHARD_PORT = 9991;
@@ -25,6 +28,7 @@ export const OUTAGES: Readonly<Record<string, (context: Context) => unknown>> = 
   's3d hangs': ({ host }) => host.node?.signal('SIGSTOP'),
   'nats-server is killed': ({ host }) => host.natsServer?.signal('SIGKILL'),
   'nats-server hangs': ({ host }) => host.natsServer?.signal('SIGSTOP'),
+  'nats-server delays its consumers': ({ host }) => natsServerIn(host.natsServer)?.delayConsumers(true),
   'the power is cut': (context) => cutPower(context),
   'the power is cut everywhere': (context) =>
     context.site.hosts.forEach((host) => cutPower({ ...context, host })),
@@ -50,6 +54,7 @@ export function endOutages({ site, operator }: Pick<Context, 'site' | 'operator'
   site.network.restore();
   for (const host of site.hosts.filter((one) => !operator.lostHosts.has(one))) {
     for (const disk of host.machine.files.disks) if (!operator.lostDisks.has(disk)) disk.endFaults();
+    natsServerIn(host.natsServer)?.delayConsumers(false);
     host.machine.skewMs = 0;
     host.machine.resume();
     host.boot();
@@ -66,30 +71,28 @@ export const LOSSES_OF_SHARDS: Losses = {
     if (host.disks.length > 0) loseShardDisk(context, chance.pick(host.disks));
     return host.disks.length > 0;
   },
-  'shards are corrupt': ({ host, chance, checks, operator }) => {
-    const { files } = host.machine;
-    const directory = chance.pick([DATA_DIRECTORY, ...host.disks]);
-    const segments = files.filesBelow(directory).filter((path) => /\.(seg|idx)$/.test(path));
-    for (const path of chance.shuffled(segments).slice(0, 3))
-      for (let flips = chance.integer(1, 4); flips > 0; flips -= 1) files.flipBit(path);
-    checks.noteDamage(host.machine, 'corrupt');
-    operator.unscrubbed.add(host);
+  'shards are corrupt': (context) => {
+    const { chance } = context;
+    for (const path of chance.shuffled(filesOfAnyDisk(context, /\.(seg|idx)$/)).slice(0, 3))
+      for (let flips = chance.integer(1, 4); flips > 0; flips -= 1) corrupt(context, path);
     return true;
   },
-  'a metadata mirror is corrupt': ({ host, chance, checks, operator }) => {
-    const mirrors = mirrorsOf(host);
-    if (mirrors.length === 0) return false;
-    host.machine.files.flipBit(chance.pick(mirrors));
-    checks.noteDamage(host.machine, 'corrupt');
-    operator.unscrubbed.add(host);
-    return true;
-  },
+  'the shard index is corrupt': (context) =>
+    filesOfAnyDisk(context, /\/index\/data\.mdb$/).some((path) => corruptRows(context, path, 'shards')),
+  'a metadata mirror is corrupt': needing({ weight: 0.3 }, (context) => {
+    const mirrors = mirrorsOf(context.host);
+    if (mirrors.length > 0) corrupt(context, context.chance.pick(mirrors));
+    return mirrors.length > 0;
+  }),
 };
 
 export const LOSSES: Losses = {
   ...LOSSES_OF_SHARDS,
   'the system disk is lost': (context) => loseWhileOff(context, DATA_DIRECTORY),
   'the view is lost': (context) => loseWhileOff(context, `${context.host.nodeDirectory}/view`),
+  'the view is corrupt': needing({ weight: 1 }, (context) =>
+    corruptRows(context, `${context.host.nodeDirectory}/view/${VIEW_FILE}`),
+  ),
   'the stream is lost': (context) => loseWhileOff(context, `${context.host.nodeDirectory}/nats`),
   'the node is restored from a backup': (context) => {
     const { host } = context;
@@ -111,9 +114,37 @@ export function mirrorsOf({ disks, machine }: Host): string[] {
   return disks.map((path) => `${path}/metadata-mirror`).filter((path) => machine.files.exists(path));
 }
 
-export function cutPower({ host, checks }: Context): void {
+function filesOfAnyDisk({ host, chance }: Context, names: RegExp): string[] {
+  const directory = chance.pick([DATA_DIRECTORY, ...host.disks]);
+  return host.machine.files.filesBelow(directory).filter((path) => names.test(path));
+}
+
+/** Flips a bit, by default anywhere in the file. */
+export function corrupt({ host, checks, operator }: Context, path: string, offset?: number): void {
+  host.machine.files.flipBit(path, offset);
+  checks.noteDamage(host.machine, 'corrupt');
+  operator.unscrubbed.add(host);
+}
+
+/** Corrupts a few values in an LMDB file. The product promises nothing for LMDB's own structures. */
+function corruptRows(context: Context, path: string, table?: string): boolean {
+  const { host, chance } = context;
+  const { files } = host.machine;
+  const tables = [...(readTables(files, path) ?? [])].filter(([name]) => name === (table ?? name));
+  const rows = tables.flatMap(([, entries]) => entries).filter(({ value }) => value.length > 0);
+  for (const { key, value } of chance.shuffled(rows).slice(0, chance.pick([1, 3, 10]))) {
+    const [file, row] = [files.readFile(path), Buffer.concat([key, value])];
+    const offset = chance.integer(key.length, row.length - 1);
+    // Free pages hold earlier copies of the row.
+    for (let at = file.indexOf(row); at !== -1; at = file.indexOf(row, at + 1))
+      corrupt(context, path, at + offset);
+  }
+  if (rows.length > 0 && chance.chance(0.3)) host.node?.signal('SIGKILL');
+  return rows.length > 0;
+}
+
+export function cutPower({ host }: Context): void {
   host.machine.cutPower();
-  checks.noteDamage(host.machine, 'power-cut');
 }
 
 export function loseShardDisk({ host, checks, operator }: Context, path: string): void {

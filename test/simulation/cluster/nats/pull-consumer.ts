@@ -115,6 +115,7 @@ export class PullConsumer {
 
   #nextMessage(): Stored | undefined {
     const { copy, server } = this.#replica;
+    if (server.delaysConsumers && !this.isDurable) return undefined;
     const { next, pending } = this.#position;
     const waiting = Object.entries(pending);
     const due = waiting.find(([, { dueMs }]) => dueMs <= server.process.nowMs());

@@ -24,6 +24,13 @@ interface Surroundings {
   readonly inTransit: CallsInTransit;
 }
 
+const servers = new WeakMap<OsProcess, NatsServer>();
+
+/** The server that a process runs, for faults and for checks against its true state. */
+export function natsServerIn(process: OsProcess | undefined): NatsServer | undefined {
+  return process && servers.get(process);
+}
+
 export class NatsServer {
   readonly process: OsProcess;
   readonly fs: FileSystem;
@@ -38,6 +45,7 @@ export class NatsServer {
   /** Undefined once it is disabled. */
   jetStream: JetStream | undefined;
   tickedMs: number;
+  #delaysConsumers = false;
   readonly #network: Network;
   readonly #peerIds = new Map<string, string>();
   #lastClientId = 0;
@@ -51,6 +59,7 @@ export class NatsServer {
     this.id = `N${process.chance.bytes(12).toString('hex').toUpperCase()}`;
     this.routes = new Routes(this, inTransit);
     this.tickedMs = this.nowMs;
+    servers.set(process, this);
   }
 
   static start(surroundings: Surroundings, file: string): void {
@@ -72,6 +81,17 @@ export class NatsServer {
   /** The true time, which all servers share. `process.nowMs()` is the wall clock. */
   get nowMs(): number {
     return this.#network.time.nowMs;
+  }
+
+  /** A fault: the server stores messages and answers queries, but its ephemeral consumers deliver nothing. */
+  get delaysConsumers(): boolean {
+    return this.#delaysConsumers;
+  }
+
+  delayConsumers(delays: boolean): void {
+    if (this.#delaysConsumers)
+      this.process.after(0, () => this.jetStream?.replicas.forEach((replica) => replica.changed()));
+    this.#delaysConsumers = delays;
   }
 
   /** The Raft id that NATS derives from the name of a server. */
