@@ -372,7 +372,12 @@ function normalized(path: string): string {
   return path.startsWith('/') ? resolve(path) : path;
 }
 
-function warningsFor(added: Disk, neighbor: Disk | undefined, classKinds: readonly DiskKind[], node: number): string[] {
+function warningsFor(
+  added: Disk,
+  neighbor: Disk | undefined,
+  classKinds: readonly DiskKind[],
+  node: number,
+): string[] {
   const { id, path, detectedKind, entry } = added;
   const warnings: string[] = [];
   const setKind = `\`predastore disk set ${id} --kind ${detectedKind ?? 'KIND'} --node ${node}\``;
@@ -411,7 +416,9 @@ function notEmpty(disk: Disk, node: number): S3Error {
   if (disk.totals === undefined)
     return refusal(`disk ${disk.id} has failed and may hold shards`, `Mount it, or ${force}`);
   const first =
-    disk.entry.state === 'draining' ? 'Wait for its drain' : `Run \`predastore disk drain ${disk.id} --node ${node}\``;
+    disk.entry.state === 'draining'
+      ? 'Wait for its drain'
+      : `Run \`predastore disk drain ${disk.id} --node ${node}\``;
   return refusal(
     `disk ${disk.id} still holds ${disk.totals.shards + disk.writers} shards`,
     `${first}, or ${force}`,

@@ -150,7 +150,7 @@ export class Operator {
     const force = this.lostHosts.has(host) ? ['--force'] : [];
     const stays = site.hosts.find((other) => other !== host && other.isReady);
     if (stays === undefined) return;
-    const mayFail = !mustBegin || site.callFaults?.isActive;
+    const mayFail = !mustBegin || site.callFaults.isActive;
     const { output, outcome, process } = stays.launch(['node', 'replace', String(host.id), ...force]);
     const token = () => /pdjoin\d+_[\w-]+/.exec(output.stdout + output.stderr)?.[0];
     await site.until('node replace prints a token', () => token() !== undefined || !process.isAlive);

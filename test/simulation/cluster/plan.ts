@@ -7,6 +7,7 @@ import { COMMANDS } from './commands.ts';
 import type { Action, Needs } from './context.ts';
 import { LOSSY, RECOVERABLE } from './disasters.ts';
 import { LOSSES, LOSSES_OF_SHARDS, OUTAGES } from './faults.ts';
+import { HEALTH_CASES } from './health-cases.ts';
 import { PROCEDURES } from './procedures.ts';
 import { mayLackParity, SHAPES, type Shape } from './shapes.ts';
 import { SPACE } from './space.ts';
@@ -19,10 +20,11 @@ const TABLES: readonly (readonly [Table, Needs])[] = [
   // Outages and commands also accompany the other situations.
   [OUTAGES, { weight: 0.1, fits: ({ machines }) => machines > 1 }],
   [COMMANDS, { weight: 0.15 }],
-  [LOSSES, { fits: (shape) => shape.machines >= 3 && !mayLackParity(shape) }],
+  [LOSSES, { weight: 0.4, fits: (shape) => shape.machines >= 3 && !mayLackParity(shape) }],
   [LOSSES_OF_SHARDS, { fits: (shape) => shape.furtherDisks > 0 && !mayLackParity(shape) }],
   [PROCEDURES, {}],
   [TRAFFIC, {}],
+  [HEALTH_CASES, { thorough: 0 }],
   [CLOCKS, { weight: 0.5 }],
   [RECOVERABLE, {}],
   [LOSSY, {}],

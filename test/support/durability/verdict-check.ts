@@ -12,7 +12,7 @@ import type { ShardHistory } from './shard-history.ts';
 import { blobText, failuresSurvived, holderText, type Blob, type Shard } from './survival.ts';
 
 /** A replica or a mirror that counts has every change of this age. The row of a class includes it too. */
-const SETTLED_MS = 45_000;
+export const SETTLED_MS = 45_000;
 /** The count of lost objects is renewed within this time. */
 const COUNTED_WITHIN_MS = 10 * 60_000;
 /** The verdict states this only in words. */
