@@ -11,6 +11,13 @@ const AWAITING = /^ +(?:try \{$|(?:(?:const|let|return|if|for) .*)?await )/;
 const ENDS_STATEMENT = /[;{}]$/;
 const COMMENT = /^ *(?:\/\/|\/\*|\*|$)/;
 
+/** A failed assertion ends the run through the log, even if a `catch` block takes it for an ordinary error. */
+const LOGGED_ASSERTIONS: SourceEdit = [
+  'src/base/core/assert.ts',
+  "name = 'AssertionFailure';",
+  "name = (process.stderr.write('AssertionFailure: ' + this.stack), 'AssertionFailure');",
+];
+
 /** Returns `edits`, followed by those that add the hooks. */
 export function instrumented(edits: readonly SourceEdit[]): SourceEdit[] {
   const edited = editedSources(edits);
@@ -21,7 +28,7 @@ export function instrumented(edits: readonly SourceEdit[]): SourceEdit[] {
     const result = (reporting.has(path) ? withReports(path, source, file) : source) + wrappingOf(path);
     return result === source ? [] : [[path, source, result]];
   });
-  return [...edits, ...added];
+  return [...edits, ...added, LOGGED_ASSERTIONS];
 }
 
 /** Each `catch` block, `try` statement and statement with an `await` reports that it runs. */
