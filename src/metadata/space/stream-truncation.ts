@@ -240,7 +240,7 @@ export class StreamTruncation {
 
   async #truncate(state: StreamState, upTo: number, signal?: AbortSignal): Promise<void> {
     const { admin, clock, logger } = this.#options;
-    for (let reached = state.firstSequence; reached < upTo && signal?.aborted !== true;) {
+    for (let reached = state.firstSequence - 1; reached < upTo && signal?.aborted !== true;) {
       reached = Math.min(upTo, reached + STEP_MESSAGES);
       await admin.truncate(METADATA_STREAM, reached);
       if (reached < upTo) await clock.sleep(PAUSE_MS, signal);

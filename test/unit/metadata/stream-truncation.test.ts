@@ -106,6 +106,7 @@ async function leftOf({
 
 test.each([
   ['all views agree', {}, 75],
+  ['only the first record is published', { publishedSequence: 1 }, 1],
   ['no majority of the views agrees', { hasQuorum: false }, 0],
   ['one view is of another stream', { streams: ['ours', 'ours', 'lost'], messages: 250 }, 125],
   ['one view is stalled', { third: { applied: 9, isStalled: true }, messages: 250 }, 125],
