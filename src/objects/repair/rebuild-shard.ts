@@ -83,8 +83,9 @@ export async function copyShard(
   const lengthBytes = shardBytes(shapeOf(blob), index);
   if (lengthBytes === 0) return 0;
   const description = await context.shards.describe(from, key);
+  if (description === undefined) return undefined;
   const found = await context.shards.get(from, key, { start: 0, end: lengthBytes });
-  if (description === undefined || found.kind === 'absent') return undefined;
+  if (found.kind === 'absent') return undefined;
   await storeShard(context, work, description, async (upload) => {
     for await (const chunk of found.download.bytes) {
       signal.throwIfAborted();

@@ -1,7 +1,7 @@
 // A shard that is rebuilt equals the lost one, and is trusted only when it was read back.
 
 import { expect, test } from '@jest/globals';
-import { rebuildShard } from '../../../src/objects/repair/rebuild-shard.ts';
+import { copyShard, rebuildShard } from '../../../src/objects/repair/rebuild-shard.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
@@ -29,4 +29,15 @@ test('every shard can be rebuilt from the others, and a rebuild that the disk di
     bench.shards.put = put;
     shards.set(name, lost);
   }
+});
+
+test('a copy leaves no download open if its source appears meanwhile', async () => {
+  const bench = new ObjectBench();
+  await bench.put('key', verifiableBytes(300_000));
+  const [blob] = bench.record('key')!.blobs;
+  const [from, target] = blob!.nodes;
+  bench.shards.describe = () => Promise.resolve(undefined);
+  const work = { blob, index: 0, from, target, pace: () => Promise.resolve(), signal: bench.signal };
+  expect(await copyShard(bench.context, work)).toBeUndefined();
+  expect(bench.shards.openDownloads).toBe(0);
 });
