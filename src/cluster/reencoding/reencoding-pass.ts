@@ -150,6 +150,7 @@ export class ReencodingPass {
     // A copy of another class may ask for the same layout, and then shares the new blobs.
     const running = this.#turns
       .run([group.name], () => this.#reencodeGroup(group))
+      .catch((error: unknown) => group.blobs.forEach(({ write }) => this.#plan.onFailure(write, error)))
       .finally(() => {
         this.#running.delete(key);
         release();
@@ -167,7 +168,6 @@ export class ReencodingPass {
     group.blobs = group.blobs.filter((blob) => named.has(blob.write + layoutKey(blob)));
   }
 
-  /** Never rejects. */
   async #reencodeGroup(group: Group): Promise<void> {
     const { clock } = this.#parts.objects;
     const { signal } = this.#plan;

@@ -168,3 +168,13 @@ test(
   },
   WAIT_MS,
 );
+
+test('a record that cannot be read fails its own blobs, and the pass goes on', async () => {
+  for (const key of ['one', 'other']) await bench.put(key, body);
+  const failure = new Error('the view is damaged');
+  jest.spyOn(bench.plane.blobs, 'recordAt').mockImplementationOnce(() => {
+    throw failure;
+  });
+  expect(await bench.pass()).toEqual([failure]);
+  expect(await bench.codes()).toEqual(['2+1', '4+2']);
+});
