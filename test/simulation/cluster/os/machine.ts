@@ -36,6 +36,8 @@ export class Machine {
   boots = 1;
   /** The kernel does not run either, as in a paused virtual machine. */
   isPaused = false;
+  /** Mapped files do not stay in memory, so processes see many page faults. */
+  lacksMemory = false;
   readonly #programs: MachineOptions['programs'];
   #lastPid = 100;
 

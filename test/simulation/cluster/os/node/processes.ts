@@ -14,6 +14,7 @@ const MEMORY_BYTES = 16 * 2 ** 30;
 const NODE_VERSION = '24.11.0';
 
 export function processObjectOf(own: OsProcess): object {
+  let pageFaults = 0;
   const outputOf = (name: 'stdout' | 'stderr', fd: number) =>
     Object.assign(new EventEmitter(), {
       fd,
@@ -36,7 +37,7 @@ export function processObjectOf(own: OsProcess): object {
     getuid: () => UID,
     umask: () => 0o022,
     constrainedMemory: () => 0,
-    resourceUsage: () => ({ majorPageFault: 0 }),
+    resourceUsage: () => ({ majorPageFault: (pageFaults += own.machine.lacksMemory ? 1000 : 0) }),
     emitWarning: (warning: unknown) => own.write(`${String(warning)}\n`, 'stderr'),
     exit: (code = 0) => {
       own.signals.emit('exit', code);
