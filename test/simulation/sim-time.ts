@@ -28,6 +28,7 @@ export class SimTime {
   settled: (() => Promise<void>) | undefined;
   readonly #heap: ScheduledEvent[] = [];
   readonly #trace: Hash = createHash('sha256');
+  readonly #immediates = new Immediates();
   #order = 0;
 
   /** Adds to the trace by which two runs are compared. */
@@ -78,9 +79,10 @@ export class SimTime {
     }
   }
 
-  async #settle(): Promise<void> {
+  #settle(): Promise<void> {
     if (this.settled !== undefined) return this.settled();
-    for (let turn = 0; turn < this.turns; turn += 1) await endOfTurn();
+    // Code that has the real `setImmediate` may wait for a whole turn of the loop.
+    return globalThis.setImmediate === setImmediate ? endOfTurns(this.turns) : this.#immediates.next();
   }
 
   #push(event: ScheduledEvent): void {
@@ -119,8 +121,33 @@ function before(a: ScheduledEvent, b: ScheduledEvent): boolean {
 }
 
 /** Every microtask runs before the next turn of the loop; nothing of the code under test waits for real I/O. */
-function endOfTurn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
+async function endOfTurns(turns: number): Promise<void> {
+  for (let turn = 0; turn < turns; turn += 1) await new Promise((resolve) => setImmediate(resolve));
+}
+
+const IMMEDIATES_PER_TURN = 256;
+let hasThrown = false;
+process.on('uncaughtExceptionMonitor', () => (hasThrown = true));
+
+/** Node.js also runs every tick and microtask between two immediates, which costs less than a turn of its loop. */
+class Immediates {
+  #queued = 0;
+  #resume = (): void => undefined;
+
+  next(): Promise<void> {
+    if (this.#queued === 0)
+      for (; this.#queued < IMMEDIATES_PER_TURN; this.#queued += 1) setImmediate(this.#fire);
+    return new Promise((resolve) => (this.#resume = resolve));
+  }
+
+  readonly #fire = (): void => {
+    const resume = this.#resume;
+    this.#queued -= 1;
+    if (!hasThrown) return resume();
+    // After an uncaught exception, the next immediate runs before the remaining ticks.
+    hasThrown = false;
+    void this.next().then(resume);
+  };
 }
 
 export function never(): Promise<never> {
