@@ -22,7 +22,7 @@ const CHANGES_OF_CODE: Readonly<Record<string, Command>> = {
     { fits: ({ codes }) => codes.length > 1, weight: 3 },
     async ({ type, shape, chance, site }) => {
       for (const code of chance.shuffled(shape.codes).slice(0, 2)) {
-        await site.time.sleep(chance.integer(0, 800));
+        await site.time.sleep(chance.integer(0, 400));
         await type(
           'rs',
           'set',

@@ -41,6 +41,8 @@ export interface Needs {
   /** These take the place of the drawn values. */
   readonly settings?: Settings;
   readonly hasSmallLimits?: boolean;
+  /** The calls with which the clients create state before it. */
+  readonly stateCalls?: number;
   /** The share of its short runs that have the costly ending. */
   readonly thorough?: number;
 }

@@ -18,19 +18,21 @@ export type Table = Readonly<Record<string, Action>>;
 /** Every table, with what its entries need unless they say otherwise. An entry belongs to its last table. */
 const TABLES: readonly (readonly [Table, Needs])[] = [
   // Outages and commands also accompany the other situations.
-  [OUTAGES, { weight: 0.1, fits: ({ machines }) => machines > 1 }],
+  [OUTAGES, { weight: 0.15, stateCalls: 40, fits: ({ machines }) => machines > 1 }],
   [COMMANDS, { weight: 0.15 }],
   [LOSSES, { weight: 0.4, fits: (shape) => shape.machines >= 3 && !mayLackParity(shape) }],
   [LOSSES_OF_SHARDS, { fits: (shape) => shape.furtherDisks > 0 && !mayLackParity(shape) }],
   [PROCEDURES, {}],
-  [TRAFFIC, {}],
+  [TRAFFIC, { stateCalls: 20 }],
   [HEALTH_CASES, { thorough: 0 }],
   [CLOCKS, { weight: 0.5 }],
   [RECOVERABLE, {}],
   [LOSSY, {}],
   [SPACE, { weight: 0.2 }],
 ];
-const LONG_SHARE = 0.015;
+const RARE_WEIGHT = 0.5;
+/** Every so many seeds of a search, a run has several episodes, and any shape is as likely as another. */
+const LONG_EVERY = 50;
 const OUTAGES_PER_RUN = 4;
 const COMMANDS_PER_RUN = 2;
 
@@ -68,10 +70,11 @@ export interface Plan {
 }
 
 export function drawPlan({ seed, shape, episodes, only }: Choices, chance: SeededChance): Plan {
+  const { search, position } = parseSeed(seed);
   const allowed = [...SITUATIONS.values()].filter(({ name }) => only?.includes(name) ?? true);
   const fitting = (name: string) => (only ? allowed : allowed.filter((one) => fits(one, SHAPES[name]!)));
-  const main = situationOf(seed, shape === undefined ? allowed : fitting(shape));
-  const isLong = chance.chance(LONG_SHARE) && only === undefined && episodes === undefined;
+  const main = situationOf(search, position, shape === undefined ? allowed : fitting(shape));
+  const isLong = (position + 1) % LONG_EVERY === 0 && (only ?? episodes) === undefined;
   const shapes = Object.keys(SHAPES).filter((name) => fits(main, SHAPES[name]!));
   const shapeName = shape ?? pickByWeight(chance, shapes, (name) => (isLong ? 1 : SHAPES[name]!.weight));
   // A lossy disaster ends a run, and a full cluster is not healthy enough for the other situations.
@@ -97,16 +100,27 @@ export function drawPlan({ seed, shape, episodes, only }: Choices, chance: Seede
   };
 }
 
-/** In each round, a situation comes as often as its weight says, at even distances. */
-function situationOf(seed: string, situations: readonly Situation[]): Situation {
+function parseSeed(seed: string): { search: string; position: number } {
   const [, search = seed, position = '0'] = /^(.*)-(\d{1,6})$/.exec(seed) ?? [];
+  return { search, position: Number(position) };
+}
+
+/** In each round, a situation comes as often as its weight says, at even distances. */
+function situationOf(search: string, position: number, situations: readonly Situation[]): Situation {
   const chance = new SeededChance(`order ${search}`);
-  const turns = situations.map((one) => ({ one, round: chance.fraction() / weightOf(one) }));
-  for (let left = Number(position); ; left -= 1) {
+  const turns = situations.map((one) => ({ one, round: chance.fraction() * firstTurnOf(one) }));
+  for (let left = position; ; left -= 1) {
     const next = turns.reduce((first, turn) => (turn.round < first.round ? turn : first));
     if (left === 0) return next.one;
     next.round += 1 / weightOf(next.one);
   }
+}
+
+/** The round by which it has come once. A search begins with the frequent situations, and the cheap ones first. */
+function firstTurnOf(situation: Situation): number {
+  if (weightOf(situation) <= RARE_WEIGHT) return 1 / weightOf(situation);
+  const isCheap = Object.values(SHAPES).some((shape) => shape.machines === 1 && fits(situation, shape));
+  return isCheap ? 0.1 : 0.3;
 }
 
 function weightOf({ weight = 1 }: Situation): number {

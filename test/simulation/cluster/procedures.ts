@@ -14,7 +14,7 @@ export const PROCEDURES: Readonly<Record<string, Action<Promise<void> | undefine
     context.site.hosts.length < MACHINES_MAX ? join(context) : undefined,
   ),
   // The metadata moves from one server to three.
-  'a third machine joins': needing({ fits: ({ machines }) => machines === 2, weight: 0.6 }, (context) =>
+  'a third machine joins': needing({ fits: ({ machines }) => machines === 2, weight: 0.5 }, (context) =>
     context.site.hosts.length === 2 ? join(context) : undefined,
   ),
   'node replace': needing({ fits: ({ machines }) => machines >= MEMBERS, weight: 0.5 }, (context) =>

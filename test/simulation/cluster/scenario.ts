@@ -33,8 +33,8 @@ const VERDICT_INTERVAL_MS = 3_000;
 const CHANGES_MAX = 60;
 const BUSY_WAIT_MS = 60;
 const NOTICED_WITHIN_MS = 70_000;
-const STATE_CALLS = 40;
-const RACE_CALLS = 120;
+const STATE_CALLS = 80;
+const RACE_CALLS = 50;
 const BURST_MS = 300;
 const BUSY_POLL_MS = 0.1;
 
@@ -106,14 +106,12 @@ export class Scenario {
     await this.#operator.settle();
     if (main.table === SPACE) return this.#fillDisks();
     for (const situation of [...earlier, main]) {
-      // A failed call may leave a blob without its parity, so a loss has to come before the first one.
-      if ([COMMANDS, OUTAGES].includes(situation.table)) site.callFaults.renew();
-      await this.#createState();
+      await this.#createState(situation);
       await this.#episode(situation);
       await this.#operator.settle();
     }
     if (main.table === LOSSY) await followRecovery(this.#context(site.hosts[0]!));
-    else await this.#readAll();
+    else await this.#readAfterGrace();
     if (isThorough) await this.#deleteAll();
   }
 
@@ -129,14 +127,16 @@ export class Scenario {
     await this.#operator.settle();
   }
 
-  async #createState(): Promise<void> {
+  async #createState({ table, stateCalls = STATE_CALLS }: Situation): Promise<void> {
     const site = this.#site;
     await this.#clients.do((workload) => workload.addServers(site.natsUrls));
-    await this.#clients.do((workload) => workload.work(STATE_CALLS));
+    await this.#clients.do((workload) => workload.work(stateCalls / 2));
+    // A failed call may leave a blob without its parity, so a loss has to come before the first one.
+    if (table === COMMANDS || table === OUTAGES) site.callFaults.renew();
     for (const host of site.hosts)
       if (host.backup === undefined || this.#chance.chance(0.3))
         host.backup = { files: host.machine.files.save(DATA_DIRECTORY), disks: host.disks.length };
-    await this.#clients.do((workload) => workload.work(STATE_CALLS));
+    await this.#clients.do((workload) => workload.work(stateCalls / 2));
   }
 
   async #episode(situation: Situation): Promise<unknown> {
@@ -162,12 +162,12 @@ export class Scenario {
   async #race(command: Situation): Promise<void> {
     const [outage] = this.#companions(OUTAGES);
     const meanwhile = async () => {
+      if (this.#chance.chance(0.5)) await this.#clients.do((workload) => workload.burst());
       await this.#clients.do((workload) => workload.work(RACE_CALLS));
-      await this.#clients.do((workload) => workload.burst());
       await this.#watch(VERDICT_INTERVAL_MS);
     };
     await Promise.all([this.#begin(command), meanwhile()]);
-    if (outage !== undefined && this.#chance.chance(0.6)) await this.#fail(outage);
+    if (outage !== undefined && this.#chance.chance(0.4)) await this.#fail(outage);
   }
 
   /** An outage or a loss, often with others and during a command. */
@@ -191,7 +191,7 @@ export class Scenario {
     const chance = this.#chance;
     const durationMs = chance.pick([300, 300, 300, 3_000, 3_000, 3_000, 15_000, 15_000, 45_000]);
     await this.#watch(durationMs / 2);
-    if (durationMs >= 3_000 && chance.chance(0.6)) await this.#clients.do((workload) => workload.burst());
+    if (durationMs >= 3_000 && chance.chance(0.3)) await this.#clients.do((workload) => workload.burst());
     await this.#watch(durationMs / 2);
   }
 
@@ -199,7 +199,7 @@ export class Scenario {
   async #interrupt(first?: Situation): Promise<void> {
     const chance = this.#chance;
     const outages = [...(first ? [first] : []), ...this.#companions(OUTAGES)];
-    for (const [at, outage] of outages.slice(0, chance.pick([1, 2, 3, 5])).entries()) {
+    for (const [at, outage] of outages.slice(0, chance.pick([1, 1, 2, 4])).entries()) {
       if (at > 0 && chance.chance(0.5)) {
         this.#endOutages();
         await this.#watch(chance.pick([200, 2_000]));
@@ -274,6 +274,14 @@ export class Scenario {
     const applies = table === OUTAGES || (result !== undefined && result !== false);
     this.#note(applies ? name : `does not apply: ${name}`, ` (${host.name})`);
     return result;
+  }
+
+  /** A shard that is wrongly reclaimed disappears only after the grace. */
+  async #readAfterGrace(): Promise<void> {
+    const site = this.#site;
+    await this.#clients.do((workload) => workload.pause());
+    if (site.hosts.length === 1 || this.plan.isThorough) await site.time.sleep(1.5 * site.graceMs);
+    await this.#readAll();
   }
 
   async #readAll(): Promise<void> {

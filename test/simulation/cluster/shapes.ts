@@ -30,8 +30,8 @@ export const SHAPES: Readonly<Record<string, Shape>> = {
     ...{ machines: 1, furtherDisks: 3, codes: ['2+1', '2+2'] },
     classLayouts: ['--copies 1'],
   },
-  'two-machines': { weight: 6, machines: 2, furtherDisks: 0, codes: ['1+1'] },
-  'three-machines': { weight: 10, machines: 3, furtherDisks: 0, codes: ['2+1', '1+1', '1+2'] },
+  'two-machines': { weight: 4, machines: 2, furtherDisks: 0, codes: ['1+1'] },
+  'three-machines': { weight: 7, machines: 3, furtherDisks: 0, codes: ['2+1', '1+1', '1+2'] },
   'three-with-classes': {
     weight: 2,
     ...{ machines: 3, furtherDisks: 1, codes: ['2+1', '1+2'] },
@@ -74,10 +74,11 @@ export function narrowed(shape: Shape, { code = '', classLayout = '' }): Shape {
 
 /** Intervals are short, so that every background task runs several times in a few minutes. */
 export function drawSettings(chance: SeededChance, hasSmallLimits: boolean, needed: Settings = {}): Settings {
+  const isPrompt = chance.chance(0.9);
   const drawn: Settings = {
     nats: { stream_messages: hasSmallLimits ? chance.pick([30, 100]) : 1000 },
-    reclaim: { grace_seconds: chance.pick([10, 10, 10, 30]) },
-    orphans: { grace_seconds: chance.pick([10, 10, 10, 60]), interval_seconds: chance.pick([10, 10, 30]) },
+    reclaim: { grace_seconds: isPrompt ? 10 : 30 },
+    orphans: { grace_seconds: isPrompt ? 10 : chance.pick([10, 60]), interval_seconds: isPrompt ? 5 : 30 },
     repair: { interval_seconds: chance.pick([20, 20, 60]) },
     lifecycle: { interval_seconds: 10 },
     compaction: { interval_seconds: hasSmallLimits ? 10 : 300 },
