@@ -89,7 +89,7 @@ async function readVersionLock(
   request: VersionRequest,
   action: string,
 ): Promise<Lock> {
-  const { bucket, record } = await findVersion(parts, call, { request, action }, { recordOnly: true });
+  const { bucket, record } = await findVersion(parts, call, { request, action });
   await requireLocks(parts, bucket, NO_LOCKS);
   return record;
 }

@@ -65,7 +65,7 @@ export async function requireTagCopy(
     (await isAllowedOnKey(parts, call, to.bucket, writes));
   if (may) return;
   const version = versionId === undefined ? {} : { versionId };
-  const source = await parts.objects.head({ bucket, key, conditions: {}, ...version });
+  const source = await parts.objects.head({ bucket, key, conditions: {}, ...version, recordOnly: true });
   const isTagged = source.kind === 'found' && Object.keys(source.record.tags ?? {}).length > 0;
   if (isTagged) throw new S3Error('AccessDenied');
 }

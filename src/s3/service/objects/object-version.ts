@@ -19,12 +19,11 @@ interface ObjectTarget {
   readonly bucket?: BucketRecord;
 }
 
-/** Authorizes the request and reads the record of its version. */
+/** Authorizes the request and reads the record of its version, which needs no customer key. */
 export async function findVersion(
   parts: ServiceParts,
   call: OperationCall,
   { request, action, bucket: authorized }: ObjectTarget,
-  options?: { readonly recordOnly: true },
 ): Promise<{ readonly bucket: BucketRecord; readonly record: ObjectRecord }> {
   requireKey(request.Key);
   const version = versionOf(request.VersionId);
@@ -34,7 +33,7 @@ export async function findVersion(
     key: request.Key,
     ...version,
     conditions: {},
-    ...options,
+    recordOnly: true,
   });
   if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
   return { bucket, record: outcome.record };

@@ -7,7 +7,7 @@ import { findVersion } from './object-version.ts';
 
 export function restoreObject(parts: ServiceParts): TypedHandler<'RestoreObject'> {
   return async (request, call) => {
-    await findVersion(parts, call, { request, action: 's3:RestoreObject' }, { recordOnly: true });
+    await findVersion(parts, call, { request, action: 's3:RestoreObject' });
     throw new S3Error('InvalidObjectState', "Restore is not allowed for the object's current storage class");
   };
 }

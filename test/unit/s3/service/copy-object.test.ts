@@ -19,6 +19,34 @@ beforeEach(async () => {
   );
 });
 
+describe('the tags and the ACL of an object with a customer key', () => {
+  const key = Buffer.alloc(32, 1);
+  const keyOf = (role = '') => ({
+    [`${role}SSECustomerAlgorithm`]: 'AES256',
+    [`${role}SSECustomerKey`]: key.toString('base64'),
+    [`${role}SSECustomerKeyMD5`]: createHash('md5').update(key).digest('base64'),
+  });
+  beforeEach(() => bench.ask('PutObject', { ...SOURCE, ...keyOf(), Tagging: 'a=1' }, { body: 'meow' }));
+
+  test('are read without the key', async () => {
+    expect((await bench.ask('GetObjectTagging', SOURCE)).result.TagSet).toEqual([{ Key: 'a', Value: '1' }]);
+    expect((await bench.ask('GetObjectAcl', SOURCE)).result.Grants).toHaveLength(1);
+  });
+
+  test('are not copied by a caller who may not read tags', async () => {
+    const Statement = [
+      { Effect: 'Deny', Principal: '*', Action: 's3:GetObjectTagging', Resource: 'arn:aws:s3:::photos/*' },
+    ];
+    await bench.ask('PutBucketPolicy', {
+      Bucket: 'photos',
+      Policy: JSON.stringify({ Version: '2012-10-17', Statement }),
+    });
+    const copy = { ...COPY, ...keyOf('CopySource') };
+    await bench.ask('CopyObject', { ...copy, TaggingDirective: 'REPLACE' });
+    expect(await bench.refusalCode('CopyObject', copy)).toBe('AccessDenied');
+  });
+});
+
 describe('CopyObject', () => {
   test('copies bytes, content headers and metadata', async () => {
     const { result } = await bench.ask('CopyObject', COPY);
