@@ -59,9 +59,10 @@ const SMALL_BODIES: Constants = {
     INLINE_BODY_BYTES_MAX: 32 * KIB,
     STREAM_CHUNK_BYTES_MAX: 32 * KIB,
     PART_BYTES_MIN: KIB,
+    VIEW_CHUNK_BYTES: 32 * KIB,
   },
   'cluster/reencoding/reencoding-pass.ts': { SMALL_BLOB_BYTES: 32 * KIB },
-  'features/append/merge-plan.ts': { FAN_IN: 2.5, FINAL_BYTES: 8 * KIB },
+  'features/append/merge-plan.ts': { FAN_IN: 2.5, FINAL_BYTES: 24 * KIB },
   'metadata/blobs/blob-records.ts': { SMALL_RECORD_BLOBS_MAX: 2 },
   'metadata/records/blob-pack.ts': { UNPACKED_BLOBS: 1 },
   'metadata/records/record-codec.ts': { PLAIN_BLOBS_MAX: 2 },
@@ -83,6 +84,7 @@ const SMALL_PAGES: Constants = {
   'metadata/blobs/record-scan.ts': { PAGE_ROWS: 8 },
   'metadata/quorum/deletion-quorum.ts': { SHARDS_PER_QUESTION: 8 },
   'metadata/quota/shared-usage.ts': { RANGE_KEYS: 4 },
+  'metadata/recovery/view-transfer.ts': { COPIED_AFTER_MS: 1_000 },
   'metadata/snapshots/unneeded-rows.ts': { PAGE_SUBJECTS: 2 },
   'metadata/view/view-batch.ts': { BLOBS_PER_TRANSACTION: 16 },
   'objects/buckets/stored-buckets.ts': { UPLOADS_PAGE: 1 },
@@ -107,6 +109,8 @@ export const LIMIT_EDITS: readonly SourceEdit[] = [
   change('RELEASED_SEGMENTS', 'storage/segments/store-options.ts', 'SEGMENTS_PER_DISK = ', 1),
   // What a start writes does not shrink as much as the disk.
   change('SMALL_DISKS', 'storage/data-directory/startup-space.ts', 'STARTUP_SPACE_BYTES_MIN = ', 64 * 1024),
+  // No simulated disk compresses, and zeros cost it no memory.
+  ['src/storage/data-directory/space-reserve.ts', 'randomFillSync(Buffer.alloc(MIB))', 'Buffer.alloc(MIB)'],
   scale('base/core/limits.ts', 'VIEW_RESERVE_BYTES'),
   scale('base/platform/space-account.ts', 'WORKING_ROOM_BYTES'),
   scale('metadata/view/view-file.ts', 'KEPT_RESERVE_BYTES'),

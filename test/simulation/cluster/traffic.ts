@@ -2,7 +2,7 @@
 // (workload/mixes.ts) meet each other, slow commits, a lagging node or missing shards.
 
 import { needing, type Action, type Context } from './context.ts';
-import { endOutages, LOSSES_OF_SHARDS, OUTAGES } from './faults.ts';
+import { endOutages, loseShardDisk, OUTAGES } from './faults.ts';
 import { mayLackParity, SECOND_CLASS, type Shape } from './shapes.ts';
 import type { MixName } from './workload/mixes.ts';
 
@@ -25,12 +25,10 @@ const LAGS = [
   'a disk is slow',
   'the network is slow',
 ];
-const PROMPT_TASKS = {
-  lifecycle: { interval_seconds: 1 },
-  reclaim: { grace_seconds: 10 },
-  orphans: { grace_seconds: 10, interval_seconds: 3 },
-};
-const BEYOND_GRACES_MS = 20_000;
+const PROMPT_RULES = { lifecycle: { interval_seconds: 1 } };
+const GRACES = { reclaim: { grace_seconds: 10 }, orphans: { grace_seconds: 18, interval_seconds: 3 } };
+const RECLAIMED_MS = 16_500;
+const COLLECTED_MS = 27_000;
 
 const isSmall = ({ machines, furtherDisks }: Shape): boolean => machines + furtherDisks <= 2;
 const hasThreeNodes = (shape: Shape): boolean => shape.machines === 3 && shape.classLayouts === undefined;
@@ -42,32 +40,32 @@ export const TRAFFIC: Readonly<Record<string, Action<Promise<void>>>> = {
     await finish(context);
   }),
   'snapshots, buckets and expired objects are deleted': needing(
-    { fits: isSmall, weight: 2.5, settings: PROMPT_TASKS },
+    { fits: isSmall, weight: 2.5, settings: PROMPT_RULES },
     async (context) => {
       slowDownCommits(context);
-      await send(context, 'snapshots', 130);
+      await send(context, 'snapshots', 90);
+      // The cluster collects the records of deleted snapshots once a second.
+      await context.site.time.sleep(1_200);
+      await send(context, 'snapshots', 50);
       await send(context, 'deletions of buckets', 40);
       await context.clients.do((workload) => Promise.all([workload.expire(), workload.expire()]));
       await finish(context);
     },
   ),
+  // A truncation of the stream or a collection of orphans would refuse every late commit, for its own reason.
   'commits arrive after the graces': needing(
-    { fits: isSmall, weight: 2, settings: PROMPT_TASKS, thorough: 0.7 },
+    {
+      fits: ({ machines, furtherDisks }) => machines === 1 && furtherDisks < 2,
+      weight: 2,
+      settings: GRACES,
+      hasSmallLimits: false,
+    },
     async (context) => {
-      const { site, chance } = context;
-      for (const name of [
-        'copies',
-        'uploads',
-        chance.pick(['versions', 'locks', 'snapshots', 'rewrites'] as const),
-      ] as const) {
-        const step = chance.pick([COMMIT, APPEND, APPEND]);
-        let left = 7;
-        site.callFaults.delay((call) =>
-          step.test(call) && chance.chance(0.3) && (left -= 1) >= 0 ? BEYOND_GRACES_MS : undefined,
-        );
-        await send(context, name, 60);
-      }
-      await Promise.all([finish(context), site.time.sleep(BEYOND_GRACES_MS)]);
+      await sendLate(context, 'vanishing sources', { durationMs: RECLAIMED_MS, keys: 'kept-' });
+      await sendLate(context, context.chance.pick([...RACES, 'snapshots', 'rewrites']), {
+        durationMs: COLLECTED_MS,
+        keys: '',
+      });
     },
   ),
   'clients read through a node that lags': needing(
@@ -94,13 +92,16 @@ export const TRAFFIC: Readonly<Record<string, Action<Promise<void>>>> = {
       await send(context, 'new objects', 40);
       await finish(context);
       OUTAGES['the shard port is blocked']!(context);
-      await send(context, 'rewrites', 70);
+      // The first requests wait until the nodes have noticed the outage.
+      await send(context, 'rewrites', 12);
+      await finish(context);
+      await send(context, 'rewrites', 50);
       await finish(context);
       endOutages(context);
     },
   ),
   'objects move between classes': needing(
-    { fits: ({ classLayouts }) => classLayouts !== undefined, weight: 1.5, settings: PROMPT_TASKS },
+    { fits: ({ classLayouts }) => classLayouts !== undefined, weight: 1.5, settings: PROMPT_RULES },
     async (context) => {
       const { site, type } = context;
       await send(context, 'new objects', 30);
@@ -120,7 +121,7 @@ export const TRAFFIC: Readonly<Record<string, Action<Promise<void>>>> = {
       await Promise.all([site.insist('rs', 'set', '2+2', '--wait'), send(context, chance.pick(RACES), 50)]);
       await finish(context);
       await operator.settle();
-      LOSSES_OF_SHARDS['a shard disk is lost']!(context);
+      loseShardDisk(context, chance.pick(context.host.disks));
       await context.readAll();
     },
   ),
@@ -138,6 +139,23 @@ function slowDownCommits({ site, chance }: Context): void {
   site.callFaults.delay((call) =>
     (COMMIT.test(call) || APPEND.test(call)) && chance.chance(share) ? 150 * chance.fraction() : undefined,
   );
+}
+
+/** Some commits wait for a long time. If they wait on their way to the stream, their keys contain `keys`. */
+async function sendLate(
+  context: Context,
+  name: MixName,
+  { durationMs, keys }: { readonly durationMs: number; readonly keys: string },
+): Promise<void> {
+  const { site, chance } = context;
+  const isLate = (call: string): boolean =>
+    COMMIT.test(call)
+      ? chance.chance(0.08)
+      : APPEND.test(call) && call.includes(keys) && chance.chance(keys ? 0.5 : 0.2);
+  await finish(context);
+  site.callFaults.delay((call) => (isLate(call) ? durationMs : undefined));
+  await send(context, name, 90);
+  await Promise.all([finish(context), site.time.sleep(durationMs)]);
 }
 
 function finish({ site, clients }: Context): Promise<void> {

@@ -85,10 +85,18 @@ export const MIXES = {
     ],
     shares: { kept: 0.7, kms: 0.1, conditional: 0, selfCopy: 0.2 },
   },
+  'vanishing sources': {
+    models: [
+      { weight: 2, run: copyAndReplaceSource },
+      { weight: 1, run: raceWithCompletion },
+    ],
+    shares: { kept: 1, kms: 0, conditional: 0, readBack: 0 },
+    kind: 'plain',
+  },
   snapshots: {
     models: weighted({
-      CreateSnapshot: 4,
-      DeleteSnapshot: 1.5,
+      CreateSnapshot: 3,
+      DeleteSnapshot: 0.7,
       RestoreSnapshot: 1,
       ForkBucket: 0.4,
       DiffSnapshots: 0.5,
@@ -97,18 +105,18 @@ export const MIXES = {
       PutObjectTagging: 1,
       RenameObject: 1,
     }),
-    shares: { kept: 0.15, conditional: 0, readBack: 0 },
+    shares: { kept: 0.1, spread: 0.8, conditional: 0, readBack: 0 },
   },
   'deletions of buckets': { models: [{ weight: 1, run: raceWithDeletion }] },
   'new objects': {
-    models: [FIRST_KMS_KEY, APPENDS, ...weighted({ PutObject: 12, CompleteMultipartUpload: 1 })],
-    shares: { kept: 0.6, kms: 0.3, conditional: 0, readBack: 0 },
+    models: [FIRST_KMS_KEY, APPENDS, ...weighted({ PutObject: 8, CompleteMultipartUpload: 1 })],
+    shares: { kept: 0.4, spread: 1, kms: 0.3, conditional: 0, readBack: 0 },
     kind: 'plain',
   },
   // These requests store existing bytes again.
   rewrites: {
     models: [FIRST_KMS_KEY, APPENDS, ...weighted({ CopyObject: 4, UpdateObjectEncryption: 4 })],
-    shares: { kms: 0.7, conditional: 0, selfCopy: 1, readBack: 0 },
+    shares: { spread: 1, kms: 0.7, conditional: 0, selfCopy: 1, readBack: 0 },
     kind: 'plain',
   },
   transitions: {

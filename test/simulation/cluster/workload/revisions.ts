@@ -20,7 +20,7 @@ function revision<Name extends OperationName>(
     const { set, members, bypass = false, expects = [] } = draw(world, bucket);
     // The keys that are written once keep their tags and locks.
     const isAnywhere = Object.keys(set).every((property) => property === 'isKms');
-    const place = isAnywhere ? world.anyPlace(bucket) : world.hotPlace(bucket);
+    const place = isAnywhere && world.chance.chance(0.7) ? world.storedPlace(bucket) : world.hotPlace(bucket);
     if (place.group.isRetired || (set.isKms && hasCustomerKey(place.key))) return;
     const at = drawVersion(world, place, 0.5);
     const answer = await perform(world, place, {

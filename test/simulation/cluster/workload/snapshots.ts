@@ -109,7 +109,9 @@ export async function listSnapshots(world: World, { account }: Bucket): Promise<
 
 export async function deleteSnapshot(world: World): Promise<void> {
   // The oldest one usually stays, so that its objects live through the faults and the repairs.
-  const snapshot = world.pickAny(heldSnapshots(world).slice(world.chance.pick([0, 1, 1, 2, 2])));
+  const snapshot = world.pickAny(heldSnapshots(world).slice(world.chance.pick([0, 1, 2, 2, 3])));
+  const view = pickAlias(world, (one) => one.snapshot === snapshot);
+  if (view !== undefined) await listPage(world, { bucket: view.bucket, view }, {});
   await snapshot?.isDeleted.change(true, world.caller.now(), async () => {
     const { account, reference, isLocked } = snapshot;
     const answer = await world.ask(

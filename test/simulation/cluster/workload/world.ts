@@ -15,6 +15,7 @@ import type { Upload } from './upload.ts';
 export type { Place };
 
 export const ACCOUNTS = ['111111111111', '222222222222'] as const;
+const SPREAD_GROUPS = 4;
 
 /** A request in which a member may be undefined instead of absent. */
 export type Request<Name extends OperationName> = {
@@ -43,7 +44,7 @@ export class World {
   readonly kmsKeys = new Map<string, string>();
   readonly violations: string[] = [];
   /** The share of the writes that use each option in this run, or in the current burst. */
-  shares: Readonly<Record<'conditional' | 'kept' | 'kms' | 'readBack' | 'selfCopy', number>>;
+  shares: Readonly<Record<'conditional' | 'kept' | 'kms' | 'readBack' | 'selfCopy' | 'spread', number>>;
   /** The bucket that most requests go to at the moment, so that they race. */
   focus: Bucket | undefined;
   allowsInternalErrors = false;
@@ -65,6 +66,7 @@ export class World {
       kms: chance.pick([0, 0.2, 0.4]),
       readBack: chance.pick([0.1, 0.3]),
       selfCopy: 0.3,
+      spread: 0.1,
     };
   }
 
@@ -82,9 +84,9 @@ export class World {
     return items.length === 0 ? undefined : this.chance.pick(items);
   }
 
-  /** Begins the steps within about the time of a commit. */
+  /** Begins the steps within the time of a few commits. */
   async race(...steps: readonly (() => Promise<unknown>)[]): Promise<void> {
-    const spreadMs = this.chance.pick([1, 5, 20]);
+    const spreadMs = this.chance.pick([1, 5, 20, 60]);
     await Promise.all(steps.map((step) => systemClock.sleep(spreadMs * this.chance.fraction()).then(step)));
   }
 
@@ -98,9 +100,16 @@ export class World {
     return { bucket, group, key: this.chance.pick(group.keys) };
   }
 
+  /** The group that clients race for, or for the share `spread` of the requests, one of a few. */
+  changingGroup(bucket: Bucket, kind: 'hot' | 'log'): KeyGroup {
+    if (!this.chance.chance(this.shares.spread)) return bucket.activeGroup(kind);
+    const groups = [...bucket.groups.values()].filter((one) => one.prefix.startsWith(kind) && !one.isRetired);
+    return groups.length < SPREAD_GROUPS ? bucket.newGroup(kind) : this.chance.pick(groups);
+  }
+
   /** A key that clients race for. */
   hotPlace(bucket: Bucket): Place {
-    const group = bucket.activeGroup('hot');
+    const group = this.changingGroup(bucket, 'hot');
     return { bucket, group, key: group.keys[this.chance.chance(0.75) ? 0 : 1] };
   }
 
@@ -114,6 +123,17 @@ export class World {
   anyPlace(bucket: Bucket): Place {
     const group = this.chance.chance(0.5) ? this.pickAny([...bucket.groups.values()]) : undefined;
     return group === undefined ? this.hotPlace(bucket) : this.placeIn(bucket, group);
+  }
+
+  /** If possible, a key with this prefix that has an object and may still be changed. */
+  storedPlace(bucket: Bucket, prefix = ''): Place {
+    const places = [...bucket.groups.values()].flatMap((group) =>
+      [...group.lastSizes].flatMap(([key, size]) =>
+        size >= 0 && key.startsWith(prefix) ? { bucket, group, key } : [],
+      ),
+    );
+    const place = this.pickAny(places);
+    return place === undefined || place.group.isRetired ? this.hotPlace(bucket) : place;
   }
 
   async ask<Name extends OperationName>(

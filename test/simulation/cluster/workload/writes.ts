@@ -188,7 +188,7 @@ function versioningRefusals({ kind }: Bucket): string[] {
 export async function appendToObject(world: World, bucket: Bucket): Promise<void> {
   const { chance } = world;
   const place = chance.chance(0.8)
-    ? world.placeIn(bucket, bucket.activeGroup('log'))
+    ? world.placeIn(bucket, world.changingGroup(bucket, 'log'))
     : world.hotPlace(bucket);
   for (let left = chance.integer(1, 4); left > 0 && !place.group.isRetired; left -= 1)
     if (!(await appendAt(world, place))) return void (await readHead(world, place));
@@ -201,7 +201,7 @@ async function appendAt(world: World, place: Place): Promise<boolean> {
   const over = Math.max(0, group.lastSizes.get(key) ?? 0);
   if (!contents.has(over)) return false;
   const whole = contents.create(
-    chance.chance(0.95) ? chance.integer(900, 1_000) : contents.drawLength(),
+    chance.chance(0.95) ? chance.integer(2_900, 3_000) : contents.drawLength(),
     over,
   );
   const body = whole.subarray(over);
@@ -230,7 +230,7 @@ async function appendAt(world: World, place: Place): Promise<boolean> {
 /** An object to copy. The request names its ETag, so its content is known even if the reply is lost. */
 export function drawCopySource(world: World, { account }: Bucket, preferred?: Place) {
   const bucket = world.pickBucket((other) => other.account === account && other.kind !== 'temporary');
-  const place = preferred ?? (bucket && world.anyPlace(bucket));
+  const place = preferred ?? (bucket && world.storedPlace(bucket, world.chance.pick(['', 'hot-'])));
   if (place === undefined) return undefined;
   const { group, key } = place;
   const at = drawVersion(world, place, 0.3);
@@ -252,7 +252,9 @@ function inherited({ group, key }: Place, size: number): Properties {
 
 export function copyObject(world: World, bucket: Bucket): Promise<void> {
   if (!world.chance.chance(world.shares.selfCopy)) return copyTo(world, world.targetPlace(bucket));
-  const place = world.hotPlace(bucket);
+  const place = world.chance.chance(world.shares.spread)
+    ? world.storedPlace(bucket, 'hot-')
+    : world.hotPlace(bucket);
   return copyTo(world, place, place);
 }
 
