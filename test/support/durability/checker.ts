@@ -187,8 +187,8 @@ export class DurabilityChecker {
     const isRestored =
       after.stream !== before.stream || Math.min(before.applied, after.applied) < this.#furthest;
     const parts = { faults: this.#faults, classes: this.#classes, history: this.#history };
-    const { hasUniqueSizes } = this.#options;
-    return protectionProblems({ before, beforeMs, after, isRestored, hasUniqueSizes, ...parts });
+    const { hasUniqueSizes, isAtomic } = this.#options;
+    return protectionProblems({ before, beforeMs, after, isRestored, hasUniqueSizes, isAtomic, ...parts });
   }
 
   /** Undefined while no node has a readable view. */

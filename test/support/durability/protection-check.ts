@@ -29,6 +29,8 @@ export interface Comparison {
   readonly isRestored: boolean;
   /** No two contents have the same size, so a copy onto itself can be told from a new upload. */
   readonly hasUniqueSizes?: boolean | undefined;
+  /** The records and the shards were read at the same instant. */
+  readonly isAtomic?: boolean | undefined;
   /** As of `before`. */
   readonly history: ShardHistory;
 }
@@ -140,16 +142,20 @@ class ProtectionCheck {
   }
 
   #floorProblem({ storageClass }: Holder, blob: Blob): string | undefined {
-    const { classes, faults } = this.#at;
+    const { classes, faults, isAtomic } = this.#at;
     const promised = classes.spareShardsPromised(storageClass, blob.record);
     // A recovery adds records for the shards that it finds, and brings back those of deleted objects.
     const explained = blob.shards.filter(
       (shard) =>
         this.#wasLostBeforeCommit(blob, shard) ||
         (shard.copy === undefined && faults.wasAbsentAtRestore(blob.record.write, shard)),
-    ).length;
-    if (blob.survives.shards + explained >= promised) return undefined;
-    return `a write was committed with ${blob.survives.shards} spare shards, but its floor promises ${promised}: ${blobText(blob)}`;
+    );
+    const isUnlisted = (shard: Shard): boolean =>
+      shard.copy === undefined && !blob.record.missing?.includes(shard.index) && !explained.includes(shard);
+    if (blob.survives.shards + explained.length < promised)
+      return `a write was committed with ${blob.survives.shards} spare shards, but its floor promises ${promised}: ${blobText(blob)}`;
+    if (!isAtomic || !blob.shards.some(isUnlisted)) return undefined;
+    return `a write was committed with a shard that is neither synced nor listed as missing: ${blobText(blob)}`;
   }
 
   #problemBetween(holder: Holder, old: Blob, blob: Blob): string | undefined {

@@ -56,7 +56,7 @@ function problemsOf(steps, { isAtomic = true, ...options } = {}) {
     faults.findTouched(shards, after, 0);
     if (before)
       problems.push(
-        ...protectionProblems({ before, beforeMs: 0, after, faults, classes, history, ...options }),
+        ...protectionProblems({ before, beforeMs: 0, after, faults, classes, history, isAtomic, ...options }),
       );
     problems.push(...history.note(after, 0));
     faults.endInspection(shards, (before = after));
@@ -82,7 +82,7 @@ test('damage excuses only the shards that it has destroyed, until they are repai
 });
 
 test('a new record may lack a shard only if that was stored before the damage', () => {
-  const later = [damage(2), uncommitted(1, 3), without(1, 3)];
+  const later = [damage(2), uncommitted(1, 3), [object([blob({ gone: [1], missing: [3] })])]];
   expect(problemsOf([uncommitted(3), ...later])).toBe('');
   expect(problemsOf([[], ...later])).toMatch(/its floor promises 1/);
   // Real processes may have stored it after the last inspection.
@@ -130,6 +130,10 @@ test('a new write needs its floor, whatever it replaces', () => {
   const written = (missing) => [object([blob({ write: 'second', missing })], { modified: '2' })];
   expect(problemsBetween(stored, written([3]))).toBe('');
   expect(problemsBetween(stored, written([2, 3]))).toMatch(/0 spare shards, but its floor promises 1/);
+});
+
+test('a new record must list the shards that it lacks, even above its floor', () => {
+  expect(problemsBetween([], without(3))).toMatch(/neither synced nor listed as missing/);
 });
 
 test('a copy needs the parity of its own class', () => {
