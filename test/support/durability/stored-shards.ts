@@ -66,6 +66,7 @@ interface Index {
 interface Store {
   readonly id: string;
   readonly keys: KeyRing;
+  readonly nextSegment: number;
 }
 
 /** What is known of the two files of a segment. */
@@ -106,13 +107,13 @@ export class StoredShards {
   copies(): readonly ShardCopy[] {
     const { files } = this.#node;
     const { path, store: storeId } = this.disk;
-    const store = this.#store.get(files, `${path}/state`, () => this.#decode(() => this.#readStore()));
     const indexFile = `${path}/index/data.mdb`;
     // A row is written after its shard, so the index is read first.
     const indexStamp = stampOf(files.stat(indexFile));
     const index = this.#index.get(files, indexFile, () => this.#decode(() => this.#readIndex(indexFile)));
+    const store = this.#store.get(files, `${path}/state`, () => this.#decode(() => this.#readStore()));
     const isExpected = store !== undefined && store.id === (storeId ?? store.id);
-    this.#segments = isExpected ? this.#listSegments() : new Map();
+    this.#segments = isExpected ? this.#listSegments(store) : new Map();
     const stamps = [...this.#segments.values()].flatMap((segment) => segment.files.map(stampOf));
     const stamp = `${isExpected} ${indexStamp} ${stamps.join()}`;
     if (stamp !== this.#stamp) this.#copies = isExpected ? this.#list(index, store) : [];
@@ -126,9 +127,11 @@ export class StoredShards {
 
   #readStore(): Store {
     const { files, keyFile } = this.#node;
-    const { storeId, keySlots } = decodeState(files.read(`${this.disk.path}/state`) ?? Buffer.alloc(0));
+    const { storeId, keySlots, nextSegment } = decodeState(
+      files.read(`${this.disk.path}/state`) ?? Buffer.alloc(0),
+    );
     const masterKeys = [files.read(keyFile)].filter((key) => key !== undefined);
-    return { id: storeId.toString('hex'), keys: unwrapWith(masterKeys, storeId, keySlots).keys };
+    return { id: storeId.toString('hex'), keys: unwrapWith(masterKeys, storeId, keySlots).keys, nextSegment };
   }
 
   #readIndex(path: string): Index | undefined {
@@ -146,12 +149,14 @@ export class StoredShards {
     return { rows, marks };
   }
 
-  #listSegments(): Map<number, Segment> {
+  #listSegments({ nextSegment }: Store): Map<number, Segment> {
     const { files } = this.#node;
     const segments = new Map<number, Segment>();
     for (const name of [...(files.list(`${this.disk.path}/segments`) ?? [])].sort()) {
       if (!/^[0-9a-f]{16}\.idx$/.test(name)) continue;
       const number = Number.parseInt(name, 16);
+      // The store refuses to open beside a segment that its state file does not know.
+      if (number >= nextSegment) continue;
       const now = [files.stat(this.#pathOf(number, 'idx')), files.stat(this.#pathOf(number, 'seg'))];
       const known = this.#segments.get(number);
       const isKept = known?.files.every((before, at) => hasOnlyGrown(before, now[at])) === true;
