@@ -4,6 +4,7 @@
 import type { ClassHistory } from './class-history.ts';
 import type { DeclaredDamage, DeclaredFaults } from './declared-faults.ts';
 import type { Inspection } from './inspection.ts';
+import { SAMPLE_BYTES, samplesAgree } from './parity-check.ts';
 import type { Holder } from './stored-records.ts';
 import { placeOf } from './stored-shards.ts';
 import { blobText, holderText, type Blob, type Shard } from './survival.ts';
@@ -44,7 +45,7 @@ export class ShardHistory {
     this.#classes = classes;
   }
 
-  /** Returns a problem for each shard that was rebuilt or moved wrongly, because shards never change. */
+  /** Returns a problem for each shard that was encoded, rebuilt or moved wrongly. */
   note(inspection: Inspection, nowMs: number): readonly string[] {
     const { records, objects } = inspection;
     const isChanged = objects !== this.#last?.objects;
@@ -56,7 +57,7 @@ export class ShardHistory {
     if (this.#hasUnreadable) this.unreadableMs = nowMs;
     this.#last = inspection;
     if (!isChanged) return [];
-    return objects.flatMap(({ holder, blobs }) => blobs.flatMap((blob) => this.#changedShards(holder, blob)));
+    return objects.flatMap(({ holder, blobs }) => blobs.flatMap((blob) => this.#wrongShards(holder, blob)));
   }
 
   unchangedSinceMs({ id }: Holder): number {
@@ -140,9 +141,13 @@ export class ShardHistory {
     return this.#faults.causeOf(record.write, { index, node });
   }
 
-  #changedShards(holder: Holder, blob: Blob): readonly string[] {
+  #wrongShards(holder: Holder, blob: Blob): readonly string[] {
     if (this.#compared.has(blob)) return [];
     this.#compared.add(blob);
+    const samples = blob.record.nodes.map((): Uint8Array | undefined => new Uint8Array(SAMPLE_BYTES));
+    for (const { index, copy } of blob.shards) samples[index] = copy?.content?.sample;
+    if (!samplesAgree(blob.record.k, samples))
+      return [`${holderText(holder)}: the parity does not fit the data: ${blobText(blob)}`];
     return blob.shards.flatMap(({ index, copy }) => {
       if (copy?.content === undefined) return [];
       const key = `${copy.write} ${index}`;

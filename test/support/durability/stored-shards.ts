@@ -27,6 +27,7 @@ import {
   type NodeSource,
   type TableRow,
 } from './machine-reader.ts';
+import { addToSample, SAMPLE_BYTES } from './parity-check.ts';
 
 export interface Disk {
   readonly node: number;
@@ -46,8 +47,9 @@ export interface ShardCopy {
   readonly disk: Disk;
   /** See `placeOf`. */
   readonly place: string;
-  /** The length and the CRC of its data; undefined if it is corrupt. */
-  readonly content: { readonly lengthBytes: number; readonly crc: number } | undefined;
+  /** The length, the CRC and a sample of its data; undefined if it is corrupt. */
+  readonly content:
+    { readonly lengthBytes: number; readonly crc: number; readonly sample: Uint8Array } | undefined;
   /** Only a sidecar has it yet, so its commit may still fail. */
   readonly isLate: boolean;
   /** It is corrupt, and the simulation has flipped a bit of its row or its fragments. */
@@ -269,10 +271,14 @@ export class StoredShards {
     if (bytes?.length !== extentBytes(extent)) return undefined;
     return this.#decode(() => {
       const codec = new FragmentCodec(keys.keyOf(extent), identity, extent);
+      const sample = new Uint8Array(SAMPLE_BYTES);
       let crc = 0;
-      for (let at = 0; at < fragmentsOf(extent.lengthBytes); at += 1)
-        crc = crc32(codec.open(at, bytes, at * FRAGMENT_BYTES), crc);
-      return { lengthBytes: extent.lengthBytes, crc };
+      for (let at = 0; at < fragmentsOf(extent.lengthBytes); at += 1) {
+        const fragment = codec.open(at, bytes, at * FRAGMENT_BYTES);
+        crc = crc32(fragment, crc);
+        addToSample(sample, fragment);
+      }
+      return { lengthBytes: extent.lengthBytes, crc, sample };
     });
   }
 

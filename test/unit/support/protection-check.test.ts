@@ -18,13 +18,20 @@ const DOMAINS = new Map();
 const WEAK = { write: 'weak', origin: 'first', k: 1, m: 0, nodes: [1], diskKind: 'hdd' };
 
 /** A blob whose shards are on the disks, except those that are `missing` or `gone`. */
-function blob({ gone = [], crc = 1, ...fields } = {}) {
+function blob({ gone = [], crc = 1, wrong = -1, ...fields } = {}) {
   const record = { write: 'first', size: SIZE, k: 2, m: 2, cell: 65_536, nodes: [1, 2, 3, 4], ...fields };
   const copies = record.nodes.flatMap((node, index) => {
     if ([...gone, ...(record.missing ?? [])].includes(index)) return [];
     const disk = { node, machine: `m${node}`, id: index, path: '/disk', device: `${node} ${index}` };
+    const sample = Buffer.alloc(8, index === wrong ? 2 : 1);
     const place = placeOf(record.write, { index, node });
-    return { write: record.write, index, disk, place, content: { lengthBytes: record.size / record.k, crc } };
+    return {
+      write: record.write,
+      index,
+      disk,
+      place,
+      content: { lengthBytes: record.size / record.k, crc, sample },
+    };
   });
   return blobOf(record, copies, DOMAINS);
 }
@@ -176,4 +183,10 @@ test('a shard may join another one on a machine only to leave a failing disk', (
 
 test('a rebuilt shard must have the bytes that it first had', () => {
   expect(problemsBetween(stored, [object([blob({ crc: 2 })])])).toMatch(/other bytes than it first had/);
+});
+
+test('a shard that a repair stores for the first time must fit the others', () => {
+  const degraded = [object([blob({ missing: [3] })])];
+  expect(problemsBetween(degraded, stored)).toBe('');
+  expect(problemsBetween(degraded, [object([blob({ wrong: 3 })])])).toMatch(/parity does not fit/);
 });
