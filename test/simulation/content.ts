@@ -8,6 +8,15 @@ const EMPTY_PAGE = Buffer.alloc(PAGE_BYTES);
 const HOLE = Buffer.alloc(PAGE_BYTES);
 const checksums = new WeakMap<Buffer, number>();
 
+/** The reserves of a node are tens of megabytes of zeros, which all files share. */
+const ZEROS = Buffer.alloc(8 * 2 ** 20);
+
+/** A copy that `Content.write` may keep. */
+export function copyOf(bytes: Uint8Array): Buffer {
+  const zeros = ZEROS.subarray(0, bytes.length);
+  return zeros.equals(bytes) ? zeros : Buffer.from(bytes);
+}
+
 function checksumOf(page: Buffer): number {
   const known = checksums.get(page);
   if (known !== undefined) return known;
@@ -99,7 +108,8 @@ export class Content {
       const page = Math.floor(at / PAGE_BYTES);
       const within = at % PAGE_BYTES;
       const count = Math.min(PAGE_BYTES - within, bytes.length - done);
-      const part = bytes.subarray(done, done + count);
+      const isEmpty = count === PAGE_BYTES && bytes.buffer === ZEROS.buffer;
+      const part = isEmpty ? EMPTY_PAGE : bytes.subarray(done, done + count);
       const target = count === PAGE_BYTES ? part : Buffer.from(this.#pages[page] ?? EMPTY_PAGE);
       if (target !== part) target.set(part, within);
       while (this.#pages.length < page) this.#pages.push(EMPTY_PAGE);

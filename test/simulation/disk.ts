@@ -10,7 +10,7 @@
 //   D3. After a failed sync the writes before it are never made durable, although the cache still shows them and later syncs succeed.
 //   D4. A transaction of the tables is durable, whole, before it is reported; a transaction that was not reported may be.
 
-import { Content } from './content.ts';
+import { Content, copyOf } from './content.ts';
 import { emptyTables, fingerprintOf, type TablesState } from './tables-state.ts';
 
 /** What a power cut takes. */
@@ -310,7 +310,7 @@ export class SimulatedDisk {
     if (growth > 0 && this.capacityBytes < Infinity && this.usedBytes() + growth > this.capacityBytes) {
       throw systemError('ENOSPC', `file ${file.number}`);
     }
-    const copy = Buffer.from(bytes);
+    const copy = copyOf(bytes);
     file.live.write(copy, position);
     file.unsynced.push({ bytes: copy, position, doomed: false, version: (this.version += 1) });
   }
