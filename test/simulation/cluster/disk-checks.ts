@@ -69,11 +69,11 @@ export class DiskChecks {
 
   /**
    * Call it after the damage, in the same event. It excuses the shards that were intact before the event and
-   * are not after it. A power cut excuses nothing, because every inspection assumes one.
+   * are not after it. A power cut is no damage, because every inspection assumes one.
    */
-  noteDamage(machine: Machine, kind: Damage['kind'] | 'power-cut'): void {
+  noteDamage(machine: Machine, kind: Damage['kind']): void {
     const node = this.#nodeOf(machine)?.id;
-    if (node === undefined || kind === 'power-cut') return;
+    if (node === undefined) return;
     const sparesMetadata =
       this.#tampered.length > 0 && this.#tampered.every((path) => /\.(seg|idx)$/.test(path));
     this.#checker.noteDamage({ node, kind, isNodeDown: !runsNode(machine), sparesMetadata });

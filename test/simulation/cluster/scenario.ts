@@ -73,7 +73,7 @@ export class Scenario {
     const site = (this.#site = new Site({ ...options, settings, limitChanges, nextDiskBytes, onCommand }));
     site.note(`the changed limits are [${limitChanges.join(', ')}]`);
     const checks = (this.checks = new DiskChecks(site.time, () => site.network.machines.values()));
-    this.#clients = new Clients(site, (path) => checks.noteSelfCopy(path));
+    this.#clients = new Clients(site, (requestId) => checks.noteSelfCopy(requestId));
     this.#operator = new Operator(site, chance.fork('operator'), {
       verdict: (health, askedAtMs) => checks.checkVerdict(health, askedAtMs),
       remedy: (name) => this.#note(`remedy: ${name}`),
