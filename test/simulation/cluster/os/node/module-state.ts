@@ -8,6 +8,8 @@ import { transform } from 'esbuild';
 
 /** esbuild declares the variables of a module in one line, and assigns them in a function for `__esm`. */
 const DECLARATION = /^var ([\w$, ]+);$/gm;
+/** Only the entry point and its static imports have such variables, which all processes would share. */
+const EAGER_VARIABLE = /^var (?!__|\w+_exports\d* = \{\};)[\w$]+ = (?!__esm\(|__commonJS\(|\(\) => ).*/m;
 const CLASS = /^ {4}([\w$]+) = (class\b.*?(?: extends (.+))? \{\n[^]*?^ {4}\};)$/gm;
 /** A static field or block, or a computed name, is evaluated together with its class. */
 const CLASS_STATE = /^ {6}(static (?!(async |get )?#?\w+\()|(async |get )?\*?\[(?!Symbol\.))/m;
@@ -33,6 +35,8 @@ export interface SharedCode<Exports> {
 
 /** Takes a CommonJS bundle whose entry point has only dynamic imports. Returns a script for a `SharedCode`. */
 export async function withVariablesPerProcess(bundled: string): Promise<string> {
+  const [eager] = EAGER_VARIABLE.exec(bundled) ?? [];
+  if (eager !== undefined) throw new Error(`all processes would share this variable: ${eager}`);
   const declared = [...bundled.matchAll(DECLARATION)].flatMap(([, names]) => names!.split(', '));
   const own = new Set(['require', 'process', ...declared]);
   let text = shareClasses(bundled, own)
