@@ -13,7 +13,7 @@ const DATA_FOLDERS = [
 
 const CATCH = /^ *\} catch (?:\(\w+\) )?\{$/;
 const FUNCTION = /^(?:export )?(?:(?:async )?function\*?|const) (\w+)/;
-const METHOD = /^ {2}(?:(?:static|async|get|readonly) )*\*?(#?\w+)(?:[<(].*[({]| = .*=> \{)$/;
+const METHOD = /^ {2}(?:(?:static|async|get|readonly) )*\*?(#?\w+)(?:\(|[<(].*[({]| = .*=> \{)$/;
 
 export interface CatchBlock {
   /** The file below src/ and the function, with a number from the function's second block on. */
