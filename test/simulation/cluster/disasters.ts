@@ -122,7 +122,10 @@ async function restoreOldViews(context: Context): Promise<void> {
   loseEverywhere(context, ['nats', 'view']);
   if (chance.chance(0.7)) loseMirrors(context);
   for (const restore of restores) restore();
-  await recoverWithOutages(context, survivors, losesMachine ? ['--without', String(lost.id)] : []);
+  await recoverWithOutages(context, {
+    hosts: survivors,
+    flags: losesMachine ? ['--without', String(lost.id)] : [],
+  });
 }
 
 /** Most mirrors end where the backup does, so that only the shards show the later uploads. */
@@ -168,10 +171,10 @@ async function serveOldMetadata(context: Context): Promise<void> {
   await clients.do(({ dated }) => dated.change(({ whileOutdated }) => whileOutdated?.()));
   await writeBriefly(context);
   await site.time.sleep(VIEW_LAG_MS);
-  // After a power cut, only the stream has the last change.
+  // After a power cut, only the stream has the last change. A repeated start no longer meets that state.
   await writeOnce(context);
-  if (chance.chance(0.9)) cutPower(context);
-  await recoverWithOutages(context);
+  cutPower(context);
+  await recoverWithOutages(context, { interruptedShare: 0.2 });
   await clients.do(({ dated }) => dated.check());
   await clients.check();
 }

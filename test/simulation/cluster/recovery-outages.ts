@@ -13,11 +13,17 @@ const CHANGES_MAX = { command: 40, start: 300 };
 const POLL_MS = 1;
 const WAIT_MS_MAX = 15_000;
 
+interface Options {
+  readonly hosts?: readonly Host[];
+  readonly flags?: readonly string[];
+  /** The share of the runs in which a start is interrupted. */
+  readonly interruptedShare?: number;
+}
+
 /** Returns the plan of each node. */
 export async function recoverWithOutages(
   context: Context,
-  hosts: readonly Host[] = context.site.hosts,
-  flags: readonly string[] = [],
+  { hosts = context.site.hosts, flags = [], interruptedShare = 0.75 }: Options = {},
 ): Promise<Map<Host, string>> {
   const { site, chance, operator } = context;
   const interrupt = async (host: Host, command: readonly string[]) => {
@@ -28,7 +34,7 @@ export async function recoverWithOutages(
   };
   for (const { machine } of hosts) machine.boot();
   const plans = await operator.recovery.recover(hosts, { flags, interrupt });
-  for (let outages = chance.pick([0, 1, 1, 2]); outages > 0; outages -= 1) {
+  for (let outages = chance.chance(interruptedShare) ? chance.integer(1, 2) : 0; outages > 0; outages -= 1) {
     const host = chance.pick(hosts);
     await untilChanged({ ...context, host }, CHANGES_MAX.start, () => host.isReady);
     kill({ ...context, host }, host.node);

@@ -80,8 +80,8 @@ export class CaseBucket {
     });
   }
 
-  async put(members: object = {}): Promise<Stored> {
-    const body = this.#newBody();
+  async put(members: object = {}, bytesMin?: number): Promise<Stored> {
+    const body = this.#newBody(bytesMin);
     const { VersionId } = await this.send('PutObject', { ...this.object, ...members }, body);
     return { body, VersionId };
   }
@@ -128,7 +128,7 @@ export class CaseBucket {
     });
   }
 
-  #newBody(): Buffer {
-    return this.#world.contents.create(this.#world.chance.integer(100, 9_000));
+  #newBody(bytesMin = 100): Buffer {
+    return this.#world.contents.create(this.#world.chance.integer(bytesMin, bytesMin + 8_900));
   }
 }

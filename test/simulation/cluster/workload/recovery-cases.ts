@@ -4,6 +4,8 @@
 import type { CaseBucket, Stored } from './case-bucket.ts';
 import { inDays, lockUntil, NONCURRENT, type Item } from './dated-cases.ts';
 
+/** No single shard holds all bytes of such an object, unless the code stores full copies. */
+const SEVERAL_SHARDS_BYTES = 9_000;
 const LONG_AGO = '2020-01-01T00:00:00Z';
 
 /**
@@ -115,7 +117,7 @@ export const COPIED_OBJECTS: Readonly<Record<string, (bucket: CaseBucket) => Pro
 async function copiedObject(bucket: CaseBucket): Promise<Stored> {
   const { Bucket, Key } = bucket.object;
   await bucket.create({});
-  const object = await bucket.put();
+  const object = await bucket.put({}, SEVERAL_SHARDS_BYTES);
   await bucket.send('CopyObject', {
     Bucket,
     Key: 'copy',
