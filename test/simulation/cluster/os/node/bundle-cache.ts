@@ -23,7 +23,7 @@ export async function cachedIn(file: string, options: unknown, build: () => Prom
   const startedMs = Date.now();
   const { code, inputs } = await build();
   // The code may lack a change that was saved during the build.
-  const isCurrent = inputs.every((path) => statSync(path).ctimeMs < startedMs);
+  const isCurrent = inputs.every((path) => !existsSync(path) || statSync(path).ctimeMs < startedMs);
   const note = isCurrent ? MARK + JSON.stringify({ inputs, digest: digestOf(options, inputs) }) : '';
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(`${file}.${process.pid}`, code + note);
