@@ -112,7 +112,8 @@ export async function deleteSnapshot(world: World): Promise<void> {
   const snapshot = world.pickAny(heldSnapshots(world).slice(world.chance.pick([0, 1, 2, 2, 3])));
   const view = pickAlias(world, (one) => one.snapshot === snapshot);
   if (view !== undefined) await listPage(world, { bucket: view.bucket, view }, {});
-  await snapshot?.isDeleted.change(true, world.caller.now(), async () => {
+  if (snapshot?.mayBeGone(world.fromNow()) !== false) return;
+  await snapshot.isDeleted.change(true, world.caller.now(), async () => {
     const { account, reference, isLocked } = snapshot;
     const answer = await world.ask(
       'DeleteSnapshot',
