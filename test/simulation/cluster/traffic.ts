@@ -105,8 +105,9 @@ export const TRAFFIC: Readonly<Record<string, Action<Promise<void>>>> = {
     async (context) => {
       const { site, type } = context;
       await send(context, 'new objects', 30);
-      await send(context, 'copies', 60);
+      await send(context, 'shared blobs', 50);
       await type('class', 'apply', SECOND_CLASS, '--wait');
+      await send(context, 'shared blobs', 25);
       await send(context, 'transitions', 20);
       await site.time.sleep(1_000);
       await Promise.all([type('class', 'apply', SECOND_CLASS, '--wait'), send(context, 'copies', 20)]);

@@ -85,6 +85,11 @@ export const MIXES = {
     ],
     shares: { kept: 0.7, kms: 0.1, conditional: 0, selfCopy: 0.2 },
   },
+  'shared blobs': {
+    models: weighted({ CopyObject: 3, PutObject: 2 }),
+    shares: { kept: 0.8, spread: 1, kms: 0, conditional: 0, selfCopy: 0.1, readBack: 0 },
+    kind: 'plain',
+  },
   'vanishing sources': {
     models: [
       { weight: 2, run: copyAndReplaceSource },
