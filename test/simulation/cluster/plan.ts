@@ -71,7 +71,7 @@ export interface Plan {
 
 export function drawPlan({ seed, shape, episodes, only }: Choices, chance: SeededChance): Plan {
   const { search, position } = parseSeed(seed);
-  const allowed = [...SITUATIONS.values()].filter(({ name }) => only?.includes(name) ?? true);
+  const allowed = allowedBy(only);
   const fitting = (name: string) => (only ? allowed : allowed.filter((one) => fits(one, SHAPES[name]!)));
   const main = situationOf(search, position, shape === undefined ? allowed : fitting(shape));
   const isLong = (position + 1) % LONG_EVERY === 0 && (only ?? episodes) === undefined;
@@ -96,8 +96,13 @@ export function drawPlan({ seed, shape, episodes, only }: Choices, chance: Seede
     main,
     earlier,
     companions,
-    isThorough: chance.chance(main.thorough ?? 0.3) || count > 1,
+    isThorough: chance.chance(main.thorough ?? 0.3) || isLong || episodes !== undefined,
   };
+}
+
+/** Named situations have equal weights, so that as many consecutive seeds meet each one once. */
+function allowedBy(only: Choices['only']): Situation[] {
+  return only?.map((name) => ({ ...SITUATIONS.get(name)!, weight: 1 })) ?? [...SITUATIONS.values()];
 }
 
 function parseSeed(seed: string): { search: string; position: number } {

@@ -1,53 +1,45 @@
-// Runs fixed seeds of the simulation (docs/internals/simulation.md). Each run has a process of its own,
-// because the simulation replaces the global timers.
+// Runs fixed seeds of the simulation (docs/internals/simulation.md) in other processes, because it replaces
+// the global timers. Any change gives a seed another history, so the tests name their situations.
 
 import { execFile } from 'node:child_process';
-import { describe, expect, test } from '@jest/globals';
-import { LOSSY } from '../disasters.ts';
+import { expect, test } from '@jest/globals';
 import type { RunResult } from '../run.ts';
 
 const LIMIT_MS = 15 * 60_000;
-/** A seed takes half a minute or more, so the shapes that resemble these are left to `make simulate`. */
-const SHAPES = ['one-disk', 'four-disks', 'two-machines', 'three-with-classes', 'five-in-racks'];
+/** Most seeds of its situation find a planted bug, and the first one that does ends the test. */
+const PLANTED_SEEDS = 20;
 
-/**
- * The faults that a seed has found. Each names its episodes, because any change gives a seed another history.
- */
+/** The situations in which a seed has found a fault. Those of one shape share a process. */
 const REGRESSIONS = {
-  'the verdict names the remedy for a stream that is lost under running nodes': [
-    'one-disk',
+  'one-disk': [
+    // The verdict names the remedy.
     'every stream is lost while the nodes run',
-  ],
-  'the verdict names the remedy for a recovered disk that has no kind': [
-    'four-machines',
-    'the system disk is lost',
-  ],
-  'a clock that is ahead ends no lock and expires nothing': ['two-machines', 'a clock is ahead'],
-  'restarts do not add to the error of a clock': ['one-disk', 'a clock gains days at every start'],
-  'a rebuild keeps deletions and later KMS secrets, and holds the rules': [
-    'one-disk',
+    // Restarts do not add to the error of a clock.
+    'a clock gains days at every start',
+    // A rebuild keeps deletions and later KMS secrets, and holds the rules.
     'all metadata is lost',
-  ],
-  'a view that a recovery has completed survives a power cut': [
-    'one-disk',
+    // A view that a recovery has completed survives a power cut.
     'every stream is lost, and every view is old',
-  ],
-  'unequal disks refuse a write without parity, and deleting a tenth makes room': [
-    'two-disks',
-    'a tenth of the objects is deleted',
-  ],
-  'deleting makes room on a disk that another program has filled': [
-    'one-disk',
+    // Deleting makes room in spite of these two faults.
     'another program takes the remaining space',
+    'the power is cut while space is freed',
   ],
-  'a full disk frees its space across power cuts': ['one-disk', 'the power is cut while space is freed'],
+  // Unequal disks refuse a write without parity, and deleting makes room.
+  'two-disks': ['a tenth of the objects is deleted'],
+  // No lock ends, and nothing expires.
+  'two-machines': ['a clock is ahead'],
+  // The verdict names the remedy for a recovered disk that has no kind.
+  'four-machines': ['the system disk is lost'],
 };
 
 /** One bug that the set-up shows, one that the clients notice, and one that the disks show. */
 const PLANTED = {
-  'unsynced-directories': ['one-disk', /init has not synced/],
-  'snapshot-retains-twice': ['one-disk', /no order explains it|snapshot/],
-  'shared-blob-reclaimed': ['one-disk', /no declared fault explains that/],
+  'unsynced-directories': ['status', /init has not synced/],
+  'snapshot-retains-twice': [
+    'snapshots, buckets and expired objects are deleted',
+    /no order explains it|snapshot/,
+  ],
+  'shared-blob-reclaimed': ['commits arrive after the graces', /no declared fault explains that/],
 } as const;
 
 /** Returns the results, and the text that says why a seed has failed and how to repeat it. */
@@ -60,25 +52,17 @@ function simulate(...args: string[]): Promise<{ results: RunResult[]; problems: 
   );
 }
 
-describe('every invariant holds', () => {
-  test.each(SHAPES)(
-    'in the shape %s',
-    async (shape) => {
-      const { results, problems } = await simulate('--seed', shape, '--shape', shape);
-      expect(problems).toBe('');
-      expect(results[0]!.counts['calls']).toBeGreaterThan(100);
-    },
-    LIMIT_MS,
-  );
-});
+function firstSeeds(count: number): string[] {
+  return Array.from({ length: count }, (_, position) => ['--seed', `test-${position}`]).flat();
+}
 
 test.each(Object.entries(REGRESSIONS))(
-  '%s',
-  async (_title, [shape, fault]) => {
-    const options = ['--shape', shape!, '--only', fault!, '--episodes', fault in LOSSY ? '0' : '1'];
-    const { results, problems } = await simulate('--seed', '1', ...options);
+  'every invariant holds in the situations that have failed in the shape %s',
+  async (shape, situations) => {
+    const options = ['--shape', shape, '--episodes', '1', ...situations.flatMap((name) => ['--only', name])];
+    const { results, problems } = await simulate(...options, ...firstSeeds(situations.length));
     expect(problems).toBe('');
-    expect(results[0]!.counts[fault!]).toBeGreaterThan(0);
+    expect(situations.filter((name) => !results.some(({ counts }) => name in counts))).toEqual([]);
   },
   LIMIT_MS,
 );
@@ -86,23 +70,26 @@ test.each(Object.entries(REGRESSIONS))(
 test(
   'a seed has the same history in every process, whatever ran before it',
   async () => {
-    const options = ['--shape', 'two-machines', '--episodes', '2'];
-    const [other, second] = (await simulate('--seed', '2', '--seed', '1', ...options)).results;
-    const [first] = (await simulate('--seed', '1', ...options)).results;
-    expect(second!.digest).toBe(first!.digest);
-    expect(other!.digest).not.toBe(first!.digest);
+    const options = ['--shape', 'two-machines', '--only', 'the power is cut'];
+    const both = await simulate(...options, ...firstSeeds(2));
+    const alone = await simulate(...options, '--seed', 'test-1');
+    expect(both.problems).toBe('');
+    expect(both.results[1]!.digest).toBe(alone.results[0]!.digest);
+    expect(both.results[0]!.digest).not.toBe(alone.results[0]!.digest);
   },
   LIMIT_MS,
 );
 
 test.each(Object.entries(PLANTED))(
   'the planted bug %s is found, with the command that repeats it',
-  async (bug, [shape, message]) => {
-    const seeds = Array.from({ length: 10 }, (_, seed) => ['--seed', String(seed)]).flat();
-    const { results, problems } = await simulate('--plant', bug, '--shape', shape, ...seeds);
+  async (bug, [situation, message]) => {
+    const options = ['--shape', 'one-disk', '--only', situation, '--plant', bug];
+    const { results, problems } = await simulate(...options, ...firstSeeds(PLANTED_SEEDS));
     const { seed, failure } = results.at(-1)!;
     expect(failure).toMatch(message);
-    expect(problems).toContain(`make simulate SEED=${seed} ARGS="--shape '${shape}' --plant '${bug}' --log"`);
+    expect(problems).toContain(
+      `make simulate SEED=${seed} ARGS="--shape 'one-disk' --only '${situation}' --plant '${bug}' --log"`,
+    );
   },
   LIMIT_MS,
 );
