@@ -304,6 +304,8 @@ export class Scenario {
       await time.sleep(VERDICT_INTERVAL_MS);
       // Held orphans wait for the operator.
       if (looks % 10 === 0) await this.#operator.recovery.endHolds();
+      // So does a disk that a failing call has taken out of service.
+      if (looks % 15 === 0) await this.#operator.settle();
     }
     this.checks.checkQuiet();
   }
