@@ -103,19 +103,19 @@ export class Host {
   }
 
   /** Starts `predastore` with these arguments. The machine must be on. */
-  launch(args: readonly string[]): Command {
+  launch(args: readonly string[], program = 'predastore'): Command {
     const output = { stdout: '', stderr: '' };
     const { time } = this.machine;
     const onSuccess = this.#onCommand(args);
     const process = this.machine.spawn({
-      argv: ['predastore', ...args],
+      argv: [program, ...args],
       env: this.#environment,
       output: (text, stream) => (output[stream] += text),
     })!;
-    this.#log(`$ predastore ${args.join(' ')}`);
+    this.#log(`$ ${program} ${args.join(' ')}`);
     const outcome = new Promise<Outcome>((resolve) =>
       process.onExit(({ code }) => {
-        this.#log(`predastore ${args[0]} exits with ${code}: ${output.stdout}${output.stderr}`.trim());
+        this.#log(`${program} ${args[0]} exits with ${code}: ${output.stdout}${output.stderr}`.trim());
         time.after(0, () => {
           if (code === 0) onSuccess();
           resolve({ code, ...output });

@@ -5,6 +5,7 @@ import { SeededChance } from '../../support/seeded-chance.ts';
 import { CLOCKS } from './clocks.ts';
 import { COMMANDS } from './commands.ts';
 import type { Action, Needs } from './context.ts';
+import { DAMAGE } from './damage/damage.ts';
 import { LOSSY, RECOVERABLE } from './disasters.ts';
 import { LOSSES, LOSSES_OF_SHARDS, OUTAGES } from './faults.ts';
 import { HEALTH_CASES } from './health-cases.ts';
@@ -25,6 +26,7 @@ const TABLES: readonly (readonly [Table, Needs])[] = [
   [PROCEDURES, {}],
   [TRAFFIC, { stateCalls: 20 }],
   [HEALTH_CASES, { thorough: 0 }],
+  [DAMAGE, { thorough: 0.2 }],
   [CLOCKS, { weight: 0.5 }],
   [RECOVERABLE, {}],
   [LOSSY, {}],

@@ -1,0 +1,81 @@
+// Damages chosen parts of a machine's files, and makes chosen system calls fail.
+
+import { decodeGroup, rowsOf } from '../../../../src/metadata/rows/row-group.ts';
+import { crc32 } from 'node:zlib';
+import { PAGE_BYTES } from '../../content.ts';
+import type { Context } from '../context.ts';
+import { NODE_HEAD_BYTES, pagesOf, sizeOf, Snapshot, type Row } from '../os/files/lmdb-file.ts';
+import { MachineDisk } from '../os/files/machine-disk.ts';
+import { runningProcess } from '../os/node/running-process.ts';
+
+/** The first byte of LMDB's magic number. */
+export const LMDB_MAGIC_AT = 24;
+
+/** `values` are those of LMDB. In the view, each of them is a group of `records`. */
+export type TablePart = 'pages' | 'values' | 'records';
+
+/** Flips a bit at each offset. */
+export function flip({ site, host, checks }: Context, path: string, offsets: readonly number[]): void {
+  site.note(`${offsets.length} bits flip in ${path} (${host.name})`);
+  for (const offset of offsets) host.machine.files.flipBit(path, offset);
+  if (offsets.length > 0) checks.noteDamage(host.machine, 'corrupt');
+}
+
+/** Flips a bit in the first byte of each file, so that no reader can miss it. */
+export function spoil(context: Context, paths: readonly string[]): void {
+  for (const path of paths) flip(context, path, [0]);
+}
+
+export function filesNamed({ host }: Context, directory: string, names: RegExp): string[] {
+  return host.machine.files.filesBelow(directory).filter((path) => names.test(path));
+}
+
+/** Where each such part of a table begins in an intact LMDB file. */
+export function offsetsOf({ host }: Context, path: string, table: string, part: TablePart, key?: string) {
+  const snapshot = new Snapshot(host.machine.files.contentOf(path)!);
+  return snapshot.leavesOf(table).flatMap(({ value: pointer }) => {
+    const start = pagesOf(pointer)[0] * PAGE_BYTES;
+    if (part === 'pages') return start;
+    let end = start + NODE_HEAD_BYTES;
+    return snapshot.node('leaf', pointer).flatMap((row) => {
+      end += sizeOf(row);
+      if (row.text !== (key ?? row.text)) return [];
+      return part === 'values' ? end - row.value.length : recordOffsets(table, row, end);
+    });
+  });
+}
+
+function recordOffsets(table: string, { text, value }: Row, end: number): number[] {
+  const records = rowsOf(decodeGroup(crc32(table), text, value)).filter(([, record]) => record !== '');
+  let start = end;
+  return records.reverse().map(([, record]) => (start -= record.length));
+}
+
+/**
+ * A call on a descriptor has no path. So once a process has used such a path, its next call of that name on the
+ * same disk fails with EIO, or the one after `skipped` of them.
+ */
+export type FileFault = readonly [path: RegExp, syscall: string, skipped?: number];
+
+/** Each fault occurs at most once during `work`. */
+export function withFileFaults<T>(
+  { site, host }: Context,
+  faults: readonly FileFault[],
+  work: () => Promise<T>,
+): Promise<T> {
+  const { failsCall } = MachineDisk;
+  const waiting = new Set(faults.map(([paths, name, skipped = 0]) => ({ paths, name, skipped, user: '' })));
+  MachineDisk.failsCall = (disk, access, call) => {
+    const { machine, pid } = runningProcess();
+    const user = `${pid} ${disk.path}`;
+    for (const fault of machine === host.machine ? waiting : []) {
+      if (call.path === undefined ? fault.user !== user : !fault.paths.test(call.path)) continue;
+      fault.user = user;
+      if (call.syscall !== fault.name || (fault.skipped -= 1) >= 0) continue;
+      site.note(`${fault.name} fails for ${fault.paths} (${host.name})`);
+      return waiting.delete(fault);
+    }
+    return failsCall?.(disk, access, call) === true;
+  };
+  return work().finally(() => (MachineDisk.failsCall = failsCall));
+}
