@@ -73,11 +73,14 @@ function chooseLocally(
     return NONE;
   }
   if (mirror !== undefined) planUnusedMirror(review, view, mirror);
-  if (view.damage !== undefined)
-    review.losses.push(
-      'the corrupt records of the view, unless another node has an intact one that goes as far. --rebuild uses a backup and the shards instead',
-    );
+  if (view.damage !== undefined) review.losses.push(corruptRecordsText(mirror !== undefined));
   return { source: 'view', isDamaged: view.damage !== undefined };
+}
+
+/** A start cannot write the mirror of a damaged view again, so the view may be ahead of an intact mirror. */
+function corruptRecordsText(hasMirror: boolean): string {
+  const withMirror = hasMirror ? '. On a single machine, --replace-view uses the mirror' : '';
+  return `the corrupt records of the view, unless another node has an intact one that goes as far. --rebuild uses a backup and the shards instead${withMirror}`;
 }
 
 async function ownView({ directory, options, checks, found }: Review): Promise<FoundView | undefined> {
