@@ -74,13 +74,20 @@ export const DISK_CASES: Readonly<Record<string, Case>> = {
     await requireNoChange(context, LIST_FAULT, 'remove', path);
     await site.require(host, 'disk', 'remove', path);
   },
-  'single files fail at a start': async (context) => {
+  'single calls on segments fail': async (context) => {
     await stop(context);
     const newest = filesNamed(context, anyDisk(context).path, /\.idx$/).slice(-1);
+    // The first opening reads the header, and the second one the last rows.
     const tails = newest.map((path): FileFault => [new RegExp(path), 'open', 1]);
-    await withFileFaults(context, [...START_FAULTS, ...tails], async () => {
+    await withFileFaults(context, tails, () => start(context));
+    await context.operator.settle();
+    for (const fault of WRITE_FAULTS)
+      await withFileFaults(context, [fault], () => send(context, 25, 'new objects'));
+  },
+  'single files fail at a start': async (context) => {
+    await stop(context);
+    await withFileFaults(context, START_FAULTS, async () => {
       await start(context);
-      await withFileFaults(context, WRITE_FAULTS, () => send(context, 15, 'new objects'));
       for (const task of ['scrub', 'backups']) await context.type(task, 'start');
       await context.site.time.sleep(1_000);
     });

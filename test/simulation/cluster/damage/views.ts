@@ -26,10 +26,11 @@ import {
 
 const OBJECT_TABLES = ['objects', 'markers', 'versions', 'uploads', 'parts', 'retained'];
 const DERIVED_TABLES = TABLES.slice(RECORD_TABLES.length);
-/** A mirror has every change after this time. */
+/** The view and its mirror have every change after these times. */
+const WRITTEN_MS = 600;
 const MIRRORED_MS = 3_000;
 /** A node begins to erase an overdue key within this time. */
-const ERASED_MS = 75_000;
+const ERASED_MS = 15_000;
 const VIEW = /\/view-\d+\.lmdb$/;
 const NEW_VIEW = /\/records\.fetching-\d+\.lmdb$/;
 /** The reads hit the opening of the image, and then its chunks. */
@@ -49,7 +50,7 @@ export const VIEW_CASES: Readonly<Record<string, Case>> = {
   'ranges of keys are corrupt under load': (context) =>
     damageUnderLoad(context, context.chance.pick(['values', 'pages'])),
   'the view of the sender is corrupt too': async (context) => {
-    damage(peerOf(context), ['nullVersions'], 'values', 1);
+    damage(peerOf(context), ['snapshotBuckets'], 'values', 1);
     damage(context, ['notes'], 'values', 1);
     await context.site.statuses();
     await context.type('backups', 'start');
@@ -92,10 +93,11 @@ export const ONLY_VIEW_CASES: Readonly<Record<string, Case>> = {
     await site.insist('kms', 'add', '--alias', alias, ...account);
     await site.insist('kms', 'remove', `alias/${alias}`, '--days', '7', ...account);
     site.time.skippedMs += 9 * DAY_MS;
-    // The routine scrub would otherwise find the damage first.
-    context.operator.unscrubbed.add(context.host);
-    await context.operator.scrub();
-    damage(context, ['nullVersions'], 'values', 1);
+    // A node looks for overdue keys at its start, and then hourly.
+    await site.time.sleep(ERASED_MS);
+    await stop(context);
+    await start(context);
+    damage(context, ['snapshotBuckets'], 'values', 1);
     await site.time.sleep(ERASED_MS);
     await requireHealing(context);
   },
@@ -112,8 +114,10 @@ export const ONLY_VIEW_CASES: Readonly<Record<string, Case>> = {
     host.start();
     await site.time.sleep(MIRRORED_MS);
     await stop(context);
-    await withFileFaults(context, [[VIEW, 'write']], () => site.run(host, 'recover', '--apply'));
-    await operator.recovery.recover([host]);
+    const { stdout: plan } = await site.require(host, 'recover');
+    const flags = /--replace-view/.exec(plan) ?? [];
+    await withFileFaults(context, [[VIEW, 'write']], () => site.run(host, 'recover', '--apply', ...flags));
+    await operator.recovery.recover([host], { flags });
     await requireHealing(context);
   },
 };
@@ -148,6 +152,7 @@ async function damageUnderLoad(context: Context, part: TablePart): Promise<void>
   await prepare(context);
   host.machine.lacksMemory = chance.chance(0.85);
   await send(context, 15, 'leased reads');
+  await site.time.sleep(WRITTEN_MS);
   damage(
     context,
     chance.chance(0.7) ? OBJECT_TABLES : TABLES,
