@@ -68,13 +68,15 @@ export function applyProcessSettings(): void {
 
 /**
  * Makes V8's first optimizing compiler, Maglev, take a function after about 40 calls instead of 500. Large
- * requests are few, and would run unoptimized code for the first several GiB.
+ * requests are few, and would run unoptimized code for the first several GiB. Call this when the node has
+ * started, because optimizing the code of the start would only cost time.
  */
-const EARLY_OPTIMIZATION_FLAGS = [
-  '--invocation-count-for-feedback-allocation=2',
-  '--invocation-count-for-maglev=40',
-  '--minimum-invocations-after-ic-update=40',
-];
+export function optimizeEarly(): void {
+  if (!process.versions.node.startsWith('24.')) return;
+  setFlagsFromString('--invocation-count-for-feedback-allocation=2');
+  setFlagsFromString('--invocation-count-for-maglev=40');
+  setFlagsFromString('--minimum-invocations-after-ic-update=40');
+}
 
 /**
  * Makes V8 free short-lived buffers in the young generation, before 64 MiB of them trigger a full collection.
@@ -82,8 +84,7 @@ const EARLY_OPTIMIZATION_FLAGS = [
  */
 function v8FlagsFor(version: string): readonly string[] {
   // V8 waits for four times this many MiB of new buffers, whatever `--max-semi-space-size` says.
-  if (version.startsWith('24.'))
-    return ['--scavenger-max-new-space-capacity-mb=8', ...EARLY_OPTIMIZATION_FLAGS];
+  if (version.startsWith('24.')) return ['--scavenger-max-new-space-capacity-mb=8'];
   // Here that threshold is fixed, so the full collection has to come later.
   return /^2[56]\./.test(version) ? ['--external-memory-accounted-in-global-limit'] : [];
 }

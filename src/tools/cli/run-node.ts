@@ -6,7 +6,7 @@ import { natsEnvironment } from '../../cluster/nats-server/nats-environment.ts';
 import { NatsSupervisor } from '../../cluster/nats-server/nats-supervisor.ts';
 import { RestartableNodes } from '../../node/restartable-nodes.ts';
 import { warningsAboutNode } from '../../base/platform/node-release.ts';
-import { applyProcessSettings } from '../../base/platform/process-flags.ts';
+import { applyProcessSettings, optimizeEarly } from '../../base/platform/process-flags.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { startTracing } from '../../base/platform/tracing/start-tracing.ts';
 import { RUNNING_RELEASE } from '../../base/platform/version.ts';
@@ -70,6 +70,7 @@ export async function runNode(command: ResolvedSettings): Promise<void> {
     await NatsSupervisor.stopAll();
     return;
   }
+  optimizeEarly();
   // Operators wait for the word "ready", so the other message must not contain it.
   if (node.isFenced) logger.warn('started fenced: this node answers only status requests and health checks');
   else logger.info('ready');

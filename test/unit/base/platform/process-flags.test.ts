@@ -12,7 +12,7 @@ const MIB = 1024 * 1024;
 const PRELUDE = `
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises';
-import { applyProcessSettings, replaceEarlierFlags } from ${JSON.stringify(resolve('dist/src/base/platform/process-flags.js'))};
+import { applyProcessSettings, optimizeEarly, replaceEarlierFlags } from ${JSON.stringify(resolve('dist/src/base/platform/process-flags.js'))};
 replaceEarlierFlags();
 applyProcessSettings();
 const report = (value) => console.log('result ' + JSON.stringify(value));
@@ -83,6 +83,7 @@ test('a short buffer keeps at most 8 KiB alive', () => {
   () => {
     const program = `
       const sumOf = (point) => point.x + point.y;
+      optimizeEarly();
       for (let count = 0; count < 200; count += 1) Reflect.apply(sumOf, null, [{ x: count, y: 1 }]);
       report(%ActiveTierIsMaglev(sumOf));`;
     const flags = [...NODE_PROCESS_FLAGS, '--allow-natives-syntax', '--no-concurrent-recompilation'];
