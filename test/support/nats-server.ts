@@ -55,8 +55,11 @@ interface JetStreamStatus {
   };
 }
 
-/** Below the ports that the kernel gives to outgoing connections: a probed port stays free until the server has it. */
-const PORTS = { first: 10_000, count: 20_000 };
+/**
+ * Below the ports that the kernel gives to outgoing connections: a probed port stays free until the server has it.
+ * Above 10080, the last of the ports to which `fetch` and browsers refuse to connect.
+ */
+const PORTS = { first: 10_081, count: 20_000 };
 
 /** A free port that no other test process is given while this one runs. */
 export async function freePort(): Promise<number> {
@@ -91,6 +94,7 @@ export class TestNatsServer {
   readonly #binary: string;
   readonly #monitorPort: number;
   #child: ChildProcess | undefined;
+  #lastAnswer = '';
 
   constructor(binary: string, name: string, directory: string, ports: { client: number; monitor: number }) {
     this.#binary = binary;
@@ -182,8 +186,11 @@ export class TestNatsServer {
   async #monitor(path: string): Promise<unknown> {
     try {
       const response = await fetch(`${this.monitorUrl}${path}`, { signal: AbortSignal.timeout(1_000) });
-      return response.ok ? await response.json() : undefined;
-    } catch {
+      const text = await response.text();
+      this.#lastAnswer = `${path}: ${text.replaceAll(/\s+/g, ' ')}`;
+      return response.ok ? JSON.parse(text) : undefined;
+    } catch (error) {
+      this.#lastAnswer = `${path}: ${String((error as Error).cause ?? error)}`;
       return undefined;
     }
   }
@@ -192,7 +199,8 @@ export class TestNatsServer {
     const deadline = performance.now() + READY_TIMEOUT_MS;
     while (!(await isReady())) {
       if (this.#child === undefined) throw new Error(`${this.name} ended:\n${await this.logTail()}`);
-      if (performance.now() > deadline) throw new Error(`${this.name} not ready:\n${await this.logTail()}`);
+      if (performance.now() > deadline)
+        throw new Error(`${this.name} not ready (${this.#lastAnswer}):\n${await this.logTail()}`);
       await sleep(POLL_MS);
     }
   }
