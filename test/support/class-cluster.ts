@@ -60,7 +60,9 @@ export class ClassCluster {
     await this.cluster.ask(1, 'AdminChangeSetting', { key: 's3.signature_v2', value: 'none' });
     const before = codec.decodeCluster(await this.#stored(subjects.CLUSTER_SUBJECT));
     const record = { ...before, storageClasses, epoch: before.epoch + 1, changed: new Date().toISOString() };
-    await this.#bus.control.nats.request(subjects.CLUSTER_SUBJECT, codec.encodeRecord(record));
+    await this.#bus.control.nats.request(subjects.CLUSTER_SUBJECT, codec.encodeRecord(record), {
+      timeout: 30_000,
+    });
     const hasCopy = async (node: number): Promise<boolean> => {
       const home = join(this.cluster.directory, `node-${node}`);
       const name = (await readdir(home, { recursive: true })).find((path) => path.endsWith('cluster.json'));

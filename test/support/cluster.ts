@@ -9,6 +9,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { Agent } from 'node:https';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { createSecureContext } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { S3Client, type S3ClientConfig } from '@aws-sdk/client-s3';
 import type { Bus } from '../../src/net/bus/connection.ts';
@@ -164,10 +165,14 @@ interface WireSettings {
 
 /** An SDK client of a node. The caller destroys it. */
 export function sdkClientOf(ca: Buffer, config: S3ClientConfig, maxSockets = Infinity): S3Client {
+  // Otherwise each connection builds its own, which delays a burst of handshakes.
+  const secureContext = createSecureContext({ ca });
   // The agent drops an idle connection before the node does, or a request could meet the node's close.
-  const httpsAgent = new Agent({ ca, keepAlive: true, maxSockets, timeout: 60_000 });
+  const httpsAgent = new Agent({ secureContext, keepAlive: true, maxSockets, timeout: 60_000 });
   return new S3Client({
     forcePathStyle: true,
+    // The SDK warns on the console when a streamed upload is refused.
+    logger: silentLogger,
     requestHandler: { httpsAgent, requestTimeout: 60_000 },
     ...config,
   });

@@ -1,6 +1,7 @@
 // The AWS SDK as the tests of the gateway use it: one try, so that what a command ends with is the first answer.
 
 import { S3Client, type S3ClientConfig } from '@aws-sdk/client-s3';
+import { silentLogger } from '../../src/base/platform/log.ts';
 import { ACCESS_KEY, REGION, SECRET_KEY, type TestGateway } from './test-gateway.ts';
 
 export function sdkOf({ endpoint }: TestGateway, config: S3ClientConfig = {}): S3Client {
@@ -10,6 +11,8 @@ export function sdkOf({ endpoint }: TestGateway, config: S3ClientConfig = {}): S
     forcePathStyle: true,
     credentials: { accessKeyId: ACCESS_KEY, secretAccessKey: SECRET_KEY },
     maxAttempts: 1,
+    // The SDK warns on the console when a streamed upload is refused.
+    logger: silentLogger,
     ...config,
   });
 }

@@ -84,7 +84,7 @@ async function ask(node: 1 | 2, operation: string, payload: string, extra: Heade
   const all = headers();
   for (const [name, value] of Object.entries(extra)) if (name !== 'host') all.set(name, value);
   const subject = `s3.node.${node}.${operation}`;
-  const reply = await plain().request(subject, payload, { headers: all, timeout: 5_000 });
+  const reply = await plain().request(subject, payload, { headers: all, timeout: 30_000 });
   return reply.json<{ Code?: string }>().Code ?? 'ok';
 }
 

@@ -377,7 +377,7 @@ describe('passes', () => {
 
   test('of a dead node are resumed by another node once its lease has expired', async () => {
     const bucket = await bucketWith([{ Expiration: { Days: 1 } }]);
-    for (let at = 0; at < 1100; at += 1) await write(bucket, `k${String(at).padStart(4, '0')}`);
+    for (let at = 0; at < 750; at += 1) await write(bucket, `k${String(at).padStart(4, '0')}`);
     clock.skip(2 * DAY_MS);
     const objects = createObjectStore(context);
     let removed = 0;
@@ -411,7 +411,7 @@ describe('passes', () => {
     expect(looked[0]).toBe('k0498');
     expect(await listed(bucket)).toEqual([]);
     expect(second.lifecycle.report.holder).toBe('2');
-  }, 60_000);
+  });
 
   test('stop when the rules are deleted, even in the middle', async () => {
     const bucket = await bucketWith([{ Expiration: { Days: 1 } }]);

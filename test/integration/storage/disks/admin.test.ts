@@ -170,29 +170,32 @@ test('a drain keeps every shard readable and apart from its neighbors, and resum
   await expectReadable();
 });
 
-test('a shard that is deleted or replaced while it is being copied does not come back', async () => {
-  // The reads that this test holds must not count as a hang.
-  node.plan.tickMs = 2000;
+// One shard at a time, because two held reads would take all threads of the disk, and the change needs one.
+test.each([
+  ['deleted', (key) => node.store.delete([key]), undefined],
+  ['replaced', (key) => node.rebuild(key, 5, Buffer.from('newer')), 'newer'],
+])('a shard that is %s while it is being copied does not come back', async (_name, change, content) => {
+  // The held read must not count as a stall, for which the change would wait.
+  node.plan.tickMs = 60_000;
   await node.start();
-  const [deleted, replaced] = [keyOf(1), keyOf(2)];
-  for (const key of [deleted, replaced]) await store(node.store, key, 100_000);
+  const key = keyOf(1);
+  await store(node.store, key, 100_000);
   await node.add(2);
-  const reached = new Set<string>();
+  let isHeld = false;
   let resume = (): void => undefined;
   const resumed = new Promise<void>((resolve) => (resume = resolve));
   node.hooks.set(node.path(1), (operation, path) => {
-    if (operation !== 'pread' || !path.endsWith('.seg')) return undefined;
-    reached.add(path);
+    if (isHeld || operation !== 'pread' || !path.endsWith('.seg')) return undefined;
+    isHeld = true;
     return resumed;
   });
   await node.ask({ action: 'drain', disk: '1' });
-  await until(() => Promise.resolve(reached.size > 0 && node.disks.all[1]!.writers > 0));
-  const changes = [node.store.delete([deleted]), node.rebuild(replaced, 5, Buffer.from('newer'))];
-  await Promise.all(changes);
+  await until(() => isHeld && node.disks.all[1]!.writers > 0);
+  await change(key);
   resume();
-  await until(() => Promise.resolve(node.states[0] === 'drained' && node.disks.all[1]!.writers === 0));
-  expect(await node.store.keys(undefined, 10)).toEqual([replaced]);
-  expect((await load(node.store, replaced))!.toString()).toBe('newer');
+  await until(() => node.states[0] === 'drained' && node.disks.all[1]!.writers === 0);
+  expect(await node.store.keys(undefined, 10)).toEqual(content === undefined ? [] : [key]);
+  expect((await load(node.store, key))?.toString()).toBe(content);
 });
 
 test('a drain waits for a write that began before it', async () => {
