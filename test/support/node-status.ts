@@ -10,7 +10,7 @@ import { CoreEndpoint, numbersOf, type CoreConnection } from '../../src/net/tran
 const GO_CLIENT = fileURLToPath(new URL('../../.cache/node-status-client', import.meta.url));
 export const STATUS_REQUEST = Buffer.from('00001005000000027b7d', 'hex');
 export const hasGoClient = existsSync(GO_CLIENT);
-export const GO_CLIENT_HINT = 'skipped without the Go client: install Go 1.26 and run `make test-tools`';
+export const GO_CLIENT_HINT = 'SKIPPED: the NodeStatus client needs Go 1.26 and `make test-tools`\n';
 
 export async function probeWithGo(address: string, caFile: string): Promise<Record<string, unknown>> {
   const { stdout } = await promisify(execFile)(GO_CLIENT, [address, caFile]);

@@ -113,13 +113,10 @@ test('a disk that was replaced by an empty one is filled again', async () => {
   await cluster.restart(2);
   // Without a shard on node 2 every object needs the one that node 3 was given back.
   await readAll(2);
-  const began = Date.now();
   await until(async () => {
     const { repair } = await maintenance(2);
     return repair.rebuilt_shards >= 3 && repair.sweep_completed !== '' && repair.sweep_lost === 0;
   });
-  const { rebuilt_bytes: bytes, rebuilt_shards: shards } = (await maintenance(2)).repair;
-  console.info(`refilled ${shards} shards, ${(bytes / MIB).toFixed(1)} MiB in ${Date.now() - began} ms`);
   await cluster.powerOff(1);
   await readAll(3);
   await cluster.restart(1);

@@ -111,10 +111,11 @@ test(
     const ends = await Promise.all(parts);
     const total = (count: 'points' | 'images' | 'opened'): number =>
       ends.reduce((sum, end) => sum + (end?.[count] ?? 0), 0);
-    console.info(
-      `${total('points')} crash points, ${total('images')} disks, ${total('opened')} different ones opened, ` +
-        `${Math.round((total('images') / (performance.now() - begunMs)) * 1000)} a second`,
-    );
+    if (env['SIMULATION_RUNS'] !== undefined)
+      console.info(
+        `${total('points')} crash points, ${total('images')} disks, ${total('opened')} different ones opened, ` +
+          `${Math.round((total('images') / (performance.now() - begunMs)) * 1000)} a second`,
+      );
     expect(ends.map((end) => end?.seed)).toEqual(ends.map((_, part) => SOUND_SEED + part));
     const broken = ends.filter((end) => end?.broken !== undefined);
     expect(broken.map((end) => `${end?.broken}: seed ${end?.seed}, path ${end?.path}`)).toEqual([]);

@@ -35,10 +35,11 @@ test.each([
       },
     );
     const seconds = (performance.now() - begunMs) / 1000;
-    console.info(
-      `${RUNS} histories, ${counts.points} crash points, ${counts.images} disks, ${counts.opened} different ones opened, ` +
-        `${Math.round(counts.images / seconds)} a second`,
-    );
+    if (env['SIMULATION_RUNS'] !== undefined)
+      console.info(
+        `${RUNS} histories, ${counts.points} crash points, ${counts.images} disks, ${counts.opened} different ones opened, ` +
+          `${Math.round(counts.images / seconds)} a second`,
+      );
     expect(counts.points).toBeGreaterThan(RUNS);
   },
   600_000 + RUNS * 5000,

@@ -492,9 +492,7 @@ test('ten thousand parts are completed in one commit', async () => {
   }));
   for (const record of parts) held.parts.set(record.number, { record, revision: 1 });
   const commits = bench.metadata.revision;
-  const begun = performance.now();
   const outcome = await complete(bench, locator, listed(...parts));
-  process.stdout.write(`completing 10 000 parts: ${(performance.now() - begun).toFixed(0)} ms\n`);
   expect(outcome).toMatchObject({ kind: 'completed', record: { size: 10_000 * PART_BYTES } });
   // The object, and the end of the upload.
   expect(bench.metadata.revision).toBe(commits + 2);

@@ -115,7 +115,7 @@ test(
         const name = `${file.split('.').at(-1)}: ${outcome}`;
         counts[name] = (counts[name] ?? 0) + 1;
       }
-      console.info(Object.entries(counts).sort().join('\n'));
+      if (env['FLIPS'] !== undefined) console.info(Object.entries(counts).sort().join('\n'));
       expect(results.filter((result) => !isAllowed(result))).toEqual([]);
       expect(results.filter(({ outcome }) => outcome === 'error').length).toBeGreaterThan(FLIPS / 10);
     }, FAST_DISK),

@@ -36,7 +36,7 @@ beforeEach(async () => {
     mounted = true;
   } catch (error) {
     mounted = false;
-    console.info(`no tmpfs of its own, this test does nothing: ${String(error).split('\n')[0]}`);
+    process.stderr.write(`SKIPPED: no tmpfs can be mounted: ${String(error).split('\n')[0]}\n`);
   }
 });
 

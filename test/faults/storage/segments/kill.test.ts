@@ -145,7 +145,8 @@ test(
     await expectDistinctNonces(directory);
     expect(said.stored.size).toBeGreaterThan(KILLS);
     expect(said.deleted.size).toBeGreaterThan(0);
-    console.info(`${KILLS} kills, ${said.stored.size} shards acknowledged, ${said.deleted.size} deleted`);
+    if (env['KILLS'] !== undefined)
+      console.info(`${KILLS} kills, ${said.stored.size} shards acknowledged, ${said.deleted.size} deleted`);
   },
   60_000 + KILLS * 5000,
 );

@@ -57,7 +57,7 @@ beforeAll(() => {
   issue('rsa-chain', 'rsa', 'intermediate');
   writeFileSync(at('rsa-chain.pem'), Buffer.concat([ca('rsa-chain'), ca('intermediate')]));
   writeFileSync(at('predastore.toml'), spinifexFile({ machines }));
-  if (!hasGoClient) console.warn(GO_CLIENT_HINT);
+  if (!hasGoClient) process.stderr.write(GO_CLIENT_HINT);
 }, 60_000);
 afterEach(async () => {
   for (const close of open.splice(0).reverse()) await close();

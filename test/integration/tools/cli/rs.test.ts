@@ -31,8 +31,13 @@ test('rs set repeats its change and its report while the node is unavailable', a
     const config = { nodes: [{ id: 1, storage: {} }], nats: { urls: nats.urls, login: { kind: 'none' } } };
     const calls = await NodeCalls.connect({ natsUrls: nats.urls, config });
     jest.spyOn(NodeCalls, 'connect').mockResolvedValue(calls);
+    const [printed, messages] = [process.stdout, process.stderr].map((stream) =>
+      jest.spyOn(stream, 'write').mockReturnValue(true),
+    );
     expect(await rs({ subcommand: 'set', args: ['2+1'], flags: { nats: nats.urls[0] } })).toBe(0);
     expect(actions).toEqual(['set', 'set', 'report', 'report']);
+    expect(messages.mock.calls.join('')).toContain('Waiting for the nodes to answer.');
+    expect(printed.mock.calls.join('')).toContain('New objects use RS 2+1');
   } finally {
     jest.restoreAllMocks();
     await fixture.close();
