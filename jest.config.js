@@ -21,7 +21,7 @@ Object.assign(process.env, {
   ...Object.fromEntries(PROXIES.flatMap((name) => [name, name.toUpperCase()]).map((name) => [name, NOWHERE])),
   no_proxy: 'localhost,127.0.0.0/8',
   NO_PROXY: 'localhost,127.0.0.0/8',
-  // `aws` is the pinned AWS CLI, also in the shells that tests start. .cache/bin has promtool.
+  // `aws` is the pinned AWS CLI, also in the shells that tests start. .cache/bin has promtool, mc and nats.
   PATH: [...TOOL_FOLDERS.map((folder) => join(import.meta.dirname, folder)), process.env.PATH].join(
     delimiter,
   ),
@@ -29,6 +29,7 @@ Object.assign(process.env, {
   PREDASTORE_CONFIG_DIR: '/dev/null/predastore',
   AWS_ENDPOINT_URL: NOWHERE,
   AWS_EC2_METADATA_DISABLED: 'true',
+  AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED: 'true',
   AWS_CONFIG_FILE: '/dev/null',
   AWS_SHARED_CREDENTIALS_FILE: '/dev/null',
   S3CMD_CONFIG: join(import.meta.dirname, 'test/support/s3cmd-nowhere.conf'),
@@ -59,8 +60,10 @@ export default {
   // It only ends a test that hangs. It is longer than the limit of `until`, whose error names the cause.
   testTimeout: 90_000,
   testSequencer: '<rootDir>/test/support/longest-first.js',
-  // For two cores: tests of clusters leave a third of their time to others.
-  maxWorkers: 3,
+  // For two cores: many tests spend half of their time waiting.
+  maxWorkers: 4,
   // A worker keeps the modules of all files that it ran, and its collector goes through them again and again.
   workerIdleMemoryLimit: '500MB',
+  // With the default of half a second, Jest warns of leaks when a worker merely ends slowly.
+  workerGracefulExitTimeout: 5_000,
 };

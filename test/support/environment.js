@@ -5,6 +5,7 @@
 
 import { constants, createContext } from 'node:vm';
 import { TestEnvironment } from 'jest-environment-node';
+import './shared-bytecode.js';
 
 /** Jest replaces these with the ones of the process, so that `instanceof` works on what Node.js returns. */
 const SHARED = new Set(['ArrayBuffer', 'Uint8Array']);

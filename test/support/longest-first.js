@@ -5,11 +5,12 @@ import Sequencer from '@jest/test-sequencer';
 
 const ORDER = [
   /\/test\/end-to-end\//,
-  /\/test\/simulation\/cluster\/long\//,
-  // One rank, so that files that mostly wait run beside files that mostly compute.
-  /\/test\/(cluster|faults|simulation)\//,
+  /\/test\/(simulation\/cluster\/long|faults\/cluster|cluster\/recovery)\//,
+  /\/test\/(cluster|faults|simulation|.*\/long)\//,
   /\/test\/integration\//,
 ];
+/** These files start clusters of their own, and often wait for them. Most others compute. */
+const CLUSTERS = /\/test\/(faults\/)?cluster\//;
 
 function rankOf({ path }) {
   const rank = ORDER.findIndex((folder) => folder.test(path));
@@ -17,8 +18,15 @@ function rankOf({ path }) {
 }
 
 export default class LongestFirst extends Sequencer {
-  /** Within a folder, the files that failed or took longest the last time stay in front. */
+  /** Within a rank, the files that failed or took longest the last time stay in front. */
   sort(tests) {
-    return super.sort(tests).sort((one, other) => rankOf(one) - rankOf(other));
+    const sorted = super.sort(tests).sort((one, other) => rankOf(one) - rankOf(other));
+    const clusters = sorted.filter(({ path }) => CLUSTERS.test(path));
+    const others = sorted.filter(({ path }) => !CLUSTERS.test(path));
+    // The two kinds alternate, so that the cores have work while a cluster waits.
+    const alternating = others.flatMap((test) =>
+      rankOf(test) === 0 ? test : [test, ...clusters.splice(0, 1)],
+    );
+    return [...alternating, ...clusters];
   }
 }
