@@ -10,22 +10,26 @@ PACKAGES := $(or $(RELEASE),dist/packages)
 LONG_TESTS := 'test/(cluster|faults|kubernetes|simulation)/' 'test/.*/long/'
 # Lists the test files whose behaviour depends on the native core.
 CORE_TESTS := node dist/scripts/test/native-core-tests.js
+NATS_CLI_VERSION := v0.5.0
 # Scripts of package.json that can run side by side, the longest first.
 CHECKS := $(addprefix check-,format rust-and-shell lint layers asyncapi dead contracts compatibility site prose)
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev test-tools test test-long test-without-core test-long-without-core test-faults test-growth test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-overload bench-disk-space clean \
+.PHONY: help compile build dev test-tools nats-cli test test-long test-without-core test-long-without-core test-faults test-growth test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-overload bench-disk-space clean \
 	release package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
+# npm would warn that @nats-io/nuid asks for Node.js 22, although it runs on 20, and list the install scripts.
 $(NODE_MODULES): package-lock.json
-	npm ci
+	npm ci --loglevel=error
 	@touch $@
 
-build: $(NODE_MODULES) ## compile to dist/ and make bin/s3d and bin/predastore
+compile: $(NODE_MODULES)
 	npm run --silent build
+
+build: compile ## compile to dist/ and make bin/s3d and bin/predastore
 	@node dist/scripts/build/build-native.js --beside
 	./scripts/build/make-launchers.sh
 
@@ -37,12 +41,17 @@ test-tools: build
 	@./scripts/test/fetch-test-clients.sh
 	@node dist/scripts/build/build-native.js
 
-# Two cores carry three clusters of processes at a time. These tests share one, and get a fourth worker.
-test: test-tools ## the quick tests, against real servers and clients
-	npm test -- --maxWorkers 4 --testPathIgnorePatterns $(LONG_TESTS)
+# Only long tests use it. It compiles for minutes, even without optimization.
+nats-cli:
+	@[ "$$(.cache/bin/nats --version 2>&1)" = $(NATS_CLI_VERSION) ] || \
+		GOBIN='$(CURDIR)/.cache/bin' go install -gcflags='github.com/...=-N -l -dwarf=false' -ldflags='-s -w' \
+			github.com/nats-io/natscli/nats@$(NATS_CLI_VERSION) || echo 'the nats CLI could not be built (it needs Go 1.26)' >&2
 
-test-long: test-tools ## the other tests: clusters, faults, simulations and every folder named long; FILES=... adds files
-	npm test -- $(LONG_TESTS) $(FILES)
+test: test-tools ## the quick tests, against real servers and clients
+	npm test -- --testPathIgnorePatterns $(LONG_TESTS)
+
+test-long: test-tools nats-cli ## the other tests: clusters, faults, simulations and every folder named long
+	npm test -- $(LONG_TESTS)
 
 test-long-without-core: test-tools
 	files=$$($(CORE_TESTS) | grep -E $(addprefix -e ,$(LONG_TESTS))) && PREDASTORE_NATIVE=off npm test -- --runTestsByPath $$files
@@ -81,16 +90,14 @@ simulate: $(NODE_MODULES) ## simulate whole clusters from new seeds for SECONDS 
 test-sanitized: build ## the tests of the native core under AddressSanitizer, RUNS (500) fuzzed connections; wants Rust nightly
 	FUZZ_RUNS=$(or $(RUNS),500) FUZZ_SEED=$(SEED) ./scripts/test/test-sanitized.sh
 
-check: $(NODE_MODULES) ## format, contracts, types, lint, layers, dead code, prose, the manual's site, commit subjects, Rust and shell
-	npm run --silent build
+check: compile ## format, contracts, types, lint, layers, dead code, prose, the manual's site, commit subjects, Rust and shell
 	@$(MAKE) --no-print-directory --keep-going --jobs 2 $(CHECKS)
 	npm run --silent check:commits
 
 $(CHECKS): check-%:
 	npm run --silent check:$*
 
-audit: $(NODE_MODULES) ## known vulnerabilities of the npm, Rust and Go dependencies; ARGS='--waive npm' excuses one that cannot run
-	npm run --silent build
+audit: compile ## known vulnerabilities of the npm, Rust and Go dependencies; ARGS='--waive npm' excuses one that cannot run
 	node dist/scripts/release/audit.js $(ARGS)
 
 preflight: check test test-long audit ## what a commit should pass
@@ -110,8 +117,7 @@ bench-overload: build ## slow, flooding and aborting clients against one node, 9
 bench-disk-space: build ## fill, empty and overwrite small ext4 disks; needs root; ARGS=--help lists the options
 	node dist/scripts/bench/disk-space.js $(ARGS)
 
-release: $(NODE_MODULES) ## audit the clean commit, build every file of a release in dist/release, and tag it; takes the ARGS of audit
-	npm run --silent build
+release: compile ## audit the clean commit, build every file of a release in dist/release, and tag it; takes the ARGS of audit
 	node dist/scripts/release/release.js $(ARGS)
 
 package: $(NODE_MODULES) ## a tarball and a .deb that install without a network, in dist/packages; ARGS=--fast compresses less

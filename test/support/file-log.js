@@ -1,5 +1,5 @@
 // A Jest reporter that appends one line for each test file to a log: seconds, skipped tests and path.
-// .ci/run reads it to print the slowest files, and to repeat those that skipped tests for lack of a program.
+// .ci/run reads it to print the slowest files.
 
 import { appendFileSync } from 'node:fs';
 import { relative } from 'node:path';

@@ -17,6 +17,13 @@ export function isInstalled(command: string, ...args: readonly string[]): boolea
   }
 }
 
+/** Whether the `nats` CLI runs here. CI must run the commands of the manual, so there its absence is an error. */
+export function hasNatsCli(): boolean {
+  if (isInstalled('nats', '--version')) return true;
+  if (process.env['CI']) throw new Error('the nats CLI is not installed: run `make nats-cli`');
+  return false;
+}
+
 export const CLIENT_LIMIT_MS = 180_000;
 
 /**

@@ -1,5 +1,5 @@
 // Every `nats` command that the manual gives for the embedded servers works with the key that its page names.
-// `NATS_CLI_BIN` names the real CLI, else it is looked for in PATH. Without it, only the keys are checked.
+// Without the CLI, which `make nats-cli` installs, only the keys are checked.
 
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
@@ -14,10 +14,9 @@ import type { NatsRole } from '../../../src/net/bus/nkey.ts';
 import { INBOX_PREFIX, permissionsConf } from '../../../src/cluster/nats-server/nats-permissions.ts';
 import { PREDASTORE, TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { natsCommandsOfManual, type ManualCommand } from '../../support/manual-commands.ts';
-import { isInstalled } from '../../support/outside-client.ts';
+import { hasNatsCli } from '../../support/outside-client.ts';
 import { until } from '../../support/until.ts';
 
-const NATS = process.env['NATS_CLI_BIN'] ?? 'nats';
 /** The page about Spinifex also has commands for Spinifex's own servers, which need no key of ours. */
 const COMMANDS = natsCommandsOfManual().filter(
   ({ page, keyLine }) => keyLine !== '' || page !== 'docs/guide/spinifex.md',
@@ -44,7 +43,7 @@ test.each(COMMANDS)('$page names a key that fits $command', ({ keyLine, command 
   expect(allowed?.filter((prefix) => subject.startsWith(prefix))).not.toEqual([]);
 });
 
-(isInstalled(NATS, '--version') ? describe : describe.skip)('with the real CLI', () => {
+(hasNatsCli() ? describe : describe.skip)('with the real CLI', () => {
   const Bucket = 'photos';
   let cluster: TestCluster;
   const put = () => cluster.s3().send(new PutObjectCommand({ Bucket, Key: 'cat', Body: 'cat' }));
@@ -74,7 +73,7 @@ test.each(COMMANDS)('$page names a key that fits $command', ({ keyLine, command 
   async function run({ keyLine, command }: ManualCommand): Promise<string> {
     const { directory } = cluster;
     const script = `predastore() { "${process.execPath}" "${PREDASTORE}" "$@"; }
-      nats() { command "${NATS}" --server "\${NATS_URL:?}" --timeout 20s "$@" 2>&1 </dev/null; }
+      nats() { command nats --server "\${NATS_URL:?}" --timeout 20s "$@" 2>&1 </dev/null; }
       ${keyLine.replace('/tmp/', '').replace(/( my-cluster| 3node)?\)"$/, ` ${join(directory, 'later.toml')})"`)}
       ${command.replace(/X-Account-ID:\d+/, `X-Account-ID:${TEST_CREDENTIALS.accountId}`)}`;
     const env = { PATH: process.env['PATH'], HOME: directory, PREDA_DIR: directory };

@@ -13,7 +13,7 @@ import { hasAwsClients } from '../../support/aws-clients/pinned-clients.ts';
 import { natsServerPath } from '../../support/cluster.ts';
 import { documentedCommands, documentedSections } from '../../support/documented-commands.ts';
 import { Machines } from '../../support/machines.ts';
-import { isInstalled } from '../../support/outside-client.ts';
+import { hasNatsCli, isInstalled } from '../../support/outside-client.ts';
 import { Deployment, WAIT_MS } from '../../support/recovery/deployment.ts';
 import { until } from '../../support/until.ts';
 
@@ -57,7 +57,7 @@ test('a test runs every command of the README', () => {
 // `make dev` has fixed addresses, so it gets its own network. Its processes end with the namespace.
 const UNSHARE = ['--map-root-user', '--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
 const canRunClone = isInstalled('unshare', ...UNSHARE, 'ip', 'link') && hasAwsClients;
-const hasNats = isInstalled('nats', '--version');
+const hasNats = hasNatsCli();
 const DONE = 'the last command has ended';
 
 function scriptOfClone(directory: string): string {

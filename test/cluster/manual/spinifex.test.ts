@@ -13,7 +13,7 @@ import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals
 import { hasAwsClients } from '../../support/aws-clients/pinned-clients.ts';
 import { GoLikeStore } from '../../support/go-like-store.ts';
 import { GuideBlocks } from '../../support/guide-blocks.ts';
-import { isInstalled, runClient } from '../../support/outside-client.ts';
+import { hasNatsCli, runClient } from '../../support/outside-client.ts';
 import { SYSTEM_KEY } from '../../support/spinifex-files.ts';
 import {
   FLUSHED_FILE,
@@ -39,7 +39,7 @@ const INSTALLATIONS = {
   'npm package':
     'cp -a /packages/npm/* /usr/; cp /packages/node /usr/bin/; cp /packages/nats-server /usr/sbin/',
 };
-const hasNats = TEST_PACKAGES !== undefined && isInstalled('nats', '--version');
+const hasNats = TEST_PACKAGES !== undefined && hasNatsCli();
 
 jest.setTimeout(600_000);
 let work, certificate, container, blocks;

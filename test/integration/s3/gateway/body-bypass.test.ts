@@ -88,8 +88,12 @@ function dial() {
 
 const outcomes = () => seen.map(({ url, outcome }) => [url, outcome]);
 
+/** CI sets it for the configuration of the packages, in which no branch may be left out. */
+const isAsShipped = process.env.TEST_AS_SHIPPED !== undefined;
+const canDetach = isAsShipped || 'transfer' in ArrayBuffer.prototype;
+
 // Only the native TLS front has a way past the socket.
-(nativeCore === null ? describe.skip : describe)('a large body', () => {
+(nativeCore === null && !isAsShipped ? describe.skip : describe)('a large body', () => {
   beforeAll(async () => {
     const kind = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes', '-subj', '/CN=x'];
     const pem = execFileSync('openssl', ['req', '-x509', ...kind, '-keyout', '-'], { stdio: 'pipe' });
@@ -112,7 +116,8 @@ const outcomes = () => seen.map(({ url, outcome }) => [url, outcome]);
     // A copy that was freed has no length. Node.js 20 cannot free one.
     const keptBytes = seen[0].copies.reduce((sum, copy) => sum + copy.length, 0);
     expect(seen[0].copies.length).toBeGreaterThan(0);
-    expect(keptBytes < 1000).toBe(!isChunked && 'transfer' in ArrayBuffer.prototype);
+    expect(keptBytes < 1000).toBe(!isChunked && canDetach);
+    expect(seen[0].copies.some((copy) => copy.buffer.detached)).toBe(!isChunked && canDetach);
     client.socket.destroy();
   });
 
