@@ -1,5 +1,6 @@
 // A view that an earlier version wrote may be the only place that has its records: it opens whole, for ever.
 
+import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { copyFile, mkdtemp, readdir, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -189,6 +190,13 @@ test('a view that cannot be read is kept beside the one that is rebuilt', async 
   await view.close();
   const path = view.path;
   await truncate(path, 8192);
+  // Another process finds the damage, because LMDB writes its complaint directly to standard error.
+  const script = `
+    import { View } from './dist/src/metadata/view/view.js';
+    import { systemClock as clock } from './dist/src/base/platform/clock.js';
+    import { silentLogger as logger } from './dist/src/base/platform/log.js';
+    await (await View.open({ directory: process.argv[1], clock, logger })).close();`;
+  execFileSync(process.execPath, ['--input-type=module', '--eval', script, directory], { stdio: 'pipe' });
   await openWith({});
   expect(view.position.applied).toBe(0);
   expect((await readdir(directory)).sort()).toEqual([
