@@ -218,7 +218,7 @@ const ELSEWHERE: readonly OperationName[] = [
   // See test/simulation/writers/user-keys.test.ts.
   ...operationNames.filter((name) => operations[name].action?.startsWith('iam:')),
   ...operationNames.filter((name) => name.startsWith('Admin')),
-  // AWS has none of these. See test/integration/features/snapshots/operations.test.ts.
+  // AWS has none of these. See test/integration/features/snapshots/long/operations.test.ts.
   ...operationNames.filter((name) =>
     /^(Create|List|Delete|Lock|Diff|Put|Restore)Snapshot|^ForkBucket/.test(name),
   ),

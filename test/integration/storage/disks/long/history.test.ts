@@ -4,16 +4,16 @@ import { mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { jetstreamManager } from '@nats-io/jetstream';
-import { dataDirectoryOf } from '../../../../src/storage/data-directory/data-directory.ts';
-import { readDescription } from '../../../../src/cluster/disks/history/disk-description.ts';
-import { earlierDataOf } from '../../../../src/cluster/disks/history/earlier-data.ts';
-import { NotedPositions } from '../../../../src/cluster/disks/history/noted-positions.ts';
-import { nodeId } from '../../../../src/base/core/ids.ts';
-import { answerPeers } from '../../../../src/metadata/recovery/peer-views.ts';
-import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { DescribedNode } from '../../../support/described-node.ts';
-import { keyOf, store } from '../../../support/segment-stores.ts';
-import { until } from '../../../support/until.ts';
+import { dataDirectoryOf } from '../../../../../src/storage/data-directory/data-directory.ts';
+import { readDescription } from '../../../../../src/cluster/disks/history/disk-description.ts';
+import { earlierDataOf } from '../../../../../src/cluster/disks/history/earlier-data.ts';
+import { NotedPositions } from '../../../../../src/cluster/disks/history/noted-positions.ts';
+import { nodeId } from '../../../../../src/base/core/ids.ts';
+import { answerPeers } from '../../../../../src/metadata/recovery/peer-views.ts';
+import { silentLogger } from '../../../../../src/base/platform/log.ts';
+import { DescribedNode } from '../../../../support/described-node.ts';
+import { keyOf, store } from '../../../../support/segment-stores.ts';
+import { until } from '../../../../support/until.ts';
 
 let one;
 beforeEach(async () => {

@@ -1,27 +1,27 @@
 // Lifecycle rules carried out on a real metadata stream, on days that pass as the test says.
 
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import type { LifecycleRule } from '../../../../src/contracts/bucket-settings.ts';
-import type { BucketRecord } from '../../../../src/contracts/records.ts';
-import { AWS_CALENDAR } from '../../../../src/objects/expiry.ts';
-import { Lifecycle, type LifecycleSources } from '../../../../src/objects/maintenance/lifecycle.ts';
-import type { MetadataPlane } from '../../../../src/metadata/metadata-store.ts';
-import { commitOnce, decideCommit } from '../../../../src/objects/commit/commit-object.ts';
-import { KeyLocks } from '../../../../src/base/platform/key-locks.ts';
-import type { ObjectContext } from '../../../../src/objects/object-context.ts';
-import { createObjectStore } from '../../../../src/objects/stored-objects.ts';
-import { createMultipartStore } from '../../../../src/objects/multipart/stored-uploads.ts';
-import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { noMetrics } from '../../../../src/base/platform/metrics.ts';
-import { systemRandom } from '../../../../src/base/platform/random.ts';
-import { TestClock } from '../../../support/test-clock.ts';
-import { MetadataPlanes, someBucket, someObject } from '../../../support/metadata-planes.ts';
-import { startNats, type TestNats } from '../../../support/nats-server.ts';
-import { ringWith, rulesWith } from '../../../support/placement.ts';
-import { unlimitedScheduler } from '../../../support/scheduler.ts';
-import { holdGate, openGate, timeOf } from '../../../support/open-gate.ts';
-import { DeletionGate } from '../../../../src/objects/deletion-gate.ts';
-import { Timeline } from '../../../../src/cluster/time/timeline.ts';
+import type { LifecycleRule } from '../../../../../src/contracts/bucket-settings.ts';
+import type { BucketRecord } from '../../../../../src/contracts/records.ts';
+import { AWS_CALENDAR } from '../../../../../src/objects/expiry.ts';
+import { Lifecycle, type LifecycleSources } from '../../../../../src/objects/maintenance/lifecycle.ts';
+import type { MetadataPlane } from '../../../../../src/metadata/metadata-store.ts';
+import { commitOnce, decideCommit } from '../../../../../src/objects/commit/commit-object.ts';
+import { KeyLocks } from '../../../../../src/base/platform/key-locks.ts';
+import type { ObjectContext } from '../../../../../src/objects/object-context.ts';
+import { createObjectStore } from '../../../../../src/objects/stored-objects.ts';
+import { createMultipartStore } from '../../../../../src/objects/multipart/stored-uploads.ts';
+import { silentLogger } from '../../../../../src/base/platform/log.ts';
+import { noMetrics } from '../../../../../src/base/platform/metrics.ts';
+import { systemRandom } from '../../../../../src/base/platform/random.ts';
+import { TestClock } from '../../../../support/test-clock.ts';
+import { MetadataPlanes, someBucket, someObject } from '../../../../support/metadata-planes.ts';
+import { startNats, type TestNats } from '../../../../support/nats-server.ts';
+import { ringWith, rulesWith } from '../../../../support/placement.ts';
+import { unlimitedScheduler } from '../../../../support/scheduler.ts';
+import { holdGate, openGate, timeOf } from '../../../../support/open-gate.ts';
+import { DeletionGate } from '../../../../../src/objects/deletion-gate.ts';
+import { Timeline } from '../../../../../src/cluster/time/timeline.ts';
 
 const DAY_MS = 86_400_000;
 const planes = new MetadataPlanes();

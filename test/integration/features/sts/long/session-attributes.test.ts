@@ -9,8 +9,8 @@ import {
   GetSessionTokenCommand,
 } from '@aws-sdk/client-sts';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import { outcomeOf } from '../../../support/access-bench.ts';
-import { ACCOUNT, OTHER_ACCOUNT } from '../../../support/service-bench.ts';
+import { outcomeOf } from '../../../../support/access-bench.ts';
+import { ACCOUNT, OTHER_ACCOUNT } from '../../../../support/service-bench.ts';
 import {
   allow,
   FOREIGNER,
@@ -19,7 +19,7 @@ import {
   policyOf,
   startStsBench,
   WEB_TOKEN,
-} from '../../../support/sts-bench.ts';
+} from '../../../../support/sts-bench.ts';
 
 const DENIED = '403 AccessDenied';
 const INVALID = '400 ValidationError';

@@ -2,9 +2,9 @@
 
 import { readdir, rm } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
-import { nodeId } from '../../../src/base/core/ids.ts';
-import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
+import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
+import { nodeId } from '../../../../src/base/core/ids.ts';
+import { METADATA_STREAM } from '../../../../src/metadata/subjects.ts';
 import {
   keysOf,
   MetadataPlanes,
@@ -12,9 +12,9 @@ import {
   someBucket,
   someObject,
   someUpload,
-} from '../../support/metadata-planes.ts';
-import { startNats } from '../../support/nats-server.ts';
-import { until } from '../../support/until.ts';
+} from '../../../support/metadata-planes.ts';
+import { startNats } from '../../../support/nats-server.ts';
+import { until } from '../../../support/until.ts';
 
 const KEEP = 100;
 const planes = new MetadataPlanes();

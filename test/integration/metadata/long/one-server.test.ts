@@ -2,13 +2,19 @@
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 
-import { nodeId } from '../../../src/base/core/ids.ts';
-import type { ReclaimEntry } from '../../../src/metadata/blobs/reclaim-queue.ts';
-import { keysOf, MetadataPlanes, someBlob, someBucket, someObject } from '../../support/metadata-planes.ts';
-import { startNats, type TestNats } from '../../support/nats-server.ts';
-import { until } from '../../support/until.ts';
-import { DAY_MS } from '../../../src/base/platform/clock.ts';
-import { TestClock } from '../../support/test-clock.ts';
+import { nodeId } from '../../../../src/base/core/ids.ts';
+import type { ReclaimEntry } from '../../../../src/metadata/blobs/reclaim-queue.ts';
+import {
+  keysOf,
+  MetadataPlanes,
+  someBlob,
+  someBucket,
+  someObject,
+} from '../../../support/metadata-planes.ts';
+import { startNats, type TestNats } from '../../../support/nats-server.ts';
+import { until } from '../../../support/until.ts';
+import { DAY_MS } from '../../../../src/base/platform/clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 let nats: TestNats;
 const planes = new MetadataPlanes();

@@ -3,13 +3,13 @@
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { expect, test } from '@jest/globals';
-import type { BlobRecord, RingMember } from '../../../src/contracts/records.ts';
-import { composeWriteId, nodeId, type NodeId } from '../../../src/base/core/ids.ts';
-import { isSpreading, moved, movesOf } from '../../../src/storage/placement/shard-moves.ts';
-import { withRepeats } from '../../../src/storage/placement/spread.ts';
-import { Pool } from '../../../src/storage/placement/pool.ts';
-import { hasBytes } from '../../../src/storage/placement/stripes.ts';
-import { failuresSurvived } from '../../support/durability/survival.ts';
+import type { BlobRecord, RingMember } from '../../../../src/contracts/records.ts';
+import { composeWriteId, nodeId, type NodeId } from '../../../../src/base/core/ids.ts';
+import { isSpreading, moved, movesOf } from '../../../../src/storage/placement/shard-moves.ts';
+import { withRepeats } from '../../../../src/storage/placement/spread.ts';
+import { Pool } from '../../../../src/storage/placement/pool.ts';
+import { hasBytes } from '../../../../src/storage/placement/stripes.ts';
+import { failuresSurvived } from '../../../support/durability/survival.ts';
 
 const WIDTH = 3;
 

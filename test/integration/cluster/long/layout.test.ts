@@ -3,13 +3,13 @@
 import { copyFile, rm } from 'node:fs/promises';
 import { connect } from '@nats-io/transport-node';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { layoutCopyFile, writeLayoutCopy } from '../../../src/cluster/layout/layout-copy.ts';
-import { newClusterRecord, withMachine } from '../../../src/cluster/layout/machines.ts';
-import { CLUSTER_SUBJECT } from '../../../src/metadata/subjects.ts';
-import { MetadataPlanes } from '../../support/metadata-planes.ts';
-import { startNats } from '../../support/nats-server.ts';
-import { fileOf, LayoutNodes, RUNTIME } from '../../support/layout-nodes.ts';
-import { until } from '../../support/until.ts';
+import { layoutCopyFile, writeLayoutCopy } from '../../../../src/cluster/layout/layout-copy.ts';
+import { newClusterRecord, withMachine } from '../../../../src/cluster/layout/machines.ts';
+import { CLUSTER_SUBJECT } from '../../../../src/metadata/subjects.ts';
+import { MetadataPlanes } from '../../../support/metadata-planes.ts';
+import { startNats } from '../../../support/nats-server.ts';
+import { fileOf, LayoutNodes, RUNTIME } from '../../../support/layout-nodes.ts';
+import { until } from '../../../support/until.ts';
 
 const MIRRORED = { dataShards: 1, parityShards: 2, writeFloor: 2, degradedWrites: true };
 const THREE = fileOf([1, 2, 3]);

@@ -1,25 +1,25 @@
 // Listing and discarding lost objects on real metadata, with shards in memory.
 
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
-import { validateReply } from '../../../../src/contracts/validators.ts';
-import { PredastoreError } from '../../../../src/base/core/errors.ts';
-import { compareVersionIds } from '../../../../src/base/core/ids.ts';
-import { shardKeyText } from '../../../../src/base/core/shard-key.ts';
-import { startLostObjects } from '../../../../src/cluster/health/start-lost-objects.ts';
-import { discardLost, listLost } from '../../../../src/objects/maintenance/lost/lost-admin.ts';
-import { ShardRepairer } from '../../../../src/objects/maintenance/shard-repairer.ts';
-import { pendingFor } from '../../../../src/objects/copy-state.ts';
-import { systemClock } from '../../../../src/base/platform/clock.ts';
-import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { noMetrics } from '../../../../src/base/platform/metrics.ts';
-import { systemRandom } from '../../../../src/base/platform/random.ts';
-import { openChangeFeed } from '../../../../src/features/replication/change-feed.ts';
-import { ObjectMessage } from '../../../../src/s3/watch/object-message.ts';
-import { NEVER } from '../../../support/reencoding-bench.ts';
-import { RestoreBench } from '../../../support/restore-bench.ts';
-import { until } from '../../../support/until.ts';
-import { ringWith } from '../../../support/placement.ts';
-import { unlimitedScheduler } from '../../../support/scheduler.ts';
+import { validateReply } from '../../../../../src/contracts/validators.ts';
+import { PredastoreError } from '../../../../../src/base/core/errors.ts';
+import { compareVersionIds } from '../../../../../src/base/core/ids.ts';
+import { shardKeyText } from '../../../../../src/base/core/shard-key.ts';
+import { startLostObjects } from '../../../../../src/cluster/health/start-lost-objects.ts';
+import { discardLost, listLost } from '../../../../../src/objects/maintenance/lost/lost-admin.ts';
+import { ShardRepairer } from '../../../../../src/objects/maintenance/shard-repairer.ts';
+import { pendingFor } from '../../../../../src/objects/copy-state.ts';
+import { systemClock } from '../../../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../../../src/base/platform/log.ts';
+import { noMetrics } from '../../../../../src/base/platform/metrics.ts';
+import { systemRandom } from '../../../../../src/base/platform/random.ts';
+import { openChangeFeed } from '../../../../../src/features/replication/change-feed.ts';
+import { ObjectMessage } from '../../../../../src/s3/watch/object-message.ts';
+import { NEVER } from '../../../../support/reencoding-bench.ts';
+import { RestoreBench } from '../../../../support/restore-bench.ts';
+import { until } from '../../../../support/until.ts';
+import { ringWith } from '../../../../support/placement.ts';
+import { unlimitedScheduler } from '../../../../support/scheduler.ts';
 
 jest.setTimeout(60_000);
 

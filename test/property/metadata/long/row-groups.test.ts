@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { decodeGroup, rowsOf } from '../../../src/metadata/rows/row-group.ts';
-import { checkView } from '../../../src/metadata/view/view-check.ts';
-import { BLANK_STATE } from '../../../src/metadata/rows/view-state.ts';
-import { ViewStore } from '../../../src/metadata/rows/view-store.ts';
+import { decodeGroup, rowsOf } from '../../../../src/metadata/rows/row-group.ts';
+import { checkView } from '../../../../src/metadata/view/view-check.ts';
+import { BLANK_STATE } from '../../../../src/metadata/rows/view-state.ts';
+import { ViewStore } from '../../../../src/metadata/rows/view-store.ts';
 
 const corrupt = expect.objectContaining({ code: 'metadata-corrupt' });
 let directory;

@@ -1,12 +1,12 @@
 // A blob that differs from its wanted layout only in the kind of disk keeps its write id and its shards.
 
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
-import { PredastoreError } from '../../../../src/base/core/errors.ts';
-import { VERSION_3_CAPABILITIES } from '../../../../src/contracts/cluster-version.ts';
-import { ringWith, rulesWith } from '../../../support/placement.ts';
-import { NARROW, ReencodingBench } from '../../../support/reencoding-bench.ts';
-import { until } from '../../../support/until.ts';
-import { verifiableBytes } from '../../../support/verifiable-bytes.ts';
+import { PredastoreError } from '../../../../../src/base/core/errors.ts';
+import { VERSION_3_CAPABILITIES } from '../../../../../src/contracts/cluster-version.ts';
+import { ringWith, rulesWith } from '../../../../support/placement.ts';
+import { NARROW, ReencodingBench } from '../../../../support/reencoding-bench.ts';
+import { until } from '../../../../support/until.ts';
+import { verifiableBytes } from '../../../../support/verifiable-bytes.ts';
 
 const ON_SSD = { ...NARROW, diskKind: 'ssd' };
 const body = verifiableBytes(3_000_000);

@@ -1,11 +1,11 @@
 // Creating, listing, locking, deleting and comparing snapshots, and who may do it.
 
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { policyWithScope } from '../../../../src/auth/policy/key-scope.ts';
-import { DAY_MS } from '../../../../src/base/platform/clock.ts';
-import { someBucket } from '../../../support/metadata-planes.ts';
-import { ENDPOINT, GUEST, policyOf } from '../../../support/proxy-header.ts';
-import { allowing, outcomeOf, SnapshotService } from '../../../support/snapshot-service.ts';
+import { policyWithScope } from '../../../../../src/auth/policy/key-scope.ts';
+import { DAY_MS } from '../../../../../src/base/platform/clock.ts';
+import { someBucket } from '../../../../support/metadata-planes.ts';
+import { ENDPOINT, GUEST, policyOf } from '../../../../support/proxy-header.ts';
+import { allowing, outcomeOf, SnapshotService } from '../../../../support/snapshot-service.ts';
 
 jest.setTimeout(60_000);
 const service = new SnapshotService();
