@@ -69,7 +69,14 @@ function alertCase(values, alerts) {
   ];
   const directory = mkdtempSync(join(tmpdir(), 'predastore-alerts-'));
   const file = join(directory, 'tests.json');
-  writeFileSync(file, JSON.stringify({ rule_files: [resolve('config/prometheus-rules.yml')], tests }));
+  writeFileSync(
+    file,
+    JSON.stringify({
+      rule_files: [resolve('config/prometheus-rules.yml')],
+      evaluation_interval: '10m',
+      tests,
+    }),
+  );
   const { status, stdout, stderr } = spawnSync('promtool', ['test', 'rules', file], { encoding: 'utf8' });
   rmSync(directory, { recursive: true });
   expect({ status, said: stdout + stderr }).toEqual({ status: 0, said: expect.stringContaining('SUCCESS') });
