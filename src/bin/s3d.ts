@@ -12,7 +12,7 @@ import type { CommandLine } from '../tools/cli/container/minio-command.ts';
 import { commandHelp } from '../tools/cli/help.ts';
 import { S3D_COMMANDS, parseS3dFlags, s3dHelp } from '../tools/cli/s3d-flags.ts';
 import { S3D_HANDLERS } from '../tools/cli/s3d-handlers.ts';
-import { messageOf, isPredastoreError } from '../base/core/errors.ts';
+import { errorCodeOf, isDeviceError, isResourceError, messageOf } from '../base/core/errors.ts';
 import { isJournal, withPriority } from '../base/platform/journal.ts';
 import { replaceEarlierFlags } from '../base/platform/process-flags.ts';
 import { releaseText, RUNNING_RELEASE } from '../base/platform/version.ts';
@@ -63,6 +63,8 @@ main(process.argv.slice(2)).then(
     // The message may end with the last lines of nats-server's log.
     const line = textFor(process.stderr, `s3d: ${messageOf(error)}`.split('\n'));
     process.stderr.write(isJournal(process.stderr.fd) ? withPriority(line) : line);
-    process.exit(isPredastoreError(error) && MISUSES.includes(error.code) ? EXIT.misused : EXIT.failed);
+    // A file that could not be read may be valid, and systemd restarts no node after a misuse.
+    const isMisuse = MISUSES.includes(errorCodeOf(error)) && !isDeviceError(error) && !isResourceError(error);
+    process.exit(isMisuse ? EXIT.misused : EXIT.failed);
   },
 );

@@ -128,6 +128,22 @@ export function systemCodeOf(error: unknown): string | undefined {
   return typeof error.code === 'string' ? error.code : undefined;
 }
 
+/** The code of the system call that caused an error, through any wrapping. */
+function rootCodeOf(error: unknown): string | undefined {
+  const hasCause = typeof error === 'object' && error !== null && 'cause' in error;
+  return (hasCause ? rootCodeOf(error.cause) : undefined) ?? systemCodeOf(error);
+}
+
+/** Whether an error comes from the device or its file system, and not from what is stored there. */
+export function isDeviceError(error: unknown): boolean {
+  return ['EIO', 'ENXIO', 'ENODEV', 'ENOTCONN', 'ESTALE', 'EUCLEAN'].includes(rootCodeOf(error) ?? '');
+}
+
+/** Whether the process has run out of something, which says nothing about a disk. */
+export function isResourceError(error: unknown): boolean {
+  return ['EMFILE', 'ENFILE', 'ENOMEM', 'EAGAIN'].includes(rootCodeOf(error) ?? '');
+}
+
 /** Wraps a foreign error once; ours pass through unchanged. */
 export function wrapError(code: ErrorCode, message: string, error: unknown): PredastoreError {
   if (isPredastoreError(error)) return error;

@@ -15,8 +15,8 @@ const OTHERS_MASK = 0o077;
 const SHARED_OTHERS_MASK = 0o007;
 const HKDF_SALT = 'predastore';
 
-function unusable(path: string, problem: string, remedy: string): PredastoreError {
-  return new PredastoreError('invalid-key-file', `${path}: ${problem}. ${remedy}`);
+function unusable(path: string, problem: string, remedy: string, cause?: unknown): PredastoreError {
+  return new PredastoreError('invalid-key-file', `${path}: ${problem}. ${remedy}`, cause);
 }
 
 /** Reads a master key. Refuses anything but a private file of exactly 32 bytes. */
@@ -38,7 +38,7 @@ async function loadKey(path: string, othersMask: number): Promise<Buffer> {
       systemCodeOf(error) === 'ENOENT'
         ? `Copy it from another node; only for a new cluster, create it once with \`predastore keygen ${path}\`.`
         : 'Check its owner and permissions.';
-    throw unusable(path, `the encryption key cannot be read (${messageOf(error)})`, remedy);
+    throw unusable(path, `the encryption key cannot be read (${messageOf(error)})`, remedy, error);
   }
   try {
     await checkKeyFile(file, path, othersMask);
@@ -93,7 +93,7 @@ export async function createMasterKey(path: string, random: Random): Promise<voi
         'A key is never overwritten: what it encrypted would be lost.',
       );
     }
-    throw unusable(path, `cannot be written (${messageOf(error)})`, 'Check path and permissions.');
+    throw unusable(path, `cannot be written (${messageOf(error)})`, 'Check path and permissions.', error);
   }
 }
 

@@ -46,7 +46,12 @@ export function openTextFile(path: string, { what, limitBytes }: TextFileKind): 
     }
   } catch (error) {
     if (isPredastoreError(error)) throw error;
-    throw unusable(path, `the ${what} cannot be read (${messageOf(error)})`, 'Check path and permissions.');
+    throw unusable(
+      path,
+      `the ${what} cannot be read (${messageOf(error)})`,
+      'Check path and permissions.',
+      error,
+    );
   }
 }
 
@@ -77,6 +82,6 @@ export function readPrivateText(path: string): string {
   return textIn(path, decoded).trim();
 }
 
-function unusable(path: string, problem: string, remedy: string): PredastoreError {
-  return invalidConfig(`${path}: ${problem}. ${remedy}`);
+function unusable(path: string, problem: string, remedy: string, cause?: unknown): PredastoreError {
+  return invalidConfig(`${path}: ${problem}. ${remedy}`, cause);
 }

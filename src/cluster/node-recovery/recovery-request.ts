@@ -76,7 +76,7 @@ export async function readRecoveryRequest(directory: DataDirectory): Promise<Rec
     return content === undefined ? undefined : checked(requestFields, JSON.parse(content), 'its content');
   } catch (error) {
     const remedy = 'Run `predastore recover --apply` again';
-    throw invalidConfig(`${file} cannot be used: ${messageOf(error)}. ${remedy}.`);
+    throw invalidConfig(`${file} cannot be used: ${messageOf(error)}. ${remedy}.`, error);
   }
 }
 

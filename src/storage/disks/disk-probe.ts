@@ -47,23 +47,3 @@ export async function probeWrite(files: Files, path: string): Promise<'writable'
 export function deviceOf(identity: string): string {
   return identity.slice(0, identity.indexOf(':'));
 }
-
-/** The code of the system call that caused an error, through any wrapping. */
-export function rootCodeOf(error: unknown): string | undefined {
-  const cause = typeof error === 'object' && error !== null && 'cause' in error ? error.cause : undefined;
-  return rootCodeOfCause(cause) ?? systemCodeOf(error);
-}
-
-function rootCodeOfCause(cause: unknown): string | undefined {
-  return cause === undefined ? undefined : rootCodeOf(cause);
-}
-
-/** Whether an error comes from the device or its file system, and not from what is stored there. */
-export function isDeviceError(error: unknown): boolean {
-  return ['EIO', 'ENXIO', 'ENODEV', 'ENOTCONN', 'ESTALE', 'EUCLEAN'].includes(rootCodeOf(error) ?? '');
-}
-
-/** Whether the process has run out of something, which says nothing about a disk. */
-export function isResourceError(error: unknown): boolean {
-  return ['EMFILE', 'ENFILE', 'ENOMEM', 'EAGAIN'].includes(rootCodeOf(error) ?? '');
-}

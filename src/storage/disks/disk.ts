@@ -15,7 +15,15 @@
 //   5. `use` and `lookUp` do not touch the index of a stalled disk, long before that disk counts as hung.
 
 import type { DiskKind } from '../../base/core/disk-kind.ts';
-import { PredastoreError, errorCodeOf, errorOf, messageOf, systemCodeOf } from '../../base/core/errors.ts';
+import {
+  errorCodeOf,
+  errorOf,
+  isDeviceError,
+  isResourceError,
+  messageOf,
+  PredastoreError,
+  systemCodeOf,
+} from '../../base/core/errors.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -26,7 +34,7 @@ import { Task } from '../../base/platform/task.ts';
 import type { DiskStore, StoreTotals } from '../segments/shard-store.ts';
 import type { SegmentStoreOptions } from '../segments/store-options.ts';
 import { DiskFiles } from './disk-files.ts';
-import { deviceOf, isDeviceError, isResourceError, storeIdAt } from './disk-probe.ts';
+import { deviceOf, storeIdAt } from './disk-probe.ts';
 import type { DiskEntry, DiskOwner } from './disk-records.ts';
 import { cacheIndex } from './index-cache.ts';
 import { openDisk, type OpenedDisk } from './open-disk.ts';

@@ -4,7 +4,7 @@
 // that it is a new disk.
 
 import { isDeepStrictEqual } from 'node:util';
-import { isPredastoreError, messageOf } from '../../base/core/errors.ts';
+import { isDeviceError, isPredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { SpaceReserve } from '../data-directory/space-reserve.ts';
 import { requireStartupSpace } from '../data-directory/startup-space.ts';
@@ -15,7 +15,7 @@ import { openSegmentStore } from '../segments/segment-store.ts';
 import type { DiskStore } from '../segments/shard-store.ts';
 import type { SegmentStoreOptions } from '../segments/store-options.ts';
 import type { DiskFiles } from './disk-files.ts';
-import { isDeviceError, storeIdAt } from './disk-probe.ts';
+import { storeIdAt } from './disk-probe.ts';
 import { foreignOwner, readLabel, writeLabel, type DiskEntry, type DiskOwner } from './disk-records.ts';
 import type { WriteAccess } from './write-access.ts';
 import { trimClosedStore } from '../segments/trim-closed-store.ts';

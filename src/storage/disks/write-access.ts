@@ -7,11 +7,11 @@
 //      look readable, and a page fault in its memory-mapped index would end the process.
 
 import { join } from 'node:path';
-import { messageOf } from '../../base/core/errors.ts';
+import { isDeviceError, messageOf } from '../../base/core/errors.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { STATE_FILE } from '../segments/format/state-file.ts';
 import type { DiskFiles } from './disk-files.ts';
-import { isDeviceError, probeWrite } from './disk-probe.ts';
+import { probeWrite } from './disk-probe.ts';
 
 export const READ_ONLY_REMEDY =
   'Mount it read-write, and let the user of s3d write to it (its systemd unit protects /usr, /etc and /home)';

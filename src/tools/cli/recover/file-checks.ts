@@ -4,8 +4,7 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join, resolve as absolute } from 'node:path';
-import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
-import { isResourceError } from '../../../storage/disks/disk-probe.ts';
+import { isResourceError, messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { FileChecks, FoundView } from '../../../cluster/node-recovery/review.ts';
 import { openLmdbTablesReadOnly } from '../../../storage/segments/index/lmdb-tables.ts';
 import { ShardIndex } from '../../../storage/segments/index/shard-index.ts';

@@ -95,3 +95,13 @@ test('a Node.js that is too old is told the required version, by a file that it 
     '--require "$here/require-node.cjs" "$here/../dist',
   );
 });
+
+// Reading the start of /proc/self/mem fails with EIO.
+test.each([
+  ['/nonexistent', 'ENOENT', 2],
+  ['/proc/self/mem', 'EIO', 1],
+])('with the configuration %s, which gives %s, s3d exits with %d', (file, cause, code) => {
+  const s3d = new URL('dist/src/bin/s3d.js', root).pathname;
+  const { status, stderr } = spawnSync(process.execPath, [s3d, '--config', file, '--node', '1']);
+  expect([status, String(stderr)]).toEqual([code, expect.stringContaining(cause)]);
+});
