@@ -63,7 +63,7 @@ type Steps = Readonly<Record<'run' | 'pause' | 'fail', () => Promise<unknown>>>;
 const EFFECTS: Readonly<Record<Effect, (steps: Steps) => Promise<unknown>>> = {
   'fails before its effect': ({ fail }) => fail(),
   'fails after its effect': ({ run, fail }) => run().then(fail),
-  // The caller has given up, so nobody receives the outcome.
+  // The caller has given up, so the outcome is discarded.
   'fails and takes effect later': ({ run, pause, fail }) =>
     fail().finally(() => void Promise.allSettled([pause().then(run)])),
   'pauses before its effect': ({ run, pause }) => pause().then(run),

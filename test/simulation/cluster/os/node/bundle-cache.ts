@@ -12,7 +12,7 @@ export interface Built {
   readonly inputs: readonly string[];
 }
 
-/** Returns the code in `file`, or builds it anew if `options` or one of its inputs has changed. */
+/** Returns the code in `file`, or builds it again if `options` or one of its inputs has changed. */
 export async function cachedIn(file: string, options: unknown, build: () => Promise<Built>): Promise<string> {
   const kept = existsSync(file) ? readFileSync(file, 'utf8') : '';
   const at = kept.lastIndexOf(MARK);
