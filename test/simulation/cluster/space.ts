@@ -20,6 +20,8 @@ const PROMISE_TOLERANCE = 0.1;
 const RETURN_MS = 120_000;
 /** This share of the deleted bytes must fit again. The metadata and other programs may take the rest. */
 const RETURNED_SHARE = 1 / 3;
+/** Without holes, a little dead space is freed only as writes need it (docs/reference/disk-states.md). */
+const ON_DEMAND_MS = 60_000;
 const POLL_MS = 5_000;
 /** The time in which a node notices a fault, or its end, and restarts its NATS server. */
 const FAULT_PATIENCE_MS = 60_000;
@@ -134,7 +136,7 @@ function deleteShare({ clients }: Context, share: number): Promise<number> {
   return clients.do(({ filler }) => filler.delete(share));
 }
 
-/** The clients either keep trying, or write only when the time is over. */
+/** The clients either keep trying, or write only at the end of the time. */
 async function awaitRoom(
   { site, clients, chance }: Context,
   deletedBytes: number,
@@ -143,7 +145,8 @@ async function awaitRoom(
   const { time } = site;
   const [startedMs, limitMs] = [time.nowMs, site.graceMs + RETURN_MS];
   let leftBytes = Math.ceil(RETURNED_SHARE * deletedBytes);
-  if (keys === 'new' && chance.chance(0.15)) await time.sleep(limitMs);
+  const hasHoles = site.hosts.every(({ machine }) => machine.files.hasHoles);
+  if (keys === 'new' && chance.chance(0.15)) await time.sleep(limitMs - (hasHoles ? 0 : ON_DEMAND_MS));
   for (;;) {
     leftBytes -= await clients.do(({ filler }) => filler.write(leftBytes, keys));
     await clients.do(({ filler }) => filler.read(0.01));
