@@ -77,8 +77,8 @@ export const DISK_CASES: Readonly<Record<string, Case>> = {
   'single calls on segments fail': async (context) => {
     await stop(context);
     const newest = filesNamed(context, anyDisk(context).path, /\.idx$/).slice(-1);
-    // The first opening reads the header, and the second one the last rows.
-    const tails = newest.map((path): FileFault => [new RegExp(path), 'open', 1]);
+    // A start opens the newest sidecar a third time, to look for a torn row.
+    const tails = newest.map((path): FileFault => [new RegExp(path), 'open', 2]);
     await withFileFaults(context, tails, () => start(context));
     await context.operator.settle();
     for (const fault of WRITE_FAULTS)

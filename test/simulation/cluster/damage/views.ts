@@ -93,11 +93,9 @@ export const ONLY_VIEW_CASES: Readonly<Record<string, Case>> = {
     await site.insist('kms', 'add', '--alias', alias, ...account);
     await site.insist('kms', 'remove', `alias/${alias}`, '--days', '7', ...account);
     site.time.skippedMs += 9 * DAY_MS;
-    // A node looks for overdue keys at its start, and then hourly.
-    await site.time.sleep(ERASED_MS);
-    await stop(context);
-    await start(context);
     damage(context, ['snapshotBuckets'], 'values', 1);
+    // A node otherwise looks for overdue keys only once an hour.
+    await site.insist('kms', 'list', ...account);
     await site.time.sleep(ERASED_MS);
     await requireHealing(context);
   },
@@ -176,8 +174,8 @@ async function damageUnderLoad(context: Context, part: TablePart): Promise<void>
 /** A scrub verifies the view, so that the node also finds what no request has met. */
 async function requireHealing(context: Context): Promise<void> {
   const { site, host, operator } = context;
+  for (const one of site.hosts) operator.unscrubbed.add(one);
   await operator.settle();
-  await site.insist('scrub', 'start');
   await site.until(`${host.name} has an intact view`, () => isIntact(context));
 }
 
