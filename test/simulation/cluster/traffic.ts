@@ -53,6 +53,9 @@ export const TRAFFIC: Readonly<Record<string, Action<Promise<void>>>> = {
     },
   ),
   // A truncation of the stream or a collection of orphans would refuse every late commit, for its own reason.
+  'clients send invalid requests': needing({ fits: isSmall, weight: 0.4, thorough: 0 }, ({ clients }) =>
+    clients.do((workload) => workload.sendInvalid()),
+  ),
   'commits arrive after the graces': needing(
     {
       fits: ({ machines, furtherDisks }) => machines === 1 && furtherDisks < 2,

@@ -25,10 +25,10 @@ export function withCustomerKeys(
   request: { Key?: string; CopySource?: string },
 ): object {
   if (!NEEDING_KEY.includes(name)) return request;
-  return { ...request, ...membersOf('', request.Key), ...membersOf('CopySource', request.CopySource) };
+  return { ...request, ...keyMembersOf('', request.Key), ...keyMembersOf('CopySource', request.CopySource) };
 }
 
-function membersOf(role: string, path = ''): object {
+export function keyMembersOf(role: string, path = ''): object {
   const [prefix] = MARKED.exec(path) ?? [];
   if (prefix === undefined) return {};
   const key = Buffer.alloc(32, prefix);

@@ -15,6 +15,7 @@ import { Connections, type ConnectionOptions } from './connections.ts';
 import { DatedItems } from './dated-items.ts';
 import { EXAMPLE_ACCOUNT, exampleModel, type Examples } from './examples.ts';
 import { Filler } from './filler.ts';
+import { sendInvalidRequests } from './invalid-requests.ts';
 import { LifecycleCase } from './lifecycle-case.ts';
 import { MIXES, type Mix, type MixName } from './mixes.ts';
 import { MODELS, type OperationModel } from './models.ts';
@@ -147,6 +148,10 @@ export class Workload {
     await this.work(calls);
     this.#burst = undefined;
     clearTimeout(this.#nextRound);
+  }
+
+  sendInvalid(): Promise<void> {
+    return sendInvalidRequests(this.#world);
   }
 
   /** Fills a new bucket, and checks what random lifecycle rules do to it. */
