@@ -6,6 +6,9 @@ export const UNREACHABLE: Readonly<Record<string, readonly string[]>> = {
   'The nodes are set up by `init` and `join`, which configure no `data_dir` of a blob node.': [
     'cluster/disks/start-disks.ts startDisks',
   ],
+  'It needs a wrong KMS secret for an object whose key was wrapped again.': [
+    'objects/customer-key.ts unwrap',
+  ],
   'The clients use no session credentials.': ['features/snapshots/schedules.ts putSchedule'],
   'No node sends a malformed request, and connections do not change bytes.': [
     'storage/shard-server.ts shortRequestOf',

@@ -50,7 +50,7 @@ export const VIEW_CASES: Readonly<Record<string, Case>> = {
   'ranges of keys are corrupt under load': (context) =>
     damageUnderLoad(context, context.chance.pick(['values', 'pages'])),
   'the view of the sender is corrupt too': async (context) => {
-    damage(peerOf(context), ['snapshotBuckets'], 'values', 1);
+    damage(peerOf(context), ['openUploads'], 'values', 1);
     damage(context, ['notes'], 'values', 1);
     await context.site.statuses();
     await context.type('backups', 'start');
@@ -92,8 +92,8 @@ export const ONLY_VIEW_CASES: Readonly<Record<string, Case>> = {
     const alias = `erased-${Math.round(site.time.nowMs)}`;
     await site.insist('kms', 'add', '--alias', alias, ...account);
     await site.insist('kms', 'remove', `alias/${alias}`, '--days', '7', ...account);
-    site.time.skippedMs += 9 * DAY_MS;
-    damage(context, ['snapshotBuckets'], 'values', 1);
+    site.time.skippedMs += 8 * DAY_MS;
+    damage(context, ['openUploads'], 'values', 1);
     // A node otherwise looks for overdue keys only once an hour.
     await site.insist('kms', 'list', ...account);
     await site.time.sleep(ERASED_MS);

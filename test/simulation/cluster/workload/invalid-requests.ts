@@ -23,6 +23,7 @@ export async function sendInvalidRequests(world: World): Promise<void> {
   await requireRefusal('GetObject', key(1));
   await requireRefusal('PutObject', { ObjectLockLegalHoldStatus: 'ON' }, body);
   await requireRefusal('PutObject', { Bucket: 'absent' }, body);
+  await requireRefusal('PutObject', { ExpectedBucketOwner: '0'.repeat(12) }, body);
   const { UploadId } = await bucket.send('CreateMultipartUpload', object);
   const Parts = [{ PartNumber: 1, ETag: `"${'0'.repeat(32)}"`, ChecksumCRC32: 'AAAA' }];
   await requireRefusal('CompleteMultipartUpload', { UploadId, MultipartUpload: { Parts } });
