@@ -2,7 +2,8 @@
 //
 // Invariants:
 //   C1. The object is committed before the upload is removed. A crash in between leaves both; a repeated
-//       completion finds the object and only removes the upload.
+//       completion finds the object and only removes the upload. If the key was written meanwhile, the
+//       upload is still open and becomes the object again.
 //   C2. The commit has the condition that the upload is open and its parts are unchanged, so no blob can have
 //       been reclaimed.
 //
@@ -43,7 +44,6 @@ async function tryToComplete(context: ObjectContext, request: CompleteUploadRequ
   const address = uploadAddressOf(request);
   const upload = await uploads.get(address);
   if (upload === undefined) return completedBefore(context, request);
-  const current = await objects.get(addressOf(request));
   const uploaded = await uploads.parts(address, 0, MULTIPART_PARTS_MAX);
   await yieldIfMany(uploaded.parts);
   const assembled = await assemble(context, request, upload.record, uploaded.parts);
@@ -53,6 +53,7 @@ async function tryToComplete(context: ObjectContext, request: CompleteUploadRequ
     const isOpen = (await uploads.get(address)) !== undefined;
     return isOpen ? assembled : completedBefore(context, request);
   }
+  const current = await objects.get(addressOf(request));
   const made = current?.record;
   if (made?.upload === request.uploadId && made.etag === assembled.etag) {
     await uploads.remove(address, { revision: upload.revision });
