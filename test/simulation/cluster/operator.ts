@@ -150,10 +150,11 @@ export class Operator {
     const force = this.lostHosts.has(host) ? ['--force'] : [];
     const stays = site.hosts.find((other) => other !== host && other.isReady);
     if (stays === undefined) return;
-    const mayFail = !mustBegin || site.callFaults.isActive;
+    const faultsBefore = site.callFaults.count;
     const { output, outcome, process } = stays.launch(['node', 'replace', String(host.id), ...force]);
     const token = () => /pdjoin\d+_[\w-]+/.exec(output.stdout + output.stderr)?.[0];
     await site.until('node replace prints a token', () => token() !== undefined || !process.isAlive);
+    const mayFail = !mustBegin || site.callFaults.count > faultsBefore;
     if (token() === undefined && !mayFail && [1, MISUSE].includes((await outcome).code!))
       throw new Violation(`node replace is refused within the tolerance: ${output.stderr}`);
     if (token() === undefined) return;
