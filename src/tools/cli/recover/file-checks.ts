@@ -38,6 +38,7 @@ export async function checkIndex(diskPath: string): Promise<IndexCheck> {
   try {
     index = ShardIndex.open(directory, openLmdbTablesReadOnly);
     index.marks.keys(); // reading the marks throws if their row is damaged
+    if (index.totals() === undefined) return { problem: 'the totals of its segments are damaged' };
     const { damagedRows } = index.recount();
     return damagedRows === 0 ? {} : { problem: `${damagedRows} rows are damaged` };
   } catch (error) {
