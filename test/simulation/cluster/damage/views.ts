@@ -50,6 +50,7 @@ export const VIEW_CASES: Readonly<Record<string, Case>> = {
   'ranges of keys are corrupt under load': (context) =>
     damageUnderLoad(context, context.chance.pick(['values', 'pages'])),
   'the view of the sender is corrupt too': async (context) => {
+    await context.site.time.sleep(WRITTEN_MS);
     damage(peerOf(context), ['openUploads'], 'values', 1);
     damage(context, ['notes'], 'values', 1);
     await context.site.statuses();
@@ -93,6 +94,7 @@ export const ONLY_VIEW_CASES: Readonly<Record<string, Case>> = {
     await site.insist('kms', 'add', '--alias', alias, ...account);
     await site.insist('kms', 'remove', `alias/${alias}`, '--days', '7', ...account);
     site.time.skippedMs += 8 * DAY_MS;
+    await context.site.time.sleep(WRITTEN_MS);
     damage(context, ['openUploads'], 'values', 1);
     // A node otherwise looks for overdue keys only once an hour.
     await site.insist('kms', 'list', ...account);
