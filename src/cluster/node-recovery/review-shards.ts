@@ -58,8 +58,11 @@ async function foreignUntil(review: Review, { node, disks, view }: ShardSources)
   const { directory, runtime } = review;
   if (view.source !== 'view' || view.isDamaged || view.isOfHeldDisk === true) return 0;
   const held = disks.descriptions.filter((description) => description.held !== undefined);
-  if (held.length > 0)
-    return Math.ceil(Math.max(...held.map(({ writtenMs }) => writtenMs)) + DESCRIPTION_DELAY_MS);
+  const endsMs = held.flatMap(({ writtenMs, lastWriteMs = 0 }) => [
+    writtenMs + DESCRIPTION_DELAY_MS,
+    lastWriteMs + 1,
+  ]);
+  if (held.length > 0) return Math.ceil(Math.max(...endsMs));
   const hasDamagedDescription = disks.all.some(
     ({ id, path }) =>
       existsSync(join(path, DESCRIPTION_FILE)) && !disks.descriptions.some(({ disk }) => disk === id),

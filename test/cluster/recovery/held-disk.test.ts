@@ -9,7 +9,9 @@ import {
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { readDescription } from '../../../src/cluster/disks/history/disk-description.ts';
 import { HOLD_REMEDY } from '../../../src/contracts/disk-status.ts';
+import { recordText } from '../../../src/storage/disks/disk-records.ts';
 import { Machines } from '../../support/machines.ts';
 import { followRemedy } from '../../support/remedies.ts';
 import { FAST_DISK, temporaryDirectory } from '../../support/segment-stores.ts';
@@ -64,6 +66,12 @@ async function forget(key) {
   await machine.stop();
   await rm(machine.nodeDir, { recursive: true });
   await cp(backup, machine.nodeDir, { recursive: true });
+  // A node that crashes just after an idle minute leaves a description that is so much older than the upload.
+  const description = await readDescription(disk);
+  await writeFile(
+    join(disk, 'description.json'),
+    recordText({ ...description, writtenMs: description.writtenMs - 60_000 }),
+  );
   await machine.launch();
   await followRemedy(machine, 'status', 'was written under newer metadata', ({ run }) =>
     run('predastore node start-alone'),

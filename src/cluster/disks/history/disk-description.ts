@@ -45,6 +45,8 @@ const DESCRIPTION = fields(
     metadataPath: text,
     /** Why nothing is deleted from the disk. The other fields then stay as the other history left them. */
     held: text,
+    /** When the last unknown write of a held disk began, if that was after `writtenMs`. */
+    lastWriteMs: time,
   },
 );
 

@@ -11,7 +11,12 @@ import { messageOf } from '../../../base/core/errors.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';
 import { writeDescription, type DiskDescription } from './disk-description.ts';
-import { checkHistory, unknownKeysText, type HistoryCheckParts } from './history-check.ts';
+import {
+  checkHistory,
+  lastUnknownWriteMs,
+  unknownKeysText,
+  type HistoryCheckParts,
+} from './history-check.ts';
 import type { NotedPositions } from './noted-positions.ts';
 
 const REASON_LENGTH_MAX = 1000;
@@ -21,7 +26,7 @@ const REPORTED_FAILURES = 10;
 /** The facts about the node that the description of each disk contains. */
 export type NodeFacts = Omit<
   DiskDescription,
-  'disk' | 'writtenMs' | 'stream' | 'position' | 'positionMs' | 'held'
+  'disk' | 'writtenMs' | 'stream' | 'position' | 'positionMs' | 'held' | 'lastWriteMs'
 >;
 
 export interface HistoriesParts extends HistoryCheckParts {
@@ -40,8 +45,8 @@ interface Progress {
   isBusy: boolean;
   /** The description that is currently on the disk. */
   description?: DiskDescription | undefined;
-  /** The reason of a hold without the keys, because a description is not encrypted. */
-  cause: string;
+  /** The description that records a new hold. Its reason names no keys, because it is not encrypted. */
+  withHold?: DiskDescription | undefined;
   /** True if this process wrote the description. */
   isOwn: boolean;
   failure?: string | undefined;
@@ -107,7 +112,7 @@ export class DiskHistories {
   }
 
   #of(disk: Disk): Progress {
-    const progress = this.#progress.get(disk) ?? { isBusy: false, cause: '', isOwn: false, failedChecks: 0 };
+    const progress = this.#progress.get(disk) ?? { isBusy: false, isOwn: false, failedChecks: 0 };
     this.#progress.set(disk, progress);
     return progress;
   }
@@ -124,8 +129,9 @@ export class DiskHistories {
     );
     const cause = this.#scanned.delete(disk.id) ? undefined : found;
     const holdReason = cause && cause + (await unknownKeysText(disk, this.#parts));
+    const withHold = await this.#withHold(disk, description, cause);
     disk.checkFailure = undefined;
-    Object.assign(this.#of(disk), { description, cause: cause ?? '', isOwn: false, failedChecks: 0 });
+    Object.assign(this.#of(disk), { description, withHold, isOwn: false, failedChecks: 0 });
     disk.checked = { store, holdReason };
     if (holdReason === undefined) this.#parts.onReleased();
     else
@@ -133,6 +139,16 @@ export class DiskHistories {
         disk: disk.id,
         reason: holdReason,
       });
+  }
+
+  async #withHold(
+    disk: Disk,
+    description: DiskDescription | undefined,
+    held: string | undefined,
+  ): Promise<DiskDescription | undefined> {
+    if (held === undefined || description === undefined || description.held !== undefined) return undefined;
+    const lastWriteMs = await lastUnknownWriteMs(disk, description, this.#parts);
+    return { ...description, held, ...(lastWriteMs !== undefined && { lastWriteMs }) };
   }
 
   async #describe(disks: readonly Disk[]): Promise<void> {
@@ -159,10 +175,9 @@ export class DiskHistories {
 
   /** Undefined if the disk needs no new description, or may not have one. */
   #nextDescription(disk: Disk, current: DiskDescription): DiskDescription | undefined {
-    const { description, isOwn, cause } = this.#of(disk);
+    const { description, isOwn, withHold } = this.#of(disk);
     if (disk.condition !== 'ok' || disk.checked?.store !== disk.store) return undefined;
-    if (disk.holdReason !== undefined)
-      return description && description.held === undefined ? { ...description, held: cause } : undefined;
+    if (disk.holdReason !== undefined) return description?.held === undefined ? withHold : undefined;
     if (description === undefined && !this.#parts.isFinalized()) return undefined;
     const isSame = isOwn && isDeepStrictEqual(description, { ...current, writtenMs: description?.writtenMs });
     return isSame ? undefined : current;

@@ -5,7 +5,7 @@
 // changes that the metadata lacks.
 
 import { errorCodeOf, messageOf } from '../../../base/core/errors.ts';
-import { writeTimeMs, type WriteId } from '../../../base/core/ids.ts';
+import { composeWriteId, nodeId, writeTimeMs, type WriteId } from '../../../base/core/ids.ts';
 import { isFutureStamp } from '../../../base/core/time-stamps.ts';
 import { decodeEmbeddedRecord } from '../../../objects/write/embedded-record.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
@@ -99,6 +99,22 @@ export async function unknownKeysText(disk: Disk, parts: HistoryCheckParts): Pro
   return names.size === 0 ? '' : ` (unknown writes: ${[...names].join(', ')})`;
 }
 
+/**
+ * When the last write began that no record names and that is later than the description. An idle node writes
+ * no descriptions, so the writes just before a crash can be later by any time.
+ */
+export async function lastUnknownWriteMs(
+  disk: Disk,
+  { writtenMs }: DiskDescription,
+  parts: HistoryCheckParts,
+): Promise<number | undefined> {
+  const writeId = composeWriteId(writtenMs, nodeId(1), new Uint8Array());
+  const shards = await unknownShards(disk, parts, Infinity, { writeId, index: 0 });
+  return shards
+    .map((shard) => writeTimeMs(shard.writeId))
+    .findLast((beganMs) => !isFutureStamp(beganMs, parts.clock.nowMs()));
+}
+
 /** A client chose the key, so it is encoded as in a URL and cannot pass for a part of the message. */
 async function nameOf(disk: Disk, shard: ShardKey): Promise<string> {
   try {
@@ -116,13 +132,14 @@ async function unknownShards(
   disk: Disk,
   { metadata, clock, signal }: HistoryCheckParts,
   wanted: number,
+  start?: ShardKey,
 ): Promise<readonly ShardKey[]> {
   const startedMs = clock.nowMs();
   // Writes that begin during the check are those of this metadata, and may not have their record yet.
   const isNew = (beganMs: number): boolean => beganMs >= startedMs && !isFutureStamp(beganMs, clock.nowMs());
   const unknown = new Map<WriteId, ShardKey>();
   await metadata.blobs.catchUp();
-  for (let after: ShardKey | undefined; unknown.size < wanted;) {
+  for (let after = start; unknown.size < wanted;) {
     signal.throwIfAborted();
     const from = after;
     const keys: readonly ShardKey[] = await disk.use((store) => store.keys(from, PAGE_KEYS));
