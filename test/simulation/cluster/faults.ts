@@ -90,9 +90,10 @@ export const LOSSES: Losses = {
   ...LOSSES_OF_SHARDS,
   'the system disk is lost': (context) => loseWhileOff(context, DATA_DIRECTORY),
   'the view is lost': (context) => loseWhileOff(context, `${context.host.nodeDirectory}/view`),
-  'the view is corrupt': needing({ weight: 1 }, (context) =>
-    corruptRows(context, `${context.host.nodeDirectory}/view/${VIEW_FILE}`),
-  ),
+  'the view is corrupt': (context) => {
+    void context.clients.do((workload) => workload.allowInternalErrors());
+    return corruptRows(context, `${context.host.nodeDirectory}/view/${VIEW_FILE}`);
+  },
   'the stream is lost': (context) => loseWhileOff(context, `${context.host.nodeDirectory}/nats`),
   'the node is restored from a backup': (context) => {
     const { host } = context;
