@@ -46,7 +46,7 @@ export const STORE_CASES: Readonly<Record<string, Case>> = {
     const index = indexOf(anyStore(context));
     await send(context, 15, 'new objects');
     await kill(context);
-    flip(context, index, offsetsOf(context, index, 'about', 'values', 'owner'));
+    flip(context, index, offsetsOf(context, index, 'about', { key: 'owner' }));
     await withFileFaults(context, [[SIDECAR, 'read']], () => runS3d(context, 'segscan'));
     await withFileFaults(context, [[SIDECAR, 'read']], () => start(context));
   },

@@ -30,8 +30,8 @@ export function filesNamed({ host }: Context, directory: string, names: RegExp):
   return host.machine.files.filesBelow(directory).filter((path) => names.test(path));
 }
 
-/** Where each such part of a table begins in an intact LMDB file. */
-export function offsetsOf({ host }: Context, path: string, table: string, part: TablePart, key?: string) {
+/** Where each such part of a table, or the value of a key, begins in an intact LMDB file. */
+export function offsetsOf({ host }: Context, path: string, table: string, part: TablePart | { key: string }) {
   const snapshot = new Snapshot(host.machine.files.contentOf(path)!);
   return snapshot.leavesOf(table).flatMap(({ value: pointer }) => {
     const start = pagesOf(pointer)[0] * PAGE_BYTES;
@@ -39,7 +39,7 @@ export function offsetsOf({ host }: Context, path: string, table: string, part: 
     let end = start + NODE_HEAD_BYTES;
     return snapshot.node('leaf', pointer).flatMap((row) => {
       end += sizeOf(row);
-      if (row.text !== (key ?? row.text)) return [];
+      if (typeof part === 'object') return row.text === part.key ? end - row.value.length : [];
       return part === 'values' ? end - row.value.length : recordOffsets(table, row, end);
     });
   });

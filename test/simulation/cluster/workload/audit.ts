@@ -27,6 +27,15 @@ export class Audit {
       await this.#retries.until('ListSnapshots', () => checkSnapshotList(world, account));
     for (const bucket of world.buckets) if (bucket.gone === undefined) await this.#listBucket(bucket);
     for (const view of world.views) await this.#listView(view);
+    await this.#readListed();
+    for (const upload of openUploads(world))
+      await this.#retries.until('ListParts', () => checkParts(world, upload));
+    const bucket = world.pickBucket();
+    if (bucket !== undefined) await checkPaging(world, bucket);
+  }
+
+  async #readListed(): Promise<void> {
+    const world = this.#world;
     for (const target of this.#reads) {
       const { bucket, view, key, at = 'current', group } = target;
       await this.#retries.until(
@@ -38,10 +47,6 @@ export class Audit {
       if (size > CELL_BYTES && world.chance.chance(0.3))
         await readObject(world, target, drawSelection(world, size));
     }
-    for (const upload of openUploads(world))
-      await this.#retries.until('ListParts', () => checkParts(world, upload));
-    const bucket = world.pickBucket();
-    if (bucket !== undefined) await checkPaging(world, bucket);
   }
 
   async #listBucket(bucket: Bucket): Promise<void> {

@@ -258,8 +258,9 @@ export async function readHead(world: World, target: Target, after?: Answer): Pr
 export async function readBack(world: World, target: Target, answer: Answer): Promise<void> {
   const { chance, shares } = world;
   if (!isDefinite(answer) || !chance.chance(shares.readBack)) return;
-  if (chance.chance(0.6)) await readHead(world, target, answer);
-  else if (chance.chance(0.6)) await readObject(world, target);
+  const drawn = chance.fraction();
+  if (drawn < 0.6) await readHead(world, target, answer);
+  else if (drawn < 0.85) await readObject(world, target);
   else await listPage(world, target, { Prefix: target.group.prefix });
 }
 
