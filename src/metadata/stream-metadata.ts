@@ -216,7 +216,7 @@ export class StreamMetadata {
     this.blobs = new BlobLedger({ ...parts, ...tables });
     this.messages = this.#openMessages();
     this.lineage = new StreamLineage({ ...parts, ...tables });
-    this.viewExport = new ViewExport({ ...parts, ...tables });
+    this.viewExport = new ViewExport({ ...parts, ...tables, signal: this.#closing.signal });
     this.#reclaimClock = new ReclaimClock(clock, parts.logger);
     const following = {
       ...parts,

@@ -6,11 +6,14 @@
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { BatchFollower, ViewFeed } from '../log/view-feed.ts';
 import type { ViewImage } from '../view/view-image.ts';
+import type { ViewMaintenance } from '../view/view-maintenance.ts';
 import type { View } from '../view/view.ts';
 
 interface ViewExportParts {
   readonly view: View;
   readonly feed: ViewFeed;
+  readonly maintenance: Pick<ViewMaintenance, 'check'>;
+  readonly signal: AbortSignal;
   /** Waits until the view has written every earlier commit. Throws if the node is fenced. */
   readonly catchUp: () => Promise<void>;
 }
@@ -42,7 +45,7 @@ export class ViewExport {
     return () => void followers.delete(follower);
   }
 
-  /** The caller closes the image, soon. Throws for a view that is fenced or damaged. */
+  /** The caller closes the image, soon. Throws for a view that is fenced or known to be damaged. */
   async image(): Promise<ExportedView> {
     const { view, feed, catchUp } = this.#parts;
     await feed.reachWritten(feed.position);
@@ -50,5 +53,18 @@ export class ViewExport {
     if (view.damage !== undefined) throw new PredastoreError('metadata-corrupt', view.damage);
     const { stream, generation } = view;
     return { stream, generation, ...(await view.image()) };
+  }
+
+  /**
+   * Verifies the file from which an image was read, and throws unless it is intact. Concurrent callers share
+   * one verification.
+   */
+  async verify({ generation }: ExportedView): Promise<void> {
+    const { view, maintenance, signal } = this.#parts;
+    if (!signal.aborted) await maintenance.check(signal);
+    signal.throwIfAborted();
+    if (view.damage !== undefined) throw new PredastoreError('metadata-corrupt', view.damage);
+    if (view.generation !== generation)
+      throw new PredastoreError('metadata-unavailable', 'the view was replaced meanwhile');
   }
 }

@@ -20,7 +20,7 @@ const RETRY_MS_MAX = 5 * 60_000;
 const AGE_MS_MAX = DAY_MS;
 
 export interface DiskMirrorParts extends MirrorWriterParts {
-  readonly source: Pick<ViewExport, 'follow' | 'image' | 'generation'>;
+  readonly source: Pick<ViewExport, 'follow' | 'image' | 'verify' | 'generation'>;
   readonly tickMs: number;
   readonly logger: Logger;
 }

@@ -1,8 +1,8 @@
 // Writes one metadata mirror: an image of the view, and then every change until it is stopped or fails.
 //
 // Invariants:
-//   1. The file gets the name of a mirror only when it is complete and durable. Until then the previous
-//      mirror of the disk stays as it is.
+//   1. The file gets the name of a mirror only when it is complete and durable, and the view has been
+//      verified. Until then the previous mirror of the disk stays as it is.
 //   2. No request waits for the disk. Changes wait in memory, and the writer fails if they exceed its limit.
 //   3. After any failure nothing more is appended, so the file never has a gap.
 //   4. Only the image needs room for a copy. Changes are limited in size, and may use the metadata's room.
@@ -37,7 +37,7 @@ const SYNC_BYTES = 16 * PIECE_BYTES;
 const CHANGES_FRACTION_MAX = 0.005;
 
 export interface MirrorWriterParts extends Pick<Runtime, 'clock' | 'random'> {
-  readonly source: Pick<ViewExport, 'follow' | 'image'>;
+  readonly source: Pick<ViewExport, 'follow' | 'image' | 'verify'>;
   readonly cipher: DiskCipher;
   readonly accounts: SpaceAccounts;
   /** A new mirror is due when the changes take more room than this and than the image. */
@@ -182,14 +182,15 @@ export class MirrorWriter {
       const pwrite: OpenFile['pwrite'] = (bytes, position) =>
         file.pwrite(bytes, position).finally(() => claim.written(bytes.length));
       const appender = new MirrorAppender({ pwrite }, cipher, random);
-      const { generation } = await this.#writeImage(file, appender, claim);
+      const exported = await this.#writeImage(file, appender, claim);
+      await this.#flushDuring(this.#parts.source.verify(exported), file, appender);
       await this.#flush(file, appender);
       this.#ending.signal.throwIfAborted();
       const identity = await disk.guard(files.identityOf(temporary));
       this.isInPlace = true;
       await disk.guard(files.rename(temporary, path));
       await disk.guard(files.syncDirectory(disk.path));
-      this.generation = generation;
+      this.generation = exported.generation;
       await this.#appendChanges(file, appender, async () => {
         if ((await disk.guard(ifExists(files.identityOf(path)))) !== identity)
           this.#end(`${path} was removed or replaced`);
@@ -220,6 +221,18 @@ export class MirrorWriter {
       return exported;
     } finally {
       await image.close();
+    }
+  }
+
+  /** The changes would otherwise exceed their limit in memory while a large view is verified. */
+  async #flushDuring(work: Promise<void>, file: OpenFile, appender: MirrorAppender): Promise<void> {
+    const done = new AbortController();
+    const working = work.finally(() => done.abort());
+    for (;;) {
+      await settledWithin(this.#parts.clock, FLUSH_DELAY_MS, working);
+      if (done.signal.aborted) return working;
+      this.#ending.signal.throwIfAborted();
+      if (this.#pending !== undefined) await this.#flush(file, appender);
     }
   }
 

@@ -1,13 +1,13 @@
 // A disk gives other bytes of a view than were written, and the records have left the stream.
 
-import { open as openFile, readdir, readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { readdir } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
 import { nodeId } from '../../../../src/base/core/ids.ts';
 import { encodeObject } from '../../../../src/metadata/records/record-codec.ts';
 import { METADATA_STREAM, objectSubject } from '../../../../src/metadata/subjects.ts';
 import { VIEW_FILE } from '../../../../src/metadata/view/view-file.ts';
+import { corruptView } from '../../../support/corrupt-view.ts';
 import { keysOf, MetadataPlanes, someObject } from '../../../support/metadata-planes.ts';
 import { startNats } from '../../../support/nats-server.ts';
 import { until } from '../../../support/until.ts';
@@ -28,17 +28,6 @@ async function open(id, directory) {
   const node = { v: 1, id: nodeId(id), host: '127.0.0.1', port: id, peerId: `p${id}`, startedAt: 'now' };
   await opened.plane.members.register(node);
   return opened;
-}
-
-/** Flips a bit wherever the view has this text, also under a running node. */
-async function rot({ plane, directory }, text) {
-  await plane?.blobs.catchUp();
-  const bytes = await readFile(join(directory, VIEW_FILE));
-  expect(bytes.includes(text)).toBe(true);
-  const file = await openFile(join(directory, VIEW_FILE), 'r+');
-  for (let place = bytes.indexOf(text); place >= 0; place = bytes.indexOf(text, place + 1))
-    await file.write(Buffer.from([bytes[place] ^ 1]), 0, 1, place);
-  await file.close();
 }
 
 beforeAll(async () => {
@@ -70,7 +59,7 @@ test.each([
 ])(
   'a corrupt %s is an error until the view is whole again, and no other read fails or is old',
   async (what, text, read) => {
-    await rot(two, text);
+    await corruptView(two, text);
     await expect(read()).rejects.toMatchObject(corrupt);
     expect(two.plane.blobs.complete).toBe(false);
     let count = 0;
@@ -89,7 +78,7 @@ test.each([
 );
 
 test('a view that is too corrupt to write is replaced, however large the backlog is', async () => {
-  await rot(two, 'rare key');
+  await corruptView(two, 'rare key');
   await one.plane.objects.put(at('a rare kez'), someObject(), 'any');
   for (let n = 0; n < 6_000; n += 1)
     one.bus.control.publish(objectSubject('many', `${n}`), encodeObject(someObject()));
@@ -103,7 +92,7 @@ test('a view that is too corrupt to write is replaced, however large the backlog
 test('a node whose truncation note is corrupt replaces its view before it serves', async () => {
   const { directory } = two;
   await planes.close(two);
-  await rot({ directory }, 'upTo');
+  await corruptView({ directory }, 'upTo');
   two = await open(2, directory);
   const { revision } = await two.plane.objects.get(at('n0'));
   expect(await two.plane.objects.put(at('n0'), someObject(), { revision })).toMatchObject({
@@ -116,8 +105,8 @@ test('a corrupt view is not replaced by one that is corrupt in another place', a
   await one.plane.objects.put(at('other', 'zz'), someObject({ meta: { colour: 'ultramarine' } }), 'any');
   const three = await open(3);
   await planes.close(three);
-  await rot(one, 'vermilion');
-  await rot(two, 'ultramarine');
+  await corruptView(one, 'vermilion');
+  await corruptView(two, 'ultramarine');
   let questions = 0;
   one.bus.control.subscribe('s3.view.any', { onMessage: () => (questions += 1) });
   await expect(keysOf(two.plane, 'zz')).rejects.toMatchObject(corrupt);
