@@ -229,6 +229,12 @@ export class StreamMetadata {
     this.#sender = new ViewSender({
       ...parts,
       allowsHandover: async () => this.viewProblem === undefined && (await parts.comparison.allowsHandover()),
+      onRefused: () =>
+        supervise(
+          parts.maintenance.check(following.signal),
+          parts.logger,
+          'verifying a refused metadata view',
+        ),
       progress: () => ({ fetchedBytes: this.#fetchedBytes, isStalled: this.#isStalled }),
     });
     const tailing = {

@@ -61,7 +61,7 @@ export class ViewExport {
    */
   async verify({ generation }: ExportedView): Promise<void> {
     const { view, maintenance, signal } = this.#parts;
-    if (!signal.aborted) await maintenance.check(signal);
+    await maintenance.check(signal);
     signal.throwIfAborted();
     if (view.damage !== undefined) throw new PredastoreError('metadata-corrupt', view.damage);
     if (view.generation !== generation)

@@ -87,7 +87,7 @@ export type ViewTransferRequest =
       readonly stream: string;
       readonly upTo: number;
       readonly reads?: readonly string[];
-      /** The nodes that must not answer this request. */
+      /** The nodes that must not answer: first the receiver, and then those whose views it could not use. */
       readonly not?: readonly NodeId[];
     }
   | { readonly ask: 'read'; readonly offset: number; readonly applied: number };
@@ -123,6 +123,8 @@ export interface ViewSenderOptions extends Pick<Runtime, 'clock' | 'logger'> {
   /** If this is absent, the view already has every delivered message. */
   readonly feed?: Pick<ViewFeed, 'delivered' | 'reachWritten'>;
   readonly allowsHandover: () => Promise<boolean>;
+  /** Called when a receiver could not use the view of this node, which may have unnoticed damage. */
+  readonly onRefused: () => void;
   readonly progress: () => Pick<ViewPosition, 'fetchedBytes' | 'isStalled'>;
   readonly directory: string;
   readonly lines?: ViewTransport;
@@ -175,14 +177,20 @@ export class ViewSender {
         return encode({ ...position, applied, ...this.#options.progress() });
       }
       case 'holding':
-        await this.#writeUpTo(question.upTo);
-        if (!this.#holds(question) || !(await this.#options.allowsHandover())) return undefined;
-        return encode({ ...this.#position, bytes: this.#options.view.usedBytes });
+        return this.#offer(question);
       case 'write':
         return (await this.#options.allowsHandover()) ? encode(await this.#begin(question)) : undefined;
       case 'read':
         return this.#read(question);
     }
+  }
+
+  async #offer(question: ViewTransferRequest & { readonly ask: 'holding' }): Promise<Buffer | undefined> {
+    const { self, view, onRefused, allowsHandover } = this.#options;
+    if (question.not?.slice(1).includes(self) === true && view.damage === undefined) onRefused();
+    await this.#writeUpTo(question.upTo);
+    if (!this.#holds(question) || !(await allowsHandover())) return undefined;
+    return encode({ ...this.#position, bytes: view.usedBytes });
   }
 
   /** During a copy, delivered messages are buffered for seconds before they are written. */

@@ -61,6 +61,8 @@ export class ViewMaintenance {
   /** Verifies the whole view from disk, or joins the verification in progress. */
   check(signal: AbortSignal): Promise<void> {
     const { view, clock, logger } = this.#parts;
+    // The view closes once `run` has ended.
+    if (signal.aborted) return Promise.resolve();
     this.#checking ??= view
       .check(signal)
       .then(

@@ -110,7 +110,7 @@ test('a corrupt view is not replaced by one that is corrupt in another place', a
   let questions = 0;
   one.bus.control.subscribe('s3.view.any', { onMessage: () => (questions += 1) });
   await expect(keysOf(two.plane, 'zz')).rejects.toMatchObject(corrupt);
-  await until(async () => questions === 2);
+  await until(async () => questions >= 2);
   expect(await keysOf(two.plane, 'old', { prefix: 'a rare key' })).toHaveLength(1);
   await open(3, three.directory);
   await healed(two);

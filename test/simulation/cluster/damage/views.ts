@@ -56,8 +56,6 @@ export const VIEW_CASES: Readonly<Record<string, Case>> = {
     await context.site.statuses();
     await context.type('backups', 'start');
     await context.site.time.sleep(5_000);
-    // The sender otherwise finds its damage only at its daily check.
-    await context.site.insist('scrub', 'start');
     await requireHealing(context);
     await requireHealing(peerOf(context));
   },
