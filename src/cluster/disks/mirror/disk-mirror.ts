@@ -98,6 +98,8 @@ export class DiskMirror {
 
   /** Reads the mirror, and ends its writer if it is damaged. Returns whether it is. */
   async scrub(signal: AbortSignal): Promise<boolean> {
+    // A replacement counts as current as soon as it is complete.
+    this.observe();
     const writer = this.#writer;
     const damage = await writer?.findDamage(signal);
     // A replacement may have taken the name of the file, and the writer has then read the wrong one.

@@ -1,6 +1,6 @@
-// A node verifies its view before a new mirror replaces the previous one.
+// A node verifies its view before a new mirror replaces the previous one, and a scrub verifies the mirror.
 
-import { readFile } from 'node:fs/promises';
+import { readFile, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { MIRROR_FILE, MirrorAppender } from '../../../../src/cluster/disks/mirror/mirror-format.ts';
@@ -46,4 +46,14 @@ test('changes do not wait in memory for a slow verification', async () => {
   await one.carried.mirrors.stop();
   await one.untilMirrors('current');
   expect(check).toHaveBeenCalledTimes(1);
+});
+
+test('a scrub reads a mirror that was completed after the last tick', async () => {
+  const { mirrors } = one.carried;
+  await mirrors.stop();
+  mirrors.tick();
+  jest.spyOn(mirrors, 'tick').mockReturnValue(undefined);
+  await one.untilMirrors('current');
+  await truncate(join(one.node.path(2), MIRROR_FILE), 1_000);
+  expect(await mirrors.scrub(new AbortController().signal)).toBe(1);
 });
