@@ -8,16 +8,13 @@ import { PRIVATE_MODE } from '../../base/platform/atomic-file.ts';
 import { View } from '../../metadata/view/view.ts';
 import { MaintenanceState } from '../../objects/maintenance/maintenance-state.ts';
 import type { FoundShard } from '../../objects/recovery/embedded-record-table.ts';
-import { DESCRIPTION_FILE } from '../disks/history/disk-description.ts';
+import { DESCRIPTION_DELAY_MS, DESCRIPTION_FILE } from '../disks/history/disk-description.ts';
 import { writeRecordFile } from './record-file.ts';
 import { type RecoveryRequest } from './recovery-request.ts';
 import { lacksDisk, shardsOf, type StoppedNode } from './shard-metadata.ts';
 import type { ReviewedDisks } from './review-disks.ts';
 import type { ReviewedView } from './review-view.ts';
 import type { Review } from './review.ts';
-
-/** A description is written within this time of a change. */
-const DESCRIPTION_DELAY_MS = 5_000;
 
 interface ShardSources {
   readonly node: StoppedNode;
@@ -58,10 +55,7 @@ async function foreignUntil(review: Review, { node, disks, view }: ShardSources)
   const { directory, runtime } = review;
   if (view.source !== 'view' || view.isDamaged || view.isOfHeldDisk === true) return 0;
   const held = disks.descriptions.filter((description) => description.held !== undefined);
-  const endsMs = held.flatMap(({ writtenMs, lastWriteMs = 0 }) => [
-    writtenMs + DESCRIPTION_DELAY_MS,
-    lastWriteMs + 1,
-  ]);
+  const endsMs = held.map(({ writtenMs, endedMs }) => endedMs ?? writtenMs + DESCRIPTION_DELAY_MS);
   if (held.length > 0) return Math.ceil(Math.max(...endsMs));
   const hasDamagedDescription = disks.all.some(
     ({ id, path }) =>

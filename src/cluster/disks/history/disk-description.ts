@@ -13,6 +13,8 @@ import { DiskCipher } from '../../../storage/disks/disk-cipher.ts';
 import { isDiskList, parseRecord, recordText, type DiskList } from '../../../storage/disks/disk-records.ts';
 
 export const DESCRIPTION_FILE = 'description.json';
+/** A description is written within this time of a change. */
+export const DESCRIPTION_DELAY_MS = 5_000;
 const NODE_KEY_CONTEXT = Buffer.from('node.key');
 
 const disks: Check<DiskList> = is(isDiskList);
@@ -45,8 +47,8 @@ const DESCRIPTION = fields(
     metadataPath: text,
     /** Why nothing is deleted from the disk. The other fields then stay as the other history left them. */
     held: text,
-    /** When the last unknown write of a held disk began, if that was after `writtenMs`. */
-    lastWriteMs: time,
+    /** The writes of that history began before this time. Earlier releases did not record it. */
+    endedMs: time,
   },
 );
 

@@ -11,12 +11,7 @@ import { messageOf } from '../../../base/core/errors.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';
 import { writeDescription, type DiskDescription } from './disk-description.ts';
-import {
-  checkHistory,
-  lastUnknownWriteMs,
-  unknownKeysText,
-  type HistoryCheckParts,
-} from './history-check.ts';
+import { checkHistory, historyEndMs, unknownKeysText, type HistoryCheckParts } from './history-check.ts';
 import type { NotedPositions } from './noted-positions.ts';
 
 const REASON_LENGTH_MAX = 1000;
@@ -26,7 +21,7 @@ const REPORTED_FAILURES = 10;
 /** The facts about the node that the description of each disk contains. */
 export type NodeFacts = Omit<
   DiskDescription,
-  'disk' | 'writtenMs' | 'stream' | 'position' | 'positionMs' | 'held' | 'lastWriteMs'
+  'disk' | 'writtenMs' | 'stream' | 'position' | 'positionMs' | 'held' | 'endedMs'
 >;
 
 export interface HistoriesParts extends HistoryCheckParts {
@@ -147,8 +142,7 @@ export class DiskHistories {
     held: string | undefined,
   ): Promise<DiskDescription | undefined> {
     if (held === undefined || description === undefined || description.held !== undefined) return undefined;
-    const lastWriteMs = await lastUnknownWriteMs(disk, description, this.#parts);
-    return { ...description, held, ...(lastWriteMs !== undefined && { lastWriteMs }) };
+    return { ...description, held, endedMs: await historyEndMs(disk, description, this.#parts) };
   }
 
   async #describe(disks: readonly Disk[]): Promise<void> {

@@ -14,7 +14,7 @@ import { nextTurn, type Clock } from '../../../base/platform/clock.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';
 import type { DiskCipher } from '../../../storage/disks/disk-cipher.ts';
 import { summarizeMirror } from '../mirror/restore-mirror.ts';
-import { readDescription, type DiskDescription } from './disk-description.ts';
+import { DESCRIPTION_DELAY_MS, readDescription, type DiskDescription } from './disk-description.ts';
 import type { NotedPositions } from './noted-positions.ts';
 
 /** Processing a page takes one or two milliseconds. */
@@ -100,19 +100,22 @@ export async function unknownKeysText(disk: Disk, parts: HistoryCheckParts): Pro
 }
 
 /**
- * When the last write began that no record names and that is later than the description. An idle node writes
- * no descriptions, so the writes just before a crash can be later by any time.
+ * The time before which the writes of the other history began, for a disk that is being held. An idle node
+ * writes no descriptions, so the writes just before a crash can be later than the last one by any time.
  */
-export async function lastUnknownWriteMs(
+export async function historyEndMs(
   disk: Disk,
   { writtenMs }: DiskDescription,
   parts: HistoryCheckParts,
-): Promise<number | undefined> {
+): Promise<number> {
+  const nowMs = parts.clock.nowMs();
   const writeId = composeWriteId(writtenMs, nodeId(1), new Uint8Array());
-  const shards = await unknownShards(disk, parts, Infinity, { writeId, index: 0 });
-  return shards
+  const lastMs = (await unknownShards(disk, parts, Infinity, { writeId, index: 0 }))
     .map((shard) => writeTimeMs(shard.writeId))
-    .findLast((beganMs) => !isFutureStamp(beganMs, parts.clock.nowMs()));
+    .findLast((beganMs) => !isFutureStamp(beganMs, nowMs));
+  // Writes from now on are of this metadata, but their dates show that only if the clock has not gone back.
+  const delayMs = Math.min(DESCRIPTION_DELAY_MS, nowMs < writtenMs ? Infinity : nowMs - writtenMs);
+  return Math.max(writtenMs + delayMs, (lastMs ?? 0) + 1);
 }
 
 /** A client chose the key, so it is encoded as in a URL and cannot pass for a part of the message. */

@@ -79,6 +79,16 @@ test('a disk that is ahead keeps its shards and its mirror through restarts and 
   expect(await one.node.store.delete([shard])).toBe(1);
 }, 90_000);
 
+test('the other history of a disk ends before the writes that follow its hold', async () => {
+  await goBack();
+  await one.start();
+  const heldMs = Date.now();
+  await until(async () => (await readDescription(one.node.path(2))).held !== undefined);
+  const { writtenMs, endedMs } = await readDescription(one.node.path(2));
+  expect(endedMs).toBeGreaterThan(writtenMs);
+  expect(endedMs).toBeLessThanOrEqual(heldMs);
+});
+
 test.each([
   ['has grown past its position', () => Promise.all([1, 2, 3, 4].map((n) => one.put(`${n}`, 1)))],
   ['no longer has its position', growAndTruncate],
