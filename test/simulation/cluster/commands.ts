@@ -19,7 +19,7 @@ const atLeast = (count: number) => (shape: Shape) => shape.machines >= count;
 const CHANGES_OF_CODE: Readonly<Record<string, Command>> = {
   // At least one of the two codes is new, and the second may come while the first is being applied.
   'rs set': needing(
-    { fits: ({ codes }) => codes.length > 1, weight: 3 },
+    { fits: ({ codes }) => codes.length > 1, weight: 1.5 },
     async ({ type, shape, chance, site }) => {
       for (const code of chance.shuffled(shape.codes).slice(0, 2)) {
         await site.time.sleep(chance.integer(0, 400));

@@ -34,6 +34,8 @@ export interface Needs {
   readonly fits?: (shape: Shape) => boolean;
   /** How many runs it gets in one round of a search. It is above 0, and 1 by default. */
   readonly weight?: number;
+  /** It reaches much code for its cost, so every search begins with it. */
+  readonly comesFirst?: true;
   /** The erasure code with which the cluster begins, if the shape has it. */
   readonly code?: string;
   /** The same for the layout of the second storage class. */

@@ -14,6 +14,7 @@ import type { UnreadableObject } from '../../support/durability/quiet-check.ts';
 import type { Survival } from '../../support/durability/survival.ts';
 import type { Health } from '../../support/durability/verdict-check.ts';
 import type { SimTime } from '../sim-time.ts';
+import { observeStores } from './calls/hooks.ts';
 import { AFTER_POWER_CUT, LIVE, readerOf } from './disk-readers.ts';
 import type { Machine } from './os/machine.ts';
 
@@ -36,6 +37,8 @@ export class DiskChecks {
   readonly #machines: () => Iterable<Machine>;
   readonly #watched = new Map<Machine, Watched>();
   readonly #checker: DurabilityChecker;
+  /** The shards that stores have acknowledged in this event. */
+  readonly #acknowledged: { write: string; index: number }[] = [];
   #dueMs = 0;
   #changes = 0;
   /** The paths that the test itself has changed in this event. */
@@ -56,6 +59,7 @@ export class DiskChecks {
 
   /** Call it after every event. No object may survive fewer failures than before. */
   afterStep(): void {
+    if (this.#acknowledged.length > 0) this.#checker.checkDurable(this.#acknowledged.splice(0));
     if (this.#time.nowMs < this.#dueMs) return;
     this.#tampered = [];
     this.#dueMs = this.#time.nowMs + INSPECTION_INTERVAL_MS;
@@ -78,6 +82,21 @@ export class DiskChecks {
       this.#tampered.length > 0 && this.#tampered.every((path) => /\.(seg|idx)$/.test(path));
     this.#checker.noteDamage({ node, kind, isNodeDown: !runsNode(machine), sparesMetadata });
     this.#dueMs = this.#changes = 0;
+  }
+
+  /**
+   * During `work`, each shard must be durable when its store acknowledges it, because a later sync would hide
+   * a missing one from the next inspection. This is costly, and `work` must not damage anything.
+   */
+  async checkingEachShard(work: () => Promise<void>): Promise<void> {
+    const deleted = new Set<string>();
+    observeStores({
+      deleting: (keys) => keys.forEach(({ writeId }) => deleted.add(writeId)),
+      stored: ({ writeId, index }) =>
+        deleted.has(writeId) || this.#acknowledged.push({ write: writeId, index }),
+    });
+    await work();
+    observeStores(undefined);
   }
 
   /** A scrub that began at that time has ended, so the node must know of all earlier corruption. */

@@ -66,17 +66,17 @@ type Losses = Readonly<Record<string, (context: Context) => boolean>>;
 
 /** One machine survives these by itself, if its code has parity and its shards are on several disks. */
 export const LOSSES_OF_SHARDS: Losses = {
-  'a shard disk is lost': (context) => {
+  'a shard disk is lost': needing({ weight: 0.5 }, (context) => {
     const { host, chance } = context;
     if (host.disks.length > 0) loseShardDisk(context, chance.pick(host.disks));
     return host.disks.length > 0;
-  },
-  'shards are corrupt': (context) => {
+  }),
+  'shards are corrupt': needing({ weight: 0.5 }, (context) => {
     const { chance } = context;
     for (const path of chance.shuffled(filesOfAnyDisk(context, /\.(seg|idx)$/)).slice(0, 3))
       for (let flips = chance.integer(1, 4); flips > 0; flips -= 1) corrupt(context, path);
     return true;
-  },
+  }),
   'the shard index is corrupt': (context) =>
     filesOfAnyDisk(context, /\/index\/data\.mdb$/).some((path) => corruptRows(context, path, 'shards')),
   'a metadata mirror is corrupt': needing({ weight: 0.3 }, (context) => {

@@ -125,6 +125,7 @@ function situationOf(search: string, position: number, situations: readonly Situ
 
 /** The round by which it has come once. A search begins with the frequent situations, and the cheap ones first. */
 function firstTurnOf(situation: Situation): number {
+  if (situation.comesFirst) return 0.001;
   if (weightOf(situation) <= RARE_WEIGHT) return 1 / weightOf(situation);
   const isCheap = Object.values(SHAPES).some((shape) => shape.machines === 1 && fits(situation, shape));
   return isCheap ? 0.1 : 0.3;

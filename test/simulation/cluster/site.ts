@@ -59,7 +59,7 @@ export class Site {
     const { grace_seconds: grace, interval_seconds: interval } = options.settings['orphans']!;
     const beyondGracesMs = Math.min(
       PAUSE_MS_MAX,
-      Math.max(this.graceMs + 5_000, 1000 * (grace! + 2 * interval!)),
+      Math.max(this.graceMs + 5_000, 2 * 1000 * (grace! + interval!)),
     );
     this.callFaults = new CallFaults({ ...options, chance: chance.fork('calls'), beyondGracesMs });
     installHooks(this.callFaults);

@@ -1,14 +1,16 @@
 // The situations that are about the requests of the clients. Each one lets some mixes of requests
 // (workload/mixes.ts) meet each other, slow commits, a lagging node or missing shards.
 
+import { Callers } from './calls/callers.ts';
 import { needing, type Action, type Context } from './context.ts';
-import { endOutages, loseShardDisk, OUTAGES } from './faults.ts';
+import { endOutages, loseShardDisk, LOSSES_OF_SHARDS, OUTAGES } from './faults.ts';
 import { mayLackParity, SECOND_CLASS, type Shape } from './shapes.ts';
 import type { MixName } from './workload/mixes.ts';
 
 /** A commit before it checks its conditions, and on its way to the stream. */
 const COMMIT = /^MetadataLog\.commitAll/;
 const APPEND = /^BusConnection\.request \$KV\.s3\.[ovup]\./;
+const READ_OR_VIEW = /^(DiskSet\.read|View\.apply)/;
 const RACES: readonly MixName[] = [
   'conditions',
   'appends and renames',
@@ -16,6 +18,7 @@ const RACES: readonly MixName[] = [
   'locks',
   'uploads',
   'copies',
+  'overwritten sources',
 ];
 const LAGS = [
   'the machine is cut off from its peers',
@@ -26,23 +29,35 @@ const LAGS = [
   'the network is slow',
 ];
 const PROMPT_RULES = { lifecycle: { interval_seconds: 1 } };
-const GRACES = { reclaim: { grace_seconds: 10 }, orphans: { grace_seconds: 18, interval_seconds: 3 } };
+const GRACES = { reclaim: { grace_seconds: 10 }, orphans: { grace_seconds: 10, interval_seconds: 3 } };
 const RECLAIMED_MS = 16_500;
-const COLLECTED_MS = 27_000;
+/** A shard is suspected after one grace, and collected after another. */
+const COLLECTED_MS = 28_000;
 
 const isSmall = ({ machines, furtherDisks }: Shape): boolean => machines + furtherDisks <= 2;
+const hasFourDisks = (shape: Shape): boolean => shape.furtherDisks > 2 && !mayLackParity(shape);
 const hasThreeNodes = (shape: Shape): boolean => shape.machines === 3 && shape.classLayouts === undefined;
 
 export const TRAFFIC: Readonly<Record<string, Action<Promise<void>>>> = {
-  'clients race for keys and uploads': needing({ fits: isSmall, weight: 3 }, async (context) => {
-    slowDownCommits(context);
-    for (const name of context.chance.shuffled(RACES)) await send(context, name, 60);
-    await finish(context);
-  }),
-  'snapshots, buckets and expired objects are deleted': needing(
-    { fits: isSmall, weight: 2.5, settings: PROMPT_RULES },
+  'clients race for keys and uploads': needing(
+    { fits: isSmall, weight: 2.5, comesFirst: true, hasSmallLimits: true },
     async (context) => {
-      slowDownCommits(context);
+      const { chance, host, checks } = context;
+      // Shards of all sizes then share a batch.
+      for (const disk of host.machine.files.disks) disk.slowness = 10;
+      await checks.checkingEachShard(() => send(context, 'new objects', 50).then(() => finish(context)));
+      endOutages(context);
+      if (chance.chance(0.25)) context.site.callFaults.renew();
+      slowDownCalls(context);
+      for (const name of chance.shuffled(RACES)) await send(context, name, 60);
+      await finish(context);
+    },
+  ),
+  'snapshots, buckets and expired objects are deleted': needing(
+    { fits: isSmall, weight: 2.5, comesFirst: true, settings: PROMPT_RULES },
+    async (context) => {
+      if (context.chance.chance(0.5)) context.site.callFaults.renew();
+      slowDownCalls(context);
       await send(context, 'snapshots', 90);
       // The cluster collects the records of deleted snapshots once a second.
       await context.site.time.sleep(1_200);
@@ -60,6 +75,7 @@ export const TRAFFIC: Readonly<Record<string, Action<Promise<void>>>> = {
     {
       fits: ({ machines, furtherDisks }) => machines === 1 && furtherDisks < 2,
       weight: 2,
+      comesFirst: true,
       settings: GRACES,
       hasSmallLimits: false,
     },
@@ -116,15 +132,47 @@ export const TRAFFIC: Readonly<Record<string, Action<Promise<void>>>> = {
       await Promise.all([type('class', 'apply', SECOND_CLASS, '--wait'), send(context, 'copies', 20)]);
     },
   ),
+  'calls fail while objects are written and encoded again': needing(
+    { fits: hasFourDisks, code: '2+1', weight: 1.5, comesFirst: true, thorough: 0.2 },
+    async (context) => {
+      const { site, chance, type } = context;
+      await send(context, 'new objects', 20);
+      site.callFaults.failEachCaller();
+      await type('rs', 'set', '2+2');
+      for (const name of chance.shuffled<MixName>([...RACES, 'uploads', 'snapshots', 'rewrites'])) {
+        await send(context, name, 25);
+        await finish(context);
+      }
+      await context.readAll();
+      // The reclaimer and the orphan collector meet failures too.
+      await site.time.sleep(1.5 * site.graceMs);
+      await site.callFaults.stop();
+      await context.untilQuiet();
+    },
+  ),
   'objects are encoded again, and then rebuilt': needing(
-    { fits: (shape) => shape.furtherDisks > 2 && !mayLackParity(shape), code: '2+1', weight: 1.5 },
+    {
+      fits: hasFourDisks,
+      code: '2+1',
+      weight: 1.5,
+      comesFirst: true,
+      settings: GRACES,
+      hasSmallLimits: false,
+      thorough: 0,
+    },
     async (context) => {
       const { site, chance, operator } = context;
       await send(context, 'new objects', 30);
-      slowDownCommits(context);
-      await Promise.all([site.insist('rs', 'set', '2+2', '--wait'), send(context, chance.pick(RACES), 50)]);
       await finish(context);
+      pauseEachCaller(context);
+      await Promise.all([site.insist('rs', 'set', '2+2'), send(context, chance.pick(RACES), 40)]);
+      await site.time.sleep(3_000);
+      await Promise.all([finish(context), site.time.sleep(COLLECTED_MS)]);
+      await site.insist('rs', 'set', '2+2', '--wait');
       await operator.settle();
+      LOSSES_OF_SHARDS['shards are corrupt']!(context);
+      await operator.settle();
+      await context.untilQuiet();
       loseShardDisk(context, chance.pick(context.host.disks));
       await context.readAll();
     },
@@ -136,12 +184,21 @@ function send({ site, clients }: Context, name: MixName, calls: number): Promise
   return clients.do((workload) => workload.mix(name, calls));
 }
 
-/** Other requests then come between the decision of a change and its commit. In half of the runs, calls also fail. */
-function slowDownCommits({ site, chance }: Context): void {
-  if (chance.chance(0.5)) site.callFaults.renew();
+/** Other requests then come between the reads of a change and its commit, and the view lags behind the stream. */
+function slowDownCalls({ site, chance }: Context): void {
   const share = chance.pick([0.1, 0.3]);
+  const shareOf = (call: string): number =>
+    READ_OR_VIEW.test(call) ? 0.4 : Number(COMMIT.test(call) || APPEND.test(call)) * share;
+  site.callFaults.delay((call) => (chance.chance(shareOf(call)) ? 150 * chance.fraction() : undefined));
+}
+
+/** Two early commits or reads of each caller wait beyond the graces. The first one passes, so that work can begin. */
+function pauseEachCaller({ site }: Context): void {
+  const callers = new Callers();
   site.callFaults.delay((call) =>
-    (COMMIT.test(call) || APPEND.test(call)) && chance.chance(share) ? 150 * chance.fraction() : undefined,
+    (COMMIT.test(call) || call.startsWith('DiskSet.read')) && [3, 6].includes(callers.count())
+      ? COLLECTED_MS
+      : undefined,
   );
 }
 

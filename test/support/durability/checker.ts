@@ -116,6 +116,18 @@ export class DurabilityChecker {
     this.#fail(verdictProblems({ health, askedAtMs, downNodes }, { inspection, ...evidence }));
   }
 
+  /** These shards must be intact now, whether or not a record names them. */
+  checkDurable(shards: readonly { readonly write: string; readonly index: number }[]): void {
+    const disks = this.#last!.inspection.nodes.flatMap((node) => node.shards());
+    for (const { write, index } of shards)
+      if (
+        !disks.some((copies) =>
+          copies.some((one) => one.write === write && one.index === index && one.content),
+        )
+      )
+        this.#fail([`Shard ${index} of blob ${write} was acknowledged before it was durable`]);
+  }
+
   /** A command that waits for the cluster has succeeded. `words` are the arguments of `predastore`. */
   checkAwaited(words: readonly string[], startedMs: number): void {
     const evidence = { history: this.#history, faults: this.#faults, classes: this.#classes };

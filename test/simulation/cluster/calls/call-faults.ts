@@ -7,6 +7,7 @@
 import type { SeededChance } from '../../../support/seeded-chance.ts';
 import type { SimTime } from '../../sim-time.ts';
 import type { OsProcess } from '../os/os-process.ts';
+import { CallerFailures } from './callers.ts';
 import { FAULT_POINTS, type Effect } from './points.ts';
 
 /** No fault begins later than this after `renew`, so that the cluster can become healthy. */
@@ -49,6 +50,7 @@ export class CallFaults {
   readonly #pausesMs: readonly number[];
   /** The faults that the rate of each point may still cause. */
   readonly #left = new Map<string, number>();
+  #callers: CallerFailures | undefined;
   #fileFaultsLeft = 0;
   #untilMs = -Infinity;
   #overMs = -Infinity;
@@ -74,6 +76,11 @@ export class CallFaults {
     this.#fileFaultsLeft = this.#failsFiles ? chance.pick([2, 8]) : 0;
   }
 
+  /** Until `stop`, nearly every caller that commits, stores, reads or deletes meets a failure. */
+  failEachCaller(): void {
+    this.#callers = new CallerFailures(this.#options.time, this.#options.chance);
+  }
+
   /** From now on, each call for which the function returns a time pauses so long before it begins. */
   delay(delayMsOf: ((call: string) => number | undefined) | undefined): void {
     this.#delayMsOf = delayMsOf;
@@ -92,6 +99,7 @@ export class CallFaults {
     const { time } = this.#options;
     const waits = time.nowMs < this.#overMs;
     this.#untilMs = -Infinity;
+    this.#callers = undefined;
     while (time.nowMs < this.#overMs) await time.sleep(this.#overMs - time.nowMs + 1);
     return waits;
   }
@@ -108,6 +116,11 @@ export class CallFaults {
 
   /** What happens to this call of a point. Undefined: it runs as usual. */
   draw(process: OsProcess, point: string, call: string): Effect | undefined {
+    if (this.#callers !== undefined) {
+      const failure = this.#callers.draw(point, call);
+      if (failure !== undefined) this.#note(process, `${call} ${failure}`);
+      return failure;
+    }
     if (!this.#affects(process) || !(this.#isAimedAt(process) || this.#isDrawn(point))) return undefined;
     const { chance } = this.#options;
     const pauses = chance.chance(this.#pauseShare);

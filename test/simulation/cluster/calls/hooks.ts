@@ -1,6 +1,7 @@
 // The functions that the instrumented programs call (instrument.ts). They apply the faults of the current run.
 
 import type { ErrorCode } from '../../../../src/base/core/errors.ts';
+import type { ShardKey } from '../../../../src/base/core/shard-key.ts';
 import { MachineDisk } from '../os/files/machine-disk.ts';
 import { runningProcess } from '../os/node/running-process.ts';
 import type { CallFaults } from './call-faults.ts';
@@ -15,10 +16,22 @@ export const reachedBlocks = new Set<string>();
 /** Processes may share a class. */
 const wrappers = new WeakSet<Method>();
 let faults: CallFaults;
+let stores: StoreObserver | undefined;
+
+export interface StoreObserver {
+  /** A store has acknowledged the shard. */
+  stored(key: ShardKey): void;
+  deleting(keys: readonly ShardKey[]): void;
+}
+
+export function observeStores(observer: StoreObserver | undefined): void {
+  stores = observer;
+}
 
 /** Call it before a process of the run starts. */
 export function installHooks(ofRun: CallFaults): void {
   faults = ofRun;
+  stores = undefined;
   Object.assign(globalThis, { simulationHooks: HOOKS });
   MachineDisk.failsCall = (disk, _access, { syscall, path = disk.path }) =>
     faults.failsOnDisk(runningProcess(), () => `${syscall} on ${path}`);
@@ -27,6 +40,8 @@ export function installHooks(ofRun: CallFaults): void {
 const HOOKS = {
   caught: (block: string) => reachedBlocks.add(block),
   statement: (id: number, isTry: boolean) => faults.noteStatement(runningProcess(), id, isTry),
+  stored: (key: ShardKey) => stores?.stored(key),
+  deleting: (keys: readonly ShardKey[]) => stores?.deleting(keys),
   wrap,
 };
 
@@ -39,8 +54,9 @@ function wrap(point: string, prototype: Record<string, Method>, errorOf: (code: 
     if (wrappers.has(method)) continue;
     prototype[name] = function (...args) {
       const process = runningProcess();
-      const [subject]: unknown[] = args;
-      const described = typeof subject === 'string' ? `${call} ${subject}` : call;
+      const [subject]: (string | Partial<ShardKey> | undefined)[] = args;
+      const detail = typeof subject === 'string' ? subject : subject?.writeId;
+      const described = detail === undefined ? call : `${call} ${detail}`;
       const delay = faults.delayOf(process, described);
       if (delay !== undefined) return delay.then(() => method.apply(this, args));
       const effect = faults.draw(process, point, described);

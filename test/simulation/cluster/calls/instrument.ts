@@ -18,6 +18,29 @@ const LOGGED_ASSERTIONS: SourceEdit = [
   "name = (process.stderr.write('AssertionFailure: ' + this.stack), 'AssertionFailure');",
 ];
 
+/** Code that uses a buffer after its release gets wrong bytes, even if nothing has reused the buffer yet. */
+const OVERWRITTEN_BUFFERS: readonly SourceEdit[] = [
+  ['src/base/core/buffer-pool.ts', 'idle.push(block);', 'idle.push(block); block.bytes.fill(0xdb);'],
+  [
+    'src/base/core/buffer-pool.ts',
+    'POOLED_BYTES_MIN = ',
+    'POOLED_BYTES_MIN = process.env.SMALL_BODIES ? 256 : ',
+  ],
+];
+
+const REPORTED_SHARDS: readonly SourceEdit[] = [
+  [
+    'src/storage/segments/write/committer.ts',
+    'this.#commits.push({ request, resolve,',
+    `this.#commits.push({ request, resolve(outcome) { if (outcome === 'committed') simulationHooks.stored(request.identity.key); resolve(outcome); },`,
+  ],
+  [
+    'src/storage/segments/write/committer.ts',
+    'this.#deletes.push(',
+    'simulationHooks.deleting(keys); this.#deletes.push(',
+  ],
+];
+
 /** Returns `edits`, followed by those that add the hooks. */
 export function instrumented(edits: readonly SourceEdit[]): SourceEdit[] {
   const edited = editedSources(edits);
@@ -28,7 +51,7 @@ export function instrumented(edits: readonly SourceEdit[]): SourceEdit[] {
     const result = (reporting.has(path) ? withReports(path, source, file) : source) + wrappingOf(path);
     return result === source ? [] : [[path, source, result]];
   });
-  return [...edits, ...added, LOGGED_ASSERTIONS];
+  return [...edits, ...added, LOGGED_ASSERTIONS, ...OVERWRITTEN_BUFFERS, ...REPORTED_SHARDS];
 }
 
 /** Each `catch` block, `try` statement and statement with an `await` reports that it runs. */

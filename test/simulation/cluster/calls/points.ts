@@ -54,6 +54,13 @@ export const FAULT_POINTS: Readonly<Record<string, FaultPoint>> = {
   commit: { ...LOG, methods: ['commitAll'] },
   barrier: { ...LOG, methods: ['mark', 'probe', 'revokeGuards'] },
   'metadata read': { ...LOG, methods: ['extent', 'readCurrent', 'last', 'next'] },
+  'view transaction': {
+    path: 'metadata/view/view.ts',
+    className: 'View',
+    methods: ['apply'],
+    codes: ['store-failed'],
+    effects: ['fails before its effect'],
+  },
   'stream management': {
     path: 'net/bus/jetstream/stream-admin.ts',
     className: 'StreamAdmin',

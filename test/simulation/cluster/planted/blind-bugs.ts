@@ -103,14 +103,6 @@ export const BLIND_BUGS: Readonly<Record<string, readonly SourceEdit[]>> = {
       'if (whole.every(({ request }) =>',
     ],
   ],
-  /** A re-encoded blob whose commit has an unknown outcome is deleted, although a record may name it. */
-  'unsure-replacement-counts-as-unused': [
-    [
-      'src/metadata/ledger/blob-replacement.ts',
-      'for (const one of used) this.#mayBeNamed.add(one);\n        throw error;',
-      'throw error;',
-    ],
-  ],
   /** The re-encoder watches the old write for orphan marks, so after a pause it commits collected shards. */
   'reencoder-watches-old-write': [
     ['src/cluster/reencoding/reencoding-pass.ts', 'watch = watched(writeId);', 'watch = watched(replaces);'],

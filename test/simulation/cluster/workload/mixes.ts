@@ -6,9 +6,10 @@ import type { Bucket, BucketKind } from './bucket.ts';
 import { adminKms, putBucketLifecycleConfiguration, setClusterLeases } from './buckets.ts';
 import { MODELS, type OperationModel } from './models.ts';
 import { createSnapshot } from './snapshots.ts';
+import { raceWithOverwrite } from './source-race.ts';
 import { raceWithCompletion } from './uploads.ts';
 import type { World } from './world.ts';
-import { appendToObject, copyAndReplaceSource, mayBeUnversioned } from './writes.ts';
+import { appendToObject, copyAndReplaceSource, mayBeUnversioned, putAndUndo } from './writes.ts';
 
 export interface Mix {
   readonly models: readonly OperationModel[];
@@ -47,15 +48,18 @@ export const MIXES = {
     kind: 'plain',
   },
   versions: {
-    models: weighted({
-      PutObject: 6,
-      DeleteObject: 6,
-      DeleteObjects: 1,
-      CopyObject: 1,
-      PutObjectTagging: 1,
-      PutBucketVersioning: 2,
-      ListObjectVersions: 2,
-    }),
+    models: [
+      { weight: 4, run: putAndUndo, fits: ({ kind }) => kind === 'versioned' },
+      ...weighted({
+        PutObject: 6,
+        DeleteObject: 6,
+        DeleteObjects: 1,
+        CopyObject: 1,
+        PutObjectTagging: 1,
+        PutBucketVersioning: 2,
+        ListObjectVersions: 2,
+      }),
+    ],
     shares: { kept: 0 },
     kind: 'versioned',
   },
@@ -113,6 +117,7 @@ export const MIXES = {
     shares: { kept: 0.1, spread: 0.8, conditional: 0, readBack: 0 },
   },
   'deletions of buckets': { models: [{ weight: 1, run: raceWithDeletion }] },
+  'overwritten sources': { models: [{ weight: 1, run: raceWithOverwrite }] },
   'new objects': {
     models: [FIRST_KMS_KEY, APPENDS, ...weighted({ PutObject: 8, CompleteMultipartUpload: 1 })],
     shares: { kept: 0.4, spread: 1, kms: 0.3, conditional: 0, readBack: 0 },

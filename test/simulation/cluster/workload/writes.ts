@@ -339,6 +339,14 @@ export function deleteObject(world: World, bucket: Bucket): Promise<void> {
   return deleteAt(world, { ...place, at: drawVersion(world, place, 0.6) });
 }
 
+/** Deletes a version as soon as it is acknowledged, when the view may not have it yet. */
+export async function putAndUndo(world: World, bucket: Bucket): Promise<void> {
+  const place = world.placeIn(bucket, bucket.newGroup('hot'));
+  for (let left = world.chance.integer(2, 3); left > 0; left -= 1) await putAt(world, place);
+  await deleteAt(world, { ...place, at: [...place.group.versions.get(place.key)!.keys()].at(-1) });
+  await readHead(world, place);
+}
+
 /** A copy races with the replacement of its source, whose blobs it may share. */
 export async function copyAndReplaceSource(world: World, bucket: Bucket): Promise<void> {
   const from = world.placeIn(bucket, bucket.newGroup('hot'));
