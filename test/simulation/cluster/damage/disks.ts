@@ -113,7 +113,9 @@ async function requireNoChange(
   const list = async () => JSON.stringify(await disksOf(context), ['path', 'state', 'kind']);
   const before = await list();
   // The node may also write its list in the background.
-  const { code } = await withFileFaults(context, Array(4).fill(fault), () => site.run(host, 'disk', ...args));
+  const { code } = await withFileFaults(context, Array(99).fill(fault), () =>
+    site.run(host, 'disk', ...args),
+  );
   const after = await list();
   if (code === 0 || after !== before)
     throw new Violation(
