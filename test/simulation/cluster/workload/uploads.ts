@@ -183,7 +183,10 @@ async function complete(world: World, upload: Upload, parts = drawParts(world, u
       outcomeOf: (reply) => (results.size > 1 ? { isOptional: true } : written(reply)),
     }),
   );
-  if (!answer.mayHaveApplied) results.delete(result);
+  // The end of the upload is noted only after the read that may follow a completion.
+  const isRepeated = answer.reply !== undefined && !mayBe('open', upload, answer);
+  if (!answer.mayHaveApplied || isRepeated) results.delete(result);
+  if (isRepeated) return seeResult(world, upload, answer);
   judgeState(world, upload, answer);
   judgeParts(world, upload, parts, answer);
   seeAbsence(world, upload, answer);
