@@ -230,11 +230,7 @@ export class StreamMetadata {
       ...parts,
       allowsHandover: async () => this.viewProblem === undefined && (await parts.comparison.allowsHandover()),
       onRefused: () =>
-        supervise(
-          parts.maintenance.check(following.signal),
-          parts.logger,
-          'verifying a refused metadata view',
-        ),
+        supervise(parts.maintenance.check(following.signal), parts.logger, 'verifying a refused view'),
       progress: () => ({ fetchedBytes: this.#fetchedBytes, isStalled: this.#isStalled }),
     });
     const tailing = {

@@ -183,8 +183,7 @@ async function complete(world: World, upload: Upload, parts = drawParts(world, u
       outcomeOf: (reply) => (results.size > 1 ? { isOptional: true } : written(reply)),
     }),
   );
-  // The end of the upload is noted only after the read that may follow a completion.
-  const isRepeated = answer.reply !== undefined && !mayBe('open', upload, answer);
+  const isRepeated = isRepetition(upload, answer);
   if (!answer.mayHaveApplied || isRepeated) results.delete(result);
   if (isRepeated) return seeResult(world, upload, answer);
   judgeState(world, upload, answer);
@@ -194,6 +193,11 @@ async function complete(world: World, upload: Upload, parts = drawParts(world, u
   if (answer.reply?.ETag !== result.etag) return;
   upload.completion ??= { Parts, endedAt: answer.endedAt };
   if (parts.length > 1) await readObject(world, upload, drawSelection(world, result.size));
+}
+
+/** The end of the upload is noted only after the read that may follow a completion. */
+function isRepetition(upload: Upload, answer: Answer): boolean {
+  return answer.reply !== undefined && !mayBe('open', upload, answer);
 }
 
 function judgeParts(world: World, upload: Upload, parts: readonly Part[], answer: Answer): void {
