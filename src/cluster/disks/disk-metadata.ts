@@ -35,6 +35,7 @@ export interface DiskMetadataPlan {
     readonly nodes: number;
     readonly parity: number;
     readonly isFinalized: boolean;
+    readonly version: number;
   };
   /** The disks whose shards the recovery at this start has accounted for. Default: none. */
   readonly scannedDisks?: readonly number[];
@@ -65,6 +66,7 @@ export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime
     facts: () => ({ ...factsOf(plan), nodeKey, usesIamKey }),
     scannedDisks: plan.scannedDisks ?? [],
     isFinalized: () => cluster().isFinalized,
+    clusterVersion: () => cluster().version,
     onReleased: () => node.mover.restart(),
   });
   const mirrors = new MetadataMirrors({

@@ -210,6 +210,7 @@ function startCarriedMetadata(plan: DisksPlan, disks: NodeDisks, runtime: Runtim
     ]).size,
     parity: highestParity(config),
     isFinalized: metadata.members.isFinalized,
+    version: metadata.members.clusterVersion,
   });
   return startDiskMetadata(
     { node: disks, metadata, clusterKey: keys.clusterKey, cluster, scannedDisks },

@@ -47,7 +47,7 @@ const DESCRIPTION = fields(
     metadataPath: text,
     /** Why nothing is deleted from the disk. The other fields then stay as the other history left them. */
     held: text,
-    /** The writes of that history began before this time. Earlier releases did not record it. */
+    /** The writes of that history began before this time. It is written from cluster version 5 on. */
     endedMs: time,
   },
 );

@@ -10,7 +10,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../../base/core/errors.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';
-import { writeDescription, type DiskDescription } from './disk-description.ts';
+import { VERSION_5 } from '../../../contracts/cluster-version.ts';
+import { DESCRIPTION_DELAY_MS, writeDescription, type DiskDescription } from './disk-description.ts';
 import { checkHistory, historyEndMs, unknownKeysText, type HistoryCheckParts } from './history-check.ts';
 import type { NotedPositions } from './noted-positions.ts';
 
@@ -31,6 +32,7 @@ export interface HistoriesParts extends HistoryCheckParts {
   /** The disks whose shards a recovery has just accounted for. Their first check does not hold them. */
   readonly scannedDisks: readonly number[];
   readonly isFinalized: () => boolean;
+  readonly clusterVersion: () => number;
   /** A disk has passed its check, or was accepted. */
   readonly onReleased: () => void;
   readonly logger: Logger;
@@ -142,7 +144,14 @@ export class DiskHistories {
     held: string | undefined,
   ): Promise<DiskDescription | undefined> {
     if (held === undefined || description === undefined || description.held !== undefined) return undefined;
-    return { ...description, held, endedMs: await historyEndMs(disk, description, this.#parts) };
+    const endedMs = await historyEndMs(disk, description, this.#parts);
+    if (this.#parts.clusterVersion() >= VERSION_5) return { ...description, held, endedMs };
+    // Without that field, a recovery derives the end from the time of the description.
+    return {
+      ...description,
+      held,
+      writtenMs: Math.max(description.writtenMs, endedMs - DESCRIPTION_DELAY_MS),
+    };
   }
 
   async #describe(disks: readonly Disk[]): Promise<void> {

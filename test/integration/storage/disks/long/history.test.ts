@@ -79,6 +79,14 @@ test('a disk that is ahead keeps its shards and its mirror through restarts and 
   expect(await one.node.store.delete([shard])).toBe(1);
 }, 90_000);
 
+test('a hold adds no new field to a description before the upgrade is finalized', async () => {
+  one.cluster.version = 4;
+  await goBack();
+  await one.start();
+  await until(async () => (await readDescription(one.node.path(2))).held !== undefined);
+  expect(await readDescription(one.node.path(2))).not.toHaveProperty('endedMs');
+});
+
 test('the other history of a disk ends before the writes that follow its hold', async () => {
   await goBack();
   await one.start();
@@ -249,6 +257,11 @@ test('a node without metadata notices that the disk of its data directory is not
 
 test('the golden description with current mirrors can still be read', async () => {
   expect(await readDescription('test/golden/disks/current-mirrors')).toMatchObject({ currentMirrors: [2] });
+});
+
+test('the golden description of a held disk can still be read', async () => {
+  const { writtenMs, endedMs } = await readDescription('test/golden/disks/held');
+  expect(endedMs).toBe(writtenMs + 60_000);
 });
 
 test('the golden positions can still be read', async () => {
