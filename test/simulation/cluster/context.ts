@@ -1,12 +1,14 @@
 // What a situation, such as a fault or an operator command, acts on and needs.
 
 import type { SeededChance } from '../../support/seeded-chance.ts';
+import type { NamedCall } from './calls/call-faults.ts';
 import type { Clients } from './clients.ts';
 import type { DiskChecks } from './disk-checks.ts';
 import type { Host, Outcome } from './host.ts';
 import type { Operator } from './operator.ts';
 import type { Shape } from './shapes.ts';
 import type { Settings, Site } from './site.ts';
+import type { LimitChange } from './small-limits.ts';
 
 export interface Context {
   readonly site: Site;
@@ -36,6 +38,8 @@ export interface Needs {
   readonly weight?: number;
   /** It reaches much code for its cost, so every search begins with it. */
   readonly comesFirst?: true;
+  /** It reaches little new code for its cost, so it waits for the second round of a search. */
+  readonly comesLate?: boolean;
   /** The erasure code with which the cluster begins, if the shape has it. */
   readonly code?: string;
   /** The same for the layout of the second storage class. */
@@ -43,6 +47,9 @@ export interface Needs {
   /** These take the place of the drawn values. */
   readonly settings?: Settings;
   readonly hasSmallLimits?: boolean;
+  /** These are added to the drawn ones. */
+  readonly limitChanges?: readonly LimitChange[];
+  readonly failingInSetUp?: readonly NamedCall[];
   /** The calls with which the clients create state before it. */
   readonly stateCalls?: number;
   /** The share of its short runs that have the costly ending. */

@@ -10,6 +10,7 @@ import { LOSSY, RECOVERABLE } from './disasters.ts';
 import { LOSSES, LOSSES_OF_SHARDS, OUTAGES } from './faults.ts';
 import { HEALTH_CASES } from './health-cases.ts';
 import { PROCEDURES } from './procedures.ts';
+import { RARE_FAILURES } from './rare-failures.ts';
 import { mayLackParity, SHAPES, type Shape } from './shapes.ts';
 import { SPACE } from './space.ts';
 import { TRAFFIC } from './traffic.ts';
@@ -31,6 +32,7 @@ const TABLES: readonly (readonly [Table, Needs])[] = [
   [RECOVERABLE, {}],
   [LOSSY, {}],
   [SPACE, { weight: 0.2 }],
+  [RARE_FAILURES, { comesLate: true, weight: 0.6, thorough: 0, stateCalls: 40, hasSmallLimits: true }],
 ];
 const RARE_WEIGHT = 0.5;
 /** Every so many seeds of a search, a run has several episodes, and any shape is as likely as another. */
@@ -104,7 +106,11 @@ export function drawPlan({ seed, shape, episodes, only }: Choices, chance: Seede
 
 /** Named situations have equal weights, so that as many consecutive seeds meet each one once. */
 function allowedBy(only: Choices['only']): Situation[] {
-  return only?.map((name) => ({ ...SITUATIONS.get(name)!, weight: 1 })) ?? [...SITUATIONS.values()];
+  return (
+    only?.map((name) => ({ ...SITUATIONS.get(name)!, weight: 1, comesLate: false })) ?? [
+      ...SITUATIONS.values(),
+    ]
+  );
 }
 
 function parseSeed(seed: string): { search: string; position: number } {
@@ -115,7 +121,10 @@ function parseSeed(seed: string): { search: string; position: number } {
 /** In each round, a situation comes as often as its weight says, at even distances. */
 function situationOf(search: string, position: number, situations: readonly Situation[]): Situation {
   const chance = new SeededChance(`order ${search}`);
-  const turns = situations.map((one) => ({ one, round: chance.fraction() * firstTurnOf(one) }));
+  const turns = situations.map((one) => ({
+    one,
+    round: (one.comesLate ? 1 : 0) + chance.fraction() * firstTurnOf(one),
+  }));
   for (let left = position; ; left -= 1) {
     const next = turns.reduce((first, turn) => (turn.round < first.round ? turn : first));
     if (left === 0) return next.one;

@@ -69,6 +69,7 @@ export class Scenario {
     const hasSmallLimits = main.hasSmallLimits ?? chance.chance(0.8);
     const settings = drawSettings(chance, hasSmallLimits, main.settings);
     const limitChanges = drawLimitChanges(disks, { hasSmallLimits, hasSmallDisks });
+    limitChanges.push(...(main.limitChanges ?? []));
     const nextDiskBytes = hasSmallDisks ? drawDiskSizes(disks, this.#shape) : undefined;
     const site = (this.#site = new Site({ ...options, settings, limitChanges, nextDiskBytes, onCommand }));
     site.note(`the changed limits are [${limitChanges.join(', ')}]`);
@@ -101,7 +102,9 @@ export class Scenario {
   async run(): Promise<void> {
     const [site, shape] = [this.#site, this.#shape];
     const { main, earlier, isThorough } = this.plan;
-    await setUp(site, this.#operator, narrowed(shape, main), this.#chance);
+    await site.callFaults.failing(main.failingInSetUp ?? [], () =>
+      setUp(site, this.#operator, narrowed(shape, main), this.#chance),
+    );
     await this.#clients.connect(this.#seed);
     await this.#operator.settle();
     if (main.table === SPACE) return this.#fillDisks();

@@ -12,13 +12,19 @@ const FACTOR = `(process.env.SMALL_DISKS ? ${1 / DISK_SCALE} : 1)`;
 
 /** Each is an environment variable of the programs. */
 export type LimitChange =
-  'SMALL_LIMITS' | 'SMALL_SEGMENTS' | 'SMALL_DISKS' | 'RELEASED_SEGMENTS' | 'SMALL_BODIES' | 'SMALL_PAGES';
+  | 'SMALL_LIMITS'
+  | 'SMALL_SEGMENTS'
+  | 'SMALL_DISKS'
+  | 'RELEASED_SEGMENTS'
+  | 'SMALL_BODIES'
+  | 'SMALL_PAGES'
+  | 'FEW_ORPHANS';
 
 export function drawLimitChanges(
   chance: SeededChance,
   { hasSmallLimits, hasSmallDisks }: Readonly<Record<'hasSmallLimits' | 'hasSmallDisks', boolean>>,
 ): LimitChange[] {
-  const drawn: Record<LimitChange, boolean> = {
+  const drawn: Partial<Record<LimitChange, boolean>> = {
     SMALL_LIMITS: hasSmallLimits,
     SMALL_SEGMENTS: hasSmallLimits && !hasSmallDisks,
     SMALL_DISKS: hasSmallDisks,
@@ -102,6 +108,7 @@ const SMALL_PAGES: Constants = {
 export const LIMIT_EDITS: readonly SourceEdit[] = [
   ...changeAll('SMALL_BODIES', SMALL_BODIES),
   ...changeAll('SMALL_PAGES', SMALL_PAGES),
+  ...changeAll('FEW_ORPHANS', { 'objects/maintenance/orphans.ts': { HOLD_SHARDS: 1, HOLD_FRACTION: 0 } }),
   change('SMALL_SEGMENTS', 'base/core/limits.ts', 'SEGMENT_BYTES_MAX = ', 128 * 1024),
   change('SMALL_LIMITS', 'storage/segments/store-options.ts', 'inlineBytesMax: ', 2 * 1024),
   change('SMALL_LIMITS', 'base/core/limits.ts', 'VIEW_ABSENCE_TIMEOUT_MS = ', 20_000),

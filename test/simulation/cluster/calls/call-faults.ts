@@ -7,7 +7,7 @@
 import type { SeededChance } from '../../../support/seeded-chance.ts';
 import type { SimTime } from '../../sim-time.ts';
 import type { OsProcess } from '../os/os-process.ts';
-import { CallerFailures } from './callers.ts';
+import { CallerFailures, stackOf } from './callers.ts';
 import { FAULT_POINTS, type Effect } from './points.ts';
 
 /** No fault begins later than this after `renew`, so that the cluster can become healthy. */
@@ -20,6 +20,10 @@ const TRY_WEIGHT = 5;
 const NOTICED_MS = 4_000;
 const SHORT_PAUSES_MS = [20, 200, 1_000, 4_000];
 const NOT_PAUSING: readonly Effect[] = ['fails before its effect'];
+const NAMED_FRAMES = 30;
+
+/** A method of a fault point, and a function of the product that calls or awaits it, also indirectly. Default: any. */
+export type NamedCall = readonly [call: string, caller?: string];
 
 export interface CallFaultOptions {
   readonly time: SimTime;
@@ -51,6 +55,7 @@ export class CallFaults {
   /** The faults that the rate of each point may still cause. */
   readonly #left = new Map<string, number>();
   #callers: CallerFailures | undefined;
+  #named: NamedCall[] = [];
   #fileFaultsLeft = 0;
   #untilMs = -Infinity;
   #overMs = -Infinity;
@@ -58,8 +63,8 @@ export class CallFaults {
 
   constructor(options: CallFaultOptions) {
     const { chance, log } = (this.#options = options);
-    for (const point of Object.keys(FAULT_POINTS))
-      if (chance.chance(0.2)) this.#rates.set(point, chance.pick([0.01, 0.05, 0.25]));
+    for (const [point, { effects }] of Object.entries(FAULT_POINTS))
+      if (effects.length > 0 && chance.chance(0.2)) this.#rates.set(point, chance.pick([0.01, 0.05, 0.25]));
     this.#statementRate = chance.pick([0, 0.01, 0.04, 0.04, 0.12]);
     this.#pauseShare = chance.pick([0, 0.1, 0.3]);
     this.#pausesMs = chance.chance(0.4) ? [1_000, options.beyondGracesMs] : SHORT_PAUSES_MS;
@@ -79,6 +84,24 @@ export class CallFaults {
   /** Until `stop`, nearly every caller that commits, stores, reads or deletes meets a failure. */
   failEachCaller(): void {
     this.#callers = new CallerFailures(this.#options.time, this.#options.chance);
+  }
+
+  /** Each of these calls fails at most once during `work`, before its effect. */
+  async failing(calls: readonly NamedCall[], work: () => unknown): Promise<void> {
+    this.#named = [...calls];
+    await work();
+    for (const [call, caller = 'the cluster'] of this.#named.splice(0))
+      this.#options.log('simulation', `${caller} has not called ${call}`);
+  }
+
+  /** Whether `failing` makes this call fail. */
+  isNamed(process: OsProcess, call: string): boolean {
+    if (!this.#named.some(([name]) => name === call) || process.argv[0] !== 's3d') return false;
+    const stack = stackOf(NAMED_FRAMES);
+    const at = this.#named.findIndex(([name, caller = '']) => name === call && stack.includes(`${caller} (`));
+    if (at !== -1)
+      this.#note(process, `${call} fails in ${this.#named.splice(at, 1)[0]![1] ?? 'its first caller'}`);
+    return at !== -1;
   }
 
   /** From now on, each call for which the function returns a time pauses so long before it begins. */

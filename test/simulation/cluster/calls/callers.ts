@@ -16,17 +16,22 @@ const RATES: Readonly<Record<string, number>> = {
 const UNREADABLE_SHARE = 0.3;
 const UNREADABLE_MS = 30;
 /** The frames of the simulation's hooks, and about five of the product. */
-const FRAMES = 9;
+const FRAMES = 10;
+
+export function stackOf(frames: number): string {
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = frames;
+  const { stack } = new Error();
+  Error.stackTraceLimit = stackTraceLimit;
+  return stack!;
+}
 
 export class Callers {
   readonly #calls = new Map<string, number>();
 
   /** How often the running code has made this call, including this time. */
   count(): number {
-    const { stackTraceLimit } = Error;
-    Error.stackTraceLimit = FRAMES;
-    const caller = String(new Error().stack!.match(/programs\.cjs:\d+/g));
-    Error.stackTraceLimit = stackTraceLimit;
+    const caller = String(stackOf(FRAMES).match(/programs\.cjs:\d+/g));
     const calls = (this.#calls.get(caller) ?? 0) + 1;
     this.#calls.set(caller, calls);
     return calls;

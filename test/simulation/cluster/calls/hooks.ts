@@ -47,16 +47,20 @@ const HOOKS = {
 
 /** `errorOf` creates the error with the classes of the programs. */
 function wrap(point: string, prototype: Record<string, Method>, errorOf: (code: ErrorCode) => Error): void {
-  const { className, methods, codes, timeoutMs } = FAULT_POINTS[point]!;
+  const { className, methods, codes, effects, isSynchronous, timeoutMs } = FAULT_POINTS[point]!;
   for (const name of methods) {
     const [method, call] = [prototype[name], `${className}.${name}`];
     if (method === undefined) throw new Error(`the fault point ${call} does not exist`);
     if (wrappers.has(method)) continue;
     prototype[name] = function (...args) {
       const process = runningProcess();
-      const [subject]: (string | Partial<ShardKey> | undefined)[] = args;
-      const detail = typeof subject === 'string' ? subject : subject?.writeId;
-      const described = detail === undefined ? call : `${call} ${detail}`;
+      if (faults.isNamed(process, call)) {
+        const error = errorOf(process.chance.pick(codes));
+        if (isSynchronous) throw error;
+        return Promise.reject(error);
+      }
+      if (effects.length === 0) return method.apply(this, args);
+      const described = describe(call, args[0]);
       const delay = faults.delayOf(process, described);
       if (delay !== undefined) return delay.then(() => method.apply(this, args));
       const effect = faults.draw(process, point, described);
@@ -72,6 +76,11 @@ function wrap(point: string, prototype: Record<string, Method>, errorOf: (code: 
     };
     wrappers.add(prototype[name]);
   }
+}
+
+function describe(call: string, subject: string | Partial<ShardKey> | undefined): string {
+  const detail = typeof subject === 'string' ? subject : subject?.writeId;
+  return detail === undefined ? call : `${call} ${detail}`;
 }
 
 type Steps = Readonly<Record<'run' | 'pause' | 'fail', () => Promise<unknown>>>;

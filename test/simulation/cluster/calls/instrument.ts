@@ -73,8 +73,8 @@ function wrappingOf(path: string): string {
   const points = Object.entries(FAULT_POINTS).filter(([, point]) => `src/${point.path}` === path);
   if (points.length === 0) return '';
   const errors = relative(dirname(path), 'src/base/core/errors.ts');
-  const calls = points.map(([name, { className, hasS3Errors }]) => {
-    const error = `${hasS3Errors ? 's3ErrorOf' : ''}(new InjectedError(code, 'a simulated fault'))`;
+  const calls = points.map(([name, { className, reportedAs = 'error' }]) => {
+    const error = `((error) => ${reportedAs})(new InjectedError(code, 'a simulated fault'))`;
     return `simulationHooks.wrap('${name}', ${className}.prototype, (code) => ${error});`;
   });
   return [`import { PredastoreError as InjectedError } from '${errors}';`, ...calls].join('\n');

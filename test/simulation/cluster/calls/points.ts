@@ -14,12 +14,14 @@ export interface FaultPoint {
   /** The file below src/ that declares the class. */
   readonly path: string;
   readonly className: string;
-  /** Each returns a promise, or may do so. */
+  /** Each returns a promise, or may do so, unless the point `isSynchronous`. */
   readonly methods: readonly string[];
+  /** What a seed may draw. Empty: only a situation that names the call makes it fail. */
   readonly effects: readonly Effect[];
   readonly codes: readonly ErrorCode[];
-  /** The methods report these codes as S3 errors. */
-  readonly hasS3Errors?: true;
+  /** An expression in the scope of that file, which turns `error` into what the methods report. */
+  readonly reportedAs?: string;
+  readonly isSynchronous?: true;
   /** How long a failure takes, for the arguments of a call. Absent: almost no time. */
   readonly timeoutMs?: (...args: never[]) => number;
 }
@@ -49,6 +51,10 @@ const PEER = {
   codes: ['peer-unreachable', 'peer-stalled'],
   effects: FAILS,
 } as const;
+
+function undrawn(path: string, className: string, method: string, code: ErrorCode): FaultPoint {
+  return { path, className, methods: [method], codes: [code], effects: [] };
+}
 
 export const FAULT_POINTS: Readonly<Record<string, FaultPoint>> = {
   commit: { ...LOG, methods: ['commitAll'] },
@@ -94,7 +100,7 @@ export const FAULT_POINTS: Readonly<Record<string, FaultPoint>> = {
     className: 'Client',
     methods: ['call'],
     codes: ['peer-unreachable'],
-    hasS3Errors: true,
+    reportedAs: 's3ErrorOf(error)',
     effects: ['fails before its effect'],
   },
   'remote write': { ...PEER, methods: ['putSmall'] },
@@ -118,4 +124,26 @@ export const FAULT_POINTS: Readonly<Record<string, FaultPoint>> = {
   },
   read: { ...DISKS, methods: ['readShort', 'stat', 'record', 'verify', 'keys', 'list'] },
   deletion: { ...DISKS, methods: ['keep', 'delete'] },
+  connection: undrawn(
+    'storage/shards/client/node-connection.ts',
+    'NodeConnection',
+    'ready',
+    'peer-unreachable',
+  ),
+  compaction: undrawn('storage/segments/compaction/shard-mover.ts', 'ShardMover', 'move', 'store-full'),
+  'index transaction': undrawn(
+    'storage/segments/index/shard-index.ts',
+    'ShardIndex',
+    'apply',
+    'store-failed',
+  ),
+  'short read': {
+    ...undrawn('storage/stored-shards.ts', 'StoredShards', 'read', 'store-closed'),
+    isSynchronous: true,
+  },
+  'read of the view': {
+    ...undrawn('metadata/rows/row-groups.ts', 'RowGroups', 'groupKeyOf', 'metadata-corrupt'),
+    reportedAs: 'brokenChain()',
+    isSynchronous: true,
+  },
 };

@@ -13,6 +13,10 @@ export const UNREACHABLE: Readonly<Record<string, readonly string[]>> = {
   'No node sends a malformed request, and connections do not change bytes.': [
     'storage/shard-server.ts shortRequestOf',
   ],
+  'Only a failed assertion or allocation throws there.': ['objects/read/short-read.ts #await'],
+  'SIGTERM follows the read of /proc in one event, and SIGKILL goes only to a server that hangs.': [
+    'storage/data-directory/process-record.ts signalProcess',
+  ],
   'They need metadata that passes its checksum but does not decode, which no node writes.': [
     'metadata/blobs/blob-references.ts queuedBlob',
     'metadata/blobs/reclaim-queue.ts #readable',

@@ -43,6 +43,8 @@ export interface Sending {
   /** Absent for an admin operation. */
   readonly account?: string | undefined;
   readonly body?: Buffer | undefined;
+  /** The client waits so long before it reads the body of the reply. */
+  readonly readsAfterMs?: number;
   /** The request uses another connection than this answer did. */
   readonly after?: Answer | undefined;
 }
@@ -112,6 +114,7 @@ export class Caller {
     try {
       const options = { ...this.#optionsOf(name, sending, requestId), signal: limit.signal };
       const { result, body } = await client.call<Reply>(name, withCustomerKeys(name, request), options);
+      if (sending.readsAfterMs !== undefined) await systemClock.sleep(sending.readsAfterMs);
       return { reply: result, ...(body && (await receive(body))) };
     } catch (error) {
       return { error: s3ErrorOf(error) };

@@ -69,6 +69,11 @@ export class Connections {
     return others.length === 0 ? usable[0] : chance.pick(others);
   }
 
+  /** For a request that the product's client cannot send. */
+  get bus(): Bus {
+    return this.#links[0].open!.bus;
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const { open } of this.#links) {

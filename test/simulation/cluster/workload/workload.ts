@@ -19,6 +19,7 @@ import { sendInvalidRequests } from './invalid-requests.ts';
 import { LifecycleCase } from './lifecycle-case.ts';
 import { MIXES, type Mix, type MixName } from './mixes.ts';
 import { MODELS, type OperationModel } from './models.ts';
+import { RareRequests } from './rare-requests.ts';
 import { RecoveryCheck } from './recovery-check.ts';
 import { World } from './world.ts';
 
@@ -50,6 +51,7 @@ export async function startWorkload(options: WorkloadOptions): Promise<Workload>
 export class Workload {
   readonly dated: DatedItems;
   readonly filler: Filler;
+  readonly rare: RareRequests;
   readonly recovery: RecoveryCheck;
   readonly #world: World;
   readonly #connections: Connections;
@@ -71,6 +73,7 @@ export class Workload {
     this.#world = new World(requests, caller, classes);
     this.dated = new DatedItems(this.#world);
     this.filler = new Filler(this.#world);
+    this.rare = new RareRequests(this.#world, connections);
     this.recovery = new RecoveryCheck(this.#world);
     const all = [
       ...Object.values(MODELS).flat(),
