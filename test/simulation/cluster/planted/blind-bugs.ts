@@ -107,4 +107,64 @@ export const BLIND_BUGS: Readonly<Record<string, readonly SourceEdit[]>> = {
   'reencoder-watches-old-write': [
     ['src/cluster/reencoding/reencoding-pass.ts', 'watch = watched(writeId);', 'watch = watched(replaces);'],
   ],
+  /** A PUT whose commit has an unknown outcome deletes its shards, although the record may be stored. */
+  'put-drops-shards-after-any-error': [
+    [
+      'src/objects/write/put-object.ts',
+      'if (isQuotaRefusal(error)) dropUnlessStored();',
+      'dropUnlessStored();',
+    ],
+  ],
+  /** A version that becomes current between the two lookups of a read is reported as absent. */
+  'promoted-version-reported-absent': [
+    [
+      'src/objects/read/find-record.ts',
+      'if (again?.revision === current?.revision) return undefined;',
+      'if (again?.revision === again?.revision) return undefined;',
+    ],
+  ],
+  /** A copy that is asked to replace the headers and user metadata keeps those of its source. */
+  'copy-keeps-source-headers': [['src/objects/copy/copy-object.ts', '...request.replace,', '']],
+  /** Completing an aborted upload reports success if the key holds the object of another upload. */
+  'completion-accepts-other-upload': [
+    [
+      'src/objects/multipart/complete-upload.ts',
+      'if (found.record.upload !== request.uploadId)',
+      'if (found.record.upload === undefined)',
+    ],
+  ],
+  /** If the lookup of the next version fails, deleting the current one leaves the key without any. */
+  'failed-lookup-promotes-no-version': [
+    [
+      'src/objects/commit/withdraw-version.ts',
+      'await versions.newest(address.bucketId, address.key);',
+      'await versions.newest(address.bucketId, address.key).catch(() => undefined);',
+    ],
+  ],
+  /** The orphan scan forgets its last candidates, so the old copies of moved shards stay for ever. */
+  'last-candidates-never-judged': [
+    ['src/objects/maintenance/orphans.ts', '      await this.#judgeCandidates(look);\n', ''],
+  ],
+  /** A rebuilt shard may not replace the corrupt copy on its node, so the damage stays for ever. */
+  'rebuild-cannot-replace-corrupt-shard': [
+    ['src/objects/repair/rebuild-shard.ts', 'from === target ? put :', 'from === undefined ? put :'],
+  ],
+  /** A failed sync of a sidecar is swallowed, so shards that are not durable are acknowledged. */
+  'failed-sync-acknowledged': [['src/storage/segments/write/committer.ts', 'throw failure;', 'return;']],
+  /** A delayed completion overlooks that a part was uploaded again, and names its reclaimed shards. */
+  'completion-misses-replaced-part': [
+    [
+      'src/metadata/tables/upload-table.ts',
+      'changedAt <= (readAt.get(part) ?? -1)',
+      'changedAt >= (readAt.get(part) ?? -1)',
+    ],
+  ],
+  /** The re-encoder deletes the new shards after a commit with an unknown outcome, which may name them. */
+  'reencoder-drops-unsure-blobs': [
+    [
+      'src/cluster/reencoding/reencoding-pass.ts',
+      'dropBlobs(objects, newBlobsOf(unused));',
+      'dropBlobs(objects, newBlobsOf(failure === undefined ? unused : complete));',
+    ],
+  ],
 };
