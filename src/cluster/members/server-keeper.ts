@@ -6,6 +6,8 @@
 //      from a backup, it is set aside together with the view that followed it.
 //   3. The new servers of a forming cluster start after the first one, so that it takes part in the first
 //      election. Two servers that had elected a leader by themselves could not afford to lose one.
+//   4. While a recovery waits for every member, servers with empty stores do not elect a leader by themselves.
+//      A member that has kept its store might never join their Raft group, and its streams would have no leader.
 
 import { existsSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
@@ -27,6 +29,7 @@ import {
   type LastMessagesReader,
 } from '../nats-server/single-server-store.ts';
 import { natsBinaryFor } from '../nats-server/start-nats-server.ts';
+import { recoveryAwaitsAll } from '../node-recovery/recovery-request.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { LayoutExchange } from './layout-exchange.ts';
 import type { ServerPorts } from './member-peers.ts';
@@ -144,13 +147,18 @@ export class ServerKeeper {
 
   /** A record that has arrived meanwhile is neither saved nor checked by `apply`, so it is not acted on. */
   async #runServer(own: NatsNode, isOutdated: () => boolean): Promise<boolean> {
-    const { layout, exchange } = this.#parts;
+    const { layout, exchange, directory, runtime } = this.#parts;
     if (!this.#server.isRunning && !(await this.isClusterUp())) return false;
     const servers = JSON.stringify(natsNodes(layout.config));
     if (!this.#server.isRunning || servers !== this.#configured) {
-      const hasRun = await this.withClusterKey(async (key) => {
+      const awaitsAllMembers = await recoveryAwaitsAll(
+        directory,
+        natsNodes(layout.config),
+        runtime.clock.nowMs(),
+      );
+      const hasRun = await this.withClusterKey(async (masterKey) => {
         if (isOutdated()) return false;
-        await this.#server.run(own, key, () => this.#isEvicted());
+        await this.#server.run({ node: own, masterKey, awaitsAllMembers }, () => this.#isEvicted());
         return true;
       });
       if (!hasRun) return false;

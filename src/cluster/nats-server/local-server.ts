@@ -7,7 +7,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { natsNodes, type NatsNode } from '../../contracts/config/config.ts';
+import { natsNodes } from '../../contracts/config/config.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
@@ -16,7 +16,7 @@ import { startLoginResponder, type LoginResponder } from './logins/login-respond
 import { natsServerName, natsStoreOf } from './nats-conf.ts';
 import { natsConfFile, stopLeftoverServer, type NatsSupervisor } from './nats-supervisor.ts';
 import { isSingleServerStore, type LastMessagesReader } from './single-server-store.ts';
-import { natsConfOf, startNatsServer } from './start-nats-server.ts';
+import { natsConfOf, startNatsServer, type NatsServerPlan } from './start-nats-server.ts';
 
 interface Running {
   readonly supervisor: NatsSupervisor;
@@ -55,10 +55,14 @@ export class LocalServer {
    * Starts the server of `node`, or gives the running one the current routes. While `isEvicted`, a JetStream
    * that has stopped is not restarted.
    */
-  async run(node: NatsNode, masterKey: Uint8Array, isEvicted: () => boolean): Promise<void> {
+  async run(
+    server: Omit<NatsServerPlan, 'directory' | 'readLastMessages'>,
+    isEvicted: () => boolean,
+  ): Promise<void> {
+    const { node, masterKey } = server;
     // The start takes a while, and must not see the configuration change.
     const settings = { ...this.#settings, config: { ...this.#settings.config } };
-    const plan = { node, directory: this.#directory, masterKey, readLastMessages: this.#readLastMessages };
+    const plan = { ...server, directory: this.#directory, readLastMessages: this.#readLastMessages };
     const name = natsServerName(node);
     const isSingle = natsNodes(settings.config).length === 1;
     if (this.#running?.name === name && this.#running.isSingle === isSingle) {

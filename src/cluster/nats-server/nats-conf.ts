@@ -61,6 +61,11 @@ export interface NatsConfInput {
   readonly masterKey: Uint8Array;
   /** Files of the certificate, where connections are encrypted; TLS is then required. */
   readonly tls?: CertificateFiles;
+  /**
+   * Adds a route to the server itself. A server with an empty store takes the number of its routes for the size
+   * of the cluster, and needs that many votes to become the leader.
+   */
+  readonly awaitsAllMembers?: boolean;
 }
 
 /** JetStream identifies a server by its name, and for some minutes ignores one that it has removed. */
@@ -150,11 +155,11 @@ function limited(masterKey: Uint8Array, role: NatsRole): string {
 }
 
 /** A single server gets no cluster block, because JetStream would wait for peers forever. */
-function cluster({ config, node, masterKey, tls }: NatsConfInput): string {
+function cluster({ config, node, masterKey, tls, awaitsAllMembers }: NatsConfInput): string {
   const others = natsNodes(config).filter((other) => other.id !== node.id);
   if (others.length === 0) return '';
   const password = deriveSecret(masterKey, 'nats route v1').toString('hex');
-  const routes = others.map(
+  const routes = (awaitsAllMembers === true ? [...others, node] : others).map(
     ({ natsServer }) =>
       `    nats-route://${ROUTE_USER}:${password}@${address(natsServer.host, natsServer.clusterPort)}`,
   );

@@ -7,7 +7,7 @@ import type { Logger } from '../../base/platform/log.ts';
 import { cacheDirectoryFor } from './cache-directory.ts';
 import { ensureNatsServer } from './nats-binary.ts';
 import { issueNatsCertificate, natsAuthorityPem } from '../../net/pki/nats-certificates.ts';
-import { natsServerName, renderNatsConf } from './nats-conf.ts';
+import { natsServerName, renderNatsConf, type NatsConfInput } from './nats-conf.ts';
 import { NatsSupervisor } from './nats-supervisor.ts';
 import { carryOverSingleServer, type CarryOverPlan } from './single-server-store.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
@@ -15,7 +15,8 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 
 const DIRECTORY_MODE = 0o700;
 
-export type NatsServerPlan = Omit<CarryOverPlan, 'settings' | 'startServer'>;
+export type NatsServerPlan = Omit<CarryOverPlan, 'settings' | 'startServer'> &
+  Pick<NatsConfInput, 'awaitsAllMembers'>;
 
 export async function startNatsServer(
   settings: NodeSettings,

@@ -19,7 +19,6 @@ import { viewOriginOf } from '../../metadata/recovery/stream-succession.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT } from '../../metadata/subjects.ts';
 import { View } from '../../metadata/view/view.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
-import { DAY_MS } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
 import { MaintenanceState, NEXT_STREAM } from '../../objects/maintenance/maintenance-state.ts';
@@ -42,6 +41,7 @@ import {
   type PeerReport,
 } from './recovery-peers.ts';
 import {
+  excusedNodes,
   readRecoveryRequest,
   recoveryDirectory,
   recoveryFile,
@@ -50,6 +50,7 @@ import {
   type RecoveryRequest,
 } from './recovery-request.ts';
 import {
+  describeSilence,
   nextRecoveryStep,
   RECOVERING,
   recoverThere,
@@ -97,8 +98,7 @@ export async function finishRecovery(
 ): Promise<FinishedRecovery | undefined> {
   const request = await readRecoveryRequest(plan.directory);
   if (request === undefined) return undefined;
-  // The request may come from an archive, and a node that was lost then may have returned since.
-  const without = Math.abs(runtime.clock.nowMs() - request.writtenMs) < DAY_MS ? request.without : [];
+  const without = excusedNodes(request, runtime.clock.nowMs());
   const recovery = new Recovery(plan, { ...request, without }, runtime);
   await recovery.run();
   return {
@@ -264,9 +264,16 @@ class Recovery {
       const stream = await askStream(connection);
       return this.#feasible(nextRecoveryStep({ self, reports: this.#reports, silent, stream }));
     } catch (error) {
-      const absent = silent.length === 0 ? '' : `. Start node ${silent.join(', ')}`;
+      const absent = silent.length === 0 ? '' : this.#adviceOn(silent);
       return { kind: 'wait', reason: `JetStream does not answer yet (${messageOf(error)})${absent}` };
     }
+  }
+
+  /** `--without` helps only if a majority of the members is left. */
+  #adviceOn(silent: readonly NodeId[]): string {
+    const members = natsNodes(this.#plan.config);
+    const hasMajority = members.filter(({ id }) => !silent.includes(id)).length > members.length / 2;
+    return hasMajority ? `; ${describeSilence(silent)}` : `. Start node ${silent.join(', ')}`;
   }
 
   /** Turns a step that these nodes cannot take by themselves into a request to the operator. */

@@ -6,10 +6,12 @@
 
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { NodeConfig } from '../../contracts/config/config.ts';
 import { checked, count, fields, flag, is, list, text, type TypeOf } from '../../contracts/stored-fields.ts';
 import { invalidConfig, messageOf } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { DAY_MS } from '../../base/platform/clock.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 
@@ -78,6 +80,26 @@ export async function readRecoveryRequest(directory: DataDirectory): Promise<Rec
     const remedy = 'Run `predastore recover --apply` again';
     throw invalidConfig(`${file} cannot be used: ${messageOf(error)}. ${remedy}.`, error);
   }
+}
+
+/** The request may come from an archive, and a node that was lost then may have returned since. */
+export function excusedNodes(
+  { writtenMs, without }: RecoveryRequest,
+  nowMs: number,
+): RecoveryRequest['without'] {
+  return Math.abs(nowMs - writtenMs) < DAY_MS ? without : [];
+}
+
+/** Whether a recovery is pending that waits for each of `nodes`. It asks only nodes with storage. */
+export async function recoveryAwaitsAll(
+  directory: DataDirectory,
+  nodes: readonly NodeConfig[],
+  nowMs: number,
+): Promise<boolean> {
+  const request = await readRecoveryRequest(directory);
+  if (request === undefined) return false;
+  const excused = excusedNodes(request, nowMs);
+  return nodes.every(({ id, storage }) => storage !== undefined && !excused.includes(id));
 }
 
 export async function writeRecoveryRequest(

@@ -80,12 +80,14 @@ export function recoverThere(ids: readonly NodeId[], options = ''): string {
   return `Stop node ${ids.join(', ')}, run "predastore recover ${options}--apply" there, and start it`;
 }
 
+export function describeSilence(silent: readonly NodeId[]): string {
+  const remedy = `Start it. If it is lost, run "predastore recover --without ${silent.join(' --without ')} --apply" on the other nodes`;
+  return `node ${silent.join(', ')} does not answer, and may have newer metadata. ${remedy}`;
+}
+
 export function nextRecoveryStep({ self, reports, silent, stream }: RecoveryFacts): RecoveryStep {
   if (stream !== undefined && isServed(stream, reports)) return join(self, reports, stream);
-  if (silent.length > 0) {
-    const remedy = `Start it. If it is lost, run "predastore recover --without ${silent.join(' --without ')} --apply" on the other nodes`;
-    return wait(`node ${silent.join(', ')} does not answer, and may have newer metadata. ${remedy}`);
-  }
+  if (silent.length > 0) return wait(describeSilence(silent));
   const views = reports.filter(({ applied }) => applied > 0);
   const unrebuilt = views.filter(({ state, isRebuild }) => state === RECOVERING && isRebuild !== true);
   if (unrebuilt.length > 0 && reports.some(({ isRebuild }) => isRebuild === true)) {

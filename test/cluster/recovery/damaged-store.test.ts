@@ -7,6 +7,7 @@ import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sd
 import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { followRemedy, recoverAfterPlan } from '../../support/remedies.ts';
+import { until } from '../../support/until.ts';
 
 jest.setTimeout(400_000);
 
@@ -131,16 +132,24 @@ test('one of three servers starts without its replicas', async () => {
   await first.json('status', '--wait', '--timeout', '2m');
 });
 
-test('two of three servers do not start', async () => {
+test('two of three servers do not start, and the intact one starts last', async () => {
   await Promise.all([first, second].map((machine) => damageSnapshots(machine, '_meta_')));
+  let errors = startErrors(first, second);
   await followRemedy(
     first,
-    () => startErrors(first, second),
+    () => errors,
     'cannot load its store',
     async ({ run }) => {
       expect(await run('predastore recover')).toContain('Recover every other node that does not serve');
       await third.stop();
       for (const on of [second, third]) await run('predastore recover', { on });
+      const { length } = await first.log();
+      errors = startErrors(first, second);
+      await until(async () => (await first.log()).includes('recover --without 3 --apply', length), 120_000);
+      // The third server might never join a Raft group that the two empty ones have formed.
+      expect(await readFile(join(first.nodeDir, 'nats/nats.log'), 'utf8')).not.toMatch(
+        /new (JetStream cluster )?metadata leader/,
+      );
       await third.launch();
     },
   );
