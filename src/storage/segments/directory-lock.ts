@@ -83,7 +83,7 @@ function inUse(directory: string, holder: string): PredastoreError {
 /** A row that cannot be parsed is corrupt and is treated as having no live owner. */
 function parseOwner(bytes: Buffer): Owner | undefined {
   try {
-    return JSON.parse(bytes.toString()) as Owner;
+    return JSON.parse(bytes.toString('utf8', 0, bytes.length)) as Owner;
   } catch {
     return undefined;
   }

@@ -9,7 +9,10 @@
 
 /** Keys sort bytewise, so a prefix comes before the keys that start with it. */
 export interface IndexTable {
-  /** The value is valid only until the next call on the table, which may overwrite its bytes. */
+  /**
+   * The value is valid only until the next call on the table, which may overwrite its bytes. Pass an end to
+   * `toString` and `subarray`, because Node.js 24 otherwise reads beyond its `length`.
+   */
   get(key: Buffer): Buffer | undefined;
   has(key: Buffer): boolean;
   /**

@@ -124,7 +124,8 @@ function tableOperations(root: Root, chance: SeededChance, readers: realLmdb.Tra
   const byte = () => chance.pick([0, 1, 97, 98, 128, 255]);
   const key = () => Buffer.from(Array.from({ length: chance.integer(1, 3) }, byte));
   const value = () => Buffer.alloc(chance.pick([0, 9, 300, 900, 6000]), chance.integer(0, 255));
-  const shown = (bytes?: Buffer) => bytes && `${bytes.length} ${bytes.toString('hex', 0, 3)}`;
+  const shown = (bytes?: Buffer) =>
+    bytes && `${bytes.length} ${bytes.toString('hex', 0, Math.min(3, bytes.length))}`;
   const maybe = (option: object) => (chance.chance(0.4) ? option : {});
   const asOf = () => (readers.length > 0 ? maybe({ transaction: chance.pick(readers) }) : {});
   const range = () => ({
