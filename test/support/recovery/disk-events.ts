@@ -6,13 +6,13 @@
 import { randomBytes } from 'node:crypto';
 import { get } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { PutObjectCommand, PutObjectTaggingCommand } from '@aws-sdk/client-s3';
+import { DeleteObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { expect } from '@jest/globals';
 import type { FaultyDisk } from '../faulty-disk.ts';
 import type { Machine } from '../machines.ts';
 import { until } from '../until.ts';
 import { WAIT_MS, type Deployment } from './deployment.ts';
-import { PLAIN } from './ledger.ts';
+import { PLAIN, VERSIONED } from './ledger.ts';
 
 interface DiskFault {
   readonly begin: (disk: FaultyDisk) => void;
@@ -114,18 +114,17 @@ async function expectNotCounted(site: Deployment, verdict, victim: Machine, entr
   await site.expectServing(entry);
 }
 
-/** Writes mostly tags, which go on when the disk takes no more shards. Returns the function that stops. */
+/** Writes mostly delete markers, which a full disk does not stop. Returns the function that stops. */
 function keepWriting(machine: Machine, everySecond: () => void): () => Promise<void> {
   const s3 = machine.s3();
   const stopping = new AbortController();
   const timer = setInterval(everySecond, 1_000);
   const writing = (async () => {
     for (let count = 0; !stopping.signal.aborted; count += 1) {
-      const Tagging = { TagSet: [{ Key: 'count', Value: String(count).padEnd(200, 'x') }] };
       const command =
         count % 5 === 4
           ? new PutObjectCommand({ Bucket: PLAIN, Key: 'unchecked', Body: randomBytes(70_000) })
-          : new PutObjectTaggingCommand({ Bucket: PLAIN, Key: 'overwritten', Tagging });
+          : new DeleteObjectCommand({ Bucket: VERSIONED, Key: 'unchecked' });
       // Failures are expected during the fault.
       await Promise.allSettled([s3.send(command, { abortSignal: stopping.signal }), sleep(50)]);
     }

@@ -5,7 +5,7 @@ import * as sdk from '@aws-sdk/client-s3';
 
 export const PLAIN = 'plain';
 export const SECOND_CLASS = 'STANDARD_IA';
-const VERSIONED = 'versioned';
+export const VERSIONED = 'versioned';
 const SIZES = [100, 5_000, 70_000, 300_000];
 /** A connection for each of a thousand objects would time out in the handshake on a busy machine. */
 const READERS = 64;
