@@ -6,8 +6,8 @@
 //      from a backup, it is set aside together with the view that followed it.
 //   3. The new servers of a forming cluster start after the first one, so that it takes part in the first
 //      election. Two servers that had elected a leader by themselves could not afford to lose one.
-//   4. While a recovery waits for every member, servers with empty stores do not elect a leader by themselves.
-//      A member that has kept its store might never join their Raft group, and its streams would have no leader.
+//   4. While a recovery waits for every member, servers with empty stores elect no leader by themselves.
+//      A member that has kept its store might never join their Raft group.
 
 import { existsSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';

@@ -62,8 +62,8 @@ export interface NatsConfInput {
   /** Files of the certificate, where connections are encrypted; TLS is then required. */
   readonly tls?: CertificateFiles;
   /**
-   * Adds a route to the server itself. A server with an empty store takes the number of its routes for the size
-   * of the cluster, and needs that many votes to become the leader.
+   * Adds a route to the server itself. A server with an empty store takes the number of its routes for the
+   * size of the cluster, and needs that many votes to become the leader.
    */
   readonly awaitsAllMembers?: boolean;
 }
