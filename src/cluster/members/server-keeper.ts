@@ -29,7 +29,6 @@ import {
   type LastMessagesReader,
 } from '../nats-server/single-server-store.ts';
 import { natsBinaryFor } from '../nats-server/start-nats-server.ts';
-import { recoveryAwaitsAll } from '../node-recovery/recovery-request.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { LayoutExchange } from './layout-exchange.ts';
 import type { ServerPorts } from './member-peers.ts';
@@ -40,6 +39,8 @@ export interface KeeperParts {
   readonly directory: DataDirectory;
   readonly exchange: LayoutExchange;
   readonly readLastMessages: LastMessagesReader;
+  /** Whether a recovery is pending that waits for each of these nodes. */
+  readonly recoveryAwaits: (nodes: readonly NatsNode[]) => Promise<boolean>;
   readonly runtime: Runtime;
 }
 
@@ -147,15 +148,11 @@ export class ServerKeeper {
 
   /** A record that has arrived meanwhile is neither saved nor checked by `apply`, so it is not acted on. */
   async #runServer(own: NatsNode, isOutdated: () => boolean): Promise<boolean> {
-    const { layout, exchange, directory, runtime } = this.#parts;
+    const { layout, exchange } = this.#parts;
     if (!this.#server.isRunning && !(await this.isClusterUp())) return false;
     const servers = JSON.stringify(natsNodes(layout.config));
     if (!this.#server.isRunning || servers !== this.#configured) {
-      const awaitsAllMembers = await recoveryAwaitsAll(
-        directory,
-        natsNodes(layout.config),
-        runtime.clock.nowMs(),
-      );
+      const awaitsAllMembers = await this.#parts.recoveryAwaits(natsNodes(layout.config));
       const hasRun = await this.withClusterKey(async (masterKey) => {
         if (isOutdated()) return false;
         await this.#server.run({ node: own, masterKey, awaitsAllMembers }, () => this.#isEvicted());

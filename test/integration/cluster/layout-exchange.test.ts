@@ -40,7 +40,10 @@ async function startRole(id, record, { config, basePath, keys }) {
   await writeLayoutCopy(directory, record);
   const layout = new ClusterLayout(settings, runtime);
   const gate = new RequestGate(runtime.clock);
-  const role = await LocalRole.start({ settings, layout, directory, gate, runtime }, keys);
+  const role = await LocalRole.start(
+    { settings, layout, directory, gate, runtime, recoveryAwaits: async () => false },
+    keys,
+  );
   stops.push(
     () => layout.stop(),
     () => role.stop(),
