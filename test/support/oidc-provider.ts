@@ -10,8 +10,13 @@ import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { SignJWT, type JWK, type JWTHeaderParameters } from 'jose';
-import Provider from 'oidc-provider';
+import type Provider from 'oidc-provider';
 import { fetchText, type HttpOptions, type TextResponse } from '../../src/net/outbound/http.ts';
+
+// The package warns when it is loaded on Node.js 20, although it works there.
+const { warn: usualWarn } = console;
+Object.assign(console, { warn: () => undefined });
+const library = await import('oidc-provider').finally(() => Object.assign(console, { warn: usualWarn }));
 
 export interface TestProviderOptions {
   /** A loopback address. */
@@ -216,7 +221,7 @@ function newProvider(issuer: string, configuration: object): Provider {
   const { warn } = console;
   console.warn = () => undefined;
   try {
-    return new Provider(issuer, configuration);
+    return new library.Provider(issuer, configuration);
   } finally {
     console.warn = warn;
   }
