@@ -160,6 +160,8 @@ export class NodeProcesses extends LocalCluster {
 interface WireSettings {
   readonly silenceMs: number;
   readonly socketsMax?: number;
+  readonly accessKeyId?: string;
+  readonly secretAccessKey?: string;
   readonly nowMs?: () => number;
 }
 

@@ -8,7 +8,6 @@ import { AssumeRoleCommand, STSClient } from '@aws-sdk/client-sts';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { signHeaders } from '../../../src/auth/signer.ts';
 import { TEST_CREDENTIALS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
-import { S3Wire } from '../../support/faults/s3-wire.ts';
 import { allow, policyOf } from '../../support/session-fixtures.ts';
 import { until } from '../../support/until.ts';
 
@@ -19,7 +18,7 @@ const OPERATORS = '000000000000';
 const directory = mkdtempSync(join(tmpdir(), 'predastore-sessions-'));
 const accessLog = join(directory, 'access.log');
 const issued = [];
-let cluster, requestHandler, ca;
+let cluster, requestHandler;
 
 beforeAll(async () => {
   const config = `[access_log]\nfile = "${accessLog}"`;
@@ -29,7 +28,6 @@ beforeAll(async () => {
   await s3.send(new CreateBucketCommand({ Bucket: 'photos' }));
   await s3.send(new PutObjectCommand({ Bucket: 'photos', Key: 'cat', Body: 'meow' }));
   ({ requestHandler } = s3.config);
-  ({ ca } = requestHandler.httpHandlerConfigs().httpsAgent.options);
 });
 
 afterAll(async () => {
@@ -49,13 +47,7 @@ async function newSession(name, actions = 's3:*', owner = account) {
 
 async function send(node, { AccessKeyId, SecretAccessKey, SessionToken }, request) {
   const keys = { accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey };
-  const wire = new S3Wire({
-    endpoint: cluster.endpoint(node),
-    region: TEST_REGION,
-    ca,
-    silenceMs: 90_000,
-    ...keys,
-  });
+  const wire = cluster.wire(node, { silenceMs: 90_000, ...keys });
   try {
     return (await wire.send({ ...request, headers: { 'x-amz-security-token': SessionToken } })).status;
   } finally {
