@@ -6,13 +6,13 @@
 
 import { settledWithin, type Clock } from '../../base/platform/clock.ts';
 import type { PlaneStatus } from '../../metadata/metadata-store.ts';
-import type { MemberTable } from '../../metadata/tables/member-table.ts';
+import type { BlobLedger } from '../../metadata/ledger/blob-ledger.ts';
 
 /** Well below the time after which a node that does not report counts as down. */
 const CATCH_UP_LIMIT_MS = 1_000;
 
 interface LagSources {
-  readonly metadata: { readonly members: Pick<MemberTable, 'readRing'> };
+  readonly metadata: { readonly blobs: Pick<BlobLedger, 'catchUp'> };
   readonly disks: { readonly arePublished: () => boolean };
   readonly clock: Clock;
 }
@@ -26,7 +26,8 @@ export async function layoutLagOf(
 ): Promise<string | undefined> {
   const view = { isCurrent: position.appliedRevision >= position.lastRevision };
   if (!view.isCurrent) {
-    const catchingUp = metadata.members.readRing().then(() => (view.isCurrent = true));
+    // A node learns that a write has missed it only when it writes the record to its view.
+    const catchingUp = metadata.blobs.catchUp().then(() => (view.isCurrent = true));
     await settledWithin(clock, CATCH_UP_LIMIT_MS, catchingUp);
   }
   if (!view.isCurrent) return 'it has not applied the latest changes of the metadata';

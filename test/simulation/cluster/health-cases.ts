@@ -22,6 +22,7 @@ const SPACE_SEEN_WITHIN_MS = 2_000;
 const FIRST_SCRUB_WITHIN_MS = 70_000;
 /** The default interval, so that no periodic sweep takes the place of one that the node has to request. */
 const RARE_SWEEPS = { repair: { interval_seconds: 600 } };
+const STALL_MS = 8_000;
 /** A case gives up waiting for its state after this time. */
 const STEP_MS_MAX = 60_000;
 
@@ -38,6 +39,10 @@ export const HEALTH_CASES: Readonly<Record<string, Action>> = {
     await delayViews(context);
     await stopCommits(context);
   }),
+  'a write misses a node whose view stands still': needing(
+    { fits: ({ machines }) => machines === 2, weight: 0.4, settings: RARE_SWEEPS },
+    missStalledNode,
+  ),
   'files are corrupted during a routine scrub': needing(
     { fits: (shape) => shape.machines === 1 && !mayLackParity(shape) },
     corruptDuringScrub,
@@ -98,6 +103,20 @@ async function delayViews(context: Context): Promise<void> {
     throw new Violation(`the cluster has caught up, although no view has change ${before + 1}`);
   endOutages(context);
   await command;
+}
+
+/** The repair journal does not have the write either, so no node knows that a shard is missing. */
+async function missStalledNode(context: Context): Promise<void> {
+  const { site, clients } = context;
+  await calmDown(context);
+  site.callFaults.delay((call) => (/^View\.apply|journal\.repair/.test(call) ? STALL_MS : undefined));
+  await site.callFaults.failing([['RemotePeer.putSmall']], () =>
+    clients.do((workload) => workload.tryWrite()),
+  );
+  if (await catchesUp(context, 1))
+    throw new Violation('the cluster has caught up, although no view has the last write');
+  site.callFaults.delay(undefined);
+  await site.time.sleep(STALL_MS);
 }
 
 /** No client writes, so the nodes have to find out by themselves that the stream stores nothing. */
@@ -181,6 +200,7 @@ async function crowdDomain(context: Context): Promise<void> {
   if (!(await catchesUp(context, CONFIRMED_WITHIN_MS)))
     throw new Violation('the shards are spread, but the cluster does not catch up');
   await site.insist('tasks', 'start', 'repair');
+  await context.untilQuiet();
 }
 
 /** The row of the class has to describe its stored objects, whose layout is now that of another class. */

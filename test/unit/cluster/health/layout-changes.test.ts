@@ -82,8 +82,8 @@ describe('a move that began before the change hands a shard to a node that has s
 describe('the reports of a node do not count', () => {
   const BEHIND = { appliedRevision: 7, lastRevision: 8 };
   const CURRENT = { appliedRevision: 8, lastRevision: 8 };
-  const sourcesWith = (readRing, arePublished = () => true) => ({
-    metadata: { members: { readRing } },
+  const sourcesWith = (catchUp, arePublished = () => true) => ({
+    metadata: { blobs: { catchUp } },
     disks: { arePublished },
     clock: new TestClock(),
   });
