@@ -35,6 +35,8 @@ const TABLES: readonly (readonly [Table, Needs])[] = [
   [RARE_FAILURES, { comesLate: true, weight: 0.6, thorough: 0, stateCalls: 40, hasSmallLimits: true }],
 ];
 const RARE_WEIGHT = 0.5;
+/** By this round, every frequent situation has come once. */
+const FREQUENT_BY_ROUND = 0.3;
 /** Every so many seeds of a search, a run has several episodes, and any shape is as likely as another. */
 const LONG_EVERY = 50;
 const OUTAGES_PER_RUN = 4;
@@ -123,7 +125,7 @@ function situationOf(search: string, position: number, situations: readonly Situ
   const chance = new SeededChance(`order ${search}`);
   const turns = situations.map((one) => ({
     one,
-    round: (one.comesLate ? 1 : 0) + chance.fraction() * firstTurnOf(one),
+    round: earliestTurnOf(one) + chance.fraction() * firstTurnOf(one),
   }));
   for (let left = position; ; left -= 1) {
     const next = turns.reduce((first, turn) => (turn.round < first.round ? turn : first));
@@ -132,12 +134,17 @@ function situationOf(search: string, position: number, situations: readonly Situ
   }
 }
 
-/** The round by which it has come once. A search begins with the frequent situations, and the cheap ones first. */
+function earliestTurnOf(situation: Situation): number {
+  if (situation.comesLate) return 1;
+  return weightOf(situation) <= RARE_WEIGHT ? FREQUENT_BY_ROUND : 0;
+}
+
+/** The rounds within which it first comes. A search begins with the frequent situations, and the cheap ones first. */
 function firstTurnOf(situation: Situation): number {
   if (situation.comesFirst) return 0.001;
   if (weightOf(situation) <= RARE_WEIGHT) return 1 / weightOf(situation);
   const isCheap = Object.values(SHAPES).some((shape) => shape.machines === 1 && fits(situation, shape));
-  return isCheap ? 0.1 : 0.3;
+  return isCheap ? 0.1 : FREQUENT_BY_ROUND;
 }
 
 function weightOf({ weight = 1 }: Situation): number {

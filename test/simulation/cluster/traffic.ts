@@ -3,6 +3,7 @@
 
 import { Callers } from './calls/callers.ts';
 import { needing, type Action, type Context } from './context.ts';
+import { withFileFaults } from './damage/tampering.ts';
 import { endOutages, loseShardDisk, LOSSES_OF_SHARDS, OUTAGES } from './faults.ts';
 import { mayLackParity, SECOND_CLASS, type Shape } from './shapes.ts';
 import type { MixName } from './workload/mixes.ts';
@@ -10,6 +11,7 @@ import type { MixName } from './workload/mixes.ts';
 /** A commit before it checks its conditions, and on its way to the stream. */
 const COMMIT = /^MetadataLog\.commitAll/;
 const APPEND = /^BusConnection\.request \$KV\.s3\.[ovup]\./;
+const LOOKUP = /^MetadataLog\.(extent|readCurrent)/;
 const READ_OR_VIEW = /^(DiskSet\.read|View\.apply)/;
 const RACES: readonly MixName[] = [
   'conditions',
@@ -28,6 +30,14 @@ const LAGS = [
   'a disk is slow',
   'the network is slow',
 ];
+const FAILING_CHANGES = {
+  commit: 0.35,
+  barrier: 0.2,
+  deletion: 0.5,
+  'small write': 0.3,
+  'streamed write': 0.3,
+  read: 0.2,
+};
 const PROMPT_RULES = { lifecycle: { interval_seconds: 1 } };
 const GRACES = { reclaim: { grace_seconds: 10 }, orphans: { grace_seconds: 10, interval_seconds: 3 } };
 const RECLAIMED_MS = 16_500;
@@ -51,6 +61,35 @@ export const TRAFFIC: Readonly<Record<string, Action<Promise<void>>>> = {
       slowDownCalls(context);
       for (const name of chance.shuffled(RACES)) await send(context, name, 60);
       await finish(context);
+    },
+  ),
+  'lookups are slow or fail, and then a sync fails': needing(
+    {
+      fits: (shape) => shape.machines === 1 && isSmall(shape),
+      weight: 1.5,
+      comesFirst: true,
+      hasSmallLimits: true,
+      thorough: 0,
+    },
+    async (context) => {
+      const { site, chance, checks } = context;
+      const race = async () => {
+        await send(context, 'undone writes', 70);
+        for (const name of chance.shuffled(RACES).slice(0, 2)) await send(context, name, 30);
+        await finish(context);
+      };
+      site.callFaults.delay((call) =>
+        LOOKUP.test(call) && chance.chance(0.3) ? 300 * chance.fraction() : undefined,
+      );
+      await race();
+      site.callFaults.failEachCaller({ 'metadata read': 0.4 });
+      await race();
+      await site.callFaults.stop();
+      await checks.checkingEachShard(() =>
+        withFileFaults(context, [[/\/segments\//, 'fdatasync', chance.integer(0, 10)]], () =>
+          send(context, 'new objects', 30).then(() => finish(context)),
+        ),
+      );
     },
   ),
   'snapshots, buckets and expired objects are deleted': needing(
@@ -137,7 +176,7 @@ export const TRAFFIC: Readonly<Record<string, Action<Promise<void>>>> = {
     async (context) => {
       const { site, chance, type } = context;
       await send(context, 'new objects', 20);
-      site.callFaults.failEachCaller();
+      site.callFaults.failEachCaller(FAILING_CHANGES);
       await type('rs', 'set', '2+2');
       for (const name of chance.shuffled<MixName>([...RACES, 'uploads', 'snapshots', 'rewrites'])) {
         await send(context, name, 25);
@@ -211,7 +250,7 @@ async function sendLate(
   const { site, chance } = context;
   const isLate = (call: string): boolean =>
     COMMIT.test(call)
-      ? chance.chance(0.08)
+      ? chance.chance(keys ? 0.22 : 0.08)
       : APPEND.test(call) && call.includes(keys) && chance.chance(keys ? 0.5 : 0.2);
   await finish(context);
   site.callFaults.delay((call) => (isLate(call) ? durationMs : undefined));

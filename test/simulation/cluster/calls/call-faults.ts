@@ -7,7 +7,7 @@
 import type { SeededChance } from '../../../support/seeded-chance.ts';
 import type { SimTime } from '../../sim-time.ts';
 import type { OsProcess } from '../os/os-process.ts';
-import { CallerFailures, stackOf } from './callers.ts';
+import { CallerFailures, stackOf, type CallerRates } from './callers.ts';
 import { FAULT_POINTS, type Effect } from './points.ts';
 
 /** No fault begins later than this after `renew`, so that the cluster can become healthy. */
@@ -81,9 +81,9 @@ export class CallFaults {
     this.#fileFaultsLeft = this.#failsFiles ? chance.pick([2, 8]) : 0;
   }
 
-  /** Until `stop`, nearly every caller that commits, stores, reads or deletes meets a failure. */
-  failEachCaller(): void {
-    this.#callers = new CallerFailures(this.#options.time, this.#options.chance);
+  /** Until `stop`, nearly every caller of these points meets a failure. */
+  failEachCaller(rates: CallerRates): void {
+    this.#callers = new CallerFailures(this.#options.time, this.#options.chance, rates);
   }
 
   /** Each of these calls fails at most once during `work`, before its effect. */

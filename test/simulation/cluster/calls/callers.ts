@@ -4,15 +4,9 @@ import type { SeededChance } from '../../../support/seeded-chance.ts';
 import type { SimTime } from '../../sim-time.ts';
 import type { Effect } from './points.ts';
 
-/** The probability that the first call of a caller fails. Later calls fail less often. */
-const RATES: Readonly<Record<string, number>> = {
-  commit: 0.35,
-  barrier: 0.2,
-  deletion: 0.5,
-  'small write': 0.3,
-  'streamed write': 0.3,
-  read: 0.2,
-};
+/** For some fault points, the probability that the first call of a caller fails. Later calls fail less often. */
+export type CallerRates = Readonly<Record<string, number>>;
+
 const UNREADABLE_SHARE = 0.3;
 const UNREADABLE_MS = 30;
 /** The frames of the simulation's hooks, and about five of the product. */
@@ -41,18 +35,21 @@ export class Callers {
 export class CallerFailures {
   readonly #time: SimTime;
   readonly #chance: SeededChance;
+  readonly #rates: CallerRates;
   readonly #callers = new Callers();
   readonly #readableFromMs = new Map<string, number>();
 
-  constructor(time: SimTime, chance: SeededChance) {
+  constructor(time: SimTime, chance: SeededChance, rates: CallerRates) {
+    this.#rates = rates;
     this.#time = time;
     this.#chance = chance;
   }
 
   draw(point: string, call: string): Effect | undefined {
     const [, write] = /^DiskSet\.read\w* (\w+)/.exec(call) ?? [];
-    if (write !== undefined) return this.#isUnreadable(write) ? 'fails before its effect' : undefined;
-    const rate = RATES[point];
+    if (write !== undefined && 'read' in this.#rates)
+      return this.#isUnreadable(write) ? 'fails before its effect' : undefined;
+    const rate = this.#rates[point];
     if (rate === undefined) return undefined;
     const calls = this.#callers.count();
     if (point === 'commit' && calls === 2) return 'fails after its effect';

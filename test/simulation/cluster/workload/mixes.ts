@@ -7,7 +7,7 @@ import { adminKms, putBucketLifecycleConfiguration, setClusterLeases } from './b
 import { MODELS, type OperationModel } from './models.ts';
 import { createSnapshot } from './snapshots.ts';
 import { raceWithOverwrite } from './source-race.ts';
-import { raceWithCompletion } from './uploads.ts';
+import { completeAndReplacePart, raceWithCompletion } from './uploads.ts';
 import type { World } from './world.ts';
 import { appendToObject, copyAndReplaceSource, mayBeUnversioned, putAndUndo } from './writes.ts';
 
@@ -30,6 +30,7 @@ const FIRST_KMS_KEY: OperationModel = {
   run: adminKms,
   fits: ({ account }, { kmsKeys }) => !kmsKeys.has(account),
 };
+const UNDO: OperationModel = { weight: 4, run: putAndUndo, fits: ({ kind }) => kind === 'versioned' };
 const READS: Mix = {
   models: weighted({ PutObject: 3, DeleteObject: 1, HeadObject: 5, GetObject: 2 }),
   shares: { kept: 0, conditional: 0, readBack: 1 },
@@ -49,7 +50,7 @@ export const MIXES = {
   },
   versions: {
     models: [
-      { weight: 4, run: putAndUndo, fits: ({ kind }) => kind === 'versioned' },
+      UNDO,
       ...weighted({
         PutObject: 6,
         DeleteObject: 6,
@@ -63,6 +64,7 @@ export const MIXES = {
     shares: { kept: 0 },
     kind: 'versioned',
   },
+  'undone writes': { models: [UNDO], kind: 'versioned' },
   locks: {
     models: weighted({
       PutObject: 4,
@@ -97,6 +99,7 @@ export const MIXES = {
   'vanishing sources': {
     models: [
       { weight: 2, run: copyAndReplaceSource },
+      { weight: 1, run: completeAndReplacePart },
       { weight: 1, run: raceWithCompletion },
     ],
     shares: { kept: 1, kms: 0, conditional: 0, readBack: 0 },

@@ -291,3 +291,14 @@ export const raceWithCompletion = withUpload(async (world, upload) => {
   await world.race(completion, () => rival(world, upload));
   await checkParts(world, upload);
 });
+
+/** A completion races with the replacement of a part, whose blobs it names. */
+export async function completeAndReplacePart(world: World, bucket: Bucket): Promise<void> {
+  const upload = await create(world, bucket);
+  if (upload === undefined) return;
+  const parts = drawParts(world, upload);
+  await world.race(
+    () => complete(world, upload, parts),
+    () => sendPart(world, upload, 1),
+  );
+}

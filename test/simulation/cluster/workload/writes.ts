@@ -343,7 +343,13 @@ export function deleteObject(world: World, bucket: Bucket): Promise<void> {
 export async function putAndUndo(world: World, bucket: Bucket): Promise<void> {
   const place = world.placeIn(bucket, bucket.newGroup('hot'));
   for (let left = world.chance.integer(2, 3); left > 0; left -= 1) await putAt(world, place);
-  await deleteAt(world, { ...place, at: [...place.group.versions.get(place.key)!.keys()].at(-1) });
+  const [newest, promoted] = [...place.group.versions.get(place.key)!.keys()].reverse();
+  await world.race(
+    () => deleteAt(world, { ...place, at: newest }),
+    async () => {
+      for (let reads = 0; reads < 3; reads += 1) await readHead(world, { ...place, at: promoted });
+    },
+  );
   await readHead(world, place);
 }
 
