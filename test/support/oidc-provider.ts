@@ -13,10 +13,7 @@ import { SignJWT, type JWK, type JWTHeaderParameters } from 'jose';
 import type Provider from 'oidc-provider';
 import { fetchText, type HttpOptions, type TextResponse } from '../../src/net/outbound/http.ts';
 
-// The package warns when it is loaded on Node.js 20, although it works there.
-const { warn: usualWarn } = console;
-Object.assign(console, { warn: () => undefined });
-const library = await import('oidc-provider').finally(() => Object.assign(console, { warn: usualWarn }));
+const library = await withoutWarnings(() => import('oidc-provider'));
 
 export interface TestProviderOptions {
   /** A loopback address. */
@@ -59,7 +56,7 @@ export class TestOidcProvider {
   readonly #redirectUris = [TOKEN_REDIRECT_URI];
   /** The newest one is first, and signs. */
   #keys: readonly [SigningKey, ...SigningKey[]] = [newKey()];
-  #provider: Provider | undefined;
+  #provider: Promise<Provider> | undefined;
   #port = 0;
 
   constructor(options: TestProviderOptions = {}) {
@@ -173,7 +170,8 @@ export class TestOidcProvider {
     const [path = ''] = url.split('?', 1);
     this.requests.push(path);
     if (this.intercept(path, response)) return;
-    const provider = (this.#provider ??= newProvider(this.issuer, this.#configuration()));
+    this.#provider ??= withoutWarnings(() => new library.Provider(this.issuer, this.#configuration()));
+    const provider = await this.#provider;
     // The package finds the path that it is mounted at by comparing these two.
     Object.assign(request, { originalUrl, url });
     if (!path.startsWith('/login/')) await provider.callback()(request, response);
@@ -216,12 +214,12 @@ export class TestOidcProvider {
   }
 }
 
-/** The package warns that it keeps its state in memory, which is what tests want. */
-function newProvider(issuer: string, configuration: object): Provider {
+/** The package warns of Node.js 20, on which it works, and that it keeps its state in memory, as tests want. */
+async function withoutWarnings<T>(work: () => T | Promise<T>): Promise<T> {
   const { warn } = console;
   console.warn = () => undefined;
   try {
-    return new library.Provider(issuer, configuration);
+    return await work();
   } finally {
     console.warn = warn;
   }
