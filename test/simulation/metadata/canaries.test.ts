@@ -197,7 +197,7 @@ test('a guard is relied on that the view has not passed', async () => {
   ];
   expect(
     await caught(plants, {
-      seed: 32,
+      seed: 97,
       faults: ['freeze'],
       keep: 3,
       truncationMs: 500,
