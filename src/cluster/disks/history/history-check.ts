@@ -4,10 +4,10 @@
 // the same stream is held. Any other disk is held if it has a shard that no record names, or a mirror with
 // changes that the metadata lacks.
 
-import { errorCodeOf, messageOf } from '../../../base/core/errors.ts';
+import { errorCodeOf, messageOf, type ErrorCode } from '../../../base/core/errors.ts';
 import { composeWriteId, nodeId, writeTimeMs, type WriteId } from '../../../base/core/ids.ts';
 import { isFutureStamp } from '../../../base/core/time-stamps.ts';
-import { decodeEmbeddedRecord } from '../../../objects/write/embedded-record.ts';
+import { decodeEmbeddedRecord, type EmbeddedRecord } from '../../../objects/write/embedded-record.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { nextTurn, type Clock } from '../../../base/platform/clock.ts';
@@ -105,28 +105,54 @@ export async function unknownKeysText(disk: Disk, parts: HistoryCheckParts): Pro
  */
 export async function historyEndMs(
   disk: Disk,
-  { writtenMs }: DiskDescription,
+  description: DiskDescription,
   parts: HistoryCheckParts,
 ): Promise<number> {
+  const { writtenMs } = description;
   const nowMs = parts.clock.nowMs();
+  const hasGoneBack = nowMs < writtenMs;
   const writeId = composeWriteId(writtenMs, nodeId(1), new Uint8Array());
-  const lastMs = (await unknownShards(disk, parts, Infinity, { writeId, index: 0 }))
-    .map((shard) => writeTimeMs(shard.writeId))
-    .findLast((beganMs) => !isFutureStamp(beganMs, nowMs));
+  const shards = await unknownShards(disk, parts, Infinity, {
+    start: { writeId, index: 0 },
+    includesNew: true,
+  });
   // Writes from now on are of this metadata, but their dates show that only if the clock has not gone back.
-  const delayMs = Math.min(DESCRIPTION_DELAY_MS, nowMs < writtenMs ? Infinity : nowMs - writtenMs);
-  return Math.max(writtenMs + delayMs, (lastMs ?? 0) + 1);
+  const earliestMs = Math.min(writtenMs + DESCRIPTION_DELAY_MS, hasGoneBack ? Infinity : nowMs);
+  for (const shard of shards.toReversed()) {
+    const beganMs = writeTimeMs(shard.writeId);
+    // A later date may also be that of a write in progress, or of an old one whose clock was ahead.
+    if (beganMs < nowMs || hasGoneBack || (await followsDescription(disk, shard, description)))
+      return Math.max(earliestMs, beganMs + 1);
+  }
+  return earliestMs;
+}
+
+/** Whether the writer had seen the position of the description. An unreadable record proves nothing. */
+async function followsDescription(
+  disk: Disk,
+  shard: ShardKey,
+  { stream, position }: DiskDescription,
+): Promise<boolean> {
+  const record = await recordOf(disk, shard);
+  const at = typeof record === 'string' ? undefined : record.at;
+  return at?.[0] === Date.parse(stream) && at[1] >= position;
 }
 
 /** A client chose the key, so it is encoded as in a URL and cannot pass for a part of the message. */
 async function nameOf(disk: Disk, shard: ShardKey): Promise<string> {
+  const record = await recordOf(disk, shard);
+  if (typeof record === 'string') return `one whose key cannot be read [${record}]`;
+  // The buffer replaces lone surrogates, which `encodeURI` rejects.
+  const name = encodeURI(Buffer.from(`${record.in?.name ?? record.bucket}/${record.key}`).toString());
+  return name.length > NAME_LENGTH_MAX ? `${name.slice(0, NAME_LENGTH_MAX)}…` : name;
+}
+
+/** The embedded record of a shard, or why it cannot be read. */
+async function recordOf(disk: Disk, shard: ShardKey): Promise<EmbeddedRecord | ErrorCode> {
   try {
-    const bytes = await disk.use((store) => store.record(shard));
-    const { in: home, bucket, key } = decodeEmbeddedRecord(bytes ?? Buffer.alloc(0));
-    const name = encodeURI(`${home?.name ?? bucket}/${key}`);
-    return name.length > NAME_LENGTH_MAX ? `${name.slice(0, NAME_LENGTH_MAX)}…` : name;
+    return decodeEmbeddedRecord((await disk.use((store) => store.record(shard))) ?? Buffer.alloc(0));
   } catch (error) {
-    return `one whose key cannot be read [${errorCodeOf(error)}]`;
+    return errorCodeOf(error);
   }
 }
 
@@ -135,11 +161,12 @@ async function unknownShards(
   disk: Disk,
   { metadata, clock, signal }: HistoryCheckParts,
   wanted: number,
-  start?: ShardKey,
+  { start, includesNew = false }: { readonly start?: ShardKey; readonly includesNew?: boolean } = {},
 ): Promise<readonly ShardKey[]> {
   const startedMs = clock.nowMs();
   // Writes that begin during the check are those of this metadata, and may not have their record yet.
-  const isNew = (beganMs: number): boolean => beganMs >= startedMs && !isFutureStamp(beganMs, clock.nowMs());
+  const isNew = (beganMs: number): boolean =>
+    !includesNew && beganMs >= startedMs && !isFutureStamp(beganMs, clock.nowMs());
   const unknown = new Map<WriteId, ShardKey>();
   await metadata.blobs.catchUp();
   for (let after = start; unknown.size < wanted;) {
