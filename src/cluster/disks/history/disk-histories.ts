@@ -7,7 +7,7 @@
 //   3. A position is noted next to the view before any description has it.
 
 import { isDeepStrictEqual } from 'node:util';
-import { messageOf } from '../../../base/core/errors.ts';
+import { isPredastoreError, messageOf, systemCodeOf } from '../../../base/core/errors.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';
 import { VERSION_5 } from '../../../contracts/cluster-version.ts';
@@ -46,7 +46,7 @@ interface Progress {
   withHold?: DiskDescription | undefined;
   /** True if this process wrote the description. */
   isOwn: boolean;
-  failure?: string | undefined;
+  failure?: { readonly reason: string; readonly kind: string } | undefined;
   failedChecks: number;
 }
 
@@ -68,7 +68,7 @@ export class DiskHistories {
   /** Why the disk has no description of this process yet, as a clause; undefined if nothing has failed. */
   failureOf(disk: Disk): string | undefined {
     const { isOwn, failure } = this.#of(disk);
-    return isOwn ? undefined : failure;
+    return isOwn ? undefined : failure?.reason;
   }
 
   /** Never rejects. A disk that is still busy with an earlier call is left out. */
@@ -195,12 +195,14 @@ export class DiskHistories {
       progress.failure = undefined;
     } catch (error) {
       const reason = messageOf(error);
-      if (reason !== progress.failure && !this.#parts.signal.aborted)
+      // The message of a system error may name a temporary file, which differs in every attempt.
+      const kind = isPredastoreError(error) ? reason : (systemCodeOf(error) ?? reason);
+      if (kind !== progress.failure?.kind && !this.#parts.signal.aborted)
         this.#parts.logger.warn('the description of a disk cannot be checked or written', {
           disk: disk.id,
           reason,
         });
-      progress.failure = reason;
+      progress.failure = { reason, kind };
     } finally {
       progress.isBusy = false;
     }
