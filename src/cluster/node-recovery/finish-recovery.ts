@@ -66,6 +66,8 @@ const NOTICE_INTERVAL_MS = 10_000;
 const DISCARD_AFTER_MS = 4_000;
 /** A member that was slow to stop can bring the outdated stream back. */
 const DISCARDS_MAX = 3;
+/** Servers that can elect a leader have done so after this time, in which they make several attempts. */
+const ELECTION_MS_MAX = 30_000;
 /** Stands for the creation time of a lost stream that no view names. */
 const UNKNOWN_STREAM = 'an unknown time';
 
@@ -118,6 +120,8 @@ class Recovery {
   #hasRebuilt = false;
   readonly #saves = new Limiter(1, Infinity);
   #stable = { kind: '', sinceMs: 0 };
+  /** The current series of requests that JetStream has failed although every awaited node answered. */
+  readonly #failures = { firstMs: 0, lastMs: -Infinity };
   readonly #notice = new RepeatedNotice(NOTICE_INTERVAL_MS);
 
   constructor(plan: FinishPlan, request: RecoveryRequest, runtime: Runtime) {
@@ -264,8 +268,9 @@ class Recovery {
       const stream = await askStream(connection);
       return this.#feasible(nextRecoveryStep({ self, reports: this.#reports, silent, stream }));
     } catch (error) {
-      const absent = silent.length === 0 ? '' : this.#adviceOn(silent);
-      return { kind: 'wait', reason: `JetStream does not answer yet (${messageOf(error)})${absent}` };
+      if (silent.length > 0) this.#failures.lastMs = -Infinity;
+      const advice = silent.length === 0 ? this.#adviceOnStores() : this.#adviceOn(silent);
+      return { kind: 'wait', reason: `JetStream does not answer yet (${messageOf(error)})${advice}` };
     }
   }
 
@@ -274,6 +279,29 @@ class Recovery {
     const members = natsNodes(this.#plan.config);
     const hasMajority = members.filter(({ id }) => !silent.includes(id)).length > members.length / 2;
     return hasMajority ? `; ${describeSilence(silent)}` : `. Start node ${silent.join(', ')}`;
+  }
+
+  /**
+   * An intact store counts the vote of an empty one only if every member votes, and does not join a group
+   * that empty ones have formed. The operator decides, because the store may have changes that no view has.
+   */
+  #adviceOnStores(): string {
+    const nowMs = this.#runtime.clock.monotonicMs();
+    // An answer does not end the series, because the two parts of a split group answer in turn.
+    if (nowMs > this.#failures.lastMs + ELECTION_MS_MAX) this.#failures.firstMs = nowMs;
+    this.#failures.lastMs = nowMs;
+    const members = natsNodes(this.#plan.config);
+    const isServed = this.#reports.some(({ state }) => state === 'serving');
+    if (members.length <= 1 || isServed || nowMs < this.#failures.firstMs + ELECTION_MS_MAX) return '';
+    const { without } = this.#request;
+    if (members.filter(({ id }) => without.includes(id)).length >= members.length / 2)
+      return '. --without needs a majority of the metadata members';
+    const command = ['predastore recover', ...without.map((id) => `--without ${id}`), '--apply'].join(' ');
+    return (
+      '. If this lasts although the remaining metadata members run and reach each other, their NATS stores cannot elect a leader. ' +
+      `Stop every node, move the NATS directory of each member aside (here ${this.#plan.directory.nats}), run "${command}" on each node, and start them. ` +
+      'That loses undelivered events, and changes other than uploads and appends that have reached no view'
+    );
   }
 
   /** Turns a step that these nodes cannot take by themselves into a request to the operator. */

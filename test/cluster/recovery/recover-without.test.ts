@@ -1,6 +1,6 @@
-// `predastore recover --without` on real processes: three members lose the stream, and one of them never returns.
+// `predastore recover --without` on real processes: of three members, one loses the stream and one never returns.
 
-import { rm } from 'node:fs/promises';
+import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
@@ -37,10 +37,8 @@ afterAll(() => machines.close());
 
 test('two members restore the stream, and a new machine replaces the third', async () => {
   await Promise.all([first.stop(), second.stop(), third.kill()]);
-  for (const machine of [first, second]) {
-    await rm(join(machine.nodeDir, 'nats'), { recursive: true });
-    await machine.json('recover', '--apply');
-  }
+  await rm(join(first.nodeDir, 'nats'), { recursive: true });
+  for (const machine of [first, second]) await machine.json('recover', '--apply');
   await Promise.all([first.launch(), second.launch()]);
   const probe = async () => {
     const { endpoint, access } = first;
@@ -51,7 +49,17 @@ test('two members restore the stream, and a new machine replaces the third', asy
   const readiness = () => untilValue(probe, (text) => !text.includes('--without 2'), 120_000);
   await followRemedy(first, readiness, 'does not answer, and may have newer metadata', async ({ run }) => {
     await Promise.all([first.stop(), second.stop()]);
-    for (const on of [first, second]) await run('predastore recover --without 3', { on });
+    // The empty store has recorded that it needs three votes.
+    expect(await run('predastore recover --without 3')).toMatch(/nats aside/);
+    expect(await run('predastore recover --without 3', { on: second })).not.toMatch(/nats aside/);
+    await Promise.all([first.launch(), second.launch()]);
+  });
+  await followRemedy(first, probe, 'their NATS stores cannot elect a leader', async ({ run }) => {
+    await Promise.all([first.stop(), second.stop()]);
+    for (const on of [first, second]) {
+      await rename(join(on.nodeDir, 'nats'), join(on.nodeDir, 'nats.old'));
+      await run('predastore recover --without 3', { on });
+    }
     await Promise.all([first.start(), second.start()]);
   });
   expect(await read(second)).toBe('before');
