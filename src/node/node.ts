@@ -40,7 +40,7 @@ import { RequestGate } from '../s3/gateway/request-gate.ts';
 import { AdminPort } from '../features/spinifex/admin-port/admin-port.ts';
 import { NodeStatusPort } from '../features/spinifex/node-status/node-status-port.ts';
 import { discardStream, StreamDiscarded } from '../cluster/node-recovery/discard-stream.ts';
-import { recoveryAwaitsAll, requirePreparedRecovery } from '../cluster/node-recovery/recovery-request.ts';
+import { awaitedMembers, requirePreparedRecovery } from '../cluster/node-recovery/recovery-request.ts';
 import type { NodeComponents } from './node-components.ts';
 
 /** A member that still runs would hand the discarded stream back to this one. */
@@ -175,11 +175,11 @@ class NodeBuilder {
     const probed = { settings, file: this.#layout.file, certificate: this.#certificate };
     const statusPort = await this.#parts.run('NodeStatus port', () => NodeStatusPort.start(probed, runtime));
     const base = { directory: this.#directory, layout: this.#layout, gate: new RequestGate(runtime.clock) };
-    const recoveryAwaits: RoleParts['recoveryAwaits'] = (nodes) =>
-      recoveryAwaitsAll(base.directory, nodes, runtime.clock.nowMs());
+    const recoveryVoters: RoleParts['recoveryVoters'] = (nodes) =>
+      awaitedMembers(base.directory, nodes, runtime.clock.nowMs());
     const role = await this.#parts.start(
       'nats-server',
-      () => LocalRole.start({ ...base, settings, runtime, readLastMessages, recoveryAwaits }, keys),
+      () => LocalRole.start({ ...base, settings, runtime, readLastMessages, recoveryVoters }, keys),
       (started) => started.stop(),
       { hasWatchdog: true },
     );

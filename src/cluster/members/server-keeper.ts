@@ -39,8 +39,8 @@ export interface KeeperParts {
   readonly directory: DataDirectory;
   readonly exchange: LayoutExchange;
   readonly readLastMessages: LastMessagesReader;
-  /** Whether a recovery is pending that waits for each of these nodes. */
-  readonly recoveryAwaits: (nodes: readonly NatsNode[]) => Promise<boolean>;
+  /** Those of the members whose votes a pending recovery waits for, if there is one. */
+  readonly recoveryVoters: (members: readonly NatsNode[]) => Promise<readonly NatsNode[] | undefined>;
   readonly runtime: Runtime;
 }
 
@@ -152,10 +152,10 @@ export class ServerKeeper {
     if (!this.#server.isRunning && !(await this.isClusterUp())) return false;
     const servers = JSON.stringify(natsNodes(layout.config));
     if (!this.#server.isRunning || servers !== this.#configured) {
-      const awaitsAllMembers = await this.#parts.recoveryAwaits(natsNodes(layout.config));
+      const voters = await this.#parts.recoveryVoters(natsNodes(layout.config));
       const hasRun = await this.withClusterKey(async (masterKey) => {
         if (isOutdated()) return false;
-        await this.#server.run({ node: own, masterKey, awaitsAllMembers }, () => this.#isEvicted());
+        await this.#server.run({ node: own, masterKey, voters }, () => this.#isEvicted());
         return true;
       });
       if (!hasRun) return false;

@@ -62,10 +62,10 @@ export interface NatsConfInput {
   /** Files of the certificate, where connections are encrypted; TLS is then required. */
   readonly tls?: CertificateFiles;
   /**
-   * Adds a route to the server itself. A server with an empty store takes the number of its routes for the
-   * size of the cluster, and needs that many votes to become the leader.
+   * The servers to route to, this one included. Default: all the others. A server with an empty store takes
+   * the number of its routes for the size of the cluster, and needs that many votes to become the leader.
    */
-  readonly awaitsAllMembers?: boolean;
+  readonly voters?: readonly NatsNode[] | undefined;
 }
 
 /** JetStream identifies a server by its name, and for some minutes ignores one that it has removed. */
@@ -155,11 +155,11 @@ function limited(masterKey: Uint8Array, role: NatsRole): string {
 }
 
 /** A single server gets no cluster block, because JetStream would wait for peers forever. */
-function cluster({ config, node, masterKey, tls, awaitsAllMembers }: NatsConfInput): string {
+function cluster({ config, node, masterKey, tls, voters }: NatsConfInput): string {
   const others = natsNodes(config).filter((other) => other.id !== node.id);
   if (others.length === 0) return '';
   const password = deriveSecret(masterKey, 'nats route v1').toString('hex');
-  const routes = (awaitsAllMembers === true ? [...others, node] : others).map(
+  const routes = (voters ?? others).map(
     ({ natsServer }) =>
       `    nats-route://${ROUTE_USER}:${password}@${address(natsServer.host, natsServer.clusterPort)}`,
   );

@@ -15,8 +15,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 
 const DIRECTORY_MODE = 0o700;
 
-export type NatsServerPlan = Omit<CarryOverPlan, 'settings' | 'startServer'> &
-  Pick<NatsConfInput, 'awaitsAllMembers'>;
+export type NatsServerPlan = Omit<CarryOverPlan, 'settings' | 'startServer'> & Pick<NatsConfInput, 'voters'>;
 
 export async function startNatsServer(
   settings: NodeSettings,

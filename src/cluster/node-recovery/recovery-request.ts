@@ -6,7 +6,7 @@
 
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { NodeConfig } from '../../contracts/config/config.ts';
+import type { NatsNode } from '../../contracts/config/config.ts';
 import { checked, count, fields, flag, is, list, text, type TypeOf } from '../../contracts/stored-fields.ts';
 import { invalidConfig, messageOf } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
@@ -90,16 +90,22 @@ export function excusedNodes(
   return Math.abs(nowMs - writtenMs) < DAY_MS ? without : [];
 }
 
-/** Whether a recovery is pending that waits for each of `nodes`. It asks only nodes with storage. */
-export async function recoveryAwaitsAll(
+/**
+ * The metadata members that have to elect a leader together in a pending recovery. Undefined if the usual
+ * routes apply. A minority must not elect one, because the other members could have their own.
+ */
+export async function awaitedMembers(
   directory: DataDirectory,
-  nodes: readonly NodeConfig[],
+  members: readonly NatsNode[],
   nowMs: number,
-): Promise<boolean> {
+): Promise<readonly NatsNode[] | undefined> {
   const request = await readRecoveryRequest(directory);
-  if (request === undefined) return false;
+  if (request === undefined) return undefined;
   const excused = excusedNodes(request, nowMs);
-  return nodes.every(({ id, storage }) => storage !== undefined && !excused.includes(id));
+  const left = members.filter(({ id }) => !excused.includes(id));
+  if (left.length < members.length) return left.length > members.length / 2 ? left : undefined;
+  // A recovery waits only for nodes with storage.
+  return members.every(({ storage }) => storage !== undefined) ? members : undefined;
 }
 
 export async function writeRecoveryRequest(

@@ -41,7 +41,7 @@ async function startRole(id, record, { config, basePath, keys }) {
   const layout = new ClusterLayout(settings, runtime);
   const gate = new RequestGate(runtime.clock);
   const role = await LocalRole.start(
-    { settings, layout, directory, gate, runtime, recoveryAwaits: async () => false },
+    { settings, layout, directory, gate, runtime, recoveryVoters: async () => undefined },
     keys,
   );
   stops.push(

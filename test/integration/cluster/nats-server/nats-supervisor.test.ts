@@ -10,7 +10,7 @@ import { jetstreamManager } from '@nats-io/jetstream';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { deriveNkey, type NatsRole } from '../../../../src/net/bus/nkey.ts';
 import { parseConfig } from '../../../../src/contracts/config/load-config.ts';
-import { natsNodes, type Config } from '../../../../src/contracts/config/config.ts';
+import { natsNodes, type Config, type NatsNode } from '../../../../src/contracts/config/config.ts';
 import { startLoginResponder } from '../../../../src/cluster/nats-server/logins/login-responder.ts';
 import { natsServerName, renderNatsConf } from '../../../../src/cluster/nats-server/nats-conf.ts';
 import { INBOX_PREFIX } from '../../../../src/cluster/nats-server/nats-permissions.ts';
@@ -42,13 +42,13 @@ async function configOf(servers: number, more = ''): Promise<Config> {
   return parseConfig(text, { file: 'x', directory: '/', overrides: {}, readSecret: () => '' });
 }
 
-async function start(index: number, masterKey = master): Promise<NatsSupervisor> {
+async function start(index: number, masterKey = master, voters?: NatsNode[]): Promise<NatsSupervisor> {
   const node = natsNodes(config)[index]!;
   const directory = join(root, `nats-${node.id}`);
   const supervisor = await NatsSupervisor.start({
     binary,
     directory,
-    conf: renderNatsConf({ config, node, directory, masterKey }),
+    conf: renderNatsConf({ config, node, directory, masterKey, voters }),
     serverName: natsServerName(node),
     host: node.natsServer.host,
     port: node.natsServer.port,
@@ -239,3 +239,10 @@ test('three servers form one JetStream cluster with the derived route password',
     return info?.config.num_replicas === 3;
   });
 });
+
+test('three empty servers of five elect a leader if they are the only voters', async () => {
+  config = await configOf(5);
+  await Promise.all([0, 1, 2].map((index) => start(index, master, natsNodes(config).slice(0, 3))));
+  const log = () => readFileSync(join(root, 'nats-1', 'nats.log'), 'utf8');
+  await until(async () => /new (JetStream cluster )?metadata leader/.test(log()), 40_000);
+}, 60_000);

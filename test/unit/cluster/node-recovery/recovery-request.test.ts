@@ -4,7 +4,11 @@ import { cp, readFile, rm, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { nodeId } from '../../../../src/base/core/ids.ts';
 import { dataDirectoryOf } from '../../../../src/storage/data-directory/data-directory.ts';
-import { readRecoveryRequest, recoveryFile } from '../../../../src/cluster/node-recovery/recovery-request.ts';
+import {
+  awaitedMembers,
+  readRecoveryRequest,
+  recoveryFile,
+} from '../../../../src/cluster/node-recovery/recovery-request.ts';
 import { temporaryDirectory } from '../../../support/segment-stores.ts';
 
 let base, directory, file;
@@ -33,6 +37,21 @@ test('the request of an earlier release that names an outdated mirror is read', 
 test('the golden sample with scanned disks is read', async () => {
   await cp(new URL('../../../golden/recovery/request-v1-scan.json', import.meta.url), file);
   expect(await readRecoveryRequest(directory)).toMatchObject({ scan: { disks: [1, 2] } });
+});
+
+test.each([
+  [[], [1, 2, 3, 4, 5]],
+  [[6], [1, 2, 3, 4, 5]],
+  [
+    [2, 5],
+    [1, 3, 4],
+  ],
+  [[2, 3, 5], undefined],
+])('without the nodes %j, a recovery of five members awaits the votes of %j', async (without, ids) => {
+  const request = { ...JSON.parse(await readFile(file, 'utf8')), without };
+  await writeFile(file, JSON.stringify(request));
+  const members = [1, 2, 3, 4, 5].map((id) => ({ id, storage: {} }));
+  expect((await awaitedMembers(directory, members, request.writtenMs))?.map(({ id }) => id)).toEqual(ids);
 });
 
 test('another version is refused with the remedy', async () => {
