@@ -16,7 +16,7 @@ need restic restic
 need s3cmd s3cmd
 need s3fs s3fs
 # The console is tested in them.
-need chromium chromium
+need chromium-headless-shell chromium-headless-shell
 command -v firefox >/dev/null || need firefox-esr firefox-esr
 
 install_packages() {

@@ -8,7 +8,8 @@ import { chromium, type Browser, type Page } from 'playwright-core';
 
 /** Where it is; says so loudly when there is none. */
 export function findBrowser(): string | undefined {
-  const found = programOf('chromium', 'chromium-browser', 'google-chrome');
+  // The headless shell is the same engine without the browser's user interface, and needs far less CPU time.
+  const found = programOf('chromium-headless-shell', 'chromium', 'chromium-browser', 'google-chrome');
   if (found === undefined)
     process.stderr.write('SKIPPED: tests of the console need Chromium: apt-get install chromium\n');
   return found;
