@@ -22,8 +22,6 @@ export class SimTime {
   /** Time that has passed on every clock without any event. All pending timers are late by it. */
   skippedMs = 0;
   steps = 0;
-  /** Turns of the real loop after which everything that can go on has: the real engine waits for the end of turns itself. */
-  turns = 1;
   /** Waits for real work of real code, where there is any. */
   settled: (() => Promise<void>) | undefined;
   readonly #heap: ScheduledEvent[] = [];
@@ -82,7 +80,7 @@ export class SimTime {
   #settle(): Promise<void> {
     if (this.settled !== undefined) return this.settled();
     // Code that has the real `setImmediate` may wait for a whole turn of the loop.
-    return globalThis.setImmediate === setImmediate ? endOfTurns(this.turns) : this.#immediates.next();
+    return globalThis.setImmediate === setImmediate ? endOfTurn() : this.#immediates.next();
   }
 
   #push(event: ScheduledEvent): void {
@@ -121,8 +119,8 @@ function before(a: ScheduledEvent, b: ScheduledEvent): boolean {
 }
 
 /** Every microtask runs before the next turn of the loop; nothing of the code under test waits for real I/O. */
-async function endOfTurns(turns: number): Promise<void> {
-  for (let turn = 0; turn < turns; turn += 1) await new Promise((resolve) => setImmediate(resolve));
+async function endOfTurn(): Promise<void> {
+  await new Promise((resolve) => setImmediate(resolve));
 }
 
 const IMMEDIATES_PER_TURN = 256;

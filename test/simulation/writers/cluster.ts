@@ -19,10 +19,10 @@ import { noMetrics } from '../../../src/base/platform/metrics.ts';
 import { createErasureCode } from '../../../src/storage/shards/erasure/reed-solomon.ts';
 import { MemoryShards } from '../../support/memory-shards.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
-import { closeAll, settled } from '../metadata/real-io.ts';
-import { SimBus } from '../metadata/sim-bus.ts';
-import { SimNode } from '../metadata/sim-node.ts';
-import { SimServers } from '../metadata/sim-servers.ts';
+import { closeAll, settled } from './model/real-io.ts';
+import { SimBus } from './model/sim-bus.ts';
+import { SimNode } from './model/sim-node.ts';
+import { SimServers } from './model/sim-servers.ts';
 import { SimTime } from '../sim-time.ts';
 import { ringWith, rulesWith } from '../../support/placement.ts';
 import { addShardPoints } from './pause-points.ts';
@@ -37,6 +37,8 @@ const RING = Object.assign(ringWith([1, 2, 3]), { order: () => [nodeId(2), nodeI
 
 const CONFIG = { ringEpoch: 1, nodes: [1, 2, 3].map((id) => ({ id, storage: { weight: 1 } })) };
 
+/** The length of a stream that `truncateAll` can truncate. */
+export const KEPT_MESSAGES = 20;
 export const SECRET = { bytes: Buffer.alloc(32, 7) };
 
 export class Cluster {
@@ -45,16 +47,17 @@ export class Cluster {
   /** Writer, then two others. */
   nodes = [];
   readonly #chance = new SeededChance(1);
-  readonly #servers = new SimServers(this.time, this.#chance.fork('servers'));
+  readonly servers = new SimServers(this.time, this.#chance.fork('servers'));
   readonly #directory = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'predastore-sim-'));
-  readonly #simulated: readonly SimNode[];
+  readonly machines: readonly SimNode[];
+  #fillers = 0;
 
   constructor(streamMessages: number) {
     const { time } = this;
     time.settled = settled;
     addShardPoints(this.shards);
-    const bus = new SimBus(time, this.#servers, this.#chance.fork('bus'));
-    this.#simulated = this.#servers.all.map((server, index) => {
+    const bus = new SimBus(time, this.servers, this.#chance.fork('bus'));
+    this.machines = this.servers.all.map((server, index) => {
       const chance = this.#chance.fork(`node ${index}`);
       const parts = { time, bus, server, chance, directory: this.#directory, logger: silentLogger };
       return new SimNode({ id: index + 1, options: { streamMessages }, ...parts });
@@ -62,14 +65,31 @@ export class Cluster {
   }
 
   get stream() {
-    return this.#servers.all[0].stream(METADATA_STREAM);
+    return this.servers.all[0].stream(METADATA_STREAM);
   }
 
   start(): Promise<void> {
     return this.run(async () => {
-      while (this.#simulated.some(({ plane }) => plane === undefined)) await this.time.sleep(100);
-      this.nodes = this.#simulated.map((node) => this.#assemble(node));
+      while (this.machines.some(({ plane }) => plane === undefined)) await this.time.sleep(100);
+      this.nodes = this.machines.map((node) => this.#assemble(node));
     });
+  }
+
+  /** Writes until the stream has lost every message that it has now. `nodes` are those that run. */
+  async truncateAll(nodes = this.nodes): Promise<void> {
+    const upTo = this.stream.lastSequence;
+    const filler = () =>
+      this.nodes[1].metadata.objects.remove(
+        { bucketId: 'filler', key: `${(this.#fillers += 1)}` },
+        '',
+        'any',
+      );
+    while (this.stream.firstSequence <= upTo) {
+      for (let round = 0; round < 6; round += 1)
+        await Promise.all(Array.from({ length: KEPT_MESSAGES }, filler));
+      await this.time.sleep(1_000);
+      await Promise.all(nodes.map(({ metadata }) => metadata.truncate()));
+    }
   }
 
   /** Lets simulated time pass until the story has ended. */
@@ -88,7 +108,7 @@ export class Cluster {
   }
 
   async close(): Promise<void> {
-    for (const { process } of this.#simulated) process.kill();
+    for (const { process } of this.machines) process.kill();
     await closeAll();
     rmSync(this.#directory, { recursive: true });
   }

@@ -1,7 +1,7 @@
 // Two nodes with real metadata and the operations on access keys. Each test gets a new account and bucket.
 
 import { afterAll, beforeAll, beforeEach, test } from '@jest/globals';
-import '../metadata/real-io.ts';
+import './model/real-io.ts';
 
 const { Cluster } = await import('./cluster.ts');
 const { ConfiguredCredentials } = await import('../../../src/auth/credentials.ts');

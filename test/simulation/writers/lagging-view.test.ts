@@ -1,7 +1,7 @@
 // A request reaches a node whose view lacks a change that another node has acknowledged. The change must apply.
 
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import '../metadata/real-io.ts';
+import './model/real-io.ts';
 
 const { Cluster, SECRET } = await import('./cluster.ts');
 const { accessKeyCipher, startIdentities } = await import('../../../src/cluster/start-identities.ts');

@@ -1,7 +1,7 @@
 // A copy does not show a change of a write-once key while a node may still serve the old object under its lease.
 
 import { afterAll, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
-import '../metadata/real-io.ts';
+import './model/real-io.ts';
 
 const { Acknowledgements } = await import('../../../src/metadata/leases/acknowledgements.ts');
 const { Cluster } = await import('./cluster.ts');

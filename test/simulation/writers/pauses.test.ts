@@ -5,15 +5,14 @@
 // WRITER_PAUSES=all runs every scenario in every mode, which takes a minute.
 
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
-import '../metadata/real-io.ts';
+import './model/real-io.ts';
 
-const { Cluster } = await import('./cluster.ts');
+const { Cluster, KEPT_MESSAGES } = await import('./cluster.ts');
 const { addStreamPoints, Pause } = await import('./pause-points.ts');
 const { SCENARIOS } = await import('./scenarios.ts');
 
 /** Both grace periods of the orphan collector with their intervals, and the duplicate window of the stream. */
 const PAUSE_MS = 35_000;
-const KEPT_MESSAGES = 20;
 /** A run may have more points than the first one, because it has to write a guard. */
 const SPARE_POINTS = 6;
 const EVERYTHING = { prefix: '', delimiter: '', keyMarker: '', versionMarker: '', limit: 100 };
@@ -33,6 +32,7 @@ const MODES = [
       'copy while its source is deleted',
       're-encryption',
       'shard move',
+      'repair',
       'repair while the object is overwritten',
     ],
   },
@@ -93,19 +93,6 @@ describe.each(MODES)('$name', ({ freezes, truncates, sample }) => {
       );
   }
 
-  async function truncateAll() {
-    const [, other] = cluster.nodes;
-    const upTo = cluster.stream.lastSequence;
-    while (cluster.stream.firstSequence <= upTo) {
-      const filler = () =>
-        other.metadata.objects.remove({ bucketId: 'filler', key: `${(buckets += 1)}` }, '', 'any');
-      for (let round = 0; round < 6; round += 1)
-        await Promise.all(Array.from({ length: KEPT_MESSAGES }, filler));
-      await cluster.time.sleep(1_000);
-      await Promise.all(cluster.nodes.slice(freezes ? 1 : 0).map(({ metadata }) => metadata.truncate()));
-    }
-  }
-
   async function expectAllShards({ other, bucket }) {
     const { entries } = await other.metadata.versions.list({ bucketId: bucket.id, ...EVERYTHING });
     for (const { write, nodes, missing = [] } of entries.flatMap(({ version }) => version.record.blobs))
@@ -132,7 +119,7 @@ describe.each(MODES)('$name', ({ freezes, truncates, sample }) => {
     if (freezes) writer.process.freeze();
     await Promise.all(places.map((place) => scenario.meanwhile?.(place)));
     await cluster.time.sleep(PAUSE_MS);
-    if (truncates) await truncateAll();
+    if (truncates) await cluster.truncateAll(cluster.nodes.slice(freezes ? 1 : 0));
     // The paused requests go on before the view of their node has caught up.
     resume();
     writer.process.thaw();

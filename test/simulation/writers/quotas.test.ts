@@ -1,7 +1,7 @@
 // Quotas on three nodes: exact for one client at a time, and bounded for concurrent ones.
 
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import '../metadata/real-io.ts';
+import './model/real-io.ts';
 
 const { Cluster, SECRET } = await import('./cluster.ts');
 const { s3ErrorOf } = await import('../../../src/contracts/s3-error-of.ts');

@@ -3,7 +3,7 @@
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { EVERY_PENDING_WRITE } from '../../../src/metadata/records/commits.ts';
-import '../metadata/real-io.ts';
+import './model/real-io.ts';
 
 const { Cluster } = await import('./cluster.ts');
 const { addStreamPoints, Pause } = await import('./pause-points.ts');

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import '../metadata/real-io.ts';
+import './model/real-io.ts';
 
 const { Cluster } = await import('./cluster.ts');
 

@@ -2,7 +2,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
-import '../metadata/real-io.ts';
+import './model/real-io.ts';
 
 const { Cluster } = await import('./cluster.ts');
 const { StreamClient } = await import('../../../src/net/bus/jetstream/stream-client.ts');

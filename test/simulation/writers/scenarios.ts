@@ -90,6 +90,20 @@ const COPY = {
   act: (place) => place.writer.multipart.copy(request(place, { source: sourceOf(place) }), signal),
   check: expectNewIf('copied'),
 };
+const REPAIR = {
+  prepare: async (place) => {
+    await putOld(place);
+    const { other, bucket, shards } = place;
+    const address = { bucketId: bucket.id, key: 'key' };
+    const { record, revision } = await other.metadata.objects.get(address);
+    const [blob] = record.blobs;
+    const degraded = { ...blob, nodes: [nodeId(1), nodeId(3)], missing: [0] };
+    await other.metadata.objects.put(address, { ...record, blobs: [degraded] }, { revision });
+    shards.stored.get(nodeId(2)).delete(shardKeyText({ writeId: blob.write, index: 0 }));
+  },
+  act: ({ writer, old }) => writer.repairer.repair({ write: old.blobs[0].write, index: 0, suspect: false }),
+  check: async (place) => expect(await read(place)).toBe('old'),
+};
 
 export const SCENARIOS = {
   PUT: PLAIN_PUT,
@@ -190,18 +204,9 @@ export const SCENARIOS = {
       writer.repairer.adopt(old.blobs[0].write, { index: 0, from: nodeId(2), to: nodeId(1) }),
     check: async (place) => expect(await read(place)).toBe('old'),
   },
+  repair: REPAIR,
   'repair while the object is overwritten': {
-    prepare: async (place) => {
-      await putOld(place);
-      const { other, bucket, shards } = place;
-      const address = { bucketId: bucket.id, key: 'key' };
-      const { record, revision } = await other.metadata.objects.get(address);
-      const [blob] = record.blobs;
-      const degraded = { ...blob, nodes: [nodeId(1), nodeId(3)], missing: [0] };
-      await other.metadata.objects.put(address, { ...record, blobs: [degraded] }, { revision });
-      shards.stored.get(nodeId(2)).delete(shardKeyText({ writeId: blob.write, index: 0 }));
-    },
-    act: ({ writer, old }) => writer.repairer.repair({ write: old.blobs[0].write, index: 0, suspect: false }),
+    ...REPAIR,
     meanwhile: (place) => put(place.other, place, 'later'),
     check: async (place) => expect(await read(place)).toBe('later'),
   },

@@ -26,10 +26,25 @@ const REGRESSIONS = {
   ],
   // Unequal disks refuse a write without parity, and deleting makes room.
   'two-disks': ['a tenth of the objects is deleted'],
-  // No lock ends, and nothing expires.
-  'two-machines': ['a clock is ahead'],
+  'two-machines': [
+    // No lock ends, and nothing expires.
+    'a clock is ahead',
+    // The verdict is not Healthy while a shard is missing.
+    'a write misses a node whose view stands still',
+  ],
   // The verdict names the remedy for a recovered disk that has no kind.
   'four-machines': ['the system disk is lost'],
+};
+
+/** The situations that check the ordinary work of a cluster. */
+const BASICS = {
+  // Clients race and take snapshots. Shards are durable, scrubbed and repaired, and orphans are collected.
+  'four-disks': [
+    'objects are encoded again, and then rebuilt',
+    'calls fail while objects are written and encoded again',
+  ],
+  // Reads are current with and without leases, and a drain keeps every shard.
+  'three-machines': ['clients read through a node that lags', 'node replace', 'the power is cut'],
 };
 
 /** One bug that the set-up shows, one that the clients notice, and one that the disks show. */
@@ -56,8 +71,8 @@ function firstSeeds(count: number): string[] {
   return Array.from({ length: count }, (_, position) => ['--seed', `test-${position}`]).flat();
 }
 
-test.each(Object.entries(REGRESSIONS))(
-  'every invariant holds in the situations that have failed in the shape %s',
+test.each([...Object.entries(REGRESSIONS), ...Object.entries(BASICS)])(
+  'every invariant holds in the shape %s, in the situations %j',
   async (shape, situations) => {
     const options = ['--shape', shape, '--episodes', '1', ...situations.flatMap((name) => ['--only', name])];
     const { results, problems } = await simulate(...options, ...firstSeeds(situations.length));

@@ -1,4 +1,4 @@
-// The bugs that the simulations of single layers plant, as edits of the source with the same effect.
+// Bugs that each break one rule of one layer: the engine, the objects, the metadata or the leases.
 
 import { CANARIES, pathOf } from '../../segments/canaries.ts';
 import type { SourceEdit } from '../os/node/bundle.ts';
@@ -227,8 +227,8 @@ const METADATA: Bugs = {
   ],
   // A view continues although records that it lacks were truncated.
   'view-ignores-truncation': [[VIEW_FOLLOWER, ': decodeTruncation(last.payload)', ': 0']],
-  // A node fetches a view that ends before the truncated records do.
-  'outdated-view-fetched': [[VIEW_FOLLOWER, 'Math.max(departedTo, purgedTo)', '1']],
+  // A node accepts any view that is not empty, even if it ends before the truncated records do.
+  'outdated-view-fetched': [[VIEW_FOLLOWER, ': decodeTruncation(last.payload)', ': 1']],
   // A batch expects nothing of its guard, so the stream takes a truncated record for absent.
   'guard-not-expected': [guardExpects('undefined')],
   // A commit that began before the first truncation is sent without a guard or a check.

@@ -1,21 +1,18 @@
 // Connections of the nodes to their NATS servers, as the library hands them out, without a network: what they publish and ask takes
-// simulated time, is lost, or comes late.
+// simulated time.
 
-import { BusConnection } from '../../../src/net/bus/connection.ts';
-import { METADATA_STREAM, parseSubject } from '../../../src/metadata/subjects.ts';
-import { silentLogger } from '../../../src/base/platform/log.ts';
-import type { Random } from '../../../src/base/platform/random.ts';
+import { BusConnection } from '../../../../src/net/bus/connection.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import type { Random } from '../../../../src/base/platform/random.ts';
 import type { MsgHdrs, NatsConnection } from '@nats-io/transport-node';
-import type { SeededChance } from '../../support/seeded-chance.ts';
-import { never, type SimTime } from '../sim-time.ts';
-import { matches } from '../cluster/nats/subjects.ts';
+import type { SeededChance } from '../../../support/seeded-chance.ts';
+import { never, type SimTime } from '../../sim-time.ts';
+import { matches } from '../../cluster/nats/subjects.ts';
 import type { ClientMessage } from './client-message.ts';
 import { SimConsumers } from './sim-consumers.ts';
 import { SimJetStream } from './sim-jetstream.ts';
-import type { SimProcess } from '../sim-process.ts';
+import type { SimProcess } from '../../sim-process.ts';
 import type { SimServer, SimServers } from './sim-servers.ts';
-
-const LATE_MS = 6_000;
 
 interface Envelope extends ClientMessage {
   readonly reply: string;
@@ -26,36 +23,23 @@ interface Client {
   readonly process: SimProcess;
   readonly hears: Map<object, { readonly subject: string; readonly hear: (message: Envelope) => void }>;
   readonly batches: Map<string, ClientMessage[]>;
-  /** Nothing that goes to or comes from this client overtakes what went before, but what is late. */
+  /** Nothing that goes to or comes from this client overtakes what went before. */
   sentMs: number;
   heardMs: number;
 }
 
 export class SimBus {
-  /** How often a request or an answer is lost, or comes late. */
-  loss = 0;
-  lateness = 0;
-  /** Whether commits that would be refused are held up until what they conflict with has left the stream. */
-  holds = false;
-  /** Everything that this process is sent arrives this much later. */
-  distant: { readonly process: SimProcess; readonly delayMs: number } | undefined;
   readonly jetstream: SimJetStream;
   readonly #time: SimTime;
   readonly #servers: SimServers;
   readonly #chance: SeededChance;
   readonly #clients = new Set<Client>();
-  #held: (() => void)[] = [];
   #inboxes = 0;
 
   constructor(time: SimTime, servers: SimServers, chance: SeededChance) {
     this.#time = time;
     this.#servers = servers;
     this.#chance = chance;
-    servers.onCut = () => {
-      const held = this.#held;
-      this.#held = [];
-      for (const arrive of held) arrive();
-    };
     const consumers = new SimConsumers(time, servers, {
       chance: chance.fork('consumers'),
       deliver: (from, to, message) => this.#deliver(from, to, message),
@@ -143,48 +127,24 @@ export class SimBus {
       return;
     }
     client.batches.delete(batch);
-    if (this.#chance.chance(this.loss)) return;
-    const isLate = this.#chance.chance(this.lateness);
     client.sentMs = Math.max(client.sentMs, this.#time.nowMs + this.#delayMs());
-    const atMs = isLate ? client.sentMs + LATE_MS * this.#chance.fraction() : client.sentMs;
-    this.#time.after(atMs - this.#time.nowMs, () => this.#arrive(this.#serverOf(client), message, gathered));
-  }
-
-  /** A client whose server is down goes to another one. */
-  #serverOf({ home }: Client): SimServer {
-    return home.isUp ? home : (this.#servers.all.find(({ isUp }) => isUp) ?? home);
+    this.#time.after(client.sentMs - this.#time.nowMs, () => this.#arrive(client.home, message, gathered));
   }
 
   #delayMs(): number {
-    return this.#servers.slowness * (0.2 + 2 * this.#chance.fraction());
+    return 0.2 + 2 * this.#chance.fraction();
   }
 
   /** At the server of the client. */
   #arrive(home: SimServer, message: Envelope, batch: readonly ClientMessage[]): void {
-    if (!home.isUp) return;
-    if (this.holds && this.#isRefused(home, [...batch, message])) {
-      this.#held.push(() => this.#arrive(home, message, batch));
-      return;
-    }
     const { subject } = message;
     const isServers = /^(\$|s3\.journal\.)/.test(subject);
-    this.#time.note(`${home.name} ${subject.startsWith('_INBOX') ? 'answer' : subject}`);
     const isHeard = isServers
       ? this.jetstream.hear(home, { ...message, batch })
       : this.#deliver(home, subject, message);
     if (isHeard || message.reply === '') return;
     const nobody = { code: 503 } as MsgHdrs;
     this.#deliver(home, message.reply, { subject, payload: Buffer.alloc(0), headers: nobody, reply: '' });
-  }
-
-  /** Whether the leader has another record than a commit expects. */
-  #isRefused(home: SimServer, messages: readonly ClientMessage[]): boolean {
-    const copy = this.#servers.leadersFor(home)[0]?.stream(METADATA_STREAM);
-    return messages.some(({ subject, headers }) => {
-      const expected = headers?.get('Nats-Expected-Last-Subject-Sequence') ?? '';
-      const last = parseSubject(subject).kind === 'object' ? copy?.last(subject) : undefined;
-      return expected !== '' && last !== undefined && last.sequence !== Number(expected);
-    });
   }
 
   /** To every client that listens, and can be reached. */
@@ -194,13 +154,10 @@ export class SimBus {
       if (!client.process.isAlive) this.#clients.delete(client);
       for (const [token, { subject }] of client.hears) {
         if (subject !== to && (!subject.endsWith('*') || !matches(subject, to))) continue;
-        if (!this.#servers.reaches(from, this.#serverOf(client))) continue;
+        if (!this.#servers.reaches(from, client.home)) continue;
         isHeard = true;
-        if (this.#chance.chance(this.loss)) continue;
-        const lateMs = this.#chance.chance(this.lateness / 2) ? LATE_MS * this.#chance.fraction() : 0;
-        const distanceMs = client.process === this.distant?.process ? this.distant.delayMs : 0;
-        client.heardMs = Math.max(client.heardMs, this.#time.nowMs + this.#delayMs() + distanceMs);
-        this.#time.after(client.heardMs + lateMs - this.#time.nowMs, () =>
+        client.heardMs = Math.max(client.heardMs, this.#time.nowMs + this.#delayMs());
+        this.#time.after(client.heardMs - this.#time.nowMs, () =>
           client.process.run(() => client.hears.get(token)?.hear({ ...message, subject: message.subject })),
         );
       }

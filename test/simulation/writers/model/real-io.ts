@@ -4,7 +4,7 @@
 
 import { jest } from '@jest/globals';
 import * as lmdb from 'lmdb';
-import * as limits from '../../../src/base/core/limits.ts';
+import * as limits from '../../../../src/base/core/limits.ts';
 
 /** What LMDB does in a thread of its own. */
 const SLOW = ['put', 'remove', 'batch', 'clearAsync', 'backup', 'close'] as const;
@@ -12,7 +12,7 @@ const FILE_WORK = /^(FS|FileHandle|CloseReq)/;
 
 /** Ten minutes would mostly be heartbeats. It is still longer than any operation goes on. */
 export const GIVEN_UP_MS = 12_000;
-jest.unstable_mockModule('../../../src/base/core/limits.ts', () => ({
+jest.unstable_mockModule('../../../../src/base/core/limits.ts', () => ({
   ...limits,
   VIEW_ABSENCE_TIMEOUT_MS: GIVEN_UP_MS,
 }));
@@ -24,17 +24,14 @@ const endOne = (): void => void (running -= 1);
 let last: Promise<void> = Promise.resolve();
 let isComposing = false;
 const opened = new Set<lmdb.RootDatabase>();
-/** Called with the path of the file before LMDB does something to it. */
-let beforeWork: (path: string) => void = () => undefined;
 
-function tracked<T extends object>(table: T, path: string): T {
+function tracked<T extends object>(table: T): T {
   const methods = table as unknown as Table;
   for (const name of SLOW) {
     const honest = methods[name].bind(table);
     methods[name] = (...parameters) => {
       // What a batch puts is part of it.
       if (isComposing) return honest(...parameters);
-      beforeWork(path);
       isComposing = true;
       running += 1;
       try {
@@ -53,12 +50,11 @@ function tracked<T extends object>(table: T, path: string): T {
 jest.unstable_mockModule('lmdb', () => ({
   ...lmdb,
   open: (options: lmdb.RootDatabaseOptionsWithPath) => {
-    const { path = '' } = options;
     const root = lmdb.open(options);
     const openDB = root.openDB.bind(root) as (...parameters: unknown[]) => object;
-    Object.assign(root, { openDB: (...parameters: unknown[]) => tracked(openDB(...parameters), path) });
+    Object.assign(root, { openDB: (...parameters: unknown[]) => tracked(openDB(...parameters)) });
     opened.add(root);
-    return tracked(root, path);
+    return tracked(root);
   },
 }));
 
@@ -84,13 +80,8 @@ export async function settled(): Promise<void> {
   }
 }
 
-export function onWork(listener: typeof beforeWork): void {
-  beforeWork = listener;
-}
-
 /** Closes what killed processes left open. */
 export async function closeAll(): Promise<void> {
-  onWork(() => undefined);
   for (const root of opened) await root.close();
   opened.clear();
   await settled();

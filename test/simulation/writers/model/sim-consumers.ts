@@ -1,9 +1,9 @@
-// Pull consumers of one server each, which hand out what that server has applied, in order, as long as it lives.
+// Pull consumers of one server each, which hand out what that server has applied, in order.
 
 import { headers, type MsgHdrs } from '@nats-io/transport-node';
-import type { SeededChance } from '../../support/seeded-chance.ts';
-import { NANOS_PER_MS } from '../cluster/nats/message.ts';
-import type { SimTime } from '../sim-time.ts';
+import type { SeededChance } from '../../../support/seeded-chance.ts';
+import { NANOS_PER_MS } from '../../cluster/nats/message.ts';
+import type { SimTime } from '../../sim-time.ts';
 import { fromStored, type ClientMessage } from './client-message.ts';
 import type { SimServer, SimServers } from './sim-servers.ts';
 
@@ -49,7 +49,7 @@ export class SimConsumers {
 
   /** It may sit on a server that lags; returns its name. */
   add(name: string, stream: string, next: number): string {
-    const server = this.#chance.pick(this.#servers.all.filter(({ isUp }) => isUp));
+    const server = this.#chance.pick(this.#servers.all);
     const idle = { delivered: 0, inbox: '', wanted: 0, lastSentMs: 0, untilMs: 0 };
     this.#consumers.set(name, { name, stream, server, next, ...idle });
     return server.name;
@@ -67,11 +67,7 @@ export class SimConsumers {
   }
 
   #changed(server: SimServer): void {
-    for (const consumer of this.#consumers.values()) {
-      if (consumer.server !== server) continue;
-      if (server.isUp) this.#pump(consumer);
-      else this.#consumers.delete(consumer.name);
-    }
+    for (const consumer of this.#consumers.values()) if (consumer.server === server) this.#pump(consumer);
   }
 
   #pump(consumer: Consumer): void {

@@ -1,19 +1,18 @@
-// One node: the real metadata plane on a real view, in a process that may die between any two steps of its work on the disk.
+// One node: the real metadata plane on a real view, in a process that can be frozen or killed.
 
-import type { PeerQuery } from '../../../src/metadata/log/peer-proof.ts';
 import { cpSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { VERSION_3_CAPABILITIES } from '../../../src/contracts/cluster-version.ts';
-import { nodeId } from '../../../src/base/core/ids.ts';
-import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
-import { openMetadata, type MetadataOptions } from '../../../src/metadata/open-metadata.ts';
-import type { Logger } from '../../../src/base/platform/log.ts';
-import { noMetrics } from '../../../src/base/platform/metrics.ts';
-import type { Random } from '../../../src/base/platform/random.ts';
-import type { SeededChance } from '../../support/seeded-chance.ts';
-import type { SimTime } from '../sim-time.ts';
+import { VERSION_3_CAPABILITIES } from '../../../../src/contracts/cluster-version.ts';
+import { nodeId } from '../../../../src/base/core/ids.ts';
+import type { MetadataPlane } from '../../../../src/metadata/metadata-store.ts';
+import { openMetadata, type MetadataOptions } from '../../../../src/metadata/open-metadata.ts';
+import type { Logger } from '../../../../src/base/platform/log.ts';
+import { noMetrics } from '../../../../src/base/platform/metrics.ts';
+import type { Random } from '../../../../src/base/platform/random.ts';
+import type { SeededChance } from '../../../support/seeded-chance.ts';
+import type { SimTime } from '../../sim-time.ts';
 import type { SimBus } from './sim-bus.ts';
-import { SimProcess, type ClockFaults } from '../sim-process.ts';
+import { SimProcess } from '../../sim-process.ts';
 import type { SimServer } from './sim-servers.ts';
 
 const RESTART_MS = 1_000;
@@ -27,9 +26,6 @@ export interface NodeParts {
   readonly directory: string;
   readonly logger: Logger;
   readonly options: Partial<MetadataOptions>;
-  /** Absent: every read asks the leader. */
-  readonly peers?: { queryOf(self: number, process: SimProcess): PeerQuery } | undefined;
-  readonly clockFaults?: ClockFaults | undefined;
 }
 
 export class SimNode {
@@ -37,17 +33,13 @@ export class SimNode {
   process: SimProcess;
   /** Absent while it starts, or is down. */
   plane: MetadataPlane | undefined;
-  /** Answers other nodes, also before the node serves. */
-  listening: MetadataPlane | undefined;
-  /** Work on the disk after which it dies. */
-  worksLeft = Infinity;
   readonly #parts: NodeParts;
   #lives = 0;
 
   constructor(parts: NodeParts) {
     this.id = parts.id;
     this.#parts = parts;
-    this.process = new SimProcess(parts.time, parts.clockFaults);
+    this.process = new SimProcess(parts.time);
     mkdirSync(this.directory);
     this.#run();
   }
@@ -58,8 +50,7 @@ export class SimNode {
 
   start(): void {
     if (this.process.isAlive) return;
-    this.#parts.time.note(`start ${this.id}`);
-    this.process = new SimProcess(this.#parts.time, this.#parts.clockFaults);
+    this.process = new SimProcess(this.#parts.time);
     this.#run();
   }
 
@@ -68,11 +59,8 @@ export class SimNode {
    */
   kill(): void {
     if (!this.process.isAlive) return;
-    this.#parts.time.note(`kill ${this.id}`);
     this.process.kill();
     this.plane = undefined;
-    this.listening = undefined;
-    this.worksLeft = Infinity;
     const before = this.directory;
     this.#lives += 1;
     cpSync(before, this.directory, { recursive: true, filter: (name) => !name.endsWith('-lock') });
@@ -83,13 +71,6 @@ export class SimNode {
     this.kill();
     rmSync(this.directory, { recursive: true });
     mkdirSync(this.directory);
-  }
-
-  /** The node is about to do something to a file. */
-  works(path: string): void {
-    if (!path.startsWith(`${this.directory}/`)) return;
-    this.worksLeft -= 1;
-    if (this.worksLeft < 0) this.kill();
   }
 
   #run(): void {
@@ -107,7 +88,7 @@ export class SimNode {
   }
 
   async #open(process: SimProcess): Promise<void> {
-    const { id, bus, server, logger, options, peers } = this.#parts;
+    const { id, bus, server, logger, options } = this.#parts;
     const chance = this.#parts.chance.fork(`life ${this.#lives}`);
     const random: Random = { bytes: (count) => chance.bytes(count), fraction: () => chance.fraction() };
     const plane = await openMetadata({
@@ -123,8 +104,6 @@ export class SimNode {
       metrics: noMetrics,
       ...options,
     });
-    if (process.isAlive) this.listening = plane;
-    plane.peers.query = peers?.queryOf(id, process);
     const startedAt = new Date(process.clock.nowMs()).toISOString();
     await plane.members.register({
       v: 1,
@@ -135,8 +114,6 @@ export class SimNode {
       startedAt,
       capabilities: VERSION_3_CAPABILITIES,
     });
-    if (peers) await plane.members.offerPositions({ id: nodeId(id), peerId: `p${id}`, startedAt });
     if (process.isAlive) this.plane = plane;
-    this.#parts.time.note(`ready ${id}`);
   }
 }

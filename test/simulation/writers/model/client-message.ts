@@ -1,7 +1,7 @@
 // Converts messages between the form of the NATS client and the form in which a simulated stream stores them.
 
 import { headers as newHeaders, type MsgHdrs } from '@nats-io/transport-node';
-import type { Published } from '../cluster/nats/message.ts';
+import type { Published } from '../../cluster/nats/message.ts';
 
 export interface ClientMessage {
   readonly subject: string;

@@ -5,11 +5,10 @@
 // others that never happen; a commit under way when the leader changes may happen or not; followers lag;
 // without a leader every server answers how it sees the stream.
 
-import type { SeededChance } from '../../support/seeded-chance.ts';
-import type { Published } from '../cluster/nats/message.ts';
-import { StreamCopy, type Operation } from '../cluster/nats/stream-copy.ts';
-import type { SimTime } from '../sim-time.ts';
-import { fromStored, type ClientMessage } from './client-message.ts';
+import type { SeededChance } from '../../../support/seeded-chance.ts';
+import type { Published } from '../../cluster/nats/message.ts';
+import { StreamCopy, type Operation } from '../../cluster/nats/stream-copy.ts';
+import type { SimTime } from '../../sim-time.ts';
 
 /** A leader that hears from no follower gives up after this. */
 const LONELY_MS = 10_000;
@@ -27,7 +26,6 @@ interface Proposal {
 export class SimServer {
   readonly name: string;
   readonly id: string;
-  isUp = true;
   isLeader = false;
   term = 1;
   /** Up to where this server has applied the log. */
@@ -59,13 +57,8 @@ export class SimServers {
   readonly all = [new SimServer(1), new SimServer(2), new SimServer(3)];
   /** All that was ever committed. */
   readonly log: { readonly stream: string; readonly operation: Operation }[] = [];
-  slowness = 1;
-  /** How far followers may be behind, beside that. */
-  lagMs = 0;
-  /** Called when a server has applied something, or went down. */
+  /** Called when a server has applied something. */
   onChange: (server: SimServer) => void = () => undefined;
-  /** Called when the oldest messages have left the stream. */
-  onCut: () => void = () => undefined;
   readonly #time: SimTime;
   readonly #chance: SeededChance;
   readonly #cut = new Set<string>();
@@ -76,16 +69,8 @@ export class SimServers {
     this.all[0]!.isLeader = true;
   }
 
-  /** The messages that were ever committed to a stream, in order: those after `after`, up to `upTo`. */
-  committed(name: string, after = 0, upTo = Infinity): readonly ClientMessage[] {
-    const messages = this.log.flatMap(({ stream, operation }) =>
-      stream === name && operation.kind === 'append' ? operation.messages : [],
-    );
-    return messages.slice(after, upTo).map(fromStored);
-  }
-
   reaches(one: SimServer, other: SimServer): boolean {
-    return one.isUp && other.isUp && (one === other || !this.#cut.has(linkOf(one, other)));
+    return one === other || !this.#cut.has(linkOf(one, other));
   }
 
   /** Those that believe they lead, as far as `from` reaches them: all of them answer. */
@@ -103,23 +88,6 @@ export class SimServers {
     this.#unrest();
   }
 
-  stop(server: SimServer): void {
-    server.isUp = false;
-    this.#stepDown(server);
-    this.onChange(server);
-    this.#unrest();
-  }
-
-  start(server: SimServer): void {
-    server.isUp = true;
-    this.#unrest();
-  }
-
-  /** An operator has another server lead. */
-  handOver(): void {
-    this.#elect(true);
-  }
-
   propose(
     leader: SimServer,
     proposal: Pick<Proposal, 'stream' | 'operation'> & { readonly done: Proposal['done'] },
@@ -131,7 +99,7 @@ export class SimServers {
   }
 
   #delayMs(least: number, most: number): number {
-    return this.slowness * (least + this.#chance.fraction() * (most - least));
+    return least + this.#chance.fraction() * (most - least);
   }
 
   #hasQuorum(leader: SimServer): boolean {
@@ -142,25 +110,21 @@ export class SimServers {
   #commit(leader: SimServer): void {
     if (!leader.isLeader || !this.#hasQuorum(leader)) return;
     const answers: (() => void)[] = [];
-    let isCut = false;
     while (leader.proposals.length > 0 && leader.proposals[0]!.readyMs <= this.#time.nowMs) {
       const { stream, operation, done } = leader.proposals.shift()!;
       this.log.push({ stream, operation });
-      isCut ||= isTruncation(operation);
       const result = this.#apply(leader, this.log.length) ?? 0;
       answers.push(() => done(result));
     }
     if (answers.length === 0) return;
     this.onChange(leader);
-    if (isCut) this.onCut();
     for (const answer of answers) answer();
     for (const follower of this.all) if (follower !== leader) this.#letFollow(follower);
   }
 
   #letFollow(follower: SimServer): void {
     const upTo = this.log.length;
-    const lagMs = this.lagMs * this.#chance.fraction();
-    this.#time.after(lagMs + this.#delayMs(1, this.#chance.chance(0.05) ? 400 : 8), () => {
+    this.#time.after(this.#delayMs(1, this.#chance.chance(0.05) ? 400 : 8), () => {
       const isFed = this.all.some(
         (leader) =>
           leader !== follower && leader.isLeader && leader.applied >= upTo && this.reaches(leader, follower),
@@ -184,7 +148,7 @@ export class SimServers {
   /** Something about the servers changed: they find out in time. */
   #unrest(): void {
     this.#time.after(this.#delayMs(50, 1_000), () => this.#gossip());
-    this.#time.after(1_000 + 3_000 * this.#chance.fraction(), () => this.#elect(false));
+    this.#time.after(1_000 + 3_000 * this.#chance.fraction(), () => this.#elect());
     this.#time.after(LONELY_MS + 1_000, () => this.#gossip());
   }
 
@@ -212,12 +176,10 @@ export class SimServers {
     server.lonelySinceMs = Infinity;
   }
 
-  #elect(isForced: boolean): void {
-    const old = this.all.find((server) => server.isLeader && this.#hasQuorum(server));
-    if (old !== undefined && !isForced) return;
+  #elect(): void {
+    if (this.all.some((server) => server.isLeader && this.#hasQuorum(server))) return;
     const electable = this.all.filter(
-      (server) =>
-        server !== old && this.all.filter((other) => this.reaches(server, other)).length >= MAJORITY,
+      (server) => this.all.filter((other) => this.reaches(server, other)).length >= MAJORITY,
     );
     if (electable.length === 0) return;
     const elected = this.#chance.pick(electable);
@@ -233,22 +195,17 @@ export class SimServers {
       this.#stepDown(voter);
       voter.term = term;
     }
-    this.#time.note(`${elected.name} is elected`);
     this.#time.after(this.#delayMs(5, 100), () => this.#lead(elected, term, left));
   }
 
   #lead(elected: SimServer, term: number, left: readonly Proposal[]): void {
-    if (!elected.isUp || elected.term !== term) return;
+    if (elected.term !== term) return;
     for (const { stream, operation } of left) this.log.push({ stream, operation });
     this.#apply(elected, this.log.length);
     elected.isLeader = true;
     this.onChange(elected);
     this.#gossip();
   }
-}
-
-function isTruncation(operation: Operation): boolean {
-  return operation.kind === 'purge' && operation.seq !== undefined;
 }
 
 function linkOf(one: SimServer, other: SimServer): string {

@@ -1,10 +1,10 @@
 // What JetStream answers: its requests in their wire form, over the streams of simulated servers.
 
-import type { SeededChance } from '../../support/seeded-chance.ts';
-import { headerOf, type Refusal } from '../cluster/nats/message.ts';
-import type { Operation, Stored, StreamConfig } from '../cluster/nats/stream-copy.ts';
-import { matches } from '../cluster/nats/subjects.ts';
-import { EPOCH_MS, type SimTime } from '../sim-time.ts';
+import type { SeededChance } from '../../../support/seeded-chance.ts';
+import { headerOf, type Refusal } from '../../cluster/nats/message.ts';
+import type { Operation, Stored, StreamConfig } from '../../cluster/nats/stream-copy.ts';
+import { matches } from '../../cluster/nats/subjects.ts';
+import { EPOCH_MS, type SimTime } from '../../sim-time.ts';
 import { toStored, type ClientMessage } from './client-message.ts';
 import { SimConsumers } from './sim-consumers.ts';
 import type { SimServer, SimServers } from './sim-servers.ts';
