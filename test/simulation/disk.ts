@@ -1,7 +1,6 @@
 // A disk in memory that knows what would survive a power cut.
 //
-// Owns: files, names and index tables, each with what is durable and what is only in a cache. Refuses: time and order (world.ts),
-// the interfaces of the engine (files.ts, tables.ts).
+// It holds files, names and index tables, each with what is durable and what is only in a cache.
 // Rules, no stricter than a POSIX file system and LMDB keep them:
 //   D1. Written bytes are durable after a sync of the file. Before, each write survives whole, in part or not at all, independently of
 //       the others; the size may have grown while the bytes read as zeros. A punched hole counts as a write.
