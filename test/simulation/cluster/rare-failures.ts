@@ -41,10 +41,17 @@ export const RARE_FAILURES: Readonly<Record<string, Action<Promise<void>>>> = {
   ),
   'rare calls on disks fail': needing({ fits: is('four-disks') }, async (context) => {
     const { site, host, chance } = context;
-    await failing(context, [['ShardMover.move', 'copy']], async () => {
-      await send(context, 50, 'uploads', 'conditions');
-      await site.time.sleep(2.5 * site.graceMs);
-    });
+    await failing(
+      context,
+      [
+        ['ShardIndex.has', '#isKnown'],
+        ['ShardMover.move', 'copy'],
+      ],
+      async () => {
+        await send(context, 50, 'uploads', 'conditions');
+        await site.time.sleep(2.5 * site.graceMs);
+      },
+    );
     await failing(
       context,
       [['ShardIndex.apply', '#recount']],

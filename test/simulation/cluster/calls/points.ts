@@ -137,6 +137,10 @@ export const FAULT_POINTS: Readonly<Record<string, FaultPoint>> = {
     'apply',
     'store-failed',
   ),
+  'index lookup': {
+    ...undrawn('storage/segments/index/shard-index.ts', 'ShardIndex', 'has', 'store-failed'),
+    isSynchronous: true,
+  },
   'short read': {
     ...undrawn('storage/stored-shards.ts', 'StoredShards', 'read', 'store-closed'),
     isSynchronous: true,
