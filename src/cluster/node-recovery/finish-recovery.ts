@@ -296,13 +296,13 @@ class Recovery {
     const { without } = this.#request;
     if (members.filter(({ id }) => without.includes(id)).length >= members.length / 2)
       return '. --without needs a majority of the metadata members';
-    const command = ['predastore recover', ...without.map((id) => `--without ${id}`), '--apply'].join(' ');
+    const options = [...without.map((id) => `--without ${id}`), '--apply'].join(' ');
     const loss = this.#reports.some(({ applied, isDamaged }) => applied > 0 && !isDamaged)
       ? 'That loses undelivered events, and changes other than uploads and appends that have reached no view'
       : 'No node has an intact view, so that can lose every change since the last backup except uploads and appends. Start the absent members instead if you can';
     return (
       '. If this lasts although the remaining metadata members run and reach each other, their NATS stores cannot elect a leader. ' +
-      `Stop every node, move the NATS directory of each member aside (here ${this.#plan.directory.nats}), run "${command}" on each node with the other options that you gave before, and start them. ${loss}`
+      `Stop every node, move the NATS directory of each member aside (here ${this.#plan.directory.nats}), run "predastore recover ${options}" on each node with the other options that you gave before, and start them. ${loss}`
     );
   }
 
