@@ -21,9 +21,19 @@ export function flip({ site, host, checks }: Context, path: string, offsets: rea
   if (offsets.length > 0) checks.noteDamage(host.machine, 'corrupt');
 }
 
+/** For each machine, the paths that `spoil` has changed, each with its new first byte. */
+const spoiled = new WeakMap<object, Set<string>>();
+
 /** Flips a bit in the first byte of each file, so that no reader can miss it. */
 export function spoil(context: Context, paths: readonly string[]): void {
-  for (const path of paths) flip(context, path, [0]);
+  const { files } = context.host.machine;
+  const known = spoiled.get(files) ?? new Set();
+  const stateOf = (path: string) => `${path} ${files.readFile(path)[0]}`;
+  // A second flip could repair the file.
+  for (const path of paths.filter((one) => !known.has(stateOf(one)))) {
+    flip(context, path, [0]);
+    spoiled.set(files, known.add(stateOf(path)));
+  }
 }
 
 export function filesNamed({ host }: Context, directory: string, names: RegExp): string[] {
