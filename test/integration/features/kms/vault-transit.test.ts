@@ -99,7 +99,7 @@ function transitWith(settings = {}) {
 beforeAll(async () => {
   address = await listen(createServer(serve), 'http');
   writeFileSync(secretFile, `${TOKEN}\n`, { mode: 0o600 });
-  transit = transitWith({ timeoutMs: 300 }).client;
+  transit = transitWith().client;
 });
 beforeEach(() => {
   [mood, tokens, logins, seen] = ['well', new Set([TOKEN]), 0, []];
