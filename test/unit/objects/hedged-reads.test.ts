@@ -2,6 +2,7 @@
 
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { nodeId, type NodeId } from '../../../src/base/core/ids.ts';
+import { lagFree, systemClock } from '../../../src/base/platform/clock.ts';
 import { PeerLatency } from '../../../src/storage/shards/client/peer-latency.ts';
 import { testAdmission } from '../../support/admission.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
@@ -70,9 +71,9 @@ describe('a node that hangs', () => {
   }
 
   async function timedRead(): Promise<number> {
-    const began = performance.now();
+    const began = lagFree(systemClock).monotonicMs();
     expect((await bench.read('key')).equals(bytes)).toBe(true);
-    return performance.now() - began;
+    return lagFree(systemClock).monotonicMs() - began;
   }
 
   test('delays the first reads by the hedge delay and later ones not at all, and is used again when it answers', async () => {

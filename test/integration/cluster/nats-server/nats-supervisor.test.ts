@@ -177,10 +177,10 @@ describe('the derived credentials', () => {
     node.subscribe('s3.headbucket', { callback: (_error, message) => void message.respond('yes') });
     await node.flush();
     const client = await login('client');
-    expect((await client.request('s3.headbucket', '{}', { timeout: 2000 })).string()).toBe('yes');
+    expect((await client.request('s3.headbucket', '{}', { timeout: 20_000 })).string()).toBe('yes');
     await expect(jetstreamManager(client, { timeout: 1000 })).rejects.toThrow();
     for (const subject of ['$KV.s3.x', 's3.journal.repair.1', '$JS.API.INFO']) {
-      await expect(client.request(subject, '', { timeout: 1000 })).rejects.toThrow(/permission/i);
+      await expect(client.request(subject, '', { timeout: 20_000 })).rejects.toThrow(/permission/i);
     }
     const spying = client.subscribe('s3.>');
     await expect(

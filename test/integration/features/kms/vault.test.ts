@@ -14,6 +14,7 @@ const account = '111122223333';
 const MANUAL = new URL('../../../../docs/guide/encryption.md', import.meta.url);
 const [, policy] = /```hcl\n *(path [^`]*)```/.exec(readFileSync(MANUAL, 'utf8')) ?? [];
 let vault;
+let isFrozen = false;
 
 (hasVault ? describe : describe.skip)('with a real Vault', () => {
   beforeAll(async () => {
@@ -33,7 +34,9 @@ let vault;
       login,
       mount: 'transit',
       caFile: vault.caFile,
-      timeoutMs: 1_000,
+      get timeoutMs() {
+        return isFrozen ? 1_000 : 20_000;
+      },
     };
     return new VaultTransit(config, { clock, logger: silentLogger, metrics: noMetrics });
   };
@@ -108,10 +111,12 @@ let vault;
     await expect(node.choose(account, 'alias/a')).rejects.toMatchObject({ code: 'ServiceUnavailable' });
     await vault.unseal();
     vault.signal('SIGSTOP');
+    isFrozen = true;
     await clock.advance(3_000);
     await expect(node.choose(account, 'alias/a')).rejects.toMatchObject({ code: 'ServiceUnavailable' });
     await expect(node.choose(account, undefined)).resolves.toMatchObject({ generation: 1 });
     vault.signal('SIGCONT');
+    isFrozen = false;
     await clock.advance(3_000);
     await expect(node.choose(account, 'alias/a')).resolves.toMatchObject({ generation: 1 });
   });

@@ -1,12 +1,12 @@
 // Spinifex's question about the shape of the store is answered by us only where Spinifex itself does not.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import type { NatsConnection } from '@nats-io/transport-node';
+import { createInbox, type NatsConnection } from '@nats-io/transport-node';
 import { FallbackResponder } from '../../../../src/net/bus/rpc/fallback-responder.ts';
 import { validateMessage } from '../../../support/validate-message.ts';
 import { storageConfigOf } from '../../../../src/features/spinifex/start-storage-config.ts';
 import { parseConfig } from '../../../../src/contracts/config/load-config.ts';
-import { systemClock } from '../../../../src/base/platform/clock.ts';
+import { lagFree, systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { BusFixture } from '../../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
@@ -59,11 +59,13 @@ async function node(id: number): Promise<void> {
   answers.push(answer);
 }
 
-/** Every answer that comes within a second: how Spinifex gathers them. */
+/** Every answer that comes within a second: how Spinifex gathers them. Event-loop lag does not count. */
 async function gather(): Promise<readonly unknown[]> {
   const found: unknown[] = [];
-  const iterator = await plain.requestMany(SUBJECT, '', { strategy: 'timer', maxWait: 1_000 });
-  for await (const message of iterator) found.push(message.json());
+  const replies = plain.subscribe(createInbox());
+  plain.publish(SUBJECT, '', { reply: replies.getSubject() });
+  lagFree(systemClock).after(1_000, () => replies.unsubscribe());
+  for await (const message of replies) found.push(message.json());
   return found;
 }
 
