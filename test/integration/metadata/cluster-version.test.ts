@@ -127,6 +127,8 @@ test.each([
 
 test('the version of a later release is refused in the record, in the view and in the settings', async () => {
   const opened = await planes.open(nats.urls, 1);
+  // A running node would copy the version to the settings, which are checked first.
+  await opened.plane.close();
   await (await new Kvm(opened.bus.control.nats).open('s3')).put('_m.version', '{"v":1,"version":6}');
   const directory = await planes.directory();
   await expect(planes.open(nats.urls, 2, directory)).rejects.toThrow('the metadata has cluster version 6');
