@@ -25,6 +25,7 @@ export const RARE_FAILURES: Readonly<Record<string, Action<Promise<void>>>> = {
       await clients.do((workload) => workload.pause());
       await clients.do(({ rare }) => rare.putWithInvalidToken());
       await clients.do(({ rare }) => rare.raceWithPolicy());
+      await context.operator.recovery.endHolds();
       await failing(context, [[COMMIT, '#expire']], () => clients.do(({ rare }) => rare.expireSnapshots()));
       await stop(context);
       await withFileFaults(context, [[/\/node-1$/, 'mkdir']], () =>

@@ -95,6 +95,8 @@ export const TRAFFIC: Readonly<Record<string, Action<Promise<void>>>> = {
   'snapshots, buckets and expired objects are deleted': needing(
     { fits: isSmall, weight: 2.5, comesFirst: true, settings: PROMPT_RULES },
     async (context) => {
+      // Nothing expires while the recovery of an earlier episode is provisional.
+      await context.operator.recovery.endHolds();
       if (context.chance.chance(0.5)) context.site.callFaults.renew();
       slowDownCalls(context);
       await send(context, 'snapshots', 90);
