@@ -79,10 +79,13 @@ test('an unreferenced shard is collected after its grace period, not before', as
 test('a suspected orphan is kept if its record arrives in the meantime', async () => {
   const blob = someBlob({ write: oldWrite() });
   const key = await storeShard(store, blob.write);
-  const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
+  const clock = new TestClock({ startMs: Date.now(), hasRealTimers: true });
+  const orphans = new Orphans({ ...context, clock }, { graceMs: GRACE_MS, stopping });
   await orphans.pass();
+  expect(orphans.report).toMatchObject({ suspects: 1, collected: 0 });
   await plane.objects.put(at('late'), someObject({ blobs: [blob] }), 'any');
-  await looks(orphans);
+  clock.skip(GRACE_MS);
+  await orphans.pass();
   expect(await store.stat(key)).toBeDefined();
   expect(orphans.report.suspects).toBe(0);
 });
