@@ -103,7 +103,7 @@ test('a PUT whose outcome stays unknown fails, and keeps its shards', () =>
     await writer.metadata.blobs.catchUp();
     loseNextAnswer(cutOffLeader);
     await expect(SCENARIOS.PUT.act(place)).rejects.toMatchObject(UNAVAILABLE);
-    cluster.servers.mend();
+    cluster.servers.restoreLinks();
     await cluster.time.sleep(5_000);
     await SCENARIOS.PUT.check(place, 'stored');
   }));

@@ -83,7 +83,7 @@ export class SimServers {
     this.#unrest();
   }
 
-  mend(): void {
+  restoreLinks(): void {
     this.#cut.clear();
     this.#unrest();
   }
