@@ -50,6 +50,7 @@ export async function stampAsOriginal(directory: DataDirectory, clock: Clock): P
   } finally {
     await file.close();
   }
+  await systemFiles.syncDirectory(directory.view);
 }
 
 /** Whether the view is the one that was last stamped here, and not a copy of it. */

@@ -107,6 +107,8 @@ export class Site {
       withSettings(files.readFile(CONFIG_FILE).toString(), this.#options.settings),
     );
     await this.#start(host);
+    if (!files.exists(`${host.nodeDirectory}/view/last-start`, 'synced'))
+      throw new Violation(`after a power cut, ${host.name} would take its data directory for a copy`);
   }
 
   /** Sets up a new machine. Without `token`, a node of the cluster creates one. */
