@@ -27,7 +27,8 @@ export const RARE_FAILURES: Readonly<Record<string, Action<Promise<void>>>> = {
       await clients.do(({ rare }) => rare.raceWithPolicy());
       await context.operator.recovery.endHolds();
       await failing(context, [[COMMIT, '#expire']], () => clients.do(({ rare }) => rare.expireSnapshots()));
-      await stop(context);
+      await clients.do(({ rare }) => rare.storeLongBody()).then(context.readAll);
+      await context.site.callFaults.failing([['NodeFile.close', 'FileCache.drop']], () => stop(context));
       await withFileFaults(context, [[/\/node-1$/, 'mkdir']], () =>
         requireRefusedStart(context, /cannot be created/),
       );

@@ -131,6 +131,7 @@ export const FAULT_POINTS: Readonly<Record<string, FaultPoint>> = {
     'peer-unreachable',
   ),
   compaction: undrawn('storage/segments/compaction/shard-mover.ts', 'ShardMover', 'move', 'store-full'),
+  'closing of a file': undrawn('base/platform/files.ts', 'NodeFile', 'close', 'store-failed'),
   'index transaction': undrawn(
     'storage/segments/index/shard-index.ts',
     'ShardIndex',
