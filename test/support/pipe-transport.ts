@@ -11,6 +11,7 @@ import { OpenEndpoints, requireExpected, type AdapterOptions } from '../../src/n
 import type {
   PeerAddress,
   PeerId,
+  Progress,
   StreamHandler,
   Transport,
   TransportConnection,
@@ -141,6 +142,7 @@ class PipeListener implements TransportListener {
 class PipeConnection implements TransportConnection {
   readonly peer: PeerId;
   readonly closed: Promise<Error>;
+  readonly progress: Progress = { receivedBytes: 0, acknowledgedBytes: 0 };
   readonly #accept: (stream: FramedStream) => void;
   readonly #streams = new Set<PipeEnd>();
   readonly #watchers: (() => void)[] = [];
@@ -158,7 +160,7 @@ class PipeConnection implements TransportConnection {
     if (this.#streams.size >= TRANSPORT_STREAMS_MAX) {
       return Promise.reject(new PredastoreError('overloaded', 'too many streams to the peer'));
     }
-    const near = new PipeEnd(() => this.#streams.delete(near));
+    const near = new PipeEnd(() => this.#streams.delete(near), this.progress);
     near.join(new PipeEnd(() => {}), this.#accept);
     this.#streams.add(near);
     return Promise.resolve(near.stream);
@@ -184,7 +186,10 @@ class PipeConnection implements TransportConnection {
 
 /** One end of a stream; what it takes goes straight to the other end's stream. */
 class PipeEnd implements StreamCarrier {
+  readonly progress: Progress = { receivedBytes: 0, acknowledgedBytes: 0 };
+  readonly isQueued = false;
   readonly stream: FramedStream;
+  readonly #counters: readonly Progress[];
   readonly #onOver: () => void;
   #other: PipeEnd | undefined;
   /** Introduces the far stream to its handler, once, after its first bytes. */
@@ -192,7 +197,8 @@ class PipeEnd implements StreamCarrier {
   #credit = TRANSPORT_CREDIT_BYTES;
   #sending = true;
 
-  constructor(onOver: () => void) {
+  constructor(onOver: () => void, ...totals: Progress[]) {
+    this.#counters = [this.progress, ...totals];
     this.#onOver = onOver;
     this.stream = new FramedStream(this);
   }
@@ -210,6 +216,8 @@ class PipeEnd implements StreamCarrier {
     const last = fin && taken === bytes.length;
     if (taken === 0 && !last) return 0;
     this.#credit -= taken;
+    for (const counter of this.#counters) counter.acknowledgedBytes += taken;
+    for (const counter of other.#counters) counter.receivedBytes += taken;
     // A copy, as on the other pipes: the sender may use its buffer again.
     if (taken > 0) other.stream.deliver(Buffer.from(bytes.subarray(0, taken)));
     if (last) {

@@ -38,7 +38,18 @@ export interface MessageReceiver {
   failed(error: Error): void;
 }
 
+/** Counts payload that has crossed the network. Bytes that only a local buffer has taken do not count. */
+export interface Progress {
+  receivedBytes: number;
+  /** The peer's process has these bytes. Its reader may not have taken them yet. */
+  acknowledgedBytes: number;
+}
+
 export interface TransportStream {
+  /** Includes other streams of its channel, so only differences while the stream is open are meaningful. */
+  readonly progress: Readonly<Progress>;
+  /** Whether bytes wait at this end for their turn on the link, as opposed to credit from the reader. */
+  readonly isQueued: boolean;
   /** Sends bytes; resolves when the credit and the wire have taken them (T6). */
   write(chunk: Uint8Array): Promise<void>;
   /** Sends `last` (if given) and the end of this direction, in one frame where possible. */
@@ -76,6 +87,8 @@ export interface TransportConnection {
   readonly peer: PeerId;
   /** Resolves with the reason when the connection is gone; never rejects. */
   readonly closed: Promise<Error>;
+  /** The sum of all its streams. */
+  readonly progress: Readonly<Progress>;
   openStream(): Promise<TransportStream>;
   /** Returns a stream if one is available without waiting. Otherwise use `openStream`. */
   tryOpenStream?(): TransportStream | undefined;

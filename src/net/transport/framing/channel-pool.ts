@@ -16,7 +16,7 @@ import { lagFree, within, type Clock, type Timer } from '../../../base/platform/
 import { settled } from '../../../base/platform/task.ts';
 import { Channel, type ChannelCloseReason } from './channel.ts';
 import type { RawPipe } from './raw-pipe.ts';
-import type { LookUp, PeerId, TransportConnection, TransportStream } from '../transport.ts';
+import type { LookUp, PeerId, Progress, TransportConnection, TransportStream } from '../transport.ts';
 
 export interface ChannelPoolOptions {
   readonly peer: PeerId;
@@ -51,6 +51,7 @@ interface Waiter {
 export class ChannelPool implements TransportConnection {
   readonly peer: PeerId;
   readonly closed: Promise<Error>;
+  readonly progress: Progress = { receivedBytes: 0, acknowledgedBytes: 0 };
   readonly lookUp: LookUp | undefined;
   readonly #options: ChannelPoolOptions;
   readonly #channels = new Set<Channel>();
@@ -180,6 +181,7 @@ export class ChannelPool implements TransportConnection {
   #adopt(pipe: RawPipe): Channel {
     const channel = new Channel(pipe, {
       role: 'dialer',
+      total: this.progress,
       clock: this.#options.clock,
       events: {
         stream: (stream) =>

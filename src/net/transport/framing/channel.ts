@@ -26,11 +26,14 @@ import { FrameWriter } from './frame-writer.ts';
 import * as frame from './frame.ts';
 import { FramedStream, type StreamCarrier } from './framed-stream.ts';
 import type { RawPipe, RawSink } from './raw-pipe.ts';
+import type { Progress } from '../transport.ts';
 
 /** Consumed bytes are given back as credit in portions of this size. */
 const GRANT_BYTES = TRANSPORT_CREDIT_BYTES / 4;
 /** Within this time of the last grant the portion is twice as large, because each one wakes four threads. */
 const FAST_GRANT_MS = 50;
+/** While the bytes of a stream arrive, their sender hears of them this often. */
+const RECEIPT_MS = 250;
 
 /**
  * Why a channel ended: its `pipe` failed or was closed by the peer, this end `retired` it, or there was a
@@ -58,9 +61,14 @@ export interface ChannelOptions {
   readonly role: 'dialer' | 'acceptor';
   readonly clock: Clock;
   readonly events: ChannelEvents;
+  /** The progress of the connection, to which the channel adds its own. */
+  readonly total?: Progress;
 }
 
 export class Channel implements RawSink, FrameHandler, StreamCarrier {
+  readonly progress: Progress = { receivedBytes: 0, acknowledgedBytes: 0 };
+  readonly isQueued = false;
+  readonly #total: Progress | undefined;
   readonly #pipe: RawPipe;
   readonly #role: ChannelOptions['role'];
   readonly #clock: Clock;
@@ -74,6 +82,9 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
   #allowance = TRANSPORT_CREDIT_BYTES;
   #consumed = 0;
   #grantedMs = -Infinity;
+  #sentBytes = 0;
+  /** The time of the stream's last receipt, or else of its first bytes. */
+  #receiptMs: number | undefined;
 
   #stream: FramedStream | undefined;
   #unreported: FramedStream | undefined;
@@ -87,6 +98,7 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
   constructor(pipe: RawPipe, options: ChannelOptions) {
     this.#pipe = pipe;
     this.#role = options.role;
+    this.#total = options.total;
     this.#clock = options.clock;
     this.#events = options.events;
     this.#writer = new FrameWriter(pipe, {
@@ -109,7 +121,7 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
 
   /** Tells the dialer how many channels it may open (acceptor only, after the greeting). */
   allowChannels(count: number): void {
-    this.#control(frame.channelsNotice(count));
+    this.#control(frame.notice(frame.CHANNELS_NOTICE, count));
   }
 
   /** Closes an idle channel gracefully. */
@@ -140,6 +152,7 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
     if (taken === 0 && !last) return 0;
     this.#announce();
     this.#credit -= taken;
+    this.#sentBytes += taken;
     if (taken === 0) this.#control(frame.controlFrame(frame.FIN, 0));
     if (last) {
       this.#sending = false;
@@ -196,6 +209,8 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
 
   data(bytes: Uint8Array): void {
     assert(this.#stream !== undefined, 'payload belongs to a stream');
+    this.progress.receivedBytes += bytes.length;
+    if (this.#total !== undefined) this.#total.receivedBytes += bytes.length;
     bodyBuffers.share(bytes);
     this.#stream.deliver(bytes);
   }
@@ -205,12 +220,14 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
       throw new PredastoreError('peer-protocol', 'WINDOW exceeds the maximum credit');
     }
     this.#credit += creditBytes;
+    this.#acknowledge(this.#sentBytes - (TRANSPORT_CREDIT_BYTES - this.#credit));
     this.#stream?.resume();
   }
 
   fin(): void {
     const stream = this.#expectReceiving('FIN');
     this.#receiving = false;
+    if (this.#role === 'dialer' && !this.#sending) this.#acknowledge(this.#sentBytes);
     stream.deliverEnd();
     this.#overWhenBothEnded();
   }
@@ -248,6 +265,7 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
 
   #parse(bytes: Uint8Array, isPayload: boolean): void {
     if (this.#state !== 'open') return;
+    const { receivedBytes } = this.progress;
     try {
       if (isPayload) this.#parser.pushPayload(bytes);
       else this.#parser.push(bytes);
@@ -255,7 +273,28 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
     } catch (error) {
       this.#violated(wrapError('internal', 'a frame could not be handled', error));
     }
+    if (this.#receiving && this.progress.receivedBytes > receivedBytes) this.#sendReceiptIfDue();
     this.#reportStream();
+  }
+
+  #sendReceiptIfDue(): void {
+    const nowMs = this.#clock.monotonicMs();
+    this.#receiptMs ??= nowMs;
+    if (nowMs - this.#receiptMs >= RECEIPT_MS) this.#sendReceipt();
+  }
+
+  #sendReceipt(): void {
+    if (this.#state !== 'open') return;
+    this.#receiptMs = this.#clock.monotonicMs();
+    this.#control(frame.notice(frame.RECEIPT_NOTICE, this.progress.receivedBytes));
+  }
+
+  /** The peer has this many of all the bytes that were sent on the channel. */
+  #acknowledge(totalBytes: number): void {
+    const bytes = Math.min(totalBytes, this.#sentBytes) - this.progress.acknowledgedBytes;
+    if (bytes <= 0) return;
+    this.progress.acknowledgedBytes += bytes;
+    if (this.#total !== undefined) this.#total.acknowledgedBytes += bytes;
   }
 
   ended(): void {
@@ -275,6 +314,7 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
 
   #begin(): FramedStream {
     this.#stream = new FramedStream(this);
+    this.#receiptMs = undefined;
     this.#announced = false;
     this.#sending = true;
     this.#receiving = true;
@@ -283,8 +323,9 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
 
   /** Unknown notices are ignored, so that later releases can add some. */
   #noticed(name: string, value: number): void {
-    if (name === frame.CHANNELS_NOTICE && Number.isSafeInteger(value) && value > 0)
-      this.#events.channelsAllowed?.(value);
+    if (!Number.isSafeInteger(value) || value < 0) return;
+    if (name === frame.RECEIPT_NOTICE) this.#acknowledge(value);
+    else if (name === frame.CHANNELS_NOTICE && value > 0) this.#events.channelsAllowed?.(value);
   }
 
   #announce(): void {

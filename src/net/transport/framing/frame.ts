@@ -37,6 +37,8 @@ const ABORT_FIXED_BYTES = 5;
 export const NOTICE_ORDINAL = 0;
 /** The code of the notice in which an acceptor announces how many channels it takes from one peer. */
 export const CHANNELS_NOTICE = 'lanes';
+/** Says how many bytes of payload its sender has received on the channel. */
+export const RECEIPT_NOTICE = 'got';
 
 /** Largest payload of an ABORT frame. */
 export const ABORT_PAYLOAD_BYTES_MAX = ABORT_FIXED_BYTES + TRANSPORT_ABORT_BYTES_MAX;
@@ -66,8 +68,8 @@ export function abortFrame(ordinal: number, reason: Error): Buffer {
   return encodeAbort(ordinal, errorCodeOf(reason), messageOf(reason));
 }
 
-export function channelsNotice(count: number): Buffer {
-  return encodeAbort(NOTICE_ORDINAL, CHANNELS_NOTICE, String(count));
+export function notice(name: string, value: number): Buffer {
+  return encodeAbort(NOTICE_ORDINAL, name, String(value));
 }
 
 function encodeAbort(ordinal: number, name: string, text: string): Buffer {

@@ -13,9 +13,9 @@ import { AssertionFailure } from '../../../base/core/assert.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { TRANSPORT_FRAME_BYTES_MAX } from '../../../base/core/limits.ts';
-import { ACCEPTED, type MessageReceiver, type TransportStream } from '../transport.ts';
+import { ACCEPTED, type MessageReceiver, type Progress, type TransportStream } from '../transport.ts';
 
-export interface StreamCarrier {
+export interface StreamCarrier extends Pick<TransportStream, 'progress' | 'isQueued'> {
   /**
    * Copies or takes over as many bytes as credit and buffer space allow, and returns their number. `fin` is
    * sent once all of `bytes` are accepted.
@@ -42,6 +42,7 @@ interface Reader {
 const NOTHING = new Uint8Array(0);
 
 export class FramedStream implements TransportStream {
+  readonly progress: Readonly<Progress>;
   /** Undefined once both directions have ended normally. The carrier may then serve the next stream. */
   #carrier: StreamCarrier | undefined;
   readonly #received = new ReceiveBuffer();
@@ -58,6 +59,11 @@ export class FramedStream implements TransportStream {
 
   constructor(carrier: StreamCarrier) {
     this.#carrier = carrier;
+    this.progress = carrier.progress;
+  }
+
+  get isQueued(): boolean {
+    return this.#carrier?.isQueued ?? false;
   }
 
   write(chunk: Uint8Array): Promise<void> {
