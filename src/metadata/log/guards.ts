@@ -13,6 +13,10 @@
 // A guard serves one commit at a time, because the stream refuses concurrent appends that name the same
 // subject in their expectation. Writing a guard costs as much as a commit, so guards are reused, and a write
 // of shards starts a missing one early (`prepare`).
+//
+// A revocation makes the commits of all accounts start again, and any tenant can cause one. So concurrent
+// callers share a round of revocations, a node pauses between frequent rounds, and it leaves out the guards
+// that another node has revoked meanwhile.
 
 import type { AppendOutcome, StreamClient } from '../../net/bus/jetstream/stream-client.ts';
 import type { NodeId } from '../../base/core/ids.ts';
@@ -29,6 +33,11 @@ const ALL_GUARDS = '$KV.s3._g.>';
 const REVOCATION = 'revocation';
 const NO_PAYLOAD = new Uint8Array(0);
 const REVOCATIONS_AT_ONCE = 32;
+/** After a round of revocations, a node owes a pause of this many times its duration. */
+const PAUSE_FACTOR = 15;
+const PAUSE_MAX_MS = 1_000;
+/** A node may owe this much without pausing, so that the cancellations after a failure are not delayed. */
+const PAUSE_OWED_MAX_MS = 2_000;
 /**
  * A guard that was idle for longer is written again. Nodes of earlier releases delete shards without revoking
  * guards; after a pause of this process the new guard makes the writer wait until its view shows what they
@@ -70,6 +79,7 @@ export class Guards {
    */
   readonly #revoked = new Map<string, CommitWatch>();
   #revoking: Promise<void> | undefined;
+  #pauseOwedUntilMs = -Infinity;
 
   constructor(
     options: GuardOptions,
@@ -150,18 +160,39 @@ export class Guards {
    */
   async revoke(revision: number): Promise<void> {
     while (this.#revokedTo < revision) {
-      this.#revoking ??= this.#revokeAll(Math.max(revision, this.#options.trust.applied)).finally(() => {
+      this.#revoking ??= this.#revokeAfterPause(revision).finally(() => {
         this.#revoking = undefined;
       });
       await this.#revoking;
     }
   }
 
-  async #revokeAll(upTo: number): Promise<void> {
+  async #revokeAfterPause(revision: number): Promise<void> {
+    const { clock, trust } = this.#options;
+    const needed = Math.max(revision, trust.applied);
+    const pauseMs = this.#pauseOwedUntilMs - PAUSE_OWED_MAX_MS - clock.monotonicMs();
+    if (pauseMs > 0) await clock.sleep(pauseMs);
+    const startedMs = clock.monotonicMs();
+    this.#revokedTo = await this.#revokeAll(needed, Math.max(needed, trust.applied));
+    const tookMs = clock.monotonicMs() - startedMs;
+    this.#pauseOwedUntilMs =
+      Math.max(this.#pauseOwedUntilMs, startedMs) + tookMs + Math.min(PAUSE_MAX_MS, tookMs * PAUSE_FACTOR);
+  }
+
+  /** Returns the revision, between `needed` and `upTo`, up to which every guard is now revoked. */
+  async #revokeAll(needed: number, upTo: number): Promise<number> {
     const all = new Set(await this.#subjects(upTo));
     await this.#options.feed?.reach(upTo);
+    let revokedTo = upTo;
     for (const [subject, watch] of this.#revoked) {
       if (watch.others === 0 && all.has(subject)) continue;
+      // The revocations of all nodes have the label of the watch. They get there in the stream's order.
+      watch.own.splice(0, watch.own.length - 1);
+      const [lastRevocation = 0] = watch.own;
+      if (lastRevocation > needed) {
+        revokedTo = Math.min(revokedTo, lastRevocation);
+        continue;
+      }
       watch.end();
       this.#revoked.delete(subject);
     }
@@ -170,7 +201,7 @@ export class Guards {
       const some = subjects.slice(at, at + REVOCATIONS_AT_ONCE);
       await Promise.all(some.map((subject) => this.#revokeOne(subject)));
     }
-    this.#revokedTo = upTo;
+    return revokedTo;
   }
 
   async #revokeOne(subject: string): Promise<void> {

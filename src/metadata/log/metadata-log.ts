@@ -227,7 +227,7 @@ export class MetadataLog {
 
   async #tryUntilKnown(pending: Pending): Promise<CommitOutcome> {
     const { attempt } = pending;
-    for (;;) {
+    for (let isFirst = true; ; isFirst = false) {
       this.#refuse();
       const outcome = await this.#try(pending);
       if (outcome.kind === 'committed') return outcome;
@@ -241,7 +241,8 @@ export class MetadataLog {
       const verdict = await this.#judge(pending);
       if ('kind' in verdict) return verdict;
       pending.places = verdict;
-      if (!mayBeStored)
+      // The first refusal usually comes from a revoked guard, for which a backoff does not help.
+      if (!mayBeStored && !(isFirst && attempt.timeoutMs() > 0))
         await attempt.again('a concurrent commit or a tombstone conflicts, or the guard was revoked');
     }
   }
