@@ -294,7 +294,7 @@ function judge(status: PlaneStatus, { config, layout, membership, metadata }: St
   const { replicas } = status;
   if (layout.isRemoved) return { ready: false, reason: 'this node was removed from the cluster' };
   if (status.fenced) return { ready: false, reason: 'metadata is fenced' };
-  const { viewProblem } = metadata;
+  const { viewProblem = metadata.pace.problem } = metadata;
   if (viewProblem !== undefined) return { ready: false, reason: viewProblem };
   if (!status.reachable) return { ready: false, reason: silenceOf(status) };
   // A leader that has lost its followers still answers until it steps down.

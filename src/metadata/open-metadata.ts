@@ -5,12 +5,13 @@ import type { BusConnection } from '../net/bus/connection.ts';
 import { accountOf, LeaderProof } from '../net/bus/jetstream/leader-proof.ts';
 import { newerPatchOf, requireSuitableServer } from '../net/bus/server-version.ts';
 import { ServerAdmin } from '../net/bus/jetstream/server-admin.ts';
+import { slowServersOf } from '../net/bus/jetstream/slow-servers.ts';
 import { StreamAdmin } from '../net/bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../net/bus/jetstream/stream-client.ts';
 import { WorkQueue } from '../net/bus/jetstream/work-queue.ts';
 import { requireKnownVersion } from '../contracts/cluster-version.ts';
 import { STREAM_MESSAGES_DEFAULT } from '../base/core/limits.ts';
-import type { SpaceStat } from '../base/platform/files.ts';
+import { systemFiles, type SpaceStat } from '../base/platform/files.ts';
 import type { Logger } from '../base/platform/log.ts';
 import type { Metrics } from '../base/platform/metrics.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
@@ -66,7 +67,10 @@ export interface MetadataOptions
   readonly serverDisk?: () => Promise<SpaceStat>;
   /** The number of messages that the stream keeps. Older records exist only in the nodes' views. */
   readonly streamMessages?: number;
-  /** Appends a message to an idle stream now and then, to see that it still stores. Default false. */
+  /**
+   * Appends a message to an idle stream now and then, to see that it still stores, and measures the pace
+   * of disks and replicas. Default false.
+   */
   readonly probesCommits?: boolean;
   /** The name of this node's embedded NATS server; undefined while it has none. */
   readonly ownServer?: () => string | undefined;
@@ -158,10 +162,17 @@ async function openLog(
 function openHealthChecks(
   options: MetadataOptions,
   parts: Pick<PlaneParts, 'admin' | 'log' | 'feed' | 'trust'>,
-): Pick<PlaneParts, 'commitProbe' | 'replicaWatch'> {
-  const { probesCommits = false, system, ownServer, clock } = options;
+): Pick<PlaneParts, 'commitProbe' | 'replicaWatch' | 'files' | 'committed'> {
+  const { probesCommits = false, connection, system, ownServer, clock } = options;
   const watch = system && ownServer && { servers: new ServerAdmin(system), ownServer, clock };
+  let account: string | undefined;
   return {
+    files: systemFiles,
+    committed: async (server, group) => {
+      if (system === undefined) return undefined;
+      account ??= await accountOf(connection);
+      return (await new ServerAdmin(system).progress(server, account, group))?.committed;
+    },
     ...(probesCommits && { commitProbe: new CommitProbe({ ...options, ...parts }) }),
     ...(watch && { replicaWatch: new ReplicaWatch({ ...watch, admin: parts.admin }) }),
   };
@@ -218,7 +229,8 @@ async function proofOfLeader({
   logger,
 }: MetadataOptions): Promise<LeaderProof | undefined> {
   if (servers === 1) return undefined;
-  if (system !== undefined) return new LeaderProof(system, await accountOf(connection), clock);
+  if (system !== undefined)
+    return new LeaderProof(system, await accountOf(connection), clock, slowServersOf(connection));
   logger.warn(
     'no NATS system account is configured, so every metadata read waits for a disk sync (docs/reference/configuration.md, nats)',
   );

@@ -28,6 +28,7 @@ import type { Versioned } from './records/commits.ts';
 import type { CommitProbe } from './log/commit-probe.ts';
 import { CompleteHistory } from './space/complete-history.ts';
 import type { Disclosures } from './log/disclosures.ts';
+import { MetadataPace, type PaceSources } from './log/pace/metadata-pace.ts';
 import type { PeerProof } from './log/peer-proof.ts';
 import type { ReplicaWatch } from './log/replica-watch.ts';
 import { VERSION_5 } from '../contracts/cluster-version.ts';
@@ -121,6 +122,7 @@ export interface PlaneStatus {
 export interface PlaneParts
   extends
     Runtime,
+    Pick<PaceSources, 'files' | 'committed' | 'ownServer'>,
     Pick<FollowerParts, 'self' | 'view' | 'feed' | 'trust' | 'log' | 'admin' | 'connection' | 'lines'> {
   readonly disclosures: Disclosures;
   readonly peers: PeerProof;
@@ -164,6 +166,7 @@ export class StreamMetadata {
   readonly lineage: StreamLineage;
   readonly viewExport: ViewExport;
   readonly leases: Leases;
+  readonly pace: MetadataPace;
   /** The capacity for more metadata. It is checked before a body is accepted. */
   readonly room: MetadataCapacity;
   readonly #parts: PlaneParts;
@@ -241,6 +244,7 @@ export class StreamMetadata {
       follower: this.#follower,
     };
     this.#tail = new StreamTail({ ...tailing, start: view.position, preferLocalConsumer: true });
+    this.pace = this.#openPace();
     this.#running = this.#run({ ...tailing, tail: this.#tail, sender: this.#sender });
   }
 
@@ -262,6 +266,14 @@ export class StreamMetadata {
       ...this.#parts,
       catchUp: () => this.#catchUp(),
       viewProblem: () => (this.#follower.isReplacing ? 'The view is being replaced.' : this.viewProblem),
+    });
+  }
+
+  #openPace(): MetadataPace {
+    return new MetadataPace({
+      ...this.#parts,
+      isUsable: () => this.viewProblem === undefined && !this.#follower.isReplacing,
+      awaitedServer: () => this.#tail.awaitedServer,
     });
   }
 
@@ -294,6 +306,8 @@ export class StreamMetadata {
       this.version.run(signal),
       this.revokedSessions.run(signal),
       this.#parts.commitProbe?.run(signal),
+      // Only its probes keep the measurements of an idle cluster current.
+      this.#parts.commitProbe && this.pace.run(signal),
       this.#parts.replicaWatch?.run(signal),
     ]);
     supervise(running, logger, 'feeding the metadata view');

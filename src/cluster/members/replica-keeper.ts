@@ -3,6 +3,7 @@
 import type { Bus } from '../../net/bus/connection.ts';
 import { keepLeadersTogether } from '../../net/bus/jetstream/leader-placement.ts';
 import { natsServerName } from '../nats-server/nats-conf.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
 import { reconcileReplicas } from '../../net/bus/jetstream/replica-reconciler.ts';
 import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
@@ -16,11 +17,12 @@ interface KeeperParts {
   /** For the system account of the NATS servers. */
   readonly system: Bus | undefined;
   readonly streams: () => readonly string[];
+  readonly pace: MetadataPlane['pace'];
 }
 
 /** Runs until the connection closes. */
 export async function keepStreamReplicas(
-  { layout, bus, system, streams }: KeeperParts,
+  { layout, bus, system, streams, pace }: KeeperParts,
   { clock, logger }: Runtime,
 ): Promise<void> {
   const closed = new AbortController();
@@ -43,6 +45,7 @@ export async function keepStreamReplicas(
     server: () => natsServerName(layout.node),
     main: METADATA_STREAM,
     streams,
+    pace,
   };
   await Promise.all([
     reconcileReplicas(options, closed.signal),

@@ -5,7 +5,8 @@
 //
 // Invariants:
 //   1. A success is a replica that has applied all that the leader had committed, or more than at the
-//      previous look. A busy replica is therefore sound for as long as it advances.
+//      previous look. A busy replica is therefore sound for as long as it advances. How late it is
+//      is a separate question (pace/replica-lags.ts).
 //   2. There is a problem until the first success, and after PATIENCE_MS without one. A server that says that
 //      it does not run its Raft group has a problem at once.
 

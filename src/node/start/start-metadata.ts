@@ -124,7 +124,11 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
       (stream) => stream !== BACKLOG_STREAM || plane.records(WEBHOOKS).list().length > 0,
     );
   if (streamReplicas(config) > 1)
-    supervise(keepStreamReplicas({ ...plan, streams }, runtime), runtime.logger, 'keeping stream replicas');
+    supervise(
+      keepStreamReplicas({ ...plan, streams, pace: plane.pace }, runtime),
+      runtime.logger,
+      'keeping stream replicas',
+    );
   return plane;
 }
 

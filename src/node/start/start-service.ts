@@ -292,7 +292,8 @@ function serviceOf(
     issueWriteToken: () => plan.writeTokens?.issue(),
     cannotServe: () => {
       if (plan.layout.isRemoved) return 'it was removed from the cluster';
-      return plan.isIsolated?.() === true ? 'it cannot reach the metadata' : plan.metadata.viewProblem;
+      if (plan.isIsolated?.() === true) return 'it cannot reach the metadata';
+      return plan.metadata.viewProblem ?? plan.metadata.pace.problem;
     },
   };
 }

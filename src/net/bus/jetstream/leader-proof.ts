@@ -30,6 +30,11 @@ const LAST_ROUND_SHARE = 1 / 8;
  */
 const ALONE_ROUNDS = 256;
 const ALONE_ROUNDS_WITHOUT_OURS = 16;
+/**
+ * A server makes its reports one at a time, and each waits for the running sync of the Raft log. Questions
+ * would pile up on a slow server, so a quorum without it is kept, and gets this margin instead of ALONE_MS.
+ */
+const ALONE_BESIDE_SLOW_MS = 150;
 const ACCOUNT_QUERY_TIMEOUT_MS = 5_000;
 const EVERY_SERVER = 'PING';
 
@@ -80,13 +85,15 @@ export class LeaderProof {
   readonly #clock: TimeoutClock;
   readonly #inbox: string;
   readonly #rounds = new Map<string, Round>();
+  readonly #slowServers: ReadonlySet<string>;
   #asked = 0;
   #usualMs = 20;
   /** The ids of the servers that formed the previous quorum. */
   #quorum: readonly string[] = [];
 
   /** `connection` belongs to the system account; `account` is the one that has the stream. */
-  constructor(connection: BusConnection, account: string, clock: Clock) {
+  constructor(connection: BusConnection, account: string, clock: Clock, slowServers = new Set<string>()) {
+    this.#slowServers = slowServers;
     this.#connection = connection;
     this.#account = account;
     this.#clock = lagFree(clock);
@@ -100,8 +107,11 @@ export class LeaderProof {
     this.#asked += 1;
     const name = String(this.#asked);
     const hasOurs = this.#quorum.includes(this.#connection.nats.info?.server_id ?? '');
-    const wanted =
-      this.#asked % (hasOurs ? ALONE_ROUNDS : ALONE_ROUNDS_WITHOUT_OURS) === 0 ? [] : this.#quorum;
+    const isAnySlow = this.#slowServers.size > 0;
+    const isOpenRound =
+      !isAnySlow && this.#asked % (hasOurs ? ALONE_ROUNDS : ALONE_ROUNDS_WITHOUT_OURS) === 0;
+    const wanted = isOpenRound ? [] : this.#quorum;
+    const marginMs = isAnySlow ? ALONE_BESIDE_SLOW_MS : ALONE_MS;
     const askedMs = this.#clock.monotonicMs();
     return new Promise((resolve) => {
       const finish = (leadership: Leadership | undefined): void => {
@@ -109,7 +119,7 @@ export class LeaderProof {
         this.#rounds.delete(name);
         if (leadership !== undefined)
           this.#usualMs += LAST_ROUND_SHARE * (this.#clock.monotonicMs() - askedMs - this.#usualMs);
-        this.#quorum = leadership === undefined ? [] : quorumOf(leadership, round);
+        this.#quorum = leadership === undefined ? [] : quorumOf(leadership, round, this.#slowServers);
         resolve(leadership);
       };
       const timers = [this.#clock.after(ROUND_MS, () => finish(undefined))];
@@ -119,7 +129,7 @@ export class LeaderProof {
         for (const server of servers) this.#request(server, group, name);
         timers.push(this.#clock.after(timeoutMs, () => request([EVERY_SERVER], 2 * timeoutMs)));
       };
-      request(wanted.length === 0 ? [EVERY_SERVER] : wanted, Math.ceil(2 * this.#usualMs + ALONE_MS));
+      request(wanted.length === 0 ? [EVERY_SERVER] : wanted, Math.ceil(2 * this.#usualMs + marginMs));
     });
   }
 
@@ -172,11 +182,19 @@ function supports(server: GroupState, leader: GroupState): boolean {
   return server === leader || leader.peers === undefined || leader.peers[server.id ?? '']?.known === true;
 }
 
-/** Ids of the leader and of as many of its followers as make a quorum: those that answered first. */
-function quorumOf({ leader }: Leadership, { states, ids }: Round): readonly string[] {
+/**
+ * Ids of the leader and of as many of its followers as make a quorum: those that answered first. A quorum with
+ * a slow server is not worth asking alone, so the result is empty then.
+ */
+function quorumOf(
+  { leader }: Leadership,
+  { states, ids }: Round,
+  slow: ReadonlySet<string>,
+): readonly string[] {
   const isLeader = ([name]: readonly [string, unknown]): number => (name === leader ? 0 : 1);
   const own = states.get(leader);
   const inTerm = [...states].filter(([, state]) => own !== undefined && supports(state, own));
+  if (inTerm.some(([name]) => slow.has(name))) return [];
   inTerm.sort((one, other) => isLeader(one) - isLeader(other));
   return inTerm.slice(0, inTerm[0]?.[1].quorum_needed).flatMap(([name]) => ids.get(name) ?? []);
 }

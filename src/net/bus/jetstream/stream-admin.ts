@@ -100,6 +100,8 @@ export interface StreamState {
   readonly behind: readonly string[];
   /** The names of the followers that have everything just now. */
   readonly current: readonly string[];
+  /** For each follower that is online, the number of committed Raft entries that it has not stored. */
+  readonly lags: ReadonlyMap<string, number>;
   /** Whether a placement restricts the servers that may have a copy. */
   readonly isPlaced: boolean;
   readonly messages: number;
@@ -461,6 +463,7 @@ function stateOf(info: StreamInfo, heardBefore: readonly string[]): StreamState 
     servers: [leader, ...replicas.map(({ name }) => name)],
     behind: replicas.filter((peer) => !follows(peer)).map(({ name }) => name),
     current: replicas.filter((peer) => peer.current).map(({ name }) => name),
+    lags: new Map(replicas.filter(({ offline }) => !offline).map(({ name, lag }) => [name, lag || 0])),
     isPlaced: (info.config.placement?.tags ?? []).length > 0,
     replicas: {
       configured: info.config.num_replicas,

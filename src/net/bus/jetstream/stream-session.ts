@@ -14,6 +14,8 @@ import { createInbox, type Msg, type Subscription } from '@nats-io/transport-nod
 import { PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import { TAIL_PULL_BYTES, TAIL_PULL_MESSAGES } from '../../../base/core/limits.ts';
 import { untilTickMs, type Clock, type Timer } from '../../../base/platform/clock.ts';
+import { settled } from '../../../base/platform/task.ts';
+import { slowServersOf } from './slow-servers.ts';
 import type { StreamAdmin } from './stream-admin.ts';
 import type { BusConnection } from '../connection.ts';
 import {
@@ -34,6 +36,8 @@ const SILENT_CHECKS_MAX = 5;
 const PULL_EXPIRY_MS = 30_000;
 /** The server drops the consumer of a dead node by itself after this. */
 const CONSUMER_IDLE_MS = 30_000;
+/** With one slow server of three, all attempts land on it once in 243 times. */
+const PLACEMENTS_MAX = 5;
 const HEARTBEAT = 100;
 /**
  * Statuses that end one pull without affecting the consumer. They report how much of the pull was not
@@ -100,15 +104,33 @@ export class StreamSession {
     this.#pullSubject = `$JS.API.CONSUMER.MSG.NEXT.${options.stream}.${options.consumer}`;
   }
 
+  /** NATS places a consumer at random. One that lands on a slow server is replaced. */
   static async open(options: SessionOptions): Promise<StreamSession> {
+    let session = await StreamSession.#create(options);
+    for (let placements = 1; placements < PLACEMENTS_MAX && session.isOnSlowServer; placements += 1) {
+      settled(session.close(), 'it never rejects');
+      session = await StreamSession.#create({ ...options, consumer: `${options.consumer}-${placements}` });
+    }
+    session.#listen();
+    return session;
+  }
+
+  static async #create(options: SessionOptions): Promise<StreamSession> {
     const { cluster } = await options.admin.manager.consumers
       .add(options.stream, consumerConfig(options))
       .catch((error: unknown) => {
         throw wrapError('metadata-unavailable', `cannot create consumer ${options.consumer}`, error);
       });
-    const session = new StreamSession(options, cluster?.leader);
-    session.#listen();
-    return session;
+    return new StreamSession(options, cluster?.leader);
+  }
+
+  get isOnSlowServer(): boolean {
+    return this.server !== undefined && slowServersOf(this.#options.connection).has(this.server);
+  }
+
+  /** Whether `next` waits for the server. */
+  get isAwaited(): boolean {
+    return this.#wake !== undefined;
   }
 
   /**

@@ -14,12 +14,13 @@
 
 import { errorCodeOf, messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { TAIL_BATCH_MESSAGES } from '../../../base/core/limits.ts';
-import { settledWithin, type Clock } from '../../../base/platform/clock.ts';
+import { settledWithin, untilTickMs, type Clock } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { backoffMs } from '../../../base/platform/random.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import type { StreamState } from './stream-admin.ts';
 import { MessagePairs } from './message-pairs.ts';
+import { slowServersOf } from './slow-servers.ts';
 import { StreamSession, type SessionOptions, type TailMessage } from './stream-session.ts';
 
 /**
@@ -67,7 +68,7 @@ export interface TailOptions
   readonly name: string;
   /**
    * Moves the consumer to the connected server. A remote consumer adds up to a round trip to each message,
-   * and stalls for seconds when its server fails.
+   * and stalls for seconds when its server fails. Every tail leaves a slow server, even the connected one.
    */
   readonly preferLocalConsumer?: boolean;
   readonly start: TailPosition;
@@ -90,6 +91,11 @@ export class StreamTail {
     this.#options = options;
     this.#applied = options.start.applied;
     this.#safe = options.start.safe;
+  }
+
+  /** The server from which the tail awaits messages; undefined while the follower is busy. */
+  get awaitedServer(): string | undefined {
+    return this.#session?.isAwaited === true ? this.#session.server : undefined;
   }
 
   /** Runs until `stop` or until the follower does not accept the stream. */
@@ -163,8 +169,7 @@ export class StreamTail {
     this.#session = await this.#open(state);
     const pairs = new MessagePairs(state.completeFrom);
     const ended = new AbortController();
-    if (this.#options.preferLocalConsumer === true)
-      supervise(this.#moveToLocalServer(state.created, ended.signal), logger, 'moving a consumer');
+    supervise(this.#placeConsumer(state.created, ended.signal), logger, 'moving a consumer');
     try {
       while (!this.#isStopping() && this.#workWhilePaused === undefined)
         await this.#takeFrom(this.#session, pairs);
@@ -185,32 +190,39 @@ export class StreamTail {
   }
 
   /**
-   * NATS places consumers at random. This creates extra consumers until one lands on the connected server,
-   * then switches to it.
+   * NATS places consumers at random. This creates extra consumers until one lands on a better server, then
+   * switches to it.
    */
-  async #moveToLocalServer(created: string, ended: AbortSignal): Promise<void> {
-    const { connection, clock, logger } = this.#options;
-    for (let tries = 0; this.#session?.server !== undefined; tries += 1) {
-      await clock.sleep(tries < QUICK_MOVES ? QUICK_MOVE_MS : LATE_MOVE_MS, ended);
+  async #placeConsumer(created: string, ended: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#options;
+    for (let ticks = 0; this.#session?.server !== undefined; ticks += 1) {
+      await clock.sleep(untilTickMs(clock, QUICK_MOVE_MS), ended);
       if (ended.aborted) return;
-      const near = connection.nats.info?.server_name ?? '';
-      if (this.#session.server === near) continue;
-      await this.#tryMove(near, created, ended).catch((error: unknown) =>
-        logger.debug('could not move a consumer to the local NATS server', { reason: messageOf(error) }),
-      );
+      const { server, isOnSlowServer } = this.#session;
+      const wanted = isOnSlowServer ? undefined : (this.#preferredServer ?? server);
+      if (wanted === server) ticks = 0;
+      else if (isOnSlowServer || ticks < QUICK_MOVES || ticks % (LATE_MOVE_MS / QUICK_MOVE_MS) === 0)
+        await this.#tryMove(wanted, created, ended).catch((error: unknown) =>
+          logger.debug('could not move a consumer to another NATS server', { reason: messageOf(error) }),
+        );
     }
   }
 
-  async #tryMove(near: string, created: string, ended: AbortSignal): Promise<void> {
+  get #preferredServer(): string | undefined {
+    const { connection, preferLocalConsumer = false } = this.#options;
+    const near = connection.nats.info?.server_name ?? '';
+    return preferLocalConsumer && !slowServersOf(connection).has(near) ? near : undefined;
+  }
+
+  /** Without `wanted`, any server that is not slow will do. */
+  async #tryMove(wanted: string | undefined, created: string, ended: AbortSignal): Promise<void> {
     const { admin, stream } = this.#options;
     const state = await admin.state(stream);
-    if (state?.created !== created || !state.servers.includes(near)) return;
-    // NATS may choose a server that is down, and one that is catching up would delay the tail.
-    if (state.replicas.following < state.replicas.configured) return;
+    if (state?.created !== created || !isWorthTrying(state, wanted)) return;
     const before = this.#session;
     const other = await this.#open(state);
-    const isTaken =
-      other.server === near && !ended.aborted && !this.#isStopping() && this.#workWhilePaused === undefined;
+    const isBetter = wanted === undefined ? !other.isOnSlowServer : other.server === wanted;
+    const isTaken = isBetter && !ended.aborted && !this.#isStopping() && this.#workWhilePaused === undefined;
     if (isTaken) this.#session = other;
     await (isTaken ? before : other)?.close();
   }
@@ -269,6 +281,11 @@ export class StreamTail {
     this.#safe = position?.safe ?? this.#safe;
     throw new PredastoreError('metadata-unavailable', 'the stream no longer has the next messages');
   }
+}
+
+/** NATS may choose a server that is down, and one that is catching up would delay the tail. */
+function isWorthTrying({ servers, replicas }: StreamState, wanted: string | undefined): boolean {
+  return wanted === undefined || (servers.includes(wanted) && replicas.following >= replicas.configured);
 }
 
 async function isLate(clock: Clock, next: Promise<unknown>): Promise<boolean> {

@@ -3,9 +3,9 @@
 import { expect, test } from '@jest/globals';
 import { readinessOf } from '../../../../src/cluster/node-status.ts';
 
-function readiness({ viewProblem = undefined, following = 3, reachable = true, ...more }) {
+function readiness({ viewProblem = undefined, pace = {}, following = 3, reachable = true, ...more }) {
   const status = { reachable, replicas: { configured: 3, following }, room: { isLow: false }, ...more };
-  const metadata = { viewProblem, status: () => Promise.resolve(status) };
+  const metadata = { viewProblem, pace, status: () => Promise.resolve(status) };
   return readinessOf({
     config: { erasure: { writeFloor: 2 } },
     layout: {},
@@ -17,6 +17,7 @@ function readiness({ viewProblem = undefined, following = 3, reachable = true, .
 test('a problem of the view makes the node unready, with that reason', async () => {
   const viewProblem = 'The view cannot be written.';
   expect(await readiness({ viewProblem })).toEqual({ ready: false, reason: viewProblem });
+  expect(await readiness({ pace: { problem: 'It lags.' } })).toEqual({ ready: false, reason: 'It lags.' });
 });
 
 test('the node is ready only while the metadata has a quorum', async () => {

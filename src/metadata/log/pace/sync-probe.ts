@@ -1,0 +1,69 @@
+// Measures the sync time of the disk that holds this node's view and the store of its NATS server.
+//
+// A busy process learns late that a sync has ended. Each sample therefore has a lower and an upper estimate.
+// A node compares its lower one with the upper ones of the others, so no busy CPU makes a disk look slower.
+
+import { join } from 'node:path';
+import { messageOf } from '../../../base/core/errors.ts';
+import { PAGE_BYTES, type Files } from '../../../base/platform/files.ts';
+import { ifExists } from '../../../base/platform/if-exists.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
+import { SyncTime, timeSync } from '../../../base/platform/sync-time.ts';
+
+const FILE = 'sync-probe';
+const PAGE = Buffer.alloc(PAGE_BYTES);
+/** A probe that has run this long counts as a sample already, because the disk may hang. */
+const OVERDUE_MS = 2_000;
+
+export interface SyncProbeParts extends Pick<Runtime, 'clock' | 'logger'> {
+  readonly files: Pick<Files, 'open'>;
+  readonly directory: string;
+}
+
+export class SyncProbe {
+  readonly lower: SyncTime;
+  readonly upper: SyncTime;
+  readonly #parts: SyncProbeParts;
+  #runningSinceMs: number | undefined;
+
+  constructor(parts: SyncProbeParts) {
+    this.#parts = parts;
+    this.lower = new SyncTime(parts.clock);
+    this.upper = new SyncTime(parts.clock);
+  }
+
+  /** Begins a sample, unless one is running. */
+  sample(): void {
+    const { clock, logger } = this.#parts;
+    if (this.#runningSinceMs !== undefined) {
+      const ageMs = clock.monotonicMs() - this.#runningSinceMs;
+      if (ageMs >= OVERDUE_MS) for (const estimate of [this.lower, this.upper]) estimate.add(ageMs);
+      return;
+    }
+    this.#runningSinceMs = clock.monotonicMs();
+    this.#measure()
+      .finally(() => (this.#runningSinceMs = undefined))
+      // The view and the NATS server report a disk that is full or fails.
+      .catch((error: unknown) =>
+        logger.debug('the sync time was not measured', { reason: messageOf(error) }),
+      );
+  }
+
+  async #measure(): Promise<void> {
+    const { files, directory, clock } = this.#parts;
+    const path = join(directory, FILE);
+    const file = (await ifExists(files.open(path, 'update'))) ?? (await files.open(path, 'create'));
+    try {
+      await file.pwrite(PAGE, 0);
+      const beganMs = clock.monotonicMs();
+      const syncMs = await timeSync(file, clock);
+      const endedMs = clock.monotonicMs();
+      // This needs no disk, so it shows how late the end of the sync may have been noticed.
+      await file.sizeBytes();
+      this.lower.add(Math.max(0, syncMs - (clock.monotonicMs() - endedMs)));
+      this.upper.add(endedMs - beganMs);
+    } finally {
+      await file.close();
+    }
+  }
+}

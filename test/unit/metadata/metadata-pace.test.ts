@@ -1,0 +1,142 @@
+// Nodes compare their disks, replicas and views, and only one that is far behind the others stops serving.
+
+import { expect, test } from '@jest/globals';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { MetadataPace } from '../../../src/metadata/log/pace/metadata-pace.ts';
+import { slowServersOf } from '../../../src/net/bus/jetstream/slow-servers.ts';
+import { TestClock } from '../../support/test-clock.ts';
+
+/** The stream gains an entry every 10 ms, and server s1 leads it. */
+function cluster(...syncTimesMs) {
+  const clock = new TestClock({ startMs: 100_000 });
+  const nodes = syncTimesMs.map((syncMs, index) => ({
+    ...{ id: index + 1, syncMs, turnMs: 0, replicaMs: 0, viewMs: 0, syncs: 0 },
+    stopping: new AbortController(),
+  }));
+  const world = { clock, nodes, listeners: [], idleFromMs: Infinity };
+  for (const node of nodes) start(node, world);
+  const each = (read) => nodes.map(({ pace }) => read(pace));
+  return Object.assign(world, { each, serving: () => each(({ problem }) => problem === undefined) });
+}
+
+function start(node, world) {
+  const { clock, nodes, listeners } = world;
+  const end = (agoMs = 0) => Math.floor(Math.min(clock.monotonicMs() - agoMs, world.idleFromMs) / 10);
+  const state = () => ({
+    leader: 's1',
+    servers: nodes.map(({ id }) => `s${id}`),
+    lags: new Map(nodes.slice(1).map(({ id, replicaMs }) => [`s${id}`, end() - end(replicaMs)])),
+  });
+  const connection = {
+    subscribe: (_subject, { onMessage }) => (listeners.push(onMessage), { unsubscribe: () => undefined }),
+    publish: (subject, text) => listeners.forEach((hear) => hear({ subject, data: Buffer.from(text) })),
+  };
+  const file = {
+    pwrite: () => (node.syncs += 1),
+    sizeBytes: () => clock.sleep(node.turnMs),
+    datasync: () => clock.sleep(Math.max(node.syncMs, 2 * node.turnMs)),
+    close: () => undefined,
+  };
+  node.avoided = () => [...slowServersOf(connection)];
+  node.pace = new MetadataPace({
+    ...{ self: node.id, connection, clock, logger: silentLogger, directory: '/view' },
+    files: { open: () => Promise.resolve(file) },
+    admin: { look: state, lastState: state },
+    committed: () => end(),
+    view: { stream: 'created', decoded: { nodes: () => nodes } },
+    feed: Object.defineProperty({}, 'position', { get: () => end(node.viewMs) }),
+    disclosures: Object.defineProperty({ hasJoined: true }, 'highest', { get: end }),
+    ownServer: () => `s${node.id}`,
+    isUsable: () => true,
+    awaitedServer: () => node.awaited,
+  });
+  void node.pace.run(node.stopping.signal);
+}
+
+test.each([
+  [20, true],
+  [100, true],
+  [500, false],
+  [3_600_000, false],
+])('all nodes avoid a server whose syncs take %d ms; its node serves: %s', async (syncMs, serves) => {
+  const { clock, nodes, each, serving } = cluster(1, 1, 1);
+  await clock.advance(8_000);
+  nodes[2].syncMs = syncMs;
+  await clock.advance(14_000);
+  expect(each(({ isDiskSlow }) => isDiskSlow)).toEqual([false, false, true]);
+  expect(nodes.map(({ avoided }) => avoided())).toEqual([['s3'], ['s3'], ['s3']]);
+  expect(nodes[2].pace.fasterServers).toEqual(['s1', 's2']);
+  expect(serving()).toEqual([true, true, serves]);
+});
+
+test.each([[[500]], [[500, 500, 500]], [[500, 500, 1]]])(
+  'no node stops serving if most disks and views are slow: %j',
+  async (syncTimesMs) => {
+    const { clock, nodes, each, serving } = cluster(...syncTimesMs.map(() => 1));
+    await clock.advance(8_000);
+    syncTimesMs.forEach((syncMs, index) => Object.assign(nodes[index], { syncMs, viewMs: 10 * syncMs }));
+    for (let second = 0; second < 20; second += 1) {
+      await clock.advance(1_000);
+      expect(serving()).not.toContain(false);
+      expect(each(({ isDiskSlow }) => isDiskSlow)).not.toContain(true);
+    }
+  },
+);
+
+test.each([
+  ['its own', [1, 1, 1], [0, 0, 40]],
+  ['another', [30, 30, 30], [15, 15, 0]],
+])('a busy process does not make %s disk look slow', async (_whose, syncTimesMs, turnsMs) => {
+  const { clock, nodes, each } = cluster(...syncTimesMs);
+  turnsMs.forEach((turnMs, index) => (nodes[index].turnMs = turnMs));
+  await clock.advance(20_000);
+  expect(each(({ isDiskSlow }) => isDiskSlow)).not.toContain(true);
+});
+
+test('a node whose view lags serves again when another node falls silent', async () => {
+  const { clock, nodes } = cluster(1, 1, 1);
+  nodes[2].viewMs = 4_000;
+  await clock.advance(10_000);
+  expect(nodes[2].pace.problem).toBe('The metadata view cannot keep up: it is 4 s behind the stream.');
+  nodes[1].stopping.abort();
+  await clock.advance(5_000);
+  expect(nodes[2].pace.problem).toBeUndefined();
+});
+
+test('a node that falls behind whenever it serves returns less and less often', async () => {
+  const { clock, nodes } = cluster(1, 1, 1);
+  let history = '';
+  for (let second = 0; second < 70; second += 1) {
+    const serves = nodes[2].pace.problem === undefined;
+    nodes[2].viewMs = serves ? 3_000 : 0;
+    history += serves ? ' ' : 'x';
+    await clock.advance(1_000);
+  }
+  expect(history.match(/x+(?= )/g).map(({ length }) => length)).toEqual([6, 11, 21]);
+});
+
+test('a replica is avoided while it lags, and for a while after it has caught up', async () => {
+  const { clock, nodes } = cluster(1, 1, 1);
+  [nodes[1].replicaMs, nodes[2].replicaMs] = [50, 7_000];
+  await clock.advance(12_000);
+  expect(nodes[2].pace).toMatchObject({ replicaLagMs: 6_990, isReplicaLagging: true, problem: undefined });
+  nodes[2].replicaMs = 0;
+  await clock.advance(9_000);
+  expect(nodes[0].avoided()).toEqual(['s3']);
+  await clock.advance(4_000);
+  expect(nodes[0].avoided()).toEqual([]);
+});
+
+test('a server that stores in time but delivers late is avoided too', async () => {
+  const { clock, nodes } = cluster(1, 1, 1);
+  Object.assign(nodes[2], { viewMs: 1_000, awaited: 's2' });
+  await clock.advance(6_000);
+  expect(nodes[2].avoided()).toEqual(['s2']);
+});
+
+test('the disks of an idle cluster rest', async () => {
+  const world = cluster(1, 1, 1);
+  world.idleFromMs = 0;
+  await world.clock.advance(10_000);
+  expect(world.nodes.map(({ syncs }) => syncs)).toEqual([0, 0, 0]);
+});
