@@ -15,7 +15,7 @@ NATS_CLI_VERSION := v0.5.0
 CHECKS := $(addprefix check-,format rust-and-shell lint layers asyncapi dead contracts compatibility site prose)
 
 .DEFAULT_GOAL := help
-.PHONY: help compile build dev test-tools nats-cli test test-long test-without-core test-long-without-core test-faults test-growth test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-overload bench-disk-space clean \
+.PHONY: help compile build dev test-tools nats-cli test test-long test-without-core test-long-without-core test-faults test-growth test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized simulate check $(CHECKS) preflight audit docs certs bench bench-overload bench-disk-space bench-perturbation clean \
 	release package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
@@ -116,6 +116,10 @@ bench-overload: build ## slow, flooding and aborting clients against one node, 9
 
 bench-disk-space: build ## fill, empty and overwrite small ext4 disks; needs root; ARGS=--help lists the options
 	node dist/scripts/bench/disk-space.js $(ARGS)
+
+bench-perturbation: build ## three nodes on slow links and disks; needs root and Go; ARGS=--help lists the options
+	@node dist/scripts/fetch-nats-server.js
+	./scripts/bench/perturbation.sh $(ARGS)
 
 release: compile ## audit the clean commit, build every file of a release in dist/release, and tag it; takes the ARGS of audit
 	node dist/scripts/release/release.js $(ARGS)

@@ -21,7 +21,7 @@ function run(line: string, ...more: string[]): void {
 export function createNetwork(): void {
   const links = JSON.parse(execFileSync('ip', ['-json', 'link'], { encoding: 'utf8' }));
   if (links.some(({ operstate }) => operstate !== 'DOWN'))
-    throw new Error('this test needs an empty network namespace: run scripts/test/growth.sh');
+    throw new Error('this test needs an empty network namespace: start it with its script in scripts/');
   mkdirSync('/run/netns', { recursive: true });
   run('mount -t tmpfs tmpfs /run/netns');
   run('ip link set lo up');
@@ -42,6 +42,20 @@ export function createHost(number: number): { address: string; prefix: string[] 
   run(`ip -n ${name} route add default via ${NETWORK}.254`);
   // Unlike `ip netns exec`, nsenter keeps the mount namespace, so the host sees disks come and go.
   return { address, prefix: ['nsenter', `--net=/run/netns/${name}`] };
+}
+
+/** Limits both directions of a host's link, each with a queue of 20 ms. `Infinity` removes the limit. */
+export function limitLink(number: number, mbit: number): void {
+  const queue = mbit === Infinity ? 'pfifo' : `tbf rate ${mbit}mbit burst 32k latency 20ms`;
+  run(`tc -n host${number} qdisc replace dev eth0 root ${queue}`);
+  run(`tc qdisc replace dev host${number} root ${queue}`);
+}
+
+/** The bytes that a host has sent or received since its link was limited, with all headers. */
+export function linkBytes(number: number, direction: 'sent' | 'received'): number {
+  const [place, device] = direction === 'sent' ? [['-n', `host${number}`], 'eth0'] : [[], `host${number}`];
+  const report = execFileSync('tc', [...place, '-s', '-json', 'qdisc', 'show', 'dev', device]);
+  return JSON.parse(report.toString())[0].bytes;
 }
 
 /** Mounts a new file system at `root/name`, and returns that path. */
