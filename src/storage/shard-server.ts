@@ -50,13 +50,14 @@ import {
   encodePutReply,
   encodeQueryReply,
   encodeRemoveReply,
+  encodeReport,
   encodeStatReply,
   type ShardRequest,
 } from './shards/wire-format.ts';
 import { StoredShards } from './stored-shards.ts';
 import type { AppendRequest, ShortRead, SmallShard } from '../base/core/shard-requests.ts';
 import type { ShardStore } from './segments/shard-store.ts';
-import type { ShardDownload, ShardUpload, ShardPeer } from './shards/shard-client.ts';
+import type { LocalShards, ShardDownload, ShardUpload, ShardPeer } from './shards/shard-client.ts';
 import {
   ACCEPTED,
   type PeerId,
@@ -97,7 +98,7 @@ function largeTransfersFor(limitBytes: number): number {
 /** The shard server of a node. The caller closes the storage engine after this server. */
 export class ShardServer {
   /** Serves callers in this process directly, with the same shards, limits and metrics. */
-  readonly local: ShardPeer;
+  readonly local: LocalShards;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #metrics: StorageMetrics;
@@ -118,7 +119,7 @@ export class ShardServer {
       uploads: new Limiter(uploadsMax, uploadsMax),
       hardDiskUploads: new Limiter(uploadsMax, uploadsMax),
       reads: new Limiter(readsMax, readsMax),
-      // These have no queue: a peer that waited behind slow clients would take this node for stalled.
+      // These have no queue: an upload that waited here would hold its slots on other nodes meanwhile.
       largeUploads: new Limiter(largeTransfersMax, 0),
       largeReads: new Limiter(largeTransfersMax, 0),
       inFlight: this.#metrics.inFlight,
@@ -160,6 +161,7 @@ export class ShardServer {
     return new IdleTimeout({
       clock: this.#clock,
       limitMs: SHARD_IDLE_TIMEOUT_MS,
+      stream,
       onStall: () => stream.abort(stalled()),
     });
   }
@@ -229,7 +231,7 @@ async function readRequest(exchange: Exchange): Promise<ShardRequest> {
 }
 
 interface Services extends Required<Pick<ShardServerOptions, 'answerQuery'>> {
-  readonly shards: ShardPeer;
+  readonly shards: LocalShards;
 }
 
 function refuseQuery(): never {
@@ -290,7 +292,7 @@ function replyTo(request: ShortRequest, { shards, answerQuery }: Services): Mayb
     case 'keep':
       return shards.keep(request.shard).then((isKept) => encodeStatReply([isKept]));
     case 'ping':
-      return OK_REPLY;
+      return request.wantsReport ? encodeReport(shards.report()) : OK_REPLY;
     case 'query':
       return whenResolved(answerQuery(request.question), encodeQueryReply);
   }

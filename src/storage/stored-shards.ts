@@ -10,7 +10,7 @@
 import { PredastoreError, wrapError } from '../base/core/errors.ts';
 import { SHARD_COALESCE_BYTES, SHARD_IDLE_TIMEOUT_MS, SHORT_READ_BYTES_MAX } from '../base/core/limits.ts';
 import type { MaybePromise } from '../base/core/maybe-promise.ts';
-import { within } from '../base/platform/clock.ts';
+import { lagFree, within } from '../base/platform/clock.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import { supervise } from '../base/platform/task.ts';
 import type { ByteRange } from '../base/core/body.ts';
@@ -27,13 +27,14 @@ import {
 } from '../base/core/shard-requests.ts';
 import { isForHardDisks } from '../base/core/disk-kind.ts';
 import type { ShardReader, ShardStore, ShardWriter } from './segments/shard-store.ts';
+import { DiskProgress, writeQueueOf, type DiskQueue, type ProgressReport } from './shards/disk-progress.ts';
 import { NO_MORE_BYTES, pulledBytes } from './shards/pulled-bytes.ts';
 import type {
   ShardDescription,
   ShardDownload,
   ShardGetOutcome,
   ShardUpload,
-  ShardPeer,
+  LocalShards,
 } from './shards/shard-client.ts';
 
 export interface StoredShardsSettings extends Pick<Runtime, 'clock' | 'logger'> {
@@ -46,35 +47,53 @@ export interface StoredShardsSettings extends Pick<Runtime, 'clock' | 'logger'> 
   readonly inFlight: GaugeMetric;
 }
 
-export class StoredShards implements ShardPeer {
+export class StoredShards implements LocalShards {
   readonly #store: ShardStore;
   readonly #settings: StoredShardsSettings;
   readonly #logger: Logger;
+  readonly #queues: Readonly<Record<DiskQueue, DiskProgress>>;
   #transfers = 0;
 
   constructor(settings: StoredShardsSettings) {
     this.#store = settings.store;
     this.#settings = settings;
     this.#logger = settings.logger;
+    const queue = (): DiskProgress => new DiskProgress(lagFree(settings.clock));
+    this.#queues = { read: queue(), write: queue(), hardDiskWrite: queue() };
+  }
+
+  report(): ProgressReport {
+    const { read, write, hardDiskWrite } = this.#queues;
+    return {
+      servedBytes: read.servedBytes + write.servedBytes + hardDiskWrite.servedBytes,
+      queues: { read: read.state, write: write.state, hardDiskWrite: hardDiskWrite.state },
+    };
   }
 
   async put(request: AppendRequest): Promise<ShardUpload> {
     const isLarge = request.lengthBytes > SHARD_COALESCE_BYTES;
     const release = await this.#enter(isLarge ? this.#settings.largeUploads : this.#smallUploads(request));
+    const queue = this.#queues[writeQueueOf(request)];
+    const call = queue.begin();
     try {
-      return new StoredUpload(await this.#store.append(request), release, this.#logger);
+      return new StoredUpload(await this.#store.append(request), release, this.#logger, queue);
     } catch (error) {
       release();
       throw error;
+    } finally {
+      queue.end(call);
     }
   }
 
   async putSmall(shard: SmallShard): Promise<CommitReceipt> {
     const uploads = this.#smallUploads(shard);
     const release = uploads.hasRoom ? this.#counted(uploads.take()) : await this.#enter(uploads);
+    const queue = this.#queues[writeQueueOf(shard)];
+    const call = queue.begin();
     try {
       return await this.#store.putSmall(shard);
     } finally {
+      queue.end(call, shard.lengthBytes);
       release();
     }
   }
@@ -82,6 +101,7 @@ export class StoredShards implements ShardPeer {
   async get(key: ShardKey, range: ByteRange): Promise<ShardGetOutcome> {
     const { reads, largeReads } = this.#settings;
     const release = await this.#enter(range.end - range.start > SHORT_READ_BYTES_MAX ? largeReads : reads);
+    const call = this.#queues.read.begin();
     try {
       const reader = await this.#store.read(key, range);
       if (reader === undefined) {
@@ -92,42 +112,55 @@ export class StoredShards implements ShardPeer {
         reader.close();
         throw shardTooShort();
       }
-      return { kind: 'found', download: new StoredDownload(reader, release, this.#logger) };
+      return {
+        kind: 'found',
+        download: new StoredDownload(reader, release, this.#logger, this.#queues.read),
+      };
     } catch (error) {
       release();
       throw error;
+    } finally {
+      this.#queues.read.end(call);
     }
   }
 
   read(key: ShardKey, range: ByteRange): MaybePromise<ShortRead | undefined> {
     const { reads } = this.#settings;
-    if (!reads.hasRoom) return this.#readQueued(key, range);
+    this.#queues.read.servedBytes += range.end - range.start;
+    if (!reads.hasRoom) return this.#withReadSlot(() => this.#store.readShort(key, range));
     const read = this.#store.readShort(key, range);
     // A read that is over has no use for a slot.
     if (read instanceof Promise) {
       const release = this.#counted(reads.take());
-      read.then(release, release);
+      const call = this.#queues.read.begin();
+      const end = (): void => {
+        this.#queues.read.end(call);
+        release();
+      };
+      read.then(end, end);
     }
     return read;
   }
 
-  async #readQueued(key: ShardKey, range: ByteRange): Promise<ShortRead | undefined> {
-    const release = await this.#enter(this.#settings.reads);
+  async #withReadSlot<T>(work: () => MaybePromise<T>): Promise<T> {
+    const release = await this.#settings.reads.acquire();
+    const call = this.#queues.read.begin();
     try {
-      return await this.#store.readShort(key, range);
+      return await work();
     } finally {
+      this.#queues.read.end(call);
       release();
     }
   }
 
   stat(keys: readonly ShardKey[]): Promise<readonly boolean[]> {
-    return this.#settings.reads.run(() =>
+    return this.#withReadSlot(() =>
       Promise.all(keys.map(async (key) => (await this.#store.stat(key)) !== undefined)),
     );
   }
 
   describe(key: ShardKey): Promise<ShardDescription | undefined> {
-    return this.#settings.reads.run(async () => {
+    return this.#withReadSlot(async () => {
       const stat = await this.#store.stat(key);
       const record = stat === undefined ? undefined : await this.#store.record(key);
       if (stat === undefined || record === undefined) return undefined;
@@ -144,7 +177,7 @@ export class StoredShards implements ShardPeer {
   }
 
   remove(keys: readonly ShardKey[]): Promise<number> {
-    return this.#settings.reads.run(() => this.#store.delete(keys));
+    return this.#withReadSlot(() => this.#store.delete(keys));
   }
 
   #smallUploads(request: AppendRequest): Limiter {
@@ -170,19 +203,21 @@ export class StoredShards implements ShardPeer {
 class StoredUpload implements ShardUpload {
   readonly #writer: ShardWriter;
   readonly #release: () => void;
+  readonly #queue: DiskProgress;
   readonly #logger: Logger;
   /** The running call. The engine's writer accepts one call at a time, including the abort. */
   #current: Promise<unknown> | undefined;
   #failure: Error | undefined;
 
-  constructor(writer: ShardWriter, release: () => void, logger: Logger) {
+  constructor(writer: ShardWriter, release: () => void, logger: Logger, queue: DiskProgress) {
+    this.#queue = queue;
     this.#writer = writer;
     this.#release = release;
     this.#logger = logger;
   }
 
   write(chunk: Uint8Array): Promise<void> {
-    return this.#call(() => this.#writer.write(chunk));
+    return this.#call(() => this.#writer.write(chunk), chunk.length);
   }
 
   async commit(record: Uint8Array): Promise<{ readonly nearFull: boolean }> {
@@ -195,8 +230,9 @@ class StoredUpload implements ShardUpload {
     this.#giveUp(new PredastoreError('cancelled', 'the upload was cancelled', reason));
   }
 
-  async #call<T>(work: () => Promise<T>): Promise<T> {
+  async #call<T>(work: () => Promise<T>, lengthBytes = 0): Promise<T> {
     if (this.#failure !== undefined) throw this.#failure;
+    const call = this.#queue.begin();
     try {
       const current = work();
       this.#current = current;
@@ -204,6 +240,8 @@ class StoredUpload implements ShardUpload {
     } catch (error) {
       this.#giveUp(wrapError('internal', 'the upload failed', error));
       throw error;
+    } finally {
+      this.#queue.end(call, lengthBytes);
     }
   }
 
@@ -228,11 +266,13 @@ class StoredDownload implements ShardDownload {
   readonly bytes: AsyncIterable<Uint8Array>;
   readonly #reader: ShardReader;
   readonly #release: () => void;
+  readonly #queue: DiskProgress;
   readonly #logger: Logger;
   #chunks: AsyncIterator<Uint8Array> | undefined;
   #state: 'open' | 'complete' | 'cancelled' = 'open';
 
-  constructor(reader: ShardReader, release: () => void, logger: Logger) {
+  constructor(reader: ShardReader, release: () => void, logger: Logger, queue: DiskProgress) {
+    this.#queue = queue;
     this.lengthBytes = reader.stat.lengthBytes;
     this.#reader = reader;
     this.#release = release;
@@ -255,15 +295,21 @@ class StoredDownload implements ShardDownload {
     if (this.#state === 'complete') return NO_MORE_BYTES;
     if (this.#state === 'cancelled') throw new PredastoreError('cancelled', 'the download was cancelled');
     this.#chunks ??= this.#reader.bytes()[Symbol.asyncIterator]();
+    const call = this.#queue.begin();
     try {
       const step = await this.#chunks.next();
-      if (step.done !== true) return step;
+      if (step.done !== true) {
+        this.#queue.servedBytes += step.value.length;
+        return step;
+      }
       this.#state = 'complete';
       this.#release();
       return NO_MORE_BYTES;
     } catch (error) {
       this.cancel();
       throw error;
+    } finally {
+      this.#queue.end(call);
     }
   }
 }

@@ -48,8 +48,6 @@ const CHUNK_BYTES = 50_000;
 export class MemoryShards implements ShardClient {
   readonly stored = new Map<NodeId, Map<string, Buffer>>();
   readonly paces = new Map<NodeId, PeerLatency>();
-  /** Nodes that a write gave up for lack of progress. */
-  readonly stalls: NodeId[] = [];
   readonly faults = new Map<NodeId, NodeFaults>();
   readonly reads: { node: NodeId; index: number; range: ByteRange }[] = [];
   /** Downloads that were neither read to their end nor cancelled. */
@@ -191,8 +189,14 @@ export class MemoryShards implements ShardClient {
     return pace;
   }
 
-  stalled(node: NodeId): void {
-    this.stalls.push(node);
+  judgement(node: NodeId) {
+    const rates = { sendBytesPerSecond: undefined, receiveBytesPerSecond: undefined };
+    return { condition: this.condition(node), fault: undefined, reason: undefined, ...rates };
+  }
+
+  isLeftOut(node: NodeId, _disks, waitedMs: number): boolean {
+    const { stallsWrites, stallsCommit } = this.faults.get(node) ?? {};
+    return waitedMs > 0 && (stallsWrites === true || stallsCommit === true);
   }
 
   isLocal(node: NodeId): boolean {

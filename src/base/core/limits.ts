@@ -310,7 +310,13 @@ export const CALL_ALIVE_INTERVAL_MS = 2_000;
 export const LONG_POLL_ALIVE_MS = 20_000;
 /** A caller abandons a call after this long without a message: five missed heartbeats. */
 export const CALL_SILENCE_TIMEOUT_MS = 10_000;
-/** A shard operation is abandoned if the node transfers no byte for this long. */
+/** How often a node is judged while operations wait for it. */
+export const PEER_CHECK_MS = 250;
+/** A node that is asked and sends nothing for this long is avoided, and writes go on without it. */
+export const PEER_SILENCE_MS = 3_000;
+/** How long a shard operation waits for its turn while its node makes progress with others. */
+export const SHARD_TURN_TIMEOUT_MS = 5 * 60_000;
+/** A shard operation is abandoned if neither it nor its node makes progress for this long. */
 export const SHARD_IDLE_TIMEOUT_MS = 10_000;
 /**
  * Shard bytes that must be transferred within SHARD_IDLE_TIMEOUT_MS of waiting, so that a peer that trickles
@@ -354,11 +360,6 @@ export const EARLY_READS_MAX = 64;
 export const RECENT_OBJECT_RECORDS_BYTES_MAX = 2 * 1024 * 1024;
 /** A shard that stalls a read for this long is replaced by another shard, if one is available. */
 export const SHARD_READ_STALL_MS = 1_000;
-/**
- * A shard that stalls a write or its commit for this long is left to repair, if the other shards meet the
- * write floor.
- */
-export const SHARD_WRITE_STALL_MS = 3_000;
 /**
  * Runs of stripes queued for one shard of a PUT before the body is paused. With its parity, a run has at most
  * 2 MiB, or one stripe (storage/placement/stripes.ts).
@@ -460,3 +461,4 @@ export const TASK_TEXT_MAX = 512;
 /** One part of the diagnostics of a node. It fits a NATS message even if most characters are escaped. */
 export const DIAGNOSTICS_CHARACTERS_MAX = 400_000;
 export const RESTART_PROBLEM_CHARACTERS_MAX = 1024;
+assert(STORAGE_IDLE_TIMEOUT_MS > SHARD_TURN_TIMEOUT_MS, 'a node keeps an upload that waits for another node');

@@ -6,12 +6,14 @@
 //      floor (the minimum number of durable shards).
 //   2. A write fails if one of its shards has no room, because repair could never complete it. That
 //      includes a shard whose node is away and was full shortly before.
+//   3. Load costs no shard. A write waits until the shard client leaves a node out, and fails with
+//      `overloaded` if a node stays too busy and has no spare.
 
 import { hash } from 'node:crypto';
 import { assert } from '../../base/core/assert.ts';
 import { errorCodeOf, PredastoreError, type ErrorCode } from '../../base/core/errors.ts';
 import { composeWriteId, type NodeId, type WriteId } from '../../base/core/ids.ts';
-import { SHARD_WRITE_STALL_MS } from '../../base/core/limits.ts';
+import { PEER_CHECK_MS } from '../../base/core/limits.ts';
 import { lagFree, type Timer } from '../../base/platform/clock.ts';
 import { settled } from '../../base/platform/task.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
@@ -21,6 +23,9 @@ import type { BlobContext } from '../object-context.ts';
 import type { NewBlob, NodeChoice, Pool } from '../../storage/placement/pool.ts';
 import { ShardTargets } from '../../storage/placement/shard-targets.ts';
 import type { ShardOnNode } from '../../storage/placement/write-room.ts';
+
+/** How long a write repeats a shard that a node is too busy to take. */
+const BUSY_WAIT_MS = 3_000;
 
 /** One shard on its way to a node. */
 export interface ShardWrite {
@@ -66,6 +71,9 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   readonly #refusedBy: NodeId[] = [];
   /** Set once a shard has no room. */
   #refusal: Error | undefined;
+  /** Set once a node was too busy for a shard, and no other took it. */
+  #overload: Error | undefined;
+  readonly #startedMs: number;
 
   constructor(context: BlobContext, blob: BlobName & NewBlob, shape: BlobShape) {
     const { layout, isStrict = false, home = context.self } = blob;
@@ -74,6 +82,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
     this.writeId =
       blob.writeId ?? composeWriteId(context.clock.nowMs(), context.self, context.random.bytes(8));
     this.#context = context;
+    this.#startedMs = context.clock.monotonicMs();
     this.#layout = layout;
     this.#pool = pool;
     this.#objectHash = Buffer.from(hash('sha256', `${blob.bucket}/${blob.key}`), 'hex');
@@ -104,12 +113,46 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   firstNode(index: number): NodeId | undefined {
     if (this.#choice.surplus.includes(index)) return undefined;
     const node = this.#targets.nodeOf(index);
-    return this.#choice.skipped.includes(node) ? this.#targets.leaveFailedNode(index) : node;
+    const { skipped } = this.#choice;
+    return skipped.includes(node) || this.#leavesOut(node) ? this.#targets.leaveFailedNode(index) : node;
+  }
+
+  /** A node that is left out still gets its shard if the floor cannot be reached without it. */
+  #leavesOut(node: NodeId): boolean {
+    const { shards } = this.#context;
+    if (!shards.isLeftOut(node, this.#layout, 0)) return false;
+    const { nodes, isUp, surplus } = this.#choice;
+    const doubtful = nodes.filter(
+      (other, index) => this.indices.includes(index) && (!isUp(other) || surplus.includes(index)),
+    );
+    return nodes.length - doubtful.length >= this.#layout.floor;
+  }
+
+  /** Pauses, and resolves with true, if the node was only busy and should be asked again. */
+  async waitIfBusy(node: NodeId, failure: unknown): Promise<boolean> {
+    const { clock, shards } = this.#context;
+    const waitedMs = clock.monotonicMs() - this.#startedMs;
+    if (errorCodeOf(failure) !== 'overloaded' || waitedMs >= BUSY_WAIT_MS) return false;
+    if (this.#choice.spares.length > this.failures.length) return false;
+    if (shards.isLeftOut(node, this.#layout, waitedMs)) return false;
+    await clock.sleep(PEER_CHECK_MS);
+    return true;
+  }
+
+  /** A node whose disk hangs runs out of slots too, but that is not load. */
+  #isLoad(node: NodeId, failure: Error | undefined): failure is Error {
+    if (failure === undefined || errorCodeOf(failure) !== 'overloaded') return false;
+    return !this.#context.shards.isLeftOut(node, this.#layout, Infinity);
   }
 
   /** The node to try after the last one has not taken the shard. */
   nextNode(index: number, failure: Error): NodeId | undefined {
-    if (errorCodeOf(failure) !== 'store-full') return this.#targets.leaveFailedNode(index);
+    if (errorCodeOf(failure) !== 'store-full') {
+      const node = this.#targets.nodeOf(index);
+      const spare = this.#targets.leaveFailedNode(index);
+      if (spare === undefined && this.#isLoad(node, failure)) this.#overload ??= failure;
+      return spare;
+    }
     const next = this.#leaveFullNode(index, failure);
     if (next === 'none') return undefined;
     return next === 'up' ? this.#targets.nodeOf(index) : this.#targets.leaveFailedNode(index);
@@ -169,31 +212,24 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   }
 
   /**
-   * Commits every shard, and resolves with whether a node is nearly full. Once the floor is reached, the
-   * other shards get a limited time. The caller must check the floor before and afterwards.
+   * Commits every shard, and resolves with whether a node is nearly full. The caller must check the floor
+   * before and afterwards.
    */
   commit(record: Uint8Array): Promise<boolean> {
     return new Promise((resolve) => {
-      let running = this.writes.length;
-      let durable = this.#nodes.length - this.indices.length;
       let nearFull = false;
-      let timer: Timer | undefined;
-      const dropStragglers = (): void => {
-        for (const write of this.writes)
-          if (!write.committed && write.failure === undefined) this.dropStalled(write, 'committing');
+      const ended: boolean[] = [];
+      const isAwaited = ({ index, failure }: Write): boolean =>
+        ended[index] !== true && failure === undefined;
+      const end = (): void => {
+        if (this.writes.some(isAwaited)) return;
+        watch.cancel();
         resolve(nearFull);
       };
-      const end = (): void => {
-        running -= 1;
-        if (running === 0) {
-          timer?.cancel();
-          resolve(nearFull);
-        } else if (durable >= this.#layout.floor)
-          timer ??= lagFree(this.#context.clock).after(SHARD_WRITE_STALL_MS, dropStragglers);
-      };
+      const watch = this.watch(isAwaited, end);
       const stored = ({ index }: Write, receipt: CommitReceipt): void => {
         this.#context.room?.noteStored(this.#pool, this.#placeOf(index));
-        durable += 1;
+        ended[index] = true;
         nearFull ||= receipt.nearFull;
         end();
       };
@@ -201,9 +237,27 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
     });
   }
 
-  dropStalled(write: Write, step: 'receiving' | 'committing'): void {
-    this.#context.shards.stalled(write.node, this.#layout);
-    write.fail(new PredastoreError('peer-stalled', `node ${write.node} timed out ${step} its shard`));
+  /**
+   * Until it is cancelled, fails the awaited shards of nodes that are left out, provided that the other shards
+   * reach the floor.
+   */
+  watch(isAwaited: (write: Write) => boolean, onFailed?: () => void): Timer {
+    const { clock, shards } = this.#context;
+    let waitedMs = 0;
+    const check = (): void => {
+      waitedMs += PEER_CHECK_MS;
+      timer = lagFree(clock).after(PEER_CHECK_MS, check);
+      const late = this.writes.filter(
+        (write) => isAwaited(write) && shards.isLeftOut(write.node, this.#layout, waitedMs),
+      );
+      if (late.length === 0 || this.#nodes.length - this.#missing().length - late.length < this.#layout.floor)
+        return;
+      for (const write of late)
+        write.fail(new PredastoreError('peer-stalled', `node ${write.node} was left out of the write`));
+      onFailed?.();
+    };
+    let timer = lagFree(clock).after(PEER_CHECK_MS, check);
+    return { cancel: () => timer.cancel() };
   }
 
   /** Requests the deletion of every shard that might be durable. */
@@ -217,12 +271,14 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   }
 
   /**
-   * Throws `store-full` if any shard has no room. Throws `store-failed` only if the blob names a kind, and
-   * too few such disks work.
+   * Throws `store-full` if any shard has no room, and `overloaded` if load would cost one. Throws
+   * `store-failed` only if the blob names a kind, and too few such disks work.
    */
   requireFloor(): void {
     this.#requireRoom();
     this.#requireRoomForRepair();
+    for (const { node, failure } of this.writes) if (this.#isLoad(node, failure)) throw failure;
+    if (this.#overload !== undefined) throw this.#overload;
     const { floor, diskKind } = this.#layout;
     const safe = this.#nodes.length - this.#missing().length;
     if (safe >= floor) return;

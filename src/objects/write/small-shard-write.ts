@@ -40,6 +40,7 @@ export class SmallShardWrite implements ShardWrite {
         this.committed = true;
         return receipt;
       } catch (error) {
+        if ((await this.#blob.waitIfBusy(this.node, error)) && this.failure === undefined) continue;
         // A stall has used up the time of the request.
         const isOver = this.failure !== undefined || errorCodeOf(error) === 'peer-stalled';
         const spare = isOver ? undefined : this.#blob.replaceNode(this, errorOf(error));

@@ -11,9 +11,8 @@
 
 import { present } from '../../base/core/assert.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
-import { errorOf, PredastoreError } from '../../base/core/errors.ts';
-import { CELL_BYTES, SHARD_COALESCE_BYTES, SHARD_WRITE_STALL_MS } from '../../base/core/limits.ts';
-import { within } from '../../base/platform/clock.ts';
+import { errorOf } from '../../base/core/errors.ts';
+import { CELL_BYTES, SHARD_COALESCE_BYTES } from '../../base/core/limits.ts';
 import { BlobShards, type BlobName } from './blob-shards.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
 import { shardBytes, type BlobShape } from '../../storage/placement/stripes.ts';
@@ -155,6 +154,7 @@ async function openQueue(
       const upload = await context.shards.put(node, shards.putOf(index));
       return new ShardUploadQueue(index, node, upload);
     } catch (error) {
+      if (await shards.waitIfBusy(node, error)) continue;
       shards.failures.push(errorOf(error));
       node = shards.nextNode(index, errorOf(error));
     }
@@ -182,7 +182,7 @@ async function streamBody(
     await sender?.beforeSending(runBytes);
     send(shards.writes, await encodeRun(shape, run, encoding));
     void hashed.then(() => run.bytes.release());
-    await Promise.all([makeRoom(context, shards), digests.keepUp()]);
+    await Promise.all([makeRoom(shards), digests.keepUp()]);
     await moved(runBytes);
   }
   return digests.finish(body.claims());
@@ -200,14 +200,14 @@ function send(queues: readonly ShardUploadQueue[], { shards: stored, release }: 
   for (const queue of readers) queue.push(present(stored[queue.index], 'cells of a shard'), taken);
 }
 
-/** Waits for every queue to take the next cells; one that holds the others up for too long is dropped. */
-async function makeRoom({ clock }: BlobContext, shards: QueuedShards): Promise<void> {
-  const stalled = (): Error => new PredastoreError('peer-stalled', 'a shard is late');
-  for (const queue of shards.writes) {
-    if (!queue.full) continue;
-    await within(clock, SHARD_WRITE_STALL_MS, queue.room(), stalled).catch(() =>
-      shards.dropStalled(queue, 'receiving'),
-    );
+const isFull = ({ full }: ShardUploadQueue): boolean => full;
+
+/** Waits until every queue takes the next cells or has failed. */
+async function makeRoom(shards: QueuedShards): Promise<void> {
+  if (shards.writes.some(isFull)) {
+    const watch = shards.watch(isFull);
+    for (const queue of shards.writes) if (queue.full) await queue.room();
+    watch.cancel();
   }
   shards.requireFloor();
 }

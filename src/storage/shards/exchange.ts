@@ -10,7 +10,13 @@
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { PredastoreError, wrapError } from '../../base/core/errors.ts';
 import type { TransportStream } from '../../net/transport/transport.ts';
-import type { IdleTimeout } from './idle-timeout.ts';
+
+/** Is told of each wait for the peer, and aborts the stream if it takes too long. */
+export interface WaitWatch {
+  begin(): void;
+  end(movedBytes: number): void;
+  close(): void;
+}
 
 const NOTHING = new Uint8Array(0);
 
@@ -19,7 +25,7 @@ const tooLong = (): Error =>
 
 export class Exchange {
   readonly #stream: TransportStream;
-  readonly #watch: IdleTimeout;
+  readonly #watch: WaitWatch;
   readonly #watchReads: boolean;
   #rest: Uint8Array = NOTHING;
   /** The pooled buffer that contains the last chunk. */
@@ -33,7 +39,7 @@ export class Exchange {
    * `watchReads: false` is for a caller that keeps a read pending while it sends. It times its waits with
    * `waitFor`.
    */
-  constructor(stream: TransportStream, watch: IdleTimeout, watchReads = true) {
+  constructor(stream: TransportStream, watch: WaitWatch, watchReads = true) {
     this.#stream = stream;
     this.#watch = watch;
     this.#watchReads = watchReads;

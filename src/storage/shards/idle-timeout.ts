@@ -1,5 +1,5 @@
-// The idle timeout of one operation. It calls `onStall` when the peer has made no progress for too long, and
-// uses a single timer that is armed on demand.
+// Frees what a request holds on the shard server once its caller has made no progress for too long. This is
+// no judgement of the caller, which may be waiting for its client or for another node.
 //
 // Invariants:
 //   I1. Only time spent waiting for the peer counts. Neither a slow local caller nor event loop lag makes a
@@ -10,23 +10,21 @@
 
 import { SHARD_PROGRESS_BYTES } from '../../base/core/limits.ts';
 import { lagFree, type TimeoutClock, type Timer } from '../../base/platform/clock.ts';
-
-/** When bytes last moved by the lag-free clock, shared by all operations on one connection. */
-export interface Activity {
-  lastMs: number;
-}
+import type { TransportStream } from '../../net/transport/transport.ts';
 
 export interface IdleTimeoutSettings {
   readonly clock: TimeoutClock;
   readonly limitMs: number;
   readonly onStall: () => void;
-  readonly activity?: Activity;
+  /** A write that shares a slow link may take longer than the limit while the peer acknowledges its bytes. */
+  readonly stream?: Pick<TransportStream, 'progress' | 'isQueued'>;
 }
 
 export class IdleTimeout {
   readonly #clock: TimeoutClock;
   readonly #onStall: () => void;
-  readonly #activity: Activity | undefined;
+  readonly #stream: IdleTimeoutSettings['stream'];
+  #acknowledgedBytes = 0;
   #limitMs: number;
   #timer: Timer | undefined;
   #waiting = false;
@@ -39,14 +37,13 @@ export class IdleTimeout {
     this.#clock = lagFree(settings.clock);
     this.#limitMs = settings.limitMs;
     this.#onStall = settings.onStall;
-    this.#activity = settings.activity;
+    this.#stream = settings.stream;
   }
 
   /** Starts a wait for the peer. */
   begin(): void {
     if (this.#closed) return;
-    this.#sinceMs = this.#clock.monotonicMs();
-    this.#waiting = true;
+    this.#startWait();
     if (this.#timer === undefined) this.#arm(this.#limitMs - this.#waitedMs);
   }
 
@@ -55,8 +52,6 @@ export class IdleTimeout {
     this.#waiting = false;
     const nowMs = this.#clock.monotonicMs();
     this.#waitedMs += nowMs - this.#sinceMs;
-    if (movedBytes === 0) return;
-    if (this.#activity !== undefined) this.#activity.lastMs = nowMs;
     this.#movedBytes += movedBytes;
     if (this.#movedBytes >= SHARD_PROGRESS_BYTES) this.step();
   }
@@ -74,13 +69,23 @@ export class IdleTimeout {
     this.#timer = undefined;
   }
 
+  #startWait(): void {
+    this.#sinceMs = this.#clock.monotonicMs();
+    this.#waiting = true;
+  }
+
   #arm(delayMs: number): void {
+    this.#acknowledgedBytes = this.#stream?.progress.acknowledgedBytes ?? 0;
     this.#timer = this.#clock.after(Math.max(1, Math.ceil(delayMs)), () => this.#check());
   }
 
   #check(): void {
     this.#timer = undefined;
     if (this.#closed || !this.#waiting) return;
+    if (this.#stream?.isQueued === true) {
+      this.end(this.#stream.progress.acknowledgedBytes - this.#acknowledgedBytes);
+      this.#startWait();
+    }
     const leftMs = this.#limitMs - this.#waitedMs - (this.#clock.monotonicMs() - this.#sinceMs);
     if (leftMs > 0) {
       this.#arm(leftMs);

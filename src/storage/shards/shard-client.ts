@@ -1,8 +1,8 @@
 // The interface through which `objects/` transfers shards to and from nodes, addressed by node id.
 //
 // Every failure is a PredastoreError, such as `peer-unreachable`, `peer-stalled`, `store-full` or
-// `shard-corrupt`. The limits in core/limits.ts bound the cost of a node that hangs, trickles bytes, violates
-// the protocol or crashes.
+// `shard-corrupt`. client/peer-judge.ts bounds the wait for a node that hangs, trickles bytes or crashes, so
+// callers need no timeouts.
 
 import type { ByteRange } from '../../base/core/body.ts';
 import type { DiskChoice } from '../../base/core/disk-kind.ts';
@@ -11,6 +11,7 @@ import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { ShardKey, ShardOnDisks } from '../../base/core/shard-key.ts';
 import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import type { PeerLatency } from './client/peer-latency.ts';
+import type { ProgressReport } from './disk-progress.ts';
 
 export interface ShardUpload {
   /**
@@ -57,10 +58,24 @@ export interface ShardDescription {
 }
 
 /**
- * `down`: the circuit breaker is open and calls fail immediately. `suspect`: one operation at a time is
- * admitted.
+ * `down`: use the node only as a last resort. Calls fail immediately unless it is just `silent` or `slow`.
+ * `suspect`: one operation at a time is admitted.
  */
 export type NodeCondition = 'up' | 'suspect' | 'down';
+
+/** client/peer-judge.ts defines these. */
+export type PeerFault = 'unreachable' | 'silent' | 'stalled' | 'disk' | 'slow';
+
+export interface PeerJudgement {
+  readonly condition: NodeCondition;
+  /** A node is `up` with the fault `disk`, and with `slow` while writes try it again. */
+  readonly fault: PeerFault | undefined;
+  /** The fault as a clause with figures. */
+  readonly reason: string | undefined;
+  /** The rates to and from the node while transfers waited for it. Undefined if none has lately. */
+  readonly sendBytesPerSecond: number | undefined;
+  readonly receiveBytesPerSecond: number | undefined;
+}
 
 export interface ShardClient {
   put(node: NodeId, request: AppendRequest): Promise<ShardUpload>;
@@ -108,11 +123,12 @@ export interface ShardClient {
   isRedialled(node: NodeId): boolean;
   /** The read latency of one kind of disk of a node. Readers record their samples in it. */
   pace(node: NodeId, disks?: DiskChoice): PeerLatency;
+  judgement(node: NodeId): PeerJudgement;
   /**
-   * Reports that a write made no progress within the caller's timeout. It counts towards marking the node as
-   * down, unless the write was for a hard disk.
+   * Whether a write that has waited `waitedMs` should go on without the node, provided that it reaches its
+   * floor. That is so if the node is silent, counts as failed for being slow, or has a disk that hangs.
    */
-  stalled(node: NodeId, disks?: DiskChoice): void;
+  isLeftOut(node: NodeId, disks: DiskChoice, waitedMs: number): boolean;
   /** True for the node of this very process: its shards cost no network. */
   isLocal(node: NodeId): boolean;
   close(): Promise<void>;
@@ -133,4 +149,8 @@ export interface ShardPeer {
   describe(key: ShardKey): Promise<ShardDescription | undefined>;
   keep(shard: ShardOnDisks): Promise<boolean>;
   remove(keys: readonly ShardKey[]): Promise<number>;
+}
+
+export interface LocalShards extends ShardPeer {
+  report(): ProgressReport;
 }

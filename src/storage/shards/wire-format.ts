@@ -21,6 +21,7 @@ import { parseWriteId } from '../../base/core/ids.ts';
 import type { ByteRange } from '../../base/core/body.ts';
 import type { ShardKey, ShardOnDisks } from '../../base/core/shard-key.ts';
 import type { AppendRequest, SmallShard } from '../../base/core/shard-requests.ts';
+import { DISK_QUEUES, QUEUE_STATES, type ProgressReport } from './disk-progress.ts';
 import type { ShardDescription } from './shard-client.ts';
 
 export type ShardRequest =
@@ -29,7 +30,7 @@ export type ShardRequest =
   | { readonly kind: 'stat' | 'remove'; readonly keys: readonly ShardKey[] }
   | { readonly kind: 'describe'; readonly key: ShardKey }
   | { readonly kind: 'keep'; readonly shard: ShardOnDisks }
-  | { readonly kind: 'ping' }
+  | { readonly kind: 'ping'; readonly wantsReport?: true }
   | { readonly kind: 'query'; readonly question: Uint8Array };
 
 export type ShardOperation = ShardRequest['kind'];
@@ -127,7 +128,7 @@ export function encodeRequest(request: ShardRequest): Buffer {
       return bytes;
     }
     case 'ping':
-      return startRequest('ping', 0);
+      return startRequest('ping', request.wantsReport ? 1 : 0).fill(1, PREAMBLE_BYTES);
     case 'query': {
       const bytes = startRequest('query', request.question.length);
       bytes.set(request.question, PREAMBLE_BYTES);
@@ -176,11 +177,16 @@ export function decodeHeader(operation: ShardOperation, bytes: Uint8Array): Shar
     case 'keep':
       return { kind: 'keep', shard: { ...decodeDisks(header, KEY_BYTES), ...readKey(header, 0) } };
     case 'ping':
-      expectLength(header, 0);
-      return { kind: 'ping' };
+      return decodePing(header);
     case 'query':
       return { kind: 'query', question: header };
   }
+}
+
+function decodePing(header: Buffer): ShardRequest {
+  const wantsReport = header[0] === 1;
+  expectLength(header, wantsReport ? 1 : 0);
+  return wantsReport ? { kind: 'ping', wantsReport } : { kind: 'ping' };
 }
 
 function decodePut(header: Buffer): AppendRequest {
@@ -267,6 +273,29 @@ export const ABSENT_REPLY: Uint8Array = Uint8Array.of(STATUS_ABSENT);
 
 export function encodeQueryReply(answer: Uint8Array): Buffer {
   return Buffer.concat([OK_REPLY, answer]);
+}
+
+const REPORT_BYTES = U64_BYTES + DISK_QUEUES.length;
+
+/** Status, the served bytes (u64), and the state of each queue (u8). */
+export function encodeReport({ servedBytes, queues }: ProgressReport): Buffer {
+  const bytes = Buffer.allocUnsafe(1 + REPORT_BYTES);
+  bytes[0] = STATUS_OK;
+  writeU64(bytes, 1, servedBytes % Number.MAX_SAFE_INTEGER);
+  const states = DISK_QUEUES.map((queue) => QUEUE_STATES.indexOf(queues[queue]));
+  bytes.set(states, 1 + U64_BYTES);
+  return bytes;
+}
+
+/** Undefined for a reply without a report, such as the refusal of an earlier release. */
+export function decodeReport(reply: Uint8Array): ProgressReport | undefined {
+  if (reply[0] !== STATUS_OK || reply.length <= REPORT_BYTES) return undefined;
+  const states = Array.from(reply.subarray(1 + U64_BYTES), (code) => QUEUE_STATES[code]);
+  const [read = 'short', write = 'short', hardDiskWrite = 'short'] = states;
+  return {
+    servedBytes: readU64(bufferOf(reply), 1),
+    queues: { read, write, hardDiskWrite },
+  };
 }
 
 export function encodePutReply(nearFull: boolean): Uint8Array {

@@ -9,7 +9,7 @@ import {
   type ByteRange,
   type IncomingBody,
 } from '../../../src/base/core/body.ts';
-import { errorCodeOf } from '../../../src/base/core/errors.ts';
+import { errorCodeOf, PredastoreError } from '../../../src/base/core/errors.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { BodyTurns } from '../../../src/objects/body-turns.ts';
 import type { BlobContext } from '../../../src/objects/object-context.ts';
@@ -291,11 +291,11 @@ describe('a small blob', () => {
     expect(bytes.equals(calls.mock.calls[0]![1].bytes)).toBe(true);
   });
 
-  test('lists the shard of a node that stalls as missing, and reports that node', async () => {
+  test('lists the shard of a node that stalls as missing', async () => {
     const shards = new MemoryShards(3);
     shards.fault(2, { stallsCommit: true });
     const { blob } = await write(contextOf(shards, 2, 1), bodyOf(randomBytes(60_000)));
-    expect([blob.missing, shards.stalls]).toEqual([[blob.nodes.indexOf(nodeId(2))], [2]]);
+    expect(blob.missing).toEqual([blob.nodes.indexOf(nodeId(2))]);
   });
 
   test.each([
@@ -385,4 +385,53 @@ test.each([
   for (const node of redialled) shards.fault(node, { redialled: true });
   const { blob } = await write(contextOf(shards, 2, 1), bodyOf(randomBytes(200_000)));
   expect(blob.nodes.filter((_node, index) => !blob.missing?.includes(index)).sort()).toEqual(holders);
+});
+
+describe.each([60_000, 5_000_000])('a write of %i bytes under load', (size) => {
+  const busy = new PredastoreError('overloaded', 'busy');
+
+  /** Calls `hinder` before each such step of the node that is asked first. */
+  async function writeWith(nodes: number, step: string, hinder, shards = new MemoryShards(nodes)) {
+    const clock = new TestClock({ speed: 1000 });
+    const put = shards.put.bind(shards);
+    let first;
+    shards.put = async (node, request) => {
+      const upload = await put(node, request);
+      if (node !== (first ??= node)) return upload;
+      if (step === 'put') await hinder(clock);
+      return { ...upload, [step]: (bytes) => hinder(clock).then(() => upload[step](bytes)) };
+    };
+    // Time passes only in pauses, so a busy machine does not shorten the wait for a busy node.
+    let pausedMs = 0;
+    const sleep = async (delayMs: number) => void (pausedMs += delayMs);
+    const times = { nowMs: () => 0, monotonicMs: () => pausedMs, sleep, after: clock.after.bind(clock) };
+    const { blob } = await write({ ...contextOf(shards, 2, 1), clock: times }, bodyOf(Buffer.alloc(size)));
+    return blob.missing?.length ?? 0;
+  }
+
+  test.each(['write', 'commit'])('waits for a node whose %s takes 20 s', async (step) => {
+    expect(await writeWith(3, step, (clock) => clock.sleep(20_000))).toBe(0);
+  });
+
+  test('asks a busy node again, or uses a spare', async () => {
+    expect(await writeWith(3, 'put', jest.fn().mockRejectedValueOnce(busy))).toBe(0);
+    expect(await writeWith(4, 'put', () => Promise.reject(busy))).toBe(0);
+  });
+
+  test.each(['put', 'write', 'commit'])('fails if a node stays too busy for its %s', async (step) => {
+    await expect(writeWith(3, step, () => Promise.reject(busy))).rejects.toBe(busy);
+  });
+
+  test('goes on without a node that is busy because its disk hangs', async () => {
+    const shards = Object.assign(new MemoryShards(3), {
+      isLeftOut: (_node, _disks, waitedMs) => waitedMs === Infinity,
+    });
+    expect(await writeWith(3, 'put', () => Promise.reject(busy), shards)).toBe(1);
+  });
+
+  test('uses nodes that are left out if the floor needs them', async () => {
+    const shards = Object.assign(new MemoryShards(3), { isLeftOut: () => true, condition: () => 'down' });
+    const context = contextOf(shards, 2, 1, 3);
+    expect((await write(context, bodyOf(Buffer.alloc(size)))).blob.missing).toBeUndefined();
+  });
 });

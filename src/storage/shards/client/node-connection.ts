@@ -1,11 +1,10 @@
 // The shared connection to one node. It is established on first use and again after it was lost. Connecting
-// and opening a stream both have a timeout. node-link.ts decides what a failure means for the health of the
-// node.
+// has a timeout. node-link.ts decides what a failure means for the health of the node.
 //
 // Invariants:
 //   C1. For each node there is at most one connection, and at most one connection attempt that callers wait
 //       for.
-//   C2. A connection or stream that opens after its timeout is closed immediately.
+//   C2. A connection that opens after its timeout is closed immediately.
 
 import { PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import { PEER_OPEN_TIMEOUT_MS } from '../../../base/core/limits.ts';
@@ -58,6 +57,10 @@ export class NodeConnection {
     if (this.#connection === undefined) await this.#connect();
   }
 
+  get current(): TransportConnection | undefined {
+    return this.#connection;
+  }
+
   get lookUp(): LookUp | undefined {
     return this.#connection?.lookUp;
   }
@@ -69,12 +72,12 @@ export class NodeConnection {
   /** A fresh stream. A kept connection that turns out dead is replaced once. */
   async openStream(): Promise<TransportStream> {
     const kept = this.#connection;
-    if (kept === undefined) return this.#openOn(await this.#connect());
+    if (kept === undefined) return (await this.#connect()).openStream();
     try {
-      return await this.#openOn(kept);
+      return await kept.openStream();
     } catch (error) {
       if (this.#connection === kept) throw error;
-      return this.#openOn(await this.#connect());
+      return (await this.#connect()).openStream();
     }
   }
 
@@ -112,20 +115,6 @@ export class NodeConnection {
     this.#connection = undefined;
     if (this.#dialling !== undefined) settled(this.#dialling, 'the caller that dialled sees the failure');
     await connection?.close();
-  }
-
-  async #openOn(connection: TransportConnection): Promise<TransportStream> {
-    const opening = connection.openStream();
-    const timeout = (): Error =>
-      new PredastoreError('peer-stalled', `timed out opening a stream to node ${this.#settings.node}`);
-    try {
-      return await within(this.#settings.clock, PEER_OPEN_TIMEOUT_MS, opening, timeout);
-    } catch (error) {
-      const reason = wrapError('peer-unreachable', `node ${this.#settings.node}`, error);
-      const aborted = opening.then((stream) => stream.abort(reason));
-      settled(aborted, 'the caller gets the error');
-      throw reason;
-    }
   }
 
   #connect(): Promise<TransportConnection> {

@@ -1,17 +1,17 @@
-// Tracks the health of one remote node and admits operations to it. A link combines the connection, the
-// circuit breaker and the health probes. remote-peer.ts implements the operations.
+// Admits operations to one remote node. A link combines the connection, its judge (peer-judge.ts) and the
+// pings. remote-peer.ts implements the operations.
 //
 // Invariants:
 //   L1. At most SHARD_OPERATIONS_PER_NODE_MAX operations run at once; any more fail with `overloaded`. There
 //       is no queue, because two operations that each waited for one node while holding streams to the other
 //       could deadlock.
-//   L2. While the node is not `up`, exactly one probe loop runs. `close` stops it.
-//   L3. A connection that cannot open a stream but still transfers data is busy, not down. Opening is retried
-//       until SHARD_IDLE_TIMEOUT_MS has passed, and then fails with `overloaded`.
+//   L2. While the circuit breaker is not `up`, exactly one probe loop runs. `close` stops it.
+//   L3. A stream that does not open is no reason to drop its connection. Opening is retried until the judge
+//       ends the wait.
 
-import { isForHardDisks, type DiskChoice } from '../../../base/core/disk-kind.ts';
-import { PredastoreError, wrapError } from '../../../base/core/errors.ts';
+import { errorCodeOf, errorOf, messageOf, PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import {
+  PEER_CHECK_MS,
   PEER_OPEN_TIMEOUT_MS,
   PEER_PROBE_MAX_MS,
   PEER_PROBE_MS,
@@ -19,14 +19,22 @@ import {
   SHARD_OPERATIONS_PER_NODE_MAX,
 } from '../../../base/core/limits.ts';
 import { backoffMs, type Random } from '../../../base/platform/random.ts';
-import { supervise } from '../../../base/platform/task.ts';
-import { CircuitBreaker, type BreakerDecision } from './circuit-breaker.ts';
-import { Exchange } from '../exchange.ts';
-import { IdleTimeout, type Activity } from '../idle-timeout.ts';
+import { settled, supervise } from '../../../base/platform/task.ts';
+import type { BreakerDecision, CircuitBreaker } from './circuit-breaker.ts';
+import { PeerJudge } from './peer-judge.ts';
+import type { PeerWork } from './peer-wait.ts';
+import type { SlowNodeRule } from './slow-node-rule.ts';
 import { NodeConnection, type NodeConnectionSettings } from './node-connection.ts';
-import { encodeRequest, STATUS_OK, type ShardOperation } from '../wire-format.ts';
+import {
+  decodeReport,
+  encodeRequest,
+  ERROR_REPLY_BYTES_MAX,
+  STATUS_OK,
+  type ShardOperation,
+  type ShardRequest,
+} from '../wire-format.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
-import { lagFree, type Clock, type TimeoutClock } from '../../../base/platform/clock.ts';
+import { within, type Clock, type TimeoutClock } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { LookUp, TransportStream } from '../../../net/transport/transport.ts';
 import type { NodeCondition } from '../shard-client.ts';
@@ -35,15 +43,18 @@ export interface NodeLinkSettings extends Omit<NodeConnectionSettings, 'onLost'>
   readonly random: Random;
   readonly timeouts: TimeoutClock;
   readonly onCondition: (condition: NodeCondition) => void;
+  readonly slowNodeRules: () => readonly SlowNodeRule[];
 }
+
+/** Unanswered requests for a report. A further one helps if the first has lost a packet. */
+const QUESTIONS_MAX = 3;
+const OPENING: PeerWork = { queue: undefined, lengthBytes: 0, isForHardDisks: false };
 
 export class NodeLink {
   readonly node: NodeId;
   readonly clock: Clock;
-  /** The timer that all requests with a short reply share. */
   readonly timeouts: TimeoutClock;
-  /** When bytes last moved on the connection. */
-  readonly activity: Activity = { lastMs: -Infinity };
+  readonly judge: PeerJudge;
   readonly #random: Random;
   readonly #logger: Logger;
   readonly #breaker: CircuitBreaker;
@@ -53,6 +64,7 @@ export class NodeLink {
   #waking = new AbortController();
   #running = 0;
   #hasStopped = false;
+  #questions = 0;
   #probing: Promise<void> | undefined;
 
   constructor(settings: NodeLinkSettings) {
@@ -61,15 +73,25 @@ export class NodeLink {
     this.timeouts = settings.timeouts;
     this.#random = settings.random;
     this.#logger = settings.logger.child({ member: settings.node });
-    this.#breaker = new CircuitBreaker((condition) => {
-      this.#logger.warn(`node is ${condition}`);
-      settings.onCondition(condition);
+    const { node, clock, logger, onCondition, slowNodeRules } = settings;
+    this.judge = new PeerJudge({
+      node,
+      clock,
+      logger,
+      ask: () => supervise(this.#askForReport(), this.#logger, 'asking for a report'),
+      remote: {
+        onCondition,
+        slowNodeRules,
+        traffic: () => this.#connection.current?.progress,
+        onGivenUp: () => this.#dropAndProbe(),
+      },
     });
+    this.#breaker = this.judge.breaker;
     this.#connection = new NodeConnection({ ...settings, onLost: (reason) => this.#lost(reason) });
   }
 
   get condition(): NodeCondition {
-    return this.#breaker.condition;
+    return this.judge.condition;
   }
 
   get isRedialled(): boolean {
@@ -113,20 +135,25 @@ export class NodeLink {
   }
 
   async openStream(): Promise<TransportStream> {
-    const deadlineMs = lagFree(this.clock).monotonicMs() + SHARD_IDLE_TIMEOUT_MS;
+    let isWanted = true;
+    const opening = this.#open(() => isWanted);
+    try {
+      return await this.judge.guard(OPENING, opening);
+    } catch (error) {
+      isWanted = false;
+      abortWhenOpen(opening, error);
+      throw error;
+    }
+  }
+
+  async #open(isWanted: () => boolean): Promise<TransportStream> {
     for (;;) {
-      const startedMs = lagFree(this.clock).monotonicMs();
       try {
         return await this.#connection.openStream();
       } catch (error) {
-        if (this.#isClosing() || this.activity.lastMs <= startedMs) throw this.#notOpened(error);
-        if (lagFree(this.clock).monotonicMs() >= deadlineMs) {
-          throw new PredastoreError(
-            'overloaded',
-            `node ${this.node} is too busy to accept more streams`,
-            error,
-          );
-        }
+        if (this.#connection.current === undefined) throw this.#notOpened(error);
+        await this.clock.sleep(PEER_CHECK_MS);
+        if (!isWanted()) throw error;
       }
     }
   }
@@ -134,22 +161,14 @@ export class NodeLink {
   /** A query touches no disk, so its answer does not show that the node has stopped stalling. */
   answered(operation: ShardOperation): void {
     this.#connection.recordReply();
+    this.judge.heard();
     if (operation !== 'query') this.#breaker.answered();
-  }
-
-  /**
-   * An operation stalled. The first stall triggers a probe; a second in a row also drops the connection. For
-   * a class on hard disks only the probe decides, because the node's SSDs may be serving another class.
-   */
-  stalled(disks?: DiskChoice): void {
-    if (!isForHardDisks(disks) && this.#breaker.stalled()) this.#connection.drop();
-    this.#probe();
   }
 
   /** The node announced its shutdown. Running operations may still succeed. */
   stopped(): void {
     this.#hasStopped = true;
-    this.#breaker.unreachable();
+    this.judge.unreachable('it has announced its shutdown');
     this.#connection.stopped();
     this.#probe();
   }
@@ -159,6 +178,7 @@ export class NodeLink {
    * runs now.
    */
   returned(): void {
+    this.judge.returned();
     if (this.#hasStopped) this.#breaker.restarted();
     this.#hasStopped = false;
     this.#connection.returned();
@@ -168,6 +188,7 @@ export class NodeLink {
 
   async close(): Promise<void> {
     this.#closing.abort();
+    this.judge.close();
     this.#waking.abort();
     await this.#connection.close();
     await this.#probing;
@@ -180,11 +201,15 @@ export class NodeLink {
   #notOpened(error: unknown): PredastoreError {
     const reason = wrapError('peer-unreachable', `node ${this.node}`, error);
     if (!this.#isClosing() && reason.code !== 'overloaded') {
-      this.#breaker.unreachable();
-      this.#connection.drop();
-      this.#probe();
+      this.judge.unreachable(messageOf(error));
+      this.#dropAndProbe();
     }
     return reason;
+  }
+
+  #dropAndProbe(): void {
+    this.#connection.drop();
+    this.#probe();
   }
 
   #lost(reason: Error): void {
@@ -202,16 +227,15 @@ export class NodeLink {
   }
 
   async #probeUntilUp(): Promise<void> {
-    // A node that is down has just failed to answer; one that only stalled or lost its connection is asked at
-    // once.
-    if (this.condition === 'down') await this.#pause(0);
+    // A node that is down has just failed to answer; one that only lost its connection is asked at once.
+    if (this.#breaker.condition === 'down') await this.#pause(0);
     for (let attempt = 0; !this.#isClosing();) {
-      const answered = await this.#ping();
+      const failure = await this.#probeOnce();
       if (this.#isClosing()) return;
-      if (answered) this.#breaker.probeAnswered();
-      else this.#breaker.unreachable();
-      if (this.condition === 'up') return;
-      attempt = answered ? 0 : attempt + 1;
+      if (failure === undefined) this.#breaker.probeAnswered();
+      else this.judge.unreachable(failure);
+      if (this.#breaker.condition === 'up') return;
+      attempt = failure === undefined ? 0 : attempt + 1;
       await this.#pause(attempt);
     }
   }
@@ -225,36 +249,63 @@ export class NodeLink {
     return this.clock.sleep(delayMs - jitterMs, this.#waking.signal);
   }
 
-  async #ping(): Promise<boolean> {
-    const startedMs = lagFree(this.clock).monotonicMs();
+  /** Resolves with the reason if the node does not answer. */
+  async #probeOnce(): Promise<string | undefined> {
     try {
-      await this.#exchangePing(await this.#connection.openStream());
-      return true;
+      await this.#connection.ready();
+      const [status] = await this.#ping({ kind: 'ping' }, PEER_OPEN_TIMEOUT_MS);
+      if (status !== STATUS_OK) throw new PredastoreError('peer-protocol', 'a ping was refused');
+      return undefined;
     } catch (error) {
-      // A connection that is too busy for a ping is still alive. That does not hold for a `down` node:
-      // readers may be consuming buffered data.
-      if (this.condition !== 'down' && this.activity.lastMs > startedMs) return true;
+      // A connection that is too busy for a ping is still alive.
+      if (errorCodeOf(error) === 'peer-stalled' && this.judge.isMoving) return undefined;
       this.#logger.debug('probe failed', { error });
       this.#connection.drop();
-      return false;
+      return messageOf(error);
     }
   }
 
-  async #exchangePing(stream: TransportStream): Promise<void> {
-    const silent = new PredastoreError('peer-stalled', `node ${this.node} did not answer a ping`);
-    const watch = new IdleTimeout({
-      clock: this.clock,
-      limitMs: PEER_OPEN_TIMEOUT_MS,
-      onStall: () => stream.abort(silent),
-    });
-    const exchange = new Exchange(stream, watch);
+  async #askForReport(): Promise<void> {
+    if (this.#questions >= QUESTIONS_MAX) return;
+    this.#questions += 1;
     try {
-      await exchange.finish(encodeRequest({ kind: 'ping' }));
-      const [status] = await exchange.take(1);
-      if (status !== STATUS_OK) throw new PredastoreError('peer-protocol', 'a ping was refused');
-      await exchange.expectEnd();
+      const report = decodeReport(
+        await this.#ping({ kind: 'ping', wantsReport: true }, SHARD_IDLE_TIMEOUT_MS),
+      );
+      if (report !== undefined) this.judge.reported(report);
+    } catch (error) {
+      // All our streams are taken, so the node was never asked.
+      if (errorCodeOf(error) === 'overloaded') this.judge.heard();
+      this.#logger.debug('a request for a report failed', { error });
     } finally {
-      exchange.close(silent);
+      this.#questions -= 1;
     }
   }
+
+  async #ping(request: ShardRequest, limitMs: number): Promise<Uint8Array> {
+    const opening = this.#connection.openStream();
+    const replying = opening.then((stream) => replyTo(stream, request));
+    const late = (): Error =>
+      new PredastoreError('peer-stalled', `it did not answer a ping within ${limitMs} ms`);
+    try {
+      const reply = await within(this.clock, limitMs, replying, late);
+      this.judge.heard();
+      return reply;
+    } catch (error) {
+      abortWhenOpen(opening, error);
+      throw error;
+    }
+  }
+}
+
+function replyTo(stream: TransportStream, request: ShardRequest): Promise<Uint8Array> {
+  return new Promise((resolve, reject) => {
+    stream.end(encodeRequest(request)).catch(reject);
+    stream.readMessage(ERROR_REPLY_BYTES_MAX, { progressed: () => {}, received: resolve, failed: reject });
+  });
+}
+
+function abortWhenOpen(opening: Promise<TransportStream>, reason: unknown): void {
+  const aborted = opening.then((stream) => stream.abort(errorOf(reason)));
+  settled(aborted, 'the caller gets the error');
 }

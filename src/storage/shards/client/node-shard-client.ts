@@ -3,18 +3,20 @@
 // cluster membership.
 
 import { createShardClientMetrics, type ShardClientMetrics } from './operation-metrics.ts';
+import { writeQueueOf } from '../disk-progress.ts';
+import { judgedDownload, LOCAL_READ } from './local-download.ts';
+import { PeerJudge } from './peer-judge.ts';
 import { NodeLink } from './node-link.ts';
 import { PeerLatency } from './peer-latency.ts';
 import { RemotePeer } from './remote-peer.ts';
 import type { ByteRange } from '../../../base/core/body.ts';
 import type { DiskChoice } from '../../../base/core/disk-kind.ts';
-import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
+import { errorOf } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
-import { SHARD_IDLE_TIMEOUT_MS } from '../../../base/core/limits.ts';
 import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import { getOrCreate } from '../../../base/core/maps.ts';
 import type { ShardKey, ShardOnDisks } from '../../../base/core/shard-key.ts';
-import { lagFree, type TimeoutClock, within } from '../../../base/platform/clock.ts';
+import { lagFree, type TimeoutClock } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import type { Transport } from '../../../net/transport/transport.ts';
@@ -26,7 +28,9 @@ import type {
 } from '../../../base/core/shard-requests.ts';
 import type { NodeLocation } from './node-connection.ts';
 import type {
+  LocalShards,
   NodeCondition,
+  PeerJudgement,
   ShardClient,
   ShardDescription,
   ShardGetOutcome,
@@ -43,7 +47,7 @@ export interface ShardClientOptions extends Runtime {
    * The storage of this process (`ShardServer.local`); absent where a process has none. Its shards cost no
    * network.
    */
-  readonly local?: ShardPeer;
+  readonly local?: LocalShards;
   /** Returns a node's current location. It is called for every connection. */
   readonly resolve: (node: NodeId) => NodeLocation | undefined;
   /** Calls `listener` for every node that has just started. The returned function unsubscribes. */
@@ -57,12 +61,19 @@ interface RemoteNode {
   readonly peer: RemotePeer;
 }
 
-const diskStalls = (): Error => new PredastoreError('peer-stalled', 'a disk of this node stalls');
+const UNUSED: PeerJudgement = {
+  condition: 'up',
+  fault: undefined,
+  reason: undefined,
+  sendBytesPerSecond: undefined,
+  receiveBytesPerSecond: undefined,
+};
 
 class NodeShardClient implements ShardClient {
   readonly #options: ShardClientOptions;
   readonly #metrics: ShardClientMetrics;
   readonly #timeouts: TimeoutClock;
+  readonly #localJudge: PeerJudge;
   readonly #nodes = new Map<NodeId, RemoteNode>();
   readonly #paces = {
     any: new Map<NodeId, PeerLatency>(),
@@ -76,6 +87,9 @@ class NodeShardClient implements ShardClient {
     this.#options = options;
     this.#metrics = createShardClientMetrics(options.metrics);
     this.#timeouts = lagFree(options.clock);
+    const { clock, logger, self, local } = options;
+    const ask = (): void => local && this.#localJudge.reported(local.report());
+    this.#localJudge = new PeerJudge({ clock, logger, node: self, ask });
     this.#unsubscribe = [
       options.onReturn?.((node) => this.#nodes.get(node)?.link.returned()),
       options.onShutdownNotice?.((node) => {
@@ -93,6 +107,7 @@ class NodeShardClient implements ShardClient {
   }
 
   get(node: NodeId, key: ShardOnDisks, range: ByteRange): Promise<ShardGetOutcome> {
+    if (this.isLocal(node)) return judgedDownload(this.#localJudge, this.#peer(node).get(key, range));
     return this.#peer(node).get(key, range);
   }
 
@@ -116,7 +131,7 @@ class NodeShardClient implements ShardClient {
     if (!(read instanceof Promise)) return read?.bytes;
     const startedMs = this.#timeouts.monotonicMs();
     const late = onLate && this.#timeouts.after(isLocal ? pace.stallMs : pace.hedgeDelayMs, onLate);
-    return (isLocal ? within(this.#timeouts, SHARD_IDLE_TIMEOUT_MS, read, diskStalls) : read).then(
+    return (isLocal ? this.#localJudge.guard(LOCAL_READ, read) : read).then(
       (result) => {
         late?.cancel();
         if (!isLocal) pace.answered(this.#timeouts.monotonicMs() - startedMs, clock.monotonicMs());
@@ -163,8 +178,12 @@ class NodeShardClient implements ShardClient {
     return getOrCreate(paces, node, () => new PeerLatency());
   }
 
-  stalled(node: NodeId, disks?: DiskChoice): void {
-    if (!this.isLocal(node)) this.#nodes.get(node)?.link.stalled(disks);
+  judgement(node: NodeId): PeerJudgement {
+    return this.#judgeOf(node)?.judgement ?? UNUSED;
+  }
+
+  isLeftOut(node: NodeId, disks: DiskChoice, waitedMs: number): boolean {
+    return this.#judgeOf(node)?.isLeftOut(writeQueueOf(disks), waitedMs) ?? false;
   }
 
   isLocal(node: NodeId): boolean {
@@ -173,8 +192,13 @@ class NodeShardClient implements ShardClient {
 
   async close(): Promise<void> {
     this.#closed = true;
+    this.#localJudge.close();
     for (const unsubscribe of this.#unsubscribe) unsubscribe?.();
     await Promise.all(Array.from(this.#nodes.values(), ({ link }) => link.close()));
+  }
+
+  #judgeOf(node: NodeId): PeerJudge | undefined {
+    return this.isLocal(node) ? this.#localJudge : this.#nodes.get(node)?.link.judge;
   }
 
   #peer(node: NodeId): ShardPeer {
@@ -190,6 +214,7 @@ class NodeShardClient implements ShardClient {
       ...this.#options,
       node,
       timeouts: this.#timeouts,
+      slowNodeRules: () => Array.from(this.#nodes.values(), (other) => other.link.judge.slowRule),
       onCondition: (condition) => this.#metrics.condition(node, condition),
     });
     // A link created after `close` rejects operations like all others, and never connects.

@@ -1,18 +1,17 @@
-// The life cycle that all operations on a remote node share: admission, stream, idle timeout, reply status
+// The life cycle that all operations on a remote node share: admission, stream, judged waits, reply status
 // and metrics. remote-peer.ts implements the individual operations.
 //
 // Invariants:
-//   O1. An operation ends exactly once, whatever the outcome. It then releases its admission, stops its
-//       timeout, closes its stream and records its metrics.
+//   O1. An operation ends exactly once, whatever the outcome. It then releases its admission, ends its
+//       wait, closes its stream and records its metrics.
 //   O2. The circuit breaker counts any reply as a success, even an error reply, and a stall as a failure. A
 //       broken stream counts as neither, because the connection reports its own loss.
 
-import type { DiskChoice } from '../../../base/core/disk-kind.ts';
+import { isForHardDisks, type DiskChoice } from '../../../base/core/disk-kind.ts';
 import { PredastoreError, errorCodeOf, isPredastoreError, wrapError } from '../../../base/core/errors.ts';
-import { SHARD_IDLE_TIMEOUT_MS } from '../../../base/core/limits.ts';
-import type { TimeoutClock } from '../../../base/platform/clock.ts';
+import { writeQueueOf, type DiskQueue } from '../disk-progress.ts';
 import { Exchange } from '../exchange.ts';
-import { IdleTimeout } from '../idle-timeout.ts';
+import type { PeerWait, PeerWork } from './peer-wait.ts';
 import {
   decodeError,
   ERROR_REPLY_BYTES_MAX,
@@ -42,20 +41,31 @@ export interface ShortCall<T> {
   readonly decode: (reply: Uint8Array | undefined) => T;
 }
 
-export class RemoteOperation {
+/** The shard bytes that an operation transfers, if any. */
+export interface ShardTransfer {
+  readonly disks?: DiskChoice;
+  readonly lengthBytes?: number;
+}
+
+export class RemoteOperation implements PeerWork {
+  readonly queue: DiskQueue;
+  readonly lengthBytes: number;
+  readonly isForHardDisks: boolean;
   readonly kind: ShardOperation;
   readonly #link: NodeLink;
   readonly #record: OperationRecorder;
   readonly #admission: BreakerDecision;
   readonly #startedMs: number;
-  readonly #disks: DiskChoice | undefined;
+  #wait: PeerWait | undefined;
   #exchange: Exchange | undefined;
   #ended = false;
 
   /** Gets admission from `link`, or throws if it refuses. */
-  constructor(kind: ShardOperation, link: NodeLink, record: OperationRecorder, disks?: DiskChoice) {
+  constructor(kind: ShardOperation, link: NodeLink, record: OperationRecorder, transfer: ShardTransfer) {
     this.kind = kind;
-    this.#disks = disks;
+    this.queue = kind === 'put' ? writeQueueOf(transfer.disks) : 'read';
+    this.lengthBytes = transfer.lengthBytes ?? 0;
+    this.isForHardDisks = isForHardDisks(transfer.disks);
     this.#link = link;
     this.#record = record;
     this.#startedMs = link.clock.monotonicMs();
@@ -106,7 +116,7 @@ export class RemoteOperation {
     resolve: (result: T) => void,
     reject: (error: Error) => void,
   ): void {
-    const watch = this.#watch(stream, this.#link.timeouts);
+    const watch = this.#watch(stream);
     const failed = (error: unknown): void => {
       watch.close();
       reject(this.fail(error));
@@ -146,14 +156,13 @@ export class RemoteOperation {
     return undefined;
   }
 
-  #watch(stream: TransportStream, clock: TimeoutClock): IdleTimeout {
-    const { activity } = this.#link;
-    const onStall = (): void => this.#stalled(stream);
-    return new IdleTimeout({ clock, limitMs: SHARD_IDLE_TIMEOUT_MS, activity, onStall });
+  #watch(stream: TransportStream): PeerWait {
+    this.#wait = this.#link.judge.watch(this, (reason) => stream.abort(reason), stream);
+    return this.#wait;
   }
 
   #startExchange(stream: TransportStream, watchReads: boolean): Exchange {
-    const watch = this.#watch(stream, this.#link.clock);
+    const watch = this.#watch(stream);
     const exchange = new Exchange(stream, watch, watchReads);
     this.#exchange = exchange;
     if (this.#ended)
@@ -178,6 +187,7 @@ export class RemoteOperation {
   succeed(outcome: 'ok' | 'absent'): void {
     if (this.#ended) return;
     this.#link.answered(this.kind);
+    if (outcome === 'ok' && this.#wait !== undefined) this.#link.judge.succeeded(this.#wait);
     this.#end(outcome, FINISHED);
   }
 
@@ -194,11 +204,6 @@ export class RemoteOperation {
     return new PredastoreError(code, `node ${this.#link.node}: ${message}`);
   }
 
-  #stalled(stream: TransportStream): void {
-    stream.abort(new PredastoreError('peer-stalled', `node ${this.#link.node} makes no progress`));
-    this.#link.stalled(this.#disks);
-  }
-
   #end(outcome: string, reason: Error): void {
     this.#ended = true;
     this.#exchange?.close(reason);
@@ -210,7 +215,9 @@ export class RemoteOperation {
 /** Prefers the reason that the peer sent with its abort to the generic `stream-aborted`. */
 function explain(node: number, error: unknown): PredastoreError {
   if (isPredastoreError(error) && error.code === 'stream-aborted' && isPredastoreError(error.cause)) {
-    return new PredastoreError(error.cause.code, `node ${node}: ${error.cause.message}`, error);
+    // The node has given up waiting for us, so it is not the one that stalled.
+    const code = error.cause.code === 'peer-stalled' ? 'overloaded' : error.cause.code;
+    return new PredastoreError(code, `node ${node}: ${error.cause.message}`, error);
   }
   return wrapError('peer-unreachable', `node ${node}`, error);
 }

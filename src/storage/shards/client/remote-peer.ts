@@ -1,7 +1,6 @@
 // The client side of shard protocol v1. It implements ShardPeer for a remote node, with one stream per
 // request.
 
-import type { DiskChoice } from '../../../base/core/disk-kind.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import {
   SHARD_KEYS_PER_REQUEST_MAX,
@@ -19,7 +18,7 @@ import {
   type SmallShard,
   shardTooShort,
 } from '../../../base/core/shard-requests.ts';
-import { RemoteOperation, type ShortCall } from './remote-operation.ts';
+import { RemoteOperation, type ShardTransfer, type ShortCall } from './remote-operation.ts';
 import {
   DESCRIPTION_HEAD_BYTES,
   GET_REPLY_BYTES,
@@ -64,7 +63,10 @@ export class RemotePeer implements ShardPeer {
   }
 
   async put(put: AppendRequest): Promise<ShardUpload> {
-    const operation = new RemoteOperation('put', this.#link, this.#record, put);
+    const operation = new RemoteOperation('put', this.#link, this.#record, {
+      disks: put,
+      lengthBytes: put.lengthBytes,
+    });
     try {
       await operation.ready();
       return new RemoteUpload(operation, put);
@@ -77,6 +79,7 @@ export class RemotePeer implements ShardPeer {
     return this.#call('put', {
       request: encodeSmallPut(shard),
       disks: shard,
+      lengthBytes: shard.lengthBytes,
       replyBytesMax: PUT_REPLY_BYTES - 1,
       decode: (reply) => {
         if (reply === undefined) throw absentUpload();
@@ -87,7 +90,11 @@ export class RemotePeer implements ShardPeer {
   }
 
   async get(key: ShardOnDisks, range: ByteRange): Promise<ShardGetOutcome> {
-    const operation = new RemoteOperation('get', this.#link, this.#record, key);
+    const rangeBytes = range.end - range.start;
+    const operation = new RemoteOperation('get', this.#link, this.#record, {
+      disks: key,
+      lengthBytes: rangeBytes,
+    });
     try {
       const exchange = operation.openAtOnce() ?? (await operation.open());
       await exchange.finish(encodeRequest({ kind: 'get', key, range }));
@@ -98,7 +105,6 @@ export class RemotePeer implements ShardPeer {
       }
       const shardBytes = decodeShardLength(await exchange.take(GET_REPLY_BYTES - 1));
       if (shardBytes < range.end) throw shardTooShort();
-      const rangeBytes = range.end - range.start;
       const download = new RemoteDownload(operation, exchange, { shardBytes, rangeBytes });
       if (rangeBytes === 0) await download.complete();
       return { kind: 'found', download };
@@ -112,6 +118,7 @@ export class RemotePeer implements ShardPeer {
     return this.#call('get', {
       request: encodeRequest({ kind: 'get', key, range }),
       disks: key,
+      lengthBytes: rangeBytes,
       replyBytesMax: GET_REPLY_BYTES - 1 + rangeBytes,
       decode: (reply) => {
         if (reply === undefined) return undefined;
@@ -190,10 +197,10 @@ export class RemotePeer implements ShardPeer {
     });
   }
 
-  #call<T>(kind: ShardOperation, call: ShortCall<T> & { readonly disks?: DiskChoice }): Promise<T> {
+  #call<T>(kind: ShardOperation, call: ShortCall<T> & ShardTransfer): Promise<T> {
     const record = kind === 'query' ? UNRECORDED : this.#record;
     return new Promise((resolve, reject) =>
-      new RemoteOperation(kind, this.#link, record, call.disks).call(call, resolve, reject),
+      new RemoteOperation(kind, this.#link, record, call).call(call, resolve, reject),
     );
   }
 }

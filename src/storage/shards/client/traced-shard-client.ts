@@ -45,7 +45,8 @@ export function tracedShards(tracer: Tracer, shards: ShardClient): ShardClient {
     condition: (node) => shards.condition(node),
     pace: (node, disks) => shards.pace(node, disks),
     isRedialled: (node) => shards.isRedialled(node),
-    stalled: (node, disks) => shards.stalled(node, disks),
+    judgement: (node) => shards.judgement(node),
+    isLeftOut: (node, disks, waitedMs) => shards.isLeftOut(node, disks, waitedMs),
     isLocal: (node) => shards.isLocal(node),
     close: () => shards.close(),
   };

@@ -60,19 +60,6 @@ describe('the idle watch', () => {
     expect(stalls()).toBe(0);
   });
 
-  test('bytes that move are reported to every stream that shares the connection', async () => {
-    const clock = new TestClock();
-    const activity = { lastMs: -Infinity };
-    const watch = new IdleTimeout({ clock, limitMs: 1000, onStall: () => undefined, activity });
-    watch.begin();
-    await clock.advance(100);
-    watch.end(0);
-    expect(activity.lastMs).toBe(-Infinity);
-    watch.begin();
-    watch.end(1);
-    expect(activity.lastMs).toBe(clock.monotonicMs());
-  });
-
   test('a closed watch never reports', async () => {
     const { clock, watch, stalls } = watched();
     watch.begin();

@@ -1,0 +1,28 @@
+// Bounds the waits of a download from this node's own disks, as remote-operation.ts does for another node.
+
+import { settled } from '../../../base/platform/task.ts';
+import { pulledBytes } from '../pulled-bytes.ts';
+import type { ShardGetOutcome } from '../shard-client.ts';
+import type { PeerJudge } from './peer-judge.ts';
+import type { PeerWork } from './peer-wait.ts';
+
+export const LOCAL_READ: PeerWork = { queue: 'read', lengthBytes: 0, isForHardDisks: false };
+
+export async function judgedDownload(
+  judge: PeerJudge,
+  opening: Promise<ShardGetOutcome>,
+): Promise<ShardGetOutcome> {
+  try {
+    const outcome = await judge.guard(LOCAL_READ, opening);
+    if (outcome.kind === 'absent') return outcome;
+    const { download } = outcome;
+    const chunks: AsyncIterator<Uint8Array, undefined> = download.bytes[Symbol.asyncIterator]();
+    const cancel = (): void => download.cancel();
+    const bytes = pulledBytes({ next: () => judge.guard(LOCAL_READ, chunks.next(), cancel), cancel });
+    return { kind: 'found', download: { lengthBytes: download.lengthBytes, bytes, cancel } };
+  } catch (error) {
+    const cancelled = opening.then((late) => (late.kind === 'found' ? late.download.cancel() : undefined));
+    settled(cancelled, 'the caller gets the error');
+    throw error;
+  }
+}
