@@ -60,8 +60,9 @@ export class Broker {
     const deliver = (): void => {
       if (subscription.isActive) subscription.deliver(message);
     };
+    const bytes = message.headers.length + message.payload.length;
     if (subscription.server === this.#server) deliver();
-    else this.#server.routes.send(subscription.server.name, deliver);
+    else this.#server.routes.send(subscription.server.name, deliver, bytes, this.#account);
   }
 
   #find(subject: string): Subscription[] {

@@ -82,6 +82,8 @@ const FAULTS: readonly ((bench: NatsBench, machine: Machine) => void)[] = [
     const disk = machine.files.diskAt(STORE);
     bench.chance.pick([() => disk.fill(), () => disk.hang(), () => (disk.failWrites = true)])();
     bench.time.after(3_000, () => {
+      // After a failed sync, a new process would read cached pages that never reach the disk.
+      if (disk.failWrites) machine.cutPower();
       disk.endFaults();
       bench.signal(machine, 'SIGTERM');
     });

@@ -136,7 +136,11 @@ export class Journal<Item extends object> {
     if (this.#hasUnsynced || this.#waiting.length > 0) {
       this.#waiting.push(action);
       this.sync();
-    } else if (this.#syncing === undefined) action();
+    } else this.afterRunningSync(action);
+  }
+
+  afterRunningSync(action: () => void): void {
+    if (this.#syncing === undefined) action();
     else this.#syncing.push(action);
   }
 

@@ -2,6 +2,9 @@
 //
 // There is no pre-vote, so a member that returns from a partition causes an election. The vote of a member
 // with an empty log counts only if all members vote, because that member may have lost its disk.
+//
+// A leader batches entries at the pace of its own disk, but a follower syncs each batch separately. Under
+// load, the lag of a follower with a slower disk therefore keeps growing.
 
 import { dirname } from 'node:path';
 import { Journal } from './journal.ts';
@@ -12,6 +15,8 @@ const ELECTION_MS = [4_000, 9_000] as const;
 const EARLY_ELECTION_MS = [100, 800] as const;
 /** A leader checks this often that a quorum has answered within the same time. */
 const LOST_QUORUM_MS = 10_000;
+/** What an entry counts for on a link. */
+const ENTRY_BYTES = 500;
 const COMPACTION_BYTES_MIN = 256 * 1024;
 /** How often a follower is late in applying what is committed, and by how much at most. */
 const LAG = { probability: 0.02, maxMs: 200 };
@@ -63,6 +68,8 @@ export class Raft<Operation, State> {
   readonly #callbacks = new Map<number, (result: number) => void>();
   /** By voter: whether its log is empty. */
   readonly #votes = new Map<string, boolean>();
+  /** The messages from leaders. The first one is being stored, and the others wait for it. */
+  readonly #inbox: (() => void)[] = [];
   readonly #createdMs: number;
   /** When a follower campaigns, or a leader checks its quorum. */
   #dueMs = 0;
@@ -163,7 +170,7 @@ export class Raft<Operation, State> {
     if (able.length > 0) {
       const successor = this.#server.process.chance.pick(able);
       this.#replicate(successor, false);
-      this.#send(successor, (raft) => raft.campaignAfter(10));
+      this.#send(successor, (raft) => raft.#inTurn(() => raft.campaignAfter(10)));
     }
     this.#follow(undefined);
   }
@@ -178,7 +185,8 @@ export class Raft<Operation, State> {
   /** Call it once a second. */
   tick(): void {
     const { nowMs } = this.#server;
-    if (this.role !== 'LEADER') return nowMs >= this.#dueMs ? this.#campaign() : undefined;
+    if (this.role !== 'LEADER')
+      return nowMs >= this.#dueMs && this.#inbox.length === 0 ? this.#campaign() : undefined;
     if (this.#isAlone) return;
     if (nowMs >= this.#dueMs) {
       this.#dueMs = nowMs + LOST_QUORUM_MS;
@@ -209,10 +217,23 @@ export class Raft<Operation, State> {
     this.#server.process.after(0, () => this.#machine.failed(error));
   }
 
-  #send(name: string, call: (raft: Raft<Operation, State>) => void): void {
-    this.#server.routes.send(name, ({ jetStream }) => {
+  #send(name: string, call: (raft: Raft<Operation, State>) => void, bytes = 0): void {
+    const deliver = ({ jetStream }: NatsServer): void => {
       const raft = jetStream?.raftOf(this.group) as Raft<Operation, State> | undefined;
       if (raft !== undefined && raft.role !== 'CLOSED') call(raft);
+    };
+    this.#server.routes.send(name, deliver, bytes);
+  }
+
+  #inTurn(handle: () => void): void {
+    if (this.#inbox.push(handle) === 1) this.#readInbox();
+  }
+
+  #readInbox(): void {
+    this.#inbox[0]!();
+    this.log.journal.whenSynced(() => {
+      this.#inbox.shift();
+      if (this.#inbox.length > 0) this.#readInbox();
     });
   }
 
@@ -332,7 +353,7 @@ export class Raft<Operation, State> {
       ...{ entries, commit: log.commit, wantsAnswer: wantsAnswer || entries.length > 0 },
     };
     follower.next = log.lastIndex + 1;
-    this.#send(name, (raft) => raft.#receive(request));
+    this.#send(name, (raft) => raft.#inTurn(() => raft.#receive(request)), ENTRY_BYTES * entries.length);
   }
 
   #receive(request: AppendRequest<Operation, State>): void {

@@ -1,19 +1,27 @@
 // The routes of one server to the others of its cluster.
 //
 // A route is a simulated TCP connection, so it suffers what the network does. Its messages are functions
-// that the other server calls: they wait in a shared queue, and one byte on the connection stands for each.
+// that the other server calls: they wait in a shared queue, and zeros on the connection stand for them.
+// The real server has a second connection for the system account and Raft, so these calls pass the others.
 
 import type { Address, Endpoint } from '../os/network.ts';
-import type { ClusterConf } from './server-conf.ts';
+import type { Account, ClusterConf } from './server-conf.ts';
 import type { NatsServer } from './server.ts';
 
 /** Runs in the process of the server that receives it. */
 export type Call = (receiver: NatsServer) => void;
 
-/** The calls that are on their way to each end of a connection. The servers of a world share it. */
-export type CallsInTransit = WeakMap<Endpoint, Call[]>;
+interface CallInTransit {
+  readonly call: Call;
+  readonly account: Account;
+  missingBytes: number;
+}
 
-const ONE_CALL = Buffer.of(0);
+/** The calls that are on their way to each end of a connection. The servers of a world share it. */
+export type CallsInTransit = WeakMap<Endpoint, CallInTransit[]>;
+
+const HEAD_BYTES = 100;
+const ZEROS = Buffer.alloc(1024 * 1024);
 /** A server whose last tick is older than this is paused or has ended. */
 const TICK_AGE_MS_MAX = 1_500;
 
@@ -49,16 +57,16 @@ export class Routes {
   }
 
   /** The call is lost if there is no route. */
-  send(name: string, call: Call): void {
+  send(name: string, call: Call, payloadBytes = 0, account: Account = '$SYS'): void {
     const route = this.#routes.get(name);
-    if (route !== undefined) this.#sendOn(route.endpoints[0]!, call);
+    if (route !== undefined) this.#sendOn(route.endpoints[0]!, call, payloadBytes, account);
   }
 
   /** Takes a connection, which may also be a probe of the port. */
   attach(endpoint: Endpoint): void {
     const close = (): void => this.#close(endpoint);
     const data = (bytes: Buffer): void => {
-      for (const call of this.#inTransit.get(endpoint)?.splice(0, bytes.length) ?? [])
+      for (const { call } of this.#takeArrived(endpoint, bytes.length))
         if (!endpoint.isClosed) call(this.#server);
     };
     endpoint.receiveWith({ data, end: close, failed: close });
@@ -108,11 +116,26 @@ export class Routes {
     return isRunning && machine.network.carries(machine, server.process.machine, ports);
   }
 
-  #sendOn(endpoint: Endpoint, call: Call): void {
+  #takeArrived(endpoint: Endpoint, bytes: number): CallInTransit[] {
+    const calls = this.#inTransit.get(endpoint) ?? [];
+    let leftBytes = bytes;
+    for (const account of ['$SYS', '$G'])
+      for (const one of calls) {
+        const takenBytes = one.account === account ? Math.min(leftBytes, one.missingBytes) : 0;
+        one.missingBytes -= takenBytes;
+        leftBytes -= takenBytes;
+      }
+    const waiting = calls.filter(({ missingBytes }) => missingBytes > 0);
+    this.#inTransit.set(endpoint, waiting);
+    return calls.filter(({ missingBytes }) => missingBytes === 0);
+  }
+
+  #sendOn(endpoint: Endpoint, call: Call, payloadBytes = 0, account: Account = '$SYS'): void {
     const calls = this.#inTransit.get(endpoint.peer) ?? [];
     this.#inTransit.set(endpoint.peer, calls);
-    calls.push(call);
-    endpoint.send(ONE_CALL);
+    const bytes = ZEROS.subarray(0, HEAD_BYTES + payloadBytes);
+    calls.push({ call, account, missingBytes: bytes.length });
+    endpoint.send(bytes);
   }
 
   #admit(server: NatsServer, endpoint: Endpoint): void {

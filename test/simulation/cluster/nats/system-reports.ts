@@ -50,12 +50,19 @@ const REPORTS: Readonly<Record<string, Report>> = {
 
 export function serveSystemReports(server: NatsServer): void {
   const broker = server.brokers.$SYS;
-  const take = (request: Message): void => {
+  const answer = (request: Message): void => {
     const report = REPORTS[request.subject.split('.').at(-1)!] ?? notImplemented(request.subject);
     const query = queryOf<Query>(request);
     const data = (query.server_name ?? server.name) === server.name ? report(server, query) : undefined;
     if (data !== undefined)
       broker.answer(request.reply, { server: { name: server.name, id: server.id }, data });
+  };
+  // RAFTZ needs the lock of its group, which the server holds during a sync.
+  const take = (request: Message): void => {
+    const { group } = queryOf<Query>(request);
+    const raft = group === undefined ? undefined : server.jetStream?.raftOf(group);
+    if (raft === undefined) answer(request);
+    else raft.log.journal.afterRunningSync(() => answer(request));
   };
   for (const address of ['PING', server.id]) broker.subscribe(`$SYS.REQ.SERVER.${address}.*`, take);
 }

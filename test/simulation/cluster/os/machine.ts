@@ -4,6 +4,7 @@ import { basename } from 'node:path';
 import type { SeededChance } from '../../../support/seeded-chance.ts';
 import type { SimTime } from '../../sim-time.ts';
 import { MachineFiles } from './files/machine-files.ts';
+import { Link } from './link.ts';
 import type { Network } from './network.ts';
 import { OsProcess, type Launch } from './os-process.ts';
 
@@ -29,6 +30,7 @@ export class Machine {
   readonly network: Network;
   readonly chance: SeededChance;
   readonly files: MachineFiles;
+  readonly link = new Link();
   readonly processes = new Map<number, OsProcess>();
   /** How far the wall clock is off. */
   skewMs = 0;

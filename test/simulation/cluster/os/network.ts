@@ -1,5 +1,6 @@
-// TCP between simulated machines. Bytes arrive in order after a random delay. While a link is cut they wait,
-// as retransmitted segments do, until the link returns or the connection times out. Windows are unlimited.
+// TCP between simulated machines. Bytes arrive in order after a random delay, at the rate of the two links.
+// While a link is cut they wait, as retransmitted segments do, until the link returns or the connection times
+// out. Send buffers are limited, but receive windows are not.
 
 import type { Timer } from '../../../../src/base/platform/clock.ts';
 import type { SeededChance } from '../../../support/seeded-chance.ts';
@@ -11,6 +12,9 @@ import type { OsProcess } from './os-process.ts';
 const CONNECT_TIMEOUT_MS = 127_000;
 const RETRANSMIT_TIMEOUT_MS = 924_000;
 const FIRST_EPHEMERAL_PORT = 32_768;
+const SEND_BUFFER_BYTES = 128 * 1024;
+/** A shorter wait for a link gets no event of its own, but still delays the bytes that follow. */
+const NEGLIGIBLE_MS = 0.3;
 const ANY = ['0.0.0.0', '::', ''];
 
 export type ErrorCode = 'ECONNREFUSED' | 'ECONNRESET' | 'ETIMEDOUT' | 'EHOSTUNREACH';
@@ -54,6 +58,8 @@ export class Endpoint {
   /** What was sent and has not arrived, and what has arrived and was not read. */
   #outgoing: Segment[] = [];
   readonly #incoming: Segment[] = [];
+  #outgoingBytes = 0;
+  #onRoom: (() => void) | undefined;
   #receiver: Receiver | undefined;
   #isSending = false;
   #hasEnded = false;
@@ -85,6 +91,12 @@ export class Endpoint {
     if (!this.isClosed && !this.#hasEnded && bytes.length > 0) this.#enqueue(bytes);
   }
 
+  /** Calls `action` in this process when the send buffer holds all that was sent, which may be at once. */
+  whenBuffered(action: () => void): void {
+    if (this.#outgoingBytes <= SEND_BUFFER_BYTES) action();
+    else this.#onRoom = action;
+  }
+
   /** Ends this direction only. */
   end(): void {
     if (this.isClosed || this.#hasEnded) return;
@@ -108,7 +120,7 @@ export class Endpoint {
   /** Resets the connection at both ends, as a firewall does that has lost its state. */
   reset(): void {
     for (const end of [this, this.peer]) {
-      end.#outgoing = [];
+      end.#discard();
       // Each process needs an event of its own.
       this.#network.time.after(0, () => end.#arrive(['ECONNRESET']));
     }
@@ -116,11 +128,18 @@ export class Endpoint {
 
   #abandon(): void {
     this.isClosed = true;
+    this.#discard();
+  }
+
+  #discard(): void {
     this.#outgoing = [];
+    this.#outgoingBytes = 0;
+    this.#onRoom = undefined;
   }
 
   #enqueue(segment: Segment): void {
     this.#outgoing.push(segment);
+    if (Buffer.isBuffer(segment)) this.#outgoingBytes += segment.length;
     if (this.#isSending) return;
     this.#isSending = true;
     this.#transmit();
@@ -132,7 +151,7 @@ export class Endpoint {
     network.time.after(network.delayMs(from, to), () => {
       if (this.#outgoing.length > 0 && !network.carries(from, to, [this.local.port, this.peer.local.port])) {
         this.#timeout ??= network.time.after(RETRANSMIT_TIMEOUT_MS, () => {
-          this.#outgoing = [];
+          this.#discard();
           this.#arrive(['ETIMEDOUT']);
         });
         network.whenChanged(() => this.#transmit());
@@ -140,11 +159,34 @@ export class Endpoint {
       }
       this.#timeout?.cancel();
       this.#timeout = undefined;
-      this.#isSending = false;
-      const segments = this.#outgoing.splice(0);
-      if (!this.peer.isClosed) this.peer.#arrive(segments);
-      else if (segments.some((segment) => Buffer.isBuffer(segment))) this.peer.#enqueue('ECONNRESET');
+      if (!network.usesLinks(from, to)) return this.#deliver(this.#outgoingBytes);
+      const { bytes, durationMs } = from.link.sendTo(to.link, this.#outgoingBytes, network.time.nowMs);
+      if (durationMs < NEGLIGIBLE_MS) this.#deliver(bytes);
+      else network.time.after(durationMs, () => this.#deliver(bytes));
     });
+  }
+
+  #deliver(bytes: number): void {
+    const segments = this.#take(bytes);
+    this.#isSending = this.#outgoing.length > 0;
+    if (this.#isSending) this.#transmit();
+    if (this.#onRoom !== undefined && this.#outgoingBytes <= SEND_BUFFER_BYTES) {
+      this.process.after(0, this.#onRoom);
+      this.#onRoom = undefined;
+    }
+    if (!this.peer.isClosed) this.peer.#arrive(segments);
+    else if (segments.some((segment) => Buffer.isBuffer(segment))) this.peer.#enqueue('ECONNRESET');
+  }
+
+  #take(bytes: number): Segment[] {
+    const outgoing = this.#outgoing;
+    this.#outgoingBytes = Math.max(0, this.#outgoingBytes - bytes);
+    if (this.#outgoingBytes === 0) return outgoing.splice(0);
+    let leftBytes = bytes;
+    const at = outgoing.findIndex((segment) => Buffer.isBuffer(segment) && (leftBytes -= segment.length) < 0);
+    const split = outgoing[at] as Buffer;
+    outgoing[at] = split.subarray(leftBytes);
+    return [...outgoing.splice(0, at), split.subarray(0, leftBytes)].filter(({ length }) => length > 0);
   }
 
   #arrive(segments: readonly Segment[]): void {
@@ -172,6 +214,8 @@ export class Network {
   readonly machines = new Map<string, Machine>();
   /** Multiplies the delay of every link. */
   slowness = 1;
+  /** A machine whose traffic uses no link, as if its programs ran on each machine that they talk to. */
+  colocated: Machine | undefined;
   readonly #chance: SeededChance;
   readonly #bindings = new Set<Binding>();
   /** The directions that drop packets, each for one port or for all. */
@@ -206,6 +250,10 @@ export class Network {
     const links = [`${one.name} ${other.name}`, `${other.name} ${one.name}`];
     const cuts = links.flatMap((link) => ['', ...ports].map((port) => `${link} ${port}`));
     return !cuts.some((cut) => this.#cuts.has(cut));
+  }
+
+  usesLinks(from: Machine, to: Machine): boolean {
+    return from !== to && from !== this.colocated && to !== this.colocated;
   }
 
   delayMs(from: Machine, to: Machine): number {

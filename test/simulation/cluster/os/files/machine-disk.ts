@@ -34,6 +34,8 @@ export interface DiskHost {
   readonly syncsAllNames: boolean;
   /** Whether the file systems can punch holes. */
   readonly hasHoles: boolean;
+  /** What asynchronous calls take beyond those of a fast disk. */
+  readonly extraMs: Partial<Record<Latency, number>>;
   /** Called before the test itself removes or changes what is at a path. */
   readonly beforeTampering: ((path: string) => void) | undefined;
   nowMs(): number;
@@ -49,7 +51,7 @@ export interface DiskOptions {
   readonly totalBytes: number;
 }
 
-const LATENCY_MS = { call: 0.05, sync: 1 } as const;
+const LATENCY_MS = { call: 0.05, read: 0.05, sync: 1 } as const;
 export type Latency = keyof typeof LATENCY_MS;
 
 const inPages = (bytes: number): number => Math.ceil(bytes / PAGE_BYTES) * PAGE_BYTES;
@@ -184,7 +186,7 @@ export class MachineDisk {
   /** Runs `action` in `process` once the disk has done a call. */
   after(process: OsProcess, latency: Latency, action: () => void): void {
     const delayMs = this.slowness * LATENCY_MS[latency] * (0.5 + 4 * this.#host.chance.fraction() ** 3);
-    process.after(delayMs, () => {
+    process.after(delayMs + (this.#host.extraMs[latency] ?? 0), () => {
       if (this.#hung === undefined) action();
       else this.#hung.push(() => this.after(process, latency, action));
     });

@@ -44,6 +44,7 @@ export class MachineFiles implements DiskHost {
   version = 0;
   syncsAllNames = false;
   hasHoles = true;
+  readonly extraMs = { read: 0, sync: 0 };
   beforeTampering: DiskHost['beforeTampering'];
   readonly #providers: (readonly [prefix: string, provider: Provider])[] = [];
   readonly #calls = new PathCalls(

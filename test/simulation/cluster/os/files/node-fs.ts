@@ -6,6 +6,7 @@
 import * as realFs from 'node:fs';
 import type { OsProcess } from '../os-process.ts';
 import { fileError, notImplemented } from './errors.ts';
+import type { Latency } from './machine-disk.ts';
 import { Dirent, Stats } from './stats.ts';
 import { isPath, SyncFs, textOf, type Path } from './sync-fs.ts';
 
@@ -28,6 +29,8 @@ const HANDLE_CALLS = {
   appendFile: 'writeFile',
 } as const;
 
+const LATENCIES: Partial<Record<Name, Latency>> = { fsync: 'sync', fdatasync: 'sync', read: 'read' };
+
 class Caller {
   readonly process: OsProcess;
   readonly #fs: SyncFs;
@@ -48,10 +51,9 @@ class Caller {
     if (!process.isAlive) return;
     const file = typeof target === 'number' && name !== 'close' ? SyncFs.fileOf(this.#fs, target) : undefined;
     const disk = isPath(target) ? process.machine.files.diskAt(textOf(target)) : file?.disk;
-    const isSync = name === 'fsync' || name === 'fdatasync';
-    const args = [file ?? target, ...(isSync ? [disk?.medium.version] : rest)];
-    if (disk !== undefined)
-      return disk.after(process, isSync ? 'sync' : 'call', () => done(...this.#outcome(name, args)));
+    const latency = LATENCIES[name] ?? 'call';
+    const args = [file ?? target, ...(latency === 'sync' ? [disk?.medium.version] : rest)];
+    if (disk !== undefined) return disk.after(process, latency, () => done(...this.#outcome(name, args)));
     // Closing and printing need no event of their own.
     const outcome = this.#outcome(name, args);
     queueMicrotask(() => process.isAlive && done(...outcome));

@@ -33,6 +33,8 @@ export class Socket extends Duplex {
   #onHello: (() => void) | undefined;
   /** A write or the end, which waits for the connection. */
   #whenOpen: (() => void) | undefined;
+  /** The callback of a write that waits for room in the send buffer. */
+  #onWritten: ((error?: Error) => void) | undefined;
   #idle: Timer | undefined;
 
   constructor(allowHalfOpen = false) {
@@ -134,7 +136,8 @@ export class Socket extends Duplex {
     this.bytesWritten += bytes.length;
     this.#endpoint!.send(bytes);
     this.#noteActivity();
-    done();
+    this.#onWritten = done;
+    this.#endpoint!.whenBuffered(() => this.#endWrite());
   }
 
   override _final(done: () => void): void {
@@ -146,7 +149,14 @@ export class Socket extends Duplex {
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     this.#idle?.cancel();
     this.#endpoint?.close();
+    if (this.#onWritten !== undefined) this.#endWrite(error ?? systemError('ECANCELED', 'write'));
     done(error);
+  }
+
+  #endWrite(error?: Error): void {
+    const done = this.#onWritten;
+    this.#onWritten = undefined;
+    done?.(error);
   }
 
   #connected(event: string): void {
