@@ -12,6 +12,7 @@ import { HEALTH_CASES } from './health-cases.ts';
 import { PROCEDURES } from './procedures.ts';
 import { RARE_FAILURES } from './rare-failures.ts';
 import { mayLackParity, SHAPES, type Shape } from './shapes.ts';
+import { SLOWNESS } from './slowness.ts';
 import { SPACE } from './space.ts';
 import { TRAFFIC } from './traffic.ts';
 
@@ -28,6 +29,7 @@ const TABLES: readonly (readonly [Table, Needs])[] = [
   [TRAFFIC, { stateCalls: 20 }],
   [HEALTH_CASES, { thorough: 0 }],
   [DAMAGE, { thorough: 0.2 }],
+  [SLOWNESS, { weight: 0.5, thorough: 0, stateCalls: 0, hasSmallLimits: false }],
   [CLOCKS, { weight: 0.5 }],
   [RECOVERABLE, {}],
   [LOSSY, {}],

@@ -24,6 +24,7 @@ import {
   type Shape,
 } from './shapes.ts';
 import { PATIENCE_MS, Site, type SiteOptions } from './site.ts';
+import { SLOWNESS } from './slowness.ts';
 import { drawLimitChanges } from './small-limits.ts';
 import { drawDiskSizes, fillAsPromised, SPACE } from './space.ts';
 import { Violation } from './violation.ts';
@@ -68,7 +69,11 @@ export class Scenario {
     };
     const hasSmallLimits = main.hasSmallLimits ?? chance.chance(0.8);
     const settings = drawSettings(chance, hasSmallLimits, main.settings);
-    const limitChanges = drawLimitChanges(disks, { hasSmallLimits, hasSmallDisks });
+    const limitChanges = drawLimitChanges(disks, {
+      hasSmallLimits,
+      hasSmallDisks,
+      hasLargeBodies: main.table === SLOWNESS,
+    });
     limitChanges.push(...(main.limitChanges ?? []));
     const nextDiskBytes = hasSmallDisks ? drawDiskSizes(disks, this.#shape) : undefined;
     const site = (this.#site = new Site({ ...options, settings, limitChanges, nextDiskBytes, onCommand }));
@@ -107,6 +112,7 @@ export class Scenario {
     );
     await this.#clients.connect(this.#seed);
     await this.#operator.settle();
+    site.drawSpeeds();
     if (main.table === SPACE) return this.#fillDisks();
     for (const situation of [...earlier, main]) {
       await this.#createState(situation);
@@ -133,13 +139,15 @@ export class Scenario {
   async #createState({ table, stateCalls = STATE_CALLS }: Situation): Promise<void> {
     const site = this.#site;
     await this.#clients.do((workload) => workload.addServers(site.natsUrls));
-    await this.#clients.do((workload) => workload.work(stateCalls / 2));
+    const work = () => this.#clients.do((workload) => workload.work(stateCalls / 2));
+    // Later on, requests that have met an earlier fault may still be open.
+    await (this.#clients.counts?.calls === 0 ? site.withoutHarm(work) : work());
     // A failed call may leave a blob without its parity, so a loss has to come before the first one.
     if (table === COMMANDS || table === OUTAGES) site.callFaults.renew();
     for (const host of site.hosts)
       if (host.backup === undefined || this.#chance.chance(0.3))
         host.backup = { files: host.machine.files.save(DATA_DIRECTORY), disks: host.disks.length };
-    await this.#clients.do((workload) => workload.work(stateCalls / 2));
+    await work();
   }
 
   async #episode(situation: Situation): Promise<unknown> {

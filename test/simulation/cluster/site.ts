@@ -17,6 +17,7 @@ import type { Loader } from './os/node/bundle.ts';
 import type { OsProcess } from './os/os-process.ts';
 import type * as Programs from './programs/index.ts';
 import { Violation } from './violation.ts';
+import { DEGRADED_WRITE } from './workload/caller.ts';
 
 const KEY_FILE = `${CONFIG_DIRECTORY}/encryption.key`;
 const CONFIG_FILE = `${CONFIG_DIRECTORY}/cluster.toml`;
@@ -27,6 +28,15 @@ const PAUSE_MS_MAX = 80_000;
 const POLL_MS = 1_000;
 /** The longest that anything may take while no fault lasts. */
 export const PATIENCE_MS = 5 * 60_000;
+
+const HARM = new RegExp(`"msg":"node is down"|${DEGRADED_WRITE}`);
+/** The values from which each machine draws. A seed has one of these rows. */
+const SPEEDS = [
+  { mbitPerSecond: [10_000], extraSyncMs: [0] },
+  { mbitPerSecond: [1_000], extraSyncMs: [0] },
+  { mbitPerSecond: [100, 1_000], extraSyncMs: [0, 0, 2] },
+  { mbitPerSecond: [20, 100], extraSyncMs: [2, 5] },
+];
 
 /** The tables of the configuration file, with the values that differ from the defaults. */
 export type Settings = Readonly<Record<string, Readonly<Record<string, number>>>>;
@@ -49,11 +59,18 @@ export class Site {
   readonly outside: Host;
   readonly #options: SiteOptions;
   readonly #programs: Record<string, Program>;
+  readonly #speedChance: SeededChance;
+  #harm: string[] | undefined;
   #monitor: { readonly process: OsProcess; readonly calls: NodeCalls; readonly urls: string } | undefined;
 
   constructor(options: SiteOptions) {
     const { time, chance, load } = options;
-    this.#options = options;
+    const log = (source: string, line: string): void => {
+      if (this.#harm !== undefined && HARM.test(line)) this.#harm.push(`${source} ${line}`);
+      options.log(source, line);
+    };
+    this.#options = { ...options, log };
+    this.#speedChance = chance.fork('speeds');
     this.time = time;
     this.network = new Network(time, chance.fork('network'));
     const { grace_seconds: grace, interval_seconds: interval } = options.settings['orphans']!;
@@ -86,6 +103,28 @@ export class Site {
 
   note(line: string): void {
     this.#options.log('simulation', line);
+  }
+
+  /** Gives each machine of the cluster a link rate and a sync time. */
+  drawSpeeds(): void {
+    const chance = this.#speedChance;
+    const { mbitPerSecond, extraSyncMs } = chance.pick(SPEEDS);
+    for (const { name, link, files } of this.hosts.map(({ machine }) => machine)) {
+      link.mbitPerSecond = chance.pick(mbitPerSecond);
+      files.extraMs.sync = chance.pick(extraSyncMs);
+      this.note(
+        `${name} has ${link.mbitPerSecond} Mbit/s, and its syncs take ${files.extraMs.sync} ms longer`,
+      );
+    }
+  }
+
+  /** During `work`, no node may count as down, and no write may lack a shard. */
+  async withoutHarm(work: () => Promise<unknown>): Promise<void> {
+    const harm: string[] = (this.#harm = []);
+    await work();
+    this.#harm = undefined;
+    if (harm.length > 0)
+      throw new Violation(`load alone has caused ${harm.length} lines such as: ${harm[0]}`);
   }
 
   newHost(name = `m${this.network.machines.size}`, options: Partial<HostOptions> = {}): Host {

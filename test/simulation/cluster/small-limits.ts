@@ -22,7 +22,11 @@ export type LimitChange =
 
 export function drawLimitChanges(
   chance: SeededChance,
-  { hasSmallLimits, hasSmallDisks }: Readonly<Record<'hasSmallLimits' | 'hasSmallDisks', boolean>>,
+  {
+    hasSmallLimits,
+    hasSmallDisks,
+    hasLargeBodies,
+  }: Readonly<Record<'hasSmallLimits' | 'hasSmallDisks' | 'hasLargeBodies', boolean>>,
 ): LimitChange[] {
   const drawn: Partial<Record<LimitChange, boolean>> = {
     SMALL_LIMITS: hasSmallLimits,
@@ -31,7 +35,7 @@ export function drawLimitChanges(
     // Releases up to 0.5.0 wrote segments of 4 GiB, so that one of them could fill a disk.
     RELEASED_SEGMENTS: hasSmallDisks && chance.chance(0.4),
     // Both would multiply the cost of filling a disk.
-    SMALL_BODIES: !hasSmallDisks && chance.chance(0.9),
+    SMALL_BODIES: !hasSmallDisks && !hasLargeBodies && chance.chance(0.9),
     SMALL_PAGES: !hasSmallDisks && chance.chance(0.75),
   };
   return (Object.keys(drawn) as LimitChange[]).filter((name) => drawn[name]);

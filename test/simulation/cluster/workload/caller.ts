@@ -25,6 +25,9 @@ const INCONCLUSIVE = new Set([
   'ConditionalRequestConflict',
 ]);
 
+/** The header of a write that lacks a shard. The clients log it. */
+export const DEGRADED_WRITE = 'x-spx-degraded-write';
+
 /** `endedAt` is Infinity if a change may still take effect. */
 export interface Answer<Reply = unknown> extends Span {
   /** The name of the connection. */
@@ -43,6 +46,7 @@ export interface Sending {
   /** Absent for an admin operation. */
   readonly account?: string | undefined;
   readonly body?: Buffer | undefined;
+  readonly onBodyRead?: () => void;
   /** The client waits so long before it reads the body of the reply. */
   readonly readsAfterMs?: number;
   /** The request uses another connection than this answer did. */
@@ -113,7 +117,12 @@ export class Caller {
     const timer = setTimeout(() => limit.abort(), CALL_LIMIT_MS);
     try {
       const options = { ...this.#optionsOf(name, sending, requestId), signal: limit.signal };
-      const { result, body } = await client.call<Reply>(name, withCustomerKeys(name, request), options);
+      const { result, body, headers } = await client.call<Reply>(
+        name,
+        withCustomerKeys(name, request),
+        options,
+      );
+      if (DEGRADED_WRITE in headers) this.#note(`${name} succeeds with ${DEGRADED_WRITE}`);
       if (sending.readsAfterMs !== undefined) await systemClock.sleep(sending.readsAfterMs);
       return { reply: result, ...(body && (await receive(body))) };
     } catch (error) {
@@ -134,7 +143,7 @@ export class Caller {
     if (isSelfCopy || (CopySource === undefined && this.#selfCopied.has(path))) this.onSelfCopy?.(requestId);
   }
 
-  #optionsOf(name: OperationName, { account, body }: Sending, requestId: string): CallOptions {
+  #optionsOf(name: OperationName, { account, body, onBodyRead }: Sending, requestId: string): CallOptions {
     const hasKey = account !== undefined && !operations[name].readOnly && this.#chance.chance(0.1);
     return {
       context: {
@@ -142,14 +151,15 @@ export class Caller {
         ...(account && { accountId: account }),
         ...(hasKey && { idempotencyKey: requestId }),
       },
-      ...(body && { body: { ...bodyOf(body), bytes: this.#piecesOf(body) } }),
+      ...(body && { body: { ...bodyOf(body), bytes: this.#piecesOf(body, onBodyRead) } }),
       ...(name === 'PutObject' && this.#chance.chance(0.5) && { cancelIf: 'unknown' }),
       canRepeat: true,
     };
   }
 
   /** Some streamed bodies pause, so that other requests overtake them. */
-  async *#piecesOf(body: Buffer): AsyncGenerator<Buffer> {
+  async *#piecesOf(body: Buffer, onRead: Sending['onBodyRead']): AsyncGenerator<Buffer> {
+    onRead?.();
     const pauses = body.length > INLINE_BODY_BYTES_MAX && this.#chance.chance(0.3);
     const at = pauses ? this.#chance.integer(1, body.length - 1) : body.length;
     if (at > 0) yield body.subarray(0, at);

@@ -17,6 +17,7 @@ import { EXAMPLE_ACCOUNT, exampleModel, type Examples } from './examples.ts';
 import { Filler } from './filler.ts';
 import { sendInvalidRequests } from './invalid-requests.ts';
 import { LifecycleCase } from './lifecycle-case.ts';
+import { Load } from './load.ts';
 import { MIXES, type Mix, type MixName } from './mixes.ts';
 import { MODELS, type OperationModel } from './models.ts';
 import { RareRequests } from './rare-requests.ts';
@@ -51,6 +52,7 @@ export async function startWorkload(options: WorkloadOptions): Promise<Workload>
 export class Workload {
   readonly dated: DatedItems;
   readonly filler: Filler;
+  readonly load: Load;
   readonly rare: RareRequests;
   readonly recovery: RecoveryCheck;
   readonly #world: World;
@@ -73,6 +75,7 @@ export class Workload {
     this.#world = new World(requests, caller, classes);
     this.dated = new DatedItems(this.#world);
     this.filler = new Filler(this.#world);
+    this.load = new Load(this.#world, note);
     this.rare = new RareRequests(this.#world, connections);
     this.recovery = new RecoveryCheck(this.#world);
     const all = [
