@@ -4,13 +4,15 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { lookup } from 'node:dns/promises';
-import { connect, createServer, isIPv6 } from 'node:net';
+import { connect, createServer, isIPv6, type Socket as TcpSocket } from 'node:net';
 import { messageOf, systemCodeOf } from '../core/errors.ts';
 import { lagFree, type Timer } from './clock.ts';
 import type { Runtime } from './runtime.ts';
 
 const PROBE_TIMEOUT_MS = 3_000;
-const RESEND_MS = 500;
+/** A full link drops packets. This allows several attempts in the second for which a status waits. */
+const RESEND_MS = 300;
+const CONNECTIONS_MAX = 3;
 /** A QUIC server ignores shorter first datagrams. */
 const QUIC_DATAGRAM_BYTES = 1200;
 const CONNECTION_ID_BYTES = 8;
@@ -58,7 +60,7 @@ export function probePort(target: Port, runtime: ProbeRuntime): Promise<ProbeRes
         if (ended.signal.aborted) return;
         const close =
           target.protocol === 'tcp'
-            ? probeTcp(address, target.port, finish)
+            ? probeTcp(address, target.port, runtime, finish)
             : probeQuic({ address, family, port: target.port }, runtime, finish);
         ended.signal.addEventListener('abort', close);
       })
@@ -66,10 +68,20 @@ export function probePort(target: Port, runtime: ProbeRuntime): Promise<ProbeRes
   });
 }
 
-function probeTcp(host: string, port: number, finish: Finish): () => void {
-  const socket = connect({ host, port }, () => finish({ kind: 'open' }));
-  socket.on('error', (error) => finish(resultOf(error)));
-  return () => socket.destroy();
+/** The kernel repeats a lost SYN only after a second, so further connections are opened until then. */
+function probeTcp(host: string, port: number, { clock }: ProbeRuntime, finish: Finish): () => void {
+  const sockets: TcpSocket[] = [];
+  let redial: Timer | undefined;
+  const dial = (): void => {
+    const socket = connect({ host, port }, () => finish({ kind: 'open' }));
+    socket.on('error', (error) => finish(resultOf(error)));
+    if (sockets.push(socket) < CONNECTIONS_MAX) redial = lagFree(clock).after(RESEND_MS, dial);
+  };
+  dial();
+  return () => {
+    redial?.cancel();
+    for (const socket of sockets) socket.destroy();
+  };
 }
 
 /** Offers a reserved QUIC version, which a server answers with a Version Negotiation packet (RFC 9000, 6). */

@@ -8,6 +8,17 @@ import { systemRandom } from '../../../../src/base/platform/random.ts';
 
 afterEach(() => void jest.restoreAllMocks());
 
+test('a lost SYN does not make an open port silent', async () => {
+  let attempts = 0;
+  jest.spyOn(Socket.prototype, 'connect').mockImplementation(function (this: Socket, [, onConnect]) {
+    attempts += 1;
+    if (attempts === 2) setImmediate(onConnect);
+    return this;
+  });
+  const port = { host: '127.0.0.1', port: 9991, protocol: 'tcp' } as const;
+  expect(await probePort(port, { clock: systemClock, random: systemRandom })).toEqual({ kind: 'open' });
+});
+
 test.each([
   ['EACCES', 'silent'],
   ['EINVAL', 'silent'],
