@@ -83,7 +83,7 @@ describe('the reports of a node do not count', () => {
   const BEHIND = { appliedRevision: 7, lastRevision: 8 };
   const CURRENT = { appliedRevision: 8, lastRevision: 8 };
   const sourcesWith = (catchUp, arePublished = () => true) => ({
-    metadata: { blobs: { catchUp } },
+    metadata: { blobs: { catchUp }, pace: {} },
     disks: { arePublished },
     clock: new TestClock(),
   });
@@ -91,13 +91,26 @@ describe('the reports of a node do not count', () => {
   test('while its view lacks changes that the stream has', async () => {
     const stuck = sourcesWith(() => new Promise(() => undefined));
     const lag = layoutLagOf(BEHIND, stuck);
-    await stuck.clock.advance(1_000);
+    await stuck.clock.advance(2_000);
     expect(await lag).toMatch(/has not applied the latest changes/);
     expect(await layoutLagOf(CURRENT, stuck)).toBeUndefined();
     const failing = sourcesWith(() => Promise.reject(new Error('no leader')));
     expect(await layoutLagOf(BEHIND, failing)).toMatch(/has not applied the latest changes/);
     const following = sourcesWith(async () => undefined);
     expect(await layoutLagOf(BEHIND, following)).toBeUndefined();
+  });
+
+  test.each([
+    ['its own slow disk', { syncMs: 500 }, false],
+    ['the slow disks of the members', { syncMs: 1, peerSyncMs: 500 }, false],
+    ['nothing', { syncMs: 1, peerSyncMs: 1 }, true],
+    ['a disk that has made it unready', { syncMs: 500, problem: 'It cannot keep up.' }, true],
+  ])('unless a late view is worth the wait: %s', async (_cause, pace, isLate) => {
+    const sources = sourcesWith(() => sources.clock.sleep(4_000));
+    sources.metadata.pace = pace;
+    const lag = layoutLagOf(BEHIND, sources);
+    await sources.clock.advance(4_000);
+    expect((await lag) !== undefined).toBe(isLate);
   });
 
   test('until the ring has its disks', async () => {
