@@ -19,6 +19,7 @@ import { viewOriginOf } from '../../metadata/recovery/stream-succession.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT } from '../../metadata/subjects.ts';
 import { View } from '../../metadata/view/view.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { systemFiles } from '../../base/platform/files.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
 import { MaintenanceState, NEXT_STREAM } from '../../objects/maintenance/maintenance-state.ts';
@@ -27,6 +28,7 @@ import { MIRROR_FILE } from '../disks/mirror/mirror-format.ts';
 import { catchUpView } from './catch-up-view.ts';
 import { completeView } from './complete-view.ts';
 import { StreamDiscarded } from './discard-stream.ts';
+import { electionMsMax, syncMsIn } from './election-time.ts';
 import { describeCompletion, describeShardMetadata } from './rebuild-text.ts';
 import { readRecordFile } from './record-file.ts';
 import {
@@ -66,8 +68,6 @@ const NOTICE_INTERVAL_MS = 10_000;
 const DISCARD_AFTER_MS = 4_000;
 /** A member that was slow to stop can bring the outdated stream back. */
 const DISCARDS_MAX = 3;
-/** Servers that can elect a leader have done so after this time, in which they make several attempts. */
-const ELECTION_MS_MAX = 30_000;
 /** Stands for the creation time of a lost stream that no view names. */
 const UNKNOWN_STREAM = 'an unknown time';
 
@@ -238,6 +238,7 @@ class Recovery {
         ...(foreignUntilMs !== undefined && { foreignUntilMs }),
         isRebuild: isRebuild || this.#hasRebuilt,
         diskStates: await diskStatesOf([{ id: this.#plan.self, directory }]),
+        syncMs: await syncMsIn(directory.view, { files: systemFiles, clock: this.#runtime.clock }),
         holdsShards: await mayHoldShards(directory),
         hasRecords: existsSync(recoveryFile(directory, 'records')),
         isDamaged: view.position.applied > 0 && (isDamaged || view.damage !== undefined),
@@ -287,12 +288,13 @@ class Recovery {
    */
   #adviceOnStores(): string {
     const nowMs = this.#runtime.clock.monotonicMs();
+    const limitMs = electionMsMax(this.#reports);
     // An answer does not end the series, because the two parts of a split group answer in turn.
-    if (nowMs > this.#failures.lastMs + ELECTION_MS_MAX) this.#failures.firstMs = nowMs;
+    if (nowMs > this.#failures.lastMs + limitMs) this.#failures.firstMs = nowMs;
     this.#failures.lastMs = nowMs;
     const members = natsNodes(this.#plan.config);
     const isServed = this.#reports.some(({ state }) => state === 'serving');
-    if (members.length <= 1 || isServed || nowMs < this.#failures.firstMs + ELECTION_MS_MAX) return '';
+    if (members.length <= 1 || isServed || nowMs < this.#failures.firstMs + limitMs) return '';
     const { without } = this.#request;
     if (members.filter(({ id }) => without.includes(id)).length >= members.length / 2)
       return '. --without needs a majority of the metadata members';

@@ -56,6 +56,8 @@ const offerFields = fields(
     continues: text,
     backupState: historyState,
     diskStates: list(historyState),
+    /** The time of a sync on its metadata disk. Releases up to 0.5.0 do not send it. */
+    syncMs: count,
   },
 );
 

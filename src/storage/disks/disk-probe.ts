@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
-import { PAGE_BYTES, type Files } from '../../base/platform/files.ts';
+import { PAGE_BYTES, type Files, type OpenFile } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { StateFile } from '../segments/format/state-file.ts';
 import { holdsSegments, SEGMENTS_DIRECTORY } from '../segments/store-directory.ts';
@@ -22,14 +22,18 @@ export async function storeIdAt(files: Files, path: string): Promise<string | un
 }
 
 /** Writes and syncs one page. A full disk counts as writable. Rejects if the disk fails in another way. */
-export async function probeWrite(files: Files, path: string): Promise<'writable' | 'read-only'> {
+export async function probeWrite(
+  files: Files,
+  path: string,
+  sync = (file: OpenFile): Promise<void> => file.datasync(),
+): Promise<'writable' | 'read-only'> {
   const probe = join(path, PROBE_FILE);
   try {
     await ifExists(files.unlink(probe));
     const file = await files.open(probe, 'create');
     try {
       await file.pwrite(Buffer.alloc(PAGE_BYTES), 0);
-      await file.datasync();
+      await sync(file);
     } finally {
       await file.close();
     }
