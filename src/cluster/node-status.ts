@@ -10,6 +10,8 @@ import { METADATA_LOW_FRACTION } from '../base/core/limits.ts';
 import type { Readiness } from '../s3/gateway/node-routes.ts';
 import type { ViewPosition } from './health/layout-lag.ts';
 import { askOverBus, firstAnswer, membersOf } from './health/observe.ts';
+import type { PaceReport } from './health/pace-report.ts';
+import { lagText } from './health/slow-nodes.ts';
 import { isReady } from './health/shard-state.ts';
 import type { SweepCoverage } from '../objects/maintenance/repair-coverage.ts';
 import type { SweepReport } from '../objects/maintenance/repair-sweep.ts';
@@ -55,6 +57,8 @@ export interface StatusSources {
   };
   /** Absent on a fenced node. */
   readonly layoutLag?: (position: ViewPosition) => Promise<string | undefined>;
+  /** Absent on a fenced node. */
+  readonly pace?: PaceReport;
   /** Absent on a fenced node. */
   readonly reencoding?: () => StatusFields;
   /** What the schedulers of the other nodes yield to. Absent on a fenced node. */
@@ -118,6 +122,7 @@ export async function adminStatusOf(
     ...statusPortOf(sources),
     ...conflictsOf(sources),
     ...problemsOf(status, metadata.viewProblem),
+    ...paceOf(status, sources),
     ...certificateOf(sources),
     ...clockOf(sources.time),
     ...holdStatusOf(sources.gate),
@@ -126,6 +131,8 @@ export async function adminStatusOf(
 
 interface MemberStatus extends PlaneStatus {
   readonly replicaProblem?: string;
+  /** Present if the lag is that problem. */
+  readonly replicaLagMs?: number;
 }
 
 /**
@@ -135,15 +142,30 @@ interface MemberStatus extends PlaneStatus {
 function withOwnReplica(
   status: PlaneStatus,
   replicaProblem: string | undefined,
-  { config, self }: StatusSources,
+  { config, self, pace }: StatusSources,
 ): MemberStatus {
   const own = natsNodes(config).find(({ id }) => id === self);
   if (own === undefined) return status;
+  const server = natsServerName(own);
+  // Only a leader can tell the lag, and a replica that has stopped needs another remedy.
+  const lagMs =
+    replicaProblem === undefined && status.behind !== undefined
+      ? pace?.excessiveLagMs(status.behind.includes(server))
+      : undefined;
+  if (lagMs === undefined) return withReplicaProblem(status, server, replicaProblem);
+  return { ...withReplicaProblem(status, server, `its replica is ${lagText(lagMs)}`), replicaLagMs: lagMs };
+}
+
+function withReplicaProblem(
+  status: PlaneStatus,
+  server: string,
+  replicaProblem: string | undefined,
+): MemberStatus {
   const { replicas, servers = [], behind = [] } = status;
-  if (behind.includes(natsServerName(own)))
+  if (behind.includes(server))
     return { ...status, replicaProblem: replicaProblem ?? 'its replica is not up to date' };
   if (replicaProblem === undefined) return status;
-  const isCounted = replicas !== undefined && servers.includes(natsServerName(own));
+  const isCounted = replicas !== undefined && servers.includes(server);
   const corrected = isCounted && { replicas: { ...replicas, following: replicas.following - 1 } };
   return { ...status, replicaProblem, ...corrected };
 }
@@ -154,6 +176,10 @@ function problemsOf({ replicaProblem, commitProblem }: MemberStatus, viewProblem
     ...(replicaProblem !== undefined && { metadata_replica_problem: replicaProblem.slice(0, REASON_MAX) }),
     ...(commitProblem !== undefined && { commit_problem: commitProblem.slice(0, REASON_MAX) }),
   };
+}
+
+function paceOf({ replicaLagMs }: MemberStatus, { pace }: StatusSources): StatusFields {
+  return pace?.fields(replicaLagMs) ?? {};
 }
 
 function clockOf({ problem }: ClusterTime): StatusFields {

@@ -1,7 +1,7 @@
 // Declares how admin operations report a disk.
 
 import { DISK_KINDS } from '../base/core/disk-kind.ts';
-import { integer, list, object, oneOf, text } from './shape.ts';
+import { counter, integer, list, object, oneOf, text } from './shape.ts';
 
 const bytes = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
 
@@ -17,6 +17,7 @@ export const diskStatus = object({
     'Only an `active` disk takes new shards. The shards of a `failed` disk are rebuilt.',
   ),
   kind: oneOf(DISK_KINDS, 'Detected, or set by the operator; absent if it is unknown.').optional(),
+  sync_ms: counter('The time of a sync, rounded up; absent without a recent measurement.').optional(),
   problem: text(1024, 'What is wrong with the disk; absent if nothing is.').optional(),
   held: text(
     1024,

@@ -43,6 +43,7 @@ import { gatewayOptionsOf, type GatewayPlan } from './start/start-gateway.ts';
 import {
   startFirstCatchUp,
   startHealthMonitor,
+  startPaceReport,
   startPeerWatch,
   startSweepCoverage,
 } from '../cluster/health/start-health.ts';
@@ -299,8 +300,9 @@ export class NodeServices {
     const layoutLag = (position: ViewPosition) => layoutLagOf(position, { metadata, disks, clock });
     const load = observeLoad({ ...stored, statuses });
     const reported = { ...sources, layoutLag, load, members, features, reencoding: reencoding.status };
-    const reports = await this.#startReports(ring, reported);
     const watched = { layout, ring, membership, shards };
+    const pace = await this.#parts.run('pace', () => startPaceReport(watched, metadata, this.#runtime));
+    const reports = await this.#startReports(ring, { ...reported, pace });
     const peers = await this.#parts.run('peer watch', () => startPeerWatch(watched, this.#runtime));
     const reach = { config, ring, peers };
     const logger = this.#runtime.logger.child({ part: 'ring' });

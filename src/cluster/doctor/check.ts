@@ -19,6 +19,7 @@ export type CheckName =
   | 'descriptors'
   | 'files'
   | 'fsync'
+  | 'speed'
   | 'disks'
   | 'versions'
   | 'certificates'

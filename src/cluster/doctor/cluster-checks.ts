@@ -11,6 +11,7 @@ import { releaseText } from '../../base/platform/version.ts';
 import { roomAdvice } from '../health/deleted-space.ts';
 import { counted } from '../health/phrases.ts';
 import { notReadyReasonOf } from '../health/shard-state.ts';
+import { slownessOf, type Slowness } from '../health/slow-nodes.ts';
 import { checkExpiry } from './certificates.ts';
 import { failed, ok, unknown, warning, type Check } from './check.ts';
 import { checkOffset, measureOffset, type ClockOffset } from './clocks.ts';
@@ -66,6 +67,7 @@ export async function checkCluster(
   const all = await Promise.all(nodes.map(observe));
   const offsets = all.flatMap(({ offset }) => offset ?? []);
   const versions = new Set(all.flatMap(({ status }) => (status === undefined ? [] : releaseText(status))));
+  const slowness = slownessOf(all.map(({ node, status }) => ({ id: node, status })));
   return all.map(({ node, status, waiting, offset, answer }) => {
     const own = answer?.kind === 'answer' ? answer.result.checks : undefined;
     const checks = [
@@ -73,6 +75,7 @@ export async function checkCluster(
       ...(status === undefined
         ? [silentNode(waiting)]
         : checkStatus(status, own !== undefined, clock.nowMs())),
+      ...slowness.filter((found) => found.node === node).map(speedProblem),
       ...(status !== undefined && versions.size > 1 ? [mixedVersions(status, versions)] : []),
       ...(status !== undefined && nodes.length > 1 ? [checkOffset(offset, offsets)] : []),
     ];
@@ -98,6 +101,10 @@ function silentNode(waiting: string | undefined): Check {
   const remedy =
     'Start it if it is stopped. Otherwise see the `ports` checks and `journalctl -u predastore`.';
   return failed('node', 'The node does not answer over NATS.', remedy);
+}
+
+function speedProblem({ of, detail, remedy }: Slowness): Check {
+  return (of === 'shards' ? failed : warning)(of === 'disk' ? 'fsync' : 'speed', detail, remedy);
 }
 
 function mixedVersions(status: Status, all: ReadonlySet<string>): Check {
@@ -155,7 +162,7 @@ function checkReadiness(status: Status): Check {
   if (ready === undefined)
     return unknown('node', 'The node does not say whether it is ready.', 'Upgrade it.');
   const remedy = 'Correct the other failures first. Then see `predastore status` and the log of the node.';
-  return failed('node', `The node is not ready: ${notReadyReasonOf(status)}.`, remedy);
+  return failed('node', `The node is not ready: ${notReadyReasonOf(status).replace(/\.$/, '')}.`, remedy);
 }
 
 /** A node omits the field if it has no conflicts, and so does an earlier release that never looks for any. */

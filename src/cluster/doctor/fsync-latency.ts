@@ -7,6 +7,7 @@ import { messageOf, systemCodeOf } from '../../base/core/errors.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { PAGE_BYTES, type Files, type OpenFile } from '../../base/platform/files.ts';
 import type { Random } from '../../base/platform/random.ts';
+import { timeSync } from '../../base/platform/sync-time.ts';
 import { failed, ok, unknown, warning, type Check } from './check.ts';
 import { shellQuoted } from '../../base/core/text.ts';
 
@@ -50,9 +51,7 @@ async function sample(file: OpenFile, { clock, random }: DiskRuntime): Promise<n
   const endMs = clock.monotonicMs() + SAMPLING_MS;
   do {
     await file.pwrite(random.bytes(PAGE_BYTES), samplesMs.length * PAGE_BYTES);
-    const startMs = clock.monotonicMs();
-    await file.datasync();
-    samplesMs.push(clock.monotonicMs() - startMs);
+    samplesMs.push(await timeSync(file, clock));
   } while (samplesMs.length < SAMPLES_MAX && clock.monotonicMs() < endMs);
   return samplesMs.sort((a, b) => a - b);
 }

@@ -37,6 +37,7 @@ export class HealthMonitor {
   readonly #toleratedMax: GaugeMetric;
   readonly #caughtUp: GaugeMetric;
   readonly #unreachable: GaugeMetric;
+  readonly #slow: GaugeMetric;
   readonly #lost: GaugeMetric;
   readonly #unavailable: GaugeMetric;
   readonly #publishClasses: ReturnType<typeof classGauges>;
@@ -64,6 +65,10 @@ export class HealthMonitor {
     this.#unreachable = metrics.gauge(
       'predastore_cluster_unreachable_nodes',
       'Running nodes that count as failed because a shard or NATS port is blocked to or from them',
+    );
+    this.#slow = metrics.gauge(
+      'predastore_cluster_slow_nodes',
+      'Nodes with a disk or link that is far slower than the others, or with a lagging metadata replica',
     );
     this.#lost = metrics.gauge(
       'predastore_cluster_lost_objects',
@@ -132,6 +137,7 @@ export class HealthMonitor {
     this.#toleratedMax.set(health.failures_tolerated_max ?? UNKNOWN);
     this.#caughtUp.set(health.caught_up === true ? 1 : 0);
     this.#unreachable.set(health.unreachable_nodes?.length ?? 0);
+    this.#slow.set(health.slow_nodes?.length ?? 0);
     this.#publishClasses(health.storage_classes ?? []);
   }
 }

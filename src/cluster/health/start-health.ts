@@ -6,6 +6,7 @@ import { natsNodes, storageNodes, type Config } from '../../contracts/config/con
 import { natsPortsOf, shardPortOf, type NodePort } from '../../contracts/config/node-ports.ts';
 import { FirstCatchUp } from './first-catch-up.ts';
 import { HealthMonitor } from './health-monitor.ts';
+import { PaceReport } from './pace-report.ts';
 import { PeerWatch } from './peer-watch.ts';
 import { lateWriteWatcher } from '../../objects/maintenance/late-writes.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
@@ -46,11 +47,24 @@ export function startPeerWatch(plan: PeerWatchPlan, { clock, random, logger }: R
   return new PeerWatch({
     ports: () => neededPorts(plan),
     probe: (port) => probePort(port, { clock, random }),
-    isDown: (node) => plan.shards.condition(node) === 'down',
+    isDown: (node) => {
+      const { condition, fault } = plan.shards.judgement(node);
+      // A node that is only slow is reachable, and serves reads.
+      return condition === 'down' && fault !== 'slow';
+    },
     onReturn: plan.membership.onReturn,
     clock,
     logger: logger.child({ part: 'health' }),
   });
+}
+
+export function startPaceReport(
+  { layout, ring, shards }: PeerWatchPlan,
+  { pace }: MetadataPlane,
+  { metrics }: Runtime,
+): PaceReport {
+  const peers = (): NodeId[] => ring.record.nodes.flatMap(({ id }) => (id === layout.self ? [] : id));
+  return new PaceReport({ pace, shards, peers, metrics });
 }
 
 /** Nodes do not use each other's S3 ports, so a firewall may close those. */

@@ -5,7 +5,8 @@
 //
 // A failure is tolerated if every stored object stays readable and the metadata keeps its quorum. The
 // result is a lower bound: a node that lacks any shard counts as failed, because the reports do not say
-// which objects are affected. So does a node whose connections to other nodes are blocked (reachability.ts).
+// which objects are affected. So does a node whose connections to other nodes are blocked (reachability.ts),
+// and one that writes leave out because it is far slower than its peers (slow-nodes.ts).
 
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { capacityOf, takersOf, withObjectBytesOf } from './capacity.ts';
@@ -21,6 +22,7 @@ import { fullStorageFaultsOf } from './full-storage.ts';
 import { counted, MEMBERS_CHANGING, nodeList } from './phrases.ts';
 import { reachabilityOf, type Reachability } from './reachability.ts';
 import { shardStateOf, unconfirmedMovesOf, type NodeObservation, type ShardState } from './shard-state.ts';
+import { laggingReplica, slownessOf, slownessText, tooSlow } from './slow-nodes.ts';
 
 export type Health = ReplyOf<'AdminHealth'>;
 export type Membership = ReplyOf<'AdminMembership'>;
@@ -54,8 +56,17 @@ const NO_LEADER = 'Unavailable: the metadata has no leader. More than half of it
 export function healthOf(observed: Observations): Health {
   const statuses = observed.nodes.flatMap(({ status }) => status ?? []);
   const tolerance = withUnreadableObjects(toleranceOf(observed), statuses);
-  const health = withFullStorage(withClasses(tolerance, observed), observed);
+  const health = withSlowNodes(withFullStorage(withClasses(tolerance, observed), observed), observed);
   return { ...health, reasons: health.reasons.slice(0, REASONS_MAX) };
+}
+
+/** Names the slow disks and links. The slowness that costs tolerance is among the faults already. */
+function withSlowNodes(health: Health, { nodes }: Observations): Health {
+  const found = slownessOf(nodes);
+  if (found.length === 0) return health;
+  const notes = found.filter(({ of }) => of === 'disk' || of === 'link').map(slownessText);
+  const ids = new Set(found.map(({ node }) => node));
+  return { ...health, reasons: [...health.reasons, ...notes], slow_nodes: [...ids] };
 }
 
 /** Full storage needs an operator too. It costs no stored object, so it does not delay a restart. */
@@ -106,7 +117,7 @@ function toleranceOf(observed: Observations): Health {
   const replicas = replicasOf(statuses);
   const reach = reachabilityOf(observed.nodes, holders);
   const aspects = [
-    assessShards(holders, observed.membership, statuses),
+    assessShards(holders, observed, statuses),
     assessQuorum(replicas, observed),
     assessReach(reach, observed, statuses),
   ];
@@ -218,10 +229,14 @@ function summaryOf(state: Health['state'], tolerated: number | undefined): strin
 
 function assessShards(
   holders: readonly NodeObservation[],
-  membership: Membership | undefined,
+  { nodes: observers, membership }: Observations,
   statuses: readonly Status[],
 ): Assessment {
-  const states = holders.map((node) => shardStateOf(node, membership));
+  const states = holders.map((node) => {
+    const state = shardStateOf(node, membership);
+    const slow = node.status && tooSlow(node.id, observers);
+    return slow ? { faults: [slownessText(slow), ...state.faults, ...state.unknowns], unknowns: [] } : state;
+  });
   const unplaced = Math.max(0, ...statuses.map(({ shards_unplaced: count = 0 }) => count));
   const parity = lowest(statuses.map(({ lowest_parity: shards }) => shards));
   const nodes = lowest(statuses.map((status) => status.node_failures_tolerated ?? status.lowest_parity));
@@ -260,7 +275,7 @@ function assessReach(
   ];
   const holders = nodes.filter(({ id }) => mayHoldShards(id, membership));
   const margins = [
-    assessShards(holders, membership, statuses).margin,
+    assessShards(holders, { nodes: all, membership }, statuses).margin,
     assessQuorum(replicasOf(statuses), { nodes, membership }).margin,
   ];
   return {
@@ -376,6 +391,8 @@ function isFailedMember({ status }: NodeObservation): boolean {
 function replicaFaultsOf({ id, status }: NodeObservation): readonly string[] {
   const problem = status?.metadata_replica_problem;
   if (problem === undefined) return [];
+  const lag = laggingReplica({ id, status });
+  if (lag !== undefined) return [slownessText(lag)];
   return [
     `Node ${id} does not count as a metadata member: ${problem}. If this lasts, check that its metadata disk has free space and takes writes. If it does, stop the node, and run "predastore recover" there to look for a damaged NATS store.`,
   ];

@@ -10,6 +10,7 @@ import {
 } from '../../base/core/limits.ts';
 import { capacityFields, classHealths, classStatuses } from '../class-status.ts';
 import { diskStatus, mirrorsStatus } from '../disk-status.ts';
+import { metadataPace, shardPeers } from '../pace-status.ts';
 import { blockedPorts, unreachableNodes, unreachablePorts } from '../peer-ports.ts';
 import { reencodingStatus } from '../reencoding-status.ts';
 import { workQueue } from '../work-queue-status.ts';
@@ -185,6 +186,8 @@ export const adminStatus = operation('AdminStatus', {
     metadata_changing: flag(
       'A change of the metadata members is due or running; absent if none is.',
     ).optional(),
+    metadata_pace: metadataPace.optional(),
+    shard_peers: shardPeers.optional(),
     unreachable_ports: unreachablePorts.optional(),
     clock_problem: text(
       1024,
@@ -296,6 +299,11 @@ export const adminHealth = operation('AdminHealth', {
     ).optional(),
     storage_classes: classHealths.optional(),
     unreachable_nodes: unreachableNodes.optional(),
+    slow_nodes: list(
+      65_535,
+      integer([1, 65_535]),
+      'Nodes with a slow disk or link, or a lagging replica, as `reasons` explains; absent if there are none.',
+    ).optional(),
     blocked_ports: blockedPorts.optional(),
     summary: text(1024, 'Human-readable summary.'),
     reasons: list(100, text(2048), 'What is missing, what is not known yet, and what limits the layout.'),

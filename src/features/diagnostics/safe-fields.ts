@@ -21,7 +21,7 @@ const NODE_STATUS = fields(
   {
     disks: fields(`disk path state kind problem held capacity_bytes used_bytes free_bytes shards live_bytes
   waiting_bytes waiting_seconds dead_bytes due_bytes due_seconds stuck_bytes reserved_bytes shortfall_bytes file_system
-  room_bytes`),
+  room_bytes sync_ms`),
     deletion_holds: fields('cause steps only_delays summary reason remedy'),
     metadata_mirrors: fields('state disks separate problem'),
     storage_classes:
@@ -32,6 +32,8 @@ const NODE_STATUS = fields(
       classes: fields(`storage_class state remaining_objects remaining_bytes underprotected_objects
   node_failures_tolerated problem`),
     }),
+    metadata_pace: fields('sync_ms peer_sync_ms slow_disk replica_lag_ms'),
+    shard_peers: fields('node send_bytes_per_second receive_bytes_per_second too_slow'),
     unreachable_ports: fields('node service host port protocol cause confirmed'),
   },
 );
@@ -42,7 +44,7 @@ const CAPACITY = fields(`raw_bytes usable_bytes usable_full_copy_bytes used_byte
 const HEALTH = fields(
   `state caught_up failures_tolerated failures_tolerated_max unprotected_objects lost_objects
   unavailable_objects shards_to_move unreachable_nodes summary reasons metadata_servers
-  metadata_nodes no_metadata_leader`,
+  metadata_nodes no_metadata_leader slow_nodes`,
   {
     capacity: CAPACITY,
     storage_classes: fields(

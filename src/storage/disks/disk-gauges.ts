@@ -22,6 +22,11 @@ export function startDiskGauges(disks: NodeDisks, { clock, logger, metrics }: Ru
     free: metrics.gauge('predastore_disk_free_bytes', 'Free bytes of the file system of the disk', DISK),
     used: metrics.gauge('predastore_disk_used_bytes', 'Bytes of live and dead shards on the disk', DISK),
     shards: metrics.gauge('predastore_disk_shards', 'Committed shards on the disk', DISK),
+    sync: metrics.gauge(
+      'predastore_disk_sync_seconds',
+      'Recent time of a sync on the disk; absent without a measurement',
+      DISK,
+    ),
   };
   const lowestFree = metrics.gauge(
     'predastore_segments_free_fraction',
@@ -43,6 +48,7 @@ export function startDiskGauges(disks: NodeDisks, { clock, logger, metrics }: Ru
       gauges.free.set(disk.free_bytes, labels);
       gauges.used.set(disk.used_bytes, labels);
       gauges.shards.set(disk.shards, labels);
+      if (disk.sync_ms !== undefined) gauges.sync.set(disk.sync_ms / 1000, labels);
     }
   };
   return new Task({ name: 'measuring the disks', clock, intervalMs: DISKS_INTERVAL_MS, step }).start(logger);

@@ -85,14 +85,13 @@ function roomOf(disks: readonly Disk[], { plan }: NodeDisks, counts: Counts): nu
 
 function statusOf(disk: Disk, node: NodeDisks, counts: Counts): DiskStatus {
   const totals = counts.get(disk);
-  const kind = disk.entry.kind ?? disk.detectedKind;
   const shortfall = shortfallOf(disk, node);
   const problem = problemOf(disk, node)?.slice(0, TEXT_LENGTH_MAX);
   return {
     disk: disk.id,
     path: disk.path,
     state: stateOf(disk, node),
-    ...(kind && { kind }),
+    ...hardwareOf(disk),
     ...(problem !== undefined && { problem }),
     ...(disk.holdReason !== undefined && { held: disk.holdReason.slice(0, TEXT_LENGTH_MAX) }),
     capacity_bytes: capacityBytes([disk]),
@@ -103,6 +102,11 @@ function statusOf(disk: Disk, node: NodeDisks, counts: Counts): DiskStatus {
     ...(shortfall > 0 && { shortfall_bytes: shortfall }),
     shards: totals?.shards ?? 0,
   };
+}
+
+function hardwareOf({ entry, detectedKind, syncMs }: Disk): Pick<DiskStatus, 'kind' | 'sync_ms'> {
+  const kind = entry.kind ?? detectedKind;
+  return { ...(kind && { kind }), ...(syncMs !== undefined && { sync_ms: Math.ceil(syncMs) }) };
 }
 
 function shortfallOf(disk: Disk, node: NodeDisks): number {

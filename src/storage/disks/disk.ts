@@ -138,6 +138,7 @@ export class Disk {
     this.#access = new WriteAccess({
       files: this.#files,
       path: disk.path,
+      clock: parts.clock,
       tick: () => this.#tick,
       suspensionTicks: () => this.#pauseTicks(RETRY_TICKS),
     });
@@ -196,6 +197,11 @@ export class Disk {
 
   get takesShards(): boolean {
     return this.#condition === 'ok' && this.entry.state === 'active';
+  }
+
+  /** Undefined unless the disk takes writes and was probed recently. */
+  get syncMs(): number | undefined {
+    return this.#condition === 'ok' ? this.#access.syncTime.ms : undefined;
   }
 
   get isSlow(): boolean {
@@ -411,6 +417,7 @@ export class Disk {
 
   async #probeWrites(): Promise<void> {
     const problem = await this.#access.problem();
+    if (problem === undefined && this.#access.syncTime.isUnsettled) this.#nextWriteProbeTick = this.#tick + 1;
     if (this.#opened === undefined || (this.#condition === 'hung' && this.isSlow)) return;
     if ((problem === undefined) === (this.#opened.kind === 'writable')) return this.#serve(problem);
     // A writable store goes on compacting, and after a failed commit its index may refuse reads too.

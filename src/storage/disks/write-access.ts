@@ -8,7 +8,10 @@
 
 import { join } from 'node:path';
 import { isDeviceError, messageOf } from '../../base/core/errors.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { OpenFile } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
+import { SyncTime, timeSync } from '../../base/platform/sync-time.ts';
 import { STATE_FILE } from '../segments/format/state-file.ts';
 import type { DiskFiles } from './disk-files.ts';
 import { probeWrite } from './disk-probe.ts';
@@ -19,16 +22,20 @@ export const READ_ONLY_REMEDY =
 export interface WriteAccessParts {
   readonly files: DiskFiles;
   readonly path: string;
+  readonly clock: Clock;
   readonly tick: () => number;
   readonly suspensionTicks: () => number;
 }
 
 export class WriteAccess {
+  /** How long the syncs of the probes have taken. */
+  readonly syncTime: SyncTime;
   readonly #parts: WriteAccessParts;
   #suspension: { readonly problem: string; readonly untilTick: number } | undefined;
 
   constructor(parts: WriteAccessParts) {
     this.#parts = parts;
+    this.syncTime = new SyncTime(parts.clock);
   }
 
   /** Why the disk takes no writes, with the remedy; undefined if it does. Rejects if it cannot be read. */
@@ -51,9 +58,10 @@ export class WriteAccess {
   }
 
   async #probe(): Promise<string | undefined> {
-    const { files, path } = this.#parts;
+    const { files, path, clock } = this.#parts;
+    const sync = async (file: OpenFile): Promise<void> => this.syncTime.add(await timeSync(file, clock));
     try {
-      if ((await probeWrite(files, path)) === 'writable') return undefined;
+      if ((await probeWrite(files, path, sync)) === 'writable') return undefined;
       return `${path} is read-only. ${READ_ONLY_REMEDY}, or remove the disk.`;
     } catch (error) {
       if (!isDeviceError(error)) throw error;

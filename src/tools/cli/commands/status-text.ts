@@ -6,6 +6,7 @@
 import { bytesText } from '../../../base/core/amounts.ts';
 import { deletedSpaceSentences, disksOf } from '../../../cluster/health/deleted-space.ts';
 import { counted, nodeList } from '../../../cluster/health/phrases.ts';
+import { rateText } from '../../../cluster/health/slow-nodes.ts';
 import type { Health, Membership } from '../../../cluster/health/verdict.ts';
 import { unusableSpaceLines } from './unusable-space.ts';
 import { classCapacityLines } from './class-capacity-text.ts';
@@ -199,7 +200,25 @@ function detailsOf(node: NodeState, cluster: ClusterState): readonly string[] {
   return [
     ...(place.length === 0 ? [] : [place.join('  ')]),
     ...disks.map(diskLine),
+    ...speedLines(node),
     ...conflicts.map((conflict) => `configuration conflict: ${conflict}`),
+  ];
+}
+
+/** Only what the node has measured recently. */
+function speedLines({ status }: NodeState): readonly string[] {
+  const { metadata_pace: pace, disks = [], shard_peers: peers = [] } = status ?? {};
+  const syncs = [
+    ...(pace?.sync_ms === undefined ? [] : [`${pace.sync_ms} ms for metadata`]),
+    ...disks.flatMap(({ disk, sync_ms: ms }) => (ms === undefined ? [] : `${ms} ms on disk ${disk}`)),
+  ];
+  const rates = peers.flatMap(({ node, send_bytes_per_second: to, receive_bytes_per_second: from }) => [
+    ...(to === undefined ? [] : [`${rateText(to)} to node ${node}`]),
+    ...(from === undefined ? [] : [`${rateText(from)} from node ${node}`]),
+  ]);
+  return [
+    ...(syncs.length === 0 ? [] : [`sync times: ${syncs.join(', ')}`]),
+    ...(rates.length === 0 ? [] : [`waiting transfers: ${rates.join(', ')}`]),
   ];
 }
 

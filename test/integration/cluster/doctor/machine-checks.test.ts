@@ -47,7 +47,8 @@ async function put(name, content, mode = 0o600) {
 /** Files whose fdatasync is replaced. */
 const syncingWith = (datasync) => ({
   ...systemFiles,
-  open: async (...args) => Object.assign(await systemFiles.open(...args), { datasync }),
+  open: async (...args) =>
+    Object.assign(await systemFiles.open(...args), { datasync, sizeBytes: async () => 0 }),
 });
 
 describe('ports', () => {
@@ -221,7 +222,7 @@ describe('fsync', () => {
     [5_000, 'failed'],
   ])('%d ms is %s, and no file stays', async (takesMs, result) => {
     let nowMs = 0;
-    const files = syncingWith(async () => (nowMs += takesMs));
+    const files = syncingWith(() => systemClock.sleep(0).then(() => (nowMs += takesMs)));
     const check = await checkFsync(folder, { ...runtime, files, clock: { monotonicMs: () => nowMs } });
     expect(check).toMatchObject({ result, detail: expect.stringContaining(`takes ${takesMs}.0 ms`) });
     expect(await readdir(folder)).toEqual([]);

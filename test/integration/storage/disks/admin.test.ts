@@ -4,6 +4,7 @@ import { cp, mkdir, open, readdir, readFile, rename, rm, symlink, writeFile } fr
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { validateReply } from '../../../../src/contracts/validators.ts';
 import {
@@ -324,4 +325,13 @@ test('a data_dir that is configured later is added once, next to the existing sh
   await node.restart();
   await node.admin.addConfigured();
   expect(node.shards).toEqual([1]);
+});
+
+test('the status has the sync time of a disk, but not of one that has failed', async () => {
+  await node.start(2);
+  node.hooks.set(node.path(2), (operation) => (operation === 'datasync' ? systemClock.sleep(40) : undefined));
+  await until(async () => node.status.disks[1].sync_ms >= 20);
+  await node.unmount(2);
+  await node.untilStates('active', 'failed');
+  expect(node.status.disks[1]).not.toHaveProperty('sync_ms');
 });

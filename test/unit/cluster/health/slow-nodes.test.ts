@@ -1,0 +1,84 @@
+// The verdict and `doctor` name what is far slower than its peers, and nothing if all are equally slow.
+
+import { expect, test } from '@jest/globals';
+import { noMetrics } from '../../../../src/base/platform/metrics.ts';
+import { checkCluster } from '../../../../src/cluster/doctor/cluster-checks.ts';
+import { PaceReport } from '../../../../src/cluster/health/pace-report.ts';
+import { healthOf } from '../../../../src/cluster/health/verdict.ts';
+import { validateReply } from '../../../../src/contracts/validators.ts';
+import { TestClock } from '../../../support/test-clock.ts';
+
+const MIB = 1024 * 1024;
+const IDS = [1, 2, 3];
+const WHOLE = {
+  ...{ state: 'Follower', ready: true, caught_up: true, ring_epoch: 1, repairs_owed: 0, shards_missing: 0 },
+  ...{ lowest_parity: 1, metadata_replicas: 3, metadata_replicas_following: 3, metadata_nodes: IDS },
+  unreachable_ports: [],
+};
+
+function reportOf(pace, judgements = {}) {
+  const shards = { judgement: (node) => judgements[node] ?? {} };
+  return new PaceReport({ pace, shards, peers: () => IDS, metrics: noMetrics });
+}
+
+const disk = (ms, kind = 'ssd') => ({ disks: [{ disk: 1, state: 'active', kind, sync_ms: ms }] });
+const metadataDisk = (syncMs, peerSyncMs) => reportOf({ isDiskSlow: true, syncMs, peerSyncMs }).fields();
+const sees = (judgements) => reportOf({}, judgements).fields();
+const rate = (mib) => ({ receiveBytesPerSecond: mib * MIB });
+
+/** Takes the status fields of each node. */
+async function judge(fields) {
+  const nodes = IDS.map((id) => ({ id, status: { ...WHOLE, ...fields[id - 1] } }));
+  const members = IDS.map((node) => ({ node, state: 'active', domain: '', address: '' }));
+  const health = healthOf({ nodes, membership: { epoch: 1, source: 'metadata', nodes: members } });
+  expect(validateReply('AdminHealth', health)).toBeUndefined();
+  const access = {
+    status: async (id) => nodes[id - 1].status,
+    doctor: async () => ({ kind: 'answer', result: { time_ms: 0, checks: [] } }),
+  };
+  const reports = await checkCluster(IDS, access, { clock: new TestClock(), isLocal: () => false });
+  return { health, problems: reports.map(({ checks }) => checks.filter(({ result }) => result !== 'ok')) };
+}
+
+test.each([
+  ['equally slow disks', [disk(21), disk(22), disk(30)]],
+  ['a hard disk beside SSDs', [disk(1), disk(1), disk(30, 'hdd')]],
+  ['a disk whose peers have no figure', [disk(), {}, disk(100)]],
+  ['a metadata disk that has recovered', [{}, {}, metadataDisk(1, 1)]],
+  ['a metadata disk without a recent figure', [{}, {}, metadataDisk(undefined, 1)]],
+  ['full links', [sees({ 2: rate(1), 3: rate(0.7) })]],
+  ['a link whose peers have no figure', [sees({ 3: rate(1) })]],
+  ['the rate of a silent node', [sees({ 2: rate(10), 3: { ...rate(0.1), fault: 'silent' } })]],
+])('nothing is reported for %s', async (_name, fields) => {
+  const { health, problems } = await judge(fields);
+  expect(health).toMatchObject({ state: 'healthy', reasons: [] });
+  expect(problems.flat()).toEqual([]);
+});
+
+const TOO_SLOW = sees({ 3: { fault: 'slow', reason: 'it serves 9 KiB/s' } });
+const LAGGING = { ...reportOf({}).fields(12_000), metadata_replica_problem: 'it lags' };
+const HEALTHY = { state: 'healthy', failures_tolerated: 1, caught_up: true };
+const DEGRADED = { state: 'degraded', failures_tolerated: 0, caught_up: false };
+
+test.each([
+  [/^Disk 1 of node 3 .* 21 ms, against 2 ms/, [disk(1), disk(2), disk(21)], HEALTHY, 'warning'],
+  [/metadata disk of node 3 .* 101 ms, against 1 ms/, [{}, {}, metadataDisk(100.4, 0)], HEALTHY, 'warning'],
+  [/link of node 3 .* 1(\.0)? MiB\/s, against 10/, [sees({ 2: rate(10), 3: rate(1) })], HEALTHY, 'warning'],
+  [/replica of node 3 is 12 s behind/, [{}, {}, LAGGING], DEGRADED, 'warning'],
+  [/^Node 3 counts as failed.* 9 KiB\/s/, [TOO_SLOW, TOO_SLOW], DEGRADED, 'failed'],
+])('both report %s', async (text, fields, verdict, result) => {
+  const { health, problems } = await judge(fields);
+  expect(health).toMatchObject({ ...verdict, slow_nodes: [3] });
+  expect(health.reasons.filter((reason) => text.test(reason))).toHaveLength(1);
+  expect(problems).toMatchObject([[], [], [{ result, detail: expect.stringMatching(text) }]]);
+});
+
+test('a lag near the limit does not make a replica count and stop counting in turn', () => {
+  const pace = { isReplicaLagging: true };
+  const report = reportOf(pace);
+  const counts = [300, 4_900, 5_100, 4_900, 1_500, 900, 4_900].map((lagMs) => {
+    pace.replicaLagMs = lagMs;
+    return report.excessiveLagMs(false) === undefined;
+  });
+  expect(counts).toEqual([true, true, false, false, false, true, true]);
+});
