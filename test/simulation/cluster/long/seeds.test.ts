@@ -42,9 +42,16 @@ const BASICS = {
   'four-disks': [
     'objects are encoded again, and then rebuilt',
     'calls fail while objects are written and encoded again',
+    'shards are slow beside a failed disk',
   ],
-  // Reads are current with and without leases, and a drain keeps every shard.
-  'three-machines': ['clients read through a node that lags', 'node replace', 'the power is cut'],
+  // Reads are current with and without leases, a drain keeps every shard, and load fails no request.
+  'three-machines': [
+    'clients read through a node that lags',
+    'node replace',
+    'the power is cut',
+    'the links are full',
+    'a follower syncs slowly',
+  ],
 };
 
 /** One bug that the set-up shows, one that the clients notice, and one that the disks show. */
