@@ -163,6 +163,8 @@ class Download implements OutgoingBody {
   /** Since the last verdict on the client: the bytes that it has taken on demand, and the time it needed. */
   #measured = { bytes: 0, ms: 0 };
   #takenMs: number;
+  /** The time spent in `take` since the last review. It is that of the shards, not of the client. */
+  #readingMs = 0;
   #timer: Timer;
 
   constructor(parts: DownloadParts, source: Source) {
@@ -197,6 +199,7 @@ class Download implements OutgoingBody {
 
   readonly take = async (limitBytes: number): Promise<HeldBytes> => {
     this.#isReading = true;
+    const startedMs = this.#clock.monotonicMs();
     try {
       const { admission } = this.#parts;
       if (this.#source === undefined) this.#adaptToClient(limitBytes);
@@ -212,6 +215,7 @@ class Download implements OutgoingBody {
     } finally {
       this.#isReading = false;
       this.#takenMs = this.#clock.monotonicMs();
+      this.#readingMs += this.#takenMs - startedMs;
     }
   };
 
@@ -261,6 +265,7 @@ class Download implements OutgoingBody {
 
   #watch(): Timer {
     const before = this.#position;
+    this.#readingMs = 0;
     const review = (): void => {
       if (this.#isReading) this.#isCheckDue = true;
       else this.#review(this.#position - before);
@@ -273,9 +278,10 @@ class Download implements OutgoingBody {
   }
 
   #review(movedBytes: number): void {
+    const dueBytes = BEHIND_BYTES * (1 - this.#readingMs / BEHIND_INTERVAL_MS);
     if (this.#clock.monotonicMs() - this.#takenMs >= ABANDONED_MS) this.#close();
     else if (this.#source?.readsAhead !== true) this.#keepShardsIfReplaced();
-    else if (movedBytes < BEHIND_BYTES && !this.#parts.plan.isReplaced()) this.#closeSource();
+    else if (movedBytes < dueBytes && !this.#parts.plan.isReplaced()) this.#closeSource();
   }
 
   /** Must not run while the source is being read. */
