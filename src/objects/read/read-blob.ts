@@ -1,17 +1,17 @@
 // Reads a range of one blob. The reader opens the planned shards, streams them and reconstructs missing
-// cells. It fails over to other shards when one fails, stalls or turns out to be corrupt during the read.
+// cells. It fails over to other shards when one fails or turns out to be corrupt during the read.
 //
 // Invariants:
 //   R1. `openBlob` resolves only when every shard of its first plan is open.
 //   R2. Each byte is delivered once and in order. After a failover, reading resumes at the next byte.
 //   R3. Every download is cancelled when the reader stops, for whatever reason.
 //   R4. When too few shards are left, the reader continues with the blob's re-encoded successor, if any.
+//   R5. A late or slow shard stays open until its replacement has delivered bytes, and can be used again.
 
 import { PredastoreError } from '../../base/core/errors.ts';
-import { SHARD_IDLE_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { present } from '../../base/core/assert.ts';
 import { bulkCoreFor } from '../../base/platform/bulk-work.ts';
-import { lagFree, settledWithin, type Clock } from '../../base/platform/clock.ts';
+import { lagFree, settledWithin } from '../../base/platform/clock.ts';
 import { ShardSource } from './shard-source.ts';
 import {
   cellAt,
@@ -22,7 +22,8 @@ import {
   type BlobShape,
   type Stripe,
 } from '../../storage/placement/stripes.ts';
-import type { ReadPlan, SourcePlan } from './read-plan.ts';
+import type { ReadPlan } from './read-plan.ts';
+import { ReadSession } from './read-session.ts';
 import { columnsOf, emptyCells, rebuiltCells, storedBytes } from './rebuilt-cells.ts';
 import { rebuiltRun } from './rebuilt-run.ts';
 import { ShardChoice } from './shard-choice.ts';
@@ -30,7 +31,11 @@ import type { BlobContext } from '../object-context.ts';
 import { PORTION_BYTES, type Progress } from '../body-turns.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { chunksOf, type ByteRange, type Portion } from '../../base/core/body.ts';
-import type { PeerLatency } from '../../storage/shards/client/peer-latency.ts';
+
+/** A read looks for a faster node each time that it has waited this long for one shard in total. */
+const REVIEW_MS = 500;
+/** The time for which a read pauses while a faster node opens its shard. */
+const SWITCH_MS = 1_000;
 
 export interface OpenedBlob {
   readonly kind: 'open';
@@ -89,8 +94,11 @@ class BlobReading {
   readonly #context: BlobContext;
   readonly #findSuccessor: FindSuccessor | undefined;
   #choice: ShardChoice;
-  /** The session that was opened last. */
-  #session: Session | undefined;
+  /** The session that is being read or opened, and its hedges. */
+  #sessions: ReadSession[] = [];
+  /** The shards that were late at one position. Hedges leave them out, or two could alternate for ever. */
+  #late: { readonly position: number; readonly shards: readonly number[] } | undefined;
+  #reviewMs = REVIEW_MS;
   #isClosed = false;
 
   constructor(context: BlobContext, choice: ShardChoice, findSuccessor: FindSuccessor | undefined) {
@@ -104,16 +112,16 @@ class BlobReading {
   }
 
   /** Opens the shards of the best plan; shards that fail are excluded and the next plan is tried. */
-  async open(range: ByteRange): Promise<Session | 'gone'> {
+  async open(range: ByteRange): Promise<ReadSession | 'gone'> {
     for (;;) {
       const plan = this.#choice.plan(range);
       if (plan === undefined) {
         if (this.#takeSuccessor()) continue;
         return this.#choice.giveUp();
       }
-      const session = await this.#openHedged(range, plan);
-      this.#session = session;
-      this.#requireOpen();
+      const first = new ReadSession(this.#context, this.#choice, plan, 'first');
+      this.#sessions = [first];
+      const session = await this.#firstReady(first, range, first.delayMs);
       if (session === undefined) continue;
       this.#choice.reportLost();
       return session;
@@ -124,12 +132,13 @@ class BlobReading {
     const successor = this.#findSuccessor?.();
     if (successor === undefined || successor.write === this.#choice.blob.write) return false;
     this.#choice = new ShardChoice(this.#context, successor);
+    this.#late = undefined;
     return true;
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#session?.sources.forEach((source) => source.cancel());
+    for (const session of this.#sessions) session.cancel();
   }
 
   /**
@@ -142,83 +151,109 @@ class BlobReading {
     throw new PredastoreError('cancelled', 'the read was closed');
   }
 
-  /** Hedged read: opens a second plan if nodes of the first are slow. The first to be fully open wins. */
-  async #openHedged(range: ByteRange, plan: ReadPlan): Promise<Session | undefined> {
-    const first = this.#openPlan(plan);
-    const late = await first.lateOnes();
-    if (late.length === 0) return first.session;
-    const other = this.#choice.hedge(range, late);
-    if (other === undefined) return first.session;
-    const second = this.#openPlan(other);
-    const winner = await firstSession(first.session, second.session);
-    for (const loser of [first, second]) {
-      if (winner !== undefined) loser.giveUpUnless(winner);
+  /** Waits for `first`, and hedges it if it is late. Undefined if it fails, and all its hedges too. */
+  async #firstReady(first: ReadSession, range: ByteRange, delayMs: number): Promise<ReadSession | undefined> {
+    const { clock } = this.#context;
+    await settledWithin(clock, delayMs, first.waited);
+    if (first.state === 'ready') return first;
+    const startedMs = lagFree(clock).monotonicMs() - delayMs;
+    for (;;) {
+      this.#requireOpen();
+      const ready = this.#sessions.find(({ state }) => state === 'ready');
+      if (ready !== undefined) return this.#keepOnly(ready);
+      this.#sessions = this.#sessions.filter(({ state }) => state === 'waiting');
+      if (this.#sessions.length === 0) return undefined;
+      const waitedMs = lagFree(clock).monotonicMs() - startedMs;
+      this.#hedgeIfLate(range, waitedMs);
+      const anyOver = Promise.race(this.#sessions.map(({ waited }) => waited));
+      await settledWithin(clock, Math.max(delayMs, waitedMs / 4), anyOver);
     }
+  }
+
+  #hedgeIfLate(range: ByteRange, waitedMs: number): void {
+    const bySession = this.#sessions.map((session) => session.lateShards());
+    if (bySession.some(({ length }) => length === 0)) return;
+    const late = [...new Set(bySession.flat())];
+    const shards = this.#late?.position === range.start ? [...this.#late.shards, ...late] : late;
+    const plan = this.#choice.planWithout(range, shards);
+    if (plan === undefined || !this.#choice.mayHedge(late, waitedMs)) return;
+    this.#late = { position: range.start, shards };
+    this.#hedge(plan);
+  }
+
+  #hedge(plan: ReadPlan): ReadSession {
+    const session = new ReadSession(this.#context, this.#choice, plan, 'hedge');
+    this.#sessions.push(session);
+    return session;
+  }
+
+  #keepOnly(winner: ReadSession): ReadSession {
+    for (const session of this.#sessions) if (session !== winner) session.cancel();
+    this.#sessions = [winner];
     return winner;
   }
 
-  #openPlan(plan: ReadPlan): PlanOpening {
-    const { clock } = this.#context;
-    const spare = this.#choice.hasSpare(plan);
-    return new PlanOpening(
-      plan,
-      plan.sources.map((source) => {
-        const pace = this.#choice.paceOf(source.index);
-        const stallMs = spare ? pace.stallMs : SHARD_IDLE_TIMEOUT_MS;
-        return { index: source.index, pace, opening: this.#openSource(source, pace, stallMs) };
-      }),
-      clock,
-    );
+  /** Returns the session that delivers `rest`: this one, another, or none after a failure. */
+  #refill(session: ReadSession, source: ShardSource, rest: ByteRange): Promise<ReadSession | undefined> {
+    this.#requireOpen();
+    if (source.wait.totalMs >= this.#reviewMs) {
+      source.wait.totalMs = 0;
+      const faster = this.#choice.fasterPlan(rest, session.plan, source.index);
+      if (faster !== undefined)
+        return this.#switchTo(faster).then((other) => other ?? this.#refill(session, source, rest));
+    }
+    session.refill(source);
+    return this.#firstReady(session, rest, source.wait.delayMs);
   }
 
-  async *stream(first: Session, range: ByteRange, moved: Progress): AsyncGenerator<Portion> {
+  async #switchTo(plan: ReadPlan): Promise<ReadSession | undefined> {
+    // Each attempt drops bytes that were read ahead, so they become rarer.
+    this.#reviewMs *= 2;
+    const other = this.#hedge(plan);
+    await settledWithin(this.#context.clock, SWITCH_MS, other.waited);
+    if (other.state === 'ready') return this.#keepOnly(other);
+    other.cancel();
+    return undefined;
+  }
+
+  async *stream(first: ReadSession, range: ByteRange, moved: Progress): AsyncGenerator<Portion> {
     let session = first;
-    let position = range.start;
+    let rest = range;
     try {
-      while (position < range.end) {
-        const rest = { start: position, end: range.end };
-        const run =
-          session.plan.kind === 'direct' ? this.#direct(session, rest) : this.#rebuild(session, rest);
-        for (const step of run) {
-          if (!Array.isArray(step)) {
-            if (await this.#waitFor(step)) continue;
-            break;
+      for (;;) {
+        let next: ReadSession | undefined = session;
+        for (const step of this.#run(session, rest)) {
+          if (step instanceof ShardSource) next = await this.#refill(session, step, rest);
+          else if (!Array.isArray(step)) await step;
+          else {
+            const bytes = step.reduce((sum, { length }) => sum + length, 0);
+            rest = { start: rest.start + bytes, end: rest.end };
+            yield step;
+            const turn = moved(bytes);
+            if (turn !== undefined) await turn;
           }
-          const bytes = step.reduce((sum, { length }) => sum + length, 0);
-          position += bytes;
-          yield step;
-          const turn = moved(bytes);
-          if (turn !== undefined) await turn;
+          if (next !== session) break;
         }
-        if (position >= range.end) {
-          session.sources.forEach((source) => source.finish());
-          return;
-        }
-        session.sources.forEach((source) => source.cancel());
-        const next = await this.open({ start: position, end: range.end });
-        if (next === 'gone')
-          throw new PredastoreError('shards-unavailable', 'the blob disappeared during the read');
-        session = next;
+        if (rest.start >= rest.end) break;
+        session = next ?? (await this.#reopen(rest));
       }
+      session.sources.forEach((source) => source.finish());
     } finally {
-      session.sources.forEach((source) => source.cancel());
+      this.close();
     }
   }
 
-  /** Returns false if a shard failed, and excludes it from further plans. */
-  #waitFor(source: ShardSource | Promise<unknown>): Promise<boolean> {
-    if (!(source instanceof ShardSource)) return source.then(() => true);
-    return source.refill().then(
-      () => true,
-      (error: unknown) => {
-        this.#requireOpen();
-        this.#choice.exclude(source.index, error);
-        return false;
-      },
-    );
+  async #reopen(rest: ByteRange): Promise<ReadSession> {
+    const session = await this.open(rest);
+    if (session !== 'gone') return session;
+    throw new PredastoreError('shards-unavailable', 'the blob disappeared during the read');
   }
 
-  *#direct(session: Session, range: ByteRange): Run {
+  #run(session: ReadSession, range: ByteRange): Run {
+    return session.plan.kind === 'direct' ? this.#direct(session, range) : this.#rebuild(session, range);
+  }
+
+  *#direct(session: ReadSession, range: ByteRange): Run {
     const shape = this.#shape;
     // With one data shard, any shard may stand in for it.
     const byIndex = new Map(session.sources.map((source) => [shape.k === 1 ? 0 : source.index, source]));
@@ -240,7 +275,7 @@ class BlobReading {
     yield parts;
   }
 
-  *#rebuild(session: Session, range: ByteRange): Run {
+  *#rebuild(session: ReadSession, range: ByteRange): Run {
     const { first, last } = stripesOf(this.#shape, range);
     const rebuilt = rebuildShardRange(this.#shape, range);
     let number = first;
@@ -265,7 +300,7 @@ class BlobReading {
 
   /** The same columns of every source; cells that hold nothing there are known zeros. */
   *#gather(
-    session: Session,
+    session: ReadSession,
     stripe: Stripe,
     columns: ByteRange,
   ): Generator<ShardSource, (Uint8Array | undefined)[]> {
@@ -274,102 +309,4 @@ class BlobReading {
       cells[source.index] = yield* source.exactly(storedBytes(this.#shape, stripe, columns, source.index));
     return cells;
   }
-
-  async #openSource(plan: SourcePlan, pace: PeerLatency, stallMs: number): Promise<ShardSource | undefined> {
-    const { clock, shards } = this.#context;
-    // The answer to an abandoned plan may arrive after the reader has turned to a successor.
-    const choice = this.#choice;
-    const node = choice.nodeOf(plan.index);
-    const startedMs = lagFree(clock).monotonicMs();
-    try {
-      const outcome = await shards.get(node, choice.keyOf(plan.index), plan.range);
-      // Measured even if the read was abandoned, so that a slow node is known to be slow.
-      pace.answered(lagFree(clock).monotonicMs() - startedMs, clock.monotonicMs());
-      if (outcome.kind === 'found') return new ShardSource(plan.index, outcome.download, { clock, stallMs });
-      if (choice === this.#choice) choice.excludeAbsent(plan.index);
-    } catch (error) {
-      if (choice === this.#choice) choice.exclude(plan.index, error);
-    }
-    return undefined;
-  }
-}
-
-interface Session {
-  readonly plan: ReadPlan;
-  readonly sources: readonly ShardSource[];
-}
-
-interface OpeningSource {
-  readonly index: number;
-  readonly pace: PeerLatency;
-  /** `undefined`: it cannot be opened. Never rejects. */
-  readonly opening: Promise<ShardSource | undefined>;
-}
-
-/**
- * Opens the shards of one read plan.
- *
- * A session exists once every shard of the plan is open. If one fails to open, the others are
- * released. An abandoned shard is cancelled as soon as it opens, so no download runs without a reader.
- */
-class PlanOpening {
-  /** `undefined` when a shard of the plan could not be opened. */
-  readonly session: Promise<Session | undefined>;
-  readonly #sources: readonly OpeningSource[];
-  readonly #clock: Clock;
-  readonly #waiting: Set<number>;
-
-  constructor(plan: ReadPlan, sources: readonly OpeningSource[], clock: Clock) {
-    this.#sources = sources;
-    this.#clock = clock;
-    this.#waiting = new Set(sources.map(({ index }) => index));
-    this.session = this.#open(plan);
-  }
-
-  /**
-   * Waits until the plan is decided or its hedge delay has passed, and returns the shards that are not open
-   * yet.
-   */
-  async lateOnes(): Promise<readonly number[]> {
-    const delayMs = Math.max(0, ...this.#sources.map(({ pace }) => pace.hedgeDelayMs));
-    await settledWithin(this.#clock, delayMs, this.session);
-    return [...this.#waiting];
-  }
-
-  /** Releases all shards, unless this opening became the active session. */
-  giveUpUnless(winner: Session): void {
-    void this.session.then((session) => {
-      if (session !== winner) session?.sources.forEach((source) => source.cancel());
-    });
-  }
-
-  async #open(plan: ReadPlan): Promise<Session | undefined> {
-    const opened = await Promise.all(
-      this.#sources.map(async ({ index, opening }) => {
-        const source = await opening;
-        this.#waiting.delete(index);
-        return source;
-      }),
-    );
-    const sources = opened.filter((source) => source !== undefined);
-    if (sources.length === plan.sources.length) return { plan, sources };
-    sources.forEach((source) => source.cancel());
-    return undefined;
-  }
-}
-
-/** Returns the first of two sessions to open completely, or undefined if both fail. */
-function firstSession(
-  first: Promise<Session | undefined>,
-  second: Promise<Session | undefined>,
-): Promise<Session | undefined> {
-  return new Promise((resolve) => {
-    let left = 2;
-    const settle = (session: Session | undefined): void => {
-      left -= 1;
-      if (session !== undefined || left === 0) resolve(session);
-    };
-    void first.then(settle);
-    void second.then(settle);
-  });
 }

@@ -8,6 +8,7 @@
 import { present } from '../../base/core/assert.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { ByteRange } from '../../base/core/body.ts';
+import type { ReadRate } from '../../storage/shards/client/read-rate.ts';
 import type { NodeCondition } from '../../storage/shards/shard-client.ts';
 import {
   dataShardRange,
@@ -28,6 +29,8 @@ export interface ReadPlan {
   readonly sources: readonly SourcePlan[];
   /** Data shards asked for that cannot be read themselves. */
   readonly degradedShards: number;
+  /** What the plan does not read from nodes that are slow or not up. */
+  readonly avoided?: readonly SourcePlan[];
 }
 
 export interface ShardAvailability {
@@ -35,6 +38,7 @@ export interface ShardAvailability {
   readonly condition: NodeCondition;
   /** The median response time, if known. */
   readonly medianMs?: number | undefined;
+  readonly rate?: ReadRate | undefined;
 }
 
 const REMOTE_BYTE_COST = 1;
@@ -52,8 +56,10 @@ const LATENCY_FREE_MS = 20;
  */
 const LATENCY_FREE_FACTOR = 2;
 const LATENCY_COST_BYTES_PER_MS = 65_536;
-/** Suspect nodes are read only if there is no alternative. */
-const DOUBT_COST_BYTES = 64 * 1024 * 1024;
+/** A node with a low rate still gets a read that would take this many times as long in the others' queues. */
+const QUEUE_MARGIN = 2;
+/** Suspect nodes are read only if there is no alternative, however slow, and nodes that are down after them. */
+const DOUBT_COST_BYTES = { up: 0, suspect: 2 ** 40, down: 2 ** 45 };
 
 /**
  * Plans a non-empty range of a blob without the shards in `excluded` (failed already) and those recorded as
@@ -65,18 +71,36 @@ export function planRead(
   excluded: ReadonlySet<number>,
   outlook: (index: number) => ShardAvailability,
 ): ReadPlan | undefined {
-  const shape = shapeOf(blob);
   const readable = (index: number): boolean => !excluded.has(index) && blob.missing?.includes(index) !== true;
   const outlooks = blob.nodes.map((_, index) => outlook(index));
   const freeMs = freeLatencyMs(outlooks);
-  const cost = ({ index, range: part }: SourcePlan): number =>
-    sourceCost(part, present(outlooks[index], 'outlook of a shard'), freeMs);
+  let slow: Map<number, SourcePlan> | undefined;
+  const cost = (source: SourcePlan): number => {
+    const own = present(outlooks[source.index], 'outlook of a shard');
+    const bytes = source.range.end - source.range.start;
+    const lateMs = (own.medianMs ?? 0) + slowTransferMs(bytes, own.rate, outlooks) - freeMs;
+    const doubt = DOUBT_COST_BYTES[own.condition] + Math.max(0, lateMs) * LATENCY_COST_BYTES_PER_MS;
+    if (doubt > 0) (slow ??= new Map()).set(source.index, source);
+    return doubt + (own.local ? bytes * LOCAL_BYTE_COST : REQUEST_COST_BYTES + bytes * REMOTE_BYTE_COST);
+  };
+  const plan = cheapestPlan(shapeOf(blob), range, outlooks, readable, cost);
+  if (plan === undefined || slow === undefined) return plan;
+  for (const { index } of plan.sources) slow.delete(index);
+  return { avoided: [...slow.values()], ...plan };
+}
 
+function cheapestPlan(
+  shape: BlobShape,
+  range: ByteRange,
+  outlooks: readonly ShardAvailability[],
+  readable: (index: number) => boolean,
+  cost: (source: SourcePlan) => number,
+): ReadPlan | undefined {
   const needed = neededData(shape, range);
   const unreadable = needed.filter((source) => !readable(source.index)).length;
   const down = needed.filter((source) => outlooks[source.index]?.condition === 'down').length;
   const rebuild = planRebuild(shape, range, readable, cost);
-  const degradedShards = Math.max(unreadable, Math.min(down, blob.m));
+  const degradedShards = Math.max(unreadable, Math.min(down, shape.m));
   if (shape.k === 1) return planCopy(range, rebuild, degradedShards);
   if (unreadable > 0)
     return rebuild === undefined ? undefined : { kind: 'rebuild', sources: rebuild, degradedShards };
@@ -137,12 +161,18 @@ function freeLatencyMs(outlooks: readonly ShardAvailability[]): number {
     : Math.max(LATENCY_FREE_MS, LATENCY_FREE_FACTOR * fastestMs);
 }
 
-function sourceCost(range: ByteRange, outlook: ShardAvailability, freeMs: number): number {
-  const bytes = range.end - range.start;
-  const lateMs = Math.max(0, (outlook.medianMs ?? 0) - freeMs);
-  const doubt = (outlook.condition === 'up' ? 0 : DOUBT_COST_BYTES) + lateMs * LATENCY_COST_BYTES_PER_MS;
-  if (outlook.local) return doubt + bytes * LOCAL_BYTE_COST;
-  return doubt + REQUEST_COST_BYTES + bytes * REMOTE_BYTE_COST;
+/** The time for the bytes at a rate that is far below that of another node of the blob, and otherwise 0. */
+function slowTransferMs(
+  bytes: number,
+  own: ReadRate | undefined,
+  outlooks: readonly ShardAvailability[],
+): number {
+  if (own === undefined) return 0;
+  for (const { condition, rate } of outlooks) {
+    if (condition === 'up' && rate !== undefined && own.isSlowerThan(rate, QUEUE_MARGIN))
+      return own.transferMs(bytes);
+  }
+  return 0;
 }
 
 function total(sources: readonly SourcePlan[], cost: (source: SourcePlan) => number): number {

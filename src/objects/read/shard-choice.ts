@@ -1,18 +1,24 @@
 // Tracks which shards of a blob one read can still use, and plans the read from what is known of their nodes.
+// Only a failure excludes a shard. One that is late or slow is merely not preferred.
 
 import { present } from '../../base/core/assert.ts';
 import type { ByteRange } from '../../base/core/body.ts';
 import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
+import { SHARD_READ_STALL_MS } from '../../base/core/limits.ts';
+import { supervise } from '../../base/platform/task.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { PeerLatency } from '../../storage/shards/client/peer-latency.ts';
 import type { ShardOnDisks } from '../../base/core/shard-key.ts';
 import { shardOf } from '../../storage/placement/blob-layout.ts';
 import { shapeOf, type BlobShape } from '../../storage/placement/stripes.ts';
 import type { BlobContext } from '../object-context.ts';
-import { planRead, type ReadPlan, type ShardAvailability } from './read-plan.ts';
+import { planRead, type ReadPlan, type ShardAvailability, type SourcePlan } from './read-plan.ts';
+import { readAsTrial } from './trial-read.ts';
 
 const NONE: ReadonlySet<number> = new Set();
+/** A shard that will be complete within this time is not worth replacing. */
+const NEARLY_DONE_MS = 500;
 
 export class ShardChoice {
   readonly blob: BlobRecord;
@@ -23,8 +29,8 @@ export class ShardChoice {
   #late: readonly number[] = [];
   /** Shards that their node says it does not have. */
   #absent = NONE;
-  /** By index. Evaluated once, because the whole read is the trial of a slow node. */
-  #slow: (boolean | undefined)[] = [];
+  /** Shards that failed in a hedge, perhaps only because it was one request too many. */
+  #failedHedges = NONE;
   #lastFailure: unknown;
 
   constructor(context: BlobContext, blob: BlobRecord) {
@@ -33,8 +39,14 @@ export class ShardChoice {
     this.shape = shapeOf(blob);
   }
 
-  /** Undefined if too few shards are left. */
-  plan(range: ByteRange, late = this.#late): ReadPlan | undefined {
+  /** Undefined if too few shards are left. Starts the trials that are due of the nodes that it avoids. */
+  plan(range: ByteRange): ReadPlan | undefined {
+    const plan = this.#plan(range, this.#late);
+    plan?.avoided?.forEach((source) => this.#startTrial(source));
+    return plan;
+  }
+
+  #plan(range: ByteRange, late: readonly number[]): ReadPlan | undefined {
     const outlook = (index: number): ShardAvailability => this.#outlook(index);
     const usual = planRead(this.blob, range, this.#excluded, outlook);
     if (usual === undefined || late.length === 0) return usual;
@@ -42,12 +54,38 @@ export class ShardChoice {
     return other && { ...other, degradedShards: usual.degradedShards };
   }
 
-  /** Another plan for a read that waits for the `late` shards, if there is one and their nodes allow it. */
-  hedge(range: ByteRange, late: readonly number[]): ReadPlan | undefined {
-    const { clock } = this.#context;
-    const other = this.plan(range, [...this.#late, ...late]);
-    const mayHedge = (index: number): boolean => this.paceOf(index).hedge(clock.monotonicMs());
-    return other !== undefined && late.every(mayHedge) ? other : undefined;
+  /** A plan to run beside one that waits for the `late` shards. It uses no node that is down. */
+  planWithout(range: ByteRange, late: readonly number[]): ReadPlan | undefined {
+    const { shards } = this.#context;
+    const down = this.blob.nodes.flatMap((node, index) => (shards.condition(node) === 'down' ? [index] : []));
+    return this.#plan(range, [...this.#late, ...this.#failedHedges, ...down, ...late]);
+  }
+
+  /** Takes a hedge from the budgets of the nodes. A long wait needs none, because a disk may hang. */
+  mayHedge(late: readonly number[], waitedMs: number): boolean {
+    const nowMs = this.#context.clock.monotonicMs();
+    return late.every((index) => this.paceOf(index).hedge(nowMs)) || waitedMs >= SHARD_READ_STALL_MS;
+  }
+
+  /** A plan for the `rest` of a read that replaces one shard of `current` by far faster ones, if any. */
+  fasterPlan(rest: ByteRange, current: ReadPlan, slow: number): ReadPlan | undefined {
+    const { rate } = this.#outlook(slow);
+    if (rate === undefined || rate.transferMs((rest.end - rest.start) / this.shape.k) < NEARLY_DONE_MS)
+      return undefined;
+    const plan = this.planWithout(rest, [slow]);
+    const added = plan?.sources.filter(({ index }) => current.sources.every((used) => used.index !== index));
+    const isFaster = (source: SourcePlan): boolean => {
+      const other = this.paceOf(source.index).rate;
+      if (other.bytesPerMs === undefined) this.#startTrial(source);
+      return rate.isSlowerThan(other, 1);
+    };
+    return added?.every(isFaster) === true ? plan : undefined;
+  }
+
+  #startTrial({ index, range }: SourcePlan): void {
+    const [node, { clock, shards, logger }] = [this.nodeOf(index), this.#context];
+    if (shards.condition(node) === 'up' && this.paceOf(index).takeTrial(clock.monotonicMs()))
+      supervise(readAsTrial(this.#context, node, this.keyOf(index), range), logger, 'a trial read');
   }
 
   /** The choice for a second read beside this one, which leaves these shards out. */
@@ -55,13 +93,21 @@ export class ShardChoice {
     const other = new ShardChoice(this.#context, this.blob);
     other.#excluded = this.#excluded;
     other.#late = indexes;
-    other.#slow = this.#slow;
     return other;
   }
 
   exclude(index: number, error: unknown): void {
     this.#excluded = new Set(this.#excluded).add(index);
     this.#lastFailure = error;
+    this.#report(index, error);
+  }
+
+  excludeFromHedges(index: number, error: unknown): void {
+    this.#failedHedges = new Set(this.#failedHedges).add(index);
+    this.#report(index, error);
+  }
+
+  #report(index: number, error: unknown): void {
     if (errorCodeOf(error) === 'shard-corrupt') this.#context.damage?.report(this.blob, index);
     this.#context.logger.warn('failed to read a shard; trying other shards', {
       write: this.blob.write,
@@ -89,13 +135,6 @@ export class ShardChoice {
     throw new PredastoreError(code, 'fewer than K shards can be read', this.#lastFailure);
   }
 
-  /** Whether a usable shard is left outside the plan. */
-  hasSpare(plan: ReadPlan): boolean {
-    const planned = plan.sources.map((source) => source.index);
-    const out = new Set([...this.#excluded, ...this.#late, ...(this.blob.missing ?? []), ...planned]);
-    return this.blob.nodes.some((_, index) => !out.has(index) && this.#outlook(index).condition !== 'down');
-  }
-
   nodeOf(index: number): NodeId {
     return present(this.blob.nodes[index], 'node of a shard');
   }
@@ -113,14 +152,13 @@ export class ShardChoice {
     const node = this.nodeOf(index);
     const pace = this.paceOf(index);
     const condition = shards.condition(node);
-    const nowMs = clock.monotonicMs();
-    // A node may hold several shards of a blob.
-    const first = this.blob.nodes.indexOf(node);
-    const isSlow = condition === 'up' && (this.#slow[first] ??= pace.isSlow(nowMs));
+    const local = shards.isLocal(node);
     return {
-      local: shards.isLocal(node),
-      condition: isSlow ? 'suspect' : condition,
-      medianMs: pace.medianMs(nowMs),
+      local,
+      condition: condition === 'up' && pace.isSlow ? 'suspect' : condition,
+      medianMs: pace.medianMs(clock.monotonicMs()),
+      // The local rate falls when the CPU is busy, and a remote shard would cost even more of it.
+      rate: local ? undefined : pace.rate,
     };
   }
 }

@@ -3,29 +3,26 @@
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { PredastoreError, wrapError } from '../../base/core/errors.ts';
 import { HeldBytes, PINNED_BYTES_MAX } from '../../base/core/held-bytes.ts';
-import { within, type Clock } from '../../base/platform/clock.ts';
 import { settled } from '../../base/platform/task.ts';
 import type { ShardDownload } from '../../storage/shards/shard-client.ts';
+import type { ShardWait } from './shard-wait.ts';
 
 const NOTHING = new Uint8Array(0);
 
 export class ShardSource {
   readonly index: number;
+  readonly wait: ShardWait;
   readonly #download: ShardDownload;
   readonly #chunks: AsyncIterator<Uint8Array>;
-  readonly #clock: Clock;
-  /** How long the next bytes may take before another shard is read instead. */
-  readonly #stallMs: number;
   #rest: Uint8Array = NOTHING;
   /** The buffer that `exactly` assembled last. */
   #joined: Uint8Array = NOTHING;
 
-  constructor(index: number, download: ShardDownload, timing: { clock: Clock; stallMs: number }) {
+  constructor(index: number, download: ShardDownload, wait: ShardWait) {
     this.index = index;
     this.#download = download;
     this.#chunks = download.bytes[Symbol.asyncIterator]();
-    this.#clock = timing.clock;
-    this.#stallMs = timing.stallMs;
+    this.wait = wait;
   }
 
   /** True if no bytes are buffered, so that `refill` is needed. */
@@ -81,16 +78,18 @@ export class ShardSource {
 
   /** Waits for the next chunk. Slices of the previous chunk become invalid. */
   async refill(): Promise<void> {
-    const stalled = (): Error => new PredastoreError('peer-stalled', `shard ${this.index} stalls`);
+    this.wait.begin();
     try {
       while (this.isDry) {
-        const step = await within(this.#clock, this.#stallMs, this.#chunks.next(), stalled);
+        const step = await this.#chunks.next();
         if (step.done === true)
           throw new PredastoreError('peer-protocol', `shard ${this.index} is shorter than expected`);
         this.#rest = step.value;
       }
     } catch (error) {
       throw wrapError('peer-unreachable', `shard ${this.index}`, error);
+    } finally {
+      this.wait.end(this.#rest.length);
     }
   }
 }

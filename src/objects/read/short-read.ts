@@ -6,10 +6,10 @@
 // Invariants:
 //   S1. A read of local shards that are in the page cache returns without a promise.
 //   S2. A read settles once. A late shard races with a hedged read, and the loser's bytes are dropped.
+//   S3. A late shard is never given up. The shard client bounds the wait for it.
 
 import { assert, present } from '../../base/core/assert.ts';
 import { lagFree, type Timer } from '../../base/platform/clock.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
 import type { ByteRange } from '../../base/core/body.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
@@ -17,7 +17,6 @@ import {
   CELL_BYTES,
   FRAGMENT_BODY_BYTES,
   SHARD_COALESCE_BYTES,
-  SHARD_IDLE_TIMEOUT_MS,
   SHARD_READ_STALL_MS,
 } from '../../base/core/limits.ts';
 import { settled } from '../../base/platform/task.ts';
@@ -63,8 +62,8 @@ class ShortRead {
   readonly #arrived: (Uint8Array | undefined)[] = [];
   /** Defined while the read waits for its pieces. */
   #resolve: ((outcome: MaybePromise<BlobBytes>) => void) | undefined;
-  /** Set once a shard is late. */
-  #timers: readonly Timer[] | undefined;
+  #isLate = false;
+  #timer: Timer | undefined;
 
   constructor(
     context: BlobContext,
@@ -129,7 +128,7 @@ class ShortRead {
   #settle(outcome: MaybePromise<BlobBytes>): void {
     this.#resolve?.(outcome);
     this.#resolve = undefined;
-    this.#timers?.forEach((timer) => timer.cancel());
+    this.#timer?.cancel();
   }
 
   #fallBack(exclude: () => void): void {
@@ -138,21 +137,26 @@ class ShortRead {
     this.#settle(this.#stream(this.#choice));
   }
 
-  /** A read that may not hedge now does so when the shard has stalled, because a disk may never answer. */
   readonly #onLate = (): void => {
-    if (this.#resolve === undefined || this.#timers !== undefined) return;
-    const clock = lagFree(this.#context.clock);
-    const giveUp = (): void => {
-      const stalled = new PredastoreError('peer-stalled', 'a shard does not answer');
-      for (const index of this.#waiting()) this.#choice.exclude(index, stalled);
-    };
-    const mayHedge = this.#choice.hedge(this.#range, this.#waiting()) !== undefined;
-    this.#timers = [
-      clock.after(SHARD_IDLE_TIMEOUT_MS, () => this.#fallBack(giveUp)),
-      ...(mayHedge ? [] : [clock.after(SHARD_READ_STALL_MS, () => this.#hedge())]),
-    ];
-    if (mayHedge) this.#hedge();
+    if (this.#resolve === undefined || this.#isLate) return;
+    this.#isLate = true;
+    this.#hedgeOrWait(0);
   };
+
+  /** `lateMs` is the time since the hedge delay ended. */
+  #hedgeOrWait(lateMs: number): void {
+    const [choice, late, { clock }] = [this.#choice, this.#waiting(), this.#context];
+    const isUnusual = (index: number): boolean => {
+      const pace = choice.paceOf(index);
+      return lateMs === 0 ? !pace.isQueueing : pace.isUnusual(lateMs, clock.monotonicMs());
+    };
+    const isUseful = late.some(isUnusual) && choice.planWithout(this.#range, late) !== undefined;
+    if (isUseful && choice.mayHedge(late, lateMs)) this.#hedge();
+    else
+      this.#timer = lagFree(clock).after(SHARD_READ_STALL_MS, () =>
+        this.#hedgeOrWait(lateMs + SHARD_READ_STALL_MS),
+      );
+  }
 
   #hedge(): void {
     const second = this.#stream(this.#choice.without(this.#waiting())).then((outcome) => {

@@ -28,14 +28,12 @@ describe('the latency of a node', () => {
     expect(pace.hedgeDelayMs).toBe(1_000);
   });
 
-  test('three unanswered hedges mark a node slow, it is tried once a second, and one answer clears the mark', () => {
+  test('three unanswered hedges mark a node slow, it is tried every two seconds, and one answer clears the mark', () => {
     for (let n = 0; n < 3; n += 1) expect(pace.hedge(1_000)).toBe(true);
-    expect(pace.isSlow(1_000)).toBe(false);
-    expect(pace.isSlow(1_001)).toBe(true);
-    expect(pace.isSlow(1_999)).toBe(true);
-    expect(pace.isSlow(2_000)).toBe(false);
+    expect(pace.isSlow).toBe(true);
+    expect([0, 1, 1_999, 2_000].map((nowMs) => pace.takeTrial(nowMs))).toEqual([true, false, false, true]);
     pace.answered(3, 2_000);
-    expect(pace.isSlow(2_001)).toBe(false);
+    expect(pace.isSlow).toBe(false);
   });
 
   test('slowness and old latencies are forgotten five seconds after the last answer of a node', () => {
@@ -82,7 +80,7 @@ describe('a node that hangs', () => {
     const remote = mostAsked(bench.shards.reads.filter(({ node }) => !bench.shards.isLocal(node)));
     bench.shards.fault(remote, { stallsGet: true });
     for (let n = 0; n < 3; n += 1) expect(await timedRead()).toBeLessThan(900);
-    bench.shards.pace(remote).isSlow(performance.now());
+    bench.shards.pace(remote).takeTrial(performance.now());
     bench.shards.reads.length = 0;
     for (let n = 0; n < 5; n += 1) await timedRead();
     expect(bench.shards.reads.filter(({ node }) => node === remote).length).toBeLessThanOrEqual(1);

@@ -191,9 +191,9 @@ test.each([false, true])('full copies are not computed (slow sender: %s)', async
       const shape = { k, m, cellBytes: CELL, sizeBytes: 3 * k * CELL };
       const { shards } = await encoded(shape, { chunkBytes: MIB }, null);
       const chosen = draw(fc.shuffledSubarray, [...shards.keys()], { minLength: k, maxLength: k });
-      const timing = { clock: new TestClock(), stallMs: 1 };
+      const wait = { begin() {}, end() {} };
       const sources = chosen.map(
-        (index) => new ShardSource(index, { bytes: borrowed(shards[index].subarray(CELL), length) }, timing),
+        (index) => new ShardSource(index, { bytes: borrowed(shards[index].subarray(CELL), length) }, wait),
       );
       const range = { start: k * CELL + draw(fc.nat, k * CELL), end: shape.sizeBytes - draw(fc.nat, CELL) };
       const run = { shape, code: createErasureCode(k, m), sources, first: 1, stripes: 2 };

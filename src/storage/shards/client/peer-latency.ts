@@ -1,15 +1,15 @@
 // Tracks the read latency of one node and decides when to send a hedged read to another node. Latency only
-// affects which nodes are preferred; the circuit breaker decides which are usable. Callers supply all times.
+// affects which nodes are preferred; it never makes one unusable. Callers supply all times.
 //
 // Invariants:
 //   A1. The hedge delay follows the recent 95th percentile and stays between HEDGE_MIN_MS and HEDGE_MAX_MS.
 //   A2. Hedged reads are limited to a tenth of the replies plus one per second, with bursts of BUDGET_MAX.
 //       When all nodes are slow, duplicate requests do not help.
-//   A3. A slow node is tried again every TRIAL_MS, and one reply clears its slow status.
-//   A4. The median latency of a node expires FORGET_MS after its last reply, because a node that is avoided
-//       produces no new samples.
+//   A3. An avoided node gets a trial every TRIAL_MS, whose result replaces its latency and its rate.
+//   A4. The median latency of a node expires FORGET_MS after its last reply.
 
 import { SHARD_READ_STALL_MS } from '../../../base/core/limits.ts';
+import { ReadRate } from './read-rate.ts';
 
 const SAMPLES = 128;
 /** The percentiles are recomputed after this many replies. */
@@ -25,21 +25,21 @@ const STALL_FACTOR = 4;
 const STALL_MIN_MS = 200;
 /** After this many consecutive unanswered hedges, a node counts as slow. */
 const SLOW_AFTER = 3;
-const TRIAL_MS = 1_000;
-/**
- * Long enough that retrying a permanently slow node costs little, and short enough that a briefly busy node
- * is soon used again.
- */
+const TRIAL_MS = 2_000;
 const FORGET_MS = 5_000;
+const LONGEST_HALF_LIFE_MS = 1_000;
 const BUDGET_MAX = 20;
 const BUDGET_PER_ANSWER = 0.1;
 
 export class PeerLatency {
+  readonly rate = new ReadRate();
   readonly #samples = new Float64Array(SAMPLES);
   #count = 0;
   #p50Ms = 0;
   #p95Ms = 0;
   #answeredMs = -Infinity;
+  #longestMs = 0;
+  #longestAtMs = 0;
   #unanswered = 0;
   #triedMs = -Infinity;
   #budget = BUDGET_MAX;
@@ -48,12 +48,31 @@ export class PeerLatency {
   /** Records the latency of a read that has just been answered. */
   answered(tookMs: number, nowMs: number): void {
     if (this.#isForgotten(nowMs)) this.#count = 0;
+    if (this.#count === 0) this.#triedMs = nowMs;
+    this.delivered(tookMs, nowMs);
     this.#answeredMs = nowMs;
     this.#samples[this.#count % SAMPLES] = tookMs;
     this.#count += 1;
     this.#unanswered = 0;
     this.#budget = Math.min(BUDGET_MAX, this.#budget + BUDGET_PER_ANSWER);
     if (this.#count % REFRESH === 0 || this.#count === 1) this.#refresh();
+  }
+
+  /** Records how long a read waited for the next bytes of a shard. */
+  delivered(tookMs: number, nowMs: number): void {
+    if (tookMs * HEDGE_FACTOR < HEDGE_MIN_MS || tookMs < this.#recentLongestMs(nowMs)) return;
+    this.#longestMs = tookMs;
+    this.#longestAtMs = nowMs;
+  }
+
+  /** Whether a wait is far longer than all that ended recently. On a full link every wait is long. */
+  isUnusual(waitedMs: number, nowMs: number): boolean {
+    return waitedMs >= HEDGE_FACTOR * this.#recentLongestMs(nowMs);
+  }
+
+  /** Whether even ordinary reads come close to the longest hedge delay. */
+  get isQueueing(): boolean {
+    return this.#p50Ms * HEDGE_FACTOR > HEDGE_MAX_MS;
   }
 
   /** Whether a read that waits for this node may ask another one; counts it when it may. */
@@ -72,7 +91,7 @@ export class PeerLatency {
     return Math.min(HEDGE_MAX_MS, Math.max(HEDGE_MIN_MS, this.#p95Ms * HEDGE_FACTOR));
   }
 
-  /** How long the next bytes of an open shard may take before another shard is read instead. */
+  /** How long the next bytes of an open shard may take before another shard is asked as well. */
   get stallMs(): number {
     return Math.min(SHARD_READ_STALL_MS, Math.max(STALL_MIN_MS, this.hedgeDelayMs * STALL_FACTOR));
   }
@@ -82,15 +101,22 @@ export class PeerLatency {
     return this.#isForgotten(nowMs) ? undefined : this.#p50Ms;
   }
 
-  /**
-   * Whether other nodes should be preferred. Returns false once per TRIAL_MS, so that the node is measured
-   * again.
-   */
-  isSlow(nowMs: number): boolean {
-    if (this.#unanswered < SLOW_AFTER) return false;
-    if (nowMs - this.#triedMs < TRIAL_MS) return true;
+  /** Whether other nodes should be preferred until this one answers. */
+  get isSlow(): boolean {
+    return this.#unanswered >= SLOW_AFTER;
+  }
+
+  /** Whether the caller should measure the node now. A read that waits for it does that already. */
+  takeTrial(nowMs: number): boolean {
+    if (nowMs - this.#triedMs < TRIAL_MS || this.rate.waiting > 0) return false;
     this.#triedMs = nowMs;
-    return false;
+    this.#count = 0;
+    this.rate.restart();
+    return true;
+  }
+
+  #recentLongestMs(nowMs: number): number {
+    return this.#longestMs * 0.5 ** ((nowMs - this.#longestAtMs) / LONGEST_HALF_LIFE_MS);
   }
 
   #isForgotten(nowMs: number): boolean {
