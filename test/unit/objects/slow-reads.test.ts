@@ -5,8 +5,10 @@ import { PredastoreError } from '../../../src/base/core/errors.ts';
 import { KIB, MIB } from '../../../src/base/core/limits.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { BodyTurns } from '../../../src/objects/body-turns.ts';
+import { openDownload } from '../../../src/objects/read/download.ts';
 import { readBlob } from '../../../src/objects/read/short-read.ts';
 import { PeerLatency } from '../../../src/storage/shards/client/peer-latency.ts';
+import { testAdmission } from '../../support/admission.ts';
 import { TestClock } from '../../support/test-clock.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
@@ -18,6 +20,7 @@ const MBIT = 125;
 /** Every node has a full copy, so that no read waits for another thread. */
 class Nodes {
   clock = new TestClock();
+  context = { clock: this.clock, shards: this, logger: silentLogger, bodyTurns: new BodyTurns(this.clock) };
   nodes;
   openDownloads = 0;
 
@@ -78,8 +81,7 @@ class Nodes {
 
   /** Each caller reads `count` blobs, whose first nodes alternate. Returns the time of every read. */
   async load({ callers = 1, count = 1, bytes = BODY.length } = {}) {
-    const { clock } = this;
-    const context = { clock, shards: this, logger: silentLogger, bodyTurns: new BodyTurns(clock) };
+    const { clock, context } = this;
     const times = [];
     const call = async (_, caller) => {
       for (let n = 0; n < count; n += 1) {
@@ -186,4 +188,24 @@ test.each([
   for (const node of cluster.nodes) Object.assign(node, { link, sentBytes: 0 });
   await cluster.load(load);
   expect((cluster.nodes[0].sentBytes + cluster.nodes[1].sentBytes) / (64 * MIB)).toBeLessThan(1.05);
+});
+
+test('a download keeps its read-ahead if its shard is slow and its client is not', async () => {
+  const { clock, context, nodes } = new Nodes(2);
+  const opening = openDownload(context, {
+    blobs: [{ size: MIB, k: 1, m: 0, cell: 64 * KIB, nodes: [0] }],
+    range: { start: 0, end: MIB },
+    admission: await testAdmission().admit(undefined),
+    isReplaced: () => false,
+  });
+  let bytes = 0;
+  const reading = opening.then(async (opened) => {
+    for await (const chunk of opened.read().bytes) {
+      bytes += chunk.length;
+      await clock.sleep(50);
+    }
+  });
+  await clock.advance(10_000);
+  await reading;
+  expect([bytes, nodes[0].requests]).toEqual([MIB, 1]);
 });
