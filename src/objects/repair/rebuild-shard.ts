@@ -116,14 +116,15 @@ async function storeShard(
   }
 }
 
-/** The object hash and embedded record, from any node that has a shard of the blob. */
+/** The object hash and embedded record, from any node that has a shard of the blob; sound ones first. */
 export async function describeBlob(
   context: BlobContext,
   blob: BlobRecord,
   except?: number,
 ): Promise<ShardDescription> {
   let failure: unknown;
-  for (const [index, node] of blob.nodes.entries()) {
+  const rank = (node: NodeId): number => (context.shards.condition(node) === 'up' ? 0 : 1);
+  for (const [index, node] of [...blob.nodes.entries()].sort(([, a], [, b]) => rank(a) - rank(b))) {
     if (index === except || !hasBytes(blob, index) || blob.missing?.includes(index) === true) continue;
     try {
       const description = await context.shards.describe(node, { writeId: blob.write, index });

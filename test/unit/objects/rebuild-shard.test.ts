@@ -1,7 +1,7 @@
 // A shard that is rebuilt equals the lost one, and is trusted only when it was read back.
 
-import { expect, test } from '@jest/globals';
-import { copyShard, rebuildShard } from '../../../src/objects/repair/rebuild-shard.ts';
+import { expect, jest, test } from '@jest/globals';
+import { copyShard, describeBlob, rebuildShard } from '../../../src/objects/repair/rebuild-shard.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
@@ -40,4 +40,14 @@ test('a copy leaves no download open if its source appears meanwhile', async () 
   const work = { blob, index: 0, from, target, pace: () => Promise.resolve(), signal: bench.signal };
   expect(await copyShard(bench.context, work)).toBeUndefined();
   expect(bench.shards.openDownloads).toBe(0);
+});
+
+test('a node that is down is not asked for the record while another one has it', async () => {
+  const bench = new ObjectBench();
+  await bench.put('key', verifiableBytes(300_000));
+  const [blob] = bench.record('key').blobs;
+  bench.shards.fault(blob.nodes[0], { down: true });
+  const asked = jest.spyOn(bench.shards, 'describe');
+  await describeBlob(bench.context, blob);
+  expect(asked.mock.calls.map(([node]) => node)).toEqual([blob.nodes[1]]);
 });
