@@ -358,7 +358,7 @@ export const EARLY_READS_MAX = 64;
  * cached too, is about ten times as large.
  */
 export const RECENT_OBJECT_RECORDS_BYTES_MAX = 2 * 1024 * 1024;
-/** A shard that stalls a read for this long is replaced by another shard, if one is available. */
+/** A read that has waited this long for a shard may ask another one as well, without a budget. */
 export const SHARD_READ_STALL_MS = 1_000;
 /**
  * Runs of stripes queued for one shard of a PUT before the body is paused. With its parity, a run has at most

@@ -27,8 +27,12 @@ function ringOf(...members: object[]) {
 }
 
 function writing(ring, { down = [], ...more } = {}) {
-  const shards = { condition: (node) => (down.includes(node) ? 'down' : 'up'), isRedialled: () => false };
-  return { self: 1, ring, shards, ...more };
+  const shards = {
+    condition: (node) => (down.includes(node) ? 'down' : 'up'),
+    isRedialled: () => false,
+    isLeftOut: () => false,
+  };
+  return { self: 1, ring, shards, clock: systemClock, ...more };
 }
 
 /** The nodes that take copy number `index` of some object. */

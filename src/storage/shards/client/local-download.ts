@@ -16,7 +16,7 @@ export async function judgedDownload(
     const outcome = await judge.guard(LOCAL_READ, opening);
     if (outcome.kind === 'absent') return outcome;
     const { download } = outcome;
-    const chunks: AsyncIterator<Uint8Array, undefined> = download.bytes[Symbol.asyncIterator]();
+    const chunks = download.bytes[Symbol.asyncIterator]();
     const cancel = (): void => download.cancel();
     const bytes = pulledBytes({ next: () => judge.guard(LOCAL_READ, chunks.next(), cancel), cancel });
     return { kind: 'found', download: { lengthBytes: download.lengthBytes, bytes, cancel } };

@@ -152,6 +152,8 @@ export class NodeLink {
         return await this.#connection.openStream();
       } catch (error) {
         if (this.#connection.current === undefined) throw this.#notOpened(error);
+        // A node that shuts down accepts no more sockets.
+        if (this.#breaker.condition === 'down') throw error;
         await this.clock.sleep(PEER_CHECK_MS);
         if (!isWanted()) throw error;
       }

@@ -249,6 +249,13 @@ describe('an upload to a node that', () => {
     await expect(all()).rejects.toMatchObject({ code: 'peer-protocol' });
   });
 
+  test('has given up waiting for our bytes fails as overloaded, which costs no parity', async () => {
+    const target = await start(async (stream) => stream.abort(new PredastoreError('peer-stalled', 'idle')));
+    const shard = await upload(target, MIB);
+    const sending = shard.write(Buffer.alloc(MIB)).then(() => shard.commit(Buffer.from('{}')));
+    expect(await ending(target, sending)).toBe('overloaded');
+  });
+
   test('dies before the commit fails at once', async () => {
     const target = await start(() => hang());
     const shard = await upload(target, MIB);

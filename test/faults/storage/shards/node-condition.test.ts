@@ -109,6 +109,15 @@ test('a stream that never opens times out, and the connection is replaced', asyn
   expect(target.dials).toBe(2);
 });
 
+test('a stream that fails to open is tried again on the same connection', async () => {
+  const target = await startHonest();
+  target.faults.openStream = () => {
+    delete target.faults.openStream;
+    return Promise.reject(new Error('the handshake took too long'));
+  };
+  expect([await failure(target, read(target), 1000), target.dials]).toEqual(['ok', 1]);
+});
+
 test('one stall is ignored if the node answers pings', async () => {
   const target = await startHonest();
   target.play = honestPings(() => hang());

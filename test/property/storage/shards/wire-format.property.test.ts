@@ -113,6 +113,7 @@ describe('requests', () => {
       '0104000000130001000102030405060708090a0b0c0d0e0f05',
     );
     expect(encodeRequest({ kind: 'ping' }).toString('hex')).toBe('010500000000');
+    expect(encodeRequest({ kind: 'ping', wantsReport: true }).toString('hex')).toBe('01050000000101');
   });
 });
 

@@ -60,6 +60,24 @@ describe('the idle watch', () => {
     expect(stalls()).toBe(0);
   });
 
+  test('a write in our own queue goes on for as long as its bytes are acknowledged', async () => {
+    const clock = new TestClock();
+    const stream = { isQueued: true, progress: { receivedBytes: 0, acknowledgedBytes: 0 } };
+    const stallsMs: number[] = [];
+    new IdleTimeout({
+      clock,
+      limitMs: 1000,
+      stream,
+      onStall: () => stallsMs.push(clock.monotonicMs()),
+    }).begin();
+    for (let turn = 0; turn < 5; turn += 1) {
+      stream.progress.acknowledgedBytes += SHARD_PROGRESS_BYTES;
+      await clock.advance(1000);
+    }
+    await clock.advance(5000);
+    expect(stallsMs).toEqual([6000]);
+  });
+
   test('a closed watch never reports', async () => {
     const { clock, watch, stalls } = watched();
     watch.begin();
