@@ -22,9 +22,12 @@ export function checksOfStorageNode(
   host: Host,
   { metadata, shards }: { readonly metadata: MetadataPlane; readonly shards: ShardClient },
 ): () => HostChecks {
+  // A node that leaves requests to the others is not ready on this port either.
+  const leader: LeaderObserver = async () =>
+    metadata.pace.problem === undefined ? host.leader() : undefined;
   return () =>
     checksOf(
-      host,
+      { layout: host.layout, leader },
       async (id) => (await shards.stat(id, [UNUSED_SHARD])).length === 1,
       (id) => slotsOf(metadata.members.ring?.record.nodes.find((member) => member.id === id)),
     );
