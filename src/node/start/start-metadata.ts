@@ -123,12 +123,9 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     ownStreams(plane.members.isFinalized).filter(
       (stream) => stream !== BACKLOG_STREAM || plane.records(WEBHOOKS).list().length > 0,
     );
+  const kept = { ...plan, streams, pace: plane.pace };
   if (streamReplicas(config) > 1)
-    supervise(
-      keepStreamReplicas({ ...plan, streams, pace: plane.pace }, runtime),
-      runtime.logger,
-      'keeping stream replicas',
-    );
+    supervise(keepStreamReplicas(kept, runtime), runtime.logger, 'keeping stream replicas');
   return plane;
 }
 

@@ -46,7 +46,7 @@ export class ReplicaLags {
   }
 
   async look(): Promise<void> {
-    const { admin, committed, awaited, clock } = this.#parts;
+    const { admin, committed, clock } = this.#parts;
     if (admin.lastState(METADATA_STREAM)?.servers.length === 1 && this.#followers.size === 0) return;
     const stream = await admin.look(METADATA_STREAM);
     if (typeof stream === 'string') return;
@@ -58,16 +58,14 @@ export class ReplicaLags {
     if (most === 0) this.#growth = new LogGrowth();
     else this.#growth.note(end, end - most, nowMs);
     for (const server of this.#followers.keys()) if (!lags.has(server)) this.#followers.delete(server);
-    // The leader knows what a follower has logged, but not whether it applies and delivers that in time.
-    const view = awaited();
-    for (const [server, entries] of lags) {
-      const lagMs = this.#growth.lagMs(end - entries, nowMs);
-      this.#judge(server, Math.round(Math.max(lagMs, server === view.server ? view.lagMs : 0)));
-    }
+    for (const [server, entries] of lags) this.#judge(server, this.#growth.lagMs(end - entries, nowMs));
   }
 
-  #judge(server: string, lagMs: number): void {
-    const { clock, logger } = this.#parts;
+  #judge(server: string, logLagMs: number): void {
+    const { awaited, clock, logger } = this.#parts;
+    // The leader knows what a follower has logged, but not whether it applies and delivers that in time.
+    const view = awaited();
+    const lagMs = Math.round(Math.max(logLagMs, server === view.server ? view.lagMs : 0));
     const state = this.#followers.get(server)?.state ?? new Hysteresis(DELAYS);
     this.#followers.set(server, { lagMs, state });
     if (state.observe(lagMs >= LAG_MS_MAX, clock.monotonicMs()))

@@ -183,8 +183,8 @@ function supports(server: GroupState, leader: GroupState): boolean {
 }
 
 /**
- * Ids of the leader and of as many of its followers as make a quorum: those that answered first. A quorum with
- * a slow server is not worth asking alone, so the result is empty then.
+ * Ids of the leader and of as many of its followers as make a quorum: those that answered first. A quorum
+ * with a slow server is not worth asking alone, so the result is empty then.
  */
 function quorumOf(
   { leader }: Leadership,
