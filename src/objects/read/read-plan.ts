@@ -83,18 +83,22 @@ export function planRead(
     if (doubt > 0) (slow ??= new Map()).set(source.index, source);
     return doubt + (own.local ? bytes * LOCAL_BYTE_COST : REQUEST_COST_BYTES + bytes * REMOTE_BYTE_COST);
   };
-  const plan = cheapestPlan(shapeOf(blob), range, outlooks, readable, cost);
+  const plan = cheapestPlan(shapeOf(blob), range, { outlooks, readable, cost });
   if (plan === undefined || slow === undefined) return plan;
   for (const { index } of plan.sources) slow.delete(index);
   return { avoided: [...slow.values()], ...plan };
 }
 
+interface Candidates {
+  readonly outlooks: readonly ShardAvailability[];
+  readonly readable: (index: number) => boolean;
+  readonly cost: (source: SourcePlan) => number;
+}
+
 function cheapestPlan(
   shape: BlobShape,
   range: ByteRange,
-  outlooks: readonly ShardAvailability[],
-  readable: (index: number) => boolean,
-  cost: (source: SourcePlan) => number,
+  { outlooks, readable, cost }: Candidates,
 ): ReadPlan | undefined {
   const needed = neededData(shape, range);
   const unreadable = needed.filter((source) => !readable(source.index)).length;
