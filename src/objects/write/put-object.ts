@@ -26,7 +26,8 @@ import { isQuotaRefusal, withRoomForObject } from '../commit/within-quota.ts';
 import { keepsProtection, protectionError } from '../commit/rewrite-protection.ts';
 import { withPendingWrite, type PendingWrite } from './pending-write.ts';
 import { checksumsOf, storeBody, type BodyToStore, type StoredBody } from './store-body.ts';
-import type { ObjectRecord } from '../../contracts/records.ts';
+import { haveSameOrigins } from '../../contracts/blob-origin.ts';
+import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { IncomingBody } from '../../base/core/body.ts';
 import type { Reservation } from '../../metadata/quota/quota-gate.ts';
 import type { ObjectContext } from '../object-context.ts';
@@ -44,14 +45,6 @@ export async function putObject(
     withPendingWrite(context.metadata, async (pending): Promise<PutOutcome> => {
       pending.cancellation = request.cancellation;
       const { record, nearFull, overflow } = await store(context, request, { body, signal, pending });
-      const { rewrites: replaced } = request;
-      if (
-        replaced &&
-        !keepsProtection(context, { replaced, storageClass: record.storageClass, blobs: record.blobs })
-      ) {
-        dropBlobs(context, record.blobs);
-        throw protectionError();
-      }
       // If this throws, the commit may have taken place. The shards are left to the orphan collector.
       const outcome = await commit(
         context,
@@ -169,7 +162,7 @@ async function commit(
   };
   const outcome = await runSerialized(context, request, () =>
     retryCommit(context, request.conditions, async () => {
-      const decision = await decide(context, request, isFirstTry ? first : undefined).catch(
+      const decision = await decide(context, request, record, isFirstTry ? first : undefined).catch(
         (error: unknown) => {
           dropUnlessStored();
           throw error;
@@ -197,9 +190,11 @@ async function commit(
 async function decide(
   context: ObjectContext,
   request: PutRequest,
+  record: ObjectRecord,
   first: CommitBasis | undefined,
 ): Promise<CommitDecision> {
-  const { confirm, conditions } = request;
+  const { confirm, conditions, rewrites } = request;
+  if (rewrites !== undefined) return decideRewrite(context, request, rewrites, record);
   if (confirm === undefined) return first ?? decideCommit(context, request);
   // A new version needs the current one. Reading it first also passes the barrier that `confirm` needs.
   let decision: CommitDecision = UNCONDITIONAL;
@@ -208,4 +203,18 @@ async function decide(
   const mayDefer = first !== undefined && decision.kind === 'go' && decision.expected === 'any';
   const asOf = await confirm(mayDefer);
   return decision.kind === 'go' ? { asOf, ...decision } : decision;
+}
+
+/** Repair may have completed the old blobs during the copy, so the record is read again and compared. */
+async function decideRewrite(
+  context: ObjectContext,
+  request: PutRequest,
+  copied: readonly BlobRecord[],
+  { storageClass, blobs }: ObjectRecord,
+): Promise<CommitDecision> {
+  const current = await context.metadata.objects.get(addressOf(request));
+  const replaced =
+    current !== undefined && haveSameOrigins(current.record.blobs, copied) ? current.record.blobs : copied;
+  if (!keepsProtection(context, { replaced, storageClass, blobs })) throw protectionError();
+  return evaluateCommit(request.conditions, current);
 }

@@ -87,6 +87,25 @@ describe('a copy', () => {
 });
 
 describe('a copy is refused', () => {
+  test('if it would replace a blob that repair has just completed by one that lacks a shard', async () => {
+    const bench = new ObjectBench();
+    await bench.put('a', randomBytes(300_000));
+    const complete = bench.record('a');
+    const [blob] = complete.blobs;
+    const store = (record) =>
+      bench.metadata.objects.put({ bucketId: bench.at('a').bucket.id, key: 'a' }, record, 'any');
+    await store({ ...complete, blobs: [{ ...blob, missing: [2] }] });
+    bench.shards.fault(blob.nodes[2], { refuses: true });
+    bench.metadata.before = async (step) => {
+      if (step !== 'object.put') return;
+      bench.metadata.before = () => {};
+      await store(complete);
+    };
+    const encrypting = copy(bench, 'a', 'a', { customerKey: { bytes: randomBytes(32) } });
+    await expect(encrypting).rejects.toThrow('would survive fewer failures');
+    expect(bench.record('a').blobs).toEqual([blob]);
+  });
+
   test('and releases the source that it was going to read', async () => {
     const bench = new ObjectBench();
     await bench.put('a', randomBytes(300_000));

@@ -31,7 +31,7 @@ const PROTECTION: Bugs = {
   ],
   // A copy onto the same key during an outage exchanges complete blobs for one that lacks shards.
   'degraded-copy-onto-itself': [
-    ['src/objects/write/put-object.ts', 'const { rewrites: replaced } = request;', 'const replaced = false;'],
+    ['src/objects/write/put-object.ts', 'if (rewrites !== undefined)', 'if (false)'],
   ],
   // A copy into a stronger class is acknowledged with the parity of its source.
   'copy-keeps-weaker-parity': [
