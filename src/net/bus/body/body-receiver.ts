@@ -158,7 +158,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
       case 'ping':
         this.#acked = this.#consumed;
         this.#link.publish(`${this.#options.ack}.p`, String(this.#consumed));
-        this.#notePingBeforeData();
+        this.#notePing(msg);
         return;
       case 'end':
         this.#takeEnd(textOf(msg.data));
@@ -184,11 +184,14 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     }
   }
 
-  /** Earlier versions queue their streams and ping meanwhile. Before the first chunk that is not a stall. */
-  #notePingBeforeData(): void {
+  /**
+   * Two waits are not a stall. A node that waits for its peers sends pings with a payload, and earlier versions
+   * queue their streams and ping before the first chunk.
+   */
+  #notePing({ data }: Msg): void {
     const nowMs = this.#link.clock.monotonicMs();
-    if (this.#receivedBytes === 0 && nowMs - this.#openedMs < STREAM_PROGRESS_TIMEOUT_MS)
-      this.#quietSinceMs = nowMs;
+    const isQueued = this.#receivedBytes === 0 && nowMs - this.#openedMs < STREAM_PROGRESS_TIMEOUT_MS;
+    if (isQueued || (data.length > 0 && !this.#options.ownerFinishes)) this.#quietSinceMs = nowMs;
   }
 
   onPiece(piece: ChunkPiece): void {

@@ -5,16 +5,17 @@
 //   S2. If the stream ends before the source does, the sender releases the source (`return()`).
 //   S3. A receiver that disconnects, goes silent or stops consuming fails the stream after a timeout. Timing
 //       out a slow source is the receiver's job, so the sender flushes a partial chunk within a second.
-//
-// Two ways to lower the latency of small calls during a transfer were measured and rejected: a pause of 1 or
-// 2 ms after each MiB, and half the window. Both cost a fifth of the throughput and left tail latency
-// unchanged.
+//   S4. Every chunk waits for its turn on the path to the receiver (send-path.ts).
 
 import type { Msg } from '@nats-io/transport-node';
 
 import type { DigestClaim } from '../../../base/core/body.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
-import { STREAM_PROGRESS_TIMEOUT_MS, STREAM_SILENCE_TIMEOUT_MS } from '../../../base/core/limits.ts';
+import {
+  CALL_ALIVE_INTERVAL_MS,
+  STREAM_PROGRESS_TIMEOUT_MS,
+  STREAM_SILENCE_TIMEOUT_MS,
+} from '../../../base/core/limits.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
 import { settled } from '../../../base/platform/task.ts';
 import type { BulkLink } from './bulk-link.ts';
@@ -27,6 +28,7 @@ import {
   type LinkedStream,
   type WindowShape,
 } from './body-stream.ts';
+import type { PathMark, PathSender, SendPath } from './send-path.ts';
 import type { EndRecord } from '../../../contracts/messages.ts';
 import {
   HEADER,
@@ -38,8 +40,6 @@ import {
   wireClaims,
 } from '../rpc/envelope.ts';
 
-const EMPTY = new Uint8Array(0);
-
 export interface OutgoingStream {
   readonly lengthBytes: number;
   readonly bytes: AsyncIterable<Uint8Array>;
@@ -47,7 +47,7 @@ export interface OutgoingStream {
   readonly claims?: () => readonly DigestClaim[];
 }
 
-export class BodySender implements LinkedStream {
+export class BodySender implements LinkedStream, PathSender {
   /** Base of the subjects on which the receiver answers. */
   readonly ack: string;
   readonly #link: BulkLink;
@@ -56,6 +56,11 @@ export class BodySender implements LinkedStream {
   #shape: WindowShape;
   /** Data subject of the receiver, once known. */
   #to: string | undefined;
+  #path: SendPath | undefined;
+  /** The pings that are not yet confirmed, each with its number and that of the chunk before it. */
+  readonly #pings: { readonly ping: number; readonly chunk: number; readonly mark: PathMark }[] = [];
+  #pingsSent = 0;
+  #pingsAnswered = 0;
   #finalReply: Msg | undefined;
   #failure: Error | undefined;
   /** The receiver has aborted or ended the stream, so it needs no abort message. */
@@ -107,6 +112,8 @@ export class BodySender implements LinkedStream {
       throw new PredastoreError('peer-protocol', 'the data subject of the body stream is not allowed');
     this.#shape = agreeShape(this.#shape, shape.chunk, shape.window);
     this.#to = to;
+    this.#path = this.#link.pathTo(to);
+    this.#path.join();
     this.#noteLife();
     this.#wake?.();
   }
@@ -128,6 +135,7 @@ export class BodySender implements LinkedStream {
       throw error;
     } finally {
       this.#link.remove(this.ack);
+      this.#path?.leave(this, this.#pings.at(-1)?.mark);
     }
   }
 
@@ -166,6 +174,7 @@ export class BodySender implements LinkedStream {
         this.#takeFinalReply(msg);
         return;
       case 'p':
+        this.#pingsAnswered += 1;
         this.#acknowledge(Number(textOf(msg.data)));
         return;
       case '0':
@@ -185,7 +194,7 @@ export class BodySender implements LinkedStream {
     // The owner times out a request that is queued at the node, because it receives the heartbeats.
     if (this.#to === undefined && this.#starter === 'owner') return;
     if (this.#readingSource) {
-      if (this.#partialBytes > 0) this.#flushPartial();
+      this.#whileSourceWaits(nowMs);
       return;
     }
     const silentMs = nowMs - this.#lastSignMs;
@@ -193,9 +202,25 @@ export class BodySender implements LinkedStream {
       this.#fail(new PredastoreError('peer-stalled', `receiver silent for ${Math.round(silentMs)} ms`));
     } else if (nowMs - this.#progressMs >= STREAM_PROGRESS_TIMEOUT_MS) {
       this.#fail(new PredastoreError('peer-stalled', 'the receiver stopped consuming the body'));
-    } else if (silentMs >= PROBE_AFTER_MS / 2 && this.#to !== undefined) {
-      this.#control('ping', EMPTY, 'p');
+    } else if (silentMs >= PROBE_AFTER_MS / 2) {
+      this.sendPing();
     }
+  }
+
+  /** A node that waits for its peers says so, because its caller would take the body for stalled. */
+  #whileSourceWaits(nowMs: number): void {
+    if (this.#partialBytes > 0) this.#path?.request(this);
+    if (this.#starter === 'owner' || nowMs - this.#lastSignMs < CALL_ALIVE_INTERVAL_MS) return;
+    if (nowMs - this.#progressMs >= STREAM_PROGRESS_TIMEOUT_MS) return;
+    this.#pingsSent += 1;
+    this.#control('ping', 'waiting', 'p');
+  }
+
+  sendPing(): void {
+    if (this.#to === undefined || this.#path === undefined) return;
+    this.#pingsSent += 1;
+    this.#pings.push({ ping: this.#pingsSent, chunk: this.#sent, mark: this.#path.mark() });
+    this.#link.sendPing(this.#to, `${this.ack}.p`);
   }
 
   async #sendAll(iterator: AsyncIterator<Uint8Array>): Promise<void> {
@@ -207,7 +232,7 @@ export class BodySender implements LinkedStream {
         throw new PredastoreError('body-too-long', `body goes on past ${this.#body.lengthBytes} bytes`);
       }
     }
-    if (this.#partialBytes > 0) this.#flushPartial();
+    if (this.#partialBytes > 0 && !this.#trySend()) await this.#until(() => this.#partialBytes === 0);
     if (this.#bytesSent !== this.#body.lengthBytes) {
       const message = `body ended after ${this.#bytesSent} of ${this.#body.lengthBytes} bytes`;
       throw new PredastoreError('body-incomplete', message);
@@ -231,15 +256,16 @@ export class BodySender implements LinkedStream {
   }
 
   async #append(piece: Uint8Array): Promise<void> {
-    const { chunkBytes } = this.#shape;
     let rest = piece;
     while (rest.length > 0) {
       if (this.#partialBytes === 0 && !this.#hasCredit()) await this.#until(() => this.#hasCredit());
-      const taken = rest.subarray(0, chunkBytes - this.#partialBytes);
+      const chunkBytes = Math.min(this.#shape.chunkBytes, this.#path?.chunkBytes ?? Infinity);
+      const taken = rest.subarray(0, Math.max(0, chunkBytes - this.#partialBytes));
       this.#fillBuffer().set(taken, this.#partialBytes);
       this.#partialBytes += taken.length;
       rest = rest.subarray(taken.length);
-      if (this.#partialBytes === chunkBytes) this.#flushPartial();
+      if (this.#partialBytes >= chunkBytes && !this.#trySend())
+        await this.#until(() => this.#partialBytes === 0);
     }
   }
 
@@ -254,10 +280,18 @@ export class BodySender implements LinkedStream {
     return buffer;
   }
 
-  #flushPartial(): void {
+  /** False if the chunk has to wait for its turn. */
+  #trySend(): boolean {
+    this.#path?.request(this);
+    return this.#partialBytes === 0;
+  }
+
+  sendChunk(): number {
     const chunk = this.#fillBuffer().subarray(0, this.#partialBytes);
     this.#partialBytes = 0;
     this.#publishChunk(chunk);
+    this.#wake?.();
+    return chunk.length;
   }
 
   #publishChunk(chunk: Uint8Array): void {
@@ -304,10 +338,20 @@ export class BodySender implements LinkedStream {
       this.#fail(new PredastoreError('peer-protocol', 'receiver acknowledged what was never sent'));
       return;
     }
+    this.#confirmPings(chunk);
     if (chunk <= this.#acked) return;
     this.#acked = chunk;
     this.#progressMs = this.#lastSignMs;
     this.#wake?.();
+  }
+
+  /** For a receiver that ignores pings, the acknowledgement of a chunk confirms the ping behind it. */
+  #confirmPings(consumed: number): void {
+    for (let first = this.#pings[0]; first !== undefined; first = this.#pings[0]) {
+      if (this.#pingsAnswered > 0 ? first.ping > this.#pingsAnswered : first.chunk > consumed) return;
+      this.#pings.shift();
+      this.#path?.confirm(first.mark);
+    }
   }
 
   /** Restarts the silence and progress timeouts. */

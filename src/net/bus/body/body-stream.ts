@@ -4,7 +4,8 @@
 // The receiver subscribes to the *data subject*, and the sender to the subjects below its *ack base*:
 //
 //   to the data subject     a chunk       payload = bytes, no headers, reply = `<ack>.<n>`, n = 1, 2, 3 …
-//                           ping          header `S3-Stream: ping`,  reply = `<ack>.p`
+//                           ping          header `S3-Stream: ping`,  reply = `<ack>.p`,
+//                                         payload = empty, or `waiting` while a node waits for its peers
 //                           end           header `S3-Stream: end`,   payload = EndRecord, reply = `<ack>.f`
 //                           abort         header `S3-Stream: abort`, payload = {"Code","Message"}
 //   to the ack base         `.0`          start (replies only): reply = data subject,

@@ -5,7 +5,7 @@
 //   K1. The windows of all incoming streams together stay well below the size at which a NATS server
 //       disconnects a slow consumer. A node limits the windows of outgoing bodies in the same way, because it
 //       holds their chunks in memory. A client's uploads are limited by the nodes' grants. No stream waits
-//       for another.
+//       for the window of another.
 //   K2. A message for an unknown stream is answered with an abort, which stops replays and late chunks.
 //   K3. When the connection is lost, every stream on it fails.
 //   K4. On a node's link for logins, the id of a stream begins with its login, which alone may publish there.
@@ -15,12 +15,14 @@
 import type { Msg, MsgHdrs } from '@nats-io/transport-node';
 
 import { PredastoreError } from '../../../base/core/errors.ts';
+import { getOrCreate } from '../../../base/core/maps.ts';
 import { invalidRequest } from '../../../contracts/s3-errors.ts';
 import { lagFree, type TimeoutClock } from '../../../base/platform/clock.ts';
 import type { ChunkPiece } from './chunk-filter.ts';
 import { ChunkWire } from './chunk-wire.ts';
 import type { BusConnection, Bus } from '../connection.ts';
 import {
+  isImportedReply,
   isLoginStreamSubject,
   isReplySubject,
   shapeFor,
@@ -29,11 +31,14 @@ import {
 } from './body-stream.ts';
 import { LOGIN_STREAMS } from '../logins/login-subjects.ts';
 import { HEADER, errorPayload, singleHeader } from '../rpc/envelope.ts';
+import { SendPath } from './send-path.ts';
 import { StreamWindows } from './stream-windows.ts';
 import { Sweep } from '../sweep.ts';
 
 const TICK_MS = 500;
 const RECONNECT_TIMEOUT_MS = 2_000;
+/** After this long, the rate of a path is measured anew. */
+const UNUSED_PATH_MS = 2_000;
 const UNKNOWN_STREAM = invalidRequest('There is no such stream here, or it has ended.');
 
 export type ReceiverLink = Pick<BulkLink, 'clock' | 'add' | 'remove' | 'publish'>;
@@ -48,6 +53,7 @@ export class BulkLink {
   readonly #wire: ChunkWire;
   readonly #base: string;
   readonly #streams = new Map<string, LinkedStream>();
+  readonly #paths = new Map<string, SendPath>();
   readonly #sweep: Sweep;
   /** Set when the subscription has ended, for example because a permission was revoked. */
   #subscriptionError: PredastoreError | undefined;
@@ -151,6 +157,20 @@ export class BulkLink {
     if (!this.#wire.send(subject, reply, bytes)) this.#connection.nats.publish(subject, bytes, { reply });
   }
 
+  /** Sends a ping, in order with the chunks. */
+  sendPing(subject: string, reply: string): void {
+    if (!this.#connection.connected) return;
+    if (isImportedReply(subject) || !this.#wire.sendPing(subject, reply))
+      this.publish(subject, '', { reply, headers: singleHeader(HEADER.stream, 'ping') });
+  }
+
+  /** The data subjects of a peer differ in their last token. Short and imported ones do not identify it. */
+  pathTo(subject: string): SendPath {
+    const parent = subject.slice(0, subject.lastIndexOf('.'));
+    const peer = parent.includes('.') && !isImportedReply(subject) ? parent : subject;
+    return getOrCreate(this.#paths, peer, () => new SendPath(this.clock));
+  }
+
   #dispatch(msg: Msg): void {
     const path = msg.subject.slice(this.#base.length);
     const dot = path.indexOf('.', this.#wire.idTokens > 1 ? path.indexOf('.') + 1 : 0);
@@ -195,7 +215,9 @@ export class BulkLink {
 
   #tick(nowMs: number): boolean {
     for (const stream of [...this.#streams.values()]) stream.onTick(nowMs);
-    return this.#streams.size > 0;
+    for (const [peer, path] of this.#paths)
+      if (path.unusedMs(nowMs) >= UNUSED_PATH_MS) this.#paths.delete(peer);
+    return this.#streams.size + this.#paths.size > 0;
   }
 
   /** Fails every stream. */

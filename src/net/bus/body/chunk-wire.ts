@@ -30,9 +30,11 @@ import { trustedAuthorities, trustedContext } from '../../../base/platform/trust
 import type { FloodGuard } from '../logins/floods.ts';
 import { LoginQueues } from '../logins/login-queues.ts';
 import { ReadPacer } from '../read-pacer.ts';
+import { HEADER } from '../rpc/envelope.ts';
 import { ChunkFilter, type ChunkPiece } from './chunk-filter.ts';
 
 const LINE_END = Buffer.from('\r\n');
+const PING = `NATS/1.0\r\n${HEADER.stream}: ping\r\n\r\n`;
 
 /** One for each bulk connection; it outlives the sockets of that connection. */
 export class ChunkWire {
@@ -54,8 +56,25 @@ export class ChunkWire {
    * Writes one chunk; false when it has to go through the library. The subjects are checked by the caller.
    */
   send(subject: string, reply: string, bytes: Uint8Array): boolean {
+    const socket = this.#corkedSocket();
+    if (socket === undefined) return false;
+    // A peer chooses `subject`. Latin-1 would truncate some of its letters to spaces and line ends.
+    socket.write(`PUB ${subject} ${reply} ${bytes.length}\r\n`, 'utf8');
+    socket.write(bytes);
+    socket.write(LINE_END);
+    return true;
+  }
+
+  /** Like `send`, for a ping. Through the library, later chunks would overtake it. */
+  sendPing(subject: string, reply: string): boolean {
+    const socket = this.#corkedSocket();
+    socket?.write(`HPUB ${subject} ${reply} ${PING.length} ${PING.length}\r\n${PING}\r\n`, 'utf8');
+    return socket !== undefined;
+  }
+
+  #corkedSocket(): Socket | undefined {
     const socket = this.#socket;
-    if (socket === undefined || socket.destroyed) return false;
+    if (socket === undefined || socket.destroyed) return undefined;
     if (!this.#isCorked) {
       this.#isCorked = true;
       socket.cork();
@@ -64,11 +83,7 @@ export class ChunkWire {
         socket.uncork();
       });
     }
-    // A peer chooses `subject`. Latin-1 would truncate some of its letters to spaces and line ends.
-    socket.write(`PUB ${subject} ${reply} ${bytes.length}\r\n`, 'utf8');
-    socket.write(bytes);
-    socket.write(LINE_END);
-    return true;
+    return socket;
   }
 
   /** Attaches a new socket. Chunks are extracted from its bytes, and the rest is given to `pass`. */

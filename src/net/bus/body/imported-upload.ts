@@ -64,11 +64,15 @@ export class ImportedUpload implements ReceiverLink, LinkedStream {
     } else if (tail === 'p') {
       this.#answer(this.#ping, { payload, options });
       this.#ping = undefined;
-    } else if (Number(tail) > this.#acknowledged) {
-      const replies = this.#chunks.splice(0, Number(tail) - this.#acknowledged);
-      this.#acknowledged += replies.length;
-      for (const reply of replies) this.#answer(reply, { payload, options });
+      this.#acknowledge(Number(payload));
+    } else {
+      this.#acknowledge(Number(tail));
     }
+  }
+
+  #acknowledge(chunk: number): void {
+    for (; this.#acknowledged < chunk; this.#acknowledged += 1)
+      this.#answer(this.#chunks.shift(), { payload: '', options: {} });
   }
 
   onMessage(msg: Msg, tail: string | undefined): void {

@@ -7,6 +7,7 @@ import type { BulkLink } from '../../../../src/net/bus/body/bulk-link.ts';
 import { BodyReceiver } from '../../../../src/net/bus/body/body-receiver.ts';
 import { BodySender } from '../../../../src/net/bus/body/body-sender.ts';
 import { HEADER } from '../../../../src/net/bus/rpc/envelope.ts';
+import { SendPath } from '../../../../src/net/bus/body/send-path.ts';
 import { StreamWindows } from '../../../../src/net/bus/body/stream-windows.ts';
 import { once } from '../../../../src/base/core/body.ts';
 import type { PredastoreError } from '../../../../src/base/core/errors.ts';
@@ -28,6 +29,8 @@ beforeEach(() => {
     add: () => '_INBOX.stream',
     isPeerSubject: () => true,
     remove() {},
+    pathTo: () => new SendPath(clock),
+    sendPing() {},
     publish: (subject: string) => sentTo.push(subject),
     sendChunk: (_: string, reply: string) => sentTo.push(reply),
   } as unknown as BulkLink;
@@ -107,6 +110,34 @@ describe('a sender', () => {
     sender.onTick(20_000 + HALF_MINUTE_MS);
     expect(await state(running)).toBe('peer-stalled');
   });
+});
+
+test.each([
+  ['a download waits five minutes for a node that waits for its peers', false, 330],
+  ['an upload cannot hold a node in the same way', true, 30],
+])('%s', async (_, ownerFinishes, expectedSeconds) => {
+  const receiver = new BodyReceiver({
+    link,
+    ack: 'ack',
+    lengthBytes: 3,
+    shape: SHAPE,
+    ownerFinishes,
+    onClose() {},
+  });
+  receiver.onMessage({ reply: 'ack.1', data: Buffer.from('a') } as unknown as Msg, undefined);
+  await receiver.next();
+  const publish = (_to: string, payload: string): void =>
+    receiver.onMessage({ ...message('', 'ping'), data: Buffer.from(payload) }, undefined);
+  const bytes = { [Symbol.asyncIterator]: () => ({ next: () => new Promise<never>(() => undefined) }) };
+  const sender = new BodySender({ ...link, publish } as BulkLink, { lengthBytes: 3, bytes }, 'receiver');
+  sender.start('_INBOX.data', { chunk: 1024, window: 4 });
+  void sender.run();
+  const reading = receiver.next();
+  while ((await state(reading)) === 'open') {
+    await clock.advance(3_000);
+    for (const end of [sender, receiver]) end.onTick(clock.monotonicMs());
+  }
+  expect(clock.monotonicMs() / 1000).toBeCloseTo(expectedSeconds, -1);
 });
 
 describe('a receiver', () => {

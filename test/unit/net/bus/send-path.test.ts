@@ -1,0 +1,119 @@
+// Body streams share a link with a rate, a latency and an unlimited queue, as NATS has.
+
+import { expect, test } from '@jest/globals';
+import type { Msg } from '@nats-io/transport-node';
+
+import { bodyOf } from '../../../../src/base/core/body.ts';
+import { BodySender } from '../../../../src/net/bus/body/body-sender.ts';
+import type { BulkLink } from '../../../../src/net/bus/body/bulk-link.ts';
+import { SendPath } from '../../../../src/net/bus/body/send-path.ts';
+import { TestClock } from '../../../support/test-clock.ts';
+
+const BODY = Buffer.alloc(64 * 1024 * 1024);
+const SHAPE = { chunkBytes: 128 * 1024, windowChunks: 32 };
+
+class Link {
+  readonly clock = new TestClock();
+  readonly #path = new SendPath(this.clock);
+  mbit: number;
+  latencyMs: number;
+  #freeMs = 0;
+  #queueMs = 0;
+  #bytes = 0;
+
+  constructor(mbit: number, latencyMs: number) {
+    this.mbit = mbit;
+    this.latencyMs = latencyMs;
+  }
+
+  carry(bytes: number, onAnswer: () => void): void {
+    const nowMs = this.clock.monotonicMs();
+    this.#freeMs = Math.max(this.#freeMs, nowMs) + bytes / (this.mbit * 125);
+    this.#queueMs = Math.max(this.#queueMs, this.#freeMs - nowMs);
+    this.clock.after(this.#freeMs - nowMs + this.latencyMs, () => {
+      this.#bytes += bytes;
+      onAnswer();
+    });
+  }
+
+  stream({ reads = true, answersPings = true } = {}): BodySender {
+    const answer = (tail: string): void =>
+      sender.onMessage({ data: Buffer.from('0') } as unknown as Msg, tail);
+    const link = {
+      clock: this.clock,
+      shape: SHAPE,
+      add: () => 'ack',
+      remove() {},
+      publish() {},
+      isPeerSubject: () => true,
+      pathTo: () => this.#path,
+      sendPing: () => this.carry(100, () => answersPings && answer('p')),
+      sendChunk: (_: string, reply: string, { length }: Buffer) =>
+        this.carry(length, () => reads && answer(reply.slice('ack.'.length))),
+    };
+    const sender = new BodySender(link as unknown as BulkLink, bodyOf(BODY), 'owner');
+    sender.start('data', { chunk: undefined, window: undefined });
+    sender.run().catch((error: Error) => expect(error.message).toBe('given up'));
+    return sender;
+  }
+
+  /** The used share of the link, and the longest wait of another message. */
+  async measure(ms: number): Promise<{ share: number; queueMs: number }> {
+    [this.#bytes, this.#queueMs] = [0, 0];
+    await this.clock.advance(0);
+    await this.clock.advance(ms);
+    return { share: this.#bytes / (ms * this.mbit * 125), queueMs: this.#queueMs };
+  }
+}
+
+test.each([
+  { mbit: 20, latencyMs: 1, streams: 128, queueMs: 70 },
+  { mbit: 100, latencyMs: 1, streams: 16, queueMs: 20 },
+  { mbit: 100, latencyMs: 80, streams: 1, queueMs: 140 },
+])('$streams streams fill $mbit Mbit/s at $latencyMs ms with a short queue', async (row) => {
+  const link = new Link(row.mbit, row.latencyMs);
+  const senders = Array.from({ length: row.streams }, () => link.stream());
+  expect((await link.measure(800)).queueMs).toBeLessThan(row.queueMs);
+  const { share, queueMs } = await link.measure(1_200);
+  expect(share).toBeGreaterThan(0.9);
+  expect(queueMs).toBeLessThan(row.queueMs);
+  expect(senders.filter((sender) => sender.acknowledgedChunks === 0)).toEqual([]);
+});
+
+test('the queue shrinks again when the link becomes slower', async () => {
+  const link = new Link(1_000, 1);
+  link.stream();
+  await link.measure(50);
+  link.mbit = 20;
+  await link.measure(2_500);
+  expect((await link.measure(500)).queueMs).toBeLessThan(40);
+});
+
+test('a delay that others cause does not starve a stream', async () => {
+  const link = new Link(20, 1);
+  link.stream();
+  await link.measure(100);
+  link.latencyMs = 100;
+  await link.measure(5_000);
+  // The smallest limit would give a quarter.
+  expect((await link.measure(2_000)).share).toBeGreaterThan(0.6);
+});
+
+test('streams that nobody reads, or that are given up, hold nothing', async () => {
+  const link = new Link(20, 1);
+  link.stream({ reads: false });
+  await link.measure(1_000);
+  const lost = link.stream({ reads: false, answersPings: false });
+  await link.measure(100);
+  link.stream();
+  lost.abort(new Error('given up'));
+  expect((await link.measure(500)).share).toBeGreaterThan(0.9);
+});
+
+test('a receiver that ignores pings is paced by its acknowledgements', async () => {
+  const link = new Link(20, 1);
+  link.stream({ answersPings: false });
+  const { share, queueMs } = await link.measure(1_500);
+  expect(share).toBeGreaterThan(0.9);
+  expect(queueMs).toBeLessThan(70);
+});
