@@ -218,7 +218,7 @@ export class Client {
       fallback: suffix === undefined || cancels !== undefined ? undefined : toGeneral,
     });
     const watched: WatchedCall | undefined =
-      confirmMs === undefined
+      (confirmMs ?? suffix) === undefined
         ? undefined
         : this.#silence.watch({
             subject,
@@ -229,8 +229,9 @@ export class Client {
           });
     try {
       const answer = await sendRequest(this.#parts, exchange, parameters, body);
+      watched?.noteSign();
       watched?.end();
-      const watch = canRepeat === true ? this.#watchOfBody(subject, suffixIn(answer)) : undefined;
+      const watch = this.#watchOfBody(subject, suffixIn(answer), canRepeat);
       return await readReply(this.#parts, answer, { accountId: context.accountId, watch });
     } finally {
       watched?.end();
@@ -238,10 +239,11 @@ export class Client {
     }
   }
 
-  #watchOfBody(subject: string, suffix: string | undefined): Reader['watch'] {
+  #watchOfBody(subject: string, suffix: string | undefined, canRepeat = false): Reader['watch'] {
+    const confirmMs = canRepeat ? CONFIRM_MS.repeatable : undefined;
     return suffix === undefined
       ? undefined
-      : (body) => this.#silence.watch({ subject, suffix, confirmMs: CONFIRM_MS.repeatable, ...body });
+      : (body) => this.#silence.watch({ subject, suffix, confirmMs, ...body });
   }
 
   #headersOf(operation: OperationName, context: CallContext, { writeToken, cancels }: Route): BusHeaders {

@@ -15,13 +15,15 @@ import { isS3Error } from '../../contracts/s3-errors.ts';
 import type { Bus } from '../bus/connection.ts';
 import { hedged } from '../bus/hedged.ts';
 import { isEmbeddedServer } from '../bus/logins/access-key-login.ts';
-import { CUT_OFF, HEADER, singleHeader, withSuffix } from '../bus/rpc/envelope.ts';
+import { CUT_OFF, HEADER, PROBE, singleHeader, withSuffix } from '../bus/rpc/envelope.ts';
 import type { BusMessage, ReplyInbox } from '../bus/rpc/reply-inbox.ts';
 import { PendingExchange } from './pending-exchange.ts';
 
 export interface LocatedNode {
   readonly suffix: string;
   readonly writeToken: string | undefined;
+  /** The node is not in the queue group. Only a probe of the kind `waiting` gets such an answer. */
+  readonly hasLeft: boolean;
 }
 
 const UNKNOWN_VERSION = '{"v":0}';
@@ -89,7 +91,7 @@ export class NodeLocator {
       const probing =
         sent === 1
           ? this.#probe(subject, undefined)
-          : new Promise<LocatedNode | undefined>((resolve) => this.ask(subject, resolve));
+          : new Promise<LocatedNode | undefined>((resolve) => this.ask(subject, PROBE.plain, resolve));
       return probing.then((node) => node && this.#confirm(subject, node));
     };
     const length = this.isCautious ? PROBES_AT_ONCE : 1;
@@ -109,9 +111,9 @@ export class NodeLocator {
   }
 
   /** Sends one probe, and calls `onAnswer` if a node answers it. */
-  ask(subject: string, onAnswer: (node: LocatedNode | undefined) => void): void {
+  ask(subject: string, kind: string, onAnswer: (node: LocatedNode | undefined) => void): void {
     this.#checkServer(subject);
-    this.#probe(subject, LOST_AFTER_MS).then(onAnswer, (error: unknown) => {
+    this.#probe(subject, LOST_AFTER_MS, kind).then(onAnswer, (error: unknown) => {
       // Any other failure is one of the connection or the subject, which the caller's request meets too.
       if (errorCodeOf(error) === 'peer-stalled') this.noteSilence();
     });
@@ -130,7 +132,7 @@ export class NodeLocator {
     const asking = new PendingExchange(
       this.#inbox,
       prefix + CUT_OFF,
-      singleHeader(HEADER.probe, '1'),
+      singleHeader(HEADER.probe, PROBE.plain),
       options,
     );
     const leaving = asking.send('').then((answer) => {
@@ -158,8 +160,12 @@ export class NodeLocator {
     this.#unsupportedUntilMs = Math.max(this.#unsupportedUntilMs, this.#clock.monotonicMs() + UNSUPPORTED_MS);
   }
 
-  async #probe(subject: string, silenceTimeoutMs: number | undefined): Promise<LocatedNode | undefined> {
-    const headers = singleHeader(HEADER.probe, '1');
+  async #probe(
+    subject: string,
+    silenceTimeoutMs: number | undefined,
+    kind: string = PROBE.plain,
+  ): Promise<LocatedNode | undefined> {
+    const headers = singleHeader(HEADER.probe, kind);
     headers.append(HEADER.accept, UNKNOWN_VERSION);
     const answer = await new PendingExchange(this.#inbox, subject, headers, { silenceTimeoutMs }).send('');
     if (answer.headers?.has(HEADER.probe) !== true) {
@@ -167,6 +173,9 @@ export class NodeLocator {
       return undefined;
     }
     const [suffix, token] = [suffixIn(answer), answer.headers.get(HEADER.writeToken)];
-    return suffix === undefined ? undefined : { suffix, writeToken: token === '' ? undefined : token };
+    const hasLeft = answer.headers.get(HEADER.probe) === PROBE.left;
+    return suffix === undefined
+      ? undefined
+      : { suffix, hasLeft, writeToken: token === '' ? undefined : token };
   }
 }

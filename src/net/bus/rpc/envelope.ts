@@ -182,6 +182,12 @@ export function asciiJson(json: string): string {
 /** The last token of the subject on which a node that is cut off names its NATS server. */
 export const CUT_OFF = 'cutoff';
 
+/** Values of `S3-Probe`. A node that has left the queue group answers only a caller that is waiting for it. */
+export const PROBE = { plain: '1', waiting: 'waiting', left: 'left' } as const;
+
+/** All suffixes of a node begin with the same digits, so that a caller can judge it over all operations. */
+export const SUFFIX_NODE_CHARS = 8;
+
 /** The subject on which only the node that has named `suffix` serves an operation. */
 export function withSuffix(subject: string, suffix: string): string {
   return `${subject}-${suffix}`;

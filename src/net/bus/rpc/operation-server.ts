@@ -11,7 +11,8 @@
 //   O5. A request whose reply subject is missing or not allowed (`isReplySubject`) is dropped.
 //   O6. While `cannotServe` returns a reason, the node leaves the queue groups of user operations, so NATS
 //       routes those requests to other nodes. It still serves admin operations and its node-specific
-//       subjects, but sends no sign of life to callers that can move to another node.
+//       subjects, but sends no sign of life to callers that can move to another node. It tells those that
+//       probe it while they wait, because its other transfers may still move.
 //   O7. The subjects of logins are served only with `logins`, and only for user operations. Their
 //       requests, replies and bodies have paced connections that carry nothing else.
 //   O8. With `held`, a request above its limits gets SlowDown before anything of it is parsed.
@@ -57,7 +58,7 @@ import { onFloodReport, reportFlood } from '../logins/flood-reports.ts';
 import { FloodGuard } from '../logins/floods.ts';
 import { LOGIN_STREAMS, ownerOf, requestSubjectOf } from '../logins/login-subjects.ts';
 import { callDirectly, type DirectCalls, type DirectOptions, type DirectReply } from './direct-call.ts';
-import { CUT_OFF, HEADER, singleHeader, withSuffix } from './envelope.ts';
+import { CUT_OFF, HEADER, PROBE, singleHeader, SUFFIX_NODE_CHARS, withSuffix } from './envelope.ts';
 import { HeldRequests, LOGIN_LIMITS } from './held-requests.ts';
 import { MicroService, type EndpointStats } from './micro-service.ts';
 import { OperationExchange } from './operation-exchange.ts';
@@ -125,6 +126,7 @@ export class OperationServer implements DirectCalls {
   readonly #sweep: Sweep;
   readonly #service: MicroService;
   readonly #seconds: HistogramMetric;
+  #suffixStart: string | undefined;
   #directCalls = 0;
   #whenIdle: (() => void)[] = [];
 
@@ -335,7 +337,9 @@ export class OperationServer implements DirectCalls {
     if (listening === undefined) return undefined;
     const known = this.#suffixed.get(listening);
     if (known !== undefined || this.#listening.size === 0) return known?.suffix;
-    const suffix = this.#options.bus.random.bytes(SUFFIX_BYTES).toString('hex');
+    const digits = this.#options.bus.random.bytes(SUFFIX_BYTES).toString('hex');
+    this.#suffixStart ??= digits.slice(0, SUFFIX_NODE_CHARS);
+    const suffix = this.#suffixStart + digits.slice(SUFFIX_NODE_CHARS);
     const subject = withSuffix(listening.operation.description.subject, suffix);
     const subscriptions = this.#subscribeChannels(subject, undefined, listening);
     this.#suffixed.set(listening, { suffix, subscriptions });
@@ -353,12 +357,13 @@ export class OperationServer implements DirectCalls {
     this.#subscriptions.push(connection.subscribe(subject, { onMessage }));
   }
 
-  #answerProbe({ parts }: Channel, listening: Listening, replyTo: string): void {
-    if (this.#shared === undefined && isShared(listening.operation)) return;
-    const headers = singleHeader(HEADER.probe, '1');
+  #answerProbe({ parts }: Channel, listening: Listening, replyTo: string, kind: string): void {
+    const hasLeft = this.#shared === undefined && isShared(listening.operation);
+    if (hasLeft && kind !== PROBE.waiting) return;
+    const headers = singleHeader(HEADER.probe, hasLeft ? PROBE.left : PROBE.plain);
     const suffix = this.#suffixOf(listening);
     const isPut = listening.operation.description.name === 'PutObject';
-    const token = isPut ? this.#options.issueWriteToken?.() : undefined;
+    const token = isPut && kind !== PROBE.waiting ? this.#options.issueWriteToken?.() : undefined;
     if (suffix !== undefined) headers.append(HEADER.node, suffix);
     if (token !== undefined) headers.append(HEADER.writeToken, token);
     parts.publish(replyTo, '{}', headers);
@@ -386,7 +391,7 @@ export class OperationServer implements DirectCalls {
       return;
     }
     if (msg.data.length === 0 && msg.headers?.has(HEADER.probe) === true) {
-      this.#answerProbe(channel, listening, msg.reply);
+      this.#answerProbe(channel, listening, msg.reply, msg.headers.get(HEADER.probe));
       return;
     }
     const exchange = new OperationExchange(parts, listening.operation, msg, msg.reply);

@@ -3,6 +3,7 @@
 // Invariants:
 //  1. A write is sent only to a node that has just answered a probe.
 //  2. A node counts as silent only if it sends nothing for a second after another node has answered.
+//     What it sends for any exchange counts, unless it says that it has left the queue group.
 //  3. A suffix is used only after a probe has reached it, which permissions or imports may not allow.
 //  4. A PutObject whose outcome is unknown is cancelled, which tells whether it was stored.
 
@@ -16,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -36,6 +38,8 @@ const (
 	probeID = "_"
 	// A node that is cut off names its NATS server on this subject, which is beside the operations.
 	cutOff = "cutoff"
+	// All suffixes of a node begin with the same digits.
+	nodeIDLength = 8
 )
 
 var servedByAll = []string{"GetObject", "HeadObject", "PutObject", "ListObjectsV2", "Watch"}
@@ -60,11 +64,45 @@ type nodes struct {
 	probed                          map[string]time.Time // by subject
 	answered                        map[answer]time.Time
 	confirmed                       map[string]bool // by subject
+	byID                            map[string]*node
 	// One suffix is confirmed at a time, because nats.go remembers only the last refusal.
 	confirming chan struct{}
 }
 
 type answer struct{ operation, suffix string }
+
+// node is what all exchanges have heard of one node.
+type node struct {
+	signs   atomic.Uint64
+	hasLeft atomic.Bool // it is not in the queue group
+}
+
+// find returns nil for an empty suffix.
+func (n *nodes) find(suffix string) *node {
+	if suffix == "" {
+		return nil
+	}
+	n.Lock()
+	defer n.Unlock()
+	id := suffix[:min(len(suffix), nodeIDLength)]
+	if n.byID[id] == nil {
+		if len(n.byID) >= maxConfirmed {
+			clear(n.byID)
+		}
+		n.byID[id] = new(node)
+	}
+	return n.byID[id]
+}
+
+// noteSign is called when a message arrives. A slow reader may take it long after its node has stopped.
+func (x *exchange) noteSign(msg *nats.Msg) {
+	if named := x.inbox.nodes.find(suffixIn(msg)); named != nil {
+		x.node.Store(named)
+	}
+	if from := x.node.Load(); from != nil && !isNoResponders(msg) {
+		from.signs.Add(1)
+	}
+}
 
 func (n *nodes) update(change func()) {
 	n.Lock()
@@ -75,7 +113,11 @@ func (n *nodes) update(change func()) {
 func (n *nodes) noteSilence() { n.update(func() { n.cautiousUntil = time.Now().Add(cautionTime) }) }
 
 func (n *nodes) noteAnswer(operation string, msg *nats.Msg) {
-	if suffix := suffixIn(msg); suffix != "" {
+	suffix, hasLeft := suffixIn(msg), msg.Header.Get("S3-Probe") == "left"
+	if suffix == "" {
+		return
+	}
+	if n.find(suffix).hasLeft.Store(hasLeft); !hasLeft {
 		n.update(func() { n.answered[answer{operation, suffix}] = time.Now() })
 	}
 }
@@ -111,7 +153,7 @@ func (n *nodes) isProbeDue(subject string) bool {
 }
 
 func suffixIn(msg *nats.Msg) string {
-	if suffix := msg.Header.Get("S3-Node"); validSuffix.MatchString(suffix) {
+	if suffix := msg.Header.Get("S3-Node"); suffix != "" && validSuffix.MatchString(suffix) {
 		return suffix
 	}
 	return ""
@@ -325,35 +367,36 @@ func (x *exchange) countAnswers(expected int) {
 
 // watch detects that the node of an exchange has gone silent.
 type watch struct {
-	operation, subject string // the subject is the general one
-	suffix             string // empty until the node has named itself
-	quiet, confirming  time.Duration
+	operation, subject string        // the subject is the general one
+	suffix             string        // empty until the node has named itself
+	idle               time.Duration // since the exchange has moved
+	quiet, confirming  time.Duration // since the node has sent anything, and since another has answered
 	checked            time.Time
-}
-
-func (w *watch) noteSign(msg *nats.Msg) {
-	w.quiet, w.confirming = 0, 0
-	if w.suffix == "" {
-		w.suffix = suffixIn(msg)
-	}
+	progress, signs    uint64 // of the exchange and its node at that time
 }
 
 // isSilent is called at every tick without a message.
-func (w *watch) isSilent(in *inbox) bool {
-	since := w.checked
-	w.checked, w.quiet = time.Now(), w.quiet+tick
-	if w.quiet < probeAfter {
+func (w *watch) isSilent(x *exchange) bool {
+	in, since := x.inbox, w.checked
+	if progress := x.progress.Load(); progress != w.progress {
+		w.progress, w.idle, w.quiet, w.confirming = progress, 0, 0, 0
+	}
+	if from := x.node.Load(); from != nil && !from.hasLeft.Load() && from.signs.Load() != w.signs {
+		w.signs, w.quiet, w.confirming = from.signs.Load(), 0, 0
+	}
+	w.checked, w.idle, w.quiet = time.Now(), w.idle+tick, w.quiet+tick
+	if w.idle < probeAfter {
 		return false
 	}
 	own, other := in.nodes.answersSince(since, w.operation, w.suffix)
 	if own {
-		w.quiet, w.confirming = 0, 0
+		w.idle, w.quiet, w.confirming = 0, 0, 0
 		return false
 	}
 	if w.confirming > 0 || other && w.quiet > probeAfter+tick {
 		w.confirming += tick
 	}
-	if w.suffix != "" {
+	if w.suffix != "" { // also while the node sends, because it may have left
 		in.probe(w.subject+"-"+w.suffix, w.operation)
 	}
 	if w.confirming == 0 && w.quiet > probeAfter {
@@ -371,6 +414,8 @@ func (in *inbox) checkServer(beside string) {
 
 func (in *inbox) probe(subject, operation string) {
 	if in.nodes.isProbeDue(subject) && in.conn.IsConnected() {
-		_ = in.conn.PublishMsg(probeOf(subject, in.prefix+probeID+"."+operation)) // the next tick repeats it
+		probe := probeOf(subject, in.prefix+probeID+"."+operation)
+		probe.Header.Set("S3-Probe", "waiting")
+		_ = in.conn.PublishMsg(probe) // the next tick repeats it
 	}
 }

@@ -38,6 +38,7 @@ type inbox struct {
 	lastID     atomic.Uint64
 	exchanges  sync.Map // by id
 	nodes      nodes
+	paths      paths
 	isEmbedded bool // the servers are those of the nodes
 }
 
@@ -45,6 +46,7 @@ func openInbox(ctx context.Context, conn *nats.Conn) (*inbox, error) {
 	in := &inbox{conn: conn, prefix: conn.NewInbox() + ".", closed: make(chan struct{})}
 	in.nodes.confirming = make(chan struct{}, 1)
 	in.nodes.confirmed = map[string]bool{}
+	in.nodes.byID, in.paths.byNode = map[string]*node{}, map[string]*path{}
 	in.nodes.probed, in.nodes.answered = map[string]time.Time{}, map[answer]time.Time{}
 	subscription, err := conn.Subscribe(in.prefix+">", in.deliver)
 	if err != nil {
@@ -86,11 +88,19 @@ func (in *inbox) deliver(msg *nats.Msg) {
 		return // the exchange is over, or the message is a probe, which needs no answer
 	}
 	x := found.(*exchange)
+	x.noteSign(msg)
+	if upload := x.upload.Load(); upload != nil && upload.takeAck(tail, msg) {
+		return
+	}
 	if msg.Header.Get("S3-Stream") == "ping" {
 		// A node keeps the stream of a slow reader only while its pings are answered.
 		x.notify(msg.Reply, strconv.AppendInt(nil, x.consumed.Load(), 10))
+		if len(msg.Data) > 0 {
+			x.wake() // the node waits for its peers
+		}
 		return
 	}
+	x.progress.Add(1)
 	select {
 	case x.queue <- msg:
 	default: // only a peer that ignores the window gets here; the exchange then fails on the gap
@@ -108,7 +118,22 @@ type exchange struct {
 	// What was last published, and the connection's last error before that.
 	published    string
 	earlierError error
-	watch        *watch // set if the exchange can be repeated on another node
+	watch        *watch               // set if the exchange can be repeated on another node
+	node         atomic.Pointer[node] // nil until the node has named itself
+	upload       atomic.Pointer[sender]
+	progress     atomic.Uint64 // counts the messages of the exchange, except for pings and their answers
+}
+
+// wakeUp ends a call of next without a message of the node.
+var wakeUp = new(nats.Msg)
+
+func (x *exchange) wake() {
+	if len(x.queue) == 0 {
+		select {
+		case x.queue <- wakeUp:
+		default: // the messages that have filled the queue meanwhile end the call too
+		}
+	}
 }
 
 func (in *inbox) newExchange() *exchange {
@@ -165,9 +190,9 @@ func (x *exchange) notify(subject string, payload []byte) {
 	_ = x.inbox.conn.Publish(subject, payload)
 }
 
-// next returns the next message. It sends probe, if there is one, at every second silent tick. It counts
+// next returns the next message. It calls probe, if there is one, at every second silent tick. It counts
 // ticks instead of reading the clock, so that a pause of this process is not blamed on the node.
-func (x *exchange) next(ctx context.Context, timeout time.Duration, probe *nats.Msg) (*nats.Msg, *Error) {
+func (x *exchange) next(ctx context.Context, timeout time.Duration, probe func() *Error) (*nats.Msg, *Error) {
 	if ctx.Err() != nil {
 		return nil, canceled(ctx)
 	}
@@ -187,12 +212,12 @@ func (x *exchange) next(ctx context.Context, timeout time.Duration, probe *nats.
 		}
 		err := x.check()
 		if err == nil && probe != nil && silence/tick%2 == 1 {
-			err = x.publish(probe)
+			err = probe()
 		}
 		if err != nil {
 			return nil, err
 		}
-		if x.watch != nil && x.watch.isSilent(x.inbox) {
+		if x.watch != nil && x.watch.isSilent(x) {
 			x.inbox.nodes.noteSilence()
 			err = interrupted("the node has stopped answering, while others answer")
 			err.silent = true
@@ -203,8 +228,8 @@ func (x *exchange) next(ctx context.Context, timeout time.Duration, probe *nats.
 }
 
 func (x *exchange) take(msg *nats.Msg) *nats.Msg {
-	if x.watch != nil {
-		x.watch.noteSign(msg)
+	if x.watch != nil && x.watch.suffix == "" {
+		x.watch.suffix = suffixIn(msg)
 	}
 	return msg
 }

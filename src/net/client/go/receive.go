@@ -70,7 +70,11 @@ func (r *receiver) next(ctx context.Context) ([]byte, *Error) {
 }
 
 func (r *receiver) receive(ctx context.Context) (*nats.Msg, *Error) {
-	msg, err := r.exchange.next(ctx, streamTimeout, &nats.Msg{Subject: r.offer.Ack + ".q", Reply: r.subject})
+	probe := func() *Error { return r.publish(&nats.Msg{Subject: r.offer.Ack + ".q", Reply: r.subject}) }
+	msg, err := r.exchange.next(ctx, streamTimeout, probe)
+	for msg == wakeUp {
+		msg, err = r.exchange.next(ctx, streamTimeout, probe)
+	}
 	switch {
 	case err != nil:
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"unicode/utf16"
 
 	"github.com/nats-io/nats.go"
@@ -67,6 +68,7 @@ func (c *Client) sendTo(ctx context.Context, x *exchange, req request, to route)
 	}
 	if err == nil {
 		x.watch = c.watchOf(req, to)
+		x.node.Store(c.inbox.nodes.find(to.suffix))
 		err = x.publish(msg)
 	}
 	if err != nil {
@@ -185,23 +187,28 @@ func headerJSON(document []byte) string {
 // sender is the sending end of a body stream.
 type sender struct {
 	*exchange
-	body        *source
-	to          string
-	sent, acked int
-	sentBytes   int64
-	reply       *nats.Msg
+	body      *source
+	to        string
+	path      *path
+	marks     []mark // of the unanswered pings; the path's lock guards them
+	sent      int64
+	acked     atomic.Int64
+	sentBytes int64
+	reply     *nats.Msg
 }
 
 // run sends the body and returns the reply of the operation, which may come before the body ends.
 func (s *sender) run(ctx context.Context, grantHeader string) (*nats.Msg, *Error) {
 	var grant struct {
 		To            string
-		Chunk, Window int
+		Chunk, Window int64
 	}
 	if err := decode([]byte(grantHeader), &grant); err != nil {
 		return nil, err
 	}
-	s.to = grant.To
+	s.to, s.path = grant.To, s.inbox.paths.join(grant.To)
+	defer s.path.leave(s)
+	s.upload.Store(s)
 	err := s.sendAll(ctx, max(1, min(grant.Chunk, maxChunkBytes)), max(1, min(grant.Window, maxWindow)))
 	for err == nil && s.reply == nil {
 		err = s.receive(ctx)
@@ -214,31 +221,81 @@ func (s *sender) run(ctx context.Context, grantHeader string) (*nats.Msg, *Error
 
 const abortPayload = `{"Code":"RequestTimeout","Message":"The client gave up the transfer."}`
 
-func (s *sender) sendAll(ctx context.Context, chunkBytes, window int) *Error {
+func (s *sender) sendAll(ctx context.Context, chunkBytes, window int64) *Error {
 	reader, err := s.body.open()
 	if err != nil {
 		return err
 	}
 	digest, buffer := newDigest(s.body.algorithm), make([]byte, chunkBytes)
 	for s.sentBytes < s.body.length {
-		for len(s.queue) > 0 || s.sent-s.acked >= window || ctx.Err() != nil {
+		for len(s.queue) > 0 || s.sent-s.acked.Load() >= window || ctx.Err() != nil {
 			if err := s.receive(ctx); err != nil || s.reply != nil {
 				return err
 			}
 		}
-		chunk := buffer[:min(int64(chunkBytes), s.body.length-s.sentBytes)]
+		chunk := buffer[:min(chunkBytes, s.path.chunkBytes(), s.body.length-s.sentBytes)]
 		if _, err := io.ReadFull(reader, chunk); err != nil {
 			return readError(err)
 		}
 		digest.Write(chunk)
-		s.sent++
-		if err := s.publish(&nats.Msg{Subject: s.to, Reply: s.subject + "." + strconv.Itoa(s.sent), Data: chunk}); err != nil {
+		if err := s.sendChunk(ctx, chunk); err != nil || s.reply != nil {
 			return err
 		}
-		s.sentBytes += int64(len(chunk))
 	}
 	end := fmt.Sprintf(`{"chunks":%d,"bytes":%d,%s}`, s.sent, s.sentBytes, s.body.claims(digest))
 	return s.publish(s.control("end", s.subject+".f", end))
+}
+
+// sendChunk first waits for its turn on the path to the node.
+func (s *sender) sendChunk(ctx context.Context, chunk []byte) *Error {
+	hasTurn, beginsPeriod := s.path.takeTurn(s)
+	for ; !hasTurn; hasTurn, beginsPeriod = s.path.takeTurn(s) {
+		if err := s.receive(ctx); err != nil || s.reply != nil {
+			return err
+		}
+	}
+	defer s.path.endTurn()
+	if beginsPeriod {
+		if err := s.ping(); err != nil {
+			return err
+		}
+	}
+	s.sent++
+	if err := s.publish(&nats.Msg{Subject: s.to, Reply: s.subject + "." + strconv.FormatInt(s.sent, 10), Data: chunk}); err != nil {
+		return err
+	}
+	s.sentBytes += int64(len(chunk))
+	if s.path.count(len(chunk)) {
+		return s.ping()
+	}
+	return nil
+}
+
+func (s *sender) ping() *Error {
+	s.path.mark(s)
+	return s.publish(s.control("ping", s.subject+".p", ""))
+}
+
+// takeAck handles an acknowledgement or the answer to a ping, and reports whether msg was one. The
+// subscription calls it, because other uploads must not wait while this one reads its body.
+func (s *sender) takeAck(tail string, msg *nats.Msg) bool {
+	if isNoResponders(msg) || msg.Header.Get("Nats-Service-Error-Code") != "" {
+		return false
+	}
+	if tail == "p" {
+		s.path.confirm(s)
+		tail = string(msg.Data)
+	}
+	number, err := strconv.ParseInt(tail, 10, 64)
+	if err != nil {
+		return false
+	}
+	if number > s.acked.Load() {
+		s.acked.Store(number)
+		s.progress.Add(1)
+	}
+	s.wake()
+	return true
 }
 
 func (s *sender) control(kind, reply, payload string) *nats.Msg {
@@ -247,27 +304,18 @@ func (s *sender) control(kind, reply, payload string) *nats.Msg {
 
 // receive handles one message of the node.
 func (s *sender) receive(ctx context.Context) *Error {
-	msg, err := s.next(ctx, streamTimeout, s.control("ping", s.subject+".p", ""))
+	msg, err := s.next(ctx, streamTimeout, s.ping)
 	if err != nil {
 		return err
 	}
 	if isNoResponders(msg) {
 		return unreachable("the node that received the body is gone", nats.ErrNoResponders)
 	}
-	acknowledged := strings.TrimPrefix(msg.Subject, s.subject+".")
-	if msg.Header.Get("Nats-Service-Error-Code") != "" {
-		acknowledged = "f" // between NATS accounts, an early error answers a chunk or a ping
-	}
-	switch acknowledged {
-	case "f":
+	// Between NATS accounts, an early error answers a chunk or a ping.
+	if msg.Subject == s.subject+".f" || msg.Header.Get("Nats-Service-Error-Code") != "" {
 		s.reply = msg
-	case "x":
+	} else if msg.Subject == s.subject+".x" {
 		return errorIn(msg)
-	case "p":
-		acknowledged = string(msg.Data)
-	}
-	if number, err := strconv.Atoi(acknowledged); err == nil {
-		s.acked = max(s.acked, number)
 	}
 	return nil
 }
