@@ -44,6 +44,9 @@ export const acceptHeader = message(
     node: flag(
       'The first heartbeat comes within a second. Heartbeats and offers of streams name the node in `S3-Node`.',
     ).optional(),
+    confirm: flag(
+      'The caller answers messages with `S3-Stream: confirm`, by which the node paces inline bodies.',
+    ).optional(),
     local: text(64, 'Obsolete and ignored.').optional(),
     quic: text(64, 'Obsolete and ignored.', '^[0-9a-f]{64}$').optional(),
   },

@@ -11,6 +11,8 @@
 //   T4. A body takes the cheapest available path: a direct call within the process, inline in the message, or
 //       as a flow-controlled stream.
 //   T5. The requests of a login wait in the client, below the amount that counts as a flood.
+//   T6. Inline bodies travel at the measured rate (bus/body/send-path.ts). A lone call makes no queue, and
+//       is spared the messages that this needs.
 
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
@@ -22,6 +24,7 @@ import {
 } from '../../base/core/limits.ts';
 import { getOrCreate } from '../../base/core/maps.ts';
 import { LazyBulkLink } from '../bus/body/bulk-link.ts';
+import { SendPaths } from '../bus/body/send-paths.ts';
 import type { Bus } from '../bus/connection.ts';
 import type { AccessKeyLogin } from '../bus/logins/access-key-login.ts';
 import { loginOf, requestSubjectOf, withAddress } from '../bus/logins/login-subjects.ts';
@@ -42,11 +45,12 @@ import { ReplyInbox, type BusHeaders } from '../bus/rpc/reply-inbox.ts';
 import { operations, subjectAtNode, type OperationName } from '../../contracts/operations.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { deniedBecause, S3Error } from '../../contracts/s3-errors.ts';
+import { lagFree } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { CallOptions, CallReply, ClientParts } from './call.ts';
 import { Failover, type Route, type RoutedCall } from './failover.ts';
 import { NodeLocator, suffixIn } from './node-locator.ts';
-import { PendingExchange } from './pending-exchange.ts';
+import { PendingExchange, type ExchangeOptions } from './pending-exchange.ts';
 import { readReply, type Reader } from './reply.ts';
 import { sendRequest } from './request-body.ts';
 import { messageSigner, type SigningOptions } from './request-signer.ts';
@@ -91,8 +95,11 @@ export class Client {
   readonly #silence: SilenceWatch;
   readonly #failover: Failover;
   readonly #usual: Liveness;
+  readonly #confirming: Liveness;
   readonly #longPoll: Liveness;
+  readonly #paths: SendPaths;
   readonly #subjects = new Map<OperationName, string>();
+  #running = 0;
 
   constructor(options: ClientOptions) {
     const { bus, node } = options;
@@ -119,6 +126,8 @@ export class Client {
       ...(node === undefined && { node: true }),
     };
     this.#usual = { accept: headerJson(accept), silenceTimeoutMs };
+    this.#confirming = { accept: headerJson({ ...accept, confirm: true }), silenceTimeoutMs };
+    this.#paths = new SendPaths(lagFree(bus.clock));
     // Heartbeats at the usual interval would cost a node more than the polls that wait.
     this.#longPoll = {
       accept: headerJson({ ...accept, alive: LONG_POLL_ALIVE_MS }),
@@ -167,8 +176,18 @@ export class Client {
   }
 
   async #call(operation: OperationName, parameters: object, options: CallOptions): Promise<CallReply> {
-    if (this.#login === undefined || operations[operation].longPoll === true)
-      return this.#route(operation, parameters, options);
+    if (operations[operation].longPoll === true) return this.#route(operation, parameters, options);
+    this.#running += 1;
+    try {
+      return await (this.#login === undefined
+        ? this.#route(operation, parameters, options)
+        : this.#callAsLogin(operation, parameters, options));
+    } finally {
+      this.#running -= 1;
+    }
+  }
+
+  async #callAsLogin(operation: OperationName, parameters: object, options: CallOptions): Promise<CallReply> {
     const bytes = options.body?.lengthBytes ?? 0;
     // The queue is in order, so calls that each need several slots cannot block one another.
     const length = bytes > INLINE_BODY_BYTES_MAX ? 1 : Math.max(1, Math.ceil(bytes / SLOT_BYTES));
@@ -197,8 +216,7 @@ export class Client {
   ): Promise<CallReply> {
     const { suffix, cancels, confirmMs } = route;
     const headers = this.#headersOf(operation, context, route);
-    const { accept, silenceTimeoutMs } =
-      operations[operation].longPoll === true ? this.#longPoll : this.#usual;
+    const { accept, silenceTimeoutMs } = this.#livenessOf(operation);
     headers.append(HEADER.accept, accept);
     const sign =
       this.#signing && messageSigner(this.#signing, this.#parts.bus.clock, operations[operation].subject);
@@ -216,6 +234,7 @@ export class Client {
       silenceTimeoutMs,
       onHeartbeat: (msg) => watched?.noteSign(suffixIn(msg)),
       fallback: suffix === undefined || cancels !== undefined ? undefined : toGeneral,
+      pace: body && this.#paceTo(target, suffix),
     });
     const watched: WatchedCall | undefined =
       (confirmMs ?? suffix) === undefined
@@ -237,6 +256,18 @@ export class Client {
       watched?.end();
       exchange.end();
     }
+  }
+
+  #livenessOf(operation: OperationName): Liveness {
+    if (operations[operation].longPoll === true) return this.#longPoll;
+    // An error of the server is usually a refused subject, which may be that of the confirmations.
+    const confirms = this.#running > 1 && this.#parts.bus.control.lastError === undefined;
+    return confirms && operation === 'GetObject' ? this.#confirming : this.#usual;
+  }
+
+  #paceTo(target: string, suffix: string | undefined): ExchangeOptions['pace'] {
+    if (suffix === undefined || this.#running < 2) return undefined;
+    return (bytes, send) => this.#paths.send(suffix, { bytes, send, ping: () => this.#locator.ping(target) });
   }
 
   #watchOfBody(subject: string, suffix: string | undefined, canRepeat = false): Reader['watch'] {

@@ -12,6 +12,7 @@ import { errorCodeOf } from '../../base/core/errors.ts';
 import { lagFree, type Clock } from '../../base/platform/clock.ts';
 import { settled } from '../../base/platform/task.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';
+import { CONFIRM_TIMEOUT_MS } from '../bus/body/send-paths.ts';
 import type { Bus } from '../bus/connection.ts';
 import { hedged } from '../bus/hedged.ts';
 import { isEmbeddedServer } from '../bus/logins/access-key-login.ts';
@@ -117,6 +118,11 @@ export class NodeLocator {
       // Any other failure is one of the connection or the subject, which the caller's request meets too.
       if (errorCodeOf(error) === 'peer-stalled') this.noteSilence();
     });
+  }
+
+  /** Resolves when everything that was sent to the subject of one node has arrived. */
+  ping(subject: string): Promise<unknown> {
+    return this.#probe(subject, CONFIRM_TIMEOUT_MS, PROBE.waiting);
   }
 
   /** Leaves an embedded server whose node says that it is cut off from the others. */

@@ -7,6 +7,7 @@
 
 import { errorOf, PredastoreError } from '../../base/core/errors.ts';
 import { isNoResponders } from '../bus/body/body-stream.ts';
+import { UNPACED_BYTES_MAX } from '../bus/body/send-paths.ts';
 import { HEADER } from '../bus/rpc/envelope.ts';
 import type { BusHeaders, BusMessage, ReplyInbox, ReplyListener } from '../bus/rpc/reply-inbox.ts';
 import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
@@ -22,6 +23,8 @@ export interface ExchangeOptions {
   readonly onHeartbeat?: ((msg: BusMessage) => void) | undefined;
   /** Returns another subject for a request that has reached no node. It may change the headers. */
   readonly fallback?: (() => string) | undefined;
+  /** Calls `send` in the turn of a large request, like `SendPaths.send`. The timeout begins only then. */
+  readonly pace?: ((bytes: number, send: () => void) => () => void) | undefined;
 }
 
 const NO_SUBSCRIBER = 'no node is subscribed';
@@ -40,6 +43,8 @@ export class PendingExchange implements ReplyListener {
   readonly #signal: AbortSignal | undefined;
   readonly #sign: Sign | undefined;
   readonly #onAbort: (() => void) | undefined;
+  readonly #pace: ExchangeOptions['pace'];
+  #leavePath: (() => void) | undefined;
   #subject: string;
   #fallback: ExchangeOptions['fallback'];
   #payload: Uint8Array | string = '';
@@ -58,6 +63,7 @@ export class PendingExchange implements ReplyListener {
     this.#sign = sign;
     this.#onHeartbeat = options.onHeartbeat;
     this.#fallback = options.fallback;
+    this.#pace = options.pace;
     if (signal === undefined) return;
     this.#onAbort = () => this.onFailure(gaveUp());
     signal.addEventListener('abort', this.#onAbort, { once: true });
@@ -75,7 +81,8 @@ export class PendingExchange implements ReplyListener {
     return new Promise((resolve, reject) => {
       this.#answer = { resolve, reject };
       this.#payload = payload;
-      this.#id = this.#inbox.send(this.#subject, payload, this.headers, this);
+      if (this.#pace === undefined || payload.length <= UNPACED_BYTES_MAX) this.#publish();
+      else this.#leavePath = this.#pace(payload.length, () => this.#publish());
     });
   }
 
@@ -115,12 +122,17 @@ export class PendingExchange implements ReplyListener {
     this.#fallback = undefined;
     this.#subject = fallback();
     this.#forget();
+    this.#publish();
+    return true;
+  }
+
+  #publish(): void {
+    if (this.#failure !== undefined) return;
     try {
       this.#id = this.#inbox.send(this.#subject, this.#payload, this.headers, this);
     } catch (error) {
       this.onFailure(errorOf(error));
     }
-    return true;
   }
 
   onFailure(error: Error): void {
@@ -134,6 +146,7 @@ export class PendingExchange implements ReplyListener {
 
   /** Stops listening for messages of this request. */
   end(): void {
+    this.#leavePath?.();
     this.#forget();
     this.#abandon = undefined;
     if (this.#onAbort !== undefined) this.#signal?.removeEventListener('abort', this.#onAbort);

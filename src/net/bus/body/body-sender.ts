@@ -50,6 +50,7 @@ export interface OutgoingStream {
 export class BodySender implements LinkedStream, PathSender {
   /** Base of the subjects on which the receiver answers. */
   readonly ack: string;
+  readonly pingsFirst = false;
   readonly #link: BulkLink;
   readonly #body: OutgoingStream;
   readonly #starter: 'receiver' | 'owner';
@@ -112,7 +113,7 @@ export class BodySender implements LinkedStream, PathSender {
       throw new PredastoreError('peer-protocol', 'the data subject of the body stream is not allowed');
     this.#shape = agreeShape(this.#shape, shape.chunk, shape.window);
     this.#to = to;
-    this.#path = this.#link.pathTo(to);
+    this.#path = this.#link.paths.to(to);
     this.#path.join();
     this.#noteLife();
     this.#wake?.();

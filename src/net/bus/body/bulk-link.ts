@@ -15,7 +15,6 @@
 import type { Msg, MsgHdrs } from '@nats-io/transport-node';
 
 import { PredastoreError } from '../../../base/core/errors.ts';
-import { getOrCreate } from '../../../base/core/maps.ts';
 import { invalidRequest } from '../../../contracts/s3-errors.ts';
 import { lagFree, type TimeoutClock } from '../../../base/platform/clock.ts';
 import type { ChunkPiece } from './chunk-filter.ts';
@@ -31,14 +30,12 @@ import {
 } from './body-stream.ts';
 import { LOGIN_STREAMS } from '../logins/login-subjects.ts';
 import { HEADER, errorPayload, singleHeader } from '../rpc/envelope.ts';
-import { SendPath } from './send-path.ts';
+import { SendPaths } from './send-paths.ts';
 import { StreamWindows } from './stream-windows.ts';
 import { Sweep } from '../sweep.ts';
 
 const TICK_MS = 500;
 const RECONNECT_TIMEOUT_MS = 2_000;
-/** After this long, the rate of a path is measured anew. */
-const UNUSED_PATH_MS = 2_000;
 const UNKNOWN_STREAM = invalidRequest('There is no such stream here, or it has ended.');
 
 export type ReceiverLink = Pick<BulkLink, 'clock' | 'add' | 'remove' | 'publish'>;
@@ -49,11 +46,11 @@ export class BulkLink {
   readonly receiving = new StreamWindows();
   /** The windows of reply bodies. A body counts from its offer, because it already holds its source open. */
   readonly offering = new StreamWindows();
+  readonly paths: SendPaths;
   readonly #connection: BusConnection;
   readonly #wire: ChunkWire;
   readonly #base: string;
   readonly #streams = new Map<string, LinkedStream>();
-  readonly #paths = new Map<string, SendPath>();
   readonly #sweep: Sweep;
   /** Set when the subscription has ended, for example because a permission was revoked. */
   #subscriptionError: PredastoreError | undefined;
@@ -65,6 +62,7 @@ export class BulkLink {
     this.#wire = wire;
     this.#base = wire.base;
     this.clock = clock;
+    this.paths = new SendPaths(clock);
     wire.onPiece = (piece) => this.#takePiece(piece);
     if (wire.idTokens > 1) wire.isWanted = (subject) => this.#streams.has(subject.slice(this.#base.length));
     this.#sweep = new Sweep(clock, TICK_MS, (nowMs) => this.#tick(nowMs));
@@ -164,13 +162,6 @@ export class BulkLink {
       this.publish(subject, '', { reply, headers: singleHeader(HEADER.stream, 'ping') });
   }
 
-  /** The data subjects of a peer differ in their last token. Short and imported ones do not identify it. */
-  pathTo(subject: string): SendPath {
-    const parent = subject.slice(0, subject.lastIndexOf('.'));
-    const peer = parent.includes('.') && !isImportedReply(subject) ? parent : subject;
-    return getOrCreate(this.#paths, peer, () => new SendPath(this.clock));
-  }
-
   #dispatch(msg: Msg): void {
     const path = msg.subject.slice(this.#base.length);
     const dot = path.indexOf('.', this.#wire.idTokens > 1 ? path.indexOf('.') + 1 : 0);
@@ -215,9 +206,7 @@ export class BulkLink {
 
   #tick(nowMs: number): boolean {
     for (const stream of [...this.#streams.values()]) stream.onTick(nowMs);
-    for (const [peer, path] of this.#paths)
-      if (path.unusedMs(nowMs) >= UNUSED_PATH_MS) this.#paths.delete(peer);
-    return this.#streams.size + this.#paths.size > 0;
+    return this.#streams.size > 0;
   }
 
   /** Fails every stream. */

@@ -35,6 +35,8 @@ export interface PathMark {
 }
 
 export interface PathSender {
+  /** False if the path must begin with a chunk. The ping behind that then gives the first latency. */
+  readonly pingsFirst: boolean;
   /** Sends the chunk that is ready, and returns its size. */
   sendChunk(): number;
   /** Sends a ping, for which it calls `mark`. */
@@ -58,6 +60,7 @@ export class SendPath {
   /** Undefined until the first chunk of a period. */
   #periodStartMs: number | undefined;
   #isEmptying = false;
+  #isUnlimited = false;
 
   constructor(clock: TimeoutClock) {
     this.#clock = clock;
@@ -69,9 +72,9 @@ export class SendPath {
     return Math.ceil(this.#limitBytes / parts / KIB) * KIB;
   }
 
-  /** For how long the path has had no stream. */
+  /** For how long the path has had no stream. Bytes that are still on their way keep it in use. */
   unusedMs(nowMs: number): number {
-    return this.#streams > 0 ? 0 : nowMs - this.#leftMs;
+    return this.#streams > 0 || this.#arrivedBytes < this.#markedBytes ? 0 : nowMs - this.#leftMs;
   }
 
   join(): void {
@@ -100,6 +103,7 @@ export class SendPath {
 
   /** Everything before the mark has arrived. */
   confirm(mark: PathMark): void {
+    this.#isUnlimited = false;
     const tookMs = this.#clock.monotonicMs() - mark.sentMs;
     if (mark.aheadBytes === 0 || this.#latenciesMs.length === 0) this.#noteLatency(tookMs);
     // On a long path, QUEUE_MS alone would let the limit grow too slowly.
@@ -107,6 +111,12 @@ export class SendPath {
     const fitBytes = mark.aheadBytes * Math.min(2, allowedMs / tookMs);
     this.#provenBytes = tookMs > this.#periodMs() ? fitBytes : Math.max(this.#provenBytes, fitBytes);
     this.#limitBytes = Math.max(this.#limitBytes, fitBytes);
+    this.#advanceTo(mark);
+  }
+
+  /** The ping of the mark has had no answer. Nothing waits until the peer answers again. */
+  giveUp(mark: PathMark): void {
+    this.#isUnlimited ||= mark.sentBytes > this.#arrivedBytes;
     this.#advanceTo(mark);
   }
 
@@ -136,14 +146,14 @@ export class SendPath {
   }
 
   #hasRoom(): boolean {
+    if (this.#isUnlimited) return true;
     return !this.#isEmptying && this.#sentBytes - this.#arrivedBytes < this.#limitBytes;
   }
 
   #send(sender: PathSender): void {
     if (this.#periodStartMs === undefined) {
       this.#periodStartMs = this.#clock.monotonicMs();
-      // The first message of a path is a chunk, and the ping behind it gives the first latency.
-      if (this.#sentBytes > 0) sender.sendPing();
+      if (this.#sentBytes > 0 || sender.pingsFirst) sender.sendPing();
     }
     this.#sentBytes += sender.sendChunk();
     if (this.#sentBytes - this.#markedBytes < this.#limitBytes / PINGS_PER_LIMIT) return;

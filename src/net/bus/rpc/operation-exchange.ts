@@ -27,6 +27,7 @@ import { supervise } from '../../../base/platform/task.ts';
 import { BodyReceiver } from '../body/body-receiver.ts';
 import { BodySender } from '../body/body-sender.ts';
 import { isImportedReply } from '../body/body-stream.ts';
+import { UNPACED_BYTES_MAX } from '../body/send-paths.ts';
 import { ImportedUpload } from '../body/imported-upload.ts';
 import {
   HEADER,
@@ -83,6 +84,8 @@ export class OperationExchange {
   #keepAliveSentMs: number;
   #hasSentHeartbeat = false;
   #replied = false;
+  /** Set if the reply may have to wait for its turn. */
+  #pacedReply: Promise<void> | undefined;
 
   constructor(parts: ServerParts, operation: ServedOperation, msg: Msg, replyTo: string) {
     this.#parts = parts;
@@ -110,10 +113,11 @@ export class OperationExchange {
         // The key that signed the request may have been revoked or have expired meanwhile.
         if (this.#operation.description.longPoll === true) await this.#checkCaller();
         await this.#reply(reply);
-        return undefined;
       } finally {
         permit.end();
       }
+      if (this.#pacedReply !== undefined) await this.#pacedReply;
+      return undefined;
     } catch (error) {
       return this.#replyError(error);
     }
@@ -271,15 +275,40 @@ export class OperationExchange {
   async #replyWithBody(result: string, headers: MsgHdrs, body: OutgoingBody): Promise<void> {
     const fitsInline = body.lengthBytes <= Math.min(INLINE_BODY_BYTES_MAX, this.#roomBytes());
     if (this.#accept.stream === true && fitsInline && result.length * 6 < HEADER_ROOM_BYTES / 2) {
-      const bytes = await collectExactly(body);
-      const header: BodyHeader = { v: PROTOCOL_VERSION, kind: 'inline', length: body.lengthBytes };
-      headers.append(HEADER.body, headerJson(header));
-      headers.append(HEADER.result, asciiJson(result));
-      this.#respond(bytes, headers);
+      const isPaced = this.#accept.confirm === true && body.lengthBytes > UNPACED_BYTES_MAX;
+      if (isPaced && !isImportedReply(this.#replyTo)) await this.#replyInTurn(result, headers, body);
+      else this.#replyInline(result, headers, await collectExactly(body));
     } else if (this.#accept.stream === true) {
       await this.#offerStream(result, headers, body);
     } else {
       await this.#replyInJson(result, headers, body);
+    }
+  }
+
+  #replyInline(result: string, headers: MsgHdrs, bytes: Buffer): void {
+    const header: BodyHeader = { v: PROTOCOL_VERSION, kind: 'inline', length: bytes.length };
+    headers.append(HEADER.body, headerJson(header));
+    headers.append(HEADER.result, asciiJson(result));
+    this.#respond(bytes, headers);
+  }
+
+  /** If too many replies wait, the body becomes a stream, which is read only as it is sent. */
+  async #replyInTurn(result: string, headers: MsgHdrs, body: OutgoingBody): Promise<void> {
+    const { bulk, replies } = this.#parts;
+    const release = replies.tryReserve(this.#context.accountId ?? '', body.lengthBytes);
+    if (release === undefined) return this.#offerStream(result, headers, body);
+    try {
+      const bytes = await collectExactly(body);
+      const reply = {
+        link: await bulk.get(),
+        replyTo: this.#replyTo,
+        login: this.#login,
+        bytes: bytes.length,
+      };
+      this.#pacedReply = replies.send(reply, () => this.#replyInline(result, headers, bytes)).then(release);
+    } catch (error) {
+      release();
+      throw error;
     }
   }
 

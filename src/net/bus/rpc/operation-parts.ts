@@ -7,6 +7,7 @@ import { whenResolved, type MaybePromise } from '../../../base/core/maybe-promis
 import type { LazyBulkLink } from '../body/bulk-link.ts';
 import type { Sender } from '../logins/floods.ts';
 import type { HeaderMap } from './envelope.ts';
+import type { PacedReplies } from './paced-replies.ts';
 import type { CallContext, OperationHandler } from './operation.ts';
 import type { OperationDescription, OperationName } from '../../../contracts/operations.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
@@ -53,6 +54,7 @@ export interface ServerParts extends Pick<Runtime, 'clock' | 'logger'> {
   /** Bounds the checks of callers, which come before admission because admission needs the account. */
   readonly callerChecks: Limiter;
   readonly bulk: LazyBulkLink;
+  readonly replies: PacedReplies;
   /** If this is absent, the identity in a request's headers is trusted. */
   readonly callers: CallerCheck | undefined;
   readonly logins: LoginCallers | undefined;

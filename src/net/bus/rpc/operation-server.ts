@@ -62,6 +62,7 @@ import { CUT_OFF, HEADER, PROBE, singleHeader, SUFFIX_NODE_CHARS, withSuffix } f
 import { HeldRequests, LOGIN_LIMITS } from './held-requests.ts';
 import { MicroService, type EndpointStats } from './micro-service.ts';
 import { OperationExchange } from './operation-exchange.ts';
+import { PacedReplies } from './paced-replies.ts';
 import { Sweep } from '../sweep.ts';
 
 export interface OperationServerOptions {
@@ -141,6 +142,7 @@ export class OperationServer implements DirectCalls {
       operators: new Limiter(ADMIN_OPERATIONS_RUNNING_MAX, ADMIN_OPERATIONS_WAITING_MAX, wait),
       callerChecks: new Limiter(OPERATIONS_RUNNING_MAX, CALLS_PENDING_MAX, wait),
       bulk: new LazyBulkLink(bus, `s3.io.${node}`),
+      replies: new PacedReplies(bus.control, bus.clock),
       callers: options.callers,
       logins: undefined,
       maxPayloadBytes: () => bus.control.maxPayloadBytes,
@@ -233,6 +235,7 @@ export class OperationServer implements DirectCalls {
       logins,
       callerChecks: new Limiter(OPERATIONS_RUNNING_MAX, CALLS_PENDING_MAX, wait),
       bulk: new LazyBulkLink(bus, `${LOGIN_STREAMS}.${node}`),
+      replies: new PacedReplies(bus.control, bus.clock),
       publish: (subject, payload, headers) => this.#publish(bus.control, subject, payload, headers),
     };
     const held = new HeldRequests(refused, LOGIN_LIMITS);

@@ -14,7 +14,9 @@ import { CALLS_PENDING_MAX } from '../../../base/core/limits.ts';
 import { lagFree, type Clock, type TimeoutClock } from '../../../base/platform/clock.ts';
 import type { Random } from '../../../base/platform/random.ts';
 import type { BusConnection } from '../connection.ts';
+import { isLoginStreamSubject, isReplySubject } from '../body/body-stream.ts';
 import { Sweep } from '../sweep.ts';
+import { HEADER } from './envelope.ts';
 
 /** Aliases for modules that may not import the NATS library. */
 export type BusMessage = Msg;
@@ -126,6 +128,10 @@ export class ReplyInbox {
   }
 
   #dispatch(msg: Msg): void {
+    if (msg.data.length === 0 && msg.headers?.get(HEADER.stream) === 'confirm') {
+      if (isReplySubject(msg.reply) || isLoginStreamSubject(msg.reply)) msg.respond();
+      return;
+    }
     const call = this.#pending.get(msg.subject.slice(this.#prefix.length));
     if (call === undefined) return; // the caller gave up meanwhile
     call.lastMessageMs = this.#clock.monotonicMs();

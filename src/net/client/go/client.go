@@ -12,6 +12,7 @@ import (
 	"errors"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"unicode/utf8"
 
 	"github.com/nats-io/nats.go"
@@ -49,6 +50,7 @@ type Client struct {
 	ownsConn bool
 	// inlineSlots limits the unanswered inline bodies of a login, which is disconnected for a flood.
 	inlineSlots chan struct{}
+	running     atomic.Int64 // requests; the inline body of a lone one is not paced
 }
 
 const (

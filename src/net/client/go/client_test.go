@@ -260,6 +260,24 @@ func TestConcurrentCallsShareAClient(t *testing.T) {
 	group.Wait()
 }
 
+func TestTransfersOnASlowLinkLeaveLittleInItsQueue(t *testing.T) {
+	for _, size := range []int{300 << 10, 600 << 10} {
+		link := new(heldLink)
+		b, data := sharedBucket(t, nats.SetCustomDialer(link)), randomBytes(size)
+		var calls sync.WaitGroup
+		for n := range 16 {
+			calls.Go(func() {
+				b.put(fmt.Sprint(n), data)
+				b.expectBody(b.open(fmt.Sprint(n), ""), data)
+			})
+		}
+		calls.Wait()
+		if link.heldBytes == 0 || link.heldBytes > 1<<20 {
+			t.Fatalf("bodies of %d bytes have queued %d bytes", size, link.heldBytes)
+		}
+	}
+}
+
 func TestAWatchContinuesAListing(t *testing.T) {
 	network := new(cutter)
 	b, ctx := sharedBucket(t, nats.SetCustomDialer(network)), t.Context()

@@ -160,12 +160,14 @@ func suffixIn(msg *nats.Msg) string {
 }
 
 // probeOf returns a request that runs nothing. Earlier releases refuse its version.
-func probeOf(subject, reply string) *nats.Msg {
-	return &nats.Msg{Subject: subject, Reply: reply, Header: nats.Header{"S3-Probe": {"1"}, "S3-Accept": {`{"v":0}`}}}
+func probeOf(subject, reply, kind string) *nats.Msg {
+	return &nats.Msg{Subject: subject, Reply: reply, Header: nats.Header{"S3-Probe": {kind}, "S3-Accept": {`{"v":0}`}}}
 }
 
 // send returns the successful reply of one attempt.
 func (c *Client) send(ctx context.Context, x *exchange, req request) (*nats.Msg, *Error) {
+	c.running.Add(1)
+	defer c.running.Add(-1)
 	reply, err := c.sendToAny(ctx, x, req)
 	if err != nil && errors.Is(err, nats.ErrDisconnected) {
 		c.inbox.nodes.noteSilence() // the node on the machine of that server may be silent too
@@ -328,7 +330,7 @@ func (x *exchange) search(ctx context.Context, subject string, isCautious bool) 
 			return nil, sent, canceled(ctx)
 		}
 		for range count {
-			if err := x.publish(probeOf(subject, x.subject)); err != nil {
+			if err := x.publish(probeOf(subject, x.subject, "1")); err != nil {
 				err.OutcomeUnknown = false
 				return nil, sent, err
 			}
@@ -414,8 +416,6 @@ func (in *inbox) checkServer(beside string) {
 
 func (in *inbox) probe(subject, operation string) {
 	if in.nodes.isProbeDue(subject) && in.conn.IsConnected() {
-		probe := probeOf(subject, in.prefix+probeID+"."+operation)
-		probe.Header.Set("S3-Probe", "waiting")
-		_ = in.conn.PublishMsg(probe) // the next tick repeats it
+		_ = in.conn.PublishMsg(probeOf(subject, in.prefix+probeID+"."+operation, "waiting")) // the next tick repeats it
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -160,6 +161,36 @@ func (c *cutConn) Read(data []byte) (int, error) {
 		return 0, io.ErrUnexpectedEOF
 	}
 	return n, err
+}
+
+// heldLink is a dialer whose connection queues everything for a moment, from the first body on.
+type heldLink struct {
+	net.Conn
+	sync.Mutex
+	queue     []byte
+	heldBytes int
+}
+
+func (l *heldLink) Dial(network, address string) (_ net.Conn, err error) {
+	l.Conn, err = net.Dial(network, address)
+	return l, err
+}
+
+func (l *heldLink) Write(data []byte) (int, error) {
+	l.Lock()
+	defer l.Unlock()
+	if l.heldBytes > 0 || l.queue == nil && len(data) < 32<<10 {
+		return l.Conn.Write(data)
+	}
+	if l.queue == nil {
+		time.AfterFunc(300*time.Millisecond, func() {
+			l.Lock()
+			defer l.Unlock()
+			l.heldBytes, _ = l.Conn.Write(l.queue) // the test checks the count
+		})
+	}
+	l.queue = append(l.queue, data...)
+	return len(data), nil
 }
 
 // freezableProxy stands for a server that stops answering without closing its sockets.

@@ -83,6 +83,10 @@ func (in *inbox) deliver(msg *nats.Msg) {
 		in.nodes.noteAnswer(tail, msg)
 		return
 	}
+	if msg.Header.Get("S3-Stream") == "confirm" {
+		_ = msg.Respond(nil) // without the answer, the node stops pacing its replies
+		return
+	}
 	found, ok := in.exchanges.Load(id)
 	if !ok || tail == "q" {
 		return // the exchange is over, or the message is a probe, which needs no answer

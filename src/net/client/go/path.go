@@ -8,7 +8,6 @@ package predastore
 import (
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 )
@@ -26,7 +25,7 @@ const (
 	unusedPathTime   = 2 * time.Second
 )
 
-// paths are found by the part that all data subjects of a node share.
+// paths are found by the part that all data subjects of a node share, or by its suffix for inline bodies.
 type paths struct {
 	sync.Mutex
 	byNode map[string]*path
@@ -52,11 +51,10 @@ type mark struct {
 	sent, ahead int64
 }
 
-func (all *paths) join(dataSubject string) *path {
+func (all *paths) join(node string) *path {
 	all.Lock()
 	defer all.Unlock()
 	maps.DeleteFunc(all.byNode, func(_ string, p *path) bool { return p.streams == 0 && time.Since(p.left) > unusedPathTime })
-	node := dataSubject[:strings.LastIndex(dataSubject, ".")+1]
 	if all.byNode[node] == nil {
 		all.byNode[node] = &path{Mutex: &all.Mutex, limit: firstLimitBytes, lowest: maxLatency}
 	}

@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"hash"
 	"io"
@@ -66,9 +67,17 @@ func (c *Client) sendTo(ctx context.Context, x *exchange, req request, to route)
 			return nil, canceled(ctx)
 		}
 	}
-	if err == nil {
-		x.watch = c.watchOf(req, to)
-		x.node.Store(c.inbox.nodes.find(to.suffix))
+	if err != nil {
+		return nil, err
+	}
+	x.watch = c.watchOf(req, to)
+	x.node.Store(c.inbox.nodes.find(to.suffix))
+	if c.running.Load() > 1 && to.suffix != "" && req.body != nil && streamed == nil && len(msg.Data) > smallMessageBytes {
+		inline := &sender{exchange: x, to: msg.Subject, path: c.inbox.paths.join(to.suffix)}
+		defer inline.path.leave(inline)
+		x.upload.Store(inline)
+		err = inline.sendInTurn(ctx, msg)
+	} else {
 		err = x.publish(msg)
 	}
 	if err != nil {
@@ -76,7 +85,7 @@ func (c *Client) sendTo(ctx context.Context, x *exchange, req request, to route)
 	}
 	isComplete := streamed == nil
 	reply, err := x.next(ctx, replyTimeout, nil)
-	for err == nil && reply.Header.Get("S3-Alive") != "" {
+	for err == nil && (reply == wakeUp || reply.Header.Get("S3-Alive") != "") {
 		reply, err = x.next(ctx, replyTimeout, nil)
 	}
 	if err == nil && isNoResponders(reply) {
@@ -121,6 +130,10 @@ func (c *Client) messageOf(ctx context.Context, x *exchange, req request, to rou
 	}
 	name := strings.ToLower(req.operation)
 	header := nats.Header{"S3-Accept": {`{"v":1,"stream":true,"alive":2000,"node":true}`}}
+	// A subject that the server has refused may be that of the confirmations.
+	if req.operation == "GetObject" && c.running.Load() > 1 && !errors.Is(x.earlierError, nats.ErrPermissionViolation) {
+		header.Set("S3-Accept", `{"v":1,"stream":true,"alive":2000,"node":true,"confirm":true}`)
+	}
 	msg := &nats.Msg{Subject: c.subjectOf(name), Reply: x.subject, Header: header, Data: parameters}
 	if to.suffix != "" {
 		msg.Subject += "-" + to.suffix
@@ -184,7 +197,7 @@ func headerJSON(document []byte) string {
 	return string(text)
 }
 
-// sender is the sending end of a body stream.
+// sender is the sending end of a body stream. Without a body, it sends a request whose body is inline.
 type sender struct {
 	*exchange
 	body      *source
@@ -206,7 +219,7 @@ func (s *sender) run(ctx context.Context, grantHeader string) (*nats.Msg, *Error
 	if err := decode([]byte(grantHeader), &grant); err != nil {
 		return nil, err
 	}
-	s.to, s.path = grant.To, s.inbox.paths.join(grant.To)
+	s.to, s.path = grant.To, s.inbox.paths.join(grant.To[:strings.LastIndex(grant.To, ".")+1])
 	defer s.path.leave(s)
 	s.upload.Store(s)
 	err := s.sendAll(ctx, max(1, min(grant.Chunk, maxChunkBytes)), max(1, min(grant.Window, maxWindow)))
@@ -238,7 +251,8 @@ func (s *sender) sendAll(ctx context.Context, chunkBytes, window int64) *Error {
 			return readError(err)
 		}
 		digest.Write(chunk)
-		if err := s.sendChunk(ctx, chunk); err != nil || s.reply != nil {
+		msg := &nats.Msg{Subject: s.to, Reply: s.subject + "." + strconv.FormatInt(s.sent+1, 10), Data: chunk}
+		if err := s.sendInTurn(ctx, msg); err != nil || s.reply != nil {
 			return err
 		}
 	}
@@ -246,8 +260,8 @@ func (s *sender) sendAll(ctx context.Context, chunkBytes, window int64) *Error {
 	return s.publish(s.control("end", s.subject+".f", end))
 }
 
-// sendChunk first waits for its turn on the path to the node.
-func (s *sender) sendChunk(ctx context.Context, chunk []byte) *Error {
+// sendInTurn waits for room on the path to the node, and then publishes msg.
+func (s *sender) sendInTurn(ctx context.Context, msg *nats.Msg) *Error {
 	hasTurn, beginsPeriod := s.path.takeTurn(s)
 	for ; !hasTurn; hasTurn, beginsPeriod = s.path.takeTurn(s) {
 		if err := s.receive(ctx); err != nil || s.reply != nil {
@@ -261,24 +275,32 @@ func (s *sender) sendChunk(ctx context.Context, chunk []byte) *Error {
 		}
 	}
 	s.sent++
-	if err := s.publish(&nats.Msg{Subject: s.to, Reply: s.subject + "." + strconv.FormatInt(s.sent, 10), Data: chunk}); err != nil {
+	if err := s.publish(msg); err != nil {
 		return err
 	}
-	s.sentBytes += int64(len(chunk))
-	if s.path.count(len(chunk)) {
-		return s.ping()
+	s.sentBytes += int64(len(msg.Data))
+	if s.path.count(len(msg.Data)) {
+		_ = s.ping() // msg is sent, and the wait for its answer meets the same error
 	}
 	return nil
 }
 
 func (s *sender) ping() *Error {
 	s.path.mark(s)
+	if s.body == nil {
+		return s.publish(probeOf(s.to, s.subject+".p", "waiting"))
+	}
 	return s.publish(s.control("ping", s.subject+".p", ""))
 }
 
 // takeAck handles an acknowledgement or the answer to a ping, and reports whether msg was one. The
 // subscription calls it, because other uploads must not wait while this one reads its body.
 func (s *sender) takeAck(tail string, msg *nats.Msg) bool {
+	if s.body == nil && tail == "p" { // "no responders" too, which says nothing about the request
+		s.path.confirm(s)
+		s.wake()
+		return true
+	}
 	if isNoResponders(msg) || msg.Header.Get("Nats-Service-Error-Code") != "" {
 		return false
 	}
@@ -304,7 +326,11 @@ func (s *sender) control(kind, reply, payload string) *nats.Msg {
 
 // receive handles one message of the node.
 func (s *sender) receive(ctx context.Context) *Error {
-	msg, err := s.next(ctx, streamTimeout, s.ping)
+	timeout := streamTimeout
+	if s.body == nil {
+		timeout = replyTimeout
+	}
+	msg, err := s.next(ctx, timeout, s.ping)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import type { Msg } from '@nats-io/transport-node';
 import { bodyOf } from '../../../../src/base/core/body.ts';
 import { BodySender } from '../../../../src/net/bus/body/body-sender.ts';
 import type { BulkLink } from '../../../../src/net/bus/body/bulk-link.ts';
-import { SendPath } from '../../../../src/net/bus/body/send-path.ts';
+import { SendPaths } from '../../../../src/net/bus/body/send-paths.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 
 const BODY = Buffer.alloc(64 * 1024 * 1024);
@@ -14,7 +14,7 @@ const SHAPE = { chunkBytes: 128 * 1024, windowChunks: 32 };
 
 class Link {
   readonly clock = new TestClock();
-  readonly #path = new SendPath(this.clock);
+  readonly paths = new SendPaths(this.clock);
   mbit: number;
   latencyMs: number;
   #freeMs = 0;
@@ -46,7 +46,7 @@ class Link {
       remove() {},
       publish() {},
       isPeerSubject: () => true,
-      pathTo: () => this.#path,
+      paths: this.paths,
       sendPing: () => this.carry(100, () => answersPings && answer('p')),
       sendChunk: (_: string, reply: string, { length }: Buffer) =>
         this.carry(length, () => reads && answer(reply.slice('ack.'.length))),
@@ -108,6 +108,34 @@ test('streams that nobody reads, or that are given up, hold nothing', async () =
   link.stream();
   lost.abort(new Error('given up'));
   expect((await link.measure(500)).share).toBeGreaterThan(0.9);
+});
+
+test('messages with a body take turns, and one that is withdrawn is never sent', async () => {
+  const link = new Link(20, 1);
+  const bytes = 100_000;
+  const arrived: number[] = [];
+  const ping = (): Promise<void> => new Promise((resolve) => link.carry(100, resolve));
+  const numbers = Array.from({ length: 50 }, (_, number) => number);
+  const withdrawals = numbers.map((number) =>
+    link.paths.send(`_INBOX.caller.${number}`, {
+      bytes,
+      ping,
+      send: () => link.carry(bytes, () => arrived.push(number)),
+    }),
+  );
+  withdrawals[30]!();
+  expect((await link.measure(2_200)).queueMs).toBeLessThan(130);
+  expect(arrived).toEqual(numbers.toSpliced(30, 1));
+});
+
+test('a peer that confirms no message delays them only once', async () => {
+  const { clock, paths } = new Link(20, 1);
+  const ping = (): Promise<void> => new Promise((_, reject) => clock.after(5_000, reject));
+  let sent = 0;
+  for (let n = 0; n < 50; n += 1) paths.send('caller', { bytes: 200_000, ping, send: () => (sent += 1) });
+  expect(sent).toBe(1);
+  await clock.advance(5_001);
+  expect(sent).toBe(50);
 });
 
 test('a receiver that ignores pings is paced by its acknowledgements', async () => {

@@ -7,7 +7,7 @@ import type { BulkLink } from '../../../../src/net/bus/body/bulk-link.ts';
 import { BodyReceiver } from '../../../../src/net/bus/body/body-receiver.ts';
 import { BodySender } from '../../../../src/net/bus/body/body-sender.ts';
 import { HEADER } from '../../../../src/net/bus/rpc/envelope.ts';
-import { SendPath } from '../../../../src/net/bus/body/send-path.ts';
+import { SendPaths } from '../../../../src/net/bus/body/send-paths.ts';
 import { StreamWindows } from '../../../../src/net/bus/body/stream-windows.ts';
 import { once } from '../../../../src/base/core/body.ts';
 import type { PredastoreError } from '../../../../src/base/core/errors.ts';
@@ -29,7 +29,7 @@ beforeEach(() => {
     add: () => '_INBOX.stream',
     isPeerSubject: () => true,
     remove() {},
-    pathTo: () => new SendPath(clock),
+    paths: new SendPaths(clock),
     sendPing() {},
     publish: (subject: string) => sentTo.push(subject),
     sendChunk: (_: string, reply: string) => sentTo.push(reply),

@@ -70,6 +70,22 @@ describe('bodies of every size round-trip', () => {
     expect(fixture.store.openReads).toBe(0);
   });
 
+  test('concurrent inline bodies are paced, and the client confirms every ping', async () => {
+    fixture = new BusFixture(nats.urls);
+    await fixture.node(1);
+    const [client, observer] = [await fixture.client(), await fixture.plain()];
+    const asked: unknown[] = [];
+    const answered: unknown[] = [];
+    observer.subscribe('>', {
+      callback: (_, { subject, reply, headers }) =>
+        void (headers?.get('S3-Stream') === 'confirm' ? asked.push(reply) : answered.push(subject)),
+    });
+    await observer.flush();
+    await Promise.all(Array.from({ length: 20 }, (_, n) => putAndGet(client, 200_000 + n)));
+    await until(() => asked.length > 0);
+    await until(() => asked.every((subject) => answered.includes(subject)));
+  });
+
   test('thirty concurrent streams share eight slots, in both directions', async () => {
     fixture = new BusFixture(nats.urls);
     await fixture.node(1);

@@ -1,0 +1,65 @@
+// The paths from one connection to its peers (send-path.ts), for streams or for messages with a body.
+
+import { getOrCreate } from '../../../base/core/maps.ts';
+import type { TimeoutClock } from '../../../base/platform/clock.ts';
+import { Sweep } from '../sweep.ts';
+import { isImportedReply } from './body-stream.ts';
+import { SendPath, type PathSender } from './send-path.ts';
+
+/** A message with a body of at most this size never waits. */
+export const UNPACED_BYTES_MAX = 16 * 1024;
+/** A peer that does not confirm a message in this time is gone, or NATS does not let it answer. */
+export const CONFIRM_TIMEOUT_MS = 5_000;
+/** After this long without use, the rate of a path is measured anew. */
+const UNUSED_MS = 2_000;
+
+export interface PacedMessage {
+  readonly bytes: number;
+  readonly send: () => void;
+  /** Sends a request behind the earlier messages. Rejects without an answer in CONFIRM_TIMEOUT_MS. */
+  readonly ping: () => Promise<unknown>;
+}
+
+export class SendPaths {
+  readonly #clock: TimeoutClock;
+  readonly #paths = new Map<string, SendPath>();
+  readonly #sweep: Sweep;
+
+  constructor(clock: TimeoutClock) {
+    this.#clock = clock;
+    this.#sweep = new Sweep(clock, UNUSED_MS / 4, (nowMs) => {
+      for (const [peer, path] of this.#paths) if (path.unusedMs(nowMs) >= UNUSED_MS) this.#paths.delete(peer);
+      return this.#paths.size > 0;
+    });
+  }
+
+  /** The inbox subjects of a peer differ in their last token. Short and imported ones do not identify it. */
+  to(subject: string): SendPath {
+    const parent = subject.slice(0, subject.lastIndexOf('.'));
+    const peer = parent.includes('.') && !isImportedReply(subject) ? parent : subject;
+    this.#sweep.start();
+    return getOrCreate(this.#paths, peer, () => new SendPath(this.#clock));
+  }
+
+  /** Sends the message in its turn. Call the result once, when the message is sent or no longer wanted. */
+  send(subject: string, { bytes, send, ping }: PacedMessage): () => void {
+    const path = this.to(subject);
+    const sender: PathSender = {
+      pingsFirst: true,
+      sendChunk: () => {
+        send();
+        return bytes;
+      },
+      sendPing: () => {
+        const mark = path.mark();
+        ping().then(
+          () => path.confirm(mark),
+          () => path.giveUp(mark),
+        );
+      },
+    };
+    path.join();
+    path.request(sender);
+    return () => path.leave(sender, undefined);
+  }
+}
