@@ -1,5 +1,5 @@
 // Limits the body bytes that are on their way to one peer, over all streams, by the measured rate.
-// client/go/path.go is the same algorithm (docs/internals/decisions/0063-paced-bodies.md).
+// client/go/path.go is the same algorithm (docs/internals/decisions/0064-paced-bodies.md).
 //
 // NATS servers queue whatever they are sent, and other messages wait behind it. A receiver answers a ping at
 // once, and messages between two connections keep their order. The answer therefore proves that all earlier
