@@ -5,7 +5,7 @@
 //   S2. If the stream ends before the source does, the sender releases the source (`return()`).
 //   S3. A receiver that disconnects, goes silent or stops consuming fails the stream after a timeout. Timing
 //       out a slow source is the receiver's job, so the sender flushes a partial chunk within a second.
-//   S4. Every chunk waits for its turn on the path to the receiver (send-path.ts).
+//   S4. A paced chunk waits for its turn on the path to the receiver (send-path.ts).
 
 import type { Msg } from '@nats-io/transport-node';
 
@@ -47,10 +47,17 @@ export interface OutgoingStream {
   readonly claims?: () => readonly DigestClaim[];
 }
 
+interface SenderOptions {
+  readonly shape?: WindowShape;
+  readonly login?: string | undefined;
+  /** False for a receiver that may rely on whole chunks and a whole window, or may not answer pings. */
+  readonly isPaced?: boolean;
+}
+
 export class BodySender implements LinkedStream, PathSender {
   /** Base of the subjects on which the receiver answers. */
   readonly ack: string;
-  readonly pingsFirst = false;
+  readonly #isPaced: boolean;
   readonly #link: BulkLink;
   readonly #body: OutgoingStream;
   readonly #starter: 'receiver' | 'owner';
@@ -92,12 +99,13 @@ export class BodySender implements LinkedStream, PathSender {
     link: BulkLink,
     body: OutgoingStream,
     starter: 'receiver' | 'owner',
-    { shape = link.shape, login }: { readonly shape?: WindowShape; readonly login?: string | undefined } = {},
+    { shape = link.shape, login, isPaced = true }: SenderOptions = {},
   ) {
     this.#link = link;
     this.#body = body;
     this.#starter = starter;
     this.#shape = shape;
+    this.#isPaced = isPaced;
     this.#lastSignMs = link.clock.monotonicMs();
     this.#progressMs = this.#lastSignMs;
     this.ack = link.add(this, login);
@@ -113,8 +121,8 @@ export class BodySender implements LinkedStream, PathSender {
       throw new PredastoreError('peer-protocol', 'the data subject of the body stream is not allowed');
     this.#shape = agreeShape(this.#shape, shape.chunk, shape.window);
     this.#to = to;
-    this.#path = this.#link.paths.to(to);
-    this.#path.join();
+    this.#path = this.#isPaced ? this.#link.paths.to(to) : undefined;
+    this.#path?.join();
     this.#noteLife();
     this.#wake?.();
   }
@@ -210,7 +218,7 @@ export class BodySender implements LinkedStream, PathSender {
 
   /** A node that waits for its peers says so, because its caller would take the body for stalled. */
   #whileSourceWaits(nowMs: number): void {
-    if (this.#partialBytes > 0) this.#path?.request(this);
+    if (this.#partialBytes > 0) this.#trySend();
     if (this.#starter === 'owner' || nowMs - this.#lastSignMs < CALL_ALIVE_INTERVAL_MS) return;
     if (nowMs - this.#progressMs >= STREAM_PROGRESS_TIMEOUT_MS) return;
     this.#pingsSent += 1;
@@ -218,9 +226,10 @@ export class BodySender implements LinkedStream, PathSender {
   }
 
   sendPing(): void {
-    if (this.#to === undefined || this.#path === undefined) return;
+    if (this.#to === undefined) return;
     this.#pingsSent += 1;
-    this.#pings.push({ ping: this.#pingsSent, chunk: this.#sent, mark: this.#path.mark() });
+    if (this.#path !== undefined)
+      this.#pings.push({ ping: this.#pingsSent, chunk: this.#sent, mark: this.#path.mark() });
     this.#link.sendPing(this.#to, `${this.ack}.p`);
   }
 
@@ -283,7 +292,8 @@ export class BodySender implements LinkedStream, PathSender {
 
   /** False if the chunk has to wait for its turn. */
   #trySend(): boolean {
-    this.#path?.request(this);
+    if (this.#path === undefined) this.sendChunk();
+    else this.#path.request(this);
     return this.#partialBytes === 0;
   }
 

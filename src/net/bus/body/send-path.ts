@@ -35,8 +35,6 @@ export interface PathMark {
 }
 
 export interface PathSender {
-  /** False if the path must begin with a chunk. The ping behind that then gives the first latency. */
-  readonly pingsFirst: boolean;
   /** Sends the chunk that is ready, and returns its size. */
   sendChunk(): number;
   /** Sends a ping, for which it calls `mark`. */
@@ -105,7 +103,7 @@ export class SendPath {
   confirm(mark: PathMark): void {
     this.#isUnlimited = false;
     const tookMs = this.#clock.monotonicMs() - mark.sentMs;
-    if (mark.aheadBytes === 0 || this.#latenciesMs.length === 0) this.#noteLatency(tookMs);
+    if (mark.aheadBytes === 0) this.#noteLatency(tookMs);
     // On a long path, QUEUE_MS alone would let the limit grow too slowly.
     const allowedMs = this.#latencyMs + Math.max(QUEUE_MS, this.#lowestLatencyMs / 2);
     const fitBytes = mark.aheadBytes * Math.min(2, allowedMs / tookMs);
@@ -153,7 +151,7 @@ export class SendPath {
   #send(sender: PathSender): void {
     if (this.#periodStartMs === undefined) {
       this.#periodStartMs = this.#clock.monotonicMs();
-      if (this.#sentBytes > 0 || sender.pingsFirst) sender.sendPing();
+      sender.sendPing();
     }
     this.#sentBytes += sender.sendChunk();
     if (this.#sentBytes - this.#markedBytes < this.#limitBytes / PINGS_PER_LIMIT) return;

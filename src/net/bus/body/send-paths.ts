@@ -45,7 +45,6 @@ export class SendPaths {
   send(subject: string, { bytes, send, ping }: PacedMessage): () => void {
     const path = this.to(subject);
     const sender: PathSender = {
-      pingsFirst: true,
       sendChunk: () => {
         send();
         return bytes;

@@ -341,7 +341,8 @@ export class OperationExchange {
     try {
       const link = await this.#parts.bulk.get();
       window = link.offering.take(this.#context.accountId, link.shape);
-      sender = new BodySender(link, body, 'receiver', { shape: window.shape, login: this.#login });
+      const isPaced = this.#accept.node === true;
+      sender = new BodySender(link, body, 'receiver', { shape: window.shape, login: this.#login, isPaced });
       const header: BodyHeader = {
         v: PROTOCOL_VERSION,
         kind: 'stream',
