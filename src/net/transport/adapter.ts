@@ -2,6 +2,7 @@
 
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import type { LinkLoad } from './link-load.ts';
 import type { NodeKey } from './node-key.ts';
 import type { PeerFilter, PeerId, TransportListener } from './transport.ts';
 
@@ -9,6 +10,8 @@ export interface AdapterOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly nodeKey: NodeKey;
   /** Asked for every connection, both ways, right after the handshake. */
   readonly membership: PeerFilter;
+  /** Outgoing connections report their load here. */
+  readonly links?: LinkLoad | undefined;
 }
 
 /** The check of a dialled peer's proven identity; throws `peer-rejected`. */

@@ -7,7 +7,8 @@
 // Invariants:
 //   T1. A stream ends normally only when `read()` returns null. If it stops in any other way, `read()`
 //       throws.
-//   T2. The sender blocks when TRANSPORT_CREDIT_BYTES are unread (backpressure).
+//   T2. The sender blocks when TRANSPORT_CREDIT_BYTES are unread (backpressure). A long message also waits
+//       for its turn on a full link (send-window.ts).
 //   T3. `abort()` is synchronous and idempotent, never blocks, and reaches the peer as `stream-aborted`.
 //   T4. Both ends are authenticated as members before any stream is delivered. Unknown peers are rejected.
 //   T5. When a connection fails, every stream on it fails with `peer-unreachable`.

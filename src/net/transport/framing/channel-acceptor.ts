@@ -6,6 +6,8 @@ import { TRANSPORT_STREAMS_MAX } from '../../../base/core/limits.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { FramedStream } from './framed-stream.ts';
 import { Channel } from './channel.ts';
+import { PeerFlow } from './channel-flow.ts';
+import { CHANNELS_NOTICE } from './frame.ts';
 import type { RawPipe } from './raw-pipe.ts';
 import type { PeerId, StreamHandler } from '../transport.ts';
 
@@ -15,7 +17,7 @@ export interface ChannelAcceptorOptions extends Pick<Runtime, 'clock' | 'logger'
 
 export class ChannelAcceptor {
   readonly #options: ChannelAcceptorOptions;
-  readonly #channels = new Map<PeerId, Set<Channel>>();
+  readonly #peers = new Map<PeerId, { readonly channels: Set<Channel>; readonly peerFlow: PeerFlow }>();
 
   constructor(options: ChannelAcceptorOptions) {
     this.#options = options;
@@ -25,7 +27,10 @@ export class ChannelAcceptor {
    * Creates a channel for `peer` on `pipe`. Destroys the pipe and returns undefined if the peer has too many.
    */
   accept(pipe: RawPipe, peer: PeerId): Channel | undefined {
-    const channels = this.#channels.get(peer) ?? new Set();
+    const { channels, peerFlow } = this.#peers.get(peer) ?? {
+      channels: new Set<Channel>(),
+      peerFlow: new PeerFlow(this.#options.clock),
+    };
     if (channels.size >= TRANSPORT_STREAMS_MAX) {
       this.#options.logger.warn('a peer opens too many streams', { peer });
       pipe.destroy();
@@ -33,27 +38,28 @@ export class ChannelAcceptor {
     }
     const channel: Channel = new Channel(pipe, {
       role: 'acceptor',
+      peerFlow,
       clock: this.#options.clock,
       events: {
         stream: (stream) => this.#handle(stream, peer),
-        welcomed: () => channel.allowChannels(TRANSPORT_STREAMS_MAX),
+        welcomed: () => channel.notify(CHANNELS_NOTICE, TRANSPORT_STREAMS_MAX),
         idle: () => {},
         gone: (gone, error, ending) => {
           channels.delete(gone);
-          if (channels.size === 0) this.#channels.delete(peer);
+          if (channels.size === 0) this.#peers.delete(peer);
           if (ending === 'violation') this.#options.logger.warn('a peer broke the protocol', { peer, error });
         },
       },
     });
     channels.add(channel);
-    this.#channels.set(peer, channels);
+    this.#peers.set(peer, { channels, peerFlow });
     channel.start();
     return channel;
   }
 
   /** Fails every stream and destroys every pipe. */
   destroyAll(error: Error): void {
-    for (const channels of [...this.#channels.values()])
+    for (const { channels } of [...this.#peers.values()])
       for (const channel of [...channels]) channel.destroy(error);
   }
 

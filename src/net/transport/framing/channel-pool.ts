@@ -15,6 +15,9 @@ import {
 import { lagFree, within, type Clock, type Timer } from '../../../base/platform/clock.ts';
 import { settled } from '../../../base/platform/task.ts';
 import { Channel, type ChannelCloseReason } from './channel.ts';
+import { MARK_NOTICE } from './frame.ts';
+import { PeerFlow } from './channel-flow.ts';
+import type { Direction, LinkLoad } from '../link-load.ts';
 import type { RawPipe } from './raw-pipe.ts';
 import type { LookUp, PeerId, Progress, TransportConnection, TransportStream } from '../transport.ts';
 
@@ -37,6 +40,9 @@ export interface ChannelPoolOptions {
   /** Releases the underlying connection. Called once. */
   readonly release: () => void;
   readonly lookUp?: LookUp | undefined;
+  /** There is no link to protect, so the channels exchange no marks and neither end has a send window. */
+  readonly isLoopback?: boolean;
+  readonly links?: LinkLoad | undefined;
 }
 
 /** The channels that an acceptor takes if it announces no number, as earlier releases do. */
@@ -51,9 +57,10 @@ interface Waiter {
 export class ChannelPool implements TransportConnection {
   readonly peer: PeerId;
   readonly closed: Promise<Error>;
-  readonly progress: Progress = { receivedBytes: 0, acknowledgedBytes: 0 };
+  readonly progress: Progress;
   readonly lookUp: LookUp | undefined;
   readonly #options: ChannelPoolOptions;
+  readonly #flow: PeerFlow;
   readonly #channels = new Set<Channel>();
   /** Last in, first out: the channel used last is the warmest. */
   readonly #idle: Channel[] = [];
@@ -71,6 +78,9 @@ export class ChannelPool implements TransportConnection {
     this.peer = options.peer;
     this.lookUp = options.lookUp;
     this.#options = options;
+    this.#flow = new PeerFlow(options.clock);
+    this.progress = this.#flow.progress;
+    options.links?.add(this);
     this.closed = new Promise((resolve) => (this.#settleClosed = resolve));
   }
 
@@ -103,6 +113,13 @@ export class ChannelPool implements TransportConnection {
     return this.#idle.pop()?.open();
   }
 
+  /** Includes the callers that wait for a channel, whose direction is not known yet. */
+  waitingStreams(direction: Direction): number {
+    let count = this.#waiting.size;
+    for (const channel of this.#channels) if (channel.waitsTo(direction)) count += 1;
+    return count;
+  }
+
   close(): Promise<void> {
     this.fail(new PredastoreError('peer-unreachable', 'the connection was closed'));
     return Promise.resolve();
@@ -119,6 +136,7 @@ export class ChannelPool implements TransportConnection {
       waiter.reject(error);
     }
     this.#waiting.clear();
+    this.#options.links?.remove(this);
     this.#options.release();
     this.#settleClosed(error);
   }
@@ -129,11 +147,11 @@ export class ChannelPool implements TransportConnection {
         new PredastoreError('overloaded', 'too many requests are waiting for a stream to the peer'),
       );
     }
-    const welcomesBefore = this.#welcomes;
+    const before = this.#signsOfLife;
     return new Promise((resolve, reject) => {
       const timer = lagFree(this.#options.clock).after(PEER_OPEN_TIMEOUT_MS, () => {
         this.#waiting.delete(waiter);
-        reject(this.#waitedTooLong(this.#welcomes > welcomesBefore));
+        reject(this.#waitedTooLong(this.#signsOfLife > before));
       });
       const waiter: Waiter = { resolve, reject, timer };
       this.#waiting.add(waiter);
@@ -145,7 +163,11 @@ export class ChannelPool implements TransportConnection {
     return Math.min(this.#options.channelsMax, this.#channelsAllowed);
   }
 
-  /** A peer that accepted channels for earlier callers during the wait is reachable. */
+  get #signsOfLife(): number {
+    return this.#welcomes + this.progress.receivedBytes + this.progress.acknowledgedBytes;
+  }
+
+  /** A peer that moved bytes or accepted channels during the wait is reachable. */
   #waitedTooLong(hasProgressed: boolean): PredastoreError {
     return hasProgressed || this.#channels.size >= this.#channelsMax
       ? new PredastoreError('overloaded', 'timed out waiting for a free stream to the peer')
@@ -181,7 +203,7 @@ export class ChannelPool implements TransportConnection {
   #adopt(pipe: RawPipe): Channel {
     const channel = new Channel(pipe, {
       role: 'dialer',
-      total: this.progress,
+      peerFlow: this.#flow,
       clock: this.#options.clock,
       events: {
         stream: (stream) =>
@@ -198,8 +220,12 @@ export class ChannelPool implements TransportConnection {
         gone: (dead, error, ending) => this.#onGone(dead, error, ending),
       },
     });
+    // The first stream must not wait for the answer to the first mark.
+    const [oldest] = this.#channels;
+    channel.flow.answersMarks = oldest?.flow.answersMarks ?? false;
     this.#channels.add(channel);
     channel.start();
+    if (this.#options.isLoopback !== true) channel.notify(MARK_NOTICE, 0);
     return channel;
   }
 

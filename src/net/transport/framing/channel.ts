@@ -16,6 +16,7 @@ import { assert } from '../../../base/core/assert.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { isPredastoreError, PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import {
+  SHARD_PROGRESS_BYTES,
   TRANSPORT_ABORT_LINGER_MS,
   TRANSPORT_CREDIT_BYTES,
   TRANSPORT_FRAME_BYTES_MAX,
@@ -26,14 +27,14 @@ import { FrameWriter } from './frame-writer.ts';
 import * as frame from './frame.ts';
 import { FramedStream, type StreamCarrier } from './framed-stream.ts';
 import type { RawPipe, RawSink } from './raw-pipe.ts';
+import { ChannelFlow, PeerFlow } from './channel-flow.ts';
+import type { Direction } from '../link-load.ts';
 import type { Progress } from '../transport.ts';
 
 /** Consumed bytes are given back as credit in portions of this size. */
 const GRANT_BYTES = TRANSPORT_CREDIT_BYTES / 4;
 /** Within this time of the last grant the portion is twice as large, because each one wakes four threads. */
 const FAST_GRANT_MS = 50;
-/** While the bytes of a stream arrive, their sender hears of them this often. */
-const RECEIPT_MS = 250;
 
 /**
  * Why a channel ended: its `pipe` failed or was closed by the peer, this end `retired` it, or there was a
@@ -61,14 +62,12 @@ export interface ChannelOptions {
   readonly role: 'dialer' | 'acceptor';
   readonly clock: Clock;
   readonly events: ChannelEvents;
-  /** The progress of the connection, to which the channel adds its own. */
-  readonly total?: Progress;
+  /** Absent for a channel that shares its peer with no other. */
+  readonly peerFlow?: PeerFlow;
 }
 
 export class Channel implements RawSink, FrameHandler, StreamCarrier {
-  readonly progress: Progress = { receivedBytes: 0, acknowledgedBytes: 0 };
-  readonly isQueued = false;
-  readonly #total: Progress | undefined;
+  readonly flow: ChannelFlow;
   readonly #pipe: RawPipe;
   readonly #role: ChannelOptions['role'];
   readonly #clock: Clock;
@@ -82,9 +81,6 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
   #allowance = TRANSPORT_CREDIT_BYTES;
   #consumed = 0;
   #grantedMs = -Infinity;
-  #sentBytes = 0;
-  /** The time of the stream's last receipt, or else of its first bytes. */
-  #receiptMs: number | undefined;
 
   #stream: FramedStream | undefined;
   #unreported: FramedStream | undefined;
@@ -97,12 +93,12 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
 
   constructor(pipe: RawPipe, options: ChannelOptions) {
     this.#pipe = pipe;
+    this.flow = new ChannelFlow(this, options.peerFlow ?? new PeerFlow(options.clock), options.clock);
     this.#role = options.role;
-    this.#total = options.total;
     this.#clock = options.clock;
     this.#events = options.events;
     this.#writer = new FrameWriter(pipe, {
-      room: () => this.#stream?.resume(),
+      room: () => this.resume(),
       failed: (error) => this.failed(error),
     });
   }
@@ -119,9 +115,21 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
     return this.#begin();
   }
 
-  /** Tells the dialer how many channels it may open (acceptor only, after the greeting). */
-  allowChannels(count: number): void {
-    this.#control(frame.notice(frame.CHANNELS_NOTICE, count));
+  /** Sends a notice. The preface must have been sent. */
+  notify(name: string, value: number): void {
+    if (this.#state === 'open') this.#control(frame.notice(name, value));
+  }
+
+  resume(): void {
+    this.#stream?.resume();
+  }
+
+  /** Whether a long request, or the reader of a streamed reply, waits for the peer (dialer only). */
+  waitsTo(direction: Direction): boolean {
+    const stream = this.#stream;
+    if (stream === undefined) return false;
+    if (direction === 'receive') return !this.flow.isLong && !this.#sending && stream.isReading;
+    return this.flow.isLong && (this.#sending ? stream.isWriting : this.flow.hasUnacknowledged);
   }
 
   /** Closes an idle channel gracefully. */
@@ -144,16 +152,24 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
   // --- StreamCarrier: what the current stream asks for
   // -----------------------------------------------------------
 
+  get progress(): Progress {
+    return this.flow.progress;
+  }
+
+  get isQueued(): boolean {
+    return this.flow.isQueued;
+  }
+
   accept(bytes: Uint8Array, fin: boolean): number {
     if (!this.#sending || this.#state !== 'open') return 0;
-    const allowed = this.#withinCredit(bytes);
+    const allowed = this.flow.allow(this.#withinCredit(bytes), fin);
     const taken = allowed.length === 0 ? 0 : this.#writer.data(allowed, fin && allowed === bytes);
     const last = fin && taken === bytes.length;
     if (taken === 0 && !last) return 0;
     this.#announce();
     this.#credit -= taken;
-    this.#sentBytes += taken;
     if (taken === 0) this.#control(frame.controlFrame(frame.FIN, 0));
+    else this.flow.sent(taken);
     if (last) {
       this.#sending = false;
       this.#overWhenBothEnded();
@@ -209,8 +225,7 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
 
   data(bytes: Uint8Array): void {
     assert(this.#stream !== undefined, 'payload belongs to a stream');
-    this.progress.receivedBytes += bytes.length;
-    if (this.#total !== undefined) this.#total.receivedBytes += bytes.length;
+    this.flow.received(bytes.length);
     bodyBuffers.share(bytes);
     this.#stream.deliver(bytes);
   }
@@ -220,14 +235,14 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
       throw new PredastoreError('peer-protocol', 'WINDOW exceeds the maximum credit');
     }
     this.#credit += creditBytes;
-    this.#acknowledge(this.#sentBytes - (TRANSPORT_CREDIT_BYTES - this.#credit));
-    this.#stream?.resume();
+    this.flow.acknowledgeAllBut(TRANSPORT_CREDIT_BYTES - this.#credit);
+    this.resume();
   }
 
   fin(): void {
     const stream = this.#expectReceiving('FIN');
     this.#receiving = false;
-    if (this.#role === 'dialer' && !this.#sending) this.#acknowledge(this.#sentBytes);
+    if (this.#role === 'dialer' && !this.#sending) this.flow.acknowledgeAllBut(0);
     stream.deliverEnd();
     this.#overWhenBothEnded();
   }
@@ -273,28 +288,8 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
     } catch (error) {
       this.#violated(wrapError('internal', 'a frame could not be handled', error));
     }
-    if (this.#receiving && this.progress.receivedBytes > receivedBytes) this.#sendReceiptIfDue();
+    if (this.#receiving && this.progress.receivedBytes > receivedBytes) this.flow.sendReceiptIfDue();
     this.#reportStream();
-  }
-
-  #sendReceiptIfDue(): void {
-    const nowMs = this.#clock.monotonicMs();
-    this.#receiptMs ??= nowMs;
-    if (nowMs - this.#receiptMs >= RECEIPT_MS) this.#sendReceipt();
-  }
-
-  #sendReceipt(): void {
-    if (this.#state !== 'open') return;
-    this.#receiptMs = this.#clock.monotonicMs();
-    this.#control(frame.notice(frame.RECEIPT_NOTICE, this.progress.receivedBytes));
-  }
-
-  /** The peer has this many of all the bytes that were sent on the channel. */
-  #acknowledge(totalBytes: number): void {
-    const bytes = Math.min(totalBytes, this.#sentBytes) - this.progress.acknowledgedBytes;
-    if (bytes <= 0) return;
-    this.progress.acknowledgedBytes += bytes;
-    if (this.#total !== undefined) this.#total.acknowledgedBytes += bytes;
   }
 
   ended(): void {
@@ -314,7 +309,6 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
 
   #begin(): FramedStream {
     this.#stream = new FramedStream(this);
-    this.#receiptMs = undefined;
     this.#announced = false;
     this.#sending = true;
     this.#receiving = true;
@@ -324,7 +318,8 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
   /** Unknown notices are ignored, so that later releases can add some. */
   #noticed(name: string, value: number): void {
     if (!Number.isSafeInteger(value) || value < 0) return;
-    if (name === frame.RECEIPT_NOTICE) this.#acknowledge(value);
+    if (name === frame.RECEIPT_NOTICE) this.flow.takeReceipt(value);
+    else if (name === frame.MARK_NOTICE) this.flow.takeMark();
     else if (name === frame.CHANNELS_NOTICE && value > 0) this.#events.channelsAllowed?.(value);
   }
 
@@ -357,6 +352,7 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
     const stream = this.#stream;
     if (stream === undefined || this.#sending || this.#receiving) return;
     this.#stream = undefined;
+    this.flow.endStream();
     this.#linger?.cancel();
     this.#linger = undefined;
     this.consumed(stream.detach());
@@ -387,16 +383,22 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
   #dropStream(error: Error): void {
     const stream = this.#stream;
     this.#stream = undefined;
+    this.flow.endStream();
     stream?.fail(
       isPredastoreError(error) ? error : wrapError('peer-unreachable', 'the channel is gone', error),
     );
     stream?.detach();
   }
 
-  #lingerFor(what: string): void {
+  /** The answer may be behind data on a slow link, so the wait goes on while the channel moves. */
+  #lingerFor(what: string, leftBytes = TRANSPORT_CREDIT_BYTES): void {
+    const movedBytes = (): number => this.progress.receivedBytes + this.progress.acknowledgedBytes;
+    const before = movedBytes();
     this.#linger?.cancel();
-    this.#linger = lagFree(this.#clock).after(TRANSPORT_ABORT_LINGER_MS, () =>
-      this.destroy(new PredastoreError('peer-stalled', what)),
-    );
+    this.#linger = lagFree(this.#clock).after(TRANSPORT_ABORT_LINGER_MS, () => {
+      if (movedBytes() - before >= SHARD_PROGRESS_BYTES && leftBytes > 0)
+        this.#lingerFor(what, leftBytes - (movedBytes() - before));
+      else this.destroy(new PredastoreError('peer-stalled', what));
+    });
   }
 }

@@ -39,6 +39,8 @@ export const NOTICE_ORDINAL = 0;
 export const CHANNELS_NOTICE = 'lanes';
 /** Says how many bytes of payload its sender has received on the channel. */
 export const RECEIPT_NOTICE = 'got';
+/** Asks for a receipt. A dialer sends one after its preface, so that both ends learn who has them. */
+export const MARK_NOTICE = 'mark';
 
 /** Largest payload of an ABORT frame. */
 export const ABORT_PAYLOAD_BYTES_MAX = ABORT_FIXED_BYTES + TRANSPORT_ABORT_BYTES_MAX;

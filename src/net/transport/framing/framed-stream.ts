@@ -66,6 +66,14 @@ export class FramedStream implements TransportStream {
     return this.#carrier?.isQueued ?? false;
   }
 
+  get isReading(): boolean {
+    return this.#reader !== undefined;
+  }
+
+  get isWriting(): boolean {
+    return this.#outbox.length > 0;
+  }
+
   write(chunk: Uint8Array): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     if (this.#endCalled) return Promise.reject(new AssertionFailure('write after end'));

@@ -24,6 +24,7 @@ import {
 import { within } from '../../../base/platform/clock.ts';
 import { settled, supervise } from '../../../base/platform/task.ts';
 import type { Logger } from '../../../base/platform/log.ts';
+import { isLoopback } from '../../../contracts/config/address.ts';
 import { REFUSAL } from '../framing/frame.ts';
 import { ChannelAcceptor, listenerClosed } from '../framing/channel-acceptor.ts';
 import { ChannelPool } from '../framing/channel-pool.ts';
@@ -119,7 +120,7 @@ class QuicTransport implements Transport {
       );
       throw wrapError('peer-unreachable', `cannot connect to ${where}`, error);
     }
-    return await this.#prove(raw, expected);
+    return await this.#prove(raw, address, expected);
   }
 
   async close(): Promise<void> {
@@ -131,7 +132,7 @@ class QuicTransport implements Transport {
     return await this.#library.dial(await resolveHost(address.host), address.port);
   }
 
-  async #prove(raw: QuicConnection, expected: PeerId): Promise<TransportConnection> {
+  async #prove(raw: QuicConnection, address: PeerAddress, expected: PeerId): Promise<TransportConnection> {
     try {
       requireExpected(raw.peer(), expected, this.#options.membership);
     } catch (error) {
@@ -145,6 +146,8 @@ class QuicTransport implements Transport {
       channelsMax: TRANSPORT_STREAMS_MAX,
       openingMax: OPENING_MAX,
       openPipe,
+      isLoopback: isLoopback(address.host),
+      links: this.#options.links,
       lookUp: raw.lookUp,
       pipeDeathIsFatal: false,
       release: () => {
