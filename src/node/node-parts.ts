@@ -379,10 +379,11 @@ export class NodeParts {
     await withStartupRetry(this.#runtime, 'checking the id', () =>
       requireUnreservedId(metadata, self, nodeKey.peerId),
     );
+    const { links } = this.#resources.load;
     const mayConnect: PeerFilter = (peer) => this.#viewTransport.admits(peer, membership.isMember(peer));
     const transport = await this.#parts.start(
       'transport',
-      () => startTransport({ config, nodeKey, membership: mayConnect }, this.#runtime),
+      () => startTransport({ config, nodeKey, membership: mayConnect, links }, this.#runtime),
       (started) => started.close(),
     );
     const scheduler = createScheduler(config, this.#runtime);

@@ -3,6 +3,7 @@
 import { Admission } from '../net/admission/admission.ts';
 import { budgetBytesFor, readCacheBytesFor } from '../net/admission/memory-budget.ts';
 import { MemoryRelease } from '../net/admission/memory-release.ts';
+import { LinkLoad } from '../net/transport/link-load.ts';
 import type { Config } from '../contracts/config/config.ts';
 import { bodyBuffers } from '../base/core/buffer-pool.ts';
 import { invalidConfig } from '../base/core/errors.ts';
@@ -18,6 +19,8 @@ import type { Runtime } from '../base/platform/runtime.ts';
 
 export interface RunningAdmission {
   readonly admission: Admission;
+  /** For the transport, whose load limits the transfers that are admitted. */
+  readonly links: LinkLoad;
   readonly readCache: FragmentCache;
   /** Adds the load of this node to what `others` says about its readiness. */
   readiness(others: () => Promise<Readiness>): Promise<Readiness>;
@@ -59,7 +62,9 @@ export function startAdmission(config: Config, { clock, logger, metrics }: Runti
     metrics,
   });
   const socketsMax = config.transport === 'tls' ? TRANSPORT_SOCKETS_MAX : Infinity;
+  const links = new LinkLoad();
   const admission = new Admission({
+    links,
     clock,
     metrics,
     budgetBytes: config.s3.transferMemoryBytes ?? budgetBytesFor(memoryLimitBytes() - capacityBytes),
@@ -70,6 +75,7 @@ export function startAdmission(config: Config, { clock, logger, metrics }: Runti
   watch.start();
   return {
     admission,
+    links,
     readCache,
     readiness: async (others) => {
       const pressure = watch.reason();

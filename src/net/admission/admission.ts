@@ -1,8 +1,9 @@
 // Admission control of one node, for requests over HTTP and NATS alike.
 //
 // Every request of a user first takes a slot (request-slots.ts). If it moves a body, it then reserves memory
-// (memory-budget.ts) before the first byte is read. A request gives its slot back as soon as it moves a long
-// body, waits for memory or waits for a slow client, so transfers never block other requests.
+// (memory-budget.ts) before the first byte is read. Before that, a long body waits for room on the links to
+// the other nodes (link-budget.ts). A request gives its slot back as soon as it moves a long body, waits for
+// memory or waits for a slow client, so transfers never block other requests.
 
 import {
   SHORT_BODY_BYTES_MAX,
@@ -17,13 +18,18 @@ import { Limiter } from '../../base/platform/limiter.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import type { PressureGauge } from '../../base/platform/pressure.ts';
 import type { Claimant } from './fair-queue.ts';
-import { MemoryBudget } from './memory-budget.ts';
+import { OPERATIONS_WAITING_MAX } from '../../base/core/limits.ts';
+import type { Direction, LinkLoad } from '../transport/link-load.ts';
+import { LinkBudget } from './link-budget.ts';
+import { MemoryBudget, queuedUploadsFor, TRANSFER_WAIT_MAX_MS, type Holder } from './memory-budget.ts';
 import { RequestSlots, type Slot } from './request-slots.ts';
 import { SYSTEM_ACCOUNT } from './shares.ts';
 
 export interface AdmissionOptions extends Pick<Runtime, 'clock' | 'metrics'> {
   readonly budgetBytes: number;
   readonly uploadsMax: number;
+  /** Absent if no transfer crosses a link. */
+  readonly links?: Pick<LinkLoad, 'sample'>;
   /**
    * Each function that it returns gives the fraction of the time since its last call in which the event loop
    * was busy.
@@ -52,14 +58,21 @@ const REFUSALS = {
   'queue-full': 'too many requests are waiting',
   timeout: 'no request slot became free in time',
   budget: 'too many transfers are running',
+  link: 'the links or disks of the other nodes are busy',
 };
 type Refusal = keyof typeof REFUSALS;
+type Reserve = (holder: Holder) => MaybePromise<Reservation>;
 type ReadPacer = BodyAdmission['readOnDemand'];
+
+interface Budgets extends Partial<Record<Direction, LinkBudget>> {
+  readonly memory: MemoryBudget;
+}
 
 export class Admission {
   readonly #options: AdmissionOptions;
   readonly #slots: RequestSlots;
   readonly #budget: MemoryBudget;
+  readonly #budgets: Budgets;
   readonly #refusals: CounterMetric;
   readonly #scheduleSample: () => void;
   readonly #systemReads: ReadPacer;
@@ -84,8 +97,9 @@ export class Admission {
       refuse: () => this.#refuse('budget'),
       onChange: () => this.#scheduleSample(),
     });
+    this.#budgets = { memory: this.#budget, ...linkBudgets(options, () => this.#refuse('link')) };
     metrics.gauge('predastore_admission_budget_bytes', 'Memory that transfers may reserve').set(budgetBytes);
-    this.#scheduleSample = gaugeSampler(options, this.#slots, this.#budget);
+    this.#scheduleSample = gaugeSampler(options, this.#slots, this.#budgets);
     this.#refusals = metrics.counter('predastore_admission_refused_total', 'Refused requests by reason', [
       'reason',
     ]);
@@ -99,7 +113,7 @@ export class Admission {
   /** Whether requests are waiting or being refused, so that optional work should not start. */
   readonly isCongested = (): boolean =>
     this.#slots.isLimited ||
-    this.#slots.waiting + this.#budget.waiting > 0 ||
+    this.#slots.waiting + this.#budget.waiting + waitingForLinks(this.#budgets) > 0 ||
     this.#options.pressure() !== undefined;
 
   /** Why a request was refused in the last few seconds, if one was. */
@@ -123,7 +137,7 @@ export class Admission {
     const slot = this.#slots.take(claimant);
     this.#scheduleSample();
     const reads = accountId === SYSTEM_ACCOUNT ? this.#systemReads : this.#tenantReads;
-    return whenResolved(slot, (taken) => new RunningRequest(claimant, taken, this.#budget, reads));
+    return whenResolved(slot, (taken) => new RunningRequest(claimant, taken, this.#budgets, reads));
   }
 
   #refuse(reason: Refusal): PredastoreError {
@@ -133,6 +147,24 @@ export class Admission {
   }
 }
 
+function linkBudgets(
+  { clock, links, budgetBytes }: AdmissionOptions,
+  refuse: () => Error,
+): Omit<Budgets, 'memory'> {
+  if (links === undefined) return {};
+  const queue = { clock, refuse, waitMaxMs: TRANSFER_WAIT_MAX_MS };
+  const budgetOf = (direction: Direction, lengthMax: number): LinkBudget =>
+    new LinkBudget({ ...queue, lengthMax, sample: () => links.sample(direction) });
+  return {
+    send: budgetOf('send', queuedUploadsFor(budgetBytes)),
+    receive: budgetOf('receive', OPERATIONS_WAITING_MAX),
+  };
+}
+
+function waitingForLinks({ send, receive }: Budgets): number {
+  return (send?.waiting ?? 0) + (receive?.waiting ?? 0);
+}
+
 /**
  * Returns a function that schedules a sample of the gauges, because setting them for every request costs CPU.
  * Sampling goes on until the node is idle again.
@@ -140,13 +172,16 @@ export class Admission {
 function gaugeSampler(
   { clock, metrics }: AdmissionOptions,
   slots: RequestSlots,
-  budget: MemoryBudget,
+  budgets: Budgets,
 ): () => void {
+  const budget = budgets.memory;
   const reserved = metrics.gauge('predastore_admission_reserved_bytes', 'Memory reserved by transfers');
   const running = metrics.gauge('predastore_admission_running', 'Requests that hold a slot');
-  const waiting = metrics.gauge('predastore_admission_waiting', 'Requests waiting for a slot or memory', [
-    'resource',
-  ]);
+  const waiting = metrics.gauge(
+    'predastore_admission_waiting',
+    'Requests waiting for a slot, memory or a link',
+    ['resource'],
+  );
   const tenantLimit = metrics.gauge('predastore_admission_tenant_limit', 'Concurrency limit of tenants');
   let isScheduled = false;
   const schedule = (): void => {
@@ -159,8 +194,10 @@ function gaugeSampler(
     running.set(slots.running);
     waiting.set(slots.waiting, { resource: 'slot' });
     waiting.set(budget.waiting, { resource: 'memory' });
+    waiting.set(waitingForLinks(budgets), { resource: 'link' });
     tenantLimit.set(slots.tenantLimit);
-    if (slots.running + slots.waiting + budget.waiting > 0 || slots.isLimited) schedule();
+    if (slots.running + slots.waiting + budget.waiting + waitingForLinks(budgets) > 0 || slots.isLimited)
+      schedule();
   };
   sample();
   return schedule;
@@ -190,20 +227,34 @@ function readPacer(clock: Clock): ReadPacer {
     });
 }
 
+/** Calls `end` when the reservation is refused or released. */
+function reserveOrEnd(reserve: Reserve, claimant: Claimant, end: () => void): MaybePromise<Reservation> {
+  const fail = (error: unknown): never => {
+    end();
+    throw error;
+  };
+  try {
+    const reserved = reserve({ ...claimant, onRelease: end });
+    return reserved instanceof Promise ? reserved.catch(fail) : reserved;
+  } catch (error) {
+    return fail(error);
+  }
+}
+
 class RunningRequest implements AdmittedRequest {
   readonly #claimant: Claimant;
   readonly #slot: Slot;
-  readonly #budget: MemoryBudget;
+  readonly #budgets: Budgets;
   readonly readOnDemand: ReadPacer;
   #upload: Reservation | undefined;
   #keepsTurn = false;
   #hasEnded = false;
   #portionBytes = 0;
 
-  constructor(claimant: Claimant, slot: Slot, budget: MemoryBudget, reads: ReadPacer) {
+  constructor(claimant: Claimant, slot: Slot, budgets: Budgets, reads: ReadPacer) {
     this.#claimant = claimant;
     this.#slot = slot;
-    this.#budget = budget;
+    this.#budgets = budgets;
     this.readOnDemand = reads;
   }
 
@@ -215,7 +266,9 @@ class RunningRequest implements AdmittedRequest {
       // The request may have ended meanwhile, if it began to read before it had its record.
       if (this.#hasEnded) this.#slot.endTurn();
     }
-    return this.#budget.reserveDownload(this.#claimant, bytes, lengthBytes);
+    return this.#onLink('receive', lengthBytes, (holder) =>
+      this.#budgets.memory.reserveDownload(holder, bytes, lengthBytes),
+    );
   }
 
   async reserveUpload(bytes: number, lengthBytes: number): Promise<Reservation> {
@@ -225,10 +278,21 @@ class RunningRequest implements AdmittedRequest {
       this.#slot.release();
       await this.#slot.nextTurn();
     }
-    const reserved = this.#budget.reserveUpload(this.#claimant, bytes, lengthBytes);
+    const reserved = this.#onLink('send', lengthBytes, (holder) =>
+      this.#budgets.memory.reserveUpload(holder, bytes, lengthBytes),
+    );
     if (reserved instanceof Promise) this.yieldSlot();
     this.#upload = reserved instanceof Promise ? await reserved : reserved;
     return this.#upload;
+  }
+
+  /** Calls `reserve` when the links have room. The transfer counts until its reservation is released. */
+  #onLink(direction: Direction, lengthBytes: number, reserve: Reserve): MaybePromise<Reservation> {
+    const link = this.#budgets[direction];
+    if (link === undefined || lengthBytes <= SHORT_BODY_BYTES_MAX) return reserve(this.#claimant);
+    const begun = link.begin(this.#claimant);
+    if (begun instanceof Promise) this.yieldSlot();
+    return whenResolved(begun, (end) => reserveOrEnd(reserve, this.#claimant, end));
   }
 
   beforeMoving(bytes: number): Promise<unknown> | undefined {

@@ -40,7 +40,7 @@ const QUEUED_UPLOAD_BYTES = 512 * 1024;
  */
 const CROWDED_BYTES_PER_TRANSFER = 4 * MIB;
 /** Below the shortest write timeout of the AWS SDKs, which is 30 s. */
-const UPLOAD_WAIT_MAX_MS = 20_000;
+export const TRANSFER_WAIT_MAX_MS = 20_000;
 /** After this a resumed upload goes on for a little with the memory that it has. */
 const RESUMED_WAIT_MAX_MS = 10_000;
 
@@ -60,6 +60,10 @@ export function budgetBytesFor(limitBytes: number): number {
   return Math.max(BUDGET_BYTES_MIN, Math.floor(bytes));
 }
 
+export function queuedUploadsFor(budgetBytes: number): number {
+  return Math.min(OPERATIONS_WAITING_MAX, Math.floor(budgetBytes / QUEUED_UPLOAD_BYTES));
+}
+
 export interface MemoryBudgetOptions {
   readonly clock: Clock;
   readonly budgetBytes: number;
@@ -69,6 +73,11 @@ export interface MemoryBudgetOptions {
   /** Counts a refusal and returns its error. */
   readonly refuse: () => Error;
   readonly onChange: () => void;
+}
+
+export interface Holder extends Claimant {
+  /** Called once, when the reservation is released. */
+  readonly onRelease?: () => void;
 }
 
 export class MemoryBudget {
@@ -85,8 +94,8 @@ export class MemoryBudget {
     this.#bytes = new Shares(budgetBytes);
     this.#uploads = new Shares(options.uploadsMax);
     this.#concurrency = new UploadConcurrency({ clock, utilization, onRoom: () => this.#serve() });
-    const lengthMax = Math.min(OPERATIONS_WAITING_MAX, Math.floor(budgetBytes / QUEUED_UPLOAD_BYTES));
-    const queue = { clock, lengthMax, waitMaxMs: UPLOAD_WAIT_MAX_MS, refuse };
+    const lengthMax = queuedUploadsFor(budgetBytes);
+    const queue = { clock, lengthMax, waitMaxMs: TRANSFER_WAIT_MAX_MS, refuse };
     const resumed = new FairQueue({
       clock,
       lengthMax: Number.MAX_SAFE_INTEGER,
@@ -104,13 +113,13 @@ export class MemoryBudget {
   }
 
   /** A download needs so little that waiting would not help: the budget is then held by slow clients. */
-  reserveDownload(claimant: Claimant, bytes: number, lengthBytes: number): Reservation {
+  reserveDownload(claimant: Holder, bytes: number, lengthBytes: number): Reservation {
     const use = lengthBytes <= SHORT_BODY_BYTES_MAX ? 'short' : 'download';
     if (!this.#bytes.fits(claimant.account, bytes, CEILINGS[use])) throw this.#options.refuse();
     return this.#reserve(claimant, bytes, 0);
   }
 
-  reserveUpload(claimant: Claimant, bytes: number, lengthBytes: number): Reservation | Promise<Reservation> {
+  reserveUpload(claimant: Holder, bytes: number, lengthBytes: number): Reservation | Promise<Reservation> {
     const { account } = claimant;
     const use = lengthBytes <= SHORT_BODY_BYTES_MAX ? 'short' : 'upload';
     return this.#queues[use].take(claimant, () => {
@@ -124,7 +133,7 @@ export class MemoryBudget {
   }
 
   /** `onFirstReturn` is called when the reservation first shrinks or is released. */
-  #reserve(claimant: Claimant, bytes: number, uploads: number, onFirstReturn?: () => void): Reservation {
+  #reserve(claimant: Holder, bytes: number, uploads: number, onFirstReturn?: () => void): Reservation {
     const { account } = claimant;
     let isReleased = false;
     let onReturn = onFirstReturn;
@@ -156,6 +165,7 @@ export class MemoryBudget {
         this.#transfers -= 1;
         this.#uploads.add(account, -uploads);
         change(-reservation.bytes);
+        claimant.onRelease?.();
       },
     };
     this.#transfers += 1;
