@@ -11,6 +11,8 @@ function cluster(...syncTimesMs) {
   const clock = new TestClock({ startMs: 100_000 });
   const nodes = syncTimesMs.map((syncMs, index) => ({
     ...{ id: index + 1, syncMs, turnMs: 0, replicaMs: 0, viewMs: 0, syncs: 0 },
+    roster: { isAsked: true },
+    isUsable: true,
     stopping: new AbortController(),
   }));
   const world = { clock, nodes, listeners: [], idleFromMs: Infinity };
@@ -44,10 +46,10 @@ function start(node, world) {
     admin: { look: state, lastState: state },
     committed: () => end(),
     view: { stream: 'created', decoded: { nodes: () => nodes } },
-    feed: Object.defineProperty({}, 'position', { get: () => end(node.viewMs) }),
-    disclosures: Object.defineProperty({ hasJoined: true }, 'highest', { get: end }),
+    feed: Object.defineProperty({}, 'position', { get: () => Math.max(0, end(node.viewMs)) }),
+    disclosures: Object.defineProperty({ roster: node.roster }, 'highest', { get: end }),
     ownServer: () => `s${node.id}`,
-    isUsable: () => true,
+    isUsable: () => node.isUsable,
     awaitedServer: () => node.awaited,
   });
   void node.pace.run(node.stopping.signal);
@@ -139,4 +141,28 @@ test('the disks of an idle cluster rest', async () => {
   world.idleFromMs = 0;
   await world.clock.advance(10_000);
   expect(world.nodes.map(({ syncs }) => syncs)).toEqual([0, 0, 0]);
+});
+
+test('a node does not leave its requests to one that was removed but still runs', async () => {
+  const { clock, nodes } = cluster(500, 1);
+  nodes[1].roster.isAsked = false;
+  await clock.advance(20_000);
+  expect(nodes[0].pace).toMatchObject({ isDiskSlow: true, problem: undefined });
+});
+
+test('a starting node does not blame a server for the backlog of its view', async () => {
+  const { clock, nodes } = cluster(1, 1, 1);
+  Object.assign(nodes[2], { viewMs: 60_000, awaited: 's3' }).roster.isAsked = false;
+  await clock.advance(8_000);
+  expect(nodes[2].avoided()).toEqual([]);
+});
+
+test('an unusable view does not keep the disks of an idle cluster busy', async () => {
+  const world = cluster(1, 1, 1);
+  world.idleFromMs = world.clock.monotonicMs() + 1_000;
+  Object.assign(world.nodes[2], { viewMs: Infinity, isUsable: false });
+  await world.clock.advance(10_000);
+  const { syncs } = world.nodes[0];
+  await world.clock.advance(10_000);
+  expect(world.nodes[0].syncs).toBe(syncs);
 });

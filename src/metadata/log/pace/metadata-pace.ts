@@ -35,7 +35,7 @@ export interface PaceSources
   extends PeerPacesParts, SyncProbeParts, Pick<ReplicaLagsParts, 'admin' | 'committed'> {
   readonly view: Pick<View, 'stream' | 'decoded'>;
   readonly feed: Pick<ViewFeed, 'position'>;
-  readonly disclosures: Pick<Disclosures, 'highest' | 'hasJoined'>;
+  readonly disclosures: Pick<Disclosures, 'highest' | 'roster'>;
   /** The name of this node's embedded NATS server; undefined while it has none. */
   readonly ownServer?: () => string | undefined;
 }
@@ -56,6 +56,7 @@ export class MetadataPace {
   readonly #behind = new Hysteresis(VIEW_DELAYS);
   #position = 0;
   #isActive = false;
+  /** For how long this node has known of a record that its view has not received. */
   #viewLagMs = 0;
   #shortfall = '';
   #isWithdrawn = false;
@@ -91,11 +92,6 @@ export class MetadataPace {
 
   get isReplicaLagging(): boolean {
     return this.#replicas.lagging.includes(this.#parts.ownServer?.() ?? '');
-  }
-
-  /** For how long this node has known of a record that its view has not received. */
-  get viewLagMs(): number {
-    return this.#viewLagMs;
   }
 
   /** Why this node leaves requests to the others, as a full sentence; undefined if it serves. */
@@ -160,8 +156,9 @@ export class MetadataPace {
     return isViewLate || this.#slowDisk.isChanging || this.#probe.lower.isUnsettled;
   }
 
+  /** False also while the node starts, and after its removal. */
   get #canServe(): boolean {
-    return this.#parts.disclosures.hasJoined && this.#parts.isUsable();
+    return this.#parts.disclosures.roster.isAsked && this.#parts.isUsable();
   }
 
   #judgeDisk(): void {
@@ -180,7 +177,8 @@ export class MetadataPace {
     const serving = this.#peers.fresh.filter(({ keepsUp, stream }) => keepsUp && stream === view.stream);
     const end = Math.max(disclosures.highest, ...serving.map(({ position }) => position));
     this.#growth.note(end, feed.position, nowMs);
-    this.#viewLagMs = Math.round(this.#growth.lagMs(feed.position, nowMs));
+    // The backlog of a starting or unusable view says nothing about a server or a disk.
+    this.#viewLagMs = this.#canServe ? Math.round(this.#growth.lagMs(feed.position, nowMs)) : 0;
     const shortfall = this.#canServe ? this.#findShortfall() : undefined;
     this.#shortfall = shortfall ?? this.#shortfall;
     this.#behind.observe(shortfall !== undefined, nowMs);
