@@ -108,8 +108,12 @@ export class StreamSession {
   static async open(options: SessionOptions): Promise<StreamSession> {
     let session = await StreamSession.#create(options);
     for (let placements = 1; placements < PLACEMENTS_MAX && session.isOnSlowServer; placements += 1) {
+      const consumer = `${options.consumer}-${placements}`;
+      // NATS may also choose a server that is down. The slow consumer is better than none.
+      const other = await StreamSession.#create({ ...options, consumer }).catch(() => undefined);
+      if (other === undefined) break;
       settled(session.close(), 'it never rejects');
-      session = await StreamSession.#create({ ...options, consumer: `${options.consumer}-${placements}` });
+      session = other;
     }
     session.#listen();
     return session;

@@ -5,6 +5,7 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { LeaderProof } from '../../../../src/net/bus/jetstream/leader-proof.ts';
 import { slowServersOf } from '../../../../src/net/bus/jetstream/slow-servers.ts';
+import { StreamSession } from '../../../../src/net/bus/jetstream/stream-session.ts';
 import { StreamTail } from '../../../../src/net/bus/jetstream/stream-tail.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 
@@ -42,6 +43,24 @@ test('a tail leaves its own server while that is slow, and then returns', async 
   await clock.advance(500);
   expect(tail.awaitedServer).toBe('ours');
   expect(existing.size).toBe(1);
+});
+
+test('a consumer on a slow server is kept if its replacement lands on a silent one', async () => {
+  const deleted = [];
+  const consumers = {
+    add: (_stream, { name }) =>
+      name === 'first'
+        ? Promise.resolve({ cluster: { leader: 'slow' } })
+        : Promise.reject(new Error('timeout')),
+    delete: (_stream, name) => deleted.push(name),
+  };
+  const connection = { nats: { publish: () => undefined }, subscribe: () => undefined };
+  slowServersOf(connection).add('slow');
+  const session = await StreamSession.open({
+    ...{ clock: new TestClock(), connection, admin: { manager: { consumers } } },
+    ...{ stream: 'S', filter: 's', subjects: [], consumer: 'first', startSequence: 1 },
+  });
+  expect([session.server, deleted]).toEqual(['slow', []]);
 });
 
 test('leader proofs ask a slow server only when the others are no quorum', async () => {
