@@ -142,11 +142,10 @@ export async function rebuild(site: Site, { inspect }): Promise<Figure[]> {
   const disk = join(node.machine.directory, 'new-disk');
   mkdirSync(disk);
   site.limitLinks(LINK_MBIT);
-  const rebuilding = (async () => {
-    await node.machine.json('disk', 'add', disk);
-    await node.machine.json('disk', 'remove', '1', '--force');
-    return watchRebuild(node);
-  })();
+  await node.machine.json('disk', 'add', disk);
+  // The removal refuses the commits of running writes by design, so the requests begin after it.
+  await node.machine.json('disk', 'remove', '1', '--force');
+  const rebuilding = watchRebuild(node);
   const calls = await smallRequests(site, { nodes: site.nodes, keys }, rebuilding);
   const { objects, seconds } = await rebuilding;
   await inspect();
@@ -166,13 +165,14 @@ export async function rebuild(site: Site, { inspect }): Promise<Figure[]> {
 
 /** Ends when the node has all large shards again, or after five times the time that its link needs. */
 async function watchRebuild(node: SiteNode): Promise<{ objects: number; seconds: number }> {
-  const startMs = Date.now();
+  // Each byte of a shard is computed from two that cross the link.
+  const rebuiltObjects = async () => (2 * (await node.metric('repair_bytes_total'))) / LARGE_BYTES;
+  const [startMs, before] = [Date.now(), await rebuiltObjects()];
   for (;;) {
-    await sleep(500);
-    // Each byte of a shard is computed from two that cross the link.
-    const objects = (2 * (await node.metric('repair_bytes_total'))) / LARGE_BYTES;
+    await sleep(1_000);
+    const objects = await rebuiltObjects();
     const seconds = (Date.now() - startMs) / 1000;
     if (objects >= REBUILT_OBJECTS || seconds > 5 * linkSeconds(REBUILT_OBJECTS, LINK_MBIT))
-      return { objects, seconds };
+      return { objects: objects - before, seconds };
   }
 }
