@@ -1,0 +1,50 @@
+// Runs two cases of the perturbation benchmark. It asserts only counts, because times depend on the machine.
+
+import { spawn } from 'node:child_process';
+import { text } from 'node:stream/consumers';
+import { describe, expect, test } from '@jest/globals';
+import { canBuildGoPrograms } from '../../support/go-program.ts';
+import { isInstalled } from '../../support/outside-client.ts';
+
+const LIMIT_MS = 300_000;
+const REQUIREMENTS = `ip link add type bridge; ip link add type veth
+  tc qdisc add dev lo root tbf rate 1mbit burst 32k latency 20ms
+  cc -fsyntax-only test/support/perturbation/delay-syncs.c`;
+const canRun =
+  isInstalled('unshare', '--net', '--pid', '--fork', '--mount-proc', 'sh', '-ec', REQUIREMENTS) &&
+  canBuildGoPrograms();
+
+/** The figures by name, and `errors`, which lists the failed calls. */
+async function measure(selector: string) {
+  const args = ['--json', '--counts-only', '--seconds', '4', selector];
+  const child = spawn('scripts/bench/perturbation.sh', args, { timeout: LIMIT_MS - 10_000 });
+  const [line, errors] = await Promise.all([text(child.stdout), text(child.stderr)]);
+  if (line === '') throw new Error(`The benchmark printed no result. ${errors}`);
+  const { figures } = JSON.parse(line);
+  return {
+    ...Object.fromEntries(figures.map(({ name, value }) => [name, value])),
+    errors: figures.flatMap((figure) => Object.keys(figure.errors ?? {})),
+  };
+}
+
+(canRun ? describe : describe.skip)('three nodes in network namespaces', () => {
+  test(
+    '32 uploads on links of 100 Mbit/s keep their parity, and no node is declared down',
+    async () => {
+      const figures = await measure('row1,quic,100mbit,x32,put,https');
+      expect(figures).toMatchObject({ errors: [], degraded: 0, down: 0 });
+      expect(figures.served).toBeGreaterThanOrEqual(4);
+    },
+    LIMIT_MS,
+  );
+
+  test(
+    'a follower whose syncs take 500 ms fails no request through a ready node',
+    async () => {
+      const figures = await measure('row3,quic,follower,500ms');
+      expect(figures.errors).toEqual([]);
+      expect(figures.served).toBeGreaterThanOrEqual(10);
+    },
+    LIMIT_MS,
+  );
+});
