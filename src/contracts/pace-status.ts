@@ -18,9 +18,10 @@ export const shardPeers = list(
   65_535,
   object({
     node: integer([1, 65_535], 'The other node.'),
-    send_bytes_per_second: counter('The rate to it while transfers waited for it.').optional(),
-    receive_bytes_per_second: counter('The rate from it while transfers waited for it.').optional(),
+    send_bytes_per_second: counter('The rate to it during large writes.').optional(),
+    send_waiting_percent: integer(100, 'The part of their time in which they waited for it.').optional(),
+    receive_bytes_per_second: counter('The rate from it during large reads.').optional(),
     too_slow: text(512, 'Why it counts as failed for its speed; absent if it does not.').optional(),
   }),
-  'The nodes for which its shard transfers have waited recently; absent if there are none.',
+  'The nodes with which it has exchanged large shards recently, or that are too slow; absent if there are none.',
 );

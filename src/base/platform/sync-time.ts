@@ -16,7 +16,7 @@ export function isFarSlower(syncMs: number, otherMs: number): boolean {
 
 /**
  * Syncs a file and returns the milliseconds that it took. The time counts from the end of a call that is
- * queued just ahead and needs no disk, so that a full thread pool or a busy process is not blamed on the disk.
+ * queued just ahead and needs no disk, so a full thread pool or a busy process is not blamed on the disk.
  */
 export async function timeSync(
   file: Pick<OpenFile, 'sizeBytes' | 'datasync'>,
@@ -47,7 +47,7 @@ export class SyncTime {
   get isUnsettled(): boolean {
     const [lastMs, { ms }] = [this.#recentMs.at(-1), this];
     if (lastMs === undefined) return false;
-    return ms === undefined || isFarSlower(lastMs, ms) || isFarSlower(ms, lastMs);
+    return ms === undefined || Math.abs(lastMs - ms) >= Math.max(SLOWER_BY_MS, Math.min(lastMs, ms));
   }
 
   add(syncMs: number): void {

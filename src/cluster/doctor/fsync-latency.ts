@@ -8,6 +8,7 @@ import type { Clock } from '../../base/platform/clock.ts';
 import { PAGE_BYTES, type Files, type OpenFile } from '../../base/platform/files.ts';
 import type { Random } from '../../base/platform/random.ts';
 import { timeSync } from '../../base/platform/sync-time.ts';
+import { SLOW_SYNC_MS } from '../health/slow-nodes.ts';
 import { failed, ok, unknown, warning, type Check } from './check.ts';
 import { shellQuoted } from '../../base/core/text.ts';
 
@@ -15,8 +16,6 @@ export const PROBE_FILE_PREFIX = '.doctor-';
 const SAMPLES_MAX = 9;
 /** A slow disk gives fewer samples. */
 const SAMPLING_MS = 2_000;
-/** A healthy hard disk takes 10 to 30 ms. */
-const SLOW_MS = 50;
 const UNUSABLE_MS = 1_000;
 const CHECK_DISK = 'Look for errors in `dmesg` and `smartctl -a DEVICE`, and replace the disk if it has any.';
 
@@ -59,7 +58,7 @@ async function sample(file: OpenFile, { clock, random }: DiskRuntime): Promise<n
 function judge(directory: string, sortedMs: readonly number[]): Check {
   const [medianMs = 0, maxMs = 0] = [sortedMs[sortedMs.length >> 1], sortedMs.at(-1)];
   const detail = `An fsync in ${directory} takes ${medianMs.toFixed(1)} ms (median of ${sortedMs.length}, at most ${maxMs.toFixed(1)} ms).`;
-  if (medianMs < SLOW_MS) return ok('fsync', detail);
+  if (medianMs < SLOW_SYNC_MS) return ok('fsync', detail);
   const remedy = `Every write waits this long. Reduce other load on the disk, or use an SSD. ${CHECK_DISK}`;
   return (medianMs < UNUSABLE_MS ? warning : failed)('fsync', detail, remedy);
 }

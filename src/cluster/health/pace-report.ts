@@ -79,12 +79,14 @@ export class PaceReport {
       fault,
       reason = '',
       sendBytesPerSecond: sent,
+      sendWaitingPercent: waiting,
       receiveBytesPerSecond: received,
     } = this.#parts.shards.judgement(node);
     // The rates of a node that is silent or has a hung disk say nothing about its link.
     if (fault !== undefined && fault !== 'slow') return [];
     const measured = {
       ...(sent !== undefined && { send_bytes_per_second: Math.round(sent) }),
+      ...(waiting !== undefined && { send_waiting_percent: waiting }),
       ...(received !== undefined && { receive_bytes_per_second: Math.round(received) }),
       ...(fault === 'slow' && { too_slow: reason }),
     };

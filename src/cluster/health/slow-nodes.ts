@@ -5,11 +5,14 @@
 //   1. A disk or a link is slow only in comparison with others, and only with a recent figure for both.
 //   2. A slow disk or link alone lowers no tolerance, so no noisy figure changes the state of the verdict.
 
-import { bytesText, sumOf } from '../../base/core/amounts.ts';
+import { bytesText } from '../../base/core/amounts.ts';
 import { isFarSlower } from '../../base/platform/sync-time.ts';
 import type { NodeObservation } from './shard-state.ts';
 
+/** A healthy hard disk takes 10 to 30 ms, and load makes equal disks differ by as much. */
+export const SLOW_SYNC_MS = 50;
 const LINK_FACTOR = 5;
+const WAITING_PERCENT_MIN = 50;
 const DISK_REMEDY = 'Take other load off that disk, or replace it.';
 const LINK_REMEDY =
   'Check the speed, the errors and the other traffic of its network link, and then its disks.';
@@ -22,19 +25,13 @@ export interface Slowness {
   readonly remedy: string;
 }
 
-interface Transfer {
-  readonly from: number;
-  readonly to: number;
-  readonly bytesPerSecond: number;
-}
-
 /** A node that does not answer has no entry. */
 export function slownessOf(nodes: readonly NodeObservation[]): readonly Slowness[] {
-  const transfers = nodes.flatMap(transfersOf);
+  const links = nodes.flatMap(slowLinks);
   return nodes
     .filter(({ status }) => status !== undefined)
     .flatMap((node) => [
-      tooSlow(node.id, nodes) ?? slowLink(node.id, transfers),
+      tooSlow(node.id, nodes) ?? links.find((link) => link.node === node.id),
       laggingReplica(node),
       slowMetadataDisk(node),
       ...slowDisks(node, nodes),
@@ -89,34 +86,35 @@ function slowDisks({ id, status }: NodeObservation, nodes: readonly NodeObservat
   const all = nodes.flatMap((node) => node.status?.disks ?? []);
   return (status?.disks ?? []).flatMap((disk) => {
     const { sync_ms: syncMs = 0, kind } = disk;
-    if (!isFarSlower(syncMs, 0)) return [];
+    if (syncMs < SLOW_SYNC_MS) return [];
     const timesMs = all.flatMap((other) =>
       other !== disk && other.kind === kind ? (other.sync_ms ?? []) : [],
     );
-    const othersMs = timesMs.sort((a, b) => a - b)[timesMs.length >> 1];
+    const othersMs = upperMedian(timesMs);
     if (othersMs === undefined || !isFarSlower(syncMs, othersMs)) return [];
     const detail = `Disk ${disk.disk} of node ${id} is slow: a sync takes ${syncMs} ms, against ${othersMs} ms on other disks of its kind.`;
     return { node: id, of: 'disk', detail, remedy: DISK_REMEDY };
   });
 }
 
-function transfersOf({ id, status }: NodeObservation): readonly Transfer[] {
-  return (status?.shard_peers ?? []).flatMap((peer) => [
-    { from: id, to: peer.node, bytesPerSecond: peer.send_bytes_per_second ?? 0 },
-    { from: peer.node, to: id, bytesPerSecond: peer.receive_bytes_per_second ?? 0 },
-  ]);
+/**
+ * An upload feeds its nodes at the pace of the slowest, so their rates are equal. What differs is the time
+ * that it waits for each.
+ */
+function slowLinks({ id, status }: NodeObservation): readonly Slowness[] {
+  const peers = (status?.shard_peers ?? []).flatMap(
+    ({ node, send_bytes_per_second: rate = 0, send_waiting_percent: percent }) =>
+      percent === undefined || rate === 0 ? [] : { node, rate, percent, waitPerByte: percent / rate },
+  );
+  return peers.flatMap(({ node, rate, percent, waitPerByte }) => {
+    if (percent < WAITING_PERCENT_MIN) return [];
+    const others = upperMedian(peers.flatMap((other) => (other.node === node ? [] : other.waitPerByte)));
+    if (others === undefined || waitPerByte < LINK_FACTOR * others) return [];
+    const detail = `The link to node ${node} seems slow: it takes ${rateText(rate)} from node ${id}, whose writes wait at least ${LINK_FACTOR} times as long for it as for other nodes.`;
+    return { node, of: 'link', detail, remedy: LINK_REMEDY };
+  });
 }
 
-/** The rates of a node are added up, because a full link gives each of its peers only a share. */
-function slowLink(node: number, transfers: readonly Transfer[]): Slowness | undefined {
-  const totalOf = (end: 'from' | 'to'): number =>
-    sumOf(transfers, (one) => (one[end] === node ? one.bytesPerSecond : 0));
-  const own = Math.max(totalOf('from'), totalOf('to'));
-  const rates = transfers.flatMap(({ from, to, bytesPerSecond }) =>
-    from !== node && to !== node && bytesPerSecond > 0 ? bytesPerSecond : [],
-  );
-  const others = rates.sort((a, b) => a - b)[rates.length >> 1] ?? 0;
-  if (own === 0 || own * LINK_FACTOR > others) return undefined;
-  const detail = `The link of node ${node} seems slow: its shards move at ${rateText(own)}, against ${rateText(others)} between other nodes.`;
-  return { node, of: 'link', detail, remedy: LINK_REMEDY };
+function upperMedian(values: readonly number[]): number | undefined {
+  return values.toSorted((a, b) => a - b)[values.length >> 1];
 }

@@ -33,7 +33,7 @@ const NODE_STATUS = fields(
   node_failures_tolerated problem`),
     }),
     metadata_pace: fields('sync_ms peer_sync_ms slow_disk replica_lag_ms'),
-    shard_peers: fields('node send_bytes_per_second receive_bytes_per_second too_slow'),
+    shard_peers: fields('node send_bytes_per_second send_waiting_percent receive_bytes_per_second too_slow'),
     unreachable_ports: fields('node service host port protocol cause confirmed'),
   },
 );

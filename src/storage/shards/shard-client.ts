@@ -72,9 +72,11 @@ export interface PeerJudgement {
   readonly fault: PeerFault | undefined;
   /** The fault as a clause with figures. */
   readonly reason: string | undefined;
-  /** The rates to and from the node while transfers waited for it. Undefined if none has lately. */
+  /** The rates to and from the node during large transfers. Undefined if there were none lately. */
   readonly sendBytesPerSecond: number | undefined;
   readonly receiveBytesPerSecond: number | undefined;
+  /** The part of their time in which those writes waited for this node. */
+  readonly sendWaitingPercent?: number | undefined;
 }
 
 export interface ShardClient {

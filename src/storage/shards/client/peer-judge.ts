@@ -17,6 +17,7 @@
 import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import {
+  KIB,
   PEER_CHECK_MS,
   PEER_SILENCE_MS,
   SHARD_IDLE_TIMEOUT_MS,
@@ -34,6 +35,8 @@ import { PeerWait, type PeerWork, type WaitOwner, type WatchedStream } from './p
 import { SlowNodeRule } from './slow-node-rule.ts';
 
 const ASK_MS = 1_000;
+/** A shorter transfer shows the latency of a node, not its rate. */
+const RATED_BYTES_MIN = 256 * KIB;
 /** While one disk of a node hangs, a write gets this long, because its shard may be on another. */
 const OTHER_DISK_MS = 1_000;
 
@@ -56,6 +59,7 @@ interface Finding {
   readonly reason: string;
 }
 
+const isRated = ({ work }: PeerWait): boolean => work.lengthBytes >= RATED_BYTES_MIN;
 const seconds = (durationMs: number): string => `${(durationMs / 1000).toFixed(1)} s`;
 
 export class PeerJudge implements WaitOwner {
@@ -100,6 +104,7 @@ export class PeerJudge implements WaitOwner {
       fault: finding?.fault,
       reason: finding?.reason,
       sendBytesPerSecond: this.#progress.sending.bytesPerSecond(nowMs),
+      sendWaitingPercent: this.#progress.sending.waitingPercent(nowMs),
       receiveBytesPerSecond: this.#progress.receiving.bytesPerSecond(nowMs),
     };
   }
@@ -228,7 +233,8 @@ export class PeerJudge implements WaitOwner {
     for (const wait of waiting) this.#judgeWait(wait, nowMs);
     this.#publish();
     if (this.#isInDoubt || waiting.some(({ startedMs }) => nowMs - startedMs >= ASK_MS)) this.#ask(nowMs);
-    if (this.#isInDoubt || waiting.some(({ isWaiting }) => isWaiting)) this.wake();
+    // A large transfer that does not wait is sampled too, to show that this node is not the slow one.
+    if (this.#isInDoubt || [...this.#waits].some((wait) => wait.isWaiting || isRated(wait))) this.wake();
   };
 
   #measure(waiting: readonly PeerWait[], nowMs: number): void {
@@ -244,9 +250,11 @@ export class PeerJudge implements WaitOwner {
       startedMs <= lastMs && work.lengthBytes > 0 ? work.queue : [],
     );
     this.slowRule.sample(queues.filter((queue) => queue === 'write').length, forMs, nowMs);
-    if (queues.includes('read')) progress.receiving.add(progress.receivedBytes, forMs, nowMs);
-    if (queues.some((queue) => queue !== 'read'))
-      progress.sending.add(progress.acknowledgedBytes, forMs, nowMs);
+    const large = [...this.#waits].filter(isRated);
+    const reads = large.filter(({ work }) => work.queue === 'read');
+    const writes = large.filter(({ work }) => work.queue === 'write');
+    progress.receiving.add(progress.receivedBytes, reads, forMs, nowMs);
+    progress.sending.add(progress.acknowledgedBytes, writes, forMs, nowMs);
   }
 
   #ask(nowMs: number): void {

@@ -7,23 +7,35 @@ import type { Progress } from '../../../net/transport/transport.ts';
 
 const RATE_HALF_LIFE_MS = 5_000;
 const RATE_VALID_MS = 30_000;
+const RATED_MS_MIN = 2_000;
 
-/** The rate of one direction during the time in which transfers waited for it. */
+/** The rate of one direction while large transfers are open, and how much of that time they wait. */
 class BusyRate {
   #bytes = 0;
   #busyMs = 0;
+  #waitedMs = 0;
   #sampledMs = -Infinity;
 
-  add(bytes: number, forMs: number, nowMs: number): void {
+  add(bytes: number, open: readonly { readonly isWaiting: boolean }[], forMs: number, nowMs: number): void {
+    if (open.length === 0) return;
     const kept = 0.5 ** ((nowMs - this.#sampledMs) / RATE_HALF_LIFE_MS);
     this.#bytes = kept * this.#bytes + bytes;
     this.#busyMs = kept * this.#busyMs + forMs;
+    this.#waitedMs =
+      kept * this.#waitedMs + (forMs * open.filter(({ isWaiting }) => isWaiting).length) / open.length;
     this.#sampledMs = nowMs;
   }
 
   bytesPerSecond(nowMs: number): number | undefined {
-    if (nowMs - this.#sampledMs > RATE_VALID_MS) return undefined;
-    return Math.round((1000 * this.#bytes) / this.#busyMs);
+    return this.#isValid(nowMs) ? Math.round((1000 * this.#bytes) / this.#busyMs) : undefined;
+  }
+
+  waitingPercent(nowMs: number): number | undefined {
+    return this.#isValid(nowMs) ? Math.round((100 * this.#waitedMs) / this.#busyMs) : undefined;
+  }
+
+  #isValid(nowMs: number): boolean {
+    return nowMs - this.#sampledMs <= RATE_VALID_MS && this.#busyMs >= RATED_MS_MIN;
   }
 }
 

@@ -212,13 +212,20 @@ function speedLines({ status }: NodeState): readonly string[] {
     ...(pace?.sync_ms === undefined ? [] : [`${pace.sync_ms} ms for metadata`]),
     ...disks.flatMap(({ disk, sync_ms: ms }) => (ms === undefined ? [] : `${ms} ms on disk ${disk}`)),
   ];
-  const rates = peers.flatMap(({ node, send_bytes_per_second: to, receive_bytes_per_second: from }) => [
-    ...(to === undefined ? [] : [`${rateText(to)} to node ${node}`]),
-    ...(from === undefined ? [] : [`${rateText(from)} from node ${node}`]),
-  ]);
+  const rates = peers.flatMap(
+    ({
+      node,
+      send_bytes_per_second: to,
+      send_waiting_percent: waiting = 0,
+      receive_bytes_per_second: from,
+    }) => [
+      ...(to === undefined ? [] : [`${rateText(to)} to node ${node} (${waiting}% waiting)`]),
+      ...(from === undefined ? [] : [`${rateText(from)} from node ${node}`]),
+    ],
+  );
   return [
     ...(syncs.length === 0 ? [] : [`sync times: ${syncs.join(', ')}`]),
-    ...(rates.length === 0 ? [] : [`waiting transfers: ${rates.join(', ')}`]),
+    ...(rates.length === 0 ? [] : [`large transfers: ${rates.join(', ')}`]),
   ];
 }
 

@@ -24,7 +24,7 @@ function reportOf(pace, judgements = {}) {
 const disk = (ms, kind = 'ssd') => ({ disks: [{ disk: 1, state: 'active', kind, sync_ms: ms }] });
 const metadataDisk = (syncMs, peerSyncMs) => reportOf({ isDiskSlow: true, syncMs, peerSyncMs }).fields();
 const sees = (judgements) => reportOf({}, judgements).fields();
-const rate = (mib) => ({ receiveBytesPerSecond: mib * MIB });
+const rate = (mib, percent = 95) => ({ sendBytesPerSecond: mib * MIB, sendWaitingPercent: percent });
 
 /** Takes the status fields of each node. */
 async function judge(fields) {
@@ -41,8 +41,10 @@ async function judge(fields) {
 }
 
 test.each([
-  ['equally slow disks', [disk(21), disk(22), disk(30)]],
-  ['a hard disk beside SSDs', [disk(1), disk(1), disk(30, 'hdd')]],
+  ['equally slow disks', [disk(101), disk(102), disk(130)]],
+  ['equal disks under load', [disk(12), disk(12), disk(45)]],
+  ['slow clients', [sees({ 2: rate(1, 0), 3: rate(1, 10) })]],
+  ['a hard disk beside SSDs', [disk(1), disk(1), disk(60, 'hdd')]],
   ['a disk whose peers have no figure', [disk(), {}, disk(100)]],
   ['a metadata disk that has recovered', [{}, {}, metadataDisk(1, 1)]],
   ['a metadata disk without a recent figure', [{}, {}, metadataDisk(undefined, 1)]],
@@ -61,9 +63,9 @@ const HEALTHY = { state: 'healthy', failures_tolerated: 1, caught_up: true };
 const DEGRADED = { state: 'degraded', failures_tolerated: 0, caught_up: false };
 
 test.each([
-  [/^Disk 1 of node 3 .* 21 ms, against 2 ms/, [disk(1), disk(2), disk(21)], HEALTHY, 'warning'],
+  [/^Disk 1 of node 3 .* 60 ms, against 2 ms/, [disk(1), disk(2), disk(60)], HEALTHY, 'warning'],
   [/metadata disk of node 3 .* 101 ms, against 1 ms/, [{}, {}, metadataDisk(100.4, 0)], HEALTHY, 'warning'],
-  [/link of node 3 .* 1(\.0)? MiB\/s, against 10/, [sees({ 2: rate(10), 3: rate(1) })], HEALTHY, 'warning'],
+  [/link to node 3 .* 1.0 MiB\/s from node 1/, [sees({ 2: rate(1, 5), 3: rate(1) })], HEALTHY, 'warning'],
   [/replica of node 3 is 12 s behind/, [{}, {}, LAGGING], DEGRADED, 'warning'],
   [/^Node 3 counts as failed.* 9 KiB\/s/, [TOO_SLOW, TOO_SLOW], DEGRADED, 'failed'],
 ])('both report %s', async (text, fields, verdict, result) => {

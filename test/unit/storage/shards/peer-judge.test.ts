@@ -89,6 +89,20 @@ test('a node that pauses for 5 s keeps its operations, and is up with its next b
   expect([node.judge.condition, node.failures, node.drops]).toEqual(['up', [], 0]);
 });
 
+test('only large writes give a rate, with the part of their time in which they wait', async () => {
+  const endSmall = node.write(4096);
+  await eachSecond(5, () => node.take(100_000));
+  expect(node.judge.judgement.sendBytesPerSecond).toBeUndefined();
+  endSmall();
+  const endLarge = node.write();
+  node.judge.watch({ queue: 'write', lengthBytes: MIB }, () => undefined);
+  await eachSecond(5, () => node.take(100_000));
+  expect(node.judge.judgement.sendWaitingPercent).toBe(50);
+  endLarge();
+  await eachSecond(40, () => node.take(100_000));
+  expect(node.judge.judgement.sendWaitingPercent).toBe(0);
+});
+
 test('a connection that moves is kept, and an operation that gets no turn ends as overloaded', async () => {
   node.answers = false;
   node.write();
