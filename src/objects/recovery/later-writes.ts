@@ -249,7 +249,8 @@ class LaterWrites implements BaseView {
     const { order, appliedMs } = this;
     const beganMs = writeTimeMs(found.write);
     if (this.#plan.isViewComplete || (order.isFuture(beganMs) && order.isBeforeSource(found))) return false;
-    return beganMs > appliedMs || !(order.precedesStart(found.write) || order.isOverdue(found));
+    const isOverdue = order.isOverdue(found, this.#blobs.lacksShard(found.sealed.record));
+    return beganMs > appliedMs || !(order.precedesStart(found.write) || isOverdue);
   }
 
   /** A bucket takes the name of one in the view only if it was created after the position. */

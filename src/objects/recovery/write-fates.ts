@@ -160,7 +160,7 @@ function endedBeforeBackup(found: FoundEmbeddedRecord, { backup, order, blobs }:
   const lacksShard = blobs.lacksShard(record);
   const mayBeReclaimed = !blobs.isOnNode(record, backup.node);
   // A date alone proves nothing, so a write that no node has begun to delete is restored.
-  if (order.isOverdue(found)) return isBefore || lacksShard || mayBeReclaimed;
+  if (order.isOverdue(found, lacksShard || mayBeReclaimed)) return isBefore || lacksShard || mayBeReclaimed;
   if (!mayBeReclaimed) return false;
   const beganMs = writeTimeMs(found.write);
   if (order.isFuture(beganMs) !== order.isFuture(backup.takenMs))

@@ -16,6 +16,7 @@ import {
   type NodeId,
   type WriteId,
 } from '../../base/core/ids.ts';
+import { SHARD_TURN_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { EmbeddedRecordTable, FoundEmbeddedRecord } from './embedded-record-table.ts';
 
 /** Clocks of nodes differ by less. */
@@ -80,9 +81,13 @@ export class WriteOrder {
     return writeTimeMs(write) < startedMs && !this.isFuture(startedMs);
   }
 
-  /** Whether more time had passed at the source than an upload of this size takes. */
-  isOverdue({ write, sealed }: FoundEmbeddedRecord): boolean {
-    return writeTimeMs(write) + sealed.record.size / UPLOAD_BYTES_PER_MS + CLOCK_SLACK_MS <= this.sourceMs;
+  /**
+   * Whether more time had passed at the source than an upload of this size takes. That includes a wait for a
+   * slow node, unless a node may have reclaimed its shard of the write.
+   */
+  isOverdue({ write, sealed }: FoundEmbeddedRecord, mayBeDeleted: boolean): boolean {
+    const uploadMs = sealed.record.size / UPLOAD_BYTES_PER_MS + (mayBeDeleted ? 0 : SHARD_TURN_TIMEOUT_MS);
+    return writeTimeMs(write) + uploadMs + CLOCK_SLACK_MS <= this.sourceMs;
   }
 
   /** Positive if `one` was written later. */

@@ -132,6 +132,12 @@ test('writes that failed before the position are left out and listed, but a long
   expect([later.hasOrphans, recordOf(subjects.bucketSubject(BUCKET.name)).id]).toEqual([true, 'b1']);
 });
 
+test('a write that waited minutes for a slow node is added, unless a node may have reclaimed it', async () => {
+  stored('waited', AT - 300_000);
+  put('deleted', objectOf(blobAt(AT - 299_000)), [1, 2]);
+  expect((await add()).added.names).toEqual(['kept/waited']);
+});
+
 test('a write with too few shards replaces nothing, and a replaced object is not queued for deletion', async () => {
   const [whole] = [await committed('a', AT - 2_000), await committed('b', AT - 1_000)];
   put('a', objectOf(blobAt(AT + 1_000)), [0]);
