@@ -19,6 +19,7 @@ export interface ProgressReport {
   readonly queues: Readonly<Record<DiskQueue, QueueState>>;
 }
 
+/** A queue is long if it has not been empty for this time. One shard may need many short calls. */
 const LONG_MS = 1_000;
 
 export function writeQueueOf(disks: DiskChoice | undefined): DiskQueue {
@@ -35,7 +36,7 @@ export class DiskProgress {
   #generation = 0;
   #older = 0;
   #newer = 0;
-  #olderSinceMs = 0;
+  #busySinceMs = 0;
   #progressMs = 0;
 
   constructor(clock: TimeoutClock) {
@@ -46,14 +47,17 @@ export class DiskProgress {
     if (this.#older === 0) return 'short';
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#progressMs >= SHARD_IDLE_TIMEOUT_MS) return 'hung';
-    return nowMs - this.#olderSinceMs >= LONG_MS ? 'long' : 'short';
+    return nowMs - this.#busySinceMs >= LONG_MS ? 'long' : 'short';
   }
 
   /** The result must be passed to `end` exactly once. */
   begin(): number {
     const generation = this.#generation;
     this.#newer += 1;
-    if (this.#older === 0) this.#nextGeneration();
+    if (this.#older === 0) {
+      this.#nextGeneration();
+      this.#busySinceMs = this.#progressMs;
+    }
     return generation;
   }
 
@@ -72,6 +76,6 @@ export class DiskProgress {
     this.#generation += 1;
     this.#older = this.#newer;
     this.#newer = 0;
-    this.#olderSinceMs = this.#progressMs = this.#clock.monotonicMs();
+    this.#progressMs = this.#clock.monotonicMs();
   }
 }

@@ -260,7 +260,8 @@ export class NodeLink {
       return undefined;
     } catch (error) {
       // A connection that is too busy for a ping is still alive.
-      if (errorCodeOf(error) === 'peer-stalled' && this.judge.isMoving) return undefined;
+      if (['peer-stalled', 'overloaded'].includes(errorCodeOf(error)) && this.judge.isMoving)
+        return undefined;
       this.#logger.debug('probe failed', { error });
       this.#connection.drop();
       return messageOf(error);

@@ -4,7 +4,7 @@
 
 import { createShardClientMetrics, type ShardClientMetrics } from './operation-metrics.ts';
 import { writeQueueOf } from '../disk-progress.ts';
-import { judgedDownload, LOCAL_READ } from './local-download.ts';
+import { judgedDownload, judgedUpload, LOCAL_READ } from './local-waits.ts';
 import { PeerJudge } from './peer-judge.ts';
 import { NodeLink } from './node-link.ts';
 import { PeerLatency } from './peer-latency.ts';
@@ -99,6 +99,7 @@ class NodeShardClient implements ShardClient {
   }
 
   put(node: NodeId, request: AppendRequest): Promise<ShardUpload> {
+    if (this.isLocal(node)) return judgedUpload(this.#localJudge, request, this.#peer(node).put(request));
     return this.#peer(node).put(request);
   }
 

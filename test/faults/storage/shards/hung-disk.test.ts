@@ -13,12 +13,22 @@ beforeEach(async () => {
   clock = new TestClock();
   calls = [];
   const held = () => new Promise((resolve) => calls.push(resolve));
-  const wrapStore = () => ({ putSmall: held, read: held });
+  const wrapStore = () => ({ append: held, putSmall: held, read: held });
   nodes = await ShardNodes.start({ clientClock: clock, serverClock: clock, wrapStore });
 });
 afterEach(async () => {
   for (const end of calls) end({});
   await nodes.close();
+});
+
+test('a local disk that hangs fails the start of an upload, which is aborted if it opens later', async () => {
+  const [key, failed, abort] = [keyOf(1), jest.fn(), jest.fn()];
+  nodes.client.put(SELF, { key, objectHash: hashOf(key), lengthBytes: 100_000 }).catch(failed);
+  await clock.advance(SHARD_IDLE_TIMEOUT_MS + 1000);
+  expect(failed.mock.calls).toMatchObject([[{ code: 'peer-stalled' }]]);
+  calls[0]({ abort });
+  await clock.advance(0);
+  expect(abort).toHaveBeenCalledTimes(1);
 });
 
 describe.each([

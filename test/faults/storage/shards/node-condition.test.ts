@@ -1,4 +1,5 @@
 import { afterEach, expect, test } from '@jest/globals';
+import { PredastoreError } from '../../../../src/base/core/errors.ts';
 import {
   PEER_OPEN_TIMEOUT_MS,
   PEER_PROBE_MAX_MS,
@@ -154,6 +155,20 @@ test('a suspect node gets one operation at a time', async () => {
   expect(target.client.condition(HOSTILE)).toBe('suspect');
   const [first, second] = await Promise.allSettled([read(target), read(target)]);
   expect([first.status, second.status]).toEqual(['fulfilled', 'rejected']);
+  expect(target.client.condition(HOSTILE)).toBe('up');
+});
+
+test('a probe that finds no free stream keeps the connection of a node that has returned', async () => {
+  const target = await startHonest();
+  await target.die();
+  await expect(read(target)).rejects.toMatchObject({ code: 'peer-unreachable' });
+  await target.listen();
+  await target.clock.advance(PEER_PROBE_MS);
+  target.play = (stream) => stream.end(getReply(20_000));
+  const { download } = await target.client.get(HOSTILE, keyOf(1), { start: 0, end: 20_000 });
+  for await (const _chunk of download.bytes);
+  target.faults.openStream = () => Promise.reject(new PredastoreError('overloaded', 'no free stream'));
+  await target.clock.advance(PEER_PROBE_MS);
   expect(target.client.condition(HOSTILE)).toBe('up');
 });
 

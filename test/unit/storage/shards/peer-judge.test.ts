@@ -131,6 +131,17 @@ test('a write waits for a disk that works through the calls of other senders', a
   expect([node.failures, node.log]).toEqual([[], []]);
 });
 
+test('a write waits for a disk that takes the acknowledged bytes in many short calls', async () => {
+  const calls = [node.disk.begin()];
+  node.write();
+  for (let step = 0; step < 60; step += 1) {
+    calls.push(node.disk.begin());
+    await clock.advance(500);
+    node.disk.end(calls.shift());
+  }
+  expect([node.failures, node.log]).toEqual([[], []]);
+});
+
 test('a hung disk beside a working one costs 10 s once, and then 1 s, until it returns', async () => {
   const hung = node.disk.begin();
   node.write();
