@@ -8,7 +8,7 @@
 import { present } from '../../base/core/assert.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { ByteRange } from '../../base/core/body.ts';
-import type { ReadRate } from '../../storage/shards/client/read-rate.ts';
+import { RATED_BYTES_MIN, type ReadRate } from '../../storage/shards/client/read-rate.ts';
 import type { NodeCondition } from '../../storage/shards/shard-client.ts';
 import {
   dataShardRange,
@@ -171,7 +171,8 @@ function slowTransferMs(
   own: ReadRate | undefined,
   outlooks: readonly ShardAvailability[],
 ): number {
-  if (own === undefined) return 0;
+  // The trial of a shorter read would not renew the rate, so the node would be avoided for ever.
+  if (own === undefined || bytes < RATED_BYTES_MIN) return 0;
   for (const { condition, rate } of outlooks) {
     if (condition === 'up' && rate !== undefined && own.isSlowerThan(rate, QUEUE_MARGIN))
       return own.transferMs(bytes);

@@ -209,3 +209,15 @@ test('a download keeps its read-ahead if its shard is slow and its client is not
   await reading;
   expect([bytes, nodes[0].requests]).toEqual([MIB, 1]);
 });
+
+test('short reads return to a node whose disk hung during a long read', async () => {
+  const cluster = new Nodes(100, 100);
+  const [recovered] = cluster.nodes;
+  recovered.disk = never;
+  await cluster.load();
+  recovered.disk = () => undefined;
+  await cluster.clock.advance(60_000);
+  recovered.requests = 0;
+  await cluster.load({ count: 20, bytes: 16 * KIB });
+  expect(recovered.requests).toBe(10);
+});
