@@ -44,7 +44,7 @@ export class ShardWait {
   /** The node answered the request. That counts after `end` too, so that a slow node is known to be slow. */
   answered(): void {
     this.#isOpen = true;
-    this.#pace.answered(this.#elapsedMs(), this.#clock.monotonicMs());
+    this.#pace.opened(this.#elapsedMs(), this.#clock.monotonicMs());
   }
 
   /** Does nothing if the wait has ended already. */

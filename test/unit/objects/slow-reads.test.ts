@@ -221,3 +221,17 @@ test('short reads return to a node whose disk hung during a long read', async ()
   await cluster.load({ count: 20, bytes: 16 * KIB });
   expect(recovered.requests).toBe(10);
 });
+
+test('long reads avoid a local disk while it hangs, although its shards open', async () => {
+  const cluster = new Nodes(100, 100);
+  const [local] = cluster.nodes;
+  cluster.isLocal = (id) => id === 0;
+  const recovery = cluster.clock.sleep(60_000);
+  local.disk = () => recovery;
+  const times = await cluster.load({ count: 40, bytes: 256 * KIB });
+  expect(times.filter((ms) => ms > 100)).toHaveLength(3);
+  await cluster.clock.advance(60_000);
+  local.requests = 0;
+  await cluster.load({ count: 10, bytes: 256 * KIB });
+  expect(local.requests).toBe(10);
+});

@@ -23,7 +23,7 @@ const HEDGE_FACTOR = 3;
 /** A chunk in the middle of a shard waits for a disk, so it gets this multiple of the hedge delay. */
 const STALL_FACTOR = 4;
 const STALL_MIN_MS = 200;
-/** After this many consecutive unanswered hedges, a node counts as slow. */
+/** After this many hedges without any bytes from it, a node counts as slow. */
 const SLOW_AFTER = 3;
 const TRIAL_MS = 2_000;
 const FORGET_MS = 5_000;
@@ -45,21 +45,31 @@ export class PeerLatency {
   #budget = BUDGET_MAX;
   #budgetMs = 0;
 
-  /** Records the latency of a read that has just been answered. */
+  /** Records the latency of a short read that has just been answered. */
   answered(tookMs: number, nowMs: number): void {
+    this.opened(tookMs, nowMs);
+    this.#unanswered = 0;
+  }
+
+  /** Records the time to open a shard. A slow node stays slow, because its disk may still hang. */
+  opened(tookMs: number, nowMs: number): void {
     if (this.#isForgotten(nowMs)) this.#count = 0;
     if (this.#count === 0) this.#triedMs = nowMs;
-    this.delivered(tookMs, nowMs);
+    this.#recordWait(tookMs, nowMs);
     this.#answeredMs = nowMs;
     this.#samples[this.#count % SAMPLES] = tookMs;
     this.#count += 1;
-    this.#unanswered = 0;
     this.#budget = Math.min(BUDGET_MAX, this.#budget + BUDGET_PER_ANSWER);
     if (this.#count % REFRESH === 0 || this.#count === 1) this.#refresh();
   }
 
   /** Records how long a read waited for the next bytes of a shard. */
   delivered(tookMs: number, nowMs: number): void {
+    this.#recordWait(tookMs, nowMs);
+    this.#unanswered = 0;
+  }
+
+  #recordWait(tookMs: number, nowMs: number): void {
     if (tookMs * HEDGE_FACTOR < HEDGE_MIN_MS || tookMs < this.#recentLongestMs(nowMs)) return;
     this.#longestMs = tookMs;
     this.#longestAtMs = nowMs;
@@ -101,7 +111,7 @@ export class PeerLatency {
     return this.#isForgotten(nowMs) ? undefined : this.#p50Ms;
   }
 
-  /** Whether other nodes should be preferred until this one answers. */
+  /** Whether other nodes should be preferred until this one delivers bytes. */
   get isSlow(): boolean {
     return this.#unanswered >= SLOW_AFTER;
   }
