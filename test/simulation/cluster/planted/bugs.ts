@@ -10,6 +10,20 @@ export const PLANTED_BUGS: Readonly<Record<string, readonly SourceEdit[]>> = {
   'unsynced-directories': [
     ['src/base/platform/atomic-file.ts', 'if (first === undefined) return;', 'return;'],
   ],
+  // A write goes on without a node that is slow, but makes progress.
+  'moving-node-left-out': [
+    [
+      'src/storage/shards/client/peer-judge.ts',
+      'return this.#progress.isHung(queue);',
+      'return waitedMs >= PEER_SILENCE_MS;',
+    ],
+  ],
+  // Reads choose their shards by latency alone.
+  'rates-ignored': [['src/objects/read/shard-choice.ts', 'rate: local ? undefined : pace.rate,', '']],
+  // A leader with a slow disk looks for a successor with an even slower one.
+  'slow-leader-stays': [
+    ['src/metadata/log/pace/metadata-pace.ts', 'isFarSlower(ownMs, syncMs)', 'isFarSlower(syncMs, ownMs)'],
+  ],
   ...REVERTED_FIXES,
   ...BLIND_BUGS,
   ...EARLIER_CANARIES,
