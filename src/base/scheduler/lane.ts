@@ -5,6 +5,9 @@ import type { Clock } from '../platform/clock.ts';
 import { TimeBudget } from '../platform/throttle.ts';
 import { STEP_MS_MAX, type Pace } from './tuning.ts';
 
+/** `linkMs` of the step were spent waiting for a slow link. */
+export type EndStep = (linkMs: number) => void;
+
 export class Lane {
   readonly #clock: Clock;
   readonly #pace: Pace;
@@ -27,14 +30,15 @@ export class Lane {
   }
 
   /** Begins a step that counts as at least `minimumMs`. Returns the function that ends it. */
-  begin(minimumMs: number): () => void {
-    const { share, isSerial } = this.#pace;
+  begin(minimumMs: number): EndStep {
+    const { share, isSerial, fillsSlowLinks = false } = this.#pace;
     const step = { startMs: this.#clock.monotonicMs() };
     if (isSerial) this.#turn = step;
     this.#budget.spend(minimumMs / share);
-    return () => {
+    return (linkMs) => {
       const nowMs = this.#clock.monotonicMs();
-      const workedMs = Math.min(STEP_MS_MAX, nowMs - Math.max(step.startMs, this.#chargedUntilMs));
+      const startMs = step.startMs + (fillsSlowLinks ? linkMs : 0);
+      const workedMs = Math.min(STEP_MS_MAX, nowMs - Math.max(startMs, this.#chargedUntilMs));
       this.#chargedUntilMs = nowMs;
       this.#budget.spend(Math.max(0, workedMs - minimumMs) / share, workedMs);
       if (this.#turn === step) this.#turn = undefined;

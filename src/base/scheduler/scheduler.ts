@@ -16,7 +16,7 @@
 import { present } from '../core/assert.ts';
 import type { Clock, Timer } from '../platform/clock.ts';
 import { TimeBudget } from '../platform/throttle.ts';
-import { Lane } from './lane.ts';
+import { Lane, type EndStep } from './lane.ts';
 import { ScanBudget, ScanThrottle } from './scan-throttle.ts';
 import { CLIENTS_ACTIVE_MS, CLIENTS_RECENT_MS, COPY_BYTES_PER_SECOND, PACES, PROGRESS_MS } from './tuning.ts';
 import { compareOrder, isProtective, PRIORITIES, WORK_KINDS } from './work.ts';
@@ -74,7 +74,7 @@ interface Request {
   readonly hasStarted: boolean;
   readonly untilMs: number;
   /** Receives the function that ends the granted step, or undefined if the wait has ended without a grant. */
-  readonly resolve: (endStep: (() => void) | undefined) => void;
+  readonly resolve: (endStep: EndStep | undefined) => void;
 }
 
 export class Scheduler {
@@ -159,11 +159,12 @@ export class Scheduler {
     if (endStep === undefined) return undefined;
     state.running += 1;
     let hasEnded = false;
-    const finishStep = (): void => {
-      endStep?.();
+    const finishStep = (linkMs = 0): void => {
+      endStep?.(linkMs);
       endStep = undefined;
     };
-    const take: TakeBytes = async (bytes) => {
+    const take: TakeBytes = async (bytes, waitedMs = 0) => {
+      finishStep(Math.max(0, waitedMs - msFor(bytes, COPY_BYTES_PER_SECOND)));
       let dueBytes = Math.max(0, bytes - prepaidBytes);
       prepaidBytes -= bytes - dueBytes;
       do {
@@ -187,7 +188,7 @@ export class Scheduler {
     return { take, end };
   }
 
-  #request(fields: Omit<Request, 'resolve'>): Promise<(() => void) | undefined> {
+  #request(fields: Omit<Request, 'resolve'>): Promise<EndStep | undefined> {
     const { work, hasStarted } = fields;
     // A signal keeps a listener once, however often it is added.
     work.signal.addEventListener('abort', this.#dispatch);

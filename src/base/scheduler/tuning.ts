@@ -9,11 +9,16 @@ export interface Pace {
   readonly share: number;
   /** One of them works at a time, so that a request waits behind at most one. */
   readonly isSerial: boolean;
+  /**
+   * Waiting for bytes counts as work only for the time that they need at COPY_BYTES_PER_SECOND. The rest is
+   * due to a slow link, on which small requests overtake them anyway (send-window.ts).
+   */
+  readonly fillsSlowLinks?: boolean;
 }
 
 export const PACES = {
   /** Work that restores protection, while clients send small requests. */
-  protective: { share: 0.5, isSerial: false },
+  protective: { share: 0.5, isSerial: false, fillsSlowLinks: true },
   /** A drain, while clients send small requests. It copies single shards, which costs them little. */
   draining: { share: 0.4, isSerial: true },
   /** Other work, while clients send small requests. The steps of all nodes should seldom overlap. */

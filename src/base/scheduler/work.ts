@@ -41,9 +41,10 @@ export interface Work extends WorkOrder {
 
 /**
  * Resolves when `bytes` may be moved, or when the signal of the job fires. A loop that moves nothing, such as
- * a verification, calls it with 0, so that it can be paused.
+ * a verification, calls it with 0, so that it can be paused. `waitedMs` is the time for which the job has
+ * just waited for these bytes to arrive on open streams.
  */
-export type TakeBytes = (bytes: number) => Promise<void>;
+export type TakeBytes = (bytes: number, waitedMs?: number) => Promise<void>;
 
 export interface Job {
   /** One call at a time. Do not hold a lock that clients or other kinds of work need. */

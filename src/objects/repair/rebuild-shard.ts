@@ -54,16 +54,20 @@ export async function rebuildShard(context: BlobContext, work: ShardRebuild): Pr
     // A data shard needs no parity.
     const coded = index < shape.k ? { ...shape, m: 0 } : shape;
     const code = context.erasureCode(coded.k, coded.m);
-    for await (const run of readStripes(shape, opened.bytes, { clock: context.clock })) {
+    const { clock } = context;
+    let askedMs = clock.monotonicMs();
+    for await (const run of readStripes(shape, opened.bytes, { clock })) {
+      const waitedMs = clock.monotonicMs() - askedMs;
       signal.throwIfAborted();
       const { shards, release } = await encodeRun(coded, run, { code });
       run.bytes.release();
       const cells = present(shards[index], 'cells of a shard');
       if (cells.length > 0) {
-        await work.pace(cells.length);
+        await work.pace(cells.length, waitedMs);
         await upload.write(cells);
       }
       release();
+      askedMs = clock.monotonicMs();
     }
   }).finally(opened.close);
   await readBack(context, work, lengthBytes);

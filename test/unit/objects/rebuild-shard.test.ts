@@ -3,6 +3,7 @@
 import { expect, jest, test } from '@jest/globals';
 import { copyShard, describeBlob, rebuildShard } from '../../../src/objects/repair/rebuild-shard.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
+import { TestClock } from '../../support/test-clock.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
 test('every shard can be rebuilt from the others, and a rebuild that the disk did not keep fails', async () => {
@@ -29,6 +30,33 @@ test('every shard can be rebuilt from the others, and a rebuild that the disk di
     bench.shards.put = put;
     shards.set(name, lost);
   }
+});
+
+test('a rebuild tells its pace how long it has waited for bytes, without its pauses', async () => {
+  const bench = new ObjectBench();
+  await bench.put('key', verifiableBytes(300_000));
+  const [blob] = bench.record('key').blobs;
+  const times = { source: 0, paused: 0, reported: 0 };
+  const clock = Object.assign(new TestClock(), { monotonicMs: () => times.source + times.paused });
+  const get = bench.shards.get.bind(bench.shards);
+  async function* slowly(bytes) {
+    for await (const chunk of bytes) {
+      times.source += 10;
+      yield chunk;
+    }
+  }
+  bench.shards.get = async (...call) => {
+    const { kind, download } = await get(...call);
+    return { kind, download: { ...download, bytes: slowly(download.bytes) } };
+  };
+  const pace = async (_bytes, waitedMs = 0) => {
+    times.reported += waitedMs;
+    times.paused += 10_000;
+  };
+  const work = { blob, index: 0, target: blob.nodes[0], pace, signal: bench.signal };
+  await rebuildShard({ ...bench.context, clock }, work);
+  expect(times.reported).toBeGreaterThan(0);
+  expect(times.reported).toBeLessThan(times.source);
 });
 
 test('a copy leaves no download open if its source appears meanwhile', async () => {

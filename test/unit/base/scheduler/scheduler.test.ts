@@ -24,12 +24,13 @@ function nodeWith(bytesPerSecond: number) {
   const { signal } = stopping;
 
   /** Workers that copy one shard after another. Each piece takes `stepMs`. */
-  function start(work, { workers = 1, pieces = 4, stepMs = 0, bytes = PIECE } = {}) {
+  function start(work, { workers = 1, pieces = 4, stepMs = 0, bytes = PIECE, sourceMs = 0 } = {}) {
     const seen = { bytes: 0, workedMs: 0, working: 0, workingMax: 0, longestWaitMs: 0 };
     const copy = async (take) => {
       for (let piece = 0; piece < pieces && !signal.aborted; piece += 1) {
+        if (sourceMs > 0) await clock.sleep(sourceMs);
         const askedMs = clock.monotonicMs();
-        await take(bytes);
+        await take(bytes, sourceMs);
         seen.longestWaitMs = Math.max(seen.longestWaitMs, clock.monotonicMs() - askedMs);
         seen.bytes += bytes;
         seen.workingMax = Math.max(seen.workingMax, (seen.working += 1));
@@ -198,6 +199,17 @@ test('every worker of a rebuild keeps half of its time, however busy the cluster
   start({ kind: 're-encoding' }, { workers: 16, stepMs: 900 });
   const [{ share }] = await measure(10, start({ kind: 'rebuild' }, { workers: 2, stepMs: 20 }));
   expect(share / 2).toBeCloseTo(0.5, 1);
+});
+
+test.each([
+  { kind: 'rebuild', sourceMs: 40, share: 1 },
+  { kind: 'rebuild', sourceMs: 3, share: 0.5 },
+  { kind: 'node-drain', sourceMs: 40, share: 0.4 },
+])('beside clients, a $kind keeps $share of a source that takes $sourceMs ms a piece', async (row) => {
+  const { state, start, measure } = nodeWith(Infinity);
+  state.smallRequestAgeMs = 0;
+  const [{ rate }] = await measure(5, start({ kind: row.kind }, row));
+  expect((rate * MIB) / ((1000 * PIECE) / row.sourceMs)).toBeCloseTo(row.share, 1);
 });
 
 test('at a low rate few jobs start, so that none of their streams is idle for long', async () => {
