@@ -29,7 +29,6 @@ import type { Site, SiteNode } from './site.ts';
 
 const LINK_MBIT = 100;
 const READ_OBJECTS = 12;
-const REBUILT_OBJECTS = 48;
 /** The time that the nodes get to notice a slow or stopped peer. */
 const NOTICE_MS = 5_000;
 
@@ -136,8 +135,8 @@ export async function oneSlowLink(site: Site, { client, windowMs, inspect }): Pr
 }
 
 /** Row 6. */
-export async function rebuild(site: Site, { inspect }): Promise<Figure[]> {
-  const keys = await storeObjects(site, REBUILT_OBJECTS);
+export async function rebuild(site: Site, { windowMs, inspect }): Promise<Figure[]> {
+  const keys = await storeObjects(site, Math.ceil((2 * windowMs) / 1000 / linkSeconds(1, LINK_MBIT)));
   const { follower: node } = await site.status();
   const disk = join(node.machine.directory, 'new-disk');
   mkdirSync(disk);
@@ -145,7 +144,7 @@ export async function rebuild(site: Site, { inspect }): Promise<Figure[]> {
   await node.machine.json('disk', 'add', disk);
   // The removal refuses the commits of running writes by design, so the requests begin after it.
   await node.machine.json('disk', 'remove', '1', '--force');
-  const rebuilding = watchRebuild(node);
+  const rebuilding = watchRebuild(node, keys.length);
   const calls = await smallRequests(site, { nodes: site.nodes, keys }, rebuilding);
   const { objects, seconds } = await rebuilding;
   await inspect();
@@ -163,16 +162,16 @@ export async function rebuild(site: Site, { inspect }): Promise<Figure[]> {
   ];
 }
 
-/** Ends when the node has all large shards again, or after five times the time that its link needs. */
-async function watchRebuild(node: SiteNode): Promise<{ objects: number; seconds: number }> {
+/** Ends when the node has all large shards again, or after three times the time that its link needs. */
+async function watchRebuild(node: SiteNode, count: number): Promise<{ objects: number; seconds: number }> {
   // Each byte of a shard is computed from two that cross the link.
   const rebuiltObjects = async () => (2 * (await node.metric('repair_bytes_total'))) / LARGE_BYTES;
   const [startMs, before] = [Date.now(), await rebuiltObjects()];
   for (;;) {
-    await sleep(1_000);
+    await sleep(500);
     const objects = await rebuiltObjects();
     const seconds = (Date.now() - startMs) / 1000;
-    if (objects >= REBUILT_OBJECTS || seconds > 5 * linkSeconds(REBUILT_OBJECTS, LINK_MBIT))
+    if (objects >= count || seconds > 3 * linkSeconds(count, LINK_MBIT))
       return { objects: objects - before, seconds };
   }
 }
