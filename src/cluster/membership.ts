@@ -5,6 +5,7 @@
 // Invariant: a key is trusted only if the configuration pins it (`peer_id`) or it is in a member record,
 // which only holders of the cluster's NATS credentials can write. No other peer is a member.
 
+import { isLoopback } from '../contracts/config/address.ts';
 import { storageNodes, type Config, type StorageNode } from '../contracts/config/config.ts';
 import { PredastoreError } from '../base/core/errors.ts';
 import type { NodeId } from '../base/core/ids.ts';
@@ -60,6 +61,14 @@ export class ClusterMembership {
       before = now;
     });
   };
+
+  /** Whether `self` reaches some other node over a network. */
+  hasRemotePeer(self: NodeId): boolean {
+    return [...this.#keys.keys()].some((id) => {
+      const host = id === self ? undefined : this.locate(id)?.address.host;
+      return host !== undefined && !isLoopback(host);
+    });
+  }
 
   /** How many shards of one object the storage nodes whose key is known can hold. */
   get knownSlots(): number {

@@ -380,6 +380,7 @@ export class NodeParts {
       requireUnreservedId(metadata, self, nodeKey.peerId),
     );
     const { links } = this.#resources.load;
+    links.exist = () => membership.hasRemotePeer(self);
     const mayConnect: PeerFilter = (peer) => this.#viewTransport.admits(peer, membership.isMember(peer));
     const transport = await this.#parts.start(
       'transport',

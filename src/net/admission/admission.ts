@@ -29,7 +29,7 @@ export interface AdmissionOptions extends Pick<Runtime, 'clock' | 'metrics'> {
   readonly budgetBytes: number;
   readonly uploadsMax: number;
   /** Absent if no transfer crosses a link. */
-  readonly links?: Pick<LinkLoad, 'sample'>;
+  readonly links?: Pick<LinkLoad, 'exist' | 'sample'>;
   /**
    * Each function that it returns gives the fraction of the time since its last call in which the event loop
    * was busy.
@@ -154,7 +154,12 @@ function linkBudgets(
   if (links === undefined) return {};
   const queue = { clock, refuse, waitMaxMs: TRANSFER_WAIT_MAX_MS };
   const budgetOf = (direction: Direction, lengthMax: number): LinkBudget =>
-    new LinkBudget({ ...queue, lengthMax, sample: () => links.sample(direction) });
+    new LinkBudget({
+      ...queue,
+      lengthMax,
+      applies: () => links.exist(),
+      sample: () => links.sample(direction),
+    });
   return {
     send: budgetOf('send', queuedUploadsFor(budgetBytes)),
     receive: budgetOf('receive', OPERATIONS_WAITING_MAX),
@@ -289,7 +294,7 @@ class RunningRequest implements AdmittedRequest {
   /** Calls `reserve` when the links have room. The transfer counts until its reservation is released. */
   #onLink(direction: Direction, lengthBytes: number, reserve: Reserve): MaybePromise<Reservation> {
     const link = this.#budgets[direction];
-    if (link === undefined || lengthBytes <= SHORT_BODY_BYTES_MAX) return reserve(this.#claimant);
+    if (lengthBytes <= SHORT_BODY_BYTES_MAX || link?.applies !== true) return reserve(this.#claimant);
     const begun = link.begin(this.#claimant);
     if (begun instanceof Promise) this.yieldSlot();
     return whenResolved(begun, (end) => reserveOrEnd(reserve, this.#claimant, end));

@@ -26,6 +26,7 @@ const RATE_WEIGHT = 0.5;
 const WAITING_SHARE_MIN = 0.25;
 
 export interface LinkBudgetOptions extends FairQueueOptions {
+  readonly applies: () => boolean;
   readonly sample: () => LoadSample;
 }
 
@@ -46,6 +47,11 @@ export class LinkBudget {
     this.#options = options;
     this.#system = new FairQueue(options);
     this.#tenants = new FairQueue(options);
+  }
+
+  /** False on a single machine, where waiting for the first measurements would only delay a burst. */
+  get applies(): boolean {
+    return this.#options.applies();
   }
 
   get waiting(): number {

@@ -17,6 +17,8 @@ export interface LoadSample {
 }
 
 export class LinkLoad {
+  /** Whether shards may cross a link. A storage node sets it, because its first transfers precede any dial. */
+  exist = (): boolean => false;
   readonly #connections = new Set<Connection>();
   readonly #closedBytes = { send: 0, receive: 0 };
 

@@ -16,10 +16,11 @@ describe.each(['reserveUpload', 'reserveDownload'] as const)('%s', (reserve) => 
     readonly refusals: string[] = [];
     readonly admission;
 
-    constructor(mibPerSecond: number, streamsEach: number) {
+    constructor(mibPerSecond: number, streamsEach: number, hasLinks = true) {
       this.admission = testAdmission({
         clock: this.clock,
         links: {
+          exist: () => hasLinks,
           sample: () => ({
             movedBytes: (mibPerSecond * MIB * this.clock.monotonicMs()) / 1000,
             waitingStreams: streamsEach * this.running.length,
@@ -28,7 +29,10 @@ describe.each(['reserveUpload', 'reserveDownload'] as const)('%s', (reserve) => 
       });
     }
 
-    async ask(count: number, { account = 'a', lengthBytes = 4 * MIB, bytes = KIB } = {}): Promise<void> {
+    async ask(
+      count: number,
+      { account = 'a', lengthBytes = 4 * MIB, bytes = KIB, ms = 5_000 } = {},
+    ): Promise<void> {
       for (let asked = 0; asked < count; asked += 1) {
         const request = await this.admission.admit(account);
         request[reserve](bytes, lengthBytes).then(
@@ -39,7 +43,7 @@ describe.each(['reserveUpload', 'reserveDownload'] as const)('%s', (reserve) => 
           },
         );
       }
-      await this.clock.advance(5_000);
+      await this.clock.advance(ms);
     }
   }
 
@@ -62,6 +66,12 @@ describe.each(['reserveUpload', 'reserveDownload'] as const)('%s', (reserve) => 
     const node = new Node(0, 0);
     await node.ask(200);
     expect(node.running).toHaveLength(200);
+  });
+
+  test('on a single machine, no transfer waits for a measurement', async () => {
+    const node = new Node(0, 0, false);
+    await node.ask(16, { account: SYSTEM_ACCOUNT, ms: 200 });
+    expect(node.running).toHaveLength(16);
   });
 
   test('short bodies do not wait for a full link', async () => {
