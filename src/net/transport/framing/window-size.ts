@@ -20,6 +20,11 @@ const SHRINK_FACTOR = 0.75;
 const CLEAR_ROUNDS = 4;
 /** After a round with this many times the target delay, the next one may shrink the size further. */
 const FAR_FACTOR = 3;
+/**
+ * A queue spaces receipts out. If those of half a window arrive within this time, they have waited for a
+ * busy processor while the link was idle, and the size grows however long they took.
+ */
+const BURST_MS = 2;
 
 /**
  * Once in each period, the window drains to measure the link without its own queue. Periods follow the wall
@@ -79,6 +84,8 @@ export class WindowSize {
   #fastBytes = 0;
   #period = 0;
   #wasFar = false;
+  #burstStart = { position: 0, arrivedMs: -Infinity };
+  #hadBurst = false;
 
   get #targetMs(): number {
     return (this.#drainedMs ?? this.#emptyMs) + this.#emptyMs / 2 + QUEUE_MS;
@@ -117,8 +124,14 @@ export class WindowSize {
     this.#emptyMs = Math.min(this.#emptyMs, tripMs);
     if (mark.probesLeft !== undefined) this.#measureProbe(mark, tripMs);
     this.#measureRate(mark.position, nowMs);
+    this.#measureBurst(mark.position, nowMs);
     if (mark.position > Math.max(this.#roundStart.position, this.#refilledAt))
       this.#adapt(tripMs, sentBytes, nowMs);
+  }
+
+  #measureBurst(position: number, nowMs: number): void {
+    if (nowMs - this.#burstStart.arrivedMs > BURST_MS) this.#burstStart = { position, arrivedMs: nowMs };
+    this.#hadBurst ||= position - this.#burstStart.position >= this.bytes / 2;
   }
 
   #adapt(tripMs: number, sentBytes: number, nowMs: number): void {
@@ -130,6 +143,7 @@ export class WindowSize {
     this.#roundStart = { position: sentBytes + Math.max(0, this.bytes - before), sentMs: nowMs };
     this.#roundMs = Infinity;
     this.wasReached = false;
+    this.#hadBurst = false;
   }
 
   get #isClear(): boolean {
@@ -137,6 +151,7 @@ export class WindowSize {
   }
 
   #factor(): number {
+    if (this.#hadBurst) return STEP_FACTOR;
     const exact = this.#targetMs / this.#roundMs;
     // One late round is more often a pause of a process than a slower link.
     return Math.max(

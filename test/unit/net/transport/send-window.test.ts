@@ -11,6 +11,7 @@ import type { RawPipe } from '../../../../src/net/transport/framing/raw-pipe.ts'
 import { LinkLoad } from '../../../../src/net/transport/link-load.ts';
 import type { TransportStream } from '../../../../src/net/transport/transport.ts';
 import { ScriptPipe } from '../../../support/script-pipe.ts';
+import { SeededChance } from '../../../support/seeded-chance.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 
 const REQUESTS = { send: 0, receive: 1, short: 2, unread: 3 };
@@ -40,6 +41,10 @@ class Link {
   roundTripMs: number;
   /** The pipes that were opened before this one lose everything. */
   firstLivePipe = 0;
+  /** Each end runs only after pauses of one of these lengths, as on a busy processor. */
+  pausesMs = [0];
+  readonly #chance = new SeededChance(1);
+  readonly #runsMs = [0, 0];
   #pipes = 0;
   readonly #freeMs = [0, 0];
   readonly #acceptor = new ChannelAcceptor({
@@ -57,6 +62,7 @@ class Link {
 
   #openPipe(): RawPipe {
     const ends = [new ScriptPipe(), new ScriptPipe()];
+    const inFlight: Buffer[][] = [[], []];
     const number = this.#pipes++;
     for (const [side, end] of ends.entries())
       end.write = (bytes, done) => {
@@ -65,7 +71,11 @@ class Link {
         if (number < this.firstLivePipe) return;
         const sentMs = Math.max(nowMs, this.#freeMs[side]!) + bytes.length / (125 * this.mbit);
         this.#freeMs[side] = sentMs;
-        this.clock.after(sentMs - nowMs + this.roundTripMs / 2, () => ends[1 - side]!.push(copy));
+        const arrivedMs = sentMs + this.roundTripMs / 2;
+        if (arrivedMs > this.#runsMs[side]!)
+          this.#runsMs[side] = arrivedMs + this.#chance.pick(this.pausesMs);
+        inFlight[side]!.push(copy);
+        this.clock.after(this.#runsMs[side]! - nowMs, () => ends[1 - side]!.push(inFlight[side]!.shift()!));
       };
     this.#acceptor.accept(ends[1]!, 'a');
     return ends[0]!;
@@ -139,6 +149,18 @@ describe('the send window', () => {
     link.roundTripMs = 60;
     await link.clock.advance(7_000);
     expect(await link.usedShare(2_000)).toBeGreaterThan(0.7);
+  });
+
+  test('does not take the pauses of busy processors for a queue, and shrinks after them', async () => {
+    const link = new Link(100);
+    await link.start('receive', 4);
+    await link.clock.advance(300);
+    link.pausesMs = [2, 10, 30, 60];
+    await link.clock.advance(3_000);
+    expect(await link.usedShare(4_000)).toBeGreaterThan(0.5);
+    link.pausesMs = [0];
+    await link.clock.advance(3_000);
+    expect(await link.answersWithin(30)).toBe(true);
   });
 
   test('a stream that is not read is acknowledged, and holds no part of the window', async () => {
