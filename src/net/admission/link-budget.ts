@@ -38,7 +38,9 @@ export class LinkBudget {
   readonly #byAccount = new Map<string, number>();
   #running = 0;
   #limit = LIMIT_MIN;
-  /** What a tick adds while the peers keep up. The first adds nothing, because transfers need time to start. */
+  /**
+   * What a tick adds while the peers keep up. The first adds nothing, because transfers need time to start.
+   */
   #increase = 0;
   #bytesPerSecond = 0;
   #isTicking = false;

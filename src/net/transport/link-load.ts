@@ -17,7 +17,9 @@ export interface LoadSample {
 }
 
 export class LinkLoad {
-  /** Whether shards may cross a link. A storage node sets it, because its first transfers precede any dial. */
+  /**
+   * Whether shards may cross a link. A storage node sets it, because its first transfers precede any dial.
+   */
   exist = (): boolean => false;
   readonly #connections = new Set<Connection>();
   readonly #closedBytes = { send: 0, receive: 0 };

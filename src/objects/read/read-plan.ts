@@ -58,7 +58,9 @@ const LATENCY_FREE_FACTOR = 2;
 const LATENCY_COST_BYTES_PER_MS = 65_536;
 /** A node with a low rate still gets a read that would take this many times as long in the others' queues. */
 const QUEUE_MARGIN = 2;
-/** Suspect nodes are read only if there is no alternative, however slow, and nodes that are down after them. */
+/**
+ * Suspect nodes are read only if there is no alternative, however slow, and nodes that are down after them.
+ */
 const DOUBT_COST_BYTES = { up: 0, suspect: 2 ** 40, down: 2 ** 45 };
 
 /**

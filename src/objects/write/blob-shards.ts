@@ -238,8 +238,8 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
   }
 
   /**
-   * Until it is cancelled, fails the awaited shards of nodes that are left out, provided that the other shards
-   * reach the floor.
+   * Until it is cancelled, fails the awaited shards of nodes that are left out, provided that the other
+   * shards reach the floor.
    */
   watch(isAwaited: (write: Write) => boolean, onFailed?: () => void): Timer {
     const { clock, shards } = this.#context;

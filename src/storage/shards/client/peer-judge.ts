@@ -1,7 +1,7 @@
 // Judges one node by its progress. This is the only place that ends a wait for a node, or lets a write go on
-// without it. It has one timer, and asks the node for a report each second while an operation takes that long.
+// without it. It has one timer, and asks the node for a report each second while an operation lasts.
 //
-//   silent   Nothing has arrived for PEER_SILENCE_MS, although the node was asked. Callers avoid it, but those
+//   silent   Nothing has arrived for PEER_SILENCE_MS, although it was asked. Callers avoid it, but those
 //            that need it wait. After SHARD_IDLE_TIMEOUT_MS it is unreachable, and its connection is dropped.
 //   disk     The node reports that a disk hangs. Operations that wait for that queue are given up.
 //   stalled  The node answers, but has moved no bytes for SHARD_IDLE_TIMEOUT_MS and reports no queue.

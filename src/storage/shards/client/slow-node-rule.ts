@@ -2,7 +2,7 @@
 //
 // A period of PERIOD_MS is slow if all of these hold:
 //   - Writes waited for the node during BUSY_SHARE of it, and for WRITE_MS each on average.
-//   - Every other remote node that took writes stored a shard FACTOR times as fast as this node served all its
+//   - Every other peer that took writes stored a shard FACTOR times as fast as this node served all its
 //     callers together. A node that is busy with other senders is therefore not slow, and neither is any node
 //     if two are slow, or our own link is.
 //
