@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nodeId } from '../../../../src/base/core/ids.ts';
+import { singleHeader } from '../../../../src/net/bus/rpc/envelope.ts';
 import { BusFixture, CONTEXT, serve } from '../../../support/bus-fixture.ts';
 import { startNats } from '../../../support/nats-server.ts';
 import { until } from '../../../support/until.ts';
@@ -44,4 +45,18 @@ test('user requests go only to nodes that can serve, while operators reach all',
   problems.set(1, 'The view differs from the majority.');
   await until(async () => (await answering('HeadBucket', bucket)) === '2');
   expect(await answering('AdminHealth', {})).toBe('1,2');
+});
+
+test('a node that has left says so only to callers that wait, because earlier releases would stay', async () => {
+  const nats = await fixture.plain();
+  const probe = async (subject, kind) =>
+    (await nats.request(subject, '', { headers: singleHeader('S3-Probe', kind), timeout: 5_000 })).headers;
+  const own = `s3.headbucket-${(await probe('s3.headbucket', '1')).get('S3-Node')}`;
+  expect((await probe(own, 'waiting')).get('S3-Probe')).toBe('1');
+  for (const id of [1, 2]) problems.set(id, 'The view is being replaced.');
+  await until(async () => (await probe(own, 'waiting')).get('S3-Probe') === 'left');
+  const answers = nats.subscribe('_INBOX.plain');
+  nats.publish(own, '', { reply: '_INBOX.plain', headers: singleHeader('S3-Probe', '1') });
+  await probe(own, 'waiting');
+  expect(answers.getReceived()).toBe(0);
 });

@@ -141,7 +141,7 @@ describe('a transient failure', () => {
 
 describe('an interrupted download', () => {
   const bytes = patternBytes(900_000);
-  /** The first `times` bodies end with a failure after some bytes. */
+  /** The first `times` bodies end with a failure after some bytes. Up to one chunk of them is lost. */
   function breaking(times: number, afterBytes = 2 * STREAM_CHUNK_BYTES_MAX): typeof interfere {
     let left = times;
     return async (call, handler) => {
@@ -169,7 +169,12 @@ describe('an interrupted download', () => {
     expect(bytes.equals(await Body.bytes())).toBe(true);
     expect(calls.map(({ parameters }) => parameters)).toEqual([
       { Bucket: 'photos', Key: 'big' },
-      { Bucket: 'photos', Key: 'big', Range: `bytes=${2 * STREAM_CHUNK_BYTES_MAX}-899999`, IfMatch: ETag },
+      {
+        Bucket: 'photos',
+        Key: 'big',
+        Range: expect.stringMatching(/^bytes=[12]\d{5}-899999$/),
+        IfMatch: ETag,
+      },
     ]);
   });
 
@@ -177,7 +182,7 @@ describe('an interrupted download', () => {
     interfere = breaking(1);
     const { Body } = await store.getObject({ Bucket: 'photos', Key: 'big', Range: 'bytes=100000-799999' });
     expect(bytes.subarray(100_000, 800_000).equals(await Body.bytes())).toBe(true);
-    expect(calls.at(-1)?.parameters['Range']).toBe(`bytes=${100_000 + 2 * STREAM_CHUNK_BYTES_MAX}-799999`);
+    expect(calls.at(-1)?.parameters['Range']).toMatch(/^bytes=[23]\d{5}-799999$/);
   });
 
   test('resumes inside the requested part', async () => {
