@@ -24,6 +24,7 @@ import {
 } from '../../base/core/limits.ts';
 import { getOrCreate } from '../../base/core/maps.ts';
 import { LazyBulkLink } from '../bus/body/bulk-link.ts';
+import type { SendPath } from '../bus/body/send-path.ts';
 import { SendPaths } from '../bus/body/send-paths.ts';
 import type { Bus } from '../bus/connection.ts';
 import type { AccessKeyLogin } from '../bus/logins/access-key-login.ts';
@@ -247,7 +248,8 @@ export class Client {
             progress: () => exchange.progress(),
           });
     try {
-      const answer = await sendRequest(this.#parts, exchange, parameters, body);
+      const path = this.#slowPathTo(suffix, body);
+      const answer = await sendRequest(this.#parts, exchange, parameters, { body, path });
       watched?.noteSign();
       watched?.end();
       const watch = this.#watchOfBody(subject, suffixIn(answer), canRepeat);
@@ -268,6 +270,11 @@ export class Client {
   #paceTo(target: string, suffix: string | undefined): ExchangeOptions['pace'] {
     if (suffix === undefined || this.#running < 2) return undefined;
     return (bytes, send) => this.#paths.send(suffix, { bytes, send, ping: () => this.#locator.ping(target) });
+  }
+
+  #slowPathTo(suffix: string | undefined, body: CallOptions['body']): SendPath | undefined {
+    if (suffix === undefined || body === undefined || this.#running < 2) return undefined;
+    return this.#paths.tooSlowFor(suffix, body.lengthBytes, this.#parts.bus.control.nats.info);
   }
 
   #watchOfBody(subject: string, suffix: string | undefined, canRepeat = false): Reader['watch'] {

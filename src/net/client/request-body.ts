@@ -4,6 +4,7 @@ import { bodyOf, collect, type IncomingBody } from '../../base/core/body.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { INLINE_BODY_BYTES_MAX } from '../../base/core/limits.ts';
 import { BodySender } from '../bus/body/body-sender.ts';
+import type { SendPath } from '../bus/body/send-path.ts';
 import {
   HEADER,
   NAME,
@@ -31,12 +32,13 @@ export async function sendRequest(
   parts: ClientParts,
   exchange: PendingExchange,
   parameters: object,
-  body: IncomingBody | undefined,
+  { body, path }: Pick<Sending, 'path'> & { readonly body: IncomingBody | undefined },
 ): Promise<BusMessage> {
   const document = JSON.stringify(parameters);
   if (body !== undefined && exchange.headers.has(HEADER.cancel))
     return sendStream(parts, exchange, { payload: document, body, isDocument: false });
-  if (body !== undefined) return sendWithBody(parts, exchange, document, body);
+  if (body !== undefined)
+    return sendWithBody(parts, exchange, { payload: document, body, isDocument: false, path });
   const room = roomBytes(parts);
   // A UTF-16 unit takes at most three bytes: only long documents need to be measured.
   if (document.length * 3 <= room || Buffer.byteLength(document) <= room) return exchange.send(document);
@@ -47,15 +49,19 @@ export async function sendRequest(
 async function sendWithBody(
   parts: ClientParts,
   exchange: PendingExchange,
-  document: string,
-  body: IncomingBody,
+  sending: Sending,
 ): Promise<BusMessage> {
+  const { payload: document, body, path } = sending;
   try {
     const fitsHeader = document.length <= HEADER_PARAMETERS_CHARS_MAX / 6;
-    if (fitsHeader && body.lengthBytes <= Math.min(INLINE_BODY_BYTES_MAX, roomBytes(parts))) {
+    if (
+      path === undefined &&
+      fitsHeader &&
+      body.lengthBytes <= Math.min(INLINE_BODY_BYTES_MAX, roomBytes(parts))
+    ) {
       return await sendInline(exchange, document, body);
     }
-    return await sendStream(parts, exchange, { payload: document, body, isDocument: false });
+    return await sendStream(parts, exchange, sending);
   } catch (error) {
     // A stalled source ends only when its pending read resolves, so this does not wait for it.
     const ended = Promise.resolve(body.bytes[Symbol.asyncIterator]().return?.());
@@ -68,6 +74,8 @@ interface Sending {
   readonly payload: string;
   readonly body: IncomingBody;
   readonly isDocument: boolean;
+  /** Set if the path is too slow for an inline body. */
+  readonly path?: SendPath | undefined;
 }
 
 async function sendInline(
@@ -95,9 +103,9 @@ async function sendStream(
   exchange: PendingExchange,
   sending: Sending,
 ): Promise<BusMessage> {
-  const { body, isDocument } = sending;
+  const { body, isDocument, path } = sending;
   const link = await parts.bulk.get();
-  const sender = new BodySender(link, body, 'owner');
+  const sender = new BodySender(link, body, 'owner', { path });
   try {
     const send: SendHeader = {
       v: PROTOCOL_VERSION,

@@ -185,8 +185,8 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
   }
 
   /**
-   * Two waits are not a stall. A node that waits for its peers sends pings with a payload, and earlier versions
-   * queue their streams and ping before the first chunk.
+   * Two waits are not a stall. A node that waits for its peers sends pings with a payload, and earlier
+   * versions queue their streams and ping before the first chunk.
    */
   #notePing({ data }: Msg): void {
     const nowMs = this.#link.clock.monotonicMs();

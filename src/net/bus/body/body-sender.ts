@@ -52,12 +52,14 @@ interface SenderOptions {
   readonly login?: string | undefined;
   /** False for a receiver that may rely on whole chunks and a whole window, or may not answer pings. */
   readonly isPaced?: boolean;
+  /** A stream that replaces an inline body takes the path of such bodies, and so measures it. */
+  readonly path?: SendPath | undefined;
 }
 
 export class BodySender implements LinkedStream, PathSender {
   /** Base of the subjects on which the receiver answers. */
   readonly ack: string;
-  readonly #isPaced: boolean;
+  readonly #pathTo: (to: string) => SendPath | undefined;
   readonly #link: BulkLink;
   readonly #body: OutgoingStream;
   readonly #starter: 'receiver' | 'owner';
@@ -99,13 +101,13 @@ export class BodySender implements LinkedStream, PathSender {
     link: BulkLink,
     body: OutgoingStream,
     starter: 'receiver' | 'owner',
-    { shape = link.shape, login, isPaced = true }: SenderOptions = {},
+    { shape = link.shape, login, isPaced = true, path }: SenderOptions = {},
   ) {
     this.#link = link;
     this.#body = body;
     this.#starter = starter;
     this.#shape = shape;
-    this.#isPaced = isPaced;
+    this.#pathTo = (to) => path ?? (isPaced ? link.paths.to(to) : undefined);
     this.#lastSignMs = link.clock.monotonicMs();
     this.#progressMs = this.#lastSignMs;
     this.ack = link.add(this, login);
@@ -121,7 +123,7 @@ export class BodySender implements LinkedStream, PathSender {
       throw new PredastoreError('peer-protocol', 'the data subject of the body stream is not allowed');
     this.#shape = agreeShape(this.#shape, shape.chunk, shape.window);
     this.#to = to;
-    this.#path = this.#isPaced ? this.#link.paths.to(to) : undefined;
+    this.#path = this.#pathTo(to);
     this.#path?.join();
     this.#noteLife();
     this.#wake?.();

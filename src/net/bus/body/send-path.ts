@@ -3,7 +3,7 @@
 //
 // NATS servers queue whatever they are sent, and other messages wait behind it. A receiver answers a ping at
 // once, and messages between two connections keep their order. The answer therefore proves that all earlier
-// chunks of all streams have arrived, even if nobody has read them.
+// chunks of all streams have arrived, even if they are still unread.
 //
 // Invariants:
 //   P1. The limit is what the path has lately delivered in its latency plus QUEUE_MS.
@@ -15,8 +15,11 @@
 import type { TimeoutClock } from '../../../base/platform/clock.ts';
 
 const KIB = 1024;
-const LIMIT_BYTES_MIN = 64 * KIB;
-const FIRST_LIMIT_BYTES = 128 * KIB;
+const LIMIT_BYTES_MIN = 16 * KIB;
+const FIRST_LIMIT_BYTES = 32 * KIB;
+/** So many bytes may take SMALL_QUEUE_MS, because a smaller limit costs many messages. */
+const SMALL_BYTES = 64 * KIB;
+const SMALL_QUEUE_MS = 100;
 const QUEUE_MS = 10;
 const LATENCY_MS_MAX = 500;
 const LATENCY_SAMPLES = 3;
@@ -26,6 +29,9 @@ const PERIOD_ROUND_TRIPS = 20;
 const PINGS_PER_LIMIT = 4;
 /** Every stream gets a turn within this many round trips, so that no receiver takes it for stalled. */
 const TURN_ROUND_TRIPS = 32;
+/** At this rate, the largest inline body holds up other messages for 130 ms. */
+const FAST_BYTES_PER_MS = 4_000;
+const FAST_FOR_MS = 2_000;
 
 /** The state of the path when a ping was sent. */
 export interface PathMark {
@@ -45,7 +51,7 @@ export class SendPath {
   readonly #clock: TimeoutClock;
   readonly #waiting = new Set<PathSender>();
   #streams = 0;
-  #leftMs = 0;
+  #leftMs: number;
   #sentBytes = 0;
   #markedBytes = 0;
   #arrivedBytes = 0;
@@ -57,17 +63,24 @@ export class SendPath {
   #lowestLatencyMs = LATENCY_MS_MAX;
   /** Undefined until the first chunk of a period. */
   #periodStartMs: number | undefined;
+  #fastUntilMs = -Infinity;
   #isEmptying = false;
   #isUnlimited = false;
 
   constructor(clock: TimeoutClock) {
     this.#clock = clock;
+    this.#leftMs = clock.monotonicMs();
   }
 
   /** The size at which a chunk should be sent. */
   get chunkBytes(): number {
     const parts = Math.max(PINGS_PER_LIMIT, this.#streams / TURN_ROUND_TRIPS);
     return Math.ceil(this.#limitBytes / parts / KIB) * KIB;
+  }
+
+  /** Whether one message of this size is known not to hold up others for long. */
+  carriesWhole(bytes: number): boolean {
+    return bytes <= SMALL_BYTES || this.#clock.monotonicMs() < this.#fastUntilMs;
   }
 
   /** For how long the path has had no stream. Bytes that are still on their way keep it in use. */
@@ -104,9 +117,12 @@ export class SendPath {
     this.#isUnlimited = false;
     const tookMs = this.#clock.monotonicMs() - mark.sentMs;
     if (mark.aheadBytes === 0) this.#noteLatency(tookMs);
+    if (mark.aheadBytes >= Math.max(FIRST_LIMIT_BYTES, tookMs * FAST_BYTES_PER_MS))
+      this.#fastUntilMs = mark.sentMs + FAST_FOR_MS;
     // On a long path, QUEUE_MS alone would let the limit grow too slowly.
     const allowedMs = this.#latencyMs + Math.max(QUEUE_MS, this.#lowestLatencyMs / 2);
-    const fitBytes = mark.aheadBytes * Math.min(2, allowedMs / tookMs);
+    const smallBytes = Math.min(SMALL_BYTES, (mark.aheadBytes * SMALL_QUEUE_MS) / Math.max(1, tookMs));
+    const fitBytes = Math.max(smallBytes, mark.aheadBytes * Math.min(2, allowedMs / tookMs));
     this.#provenBytes = tookMs > this.#periodMs() ? fitBytes : Math.max(this.#provenBytes, fitBytes);
     this.#limitBytes = Math.max(this.#limitBytes, fitBytes);
     this.#advanceTo(mark);
@@ -154,7 +170,7 @@ export class SendPath {
       sender.sendPing();
     }
     this.#sentBytes += sender.sendChunk();
-    if (this.#sentBytes - this.#markedBytes < this.#limitBytes / PINGS_PER_LIMIT) return;
+    if (!this.#isEmptying && this.#sentBytes - this.#markedBytes < this.#limitBytes / PINGS_PER_LIMIT) return;
     this.#isEmptying = this.#clock.monotonicMs() - this.#periodStartMs >= this.#periodMs();
     sender.sendPing();
   }

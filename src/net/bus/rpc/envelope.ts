@@ -182,7 +182,7 @@ export function asciiJson(json: string): string {
 /** The last token of the subject on which a node that is cut off names its NATS server. */
 export const CUT_OFF = 'cutoff';
 
-/** Values of `S3-Probe`. A node that has left the queue group answers only a caller that is waiting for it. */
+/** Values of `S3-Probe`. A node that has left the queue group answers only a caller that waits for it. */
 export const PROBE = { plain: '1', waiting: 'waiting', left: 'left' } as const;
 
 /** All suffixes of a node begin with the same digits, so that a caller can judge it over all operations. */

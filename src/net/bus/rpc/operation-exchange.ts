@@ -27,6 +27,7 @@ import { supervise } from '../../../base/platform/task.ts';
 import { BodyReceiver } from '../body/body-receiver.ts';
 import { BodySender } from '../body/body-sender.ts';
 import { isImportedReply } from '../body/body-stream.ts';
+import type { SendPath } from '../body/send-path.ts';
 import { UNPACED_BYTES_MAX } from '../body/send-paths.ts';
 import { ImportedUpload } from '../body/imported-upload.ts';
 import {
@@ -67,12 +68,14 @@ const EMPTY = new Uint8Array(0);
 const HEADER_ROOM_BYTES = 64 * 1024;
 /** For a caller that asks which node has its request. The sweep of the server adds up to half a second. */
 const FIRST_HEARTBEAT_MS = 250;
+const SLOW_READ_MS = 100;
 
 export class OperationExchange {
   readonly #parts: ServerParts;
   readonly #operation: ServedOperation;
   readonly #msg: Msg;
   readonly #replyTo: string;
+  readonly #arrivedMs: number;
   /** Set if the request arrived on the subjects of a login. */
   readonly #login: string | undefined;
   #headers: HeaderMap = new Map();
@@ -94,7 +97,8 @@ export class OperationExchange {
     this.#replyTo = replyTo;
     this.#login = ownerOf(msg.subject);
     this.#context = { requestId: '' };
-    this.#keepAliveSentMs = parts.clock.monotonicMs();
+    this.#arrivedMs = parts.clock.monotonicMs();
+    this.#keepAliveSentMs = this.#arrivedMs;
   }
 
   /**
@@ -276,13 +280,23 @@ export class OperationExchange {
     const fitsInline = body.lengthBytes <= Math.min(INLINE_BODY_BYTES_MAX, this.#roomBytes());
     if (this.#accept.stream === true && fitsInline && result.length * 6 < HEADER_ROOM_BYTES / 2) {
       const isPaced = this.#accept.confirm === true && body.lengthBytes > UNPACED_BYTES_MAX;
-      if (isPaced && !isImportedReply(this.#replyTo)) await this.#replyInTurn(result, headers, body);
+      const path = this.#slowPathFor(body);
+      if (path !== undefined) await this.#offerStream(result, headers, body, path);
+      else if (isPaced && !isImportedReply(this.#replyTo)) await this.#replyInTurn(result, headers, body);
       else this.#replyInline(result, headers, await collectExactly(body));
     } else if (this.#accept.stream === true) {
       await this.#offerStream(result, headers, body);
     } else {
       await this.#replyInJson(result, headers, body);
     }
+  }
+
+  /** A lone call or an earlier release confirms nothing. A slow read then shows that links may be full. */
+  #slowPathFor({ lengthBytes }: OutgoingBody): SendPath | undefined {
+    const { clock, replies } = this.#parts;
+    if (this.#accept.node !== true || lengthBytes <= UNPACED_BYTES_MAX) return undefined;
+    const mayQueue = this.#accept.confirm === true || clock.monotonicMs() - this.#arrivedMs >= SLOW_READ_MS;
+    return mayQueue ? replies.slowPathTo(this.#replyTo, lengthBytes) : undefined;
   }
 
   #replyInline(result: string, headers: MsgHdrs, bytes: Buffer): void {
@@ -335,14 +349,14 @@ export class OperationExchange {
     await this.#offerStream('', headers, bodyOf(result));
   }
 
-  async #offerStream(result: string, headers: MsgHdrs, body: OutgoingBody): Promise<void> {
+  async #offerStream(result: string, headers: MsgHdrs, body: OutgoingBody, path?: SendPath): Promise<void> {
     let sender: BodySender;
     let window: StreamWindow | undefined;
     try {
       const link = await this.#parts.bulk.get();
       window = link.offering.take(this.#context.accountId, link.shape);
-      const isPaced = this.#accept.node === true;
-      sender = new BodySender(link, body, 'receiver', { shape: window.shape, login: this.#login, isPaced });
+      const options = { shape: window.shape, login: this.#login, isPaced: this.#accept.node === true, path };
+      sender = new BodySender(link, body, 'receiver', options);
       const header: BodyHeader = {
         v: PROTOCOL_VERSION,
         kind: 'stream',

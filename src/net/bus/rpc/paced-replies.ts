@@ -7,6 +7,7 @@ import { MIB } from '../../../base/core/limits.ts';
 import { lagFree, within, type Clock } from '../../../base/platform/clock.ts';
 import { Shares } from '../../admission/shares.ts';
 import type { BulkLink } from '../body/bulk-link.ts';
+import type { SendPath } from '../body/send-path.ts';
 import { CONFIRM_TIMEOUT_MS, SendPaths } from '../body/send-paths.ts';
 import type { BusConnection } from '../connection.ts';
 import { HEADER, singleHeader } from './envelope.ts';
@@ -31,6 +32,11 @@ export class PacedReplies {
   constructor(connection: BusConnection, clock: Clock) {
     this.#connection = connection;
     this.#paths = new SendPaths(lagFree(clock));
+  }
+
+  /** Returns the path to the caller if the body should be streamed over it. */
+  slowPathTo(replyTo: string, bytes: number): SendPath | undefined {
+    return this.#paths.tooSlowFor(replyTo, bytes, this.#connection.nats.info);
   }
 
   /** Returns the function that frees the memory, or undefined if the account has its share. */

@@ -278,6 +278,18 @@ func TestTransfersOnASlowLinkLeaveLittleInItsQueue(t *testing.T) {
 	}
 }
 
+func TestBodiesThatFitAMessageAreStreamedOnASlowLink(t *testing.T) {
+	link := new(heldLink)
+	b, data := sharedBucket(t, nats.SetCustomDialer(link)), randomBytes(300<<10)
+	b.inbox.isEmbedded = true
+	b.running.Add(1)
+	b.put("key", data)
+	b.expectBody(b.open("key", ""), data)
+	if link.heldBytes == 0 || link.heldBytes > len(data)/2 {
+		t.Fatalf("the body has queued %d bytes", link.heldBytes)
+	}
+}
+
 func TestAWatchContinuesAListing(t *testing.T) {
 	network := new(cutter)
 	b, ctx := sharedBucket(t, nats.SetCustomDialer(network)), t.Context()

@@ -179,7 +179,7 @@ func (l *heldLink) Dial(network, address string) (_ net.Conn, err error) {
 func (l *heldLink) Write(data []byte) (int, error) {
 	l.Lock()
 	defer l.Unlock()
-	if l.heldBytes > 0 || l.queue == nil && len(data) < 32<<10 {
+	if l.heldBytes > 0 || l.queue == nil && len(data) < 8<<10 {
 		return l.Conn.Write(data)
 	}
 	if l.queue == nil {

@@ -13,8 +13,12 @@ import (
 )
 
 const (
-	minLimitBytes    = 64 << 10
-	firstLimitBytes  = 128 << 10
+	minLimitBytes    = 16 << 10
+	firstLimitBytes  = 32 << 10
+	smallBytes       = 64 << 10
+	smallQueueTime   = 100 * time.Millisecond
+	fastBytesPerMs   = 4000
+	fastFor          = 2 * time.Second
 	queueTime        = 10 * time.Millisecond
 	maxLatency       = 500 * time.Millisecond
 	latencySamples   = 3
@@ -25,7 +29,8 @@ const (
 	unusedPathTime   = 2 * time.Second
 )
 
-// paths are found by the part that all data subjects of a node share, or by its suffix for inline bodies.
+// paths are found by the part that all data subjects of a node share, or by its suffix for bodies that
+// fit one message.
 type paths struct {
 	sync.Mutex
 	byNode map[string]*path
@@ -36,7 +41,7 @@ type path struct {
 	waiting               []*sender
 	turn                  *sender
 	streams               int64
-	left                  time.Time
+	left, fastUntil       time.Time
 	sent, marked, arrived int64
 	limit, proven         int64
 	latencies             []time.Duration
@@ -60,6 +65,17 @@ func (all *paths) join(node string) *path {
 	}
 	all.byNode[node].streams++
 	return all.byNode[node]
+}
+
+// carriesWhole reports whether one message of this size is known not to hold up others for long.
+func (all *paths) carriesWhole(node string, bytes int64) bool {
+	if bytes <= smallBytes {
+		return true
+	}
+	all.Lock()
+	defer all.Unlock()
+	p := all.byNode[node]
+	return p != nil && time.Now().Before(p.fastUntil)
 }
 
 func (p *path) leave(s *sender) {
@@ -138,8 +154,12 @@ func (p *path) confirm(s *sender) {
 		p.latencies = append(p.latencies[max(0, len(p.latencies)+1-latencySamples):], took)
 		p.latency, p.lowest = min(maxLatency, slices.Min(p.latencies)), min(p.lowest, took)
 	}
+	if answered.ahead >= max(firstLimitBytes, took.Milliseconds()*fastBytesPerMs) {
+		p.fastUntil = answered.at.Add(fastFor)
+	}
+	small := min(smallBytes, answered.ahead*smallQueueTime.Milliseconds()/max(1, took.Milliseconds()))
 	allowed := p.latency + max(queueTime, p.lowest/2)
-	fit := int64(float64(answered.ahead) * min(2, float64(allowed)/float64(took)))
+	fit := max(small, int64(float64(answered.ahead)*min(2, float64(allowed)/float64(took))))
 	if fit > p.proven || took > p.period() {
 		p.proven = fit
 	}

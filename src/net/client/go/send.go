@@ -72,7 +72,7 @@ func (c *Client) sendTo(ctx context.Context, x *exchange, req request, to route)
 	}
 	x.watch = c.watchOf(req, to)
 	x.node.Store(c.inbox.nodes.find(to.suffix))
-	if c.running.Load() > 1 && to.suffix != "" && req.body != nil && streamed == nil && len(msg.Data) > smallMessageBytes {
+	if c.pacesInline(to) && req.body != nil && streamed == nil && len(msg.Data) > smallMessageBytes {
 		inline := &sender{exchange: x, to: msg.Subject, path: c.inbox.paths.join(to.suffix)}
 		defer inline.path.leave(inline)
 		x.upload.Store(inline)
@@ -96,7 +96,7 @@ func (c *Client) sendTo(ctx context.Context, x *exchange, req request, to route)
 	}
 	if err == nil && streamed != nil && reply.Header.Get("S3-Grant") != "" {
 		stream := sender{exchange: x, body: streamed}
-		reply, err = stream.run(ctx, reply.Header.Get("S3-Grant"))
+		reply, err = stream.run(ctx, reply.Header.Get("S3-Grant"), to.suffix)
 		isComplete = stream.sentBytes == streamed.length
 	}
 	if err != nil {
@@ -109,6 +109,14 @@ func (c *Client) sendTo(ctx context.Context, x *exchange, req request, to route)
 	err = errorIn(reply)
 	err.OutcomeUnknown = isComplete && err.isTransient() && err.Code != "SlowDown" && !err.cancelled
 	return nil, err
+}
+
+func (c *Client) pacesInline(to route) bool { return to.suffix != "" && c.running.Load() > 1 }
+
+// isTooSlow reports whether a body that fits one message should be streamed. Only the embedded servers
+// are known to allow streams to every caller.
+func (c *Client) isTooSlow(to route, body *source) bool {
+	return c.inbox.isEmbedded && c.pacesInline(to) && !c.inbox.paths.carriesWhole(to.suffix, body.length)
 }
 
 // watchOf returns nil for a write that cannot be repeated, because a busy node may still answer it,
@@ -151,7 +159,7 @@ func (c *Client) messageOf(ctx context.Context, x *exchange, req request, to rou
 		streamed = &source{data: parameters, length: int64(len(parameters)), algorithm: "crc32c"}
 		kind += `,"document":true`
 		msg.Data = nil
-	case body != nil && !to.cancels && body.reader == nil && body.length <= max(0, min(maxInlineBytes, room)):
+	case body != nil && !to.cancels && body.reader == nil && body.length <= max(0, min(maxInlineBytes, room)) && !c.isTooSlow(to, body):
 		digest := newDigest(body.algorithm)
 		digest.Write(body.data)
 		header.Set("S3-Send", fmt.Sprintf(`{"v":1,"kind":"raw","announced":[%q],%s}`, body.algorithm, body.claims(digest)))
@@ -211,7 +219,7 @@ type sender struct {
 }
 
 // run sends the body and returns the reply of the operation, which may come before the body ends.
-func (s *sender) run(ctx context.Context, grantHeader string) (*nats.Msg, *Error) {
+func (s *sender) run(ctx context.Context, grantHeader, suffix string) (*nats.Msg, *Error) {
 	var grant struct {
 		To            string
 		Chunk, Window int64
@@ -219,7 +227,11 @@ func (s *sender) run(ctx context.Context, grantHeader string) (*nats.Msg, *Error
 	if err := decode([]byte(grantHeader), &grant); err != nil {
 		return nil, err
 	}
-	s.to, s.path = grant.To, s.inbox.paths.join(grant.To[:strings.LastIndex(grant.To, ".")+1])
+	node := grant.To[:strings.LastIndex(grant.To, ".")+1]
+	if suffix != "" && s.body.length <= maxInlineBytes {
+		node = suffix // the stream measures the path for the inline bodies that follow
+	}
+	s.to, s.path = grant.To, s.inbox.paths.join(node)
 	defer s.path.leave(s)
 	s.upload.Store(s)
 	err := s.sendAll(ctx, max(1, min(grant.Chunk, maxChunkBytes)), max(1, min(grant.Window, maxWindow)))

@@ -1,7 +1,7 @@
 // Body streams share a link with a rate, a latency and an unlimited queue, as NATS has.
 
 import { expect, test } from '@jest/globals';
-import type { Msg } from '@nats-io/transport-node';
+import type { Msg, ServerInfo } from '@nats-io/transport-node';
 
 import { bodyOf } from '../../../../src/base/core/body.ts';
 import { BodySender } from '../../../../src/net/bus/body/body-sender.ts';
@@ -67,13 +67,14 @@ class Link {
 }
 
 test.each([
+  { mbit: 0.5, latencyMs: 1, streams: 4, queueMs: 700 },
   { mbit: 20, latencyMs: 1, streams: 128, queueMs: 70 },
   { mbit: 100, latencyMs: 1, streams: 16, queueMs: 20 },
   { mbit: 100, latencyMs: 80, streams: 1, queueMs: 140 },
 ])('$streams streams fill $mbit Mbit/s at $latencyMs ms with a short queue', async (row) => {
   const link = new Link(row.mbit, row.latencyMs);
   const senders = Array.from({ length: row.streams }, () => link.stream());
-  expect((await link.measure(800)).queueMs).toBeLessThan(row.queueMs);
+  expect((await link.measure(1_100)).queueMs).toBeLessThan(row.queueMs);
   const { share, queueMs } = await link.measure(1_200);
   expect(share).toBeGreaterThan(0.9);
   expect(queueMs).toBeLessThan(row.queueMs);
@@ -99,7 +100,7 @@ test('a delay that others cause does not starve a stream', async () => {
   expect((await link.measure(2_000)).share).toBeGreaterThan(0.6);
 });
 
-test('streams that nobody reads, or that are given up, hold nothing', async () => {
+test('streams that are not read, or that are given up, hold nothing', async () => {
   const link = new Link(20, 1);
   link.stream({ reads: false });
   await link.measure(1_000);
@@ -136,6 +137,42 @@ test('a peer that confirms no message delays them only once', async () => {
   expect(sent).toBe(1);
   await clock.advance(5_001);
   expect(sent).toBe(50);
+});
+
+test('messages still move after a peer has missed a confirmation', async () => {
+  const { clock, paths } = new Link(20, 1);
+  const pings: { resolve(): void; reject(): void }[] = [];
+  const ping = (): Promise<void> => new Promise((resolve, reject) => pings.push({ resolve, reject }));
+  const settle = (outcome: 'resolve' | 'reject'): Promise<void> => {
+    for (const open of pings.splice(0)) open[outcome]();
+    return clock.advance(600);
+  };
+  let sent = 0;
+  const send = (bytes: number) => paths.send('caller', { bytes, ping, send: () => (sent += 1) });
+  send(500_000);
+  pings.pop()!.resolve();
+  await clock.advance(0);
+  send(500_000);
+  await settle('reject');
+  // The first ends the period, and the second is too small for a ping of its own.
+  send(500_000);
+  send(20_000);
+  await settle('resolve');
+  send(20_000);
+  expect(sent).toBe(5);
+});
+
+test.each([
+  [5, true],
+  [1_000, false],
+])('at %d Mbit/s, a body that fits a message is streamed: %s', async (mbit, isStreamed) => {
+  const link = new Link(mbit, 1);
+  const streams = (server_name: string): boolean =>
+    link.paths.tooSlowFor('data', 200_000, { server_name, auth_required: true } as ServerInfo) !== undefined;
+  expect([streams('predastore-1'), streams('shared')]).toEqual([true, false]);
+  link.stream();
+  await link.measure(100);
+  expect(streams('predastore-1')).toBe(isStreamed);
 });
 
 test('a receiver that ignores pings is paced by its acknowledgements', async () => {
