@@ -1,5 +1,6 @@
 // Keeps the replicas of the cluster's streams as the layout wants them, and their leaders on one server.
 
+import { natsNodes } from '../../contracts/config/config.ts';
 import type { Bus } from '../../net/bus/connection.ts';
 import { keepLeadersTogether } from '../../net/bus/jetstream/leader-placement.ts';
 import { natsServerName } from '../nats-server/nats-conf.ts';
@@ -43,6 +44,10 @@ export async function keepStreamReplicas(
     connection: bus.control,
     system: system.control,
     server: () => natsServerName(layout.node),
+    unmeasuredServers: () =>
+      natsNodes(layout.config)
+        .filter(({ storage }) => storage === undefined)
+        .map(natsServerName),
     main: METADATA_STREAM,
     streams,
     pace,

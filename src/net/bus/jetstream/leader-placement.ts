@@ -11,7 +11,8 @@
 //   2. A leader is moved only while all replicas follow it, so the handover needs no election, and only to a
 //      replica that lacks nothing, as one still may just after a restore.
 //   3. A slow leader needs only a quorum of faster followers, and stays without one. As a follower it would
-//      be slower still, because only a leader batches at the pace of its own disk.
+//      be slower still, because only a leader batches at the pace of its own disk. A server that
+//      measures no disk counts towards that quorum while it follows, but is never given a stream.
 
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../../base/core/limits.ts';
@@ -39,6 +40,8 @@ interface LeaderPlacementOptions extends Pick<Runtime, 'clock' | 'logger'> {
   /** The stream whose leader the others follow. */
   readonly main: string;
   readonly streams: () => readonly string[];
+  /** The servers of the nodes without storage. */
+  readonly unmeasuredServers: () => readonly string[];
   /** `fasterServers` begins with the fastest. */
   readonly pace: { readonly isDiskSlow: boolean; readonly fasterServers: readonly string[] };
 }
@@ -68,7 +71,7 @@ export function keepLeadersTogether(options: LeaderPlacementOptions, signal: Abo
 
 /** @internal */
 export async function moveLeaders(
-  options: Omit<LeaderPlacementOptions, 'clock' | 'pace'>,
+  options: Omit<LeaderPlacementOptions, 'clock' | 'pace' | 'unmeasuredServers'>,
 ): Promise<undefined> {
   const { connection, system, admin, main, logger } = options;
   const server = options.server();
@@ -90,10 +93,11 @@ async function giveUpLeaders(
 ): Promise<void> {
   const { connection, system, admin, main, pace, clock, logger } = options;
   const server = options.server();
+  const unmeasured = options.unmeasuredServers();
   const giveUp = async (stream: string, preferred?: string): Promise<string | undefined> => {
     const state = await admin.state(stream);
     if (state?.leader !== server) return state?.leader;
-    const to = successorOf(state, pace.fasterServers, preferred);
+    const to = successorOf(state, pace.fasterServers, unmeasured, preferred);
     const sinceMs = clock.monotonicMs() - (handedOverMs.get(stream) ?? -Infinity);
     if (to === undefined || sinceMs < HANDOVER_PAUSE_MS) return undefined;
     await handOver(connection, `$JS.API.STREAM.LEADER.STEPDOWN.${stream}`, to);
@@ -102,7 +106,7 @@ async function giveUpLeaders(
     return to;
   };
   const leader = await giveUp(main);
-  if (leader === undefined || !pace.fasterServers.includes(leader)) return;
+  if (leader === undefined || ![...pace.fasterServers, ...unmeasured].includes(leader)) return;
   const giveUpMetaGroup = async (): Promise<void> => {
     const standingOf = await new ServerAdmin(system).standings();
     if (standingOf(server) === 'leader' && standingOf(leader) === 'following')
@@ -113,11 +117,18 @@ async function giveUpLeaders(
   await Promise.all([giveUpMetaGroup(), ...others.map((stream) => giveUp(stream, leader))]);
 }
 
-function successorOf(state: StreamState, faster: readonly string[], preferred?: string): string | undefined {
+function successorOf(
+  state: StreamState,
+  faster: readonly string[],
+  unmeasured: readonly string[],
+  preferred?: string,
+): string | undefined {
   const { servers, behind, current, replicas } = state;
-  const following = faster.filter((name) => servers.includes(name) && !behind.includes(name));
+  const following = [...new Set([...faster, ...unmeasured])].filter(
+    (name) => servers.includes(name) && !behind.includes(name),
+  );
   if (servers.length !== replicas.configured || following.length <= servers.length / 2) return undefined;
-  const candidates = following.filter((name) => current.includes(name));
+  const candidates = following.filter((name) => faster.includes(name) && current.includes(name));
   return candidates.find((name) => name === preferred) ?? candidates[0];
 }
 
