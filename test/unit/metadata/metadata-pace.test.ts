@@ -39,6 +39,7 @@ function start(node, world) {
     datasync: () => clock.sleep(Math.max(node.syncMs, 2 * node.turnMs)),
     close: () => undefined,
   };
+  node.file = file;
   node.avoided = () => [...slowServersOf(connection)];
   node.pace = new MetadataPace({
     ...{ self: node.id, connection, clock, logger: silentLogger, directory: '/view' },
@@ -93,6 +94,45 @@ test.each([
   turnsMs.forEach((turnMs, index) => (nodes[index].turnMs = turnMs));
   await clock.advance(20_000);
   expect(each(({ isDiskSlow }) => isDiskSlow)).not.toContain(true);
+});
+
+/** The process notices the end of a call only after a turn of its event loop, of which a fifth are short. */
+function keepBusy(node, clock, turnMsMax) {
+  let [seed, turnEndMs] = [node.id, 0];
+  const random = () => (seed = (seed * 48_271) % 2_147_483_647) / 2_147_483_647;
+  const noticedAfter = (tookMs) => {
+    const nowMs = clock.monotonicMs();
+    turnEndMs = Math.max(turnEndMs, nowMs);
+    while (turnEndMs < nowMs + tookMs) turnEndMs += Math.ceil(random() * (random() < 0.2 ? 3 : turnMsMax));
+    return clock.sleep(turnEndMs - nowMs);
+  };
+  Object.assign(node.file, { sizeBytes: () => noticedAfter(1), datasync: () => noticedAfter(node.syncMs) });
+}
+
+test.each([
+  ['one disk that is 20 ms slower is found', [22, 2, 2], [32, 32, 32], [1]],
+  ['equal disks are not blamed', [22, 22, 22], [32, 32, 1], []],
+  ['the only busy node is not blamed', [2, 2, 2], [100, 1, 1], []],
+])('with little idle CPU, %s', async (_what, syncTimesMs, turnsMs, expected) => {
+  const { clock, nodes } = cluster(2, 2, 2);
+  nodes.forEach((node, index) => keepBusy(node, clock, turnsMs[index]));
+  await clock.advance(15_000);
+  nodes.forEach((node, index) => (node.syncMs = syncTimesMs[index]));
+  const leaving = new Set();
+  for (let second = 0; second < 60; second += 1) {
+    await clock.advance(1_000);
+    for (const { id, pace } of nodes) if (pace.isDiskSlow && pace.fasterServers.length > 0) leaving.add(id);
+  }
+  expect([...leaving]).toEqual(expected);
+});
+
+test('disks whose syncs vary alike are not blamed', async () => {
+  const { clock, nodes, each } = cluster(1, 1, 1);
+  for (let second = 0; second < 40; second += 1) {
+    for (const node of nodes) node.syncMs = (second + node.id) % 4 === 0 ? 1 : 40;
+    await clock.advance(1_000);
+    expect(each(({ isDiskSlow }) => isDiskSlow)).not.toContain(true);
+  }
 });
 
 test('a node whose view lags serves again when another node falls silent', async () => {

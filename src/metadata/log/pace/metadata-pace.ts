@@ -16,7 +16,7 @@ import type { Disclosures } from '../disclosures.ts';
 import type { ViewFeed } from '../view-feed.ts';
 import { Hysteresis } from './hysteresis.ts';
 import { LogGrowth } from './log-growth.ts';
-import { PeerPaces, type PeerPacesParts } from './peer-paces.ts';
+import { PeerPaces, type PeerPacesParts, type SyncFigure } from './peer-paces.ts';
 import { ReplicaLags, type ReplicaLagsParts } from './replica-lags.ts';
 import { SyncProbe, type SyncProbeParts } from './sync-probe.ts';
 
@@ -54,6 +54,8 @@ export class MetadataPace {
   readonly #growth = new LogGrowth();
   readonly #slowDisk = new Hysteresis(DISK_DELAYS);
   readonly #behind = new Hysteresis(VIEW_DELAYS);
+  /** The median, unless only the best syncs show that this disk is slow. */
+  #figure: SyncFigure = 'syncMs';
   #position = 0;
   #isActive = false;
   /** For how long this node has known of a record that its view has not received. */
@@ -74,12 +76,12 @@ export class MetadataPace {
 
   /** The sync time of this node's metadata disk; undefined without recent samples. */
   get syncMs(): number | undefined {
-    return this.#probe.lower.ms;
+    return this.#ownMs(this.#figure);
   }
 
   /** The sync time with which it is compared. */
   get peerSyncMs(): number | undefined {
-    return this.#peers.syncMs;
+    return this.#peers.achieved(this.#figure);
   }
 
   get isDiskSlow(): boolean {
@@ -103,7 +105,9 @@ export class MetadataPace {
   get fasterServers(): readonly string[] {
     const ownMs = this.syncMs ?? 0;
     return this.#peers.known
-      .filter(({ isDiskSlow, syncMs = Infinity }) => !isDiskSlow && isFarSlower(ownMs, syncMs))
+      .filter(
+        ({ isDiskSlow, [this.#figure]: syncMs = Infinity }) => !isDiskSlow && isFarSlower(ownMs, syncMs),
+      )
       .sort((one, other) => (one.syncMs ?? 0) - (other.syncMs ?? 0))
       .flatMap(({ server }) => server ?? []);
   }
@@ -161,10 +165,19 @@ export class MetadataPace {
     return this.#parts.disclosures.roster.isAsked && this.#parts.isUsable();
   }
 
+  #ownMs(figure: SyncFigure): number | undefined {
+    return figure === 'syncMs' ? this.#probe.lower.ms : this.#probe.best?.lowerMs;
+  }
+
   #judgeDisk(): void {
     const { clock, logger } = this.#parts;
+    const margin = this.isDiskSlow ? RECOVERY_MARGIN : 1;
+    const slowIn = (['syncMs', 'bestSyncMs'] as const).find((figure) =>
+      isFarSlower((this.#ownMs(figure) ?? 0) * margin, this.#peers.achieved(figure) ?? Infinity),
+    );
+    this.#figure = slowIn ?? 'syncMs';
     const { syncMs = 0, peerSyncMs = Infinity } = this;
-    const isSlow = isFarSlower(syncMs * (this.isDiskSlow ? RECOVERY_MARGIN : 1), peerSyncMs);
+    const isSlow = slowIn !== undefined;
     if (!this.#slowDisk.observe(isSlow, clock.monotonicMs())) return;
     const figures = { syncMs: Math.round(syncMs), peerSyncMs };
     if (isSlow) logger.warn('the metadata disk is far slower than those of the other nodes', figures);
@@ -210,7 +223,7 @@ export class MetadataPace {
 
   #announce(): void {
     const { view, feed, ownServer } = this.#parts;
-    const [server, syncMs] = [ownServer?.(), this.#probe.upper.ms];
+    const [server, syncMs, best] = [ownServer?.(), this.#probe.upper.ms, this.#probe.best];
     this.#peers.announce({
       stream: view.stream,
       position: feed.position,
@@ -219,6 +232,7 @@ export class MetadataPace {
       isUnsettled: this.#isUnsettled,
       ...(server !== undefined && { server }),
       ...(syncMs !== undefined && { syncMs: Math.round(syncMs) }),
+      ...(best !== undefined && { bestSyncMs: Math.round(best.upperMs) }),
     });
   }
 }

@@ -9,13 +9,15 @@ import { json, PeerNotice, type Subscription } from '../../../net/bus/peer-endpo
 
 /**
  * `keepsUp`: the node serves, and has no reason to stop. `isUnsettled` asks the others to report every second
- * even if the stream is idle. `server` is its embedded NATS server, and `syncMs` the upper estimate.
+ * even if the stream is idle. `server` is its embedded NATS server. `syncMs` and `bestSyncMs` are the upper
+ * estimates of the median and of the fastest recent sync.
  */
 const report = fields(
   { stream: text, position: count, keepsUp: flag, isDiskSlow: flag, isUnsettled: flag },
-  { server: text, syncMs: count },
+  { server: text, syncMs: count, bestSyncMs: count },
 );
 type Report = TypeOf<typeof report>;
+export type SyncFigure = 'syncMs' | 'bestSyncMs';
 
 const PACE = new PeerNotice('s3.pace', json(report));
 /** The nodes of an idle cluster report after each message of commit-probe.ts. */
@@ -56,9 +58,9 @@ export class PeerPaces {
   }
 
   /** The sync time that most other metadata members achieve; if there are none, most other nodes. */
-  get syncMs(): number | undefined {
+  achieved(figure: SyncFigure): number | undefined {
     const members = this.known.filter(({ server }) => server !== undefined);
-    const times = (members.length > 0 ? members : this.known).flatMap(({ syncMs }) => syncMs ?? []);
+    const times = (members.length > 0 ? members : this.known).flatMap((peer) => peer[figure] ?? []);
     return times.sort((one, other) => one - other)[times.length >> 1];
   }
 
