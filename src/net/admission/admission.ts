@@ -65,6 +65,7 @@ type Reserve = (holder: Holder) => MaybePromise<Reservation>;
 type ReadPacer = BodyAdmission['readOnDemand'];
 
 interface Budgets extends Partial<Record<Direction, LinkBudget>> {
+  readonly clock: Clock;
   readonly memory: MemoryBudget;
 }
 
@@ -97,7 +98,7 @@ export class Admission {
       refuse: () => this.#refuse('budget'),
       onChange: () => this.#scheduleSample(),
     });
-    this.#budgets = { memory: this.#budget, ...linkBudgets(options, () => this.#refuse('link')) };
+    this.#budgets = { clock, memory: this.#budget, ...linkBudgets(options, () => this.#refuse('link')) };
     metrics.gauge('predastore_admission_budget_bytes', 'Memory that transfers may reserve').set(budgetBytes);
     this.#scheduleSample = gaugeSampler(options, this.#slots, this.#budgets);
     this.#refusals = metrics.counter('predastore_admission_refused_total', 'Refused requests by reason', [
@@ -150,7 +151,7 @@ export class Admission {
 function linkBudgets(
   { clock, links, budgetBytes }: AdmissionOptions,
   refuse: () => Error,
-): Omit<Budgets, 'memory'> {
+): Pick<Budgets, Direction> {
   if (links === undefined) return {};
   const queue = { clock, refuse, waitMaxMs: TRANSFER_WAIT_MAX_MS };
   const budgetOf = (direction: Direction, lengthMax: number): LinkBudget =>
@@ -233,7 +234,7 @@ function readPacer(clock: Clock): ReadPacer {
 }
 
 /** Calls `end` when the reservation is refused or released. */
-function reserveOrEnd(reserve: Reserve, claimant: Claimant, end: () => void): MaybePromise<Reservation> {
+function reserveOrEnd(reserve: Reserve, claimant: Holder, end: () => void): MaybePromise<Reservation> {
   const fail = (error: unknown): never => {
     end();
     throw error;
@@ -295,9 +296,13 @@ class RunningRequest implements AdmittedRequest {
   #onLink(direction: Direction, lengthBytes: number, reserve: Reserve): MaybePromise<Reservation> {
     const link = this.#budgets[direction];
     if (lengthBytes <= SHORT_BODY_BYTES_MAX || link?.applies !== true) return reserve(this.#claimant);
+    const { clock } = this.#budgets;
+    const queuedMs = clock.monotonicMs();
     const begun = link.begin(this.#claimant);
     if (begun instanceof Promise) this.yieldSlot();
-    return whenResolved(begun, (end) => reserveOrEnd(reserve, this.#claimant, end));
+    return whenResolved(begun, (end) =>
+      reserveOrEnd(reserve, { ...this.#claimant, waitedMs: clock.monotonicMs() - queuedMs }, end),
+    );
   }
 
   beforeMoving(bytes: number): Promise<unknown> | undefined {

@@ -39,10 +39,11 @@ export class FairQueue {
 
   /**
    * Returns what `tryTake` returns, at once if no waiter is ahead. `tryTake` returns undefined without room.
+   * `waitedMs` were spent in an earlier queue, and count towards the limit of this one.
    */
-  take<T>(claimant: Claimant, tryTake: () => T | undefined): T | Promise<T> {
+  take<T>(claimant: Claimant, tryTake: () => T | undefined, waitedMs = 0): T | Promise<T> {
     const isBehind = this.#waiters.has(claimant.account) || this.#waiters.has(SYSTEM_ACCOUNT);
-    return (isBehind ? undefined : tryTake()) ?? this.#wait(claimant, tryTake);
+    return (isBehind ? undefined : tryTake()) ?? this.#wait(claimant, tryTake, waitedMs);
   }
 
   /** Like `take`, for admitted work that can go on without the resource. Resolves with whether it got it. */
@@ -71,7 +72,7 @@ export class FairQueue {
     return false;
   }
 
-  #wait<T>({ account, signal }: Claimant, tryTake: () => T | undefined): Promise<T> {
+  #wait<T>({ account, signal }: Claimant, tryTake: () => T | undefined, waitedMs: number): Promise<T> {
     const { clock, waitMaxMs, refuse = noRoom } = this.#options;
     if (signal?.aborted === true) return Promise.reject(callerGone());
     if (!this.#places.fits(account, 1)) return Promise.reject(refuse('queue-full'));
@@ -98,7 +99,7 @@ export class FairQueue {
         return true;
       };
       const onAbort = (): void => giveUp(callerGone());
-      const timer = clock.after(waitMaxMs, () => giveUp(refuse('timeout')));
+      const timer = clock.after(Math.max(0, waitMaxMs - waitedMs), () => giveUp(refuse('timeout')));
       signal?.addEventListener('abort', onAbort);
       this.#waiters.set(account, waiters.add(waiter));
       this.#places.add(account, 1);

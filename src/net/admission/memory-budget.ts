@@ -39,7 +39,7 @@ const QUEUED_UPLOAD_BYTES = 512 * 1024;
  * With more than one transfer per this many bytes of budget, most are slow, so speculative read-ahead is off.
  */
 const CROWDED_BYTES_PER_TRANSFER = 4 * MIB;
-/** Below the shortest write timeout of the AWS SDKs, which is 30 s. */
+/** For the link and memory together. Below the shortest write timeout of the AWS SDKs, which is 30 s. */
 export const TRANSFER_WAIT_MAX_MS = 20_000;
 /** After this a resumed upload goes on for a little with the memory that it has. */
 const RESUMED_WAIT_MAX_MS = 10_000;
@@ -76,6 +76,8 @@ export interface MemoryBudgetOptions {
 }
 
 export interface Holder extends Claimant {
+  /** How long it has waited for the link. */
+  readonly waitedMs?: number;
   /** Called once, when the reservation is released. */
   readonly onRelease?: () => void;
 }
@@ -122,14 +124,15 @@ export class MemoryBudget {
   reserveUpload(claimant: Holder, bytes: number, lengthBytes: number): Reservation | Promise<Reservation> {
     const { account } = claimant;
     const use = lengthBytes <= SHORT_BODY_BYTES_MAX ? 'short' : 'upload';
-    return this.#queues[use].take(claimant, () => {
+    const tryReserve = (): Reservation | undefined => {
       const ceiling = CEILINGS[use];
       if (!this.#bytes.fits(account, bytes, ceiling) || !this.#uploads.fits(account, 1, ceiling))
         return undefined;
       if (use === 'short') return this.#reserve(claimant, bytes, 1);
       const stopCounting = this.#concurrency.tryBegin(account);
       return stopCounting && this.#reserve(claimant, bytes, 1, stopCounting);
-    });
+    };
+    return this.#queues[use].take(claimant, tryReserve, claimant.waitedMs);
   }
 
   /** `onFirstReturn` is called when the reservation first shrinks or is released. */

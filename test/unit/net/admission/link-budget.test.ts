@@ -92,6 +92,17 @@ describe.each(['reserveUpload', 'reserveDownload'] as const)('%s', (reserve) => 
     expect(node.running).toHaveLength(15);
   });
 
+  test('the waits for the link and for memory together end after 20 s', async () => {
+    const node = new Node(2, 2);
+    await node.ask(10);
+    await node.ask(1, { bytes: 1024 * MIB, ms: 15_000 });
+    node.running.pop()!.release();
+    await node.clock.advance(4_000);
+    expect(node.refusals).toHaveLength(reserve === 'reserveUpload' ? 0 : 1);
+    await node.clock.advance(2_000);
+    expect(node.refusals).toEqual(['overloaded']);
+  });
+
   test('a transfer that gets no memory stops counting', async () => {
     const node = new Node(2, 2);
     await node.ask(10, { bytes: 1024 * MIB });
