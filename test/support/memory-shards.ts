@@ -194,6 +194,10 @@ export class MemoryShards implements ShardClient {
     return { condition: this.condition(node), fault: undefined, reason: undefined, ...rates };
   }
 
+  hasHungDisk(): boolean {
+    return false;
+  }
+
   isLeftOut(node: NodeId, _disks, waitedMs: number): boolean {
     const { stallsWrites, stallsCommit } = this.faults.get(node) ?? {};
     return waitedMs > 0 && (stallsWrites === true || stallsCommit === true);

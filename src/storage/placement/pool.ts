@@ -132,13 +132,13 @@ export class Pool implements PlacementRing {
    *
    * Nodes that are up come first, in the order of the ring, and the others fill the remaining places.
    * Non-empty shards are assigned before empty ones and data before parity, so an unavailable node costs a
-   * parity shard rather than a data shard.
+   * parity shard rather than a data shard. A node with a hung disk comes last among those that are up.
    */
   choose(
     blob: NewBlob,
     hash: Uint8Array,
     indices: readonly number[],
-    links: Pick<ShardClient, 'condition' | 'isRedialled'>,
+    links: Pick<ShardClient, 'condition' | 'isRedialled' | 'hasHungDisk'>,
   ): NodeChoice | undefined {
     const { k, m, floor } = blob.layout;
     const answers = (node: NodeId): boolean => links.condition(node) !== 'down';
@@ -149,7 +149,8 @@ export class Pool implements PlacementRing {
     const sound = order.filter((node) => links.condition(node) === 'up' && !doubtful.includes(node));
     const skipped = sound.length >= floor ? doubtful : [];
     const isUp = (node: NodeId): boolean => answers(node) && !skipped.includes(node);
-    const candidates = firstThose(isUp, order);
+    const stores = (node: NodeId): boolean => !links.hasHungDisk(node, blob.layout);
+    const candidates = firstThose(isUp, order.every(stores) ? order : firstThose(stores, order));
     let nextEmpty = indices.length;
     const nodes = Array.from({ length: k + m }, (_, index) =>
       present(candidates[indices.includes(index) ? indices.indexOf(index) : nextEmpty++], 'a node'),

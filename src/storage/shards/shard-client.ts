@@ -126,6 +126,8 @@ export interface ShardClient {
   /** The read latency of one kind of disk of a node. Readers record their samples in it. */
   pace(node: NodeId, disks?: DiskChoice): PeerLatency;
   judgement(node: NodeId): PeerJudgement;
+  /** Whether the node last reported that a write to such disks hangs. Its other disks may work. */
+  hasHungDisk(node: NodeId, disks: DiskChoice): boolean;
   /**
    * Whether a write that has waited `waitedMs` should go on without the node, provided that it reaches its
    * floor. That is so if the node is silent, counts as failed for being slow, or has a disk that hangs.

@@ -387,6 +387,17 @@ test.each([
   expect(blob.nodes.filter((_node, index) => !blob.missing?.includes(index)).sort()).toEqual(holders);
 });
 
+test.each([
+  ['is replaced by a spare one', 4, false],
+  ['is still tried without a spare, because it may have other disks', 3, true],
+])('a node that reports a hung disk %s', async (_, nodes, isUsed) => {
+  for (const hung of [1, 2, 3]) {
+    const shards = Object.assign(new MemoryShards(nodes), { hasHungDisk: (node) => node === hung });
+    const { blob } = await write(contextOf(shards, 2, 1), bodyOf(randomBytes(200_000)));
+    expect([blob.nodes.includes(hung), blob.missing]).toEqual([isUsed, undefined]);
+  }
+});
+
 describe.each([60_000, 5_000_000])('a write of %i bytes under load', (size) => {
   const busy = new PredastoreError('overloaded', 'busy');
 

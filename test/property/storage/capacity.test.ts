@@ -69,7 +69,13 @@ function clusterOf(shapes, code, random) {
   const config = { watermark: { fullFraction: FULL_FRACTION } };
   const room = new WriteRoom({ ring, config, statuses, clock, logger: silentLogger });
   const putSmall = (node, shard) => nodes[node - 1].allocator.open(shard);
-  const shards = { condition: () => 'up', isRedialled: () => false, isLeftOut: () => false, putSmall };
+  const shards = {
+    condition: () => 'up',
+    isRedialled: () => false,
+    isLeftOut: () => false,
+    hasHungDisk: () => false,
+    putSmall,
+  };
   const context = { self: 1, ring, room, shards, random, clock: systemClock };
   const write = async () => {
     const name = { bucket: 'b', key: `${(writes += 1)}`, layout: { ...code, floor: code.k } };

@@ -31,6 +31,7 @@ function writing(ring, { down = [], ...more } = {}) {
     condition: (node) => (down.includes(node) ? 'down' : 'up'),
     isRedialled: () => false,
     isLeftOut: () => false,
+    hasHungDisk: () => false,
   };
   return { self: 1, ring, shards, clock: systemClock, ...more };
 }

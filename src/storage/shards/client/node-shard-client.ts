@@ -183,6 +183,10 @@ class NodeShardClient implements ShardClient {
     return this.#judgeOf(node)?.judgement ?? UNUSED;
   }
 
+  hasHungDisk(node: NodeId, disks: DiskChoice): boolean {
+    return this.#judgeOf(node)?.isHung(writeQueueOf(disks)) ?? false;
+  }
+
   isLeftOut(node: NodeId, disks: DiskChoice, waitedMs: number): boolean {
     return this.#judgeOf(node)?.isLeftOut(writeQueueOf(disks), waitedMs) ?? false;
   }

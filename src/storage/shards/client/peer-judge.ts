@@ -115,6 +115,10 @@ export class PeerJudge implements WaitOwner {
     if (waitedMs < OTHER_DISK_MS) return false;
     if (this.breaker.condition === 'down') return waitedMs >= PEER_SILENCE_MS && !this.isMoving;
     this.#ask(this.clock.monotonicMs());
+    return this.isHung(queue);
+  }
+
+  isHung(queue: DiskQueue): boolean {
     return this.#progress.isHung(queue);
   }
 

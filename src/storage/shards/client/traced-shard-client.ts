@@ -46,6 +46,7 @@ export function tracedShards(tracer: Tracer, shards: ShardClient): ShardClient {
     pace: (node, disks) => shards.pace(node, disks),
     isRedialled: (node) => shards.isRedialled(node),
     judgement: (node) => shards.judgement(node),
+    hasHungDisk: (node, disks) => shards.hasHungDisk(node, disks),
     isLeftOut: (node, disks, waitedMs) => shards.isLeftOut(node, disks, waitedMs),
     isLocal: (node) => shards.isLocal(node),
     close: () => shards.close(),

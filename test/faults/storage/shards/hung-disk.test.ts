@@ -55,9 +55,11 @@ describe.each([
     const write = Promise.allSettled([put(1)]);
     await clock.advance(SHARD_IDLE_TIMEOUT_MS);
     expect(nodes.client.isLeftOut(node, {}, Infinity)).toBe(true);
+    expect(nodes.client.hasHungDisk(node, {})).toBe(true);
     calls[0]({});
     await Promise.all([write, clock.advance(2000)]);
     expect(nodes.client.judgement(node)).toMatchObject({ condition: 'up', fault: undefined });
+    expect(nodes.client.hasHungDisk(node, {})).toBe(false);
   });
 
   test('that hangs fails a download, whose reader is closed if it opens later', async () => {
