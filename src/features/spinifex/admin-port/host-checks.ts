@@ -22,12 +22,9 @@ export function checksOfStorageNode(
   host: Host,
   { metadata, shards }: { readonly metadata: MetadataPlane; readonly shards: ShardClient },
 ): () => HostChecks {
-  // A node that leaves requests to the others is not ready on this port either.
-  const leader: LeaderObserver = async () =>
-    metadata.pace.problem === undefined ? host.leader() : undefined;
   return () =>
     checksOf(
-      { layout: host.layout, leader },
+      host,
       async (id) => (await shards.stat(id, [UNUSED_SHARD])).length === 1,
       (id) => slotsOf(metadata.members.ring?.record.nodes.find((member) => member.id === id)),
     );

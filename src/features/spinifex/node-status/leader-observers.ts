@@ -16,7 +16,10 @@ export function observeThroughView(
   layout: { readonly isRemoved: boolean },
 ): LeaderObserver {
   return async () => {
-    await metadata.blobs.catchUp();
+    // This covers a view whose disk hangs, and a node that leaves requests to the others.
+    if (metadata.pace.problem !== undefined) return undefined;
+    // Unlike a listing of objects, this barrier does not wait for the syncs of the view.
+    await metadata.buckets.list();
     const { leader, lastRevision, safeRevision } = await metadata.status();
     // A fenced node has a view problem, too.
     if (leader === '' || metadata.viewProblem !== undefined || layout.isRemoved) return undefined;

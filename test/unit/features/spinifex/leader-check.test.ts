@@ -3,6 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { LeaderCheck } from '../../../../src/features/spinifex/node-status/leader-check.ts';
+import { observeThroughView } from '../../../../src/features/spinifex/node-status/leader-observers.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 
 const LEADER = { server: 'predastore-1', commitIndex: '7', appliedIndex: '7' };
@@ -43,4 +44,22 @@ test('while an observation hangs, probes get no leader in time and start no othe
     expect(await probe).toBeUndefined();
   }
   expect(observations).toHaveLength(2);
+});
+
+test.each([
+  ['while the view is written slowly', { barrierMs: 600, writtenMs: 1_800 }, LEADER],
+  ['only after the barrier', { barrierMs: 5_000, writtenMs: 5_000 }, undefined],
+  ['only if it keeps up with the others', { barrierMs: 1, writtenMs: 1, problem: 'It lags.' }, undefined],
+])('a node names the leader %s', async (_when, { barrierMs, writtenMs, problem }, expected) => {
+  const clock = new TestClock();
+  const metadata = {
+    buckets: { list: () => clock.sleep(barrierMs) },
+    blobs: { catchUp: () => clock.sleep(writtenMs) },
+    status: () => ({ leader: LEADER.server, lastRevision: 7, safeRevision: 7 }),
+    pace: { problem },
+  };
+  const observe = observeThroughView(metadata, { isRemoved: false });
+  const probe = new LeaderCheck(observe, clock, silentLogger).leader();
+  await clock.advance(1_200);
+  expect(await probe).toEqual(expected);
 });
