@@ -14,7 +14,7 @@ export const PLANTED_BUGS: Readonly<Record<string, readonly SourceEdit[]>> = {
   'moving-node-left-out': [
     [
       'src/storage/shards/client/peer-judge.ts',
-      'return this.#progress.isHung(queue);',
+      'return this.isHung(queue);',
       'return waitedMs >= PEER_SILENCE_MS;',
     ],
   ],
