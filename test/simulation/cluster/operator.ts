@@ -202,8 +202,10 @@ export class Operator {
     // Lost objects also make the cluster unavailable, but have their own remedy.
     const isDown = !serves && health?.lost_objects === undefined;
     const asking = site.hosts.filter((host) => (isDown || !host.isReady) && asksForRecovery(host));
+    // With this verdict the metadata is served, so the nodes that run need no recovery.
+    const hasMetadata = serves || textOf(health).includes('some objects may be unreadable');
     if (asking.length > 0)
-      return this.#remedy('recover', () => this.recovery.recover(serves ? asking : undefined));
+      return this.#remedy('recover', () => this.recovery.recover(hasMetadata ? asking : undefined));
     for (const host of [...this.lostHosts])
       if (serves) await this.#remedy(`node replace ${host.id}`, () => this.replace(host));
     if (serves && this.hasPaused) await this.#remedy('rs resume', () => this.#resume());
