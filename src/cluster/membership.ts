@@ -5,7 +5,7 @@
 // Invariant: a key is trusted only if the configuration pins it (`peer_id`) or it is in a member record,
 // which only holders of the cluster's NATS credentials can write. No other peer is a member.
 
-import { isLoopback } from '../contracts/config/address.ts';
+import { isLoopback } from '../base/core/ip-range.ts';
 import { storageNodes, type Config, type StorageNode } from '../contracts/config/config.ts';
 import { PredastoreError } from '../base/core/errors.ts';
 import type { NodeId } from '../base/core/ids.ts';

@@ -3,7 +3,7 @@
 import { Admission } from '../net/admission/admission.ts';
 import { budgetBytesFor, readCacheBytesFor } from '../net/admission/memory-budget.ts';
 import { MemoryRelease } from '../net/admission/memory-release.ts';
-import { LinkLoad } from '../net/transport/link-load.ts';
+import { LinkLoad } from '../base/core/link-load.ts';
 import type { Config } from '../contracts/config/config.ts';
 import { bodyBuffers } from '../base/core/buffer-pool.ts';
 import { invalidConfig } from '../base/core/errors.ts';

@@ -2,7 +2,7 @@
 
 import type { Config } from '../contracts/config/config.ts';
 import { createTransport } from '../net/transport/create-transport.ts';
-import type { LinkLoad } from '../net/transport/link-load.ts';
+import type { LinkLoad } from '../base/core/link-load.ts';
 import type { NodeKey } from '../net/transport/node-key.ts';
 import type { PeerFilter, Transport } from '../net/transport/transport.ts';
 import type { Runtime } from '../base/platform/runtime.ts';

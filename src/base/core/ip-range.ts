@@ -36,3 +36,8 @@ export function parseIpRange(text: string): IpRange | undefined {
 export function plainAddress(address: string): string {
   return MAPPED.exec(address)?.[1] ?? address;
 }
+
+/** Whether traffic to this address stays on this machine. */
+export function isLoopback(host: string): boolean {
+  return host === 'localhost' || host === '::1' || (isIPv4(host) && host.startsWith('127.'));
+}

@@ -24,11 +24,6 @@ function isHost(host: string): boolean {
   return HOST_NAME.test(host) && !LOOKS_LIKE_IPV4.test(host);
 }
 
-/** Whether traffic to this address stays on this machine. */
-export function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || (isIPv4(host) && host.startsWith('127.'));
-}
-
 /** An address to listen on; it may be a wildcard. */
 export const listenHost: Check = (host) => {
   if (!isHost(host))

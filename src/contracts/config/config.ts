@@ -5,7 +5,8 @@
 
 import { invalidConfig } from '../../base/core/errors.ts';
 import type { ClassDefinition } from '../storage-classes.ts';
-import { hostOfUrl, isLoopback } from './address.ts';
+import { isLoopback } from '../../base/core/ip-range.ts';
+import { hostOfUrl } from './address.ts';
 import type { ConfigSource, TomlTable, ValueOf } from './schema.ts';
 import type { CONFIG_FILE } from './settings/config-file.ts';
 

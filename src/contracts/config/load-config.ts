@@ -6,7 +6,7 @@
 import { lstatSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
-import { isLoopback } from './address.ts';
+import { isLoopback } from '../../base/core/ip-range.ts';
 import { natsNodes, storageNodes, type Config, type NodeConfig, type SiteConfig } from './config.ts';
 import { extraFileOf, mergeExtraFile } from './extra-file.ts';
 import { adaptHostFile, isHostFile } from './host-file.ts';

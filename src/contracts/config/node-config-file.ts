@@ -5,7 +5,8 @@
 
 import { basename, dirname, resolve } from 'node:path';
 import { parse, stringify } from 'smol-toml';
-import { isLoopback, isWildcard } from './address.ts';
+import { isLoopback } from '../../base/core/ip-range.ts';
+import { isWildcard } from './address.ts';
 import { parseConfig, readConfigText } from './load-config.ts';
 import { isTable, pathIn, withoutUndefined, type TomlTable } from './schema.ts';
 import type { Config } from './config.ts';

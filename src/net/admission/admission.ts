@@ -19,7 +19,7 @@ import type { CounterMetric } from '../../base/platform/metrics.ts';
 import type { PressureGauge } from '../../base/platform/pressure.ts';
 import type { Claimant } from './fair-queue.ts';
 import { OPERATIONS_WAITING_MAX } from '../../base/core/limits.ts';
-import type { Direction, LinkLoad } from '../transport/link-load.ts';
+import type { Direction, LinkLoad } from '../../base/core/link-load.ts';
 import { LinkBudget } from './link-budget.ts';
 import { MemoryBudget, queuedUploadsFor, TRANSFER_WAIT_MAX_MS, type Holder } from './memory-budget.ts';
 import { RequestSlots, type Slot } from './request-slots.ts';

@@ -12,7 +12,7 @@
 import { KIB } from '../../base/core/limits.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { lagFree } from '../../base/platform/clock.ts';
-import type { LoadSample } from '../transport/link-load.ts';
+import type { LoadSample } from '../../base/core/link-load.ts';
 import { FairQueue, type Claimant, type FairQueueOptions } from './fair-queue.ts';
 import { SYSTEM_ACCOUNT } from './shares.ts';
 

@@ -2,7 +2,7 @@
 
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import type { LinkLoad } from './link-load.ts';
+import type { LinkLoad } from '../../base/core/link-load.ts';
 import type { NodeKey } from './node-key.ts';
 import type { PeerFilter, PeerId, TransportListener } from './transport.ts';
 

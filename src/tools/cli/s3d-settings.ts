@@ -1,7 +1,7 @@
 // Resolves the flags, environment variables and configuration file of `s3d` into the settings of one process.
 
 import { hostname, networkInterfaces } from 'node:os';
-import { isLoopback } from '../../contracts/config/address.ts';
+import { isLoopback } from '../../base/core/ip-range.ts';
 import { nodeOf, processNodes, type Config, type NodeConfig } from '../../contracts/config/config.ts';
 import { loadConfig } from '../../contracts/config/load-config.ts';
 import { withoutUndefined } from '../../contracts/config/schema.ts';

@@ -6,6 +6,7 @@ import { describe, expect, test } from '@jest/globals';
 import { canBuildGoPrograms } from '../../support/go-program.ts';
 import { isInstalled } from '../../support/outside-client.ts';
 
+const SCRIPT = 'scripts/bench/perturbation.sh';
 const LIMIT_MS = 300_000;
 const REQUIREMENTS = `ip link add type bridge; ip link add type veth
   tc qdisc add dev lo root tbf rate 1mbit burst 32k latency 20ms
@@ -17,7 +18,7 @@ const canRun =
 /** The figures by name, and `errors`, which lists the failed calls. */
 async function measure(selector: string) {
   const args = ['--json', '--counts-only', '--seconds', '4', selector];
-  const child = spawn('scripts/bench/perturbation.sh', args, { timeout: LIMIT_MS - 10_000 });
+  const child = spawn(SCRIPT, args, { timeout: LIMIT_MS - 10_000 });
   const [line, errors] = await Promise.all([text(child.stdout), text(child.stderr)]);
   if (line === '') throw new Error(`The benchmark printed no result. ${errors}`);
   const { figures } = JSON.parse(line);

@@ -206,10 +206,14 @@ export class Operator {
     const hasMetadata = serves || textOf(health).includes('some objects may be unreadable');
     if (asking.length > 0)
       return this.#remedy('recover', () => this.recovery.recover(hasMetadata ? asking : undefined));
-    for (const host of [...this.lostHosts])
-      if (serves) await this.#remedy(`node replace ${host.id}`, () => this.replace(host));
-    if (serves && this.hasPaused) await this.#remedy('rs resume', () => this.#resume());
+    if (serves) await this.#replaceAndResume();
     for (const reason of health?.reasons ?? []) await this.#follow(reason);
+  }
+
+  async #replaceAndResume(): Promise<void> {
+    for (const host of [...this.lostHosts])
+      await this.#remedy(`node replace ${host.id}`, () => this.replace(host));
+    if (this.hasPaused) await this.#remedy('rs resume', () => this.#resume());
   }
 
   async #follow(reason: string): Promise<void> {

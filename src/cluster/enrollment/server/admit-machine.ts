@@ -10,7 +10,7 @@
 import { timingSafeEqual } from 'node:crypto';
 import { invalidRequest } from '../../../contracts/s3-errors.ts';
 import { listenAddressesOf } from '../../free-addresses.ts';
-import { isLoopback } from '../../../contracts/config/address.ts';
+import { isLoopback } from '../../../base/core/ip-range.ts';
 import { withAutomaticMembers } from '../../members/member-plan.ts';
 import { natsNodes, nodeOf, type Config } from '../../../contracts/config/config.ts';
 import {

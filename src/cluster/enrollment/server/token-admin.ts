@@ -2,7 +2,8 @@
 
 import { invalidRequest } from '../../../contracts/s3-errors.ts';
 import { withFixedErasure } from '../../layout/machines.ts';
-import { isLoopback, isWildcard } from '../../../contracts/config/address.ts';
+import { isLoopback } from '../../../base/core/ip-range.ts';
+import { isWildcard } from '../../../contracts/config/address.ts';
 import { storageNodes, type Config } from '../../../contracts/config/config.ts';
 import { JOIN_ENDPOINTS_MAX, type StoredJoinToken } from '../../../contracts/join-tokens.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';

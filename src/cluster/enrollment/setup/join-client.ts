@@ -6,11 +6,10 @@
 
 import { isIP } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
-import { isLoopback } from '../../../contracts/config/address.ts';
 import { CLUSTER_VERSION } from '../../../contracts/cluster-version.ts';
 import { fields, text, type Check } from '../../../contracts/stored-fields.ts';
 import { invalidConfig, isPredastoreError, messageOf, PredastoreError } from '../../../base/core/errors.ts';
-import { plainAddress } from '../../../base/core/ip-range.ts';
+import { isLoopback, plainAddress } from '../../../base/core/ip-range.ts';
 import { fetchText, type TextResponse } from '../../../net/outbound/http.ts';
 import type { Clock } from '../../../base/platform/clock.ts';
 import {

@@ -15,7 +15,7 @@ import { onFloodReport, reportFlood } from '../../../net/bus/logins/flood-report
 import { serveLoginAddresses } from '../../../net/bus/logins/login-addresses.ts';
 import { askNodes, type LoginCheck, type LoginVerdict } from '../../../net/bus/logins/login-checks.ts';
 import { LOGIN_ID, loginOf, permissionsOf } from '../../../net/bus/logins/login-subjects.ts';
-import { isLoopback } from '../../../contracts/config/address.ts';
+import { isLoopback } from '../../../base/core/ip-range.ts';
 import { natsNodes, natsUrlOf, type Config, type NatsNode } from '../../../contracts/config/config.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { messageOf } from '../../../base/core/errors.ts';

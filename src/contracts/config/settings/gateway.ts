@@ -2,8 +2,8 @@
 
 import { LOCK_DAYS_MAX } from '../../snapshot-schedules.ts';
 import { operationNames, operations } from '../../operations.ts';
-import { parseIpRange } from '../../../base/core/ip-range.ts';
-import { endpointUrl, isLoopback, listenHost, PORT } from '../address.ts';
+import { isLoopback, parseIpRange } from '../../../base/core/ip-range.ts';
+import { endpointUrl, listenHost, PORT } from '../address.ts';
 import {
   type Check,
   choice,

@@ -17,7 +17,7 @@ import { settled } from '../../../base/platform/task.ts';
 import { Channel, type ChannelCloseReason } from './channel.ts';
 import { MARK_NOTICE } from './frame.ts';
 import { PeerFlow } from './channel-flow.ts';
-import type { Direction, LinkLoad } from '../link-load.ts';
+import type { Direction, LinkLoad } from '../../../base/core/link-load.ts';
 import type { RawPipe } from './raw-pipe.ts';
 import type { LookUp, PeerId, Progress, TransportConnection, TransportStream } from '../transport.ts';
 

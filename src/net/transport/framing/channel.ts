@@ -28,7 +28,7 @@ import * as frame from './frame.ts';
 import { FramedStream, type StreamCarrier } from './framed-stream.ts';
 import type { RawPipe, RawSink } from './raw-pipe.ts';
 import { ChannelFlow, PeerFlow } from './channel-flow.ts';
-import type { Direction } from '../link-load.ts';
+import type { Direction } from '../../../base/core/link-load.ts';
 import type { Progress } from '../transport.ts';
 
 /** Consumed bytes are given back as credit in portions of this size. */

@@ -24,7 +24,7 @@ import {
 import { within } from '../../../base/platform/clock.ts';
 import { settled, supervise } from '../../../base/platform/task.ts';
 import type { Logger } from '../../../base/platform/log.ts';
-import { isLoopback } from '../../../contracts/config/address.ts';
+import { isLoopback } from '../../../base/core/ip-range.ts';
 import { REFUSAL } from '../framing/frame.ts';
 import { ChannelAcceptor, listenerClosed } from '../framing/channel-acceptor.ts';
 import { ChannelPool } from '../framing/channel-pool.ts';

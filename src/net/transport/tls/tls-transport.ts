@@ -21,7 +21,7 @@ import { invalidConfig, messageOf, PredastoreError, wrapError } from '../../../b
 import { PEER_OPEN_TIMEOUT_MS, TRANSPORT_SOCKETS_MAX } from '../../../base/core/limits.ts';
 import { lagFree } from '../../../base/platform/clock.ts';
 import { limitHandshakes } from '../../../base/platform/handshake-timeout.ts';
-import { isLoopback } from '../../../contracts/config/address.ts';
+import { isLoopback } from '../../../base/core/ip-range.ts';
 import { REFUSAL } from '../framing/frame.ts';
 import { ChannelAcceptor, listenerClosed } from '../framing/channel-acceptor.ts';
 import { ChannelPool } from '../framing/channel-pool.ts';

@@ -8,7 +8,7 @@
 import { constants, existsSync } from 'node:fs';
 import { access, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isLoopback } from '../../../contracts/config/address.ts';
+import { isLoopback } from '../../../base/core/ip-range.ts';
 import { natsEncrypted, natsUrls, type Config } from '../../../contracts/config/config.ts';
 import { withoutUndefined } from '../../../contracts/config/schema.ts';
 import {

@@ -2,7 +2,7 @@
 
 import { hostname, networkInterfaces } from 'node:os';
 import { bytesText } from '../../../base/core/amounts.ts';
-import { isLoopback } from '../../../contracts/config/address.ts';
+import { isLoopback } from '../../../base/core/ip-range.ts';
 import { processNodes } from '../../../contracts/config/config.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { DISK_KINDS, type DiskKind } from '../../../base/core/disk-kind.ts';

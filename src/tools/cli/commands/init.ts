@@ -1,7 +1,8 @@
 // `predastore init` creates a cluster of one node on this machine, and prints its credentials.
 
 import { join } from 'node:path';
-import { isLoopback, PORT } from '../../../contracts/config/address.ts';
+import { isLoopback } from '../../../base/core/ip-range.ts';
+import { PORT } from '../../../contracts/config/address.ts';
 import type { Config } from '../../../contracts/config/config.ts';
 import { present } from '../../../base/core/assert.ts';
 import { NODE_FILES } from '../../../cluster/enrollment/installed-node.ts';

@@ -1,6 +1,6 @@
 // `predastore token` creates, lists and revokes join tokens.
 
-import { isLoopback } from '../../../contracts/config/address.ts';
+import { isLoopback } from '../../../base/core/ip-range.ts';
 import { JOIN_TOKEN_TTL_MS_MAX, OPEN_JOIN_TOKENS_MAX } from '../../../contracts/join-tokens.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { decodeJoinToken } from '../../../cluster/enrollment/tokens/join-token.ts';

@@ -8,7 +8,7 @@ import { ChannelAcceptor } from '../../../../src/net/transport/framing/channel-a
 import { ChannelPool } from '../../../../src/net/transport/framing/channel-pool.ts';
 import { PREFACE } from '../../../../src/net/transport/framing/frame.ts';
 import type { RawPipe } from '../../../../src/net/transport/framing/raw-pipe.ts';
-import { LinkLoad } from '../../../../src/net/transport/link-load.ts';
+import { LinkLoad } from '../../../../src/base/core/link-load.ts';
 import type { TransportStream } from '../../../../src/net/transport/transport.ts';
 import { ScriptPipe } from '../../../support/script-pipe.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';

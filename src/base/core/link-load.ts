@@ -1,12 +1,10 @@
 // Sums up the connections that this node has dialled, for admission: how many bytes they have moved, and how
 // many long messages wait for their peers.
 
-import type { Progress } from './transport.ts';
-
 export type Direction = 'send' | 'receive';
 
 interface Connection {
-  readonly progress: Readonly<Progress>;
+  readonly progress: { readonly acknowledgedBytes: number; readonly receivedBytes: number };
   waitingStreams(direction: Direction): number;
 }
 
