@@ -14,7 +14,7 @@ import { KIB } from '../../../base/core/limits.ts';
 import type { Clock, Timer } from '../../../base/platform/clock.ts';
 import { WindowSize, type Mark } from './window-size.ts';
 
-const SLICE_BYTES_MIN = 16 * KIB;
+const SLICE_BYTES_MIN = 32 * KIB;
 const SLICES = 4;
 /** One packet, whose round trip does not depend on the rate. */
 const PROBE_BYTES = KIB;

@@ -2,8 +2,8 @@
 // buffer nearly empty. TCP and QUIC alone fill that buffer until it drops packets, also those of Raft.
 //
 // The rule is that of FAST TCP: each round scales the size by the target delay over the measured one, and
-// adds a constant, which makes the windows that share a link converge. As in CoDel, only the shortest round
-// trip of a round counts, because a queue delays all of them and a busy processor only some.
+// adds a constant, which makes the windows that share a link converge. The median round trip of a round
+// counts. The shortest would hide a full buffer, because some slices pass while others are being resent.
 
 import { KIB, MIB } from '../../../base/core/limits.ts';
 
@@ -25,6 +25,8 @@ const FAR_FACTOR = 3;
  * busy processor while the link was idle, and the size grows however long they took.
  */
 const BURST_MS = 2;
+/** That applies only to longer round trips, because any process handles a few receipts together. */
+const PAUSE_MS = 30;
 
 /**
  * Once in each period, the window drains to measure the link without its own queue. Periods follow the wall
@@ -50,8 +52,10 @@ const FAST_BYTES_MAX = 8 * MIB;
 /** A long link may need more: up to what 25 Gbit/s carry in a round trip. */
 const FASTEST_BYTES_PER_MS = 3_125_000;
 
-/** After a pause the rate may have changed. The size is then at most this, or what 2 Gbit/s need. */
-const RESTART_BYTES = MIB;
+/** The rate is measured over at least so many bytes. */
+const RATED_BYTES = 2 * MIB;
+
+/** After a pause the size starts again. It grows slowly on a long link, which keeps what 2 Gbit/s need. */
 const RESTART_BYTES_PER_MS = 250_000;
 
 /** The position of a request for a receipt among all bytes that a window has sent. */
@@ -62,14 +66,17 @@ export interface Mark {
   readonly probesLeft?: number | undefined;
 }
 
+function medianOf(values: readonly number[]): number {
+  return values.toSorted((a, b) => a - b)[(values.length - 1) >> 1] ?? Infinity;
+}
+
 export class WindowSize {
   bytes = INITIAL_BYTES;
   /** The window sets this when a sender has to wait. A size that is not used does not grow. */
   wasReached = false;
-  /** The shortest round trips: ever, in this drain, and in this round. */
+  /** The shortest round trips: ever, and in this drain. */
   #emptyMs = Infinity;
   #probesMs = Infinity;
-  #roundMs = Infinity;
   /**
    * Those of the last drains, and their median. They include other traffic and busy
    * processors, which a smaller window would not relieve.
@@ -78,6 +85,9 @@ export class WindowSize {
   #drainedMs: number | undefined;
   /** Earlier marks do not show the effect of the last change. */
   #roundStart: Mark = { position: 0, sentMs: 0 };
+  /** The round trips of this round, and their median. */
+  #tripsMs: number[] = [];
+  #roundMs = Infinity;
   #refilledAt = 0;
   #clearRounds = CLEAR_ROUNDS;
   #rateStart: Mark = { position: 0, sentMs: 0 };
@@ -92,7 +102,11 @@ export class WindowSize {
   }
 
   restart(start: Mark): void {
-    this.bytes = Math.min(this.bytes, Math.max(RESTART_BYTES, this.#emptyMs * RESTART_BYTES_PER_MS));
+    const keptBytes = (this.#emptyMs - QUEUE_MS) * RESTART_BYTES_PER_MS;
+    this.bytes = Math.min(this.bytes, Math.max(INITIAL_BYTES, keptBytes));
+    this.#clearRounds = CLEAR_ROUNDS;
+    this.#refilledAt = 0;
+    this.#beginRound(start);
     this.#fastBytes = 0;
     this.#rateStart = start;
   }
@@ -114,7 +128,7 @@ export class WindowSize {
     this.#probesMs = Math.min(probesLeft === PROBES - 1 ? Infinity : this.#probesMs, tripMs);
     if (probesLeft !== 0) return;
     this.#drainsMs = [this.#probesMs, ...this.#drainsMs].slice(0, DRAINS_KEPT);
-    this.#drainedMs = this.#drainsMs.toSorted((a, b) => a - b)[(this.#drainsMs.length - 1) >> 1];
+    this.#drainedMs = medianOf(this.#drainsMs);
   }
 
   /** The receipt of `mark` has arrived, when the window has sent `sentBytes` in all. */
@@ -135,13 +149,18 @@ export class WindowSize {
   }
 
   #adapt(tripMs: number, sentBytes: number, nowMs: number): void {
-    this.#roundMs = Math.min(this.#roundMs, tripMs);
+    this.#tripsMs.push(tripMs);
+    this.#roundMs = medianOf(this.#tripsMs);
     const mayDouble = this.#clearRounds >= CLEAR_ROUNDS && this.#isClear && this.wasReached;
     if (!mayDouble && nowMs - this.#roundStart.sentMs < ROUND_MS) return;
     const before = this.bytes;
     if (this.wasReached) this.#resize(mayDouble ? 2 : this.#factor());
-    this.#roundStart = { position: sentBytes + Math.max(0, this.bytes - before), sentMs: nowMs };
-    this.#roundMs = Infinity;
+    this.#beginRound({ position: sentBytes + Math.max(0, this.bytes - before), sentMs: nowMs });
+  }
+
+  #beginRound(start: Mark): void {
+    this.#roundStart = start;
+    this.#tripsMs = [];
     this.wasReached = false;
     this.#hadBurst = false;
   }
@@ -151,7 +170,7 @@ export class WindowSize {
   }
 
   #factor(): number {
-    if (this.#hadBurst) return STEP_FACTOR;
+    if (this.#hadBurst && this.#roundMs > PAUSE_MS) return STEP_FACTOR;
     const exact = this.#targetMs / this.#roundMs;
     // One late round is more often a pause of a process than a slower link.
     return Math.max(
@@ -170,7 +189,7 @@ export class WindowSize {
   #measureRate(position: number, nowMs: number): void {
     const bytes = position - this.#rateStart.position;
     const elapsedMs = nowMs - this.#rateStart.sentMs;
-    if (bytes < Math.max(2 * RESTART_BYTES, this.bytes)) return;
+    if (bytes < Math.max(RATED_BYTES, this.bytes)) return;
     const rate = bytes / elapsedMs;
     this.#rateStart = { position, sentMs: nowMs };
     this.#fastBytes = rate < FAST_BYTES_PER_MS ? 0 : Math.min(FAST_BYTES_MAX, rate * FAST_MS);
