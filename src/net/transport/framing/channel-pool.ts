@@ -34,9 +34,10 @@ export interface ChannelPoolOptions {
    */
   readonly openPipe: () => Promise<RawPipe>;
   /**
-   * Whether the failure of one pipe means that the peer is gone. True for sockets, false for QUIC streams.
+   * Whether each pipe is a connection of its own, unlike a QUIC stream. The peer may then give up one that
+   * looks open here, and only the failure of pipes shows that the peer is gone.
    */
-  readonly pipeDeathIsFatal: boolean;
+  readonly pipesAreSockets: boolean;
   /** Releases the underlying connection. Called once. */
   readonly release: () => void;
   readonly lookUp?: LookUp | undefined;
@@ -47,6 +48,9 @@ export interface ChannelPoolOptions {
 
 /** The channels that an acceptor takes if it announces no number, as earlier releases do. */
 const UNANNOUNCED_CHANNELS_MAX = 1000;
+
+const noPreface = (): Error =>
+  new PredastoreError('peer-unreachable', 'timed out waiting for the protocol preface of the peer');
 
 interface Waiter {
   readonly resolve: (stream: TransportStream) => void;
@@ -64,6 +68,7 @@ export class ChannelPool implements TransportConnection {
   readonly #channels = new Set<Channel>();
   /** Last in, first out: the channel used last is the warmest. */
   readonly #idle: Channel[] = [];
+  readonly #unaccepted = new Map<Channel, (failure: Error | undefined) => void>();
   readonly #waiting = new Set<Waiter>();
   #channelsAllowed = UNANNOUNCED_CHANNELS_MAX;
   #opening = 0;
@@ -92,10 +97,8 @@ export class ChannelPool implements TransportConnection {
     const welcome = new Promise<void>((resolve) => (this.#welcomed = resolve));
     this.#idle.push(this.#adopt(pipe));
     const refused = this.closed.then((error) => Promise.reject(error));
-    const late = (): Error =>
-      new PredastoreError('peer-unreachable', 'timed out waiting for the protocol preface of the peer');
     try {
-      await within(this.#options.clock, PEER_OPEN_TIMEOUT_MS, Promise.race([welcome, refused]), late);
+      await within(this.#options.clock, PEER_OPEN_TIMEOUT_MS, Promise.race([welcome, refused]), noPreface);
       this.#greeted = true;
     } catch (error) {
       this.fail(wrapError('peer-unreachable', 'the peer sent no protocol preface', error));
@@ -179,7 +182,7 @@ export class ChannelPool implements TransportConnection {
     const wanted = Math.min(
       this.#waiting.size,
       this.#options.openingMax,
-      this.#channelsMax - this.#channels.size,
+      this.#channelsMax - this.#channels.size + this.#unaccepted.size,
     );
     while (this.#opening < wanted && this.#failure === undefined) {
       this.#opening += 1;
@@ -190,14 +193,28 @@ export class ChannelPool implements TransportConnection {
   async #openChannel(): Promise<void> {
     try {
       const pipe = await this.#options.openPipe();
-      if (this.#failure === undefined) this.#onIdle(this.#adopt(pipe));
-      else pipe.destroy();
+      if (this.#failure !== undefined) pipe.destroy();
+      else if (this.#options.pipesAreSockets) await this.#adoptWhenAccepted(pipe);
+      else this.#onIdle(this.#adopt(pipe));
     } catch (error) {
       this.#firstWaiter()?.reject(wrapError('peer-unreachable', 'cannot open a stream to the peer', error));
     } finally {
       this.#opening -= 1;
       this.#openMore();
     }
+  }
+
+  /** On a full link, the end of a handshake can be lost until the peer gives up. No stream may be on it. */
+  async #adoptWhenAccepted(pipe: RawPipe): Promise<void> {
+    const channel = this.#adopt(pipe);
+    const timer = lagFree(this.#options.clock).after(PEER_OPEN_TIMEOUT_MS, () =>
+      channel.destroy(noPreface()),
+    );
+    const failure = await new Promise<Error | undefined>((settle) => this.#unaccepted.set(channel, settle));
+    timer.cancel();
+    this.#unaccepted.delete(channel);
+    if (failure !== undefined) throw failure;
+    if (this.#channels.has(channel)) this.#onIdle(channel);
   }
 
   #adopt(pipe: RawPipe): Channel {
@@ -211,6 +228,7 @@ export class ChannelPool implements TransportConnection {
         welcomed: () => {
           this.#welcomes += 1;
           this.#welcomed();
+          this.#unaccepted.get(channel)?.(undefined);
         },
         channelsAllowed: (count) => {
           this.#channelsAllowed = count;
@@ -240,7 +258,10 @@ export class ChannelPool implements TransportConnection {
     this.#channels.delete(channel);
     const at = this.#idle.indexOf(channel);
     if (at !== -1) this.#idle.splice(at, 1);
-    if (!this.#greeted || (ending === 'pipe' && this.#options.pipeDeathIsFatal)) {
+    this.#unaccepted.get(channel)?.(error);
+    // If the peer is gone, the other sockets that are in use fail by themselves.
+    const isLastInUse = this.#channels.size === this.#idle.length;
+    if (!this.#greeted || (ending === 'pipe' && this.#options.pipesAreSockets && isLastInUse)) {
       this.fail(error);
       return;
     }

@@ -149,7 +149,7 @@ class QuicTransport implements Transport {
       isLoopback: isLoopback(address.host),
       links: this.#options.links,
       lookUp: raw.lookUp,
-      pipeDeathIsFatal: false,
+      pipesAreSockets: false,
       release: () => {
         this.#open.connections.delete(connection);
         raw.abort();

@@ -85,7 +85,7 @@ export class TlsTransport implements Transport {
       openPipe,
       isLoopback: isLoopback(address.host),
       links: this.#options.links,
-      pipeDeathIsFatal: true,
+      pipesAreSockets: true,
       release: () => this.#open.connections.delete(connection),
     });
     this.#open.connections.add(connection);

@@ -294,7 +294,7 @@ test('a dialer opens 1000 channels to an acceptor that announces no number, and 
     channelsMax: 1002,
     openingMax: 8,
     openPipe: () => Promise.resolve(pipes[pipes.push(new ScriptPipe()) - 1]),
-    pipeDeathIsFatal: false,
+    pipesAreSockets: false,
     release: () => {},
   });
   const greeted = connection.greet(pipes[0]);
@@ -308,4 +308,30 @@ test('a dialer opens 1000 channels to an acceptor that announces no number, and 
   expect(pipes).toHaveLength(1002);
   await connection.close();
   await streams;
+});
+
+test('a socket that the peer has given up fails no stream, and the last one in use ends the connection', async () => {
+  const pipes = [new ScriptPipe()];
+  const connection = new ChannelPool({
+    peer: 'peer',
+    clock: new TestClock(),
+    channelsMax: 8,
+    openingMax: 8,
+    openPipe: () => Promise.resolve(pipes[pipes.push(new ScriptPipe()) - 1]),
+    pipesAreSockets: true,
+    release: () => {},
+  });
+  const greeted = connection.greet(pipes[0]);
+  pipes[0].push(PREFACE);
+  await greeted;
+  const running = await connection.openStream();
+  await running.write(Buffer.from('request'));
+  const opening = connection.openStream();
+  await tick();
+  pipes[1].pushEnd();
+  await expect(opening).rejects.toMatchObject({ code: 'peer-unreachable' });
+  pipes[0].push(data('reply'));
+  expect(Buffer.from(await running.read()).toString()).toBe('reply');
+  pipes[0].pushEnd();
+  expect(errorCodeOf(await connection.closed)).toBe('peer-unreachable');
 });

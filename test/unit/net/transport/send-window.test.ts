@@ -16,7 +16,7 @@ import { TestClock } from '../../../support/test-clock.ts';
 
 const REQUESTS = { send: 0, receive: 1, short: 2, unread: 3 };
 const CHUNK = Buffer.alloc(512 * KIB);
-const POOL = { peer: 'b', channelsMax: 99, openingMax: 8, pipeDeathIsFatal: true, release: () => {} };
+const POOL = { peer: 'b', channelsMax: 99, openingMax: 8, pipesAreSockets: false, release: () => {} };
 
 async function sendForever(stream: TransportStream): Promise<void> {
   for (;;) await stream.write(CHUNK);
