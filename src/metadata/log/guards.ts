@@ -33,11 +33,11 @@ const ALL_GUARDS = '$KV.s3._g.>';
 const REVOCATION = 'revocation';
 const NO_PAYLOAD = new Uint8Array(0);
 const REVOCATIONS_AT_ONCE = 32;
-/** After a round of revocations, a node owes a pause of this many times its duration. */
+/** Each round of revocations adds a pause of this many times its duration. */
 const PAUSE_FACTOR = 15;
 const PAUSE_MAX_MS = 1_000;
-/** A node may owe this much without pausing, so that the cancellations after a failure are not delayed. */
-const PAUSE_OWED_MAX_MS = 2_000;
+/** A node defers pauses up to this total, so that the cancellations after a failure are not delayed. */
+const PAUSE_DEFERRED_MAX_MS = 2_000;
 /**
  * A guard that was idle for longer is written again. Nodes of earlier releases delete shards without revoking
  * guards; after a pause of this process the new guard makes the writer wait until its view shows what they
@@ -79,7 +79,7 @@ export class Guards {
    */
   readonly #revoked = new Map<string, CommitWatch>();
   #revoking: Promise<void> | undefined;
-  #pauseOwedUntilMs = -Infinity;
+  #pausesEndMs = -Infinity;
 
   constructor(
     options: GuardOptions,
@@ -170,13 +170,13 @@ export class Guards {
   async #revokeAfterPause(revision: number): Promise<void> {
     const { clock, trust } = this.#options;
     const needed = Math.max(revision, trust.applied);
-    const pauseMs = this.#pauseOwedUntilMs - PAUSE_OWED_MAX_MS - clock.monotonicMs();
+    const pauseMs = this.#pausesEndMs - PAUSE_DEFERRED_MAX_MS - clock.monotonicMs();
     if (pauseMs > 0) await clock.sleep(pauseMs);
     const startedMs = clock.monotonicMs();
     this.#revokedTo = await this.#revokeAll(needed, Math.max(needed, trust.applied));
     const tookMs = clock.monotonicMs() - startedMs;
-    this.#pauseOwedUntilMs =
-      Math.max(this.#pauseOwedUntilMs, startedMs) + tookMs + Math.min(PAUSE_MAX_MS, tookMs * PAUSE_FACTOR);
+    this.#pausesEndMs =
+      Math.max(this.#pausesEndMs, startedMs) + tookMs + Math.min(PAUSE_MAX_MS, tookMs * PAUSE_FACTOR);
   }
 
   /** Returns the revision, between `needed` and `upTo`, up to which every guard is now revoked. */

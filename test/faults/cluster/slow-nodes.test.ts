@@ -28,6 +28,7 @@ async function measure(selector: string) {
   };
 }
 
+// These tests need root for the namespaces, and iproute2, a C compiler and Go.
 (canRun ? describe : describe.skip)('three nodes in network namespaces', () => {
   test(
     '32 uploads on links of 100 Mbit/s keep their parity, and no node is declared down',
