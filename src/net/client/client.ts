@@ -55,7 +55,7 @@ import { PendingExchange, type ExchangeOptions } from './pending-exchange.ts';
 import { readReply, type Reader } from './reply.ts';
 import { sendRequest } from './request-body.ts';
 import { messageSigner, type SigningOptions } from './request-signer.ts';
-import { CONFIRM_MS, SilenceWatch, type WatchedCall } from './silence-watch.ts';
+import { SilenceWatch, type WatchedCall } from './silence-watch.ts';
 
 export interface ClientOptions {
   readonly bus: Bus;
@@ -252,8 +252,11 @@ export class Client {
       const answer = await sendRequest(this.#parts, exchange, parameters, { body, path });
       watched?.noteSign();
       watched?.end();
-      const watch = this.#watchOfBody(subject, suffixIn(answer), canRepeat);
-      return await readReply(this.#parts, answer, { accountId: context.accountId, watch });
+      return await readReply(this.#parts, answer, {
+        accountId: context.accountId,
+        watch: this.#watchOfBody(subject, suffixIn(answer)),
+        canResume: canRepeat === true,
+      });
     } finally {
       watched?.end();
       exchange.end();
@@ -277,11 +280,8 @@ export class Client {
     return this.#paths.tooSlowFor(suffix, body.lengthBytes, this.#parts.bus.control.nats.info);
   }
 
-  #watchOfBody(subject: string, suffix: string | undefined, canRepeat = false): Reader['watch'] {
-    const confirmMs = canRepeat ? CONFIRM_MS.repeatable : undefined;
-    return suffix === undefined
-      ? undefined
-      : (body) => this.#silence.watch({ subject, suffix, confirmMs, ...body });
+  #watchOfBody(subject: string, suffix: string | undefined): Reader['watch'] {
+    return suffix === undefined ? undefined : (body) => this.#silence.watch({ subject, suffix, ...body });
   }
 
   #headersOf(operation: OperationName, context: CallContext, { writeToken, cancels }: Route): BusHeaders {

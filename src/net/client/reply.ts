@@ -1,7 +1,7 @@
 // Decodes a reply into its result, body and headers, or throws the S3Error that it carries.
 
 import { bodyOf, collect, type OutgoingBody } from '../../base/core/body.ts';
-import { RESULT_BYTES_MAX } from '../../base/core/limits.ts';
+import { INLINE_BODY_BYTES_MAX, RESULT_BYTES_MAX } from '../../base/core/limits.ts';
 import { BodyReceiver } from '../bus/body/body-receiver.ts';
 import { agreeShape } from '../bus/body/body-stream.ts';
 import { NAME, errorPayload, headerMap, parseObject, readError, textOf } from '../bus/rpc/envelope.ts';
@@ -12,7 +12,7 @@ import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { CallReply, ClientParts } from './call.ts';
-import type { Watched, WatchedCall } from './silence-watch.ts';
+import { CONFIRM_MS, type Watched, type WatchedCall } from './silence-watch.ts';
 
 /** A body that is not read within this time gives its window back, because it may never be read. */
 const UNREAD_WINDOW_MS = 1_000;
@@ -21,7 +21,9 @@ const PROTOCOL_HEADERS: ReadonlySet<string> = new Set(Object.values(NAME));
 export interface Reader {
   readonly accountId: string | undefined;
   /** Watches the node that sends a body stream. */
-  readonly watch: ((body: Pick<Watched, 'onSilent' | 'progress'>) => WatchedCall) | undefined;
+  readonly watch: ((body: Pick<Watched, 'confirmMs' | 'onSilent' | 'progress'>) => WatchedCall) | undefined;
+  /** Whether the caller continues a body on another node. A gateway does not. */
+  readonly canResume: boolean;
 }
 
 /** Decodes a reply, or throws the error that it carries. */
@@ -68,10 +70,7 @@ async function openBody(
       return bodyOf(msg.data);
     case 'stream':
       if (typeof ack !== 'string') throw unreadable(header);
-      return {
-        lengthBytes: length,
-        bytes: await streamBytes(parts, { ack, lengthBytes: length, chunk, window, ...reader }),
-      };
+      return streamedBody(parts, { ack, lengthBytes: length, chunk, window, ...reader });
     default:
       throw unreadable(header);
   }
@@ -86,6 +85,17 @@ interface OfferedStream extends Reader {
   readonly lengthBytes: number;
   readonly chunk: unknown;
   readonly window: unknown;
+}
+
+/**
+ * On a slow path, a node streams even a body that fits one message. A caller that cannot resume it gets it
+ * whole, so that the read is still repeated if the node goes silent.
+ */
+async function streamedBody(parts: ClientParts, stream: OfferedStream): Promise<OutgoingBody> {
+  const { lengthBytes, canResume, watch } = stream;
+  if (canResume || watch === undefined || lengthBytes > INLINE_BODY_BYTES_MAX)
+    return { lengthBytes, bytes: await streamBytes(parts, stream) };
+  return bodyOf(await collect(await streamBytes(parts, { ...stream, canResume: true }), lengthBytes));
 }
 
 /**
@@ -140,6 +150,7 @@ async function receive(
       },
     });
     const watched = stream.watch?.({
+      confirmMs: stream.canResume ? CONFIRM_MS.repeatable : undefined,
       onSilent: (error) => receiver.abort(error),
       progress: () => receiver.receivedBytes,
     });

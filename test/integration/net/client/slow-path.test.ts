@@ -1,6 +1,7 @@
 // Bodies that fit one message, on a path whose rate is still unknown.
 
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
+import { headers as natsHeaders } from '@nats-io/transport-node';
 import { bodyOf, collect } from '../../../../src/base/core/body.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { BusFixture, CONTEXT, serve } from '../../../support/bus-fixture.ts';
@@ -51,4 +52,22 @@ test.each([
   expect(BODY.equals(await collect((await reading).body.bytes, BODY.length))).toBe(true);
   await until(() => kinds.length === 2);
   expect(kinds).toEqual(expected);
+});
+
+test('a small download is repeated if its node goes silent after it has offered a stream', async () => {
+  fixture = new BusFixture(server.urls);
+  const [client, silent] = [await fixture.client(), await fixture.plain()];
+  const offer = natsHeaders();
+  offer.set('S3-Node', 'f'.repeat(24));
+  offer.set('S3-Body', JSON.stringify({ v: 1, kind: 'stream', length: BODY.length, ack: '_INBOX.silent' }));
+  const requests = silent.subscribe('s3.getobject', { max: 1 });
+  silent.subscribe('_INBOX.silent.*');
+  await silent.flush();
+
+  const reading = client.call('GetObject', { Bucket: 'photos', Key: 'cat' }, { context: CONTEXT });
+  for await (const request of requests) request.respond('{}', { headers: offer });
+  await fixture.node(1, {
+    operations: [serve('GetObject', async () => ({ result: {}, body: bodyOf(BODY) }))],
+  });
+  expect(BODY.equals(await collect((await reading).body.bytes, BODY.length))).toBe(true);
 });
