@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { request } from 'node:https';
 import { join, relative } from 'node:path';
-import { gunzipSync } from 'node:zlib';
+import { constants, gunzipSync } from 'node:zlib';
 import {
   CompleteMultipartUploadCommand,
   CopyObjectCommand,
@@ -457,7 +457,10 @@ async function filesWith(secrets) {
     const stored = await readFile(path).catch((error) =>
       error.code === 'ENOENT' ? Buffer.alloc(0) : Promise.reject(error),
     );
-    const bytes = path.endsWith('.copy') && stored.length > 0 ? gunzipSync(stored) : stored;
+    // A node may be writing the file, or may have lost power while it did.
+    const bytes = path.endsWith('.copy')
+      ? gunzipSync(stored, { finishFlush: constants.Z_SYNC_FLUSH })
+      : stored;
     if (forms.some((form) => bytes.includes(form))) found.push(relative(cluster.directory, path));
   }
   return found;

@@ -227,7 +227,7 @@ describe('the history of the simulated clients', () => {
   });
 
   test('the loss of an object excuses its absence, but no wrong byte', async () => {
-    const reply = { result: { ContentLength: 100, ETag: '"1"' }, body: { bytes: [] } };
+    const reply = { result: { ContentLength: 100, ETag: '"1"' }, body: { bytes: [] }, headers: {} };
     const { world, bucket, group, a, done, see } = history('plain', { call: async () => reply });
     const bytes = Buffer.from(world.contents.create(100));
     done({ size: 100 });
