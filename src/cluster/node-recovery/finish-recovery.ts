@@ -27,7 +27,7 @@ import { verifyBackup } from '../../objects/recovery/backup-loader.ts';
 import { MIRROR_FILE } from '../disks/mirror/mirror-format.ts';
 import { catchUpView } from './catch-up-view.ts';
 import { completeView } from './complete-view.ts';
-import { StreamDiscarded } from './discard-stream.ts';
+import { StreamDiscarded, untilMembersDiscard } from './discard-stream.ts';
 import { electionMsMax, syncMsIn } from './election-time.ts';
 import { describeCompletion, describeShardMetadata } from './rebuild-text.ts';
 import { readRecordFile } from './record-file.ts';
@@ -118,6 +118,7 @@ class Recovery {
   readonly #runtime: Runtime;
   #reports: readonly PeerReport[] = [];
   #hasRebuilt = false;
+  #isDiscarding = false;
   readonly #saves = new Limiter(1, Infinity);
   #stable = { kind: '', sinceMs: 0 };
   /** The current series of requests that JetStream has failed although every awaited node answered. */
@@ -134,7 +135,7 @@ class Recovery {
     const { clock } = this.#runtime;
     const { connection } = this.#plan;
     let offer = await this.#readOffer();
-    const stop = serveOffer(this.#plan, () => offer, this.#onSent);
+    const stop = serveOffer(this.#plan, () => ({ ...offer, isDiscarding: this.#isDiscarding }), this.#onSent);
     try {
       while (!connection.nats.isClosed()) {
         const step = this.#whenStable(await this.#nextStep(offer));
@@ -391,9 +392,14 @@ class Recovery {
   }
 
   async #discardStream(reason: string): Promise<never> {
+    const { connection, config, self } = this.#plan;
+    const { clock } = this.#runtime;
     await this.#save({ discards: this.#request.discards + 1 });
-    // The other members decide a moment later, and need this server for that.
-    if (natsNodes(this.#plan.config).length > 1) await this.#runtime.clock.sleep(DISCARD_AFTER_MS / 2);
+    this.#isDiscarding = true;
+    const others = natsNodes(config).flatMap(({ id }) => (id === self ? [] : id));
+    await untilMembersDiscard(others, (id) => askReport(connection, id), clock);
+    // The others have yet to see this decision, and members of release 0.5.0 may not have made theirs.
+    if (others.length > 0) await clock.sleep(DISCARD_AFTER_MS / 2);
     throw new StreamDiscarded(reason);
   }
 

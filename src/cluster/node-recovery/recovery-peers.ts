@@ -58,6 +58,8 @@ const offerFields = fields(
     diskStates: list(historyState),
     /** The time of a sync on its metadata disk. Releases up to 0.5.0 do not send it. */
     syncMs: count,
+    /** It has decided to give up the stream. Releases up to 0.5.0 do not send it. */
+    isDiscarding: flag,
   },
 );
 
