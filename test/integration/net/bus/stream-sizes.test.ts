@@ -14,7 +14,7 @@ let nats, bus, manager;
 beforeAll(async () => {
   nats = await startNats({ syncs: false });
   bus = await connectBus(busOptions(nats.urls, 'peer'));
-  manager = await jetstreamManager(bus.control.nats);
+  manager = await jetstreamManager(bus.control.nats, { timeout: 60_000 });
 });
 
 afterAll(async () => {
