@@ -13,7 +13,7 @@ import {
   type StreamInfo,
   type StreamUpdateConfig,
 } from '@nats-io/jetstream';
-import { METADATA_REQUEST_TIMEOUT_MS, MIB } from '../../../base/core/limits.ts';
+import { MIB } from '../../../base/core/limits.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { Task } from '../../../base/platform/task.ts';
 import type { BusConnection } from '../connection.ts';
@@ -67,10 +67,8 @@ export async function fitStreams(options: StreamSizesOptions): Promise<number | 
     MIB * Math.floor(((await options.diskBytes()) * DISK_SHARE) / MIB),
   );
   const isAmple = shareBytes >= AMPLE_BYTES;
-  const manager = await jetstreamManager(connection.nats, {
-    checkAPI: false,
-    timeout: METADATA_REQUEST_TIMEOUT_MS,
-  });
+  // No client waits for an update, which may have to rewrite the files of the stream.
+  const manager = await jetstreamManager(connection.nats, { checkAPI: false, timeout: INTERVAL_MS });
   for (const info of await manager.streams.list().next()) {
     const stream = info.config.name;
     const change = streams.includes(stream)
