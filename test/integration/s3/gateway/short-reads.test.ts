@@ -17,6 +17,7 @@ import { testAdmission } from '../../../support/admission.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';
 import { benchOn } from '../../../support/service-bench.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { REGION, signedHead, startGateway } from '../../../support/test-gateway.ts';
 import { rulesWith } from '../../../support/placement.ts';
 
@@ -40,7 +41,8 @@ const KEY_HEADERS = {
 };
 
 const chance = new SeededChance('short reads');
-const stores = new ObjectBench();
+// With real time, a read could avoid a node that has seemed slow, and not notice that its shard is missing.
+const stores = new ObjectBench(new TestClock({ startMs: Date.now() }));
 const objects = [];
 const buffered = { streamed: 0, short: 0, cached: 0 };
 let gateways;
