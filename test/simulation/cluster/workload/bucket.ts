@@ -29,6 +29,7 @@ interface SettingChange<Value> {
 /** A setting that requests change, some of them with unknown outcome. */
 export class Setting<Value> {
   readonly #changes: Set<SettingChange<Value>>;
+  readonly #attempts: SettingChange<Value>[] = [];
 
   constructor(initial: Value) {
     this.#changes = new Set([{ value: initial, beganAt: -Infinity, endedAt: -Infinity }]);
@@ -42,10 +43,17 @@ export class Setting<Value> {
   ): Promise<Result> {
     const change = { value, beganAt, endedAt: Infinity };
     this.#changes.add(change);
+    this.#attempts.push(change);
     const result = await request();
     change.endedAt = result.endedAt;
     if (!result.mayHaveApplied) this.#changes.delete(change);
     return result;
+  }
+
+  /** Whether another value was sent beside or after this one, even if it was refused. */
+  isContested(value: Value): boolean {
+    const { beganAt } = this.#attempts.findLast((one) => one.value === value)!;
+    return this.#attempts.some((other) => other.value !== value && other.endedAt >= beganAt);
   }
 
   /** The values that it may have had at some time in the span. */

@@ -7,7 +7,8 @@
 //   2. No content and no bucket returns that was deleted or replaced before the backup.
 //   3. A version of the backup that existed until the loss remains.
 //   4. So does a later acknowledged upload, with its lock. Only if another write may have replaced it, or if it
-//      is a multipart upload, may the report name its key instead. A reopened upload can be completed.
+//      is a multipart upload, may the report name its key instead. A reopened upload can be completed. It
+//      has the newest content of each part, so a client that has sent two at once sends its choice again.
 
 import type { OperationName } from '../../../../src/contracts/operations.ts';
 import type { Bucket } from './bucket.ts';
@@ -16,6 +17,7 @@ import type { KeyGroup } from './key-group.ts';
 import { NULL_ID, type KeyEvent, type ListedKey, type Write } from './key-model.ts';
 import { ABSENCES, listVersionPage, readObject } from './reads.ts';
 import { Retries } from './retries.ts';
+import { sizeOfPart, type Upload } from './upload.ts';
 import type { Place, Request, World } from './world.ts';
 
 const TIMEOUT_MS = 120_000;
@@ -80,17 +82,35 @@ export class RecoveryCheck {
   async completeUploads(): Promise<void> {
     const world = this.#world;
     for (const upload of world.uploads) {
-      const { bucket, group, key, id: UploadId, completion } = upload;
+      const { bucket, group, key, completion } = upload;
       if (completion === undefined || completion.endedAt < this.#backupAt || expires(group)) continue;
       // At a key with other writes, the object would replace one that the other checks expect.
       if (!this.#buckets.includes(bucket) || bucket.gone !== undefined || group.attempts.length > 1) continue;
-      const request = { Key: key, UploadId, MultipartUpload: { Parts: completion.Parts } };
-      const { refusal } = (await this.#insist(upload, 'CompleteMultipartUpload', request, 'any')) ?? {};
+      const refusal = await this.#complete(upload);
       if (refusal === 'QuotaExceeded') continue;
       const head = await this.#insist(upload, 'HeadObject', { Key: key }, ABSENCES);
       if (head?.reply === undefined) this.#report(upload, `is neither an object nor an upload (${refusal})`);
       else await this.#retries.until(`reading ${pathOf(upload)}`, () => readObject(world, upload), group);
     }
+  }
+
+  /** Returns the refusal, if any. */
+  async #complete(upload: Upload): Promise<string | undefined> {
+    const name = { Key: upload.key, UploadId: upload.id };
+    const { Parts } = upload.completion!;
+    const request = { ...name, MultipartUpload: { Parts } };
+    const complete = async () =>
+      (await this.#insist(upload, 'CompleteMultipartUpload', request, 'any'))?.refusal;
+    const refusal = await complete();
+    if (refusal !== 'InvalidPart') return refusal;
+    for (const { PartNumber, ETag } of Parts) {
+      const { size } = upload.parts.find(({ number, etag }) => number === PartNumber && etag === ETag)!;
+      if (!sizeOfPart(upload, PartNumber).isContested(size)) continue;
+      const body = this.#world.contents.bytesOf(size);
+      const answer = await this.#insist({ ...upload, body }, 'UploadPart', { ...name, PartNumber }, 'any');
+      if (answer?.refusal !== undefined) return answer.refusal;
+    }
+    return complete();
   }
 
   /** The attempts that the backup does not decide: later ones, and writes that may have left only shards. */
@@ -180,13 +200,13 @@ export class RecoveryCheck {
   }
 
   #insist<Name extends OperationName>(
-    { bucket, group }: Pick<Place, 'bucket'> & Partial<Place>,
+    { bucket, group, body }: Pick<Place, 'bucket'> & Partial<Place> & { readonly body?: Buffer },
     name: Name,
     request: Omit<Request<Name>, 'Bucket'>,
     expects: readonly string[] | 'any',
   ) {
     const ask = async () => {
-      const answer = await this.#world.askIn(bucket, name, request, { group, expects });
+      const answer = await this.#world.askIn(bucket, name, request, { group, expects, body });
       return isDefinite(answer) && answer;
     };
     return this.#retries.until(`${name} in ${bucket.name}`, ask, group);
