@@ -85,7 +85,9 @@ async function onLeader(context: Context): Promise<Context> {
 }
 
 /** The rules have to run although no operator corrects the clock. */
-async function leaveUnattended({ site, clients }: Context): Promise<void> {
+async function leaveUnattended({ site, clients, operator }: Context): Promise<void> {
+  // The recovery of an earlier episode would hold the rules.
+  await operator.recovery.endHolds();
   await clients.do((workload) => workload.pause());
   site.note('9 days pass with the wrong clock');
   site.time.skippedMs += 9 * DAY_MS;
