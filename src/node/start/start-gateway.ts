@@ -38,6 +38,7 @@ export function gatewayOptionsOf(plan: GatewayPlan, runtime: Runtime): GatewayOp
     credentials: plan.credentials,
     region: config.region,
     anyRegion: config.s3.anyRegion,
+    minioDialect: config.s3.minioDialect,
     defaultCorsOrigins: config.s3.defaultCorsOrigins,
     publicEndpoint: config.s3.publicEndpoint,
     nodesInProcess: 1 + config.nodes.filter(({ runBy }) => runBy === plan.node.id).length,

@@ -64,6 +64,8 @@ export interface GatewayOptions extends HostNameOptions, NodeRouteOptions {
   readonly credentials: CredentialSource;
   readonly region: string;
   readonly anyRegion?: boolean;
+  /** `[s3] minio_dialect`. */
+  readonly minioDialect?: boolean;
   /** The origins that may list buckets. The store decides about requests to a bucket. */
   readonly defaultCorsOrigins?: readonly string[];
   /** For the console of a gateway worker. */

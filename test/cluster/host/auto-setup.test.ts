@@ -100,7 +100,7 @@ test(
     const plain = clientOf(endpoint, 'first', SECRET);
     expect(await bucketsOf(plain)).toEqual(['minio', 'of-mkdir', 'spare']);
     expect(await s3TableOf(volume)).toMatchObject({
-      ...{ any_region: true, default_cors_origins: ['*'], ignore_canned_acls: true },
+      ...{ any_region: true, default_cors_origins: ['*'], ignore_canned_acls: true, minio_dialect: true },
       ...{ domains: ['files.test'], public_endpoint: 'http://files.test:9000' },
     });
     await plain.send(new DeleteBucketCommand({ Bucket: 'spare' }));

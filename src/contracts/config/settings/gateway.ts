@@ -153,6 +153,9 @@ const SETTINGS = {
     'Accept canned ACLs without effect on uploads, copies and new buckets, as MinIO does.',
     { default: false },
   ),
+  minio_dialect: flag('Read requests as MinIO does where AWS differs: the key "/a/b" names "a/b".', {
+    default: false,
+  }),
   plain_customer_keys: flag('Accept SSE-C keys over plain HTTP.', {
     defaultText: 'true only if tls is false',
   }),

@@ -27,7 +27,12 @@ export function minioStoreOn(volume: Volume): MinioStore {
 
 /** MinIO checks the region of a signature only if a region is set. */
 export function writeMinioDefaults(document: ConfigDocument, hasRegion: boolean): void {
-  Object.assign(document.table('s3'), { any_region: !hasRegion, [ORIGINS]: ['*'], ignore_canned_acls: true });
+  Object.assign(document.table('s3'), {
+    any_region: !hasRegion,
+    [ORIGINS]: ['*'],
+    ignore_canned_acls: true,
+    minio_dialect: true,
+  });
 }
 
 /** The directories that `mkdir` has made for buckets. They stay, because one may be a mount point. */
