@@ -328,6 +328,7 @@ class RequestHandler {
         signal: closingOf(request.socket),
         draining: exchange.draining,
         allowsPlainKeys: this.#options.plainCustomerKeys ?? false,
+        minioDialect: this.#options.minioDialect,
         admitAnonymous: this.#options.admitAnonymous,
         entry,
       });

@@ -72,6 +72,7 @@ export interface GatewayRequestParts {
   /** Fires when the gateway waits for the running requests to end. */
   readonly draining: AbortSignal;
   readonly allowsPlainKeys: boolean;
+  readonly minioDialect?: boolean | undefined;
   readonly admitAnonymous?: AnonymousCheck | undefined;
   /** Receives each call to the store, for access logs. */
   readonly entry: Pick<InFlight, 'call'>;
@@ -265,6 +266,11 @@ export class GatewayRequest {
   /** Whether SSE-C keys are accepted over connections without TLS. */
   get allowsPlainKeys(): boolean {
     return this.#parts.allowsPlainKeys;
+  }
+
+  /** Whether `[s3] minio_dialect` is set. */
+  get minioDialect(): boolean {
+    return this.#parts.minioDialect === true;
   }
 
   get isAnonymous(): boolean {
