@@ -330,7 +330,7 @@ export class NodeServices {
       AdminErasure: reencoding.answer,
       AdminConvertBucket: reencoding.convert,
       AdminDoctor: doctorHandler(
-        { ...examined, iam: identities.iam, webhooks: metadata.records(WEBHOOKS) },
+        { ...examined, usage: metadata.usage, iam: identities.iam, webhooks: metadata.records(WEBHOOKS) },
         this.#runtime,
       ),
     });

@@ -24,6 +24,7 @@ export type CheckName =
   | 'versions'
   | 'certificates'
   | 'iam'
+  | 'policies'
   | 'configuration';
 
 /** Worst first. */

@@ -4,19 +4,45 @@
 // message examples).
 
 import { denialOf, resourceOf, type Denial, type Refusal } from '../../../auth/authorize.ts';
+import { DENY_FOR_EVERYONE, isDenyForEveryone } from '../../../auth/policy/deny-for-everyone.ts';
+import { reachOfStatement } from '../../../auth/policy/statement.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 
 /** Builds the error for a denied request. Callers of the owning account also get the reason. */
 export function accessDenied(question: Refusal, cause?: S3Error): S3Error {
   const { caller, bucket, action } = question;
-  const isOwn = bucket === undefined || !('account' in bucket) || bucket.account === caller.accountId;
-  const reason = isOwn && caller.accountId !== undefined ? reasonFor(question) : undefined;
+  const reason = isOfOwner(question) ? reasonFor(question) : undefined;
   if (reason === undefined) return new S3Error('AccessDenied', undefined, {}, cause);
   const user = caller.arns[0] ?? `arn:aws:iam::${caller.accountId ?? ''}:root`;
   const isOfNothing = bucket === undefined && question.resource === undefined;
   const resource = isOfNothing ? 'arn:aws:s3:::*' : resourceOf(question, action.toLowerCase());
   const message = `User: ${user} is not authorized to perform: ${action} on resource: "${resource}" ${reason}`;
-  return new S3Error('AccessDenied', message, {}, cause);
+  const advice = adviceFor(question);
+  return new S3Error('AccessDenied', advice === undefined ? message : `${message}. ${advice}`, {}, cause);
+}
+
+function isOfOwner({ caller: { accountId }, bucket }: Refusal): boolean {
+  return (
+    accountId !== undefined &&
+    (bucket === undefined || !('account' in bucket) || bucket.account === accountId)
+  );
+}
+
+/** Undefined unless a Deny for "*" has refused a caller of the owning account. */
+export function adviceFor(refusal: Refusal): string | undefined {
+  const policy = refusal.access?.policy;
+  if (typeof policy !== 'object' || !isOfOwner(refusal) || denialOf(refusal) !== 'resource-deny')
+    return undefined;
+  const action = refusal.action.toLowerCase();
+  const asked = {
+    action,
+    resource: resourceOf(refusal, action),
+    caller: refusal.caller,
+    values: refusal.values,
+  };
+  return policy.statements.some((one) => isDenyForEveryone(one) && reachOfStatement(one, asked) !== 'none')
+    ? `${DENY_FOR_EVERYONE.cause} ${DENY_FOR_EVERYONE.remedy}`
+    : undefined;
 }
 
 /** The end of a sentence that says what was refused. Only the owning account may learn it. */

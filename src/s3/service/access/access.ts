@@ -6,7 +6,8 @@
 //     principal of another account, is denied. An unknown principal has no permissions.
 //  2. If an identity source fails, the request fails with 503. It is neither allowed nor denied.
 //  3. An `every_account` credential acts as the account that owns the bucket, and as no other.
-//  4. As on AWS, only callers who may list the bucket learn whether a key exists.
+//  4. As on AWS, only callers who may list the bucket learn whether a key exists. ./guards.ts exempts
+//     MinIO's clients.
 //  5. The policy of a VPC endpoint applies to every S3 action. It does not apply to the use of KMS keys.
 //  6. Policies and ACLs do not stop the removal of a Spinifex account (./account-remover.ts).
 
@@ -238,7 +239,7 @@ export async function refusalOnKey(
 }
 
 /**
- * Returns, for each key, whether the caller is denied. Throws if the caller belongs to another account and is
+ * Returns, for each key, the denied check, if any. Throws if the caller belongs to another account and is
  * denied on all of them.
  */
 export async function refusedKeys(
@@ -246,9 +247,9 @@ export async function refusedKeys(
   call: OperationCall,
   bucket: BucketRecord,
   { action, keys }: { readonly action: string; readonly keys: readonly KeyRequest[] },
-): Promise<readonly boolean[]> {
-  const refused: boolean[] = [];
-  for (const key of keys) refused.push(!(await isAllowedOnKey(parts, call, bucket, { ...key, action })));
+): Promise<readonly (AccessRequest | undefined)[]> {
+  const refused: (AccessRequest | undefined)[] = [];
+  for (const key of keys) refused.push(await refusalOnKey(parts, call, bucket, { ...key, action }));
   const isOwn = accountOf(call.context) === bucket.account;
   if (!isOwn && refused.every(Boolean)) throw new S3Error('AccessDenied');
   requireFinished(bucket);

@@ -7,6 +7,7 @@ import { CONCURRENT_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX } from '../../../ba
 import type { Conditions, RemoveOutcome, RemoveRequest } from '../../../objects/object-store.ts';
 import { Limiter } from '../../../base/platform/limiter.ts';
 import { authorizeBucket, findBucket, noSuchBucket, refusedKeys } from '../access/access.ts';
+import { adviceFor } from '../access/access-denied.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { eventCallerOf } from '../event-caller.ts';
 import { objectLocked, bypassesGovernance } from '../object-lock/object-lock.ts';
@@ -30,6 +31,9 @@ export function deleteObjects(parts: ServiceParts): TypedHandler<'DeleteObjects'
       ...conditionsOfTarget(rest),
     }));
     const refused = await refusedKeys(parts, call, bucket, { action: 's3:DeleteObject', keys });
+    // Only one key gets the advice, which keeps the reply small.
+    const first = refused.find((refusal) => refusal !== undefined);
+    const advice = first && adviceFor(first);
     const { BypassGovernanceRetention = false } = request;
     const caller = await eventCallerOf(parts, call);
     const remove = async (target: Target, id: string): Promise<Removed | S3Error> => {
@@ -41,8 +45,8 @@ export function deleteObjects(parts: ServiceParts): TypedHandler<'DeleteObjects'
     const outcomes = await Promise.all(
       targets.map((target, index) =>
         // Each key needs its own request id, by which the store recognizes a retried commit.
-        refused[index] === true
-          ? Promise.resolve(new S3Error('AccessDenied'))
+        refused[index] !== undefined
+          ? Promise.resolve(new S3Error('AccessDenied', refused[index] === first ? advice : undefined))
           : limiter.run(() => remove(target, `${requestId}-${index}`)),
       ),
     );

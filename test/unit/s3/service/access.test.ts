@@ -141,13 +141,22 @@ describe('a refusal', () => {
   });
 
   test('tells the owning account which side forbids it', async () => {
-    await deny('*', 's3:PutObject');
+    await deny(ACCOUNT, 's3:PutObject');
     const resource = 's3:PutObject on resource: "arn:aws:s3:::photos/cat"';
     const ending = 'with an explicit deny in a resource-based policy';
     expect(await words('PutObject', OBJECT, narrow)).toBe(`${who} ${resource} ${ending}`);
     expect(await words('PutObject', OBJECT, { body: 'x' })).toBe(
       `User: arn:aws:iam::${ACCOUNT}:root is not authorized to perform: ${resource} ${ending}`,
     );
+  });
+
+  test('explains a Deny for "*" to the owning account, and only once for many keys', async () => {
+    await deny('*', 's3:DeleteObject');
+    const advice = expect.stringMatching(/unlike at MinIO.*"aws:principaltype": "Anonymous"/);
+    expect(await words('DeleteObject', OBJECT)).toEqual(advice);
+    const Delete = { Objects: [{ Key: 'cat' }, { Key: 'dog' }] };
+    const { result } = await bench.ask('DeleteObjects', { Bucket: 'photos', Delete });
+    expect(result.Errors.map(({ Message }) => Message)).toEqual([advice, 'Access Denied.']);
   });
 
   test('tells no other caller why', async () => {
