@@ -8,7 +8,6 @@ import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { BucketSettings } from '../../../../src/tools/cli/store/import/bucket-settings.ts';
 import { SourceError, stopIfFatal } from '../../../../src/tools/cli/store/import/failures.ts';
 import { LocalListing } from '../../../../src/tools/cli/store/import/local-listing.ts';
-import { withMinioMeaning } from '../../../../src/tools/cli/store/import/minio-bucket-policy.ts';
 import { portablePolicy } from '../../../../src/tools/cli/store/import/portable-policy.ts';
 import { S3Source } from '../../../../src/tools/cli/store/import/s3-source.ts';
 import { withIds } from '../../../../src/tools/cli/store/import/version-ids.ts';
@@ -63,43 +62,8 @@ describe('a policy', () => {
     expect(keptOf(allow, { ...deny, ...naming })).toEqual([[{ ...deny, ...naming }], true]);
   });
 
-  describe('from MinIO', () => {
-    const translated = (...Statement) =>
-      JSON.parse(withMinioMeaning(JSON.stringify({ Statement })) ?? '{}').Statement;
-    const only = (Effect, actions) => ({ Effect, Principal: '*', Resource: '*', ...actions });
-
-    test('stays as it is if it only allows', () => {
-      const text = JSON.stringify({ Statement: [allow, { ...allow, Action: 's3:*' }] }, undefined, 1);
-      expect(withMinioMeaning(text)).toBe(text);
-    });
-
-    test('with a Deny applies to anonymous requests only, and keeps its conditions', () => {
-      const anonymous = { 'aws:PrincipalType': 'Anonymous' };
-      const Condition = { StringEquals: { 'aws:Referer': 'a' }, Bool: { 'aws:SecureTransport': 'true' } };
-      expect(translated({ ...allow, Condition }, deny).map((one) => one.Condition)).toEqual([
-        { ...Condition, StringEquals: { 'aws:Referer': 'a', ...anonymous } },
-        { StringEquals: anonymous },
-      ]);
-    });
-
-    test.each([
-      ['Deny', { Action: 's3:GetObject' }, { Action: ['s3:GetObject', 's3:GetObjectVersion'] }],
-      ['Deny', { Action: ['s3:GetObjectVersion'] }, { Action: ['s3:GetObjectVersion', 's3:GetObject'] }],
-      ['Deny', { Action: 's3:Del*Object' }, { Action: ['s3:Del*Object', 's3:DeleteObjectVersion'] }],
-      ['Deny', { NotAction: 's3:DeleteObjectVersion' }, { Action: ['s3:*'] }],
-      ['Allow', { NotAction: 's3:GetObject' }, { NotAction: ['s3:GetObject', 's3:GetObjectVersion'] }],
-      ['Allow', { Action: ['s3:DeleteObjectVersion', 's3:GetObject'] }, { Action: ['s3:GetObject'] }],
-    ])('opens no version that MinIO refuses: %s %j', (Effect, written, here) => {
-      const [{ Condition: _, ...statement }] = translated(only(Effect, written));
-      expect(statement).toEqual(only(Effect, here));
-    });
-
-    test('is not copied if it has no effect there', () => {
-      expect(translated(only('Allow', { Action: 's3:DeleteObjectVersion' }))).toBeUndefined();
-    });
-  });
-
-  test('allows nothing while the Block Public Access of the source is unreadable, or skipped', async () => {
+  /** Returns a function that runs an import, always with the same journal and bucket. */
+  function importer() {
     let Policy;
     const noted = new Map();
     const store = {
@@ -114,7 +78,7 @@ describe('a policy', () => {
       noteSetting: async (_, name, copied) => noted.set(name, copied),
       paused: () => undefined,
     };
-    const runImport = async (isBlockReadable, block, skipped = []) => {
+    return async (isBlockReadable, block, skipped = [], isMinio = false) => {
       const failed = [];
       const setting = async (_, query) => {
         if (query === 'publicAccessBlock' && !isBlockReadable)
@@ -125,7 +89,7 @@ describe('a policy', () => {
       const report = { fail: async ({ Setting }) => failed.push(Setting), countSetting: () => undefined };
       const items = { list: ({ subject }) => report.fail(subject) };
       const settings = new BucketSettings(
-        { source: { setting }, journal, report, items, skipped },
+        { source: { setting, isMinio }, journal, report, items, skipped },
         store,
         'b',
       );
@@ -133,6 +97,20 @@ describe('a policy', () => {
       await settings.copyAfterObjects({ isComplete: true, own: 0, kept: 0 });
       return [JSON.parse(Policy).Statement, failed];
     };
+  }
+
+  test('replaces an earlier translation, although it has not changed at the source', async () => {
+    const runImport = importer();
+    await runImport(true);
+    const [statements] = await runImport(true, undefined, [], true);
+    expect(statements.at(-1)).toMatchObject({
+      Effect: 'Deny',
+      Action: ['s3:GetObject', 's3:GetObjectVersion'],
+    });
+  });
+
+  test('allows nothing while the Block Public Access of the source is unreadable, or skipped', async () => {
+    const runImport = importer();
     expect(await runImport(false)).toEqual([[deny], ['public-access-block', 'policy']]);
     expect(await runImport(true)).toEqual([[allow, deny], []]);
     const restricts = '<RestrictPublicBuckets>true</RestrictPublicBuckets>';

@@ -20,7 +20,7 @@ import { absent, isTransientFailure, stopIfFatal } from './failures.ts';
 import type { ImportReport } from './import-report.ts';
 import type { Journal, LifecycleRules } from './journal.ts';
 import type { ListedItems } from './listed-items.ts';
-import { allowsAnything } from './portable-policy.ts';
+import { allowsAnything, withSortedLists } from './portable-policy.ts';
 import type { S3Source } from './s3-source.ts';
 import { SETTINGS, type Parsed, type Setting } from './setting-table.ts';
 import { absentSetting } from './target.ts';
@@ -154,7 +154,7 @@ export class BucketSettings {
   async #read(name: string, setting: Setting): Promise<void> {
     const { source } = this.#parts;
     const text = await source.setting(this.#bucket, setting.query);
-    const parsed = text === undefined ? { value: undefined } : parse(setting, text, source);
+    const parsed = text === undefined ? { value: undefined } : parse(setting, text, source, this.#bucket);
     const document = digestOf(text === undefined ? text : (setting.normalize?.(text) ?? text));
     this.#wanted.push({ name, setting, document, sources: [document, digestOf(parsed)], ...parsed });
   }
@@ -367,11 +367,9 @@ function isFrom({ sources }: Wanted, known: Known): boolean {
 }
 
 /** A document that this cluster cannot read counts as no setting, so that an outdated copy is removed. */
-function parse(setting: Setting, text: string, { isMinio }: S3Source): Parsed<unknown> {
+function parse(setting: Setting, text: string, { isMinio }: S3Source, bucket: string): Parsed<unknown> {
   try {
-    const parsed = setting.parse(text);
-    if (!isMinio || parsed.value === undefined || setting.fromMinio === undefined) return parsed;
-    return { ...parsed, value: setting.fromMinio(parsed.value) };
+    return isMinio && setting.fromMinio ? setting.fromMinio(text, bucket) : setting.parse(text);
   } catch (error) {
     if (!isS3Error(error)) throw error;
     return { value: undefined, leftOut: reasonOf(error) };
@@ -380,6 +378,9 @@ function parse(setting: Setting, text: string, { isMinio }: S3Source): Parsed<un
 
 /** This cluster may normalize a document, so the journal is asked too. */
 function isWritten(wanted: Wanted, here: unknown, known: Known): boolean {
+  // A policy is stored verbatim, and an earlier release may have translated the same one too widely.
+  if (wanted.name === 'policy' && typeof here === 'string')
+    return typeof wanted.value === 'string' && withSortedLists(here) === withSortedLists(wanted.value);
   const isAsNoted = isFrom(wanted, known) && known?.isComplete === true && digestOf(here) === known.here;
   return isAsNoted || isDeepStrictEqual(here, wanted.value);
 }

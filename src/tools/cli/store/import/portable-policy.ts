@@ -1,12 +1,12 @@
-// Reduces a bucket policy of the source to the statements that mean the same here, so that its text never
-// grants more than it did there.
+// Reduces the bucket policy of a source that follows AWS to the statements that mean the same here, so that
+// its text never grants more than it did there.
 //
 // Users and accounts of the source do not exist here, or belong to other people. An Allow statement is
 // therefore kept only if it names no particular caller. A Deny statement is always kept.
 
 import { S3Error } from '../../../../contracts/s3-errors.ts';
 
-export type Statement = Readonly<Record<string, unknown>>;
+type Statement = Readonly<Record<string, unknown>>;
 
 /** Policy variables, and the condition keys that describe the caller or its network at AWS. */
 const ABOUT_CALLER = /\$\{|"(aws:(user|principal|source(acc|arn|owner|org|vpc))|jwt:|ldap:|sts:|svc:)/i;
@@ -66,19 +66,19 @@ function documentOf(text: string): Statement {
   return isObject(document) ? document : {};
 }
 
-export function withStatements(text: string, statements: readonly Statement[]): string | undefined {
+function withStatements(text: string, statements: readonly Statement[]): string | undefined {
   return statements.length === 0 ? undefined : JSON.stringify({ ...documentOf(text), Statement: statements });
 }
 
-export function isObject(value: unknown): value is Statement {
+function isObject(value: unknown): value is Statement {
   return typeof value === 'object' && value !== null;
 }
 
-export function isDeny({ Effect }: Statement): boolean {
+function isDeny({ Effect }: Statement): boolean {
   return Effect === 'Deny';
 }
 
-export function namesCaller(statement: Statement): boolean {
+function namesCaller(statement: Statement): boolean {
   const principal = JSON.stringify(statement['Principal'] ?? null);
   const isEverybody = ['"*"', '{"AWS":"*"}', '{"AWS":["*"]}'].includes(principal);
   return !isEverybody || ABOUT_CALLER.test(JSON.stringify(statement));

@@ -3,7 +3,7 @@
 import { readDeclared } from '../../../../s3/gateway/document-codec.ts';
 import { parseXml } from '../../../../s3/gateway/xml-parser.ts';
 import type { Store } from '../../../../net/client/index.ts';
-import { withMinioMeaning } from './minio-bucket-policy.ts';
+import { anonymousPolicyOf } from './anonymous-policy.ts';
 import { onlyDenials, portablePolicy, withSortedLists } from './portable-policy.ts';
 
 export interface Parsed<T> {
@@ -21,8 +21,8 @@ export interface Setting<T = unknown> {
   /** With --skip, it is still read because other decisions depend on it, or even copied. */
   readonly whenSkipped?: 'read' | 'copied';
   parse(text: string): Parsed<T>;
-  /** A value that means here what `value` means at MinIO. */
-  fromMinio?(value: T): T | undefined;
+  /** Replaces `parse` for a document that has another meaning at MinIO. */
+  fromMinio?(text: string, bucket: string): Parsed<T>;
   /** The same text for equal documents. MinIO sends some lists in another order each time. */
   normalize?(text: string): string;
   /** Resolves with undefined for the default. A setting that cannot be copied has no `get` and no `put`. */
@@ -168,7 +168,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
     whenSkipped: 'read',
     normalize: withSortedLists,
     parse: portablePolicy,
-    fromMinio: withMinioMeaning,
+    fromMinio: anonymousPolicyOf,
     get: async (store, Bucket) => (await store.getBucketPolicy({ Bucket })).Policy,
     put: (store, Bucket, Policy) => store.putBucketPolicy({ Bucket, Policy }),
     remove: (store, Bucket) => store.deleteBucketPolicy({ Bucket }),

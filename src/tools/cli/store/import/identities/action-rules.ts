@@ -4,6 +4,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { ConditionText } from '../../../../../auth/policy/condition.ts';
+import { Pattern } from '../../../../../auth/policy/pattern.ts';
 import { getOrCreate } from '../../../../../base/core/maps.ts';
 import { matchesWildcard } from '../../../../../base/core/wildcard.ts';
 import { DIFFERENCES, type ListDifference } from './differences.ts';
@@ -30,13 +31,17 @@ export interface Rule {
 export type PolicyLayers = readonly (readonly ResolvedStatement[])[];
 
 export class ActionRules {
+  /** Set if the statements are those of this bucket's policy. */
+  readonly bucket: string | undefined;
   readonly #layers: PolicyLayers;
   readonly #list: ListDifference;
-  readonly #effort = new Effort();
+  readonly #effort: Effort;
   /** By the level and the statements that apply. Most actions share them. */
   readonly #known = new Map<string, Rule>();
 
-  constructor(layers: PolicyLayers, list: ListDifference) {
+  constructor(layers: PolicyLayers, list: ListDifference, effort: Effort, bucket?: string) {
+    this.#effort = effort;
+    this.bucket = bucket;
     this.#layers = layers;
     this.#list = list;
   }
@@ -75,12 +80,17 @@ export class ActionRules {
   }
 
   #ruleOf(statements: readonly ResolvedStatement[], level: Level): Rule {
+    const { bucket } = this;
+    const at = (pattern: string, mayWiden: boolean): readonly string[] =>
+      bucket === undefined
+        ? patternsAt(level, pattern, mayWiden)
+        : patternsIn(bucket, level, pattern, mayWiden);
     const clausesOf = ({ isDeny, resources, notResources, conditions }: ResolvedStatement): Clause[] => {
       this.#effort.spend(resources.length * (1 + notResources.length));
-      const except = notResources.flatMap((pattern) => patternsAt(level, pattern, !isDeny));
-      if (except.includes('*')) return [];
+      const except = notResources.flatMap((pattern) => at(pattern, !isDeny));
+      if (at('*', true).every((all) => except.includes(all))) return [];
       return resources
-        .flatMap((pattern) => patternsAt(level, pattern, isDeny))
+        .flatMap((pattern) => at(pattern, isDeny))
         .map((resource) => ({ resource, except: isDeny && resource !== '*' ? [] : except, conditions }));
     };
     const [allows, denies] = [
@@ -128,6 +138,16 @@ function patternsAt(level: Level, pattern: string, mayWiden: boolean): readonly 
   return buckets
     .filter((bucket) => mayWiden || isExact(bucket))
     .map((bucket) => (bucket.endsWith('*') ? bucket : `${bucket}/*`));
+}
+
+/** Like `patternsAt`, for a bucket policy. There, MinIO compares the bucket's name without a slash after it. */
+function patternsIn(bucket: string, level: Level, pattern: string, mayWiden: boolean): readonly string[] {
+  if (level === 'object') {
+    const isOfBucket = new Pattern(pattern, { wildcards: true, variables: false }).couldBegin(`${bucket}/`);
+    return isOfBucket ? objectPatternsOf(pattern, mayWiden) : [];
+  }
+  if (level === 'service' || !matchesWildcard(pattern, bucket)) return [];
+  return [level === 'bucket' ? bucket : `${bucket}/*`];
 }
 
 function objectPatternsOf(pattern: string, mayWiden: boolean): readonly string[] {

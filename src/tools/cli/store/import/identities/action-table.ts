@@ -40,7 +40,6 @@ const PLAIN: readonly (readonly [Level, readonly string[]])[] = [
       'ListMultipartUploadParts',
       'PutObject',
       'PutObjectLegalHold',
-      'PutObjectRetention',
       'RestoreObject',
     ],
   ],
@@ -86,8 +85,20 @@ export function grantsOf(rules: ActionRules, list: ListDifference): readonly Gra
     }),
   );
   const listing = { ...grant(['ListAllMyBuckets'], rules.of('ListAllMyBuckets', 'service')), isGlobal: true };
-  const all = [...plain, listing, ...ofVersions(rules, list), ...ofTagsAndAcls(rules), ...implied(rules)];
-  return all.filter(({ allows }) => allows.length > 0);
+  return [
+    ...plain,
+    listing,
+    ofRetention(rules),
+    ...ofVersions(rules, list),
+    ...ofTagsAndAcls(rules),
+    ...implied(rules),
+  ];
+}
+
+/** MinIO lets no anonymous caller change a retention. */
+function ofRetention(rules: ActionRules): Grant {
+  const { allows, denies } = rules.of('PutObjectRetention', 'object');
+  return grant(['PutObjectRetention'], { allows: rules.bucket === undefined ? allows : [], denies });
 }
 
 function ofVersions(rules: ActionRules, list: ListDifference): readonly Grant[] {
@@ -157,6 +168,9 @@ function grant(names: readonly string[], rule: Rule): Grant {
   return { actions: names.map((name) => `s3:${name}`), ...rule };
 }
 
-function withConditions(clauses: readonly Clause[], added: readonly ConditionText[]): readonly Clause[] {
+export function withConditions(
+  clauses: readonly Clause[],
+  added: readonly ConditionText[],
+): readonly Clause[] {
   return clauses.map((clause) => ({ ...clause, conditions: [...clause.conditions, ...added] }));
 }

@@ -30,7 +30,7 @@ export const DIFFERENCES = {
   refused: (reason: string) => loss(`Not imported: ${reason} ${REWRITE}.`),
   droppedAllow: (policy: string, part: string) =>
     loss(
-      `An Allow of ${policy} grants less or nothing, because ${part} does not mean the same here. Grant the access with aws iam put-user-policy.`,
+      `An Allow of ${policy} grants less or nothing, because ${part} does not mean the same here. Grant the access with aws iam put-user-policy, or to anonymous callers with aws s3api put-bucket-policy.`,
     ),
   widenedDeny: (policy: string, part: string) =>
     loss(`A Deny of ${policy} applies more widely, because ${part} does not mean the same here. ${REWRITE}.`),
@@ -41,7 +41,7 @@ export const DIFFERENCES = {
     `A Deny of s3:ListBucket or s3:ListBucketVersions refuses listings of versions here, which MinIO allowed through the other action. If they are needed: ${REWRITE.toLowerCase()}.`,
   ),
   questionMark: note(
-    'A ? in a resource matches one character here, and one byte at MinIO. Review the policy if keys have characters outside ASCII.',
+    'A ? in a resource or a prefix matches one character here, and one byte at MinIO. Review the policy if keys have characters outside ASCII.',
   ),
   sourceIp: note(
     'A condition on aws:SourceIp is kept. MinIO believed the header X-Forwarded-For, so check which addresses the nodes see behind a proxy.',

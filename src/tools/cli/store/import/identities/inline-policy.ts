@@ -9,10 +9,10 @@ import { POLICY_VALUES_MAX } from '../../../../../base/core/limits.ts';
 import { getOrCreate } from '../../../../../base/core/maps.ts';
 import { IMPORTED_POLICY_BYTES_MAX } from '../../../../../contracts/accounts.ts';
 import { ActionRules, type Clause, type PolicyLayers } from './action-rules.ts';
-import { grantsOf, type Grant } from './action-table.ts';
+import { grantsOf, withConditions, type Grant } from './action-table.ts';
 import { DIFFERENCES, type ListDifference } from './differences.ts';
 import { S3_PREFIX } from './resolve-statements.ts';
-import { TooComplex } from './resource-patterns.ts';
+import { Effort, TooComplex } from './resource-patterns.ts';
 
 /** A snapshot keeps what was deleted, which MinIO does not. A further policy can still grant that access. */
 const NO_SNAPSHOT = { operator: 'Bool', key: IS_SNAPSHOT_KEY, wanted: ['false'] };
@@ -29,9 +29,15 @@ interface Row {
 }
 
 /** Throws TooComplex. */
-export function inlinePolicyOf(layers: PolicyLayers, list: ListDifference): string {
-  const rules = new ActionRules(layers, list);
-  const statements = statementsOf(grantsOf(rules, list));
+export function inlinePolicyOf(layers: PolicyLayers, list: ListDifference, effort = new Effort()): string {
+  const rules = new ActionRules(layers, list, effort);
+  const statements = statementsOfGrants(
+    grantsOf(rules, list)
+      .filter(({ allows }) => allows.length > 0)
+      .map((grant) =>
+        grant.isGlobal ? grant : { ...grant, allows: withConditions(grant.allows, [NO_SNAPSHOT]) },
+      ),
+  );
   if (REPLICATION_ACTIONS.some((name) => rules.of(name, 'object').allows.length > 0))
     list(DIFFERENCES.replication);
   if (statements.length === 0) list(DIFFERENCES.noRights);
@@ -41,8 +47,8 @@ export function inlinePolicyOf(layers: PolicyLayers, list: ListDifference): stri
   return text;
 }
 
-/** Joins the actions of equal rows, and then the resources that have the same actions. */
-function statementsOf(grants: readonly Grant[]): readonly Json[] {
+/** Joins the actions of equal rows, and then the resources that have the same actions. Throws TooComplex. */
+export function statementsOfGrants(grants: readonly Grant[]): readonly Json[] {
   const rows = new Map<string, { readonly row: Row; readonly actions: Set<string> }>();
   for (const grant of grants) {
     for (const row of rowsOf(grant)) {
@@ -75,15 +81,15 @@ function statementsFor(row: Row, Action: readonly string[], resources: readonly 
 function rowsOf({ allows, denies, isGlobal = false }: Grant): readonly Row[] {
   if (allows.length + denies.length > CLAUSES_MAX) throw new TooComplex();
   const arnOf = (pattern: string): string => (isGlobal ? pattern : S3_PREFIX + literal(pattern));
-  const rowOf = (effect: Row['effect'], clause: Clause, added: readonly ConditionText[]): Row => ({
+  const rowOf = (effect: Row['effect'], clause: Clause): Row => ({
     effect,
     resource: arnOf(clause.resource),
     except: [...new Set(clause.except)].sort().map(arnOf),
-    condition: conditionOf([...clause.conditions, ...added]),
+    condition: conditionOf(clause.conditions),
   });
   return [
-    ...allows.map((clause) => rowOf('Allow', clause, isGlobal ? [] : [NO_SNAPSHOT])),
-    ...denies.map((clause) => rowOf('Deny', clause, [])),
+    ...allows.map((clause) => rowOf('Allow', clause)),
+    ...denies.map((clause) => rowOf('Deny', clause)),
   ];
 }
 

@@ -5,9 +5,9 @@ import { compileCondition, type ConditionText } from '../../../../../auth/policy
 
 /** What MinIO knows about a caller before any request. */
 export interface MinioCaller {
-  /** For a service account, that of its parent. */
+  /** For a service account, that of its parent. Empty for an anonymous caller. */
   readonly userName: string;
-  readonly type: 'User' | 'AssumedRole' | 'Account';
+  readonly type: 'User' | 'AssumedRole' | 'Account' | 'Anonymous';
   readonly groups: readonly string[];
 }
 
@@ -18,13 +18,9 @@ const CALLER_KEY = /^(aws:(username|userid|principaltype|groups)|(jwt|ldap):\w+)
 const VARIABLE = /\$\{([^{}]*)\}/g;
 const STRING_OPERATOR = /^(ForAllValues:|ForAnyValue:)?String(Not)?(Equals|EqualsIgnoreCase|Like)$/;
 
+const SIGNATURE_KEYS = ['s3:authType', 's3:signatureversion'];
 /** If a request lacks one of these, MinIO compares an empty text. */
-const EMPTY_IF_ABSENT: ReadonlySet<string> = new Set([
-  'aws:Referer',
-  'aws:UserAgent',
-  's3:authType',
-  's3:signatureversion',
-]);
+const EMPTY_IF_ABSENT: ReadonlySet<string> = new Set(['aws:Referer', 'aws:UserAgent', ...SIGNATURE_KEYS]);
 const OPTIONAL_TEXTS: ReadonlySet<string> = new Set([
   's3:prefix',
   's3:delimiter',
@@ -57,7 +53,7 @@ export function withCallerValues(text: string, caller: MinioCaller, otherwise?: 
   const names = [...text.matchAll(VARIABLE)].map(([, name = '']) => name);
   if (otherwise === undefined && !names.every((name) => CALLER_KEY.test(name))) return undefined;
   return text.replace(VARIABLE, (whole, name: string) =>
-    CALLER_KEY.test(name) ? (callerValuesOf(name, caller)[0] ?? whole) : (otherwise ?? whole),
+    CALLER_KEY.test(name) ? (callerValuesOf(name, caller).find(Boolean) ?? whole) : (otherwise ?? whole),
   );
 }
 
@@ -67,6 +63,8 @@ export function translateCondition(written: ConditionText, caller: MinioCaller, 
   if (wanted.length === 0 || wanted.length < written.wanted.length) return undefined;
   const condition = { ...written, wanted };
   if (CALLER_KEY.test(written.key)) return holdsAtMinio(condition, callerValuesOf(written.key, caller));
+  if (caller.type === 'Anonymous' && SIGNATURE_KEYS.includes(written.key))
+    return holdsAtMinio(condition, ['']);
   const translated = ofText(condition) ?? ofOtherType(condition, isDeny);
   return typeof translated === 'object' && compileCondition(translated, false).unsupported
     ? undefined

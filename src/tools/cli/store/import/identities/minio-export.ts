@@ -80,6 +80,7 @@ const serviceAccount = that(
     claims['sa-policy'] === (sessionPolicy === null ? 'inherited-policy' : 'embedded-policy'),
 );
 
+export const MINIO_STATEMENT = statement;
 export type MinioStatement = TypeOf<typeof statement>;
 export type MinioPolicy = TypeOf<typeof policy>;
 export type ServiceAccount = TypeOf<typeof serviceAccount>;

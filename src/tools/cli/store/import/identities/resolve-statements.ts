@@ -50,9 +50,17 @@ export function resolveStatement(
   const conditions = translated.flatMap(({ result }) => (typeof result === 'object' ? [result] : []));
   const patterns = patternsOf(statement, caller, listInexact);
   if (conditions.some(({ key }) => key === 'aws:SourceIp')) list(DIFFERENCES.sourceIp);
-  if ([...patterns.resources, ...patterns.notResources].some((one) => /\/.*\?/s.test(one)))
-    list(DIFFERENCES.questionMark);
-  return [{ isDeny, actions, notActions, ...patterns, conditions }];
+  const resolved = { isDeny, actions, notActions, ...patterns, conditions };
+  if (hasQuestionMarkInKey(resolved)) list(DIFFERENCES.questionMark);
+  return [resolved];
+}
+
+function hasQuestionMarkInKey({ resources, notResources, conditions }: ResolvedStatement): boolean {
+  const ofPrefix = conditions.filter(({ key, operator }) => key === 's3:prefix' && operator.includes('Like'));
+  return (
+    [...resources, ...notResources].some((one) => /\/.*\?/s.test(one)) ||
+    ofPrefix.some(({ wanted }) => wanted.some((one) => one.includes('?')))
+  );
 }
 
 /** Whether the statement is about MinIO's action `s3:NAME`. Case matters there. */
