@@ -158,6 +158,7 @@ const UNRESTRICTED = {
   anyRegion: false,
   defaultCorsOrigins: [],
   ignoresCannedAcls: false,
+  minioDialect: false,
   blockPublicAccess: false,
   blockCustomerKeys: false,
   maxSnapshotLockDays: LOCK_DAYS_MAX,

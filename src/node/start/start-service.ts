@@ -126,6 +126,7 @@ function servicePartsOf(plan: ServicePlan, runtime: Runtime): ServiceParts {
     anyRegion: config.s3.anyRegion,
     defaultCorsOrigins: config.s3.defaultCorsOrigins,
     ignoresCannedAcls: config.s3.ignoreCannedAcls,
+    minioDialect: config.s3.minioDialect,
     nodesKnowCrcEtags: () => missingSupport(plan.metadata.members) === undefined,
     blockPublicAccess: config.s3.blockPublicAccess,
     blockCustomerKeys: config.s3.blockCustomerKeys,

@@ -87,6 +87,8 @@ export interface ServiceParts {
   readonly defaultCorsOrigins: readonly string[];
   /** See acl/ignored-acls.ts. */
   readonly ignoresCannedAcls: boolean;
+  /** `[s3] minio_dialect`. */
+  readonly minioDialect: boolean;
   /**
    * Accounts whose listings without `MaxKeys` are returned as one page of up to `LIST_KEYS_UNLIMITED_MAX`
    * entries. This serves programs that never paginate and treat missing keys as deleted.

@@ -57,7 +57,7 @@ export function requestPipeline(parts: ServiceParts, own: PipelineParts): readon
     // Before the barrier, so that a read that is repeated on a newer view counts once.
     ['rate limit', (table) => parts.rateLimits.limiting(table)],
     // Refuses anonymous callers. This reads no metadata, so it needs neither a barrier nor a hold.
-    ['account', requireCallers],
+    ['account', (table) => requireCallers(parts, table)],
     // Encloses everything that reads metadata, because a refusal can reveal a change too.
     ['held reply', (table) => withHeldReplies(parts, table)],
     // The read barrier. Everything below decides on metadata that is at least as new as the request.

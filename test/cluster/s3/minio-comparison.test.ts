@@ -2,6 +2,8 @@
 // must differ exactly as docs/reference/minio-differences.md says. MINIO_SEEDS=4,5,6 selects other seeds.
 
 import { Comparison, listedDifferences, type Dimension } from '../../support/minio-comparison/comparison.ts';
+import { importedPolicies } from '../../support/minio-comparison/imported-policies.ts';
+import { policies } from '../../support/minio-comparison/policies.ts';
 import { signatures } from '../../support/minio-comparison/signatures.ts';
 import { startOriginal, startReplacement, type Store } from '../../support/minio-comparison/stores.ts';
 import { hasMinio } from '../../support/other-stores.ts';
@@ -11,6 +13,8 @@ const SEEDS = (process.env['MINIO_SEEDS'] ?? '1,2').split(',');
 /** By the name of their area in the table. */
 const DIMENSIONS: Record<string, Dimension> = {
   signatures,
+  policies,
+  'imported policies': importedPolicies,
 };
 
 test('every row of the table belongs to an area that is compared', () => {

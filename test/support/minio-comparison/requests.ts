@@ -119,7 +119,10 @@ function replyOf(bytes: string): Reply {
   const [head = '', rest = ''] = bytes.replace(/^HTTP\/1.1 100 .*\r\n\r\n/, '').split(/\r\n\r\n(.*)/s);
   const status = Number(head.split(' ')[1]);
   const headers = Object.fromEntries(
-    [...head.matchAll(/^([^: ]+): ?(.*)$/gm)].map(([, name = '', value = '']) => [name.toLowerCase(), value]),
+    [...head.matchAll(/^([^:\s]+): ?(.*)$/gm)].map(([, name = '', value = '']) => [
+      name.toLowerCase(),
+      value,
+    ]),
   );
   const content = headers['transfer-encoding'] === 'chunked' ? joinChunks(rest) : rest;
   const body = Buffer.from(content, 'latin1').toString();

@@ -5,6 +5,7 @@ import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { declaredReply } from '../declared-operation.ts';
 import { readFields } from '../field-codec.ts';
 import { given } from '../header-text.ts';
+import { inAwsGrammar } from '../minio/policy-document.ts';
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
 import { document, escapeXml } from '../xml.ts';
 import { bodyOf } from '../../../base/core/body.ts';
@@ -53,7 +54,10 @@ export async function putBucketPolicy(request: GatewayRequest): Promise<GatewayR
   if (text === '')
     throw new S3Error('MalformedPolicy', "Policies must be valid JSON and the first byte must be '{'");
   if (Buffer.byteLength(text) > BUCKET_POLICY_BYTES_MAX) throw tooLong();
-  await request.call('PutBucketPolicy', { ...readFields(request, 'PutBucketPolicy'), Policy: text });
+  const Policy = request.minioDialect ? inAwsGrammar(text) : text;
+  if (Policy === undefined)
+    await request.call('DeleteBucketPolicy', readFields(request, 'DeleteBucketPolicy'));
+  else await request.call('PutBucketPolicy', { ...readFields(request, 'PutBucketPolicy'), Policy });
   return { status: 204 };
 }
 

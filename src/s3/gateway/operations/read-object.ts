@@ -130,7 +130,7 @@ function applyOverrides(request: GatewayRequest, headers: Record<string, string>
   for (const [parameter, header] of OVERRIDES) {
     const value = request.query.get(parameter);
     if (value === undefined) continue;
-    if (request.isAnonymous) {
+    if (request.isAnonymous && !request.minioDialect) {
       throw invalidRequest('Request specific response headers cannot be used for anonymous GET requests.');
     }
     headers[header] = sendableText(value);

@@ -14,10 +14,11 @@ import { resolveReadable } from '../snapshot-reads/snapshot-names.ts';
 import { concealed, identityOf, type Hidden } from './access.ts';
 
 /** Rejects anonymous callers of the operations that declare `needsAccount`. */
-export function requireCallers(table: OperationTable): OperationTable {
+export function requireCallers(parts: ServiceParts, table: OperationTable): OperationTable {
   return mapHandlers(table, (handler, name) => {
     const message = operations[name].needsAccount;
-    if (message === false) return handler;
+    // MinIO's clients upload large files to a public bucket in parts.
+    if (message === false || (name === 'CreateMultipartUpload' && parts.minioDialect)) return handler;
     return async (call) => {
       if ((call.context.accountId ?? '') === '') throw deniedBecause(message);
       return handler(call);
@@ -86,6 +87,12 @@ function keyToConceal({ parameters }: OperationCall): Hidden | undefined {
   return typeof key === 'string' ? { bucketName, key } : { bucketName };
 }
 
+async function expectsMinio(parts: ServiceParts, { context }: OperationCall): Promise<boolean> {
+  const identity = await identityOf(parts, context);
+  if (identity !== undefined) return identity.isFromMinio === true;
+  return parts.minioDialect && context.origin?.website !== true;
+}
+
 /** Turns a 404 for a key into a 403 for callers who may not list the bucket, as AWS does. MinIO does not. */
 export function concealKeys(parts: ServiceParts, table: OperationTable): OperationTable {
   return mapHandlers(
@@ -97,8 +104,7 @@ export function concealKeys(parts: ServiceParts, table: OperationTable): Operati
         async (error) => {
           if (!isS3Error(error) || !REVEALING_CODES.has(error.code)) throw error;
           const hidden = keyToConceal(call);
-          if (hidden === undefined || (await identityOf(parts, call.context))?.isFromMinio === true)
-            throw error;
+          if (hidden === undefined || (await expectsMinio(parts, call))) throw error;
           throw await concealed(parts, call, hidden, error);
         },
       ),
