@@ -7,6 +7,7 @@
 import { OBJECT_KEY_BYTES_MAX } from '../base/core/limits.ts';
 import { decodedForm, decodedPath } from '../base/core/text.ts';
 import { undefinedOn } from '../base/core/errors.ts';
+import type { RequestOrigin } from '../base/core/request-origin.ts';
 import { isMountpoint } from './mountpoint.ts';
 import { invalidArgument, isS3Error, type S3Error } from './s3-errors.ts';
 
@@ -26,25 +27,34 @@ export function renamedKeyOf(parameters: object): string | undefined {
   return undefinedOn(isS3Error, () => parseRenameSource(bucket, source));
 }
 
-/** HTTP removes the blanks around a header, and Mountpoint does not encode them. */
-const LOST_BLANKS: readonly string[] = ['', ' ', '  ', '\t'];
+export type LostBlanks = 'after' | 'around';
 
 /**
- * The other keys that the sender of a rename may have meant: with a plus that is no space, with a slash at
- * the beginning, or with blanks around it. The new name is none of them.
+ * Where the source key may have had blanks, which HTTP removes around a header. A sender that has encoded any
+ * character has encoded its blanks too. Mountpoint encodes nothing, although the gateway does it afterwards.
  */
-export function otherReadingsOf(parameters: object, userAgent: string | undefined): readonly string[] {
+export function lostBlanksOf(parameters: object, origin: RequestOrigin | undefined): LostBlanks | undefined {
+  const { Bucket: bucket, RenameSource: source } = parameters as Readonly<Record<string, unknown>>;
+  if (origin === undefined || typeof source !== 'string') return undefined;
+  if (isMountpoint(origin.userAgent)) return 'around';
+  if (source.includes('%')) return undefined;
+  return keyOf(String(bucket), source) === source ? 'around' : 'after';
+}
+
+/**
+ * The other keys that the sender of a rename may have meant: with a plus that is no space, or with a slash at
+ * the beginning. The new name is none of them.
+ */
+export function otherReadingsOf(parameters: object): readonly string[] {
   const key = renamedKeyOf(parameters);
   if (key === undefined) return [];
   // The source has a key, so these members are texts and the encoding is valid.
   const { Bucket, Key, RenameSource } = parameters as Readonly<
     Record<'Bucket' | 'Key' | 'RenameSource', string>
   >;
-  const readings = isMountpoint(userAgent)
-    ? LOST_BLANKS.flatMap((before) => LOST_BLANKS.map((after) => `${before}${key}${after}`))
-    : [decodedForm(RenameSource), decodedPath(RenameSource)].flatMap((path) =>
-        path.startsWith('/') ? [keyOf(Bucket, path), path] : [keyOf(Bucket, path)],
-      );
+  const readings = [decodedForm(RenameSource), decodedPath(RenameSource)].flatMap((path) =>
+    path.startsWith('/') ? [keyOf(Bucket, path), path] : [keyOf(Bucket, path)],
+  );
   return [...new Set(readings)].filter(
     (other) => other !== key && other !== Key && Buffer.byteLength(other) <= OBJECT_KEY_BYTES_MAX,
   );

@@ -9,6 +9,7 @@
 import { IDEMPOTENCY_WINDOW_MS } from '../../base/core/limits.ts';
 import type { EventCaller } from '../../contracts/event-caller.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
+import type { LostBlanks } from '../../contracts/rename-source.ts';
 import type { Expectation, Versioned } from '../../metadata/records/commits.ts';
 import { bucketSurvivedCommit, bucketUnchanged } from '../../objects/commit/bucket-condition.ts';
 import { withCaller } from '../../objects/commit/commit-note.ts';
@@ -21,6 +22,7 @@ import type { ObjectContext } from '../../objects/object-context.ts';
 import type { Conditions, ObjectLocator } from '../../objects/object-store.ts';
 import { addressOf } from '../../objects/read/find-record.ts';
 import { journalMissing } from '../../objects/write/after-write.ts';
+import { paddedKeys } from './padded-keys.ts';
 
 /** `key` is the new name. */
 export interface RenameRequest extends ObjectLocator {
@@ -28,6 +30,7 @@ export interface RenameRequest extends ObjectLocator {
   readonly source: { readonly key: string; readonly conditions: Conditions };
   /** Other keys that the caller may have meant as the source. */
   readonly otherReadings: readonly string[];
+  readonly lostBlanks: LostBlanks | undefined;
   readonly mayKnowOf: (key: string) => Promise<boolean>;
   /** Called after both records were read. It throws unless the caller may rename this object. */
   readonly permit: (source: ObjectRecord) => Promise<void>;
@@ -91,9 +94,14 @@ async function tryToRename(context: ObjectContext, request: RenameRequest): Prom
  * that is hidden from the caller does not count, because the refusal would reveal it.
  */
 async function existingOtherReading(
-  { metadata }: ObjectContext,
-  { bucket, otherReadings, mayKnowOf }: RenameRequest,
+  context: ObjectContext,
+  { bucket, key: newKey, source, otherReadings, lostBlanks, mayKnowOf }: RenameRequest,
 ): Promise<string | undefined> {
+  const { metadata } = context;
+  if (lostBlanks !== undefined)
+    for (const reading of [source.key, ...otherReadings])
+      for (const key of await paddedKeys(context, bucket.id, reading, lostBlanks))
+        if (key !== newKey && key !== source.key && (await mayKnowOf(key))) return key;
   const counts = await Promise.all(
     otherReadings.map(
       async (key) => (await metadata.objects.get(addressOf({ bucket, key }))) !== undefined && mayKnowOf(key),

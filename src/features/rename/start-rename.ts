@@ -3,7 +3,12 @@
 import { hash } from 'node:crypto';
 import { OBJECT_SIZE_HEADER } from '../../contracts/access-log.ts';
 import { refusedFor, VERSIONED_BUCKET } from '../../contracts/refusal-reasons.ts';
-import { invalidSource, otherReadingsOf, parseRenameSource } from '../../contracts/rename-source.ts';
+import {
+  invalidSource,
+  lostBlanksOf,
+  otherReadingsOf,
+  parseRenameSource,
+} from '../../contracts/rename-source.ts';
 import { invalidArgument, invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import type { OperationCall } from '../../net/bus/rpc/operation.ts';
 import { authorizeBucket, noSuchBucket } from '../../s3/service/access/access.ts';
@@ -42,7 +47,8 @@ export function renameOperations(
       key: request.Key,
       conditions: conditionsOf(conditionFieldsOf(request, 'Destination')),
       source: { key: sourceKey, conditions: conditionsOf(conditionFieldsOf(request, 'Source')) },
-      otherReadings: otherReadingsOf(request, call.context.origin?.userAgent),
+      otherReadings: otherReadingsOf(request),
+      lostBlanks: lostBlanksOf(request, call.context.origin),
       mayKnowOf: (key) => mayKnowOf(parts, call, bucket, key),
       permit: (source) => requireRenameAllowed(parts, call, rename, source),
       caller: await eventCallerOf(parts, call),
@@ -107,7 +113,7 @@ function errorOf(
       return preconditionFailed({ IfNoneMatch: '*' });
     case 'ambiguous':
       return invalidSource(
-        `The rename source can mean ${JSON.stringify(sourceKey)} or ${JSON.stringify(outcome.otherKey)}, and both exist. Send it as bucket/key, with %20 for a space and %2B for a plus. In Mountpoint, copy the file and delete it.`,
+        `The rename source can mean ${JSON.stringify(sourceKey)} or ${JSON.stringify(outcome.otherKey)}, and both exist. Send it as bucket%2Fkey, with %20 for a space and %2B for a plus. In Mountpoint, copy the file and delete it.`,
         request.RenameSource,
       );
     case 'no-such-key':

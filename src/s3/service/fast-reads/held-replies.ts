@@ -9,7 +9,7 @@ import type { OperationCall, OperationHandler } from '../../../net/bus/rpc/opera
 import { whenResolved, whenSettled } from '../../../base/core/maybe-promise.ts';
 import { parseCopySource } from '../../../contracts/copy-source.ts';
 import { isOperationName, operations, type RequestOf } from '../../../contracts/operations.ts';
-import { otherReadingsOf, renamedKeyOf } from '../../../contracts/rename-source.ts';
+import { lostBlanksOf, otherReadingsOf, renamedKeyOf } from '../../../contracts/rename-source.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
 import { accessKeyIdOf, isRefusal } from '../access/current-view.ts';
 import { mapHandlers, type OperationTable, type ServiceParts } from '../handler.ts';
@@ -79,10 +79,16 @@ function revealedBy(call: OperationCall, kmsKeys: boolean): readonly Revealed[] 
     kmsKeys,
     bucket: textOf(parameters['Bucket']),
     keys: keysOf(call),
-    prefix: declared?.listsKeys === true ? (textOf(parameters['Prefix']) ?? '') : undefined,
+    prefix: declared?.listsKeys === true ? (textOf(parameters['Prefix']) ?? '') : searchedPrefixOf(call),
   };
   const source = textOf(parameters['CopySource']);
   return source === undefined ? [target] : [target, revealedOfSource(source)];
+}
+
+/** A rename looks for keys with blanks around its source. */
+function searchedPrefixOf({ parameters, context }: OperationCall): string | undefined {
+  const lost = lostBlanksOf(parameters, context.origin);
+  return lost && (lost === 'around' ? '' : renamedKeyOf(parameters));
 }
 
 function revealedOfSource(source: string): Revealed {
@@ -94,10 +100,10 @@ function revealedOfSource(source: string): Revealed {
   }
 }
 
-function keysOf({ operation, parameters, context }: OperationCall): readonly string[] {
+function keysOf({ operation, parameters }: OperationCall): readonly string[] {
   if (operation === 'DeleteObjects')
     return (parameters['Delete'] as RequestOf<'DeleteObjects'>['Delete']).Objects.map(({ Key }) => Key);
-  const others = otherReadingsOf(parameters, context.origin?.userAgent);
+  const others = otherReadingsOf(parameters);
   return [textOf(parameters['Key']), renamedKeyOf(parameters), ...others].filter((key) => key !== undefined);
 }
 

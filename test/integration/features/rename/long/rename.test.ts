@@ -25,6 +25,7 @@ jest.setTimeout(60_000);
 const KEY_ARN = `arn:aws:kms:ap-southeast-2:${ACCOUNT}:key/one`;
 const [PAST, FUTURE] = ['2001-01-01T00:00:00Z', '2101-01-01T00:00:00Z'];
 const MOUNTPOINT = { origin: { secure: true, userAgent: 'mountpoint-s3-client/0.23.0' } };
+const HTTP = { origin: { secure: true } };
 let bench, service, Bucket, bucketId, userPolicy;
 /** Awaited once, between the authorization of a rename and its commit. */
 let beforeCommit;
@@ -174,6 +175,10 @@ test.each([
   ['%2Fa', 'a', '/a', {}],
   ['BUCKET/a', 'a', 'a ', MOUNTPOINT],
   ['BUCKET/a', 'a', '\ta', MOUNTPOINT],
+  ['BUCKET/a', 'a', 'a   ', MOUNTPOINT],
+  ['BUCKET/a', 'a', ` \t a${' \t'.repeat(20)}`, MOUNTPOINT],
+  ['BUCKET/a', 'a', 'a   ', HTTP],
+  ['a', 'a', ' a', HTTP],
 ])('the source %s moves nothing while both %j and %j exist', async (source, key, other, asked) => {
   const RenameSource = source.replace('BUCKET', Bucket);
   await Promise.all([put(key), put(other)]);
@@ -184,6 +189,15 @@ test.each([
   expect(await bench.read(Bucket, 'new')).toBe(other);
   expect(await rename({ RenameSource }, asked)).toBe('ok');
   expect(await bench.read(Bucket, 'new')).toBe(key);
+});
+
+test('a key with blanks is found behind many similar keys, which are no obstacle themselves', async () => {
+  const similar = Array.from({ length: 33 }, (_, at) => ` a\t${at}`);
+  await Promise.all(['a', 'b', ' a ', ...similar].map((key) => put(key)));
+  expect(await rename({ RenameSource: 'a' }, MOUNTPOINT)).toBe('InvalidArgument');
+  expect(await rename({ RenameSource: 'b' }, MOUNTPOINT)).toBe('ok');
+  await put('a ');
+  expect(await rename({ RenameSource: `${Bucket}%2Fa` }, HTTP)).toBe('ok');
 });
 
 test('a source that has one reading ignores similar keys', async () => {
