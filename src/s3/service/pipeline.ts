@@ -19,6 +19,7 @@ import type { OperationTable, ServiceParts } from './handler.ts';
 import { withIdempotency, type IdempotencyStores } from './idempotency/idempotent.ts';
 import { logDelivery } from './logging/delivery.ts';
 import { type WarningParts, withNoEffectWarnings } from './no-effect/warnings.ts';
+import { withMinioKeys } from './objects/minio-keys.ts';
 
 type Wrapper = (table: OperationTable) => OperationTable;
 export type Stage = readonly [name: string, wrap: Wrapper];
@@ -58,7 +59,9 @@ export function requestPipeline(parts: ServiceParts, own: PipelineParts): readon
     ['rate limit', (table) => parts.rateLimits.limiting(table)],
     // Refuses anonymous callers. This reads no metadata, so it needs neither a barrier nor a hold.
     ['account', (table) => requireCallers(parts, table)],
-    // Encloses everything that reads metadata, because a refusal can reveal a change too.
+    // Before every stage that uses a key. After the limits, because it passes a barrier of its own.
+    ['MinIO key', (table) => withMinioKeys(parts, table)],
+    // Encloses everything else that reads metadata, because a refusal can reveal a change too.
     ['held reply', (table) => withHeldReplies(parts, table)],
     // The read barrier. Everything below decides on metadata that is at least as new as the request.
     ['current view', (table) => withCurrentView(parts, table)],

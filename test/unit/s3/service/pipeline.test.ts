@@ -47,6 +47,7 @@ test('the pipeline has these stages, outermost first', () => {
     'canned ACL',
     'rate limit',
     'account',
+    'MinIO key',
     'held reply',
     'current view',
     'session',
