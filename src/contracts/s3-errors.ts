@@ -313,6 +313,12 @@ export function invalidRequest(message: string): S3Error {
   return new S3Error('InvalidRequest', message);
 }
 
+/** AWS's message, followed by what to change. `element` names one that the store does not accept. */
+export function malformedXml(remedy: string, element?: string): S3Error {
+  const detail = element === undefined ? {} : { fields: { Element: element } };
+  return new S3Error('MalformedXML', `${S3_ERRORS.MalformedXML.message} ${remedy}`, detail);
+}
+
 export function validationError(message: string): S3Error {
   return new S3Error('ValidationError', message);
 }

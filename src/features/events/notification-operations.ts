@@ -7,7 +7,7 @@ import { requireListing } from '../../s3/service/access/sent-keys.ts';
 import { onBucket, storeSetting } from '../../s3/service/bucket-settings.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
 import type { NotificationFilter, NotificationSettings } from '../../contracts/bucket-settings.ts';
-import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { invalidArgument, malformedXml } from '../../contracts/s3-errors.ts';
 import { queuesAndTopicsOf } from '../../contracts/event-types.ts';
 import { NOTIFICATIONS_MAX, RULE_ID_CHARACTERS_MAX } from '../../base/core/limits.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
@@ -104,7 +104,7 @@ function checkTarget(target: GivenTarget, destination: string): void {
     throw invalidArgument('The ARN could not be parsed', 'ARN', destination);
   if ((target.Id?.length ?? 0) > RULE_ID_CHARACTERS_MAX)
     throw invalidArgument(`ID length should not exceed allowed limit of ${RULE_ID_CHARACTERS_MAX}`, 'Id');
-  if (target.Events.length === 0) throw new S3Error('MalformedXML');
+  if (target.Events.length === 0) throw malformedXml('Add an Event to each configuration.');
   const hasKnown = target.Events.some(isEvent);
   const unknown = target.Events.find((event) => !isEvent(event) && !(hasKnown && event === MINIO_READS));
   if (unknown !== undefined)

@@ -3,7 +3,7 @@
 import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { destinationOf } from '../../contracts/replica.ts';
-import { invalidRequest, invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { invalidArgument, invalidRequest, malformedXml } from '../../contracts/s3-errors.ts';
 import { onBucket, storeSetting, requiredSetting } from '../../s3/service/bucket-settings.ts';
 import { type ServiceParts, resultHandlers } from '../../s3/service/handler.ts';
 import { requireInstaller } from '../../s3/service/replication/permissions.ts';
@@ -52,7 +52,8 @@ function checkRules(given: Given): void {
     const { ID: id, Destination, Prefix, Filter } = rule;
     if (id !== undefined && ids.has(id)) throw invalidArgument('Rule Id must be unique', 'ID', id);
     if (id !== undefined) ids.add(id);
-    if (Prefix !== undefined && Filter !== undefined) throw new S3Error('MalformedXML');
+    if (Prefix !== undefined && Filter !== undefined)
+      throw malformedXml('Move the Prefix of a Rule into its Filter.');
     if (destinationOf(Destination.Bucket) === undefined)
       throw invalidArgument('Invalid bucket ARN.', 'Destination.Bucket', Destination.Bucket);
     const contradiction = contradictionIn(rule);

@@ -5,12 +5,13 @@
 // use the same codecs.
 
 import { operations, type OperationName } from '../../contracts/operations.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { malformedXml, S3Error } from '../../contracts/s3-errors.ts';
 import type { AnyShape, Members } from '../../contracts/shape.ts';
 import { readElement, readXml, renderMembers } from './document-codec.ts';
 import { readFields, replyHeaders } from './field-codec.ts';
+import { minioReply } from './minio/replies.ts';
 import type { GatewayReply, GatewayRequest, Handler } from './operation.ts';
-import { document, malformed } from './xml.ts';
+import { document } from './xml.ts';
 
 export function declaredHandler(name: OperationName): Handler {
   const documents = Object.entries(operations[name].request.parts.members ?? {}).flatMap(([member, shape]) =>
@@ -24,7 +25,8 @@ export function declaredHandler(name: OperationName): Handler {
     }
     // The client validates the parameters against the shape that was used to read them.
     const { result } = await request.call(name, parameters);
-    return declaredReply(name, result);
+    const reply = declaredReply(name, result);
+    return request.minioDialect ? minioReply(name, reply) : reply;
   };
 }
 
@@ -40,7 +42,9 @@ async function readDocument(
   if (!shape.needed && whenMissing === undefined) return undefined;
   // S3 reports a missing bucket before a missing document.
   await request.call('HeadBucket', readFields(request, 'HeadBucket'));
-  throw whenMissing === undefined ? new S3Error('MissingRequestBodyError') : malformed();
+  throw whenMissing === undefined
+    ? new S3Error('MissingRequestBodyError')
+    : malformedXml(`Send a ${root} document as the body.`);
 }
 
 /** A reply as its operation declares it: status, headers, document. */

@@ -4,14 +4,14 @@
 // validation.
 
 import { operations, type OperationName, type RequestOf } from '../../contracts/operations.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { malformedXml } from '../../contracts/s3-errors.ts';
 import type { AnyShape, Members } from '../../contracts/shape.ts';
 import { present } from '../../base/core/assert.ts';
 import { getOrCreate } from '../../base/core/maps.ts';
 import { isRefused, notImplemented } from './field-codec.ts';
 import { sendableMetadata } from './header-text.ts';
 import { tagsOf, XmlWriter, type Tags } from './xml-writer.ts';
-import { FOREIGN_TO_XML, leaf, malformed, type XmlElement } from './xml.ts';
+import { FOREIGN_TO_XML, leaf, type XmlElement } from './xml.ts';
 
 type DocumentOf<Name extends OperationName, Member> = NonNullable<
   Member extends keyof RequestOf<Name> ? RequestOf<Name>[Member] : never
@@ -35,11 +35,11 @@ export function readDeclared<Name extends OperationName, Member extends keyof Re
  * be accepted and lost.
  */
 export function readXml<T>(root: XmlElement | undefined, read: (root: XmlElement) => T): T {
-  if (root === undefined) throw malformed();
+  if (root === undefined) throw malformedXml('Send the document as the body.');
   const result = read(root);
   const { overlooked } = root;
   if (overlooked === undefined) return result;
-  throw new S3Error('MalformedXML', undefined, { fields: { Element: overlooked } });
+  throw malformedXml(`Remove ${overlooked}, or correct its name or its place.`, overlooked);
 }
 
 /** Reads the value of one element according to its shape. */
@@ -49,9 +49,9 @@ export function readElement(source: XmlElement, shape: AnyShape): unknown {
   const { members } = shape.parts;
   if (members !== undefined) return readMembers(source, members);
   const { type } = shape.schema;
-  if (type === 'boolean') return flagOf(source.text);
-  if (type === 'integer') return integerOf(source.text, shape);
-  return textOf(source.text, shape);
+  if (type === 'boolean') return flagOf(source);
+  if (type === 'integer') return integerOf(source, shape);
+  return textOf(source, shape);
 }
 
 /** Reads the members that are present. A missing required member makes the document malformed. */
@@ -61,7 +61,10 @@ export function readMembers(source: XmlElement, members: Members): Record<string
     const value =
       shape.parts.items === undefined ? single(source, name, shape) : several(source, name, shape);
     if (value !== undefined) read[name] = value;
-    else if (shape.needed) throw malformed();
+    else if (shape.needed)
+      throw malformedXml(
+        `Add ${shape.place.wrapped === true ? name : (shape.place.element ?? name)} to ${source.name}.`,
+      );
   }
   return read;
 }
@@ -86,25 +89,27 @@ function several(source: XmlElement, name: string, shape: AnyShape): unknown[] |
 }
 
 /** White space around an enum value is ignored. In other text it may be significant. */
-function textOf(text: string, { schema, place }: AnyShape): string {
+function textOf({ name, text }: XmlElement, { schema, place }: AnyShape): string {
   const values = schema['enum'] as readonly string[] | undefined;
   if (values === undefined) return place.trimmed === true ? text.trim() : text;
   const chosen = text.trim();
-  if (!values.includes(chosen)) throw malformed();
+  if (!values.includes(chosen)) throw malformedXml(`${name} must be ${values.join(' or ')}.`);
   return chosen;
 }
 
-function flagOf(text: string): boolean {
+function flagOf({ name, text }: XmlElement): boolean {
   const word = text.trim().toLowerCase();
-  if (word !== 'true' && word !== 'false') throw malformed();
+  if (word !== 'true' && word !== 'false') throw malformedXml(`${name} must be true or false.`);
   return word === 'true';
 }
 
-function integerOf(text: string, { schema }: AnyShape): number {
+function integerOf({ name, text }: XmlElement, { schema }: AnyShape): number {
   const word = text.trim();
   const value = Number(word);
-  const fits = value >= Number(schema['minimum']) && value <= Number(schema['maximum']);
-  if (!/^[+-]?\d+$/.test(word) || !fits) throw malformed();
+  const [least, most] = [Number(schema['minimum']), Number(schema['maximum'])];
+  const fits = value >= least && value <= most;
+  if (!/^[+-]?\d+$/.test(word) || !fits)
+    throw malformedXml(`${name} must be an integer from ${least} to ${most}.`);
   return value;
 }
 

@@ -242,7 +242,7 @@ export class GatewayRequest {
     options: DocumentOptions = {},
   ): Promise<XmlElement | undefined> {
     const body = await this.#documentBody(name, options);
-    return body && readXmlBody(body, root, documentLimitsOf(name));
+    return body && readXmlBody(body, root, documentLimitsOf(name), this.minioDialect);
   }
 
   /** Performs the checks that are possible before the document is read. */

@@ -16,6 +16,7 @@ import { decodeText } from '../../base/core/text.ts';
 import { nextTurn } from '../../base/platform/clock.ts';
 import { createDigest } from '../../base/platform/digests.ts';
 import { SecuredSocket } from '../../base/platform/secured-socket.ts';
+import { OTHER_ROOTS, rewriteMinioDocument } from './minio/documents.ts';
 import { TEXT_LENGTH_MAX, tooLarge, XmlParser } from './xml-parser.ts';
 import type { XmlElement } from './xml.ts';
 
@@ -33,6 +34,7 @@ export async function readXmlBody(
   body: IncomingBody,
   rootName: string,
   limits: DocumentLimits,
+  minioDialect = false,
 ): Promise<XmlElement | undefined> {
   const parser = new XmlParser(limits);
   const slices: Buffer[] = [];
@@ -50,8 +52,10 @@ export async function readXmlBody(
   }
   // Most documents are only this last slice. Corruption in transit is then BadDigest, which clients retry.
   await verify([...slices, last], body.claims());
-  const root = parser.finish(textOf(last, 'MalformedXML'), rootName);
+  const otherName = minioDialect ? OTHER_ROOTS.get(rootName) : undefined;
+  const root = parser.finish(textOf(last, 'MalformedXML'), rootName, otherName);
   await decodeAhead(parser.escaped);
+  if (minioDialect && root !== undefined) rewriteMinioDocument(root, rootName);
   if (slices.length > 0) await nextTurn();
   return root;
 }

@@ -5,8 +5,8 @@
 // slices. The library that it replaces held the event loop for 600 ms on a legal list of 10,000 parts.
 
 import { DOCUMENT_DEPTH_MAX, type DocumentLimits } from '../../contracts/document-limits.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
-import { FOREIGN_TO_XML, malformed, XmlElement } from './xml.ts';
+import { malformedXml, type S3Error } from '../../contracts/s3-errors.ts';
+import { FOREIGN_TO_XML, XmlElement } from './xml.ts';
 
 type Limits = Pick<DocumentLimits, 'nodes' | 'children'>;
 
@@ -16,6 +16,7 @@ const TAG_NAME = new RegExp(NAME, 'y');
 const ATTRIBUTE = new RegExp(`${SPACE}+(${NAME})${SPACE}*=${SPACE}*(?:"([^"<]*)"|'([^'<]*)')`, 'y');
 const TAG_END = new RegExp(`${SPACE}*/?>`, 'y');
 const NOT_SPACE = /[^ \t\n]/;
+const INVALID_TAG = 'Correct the syntax of the tags, and write a less-than sign in text as &lt;.';
 const ATTRIBUTES_MAX = 16;
 /**
  * The maximum length of a text or comment, and so of a slice. It fits a key of 16,384 escaped characters,
@@ -48,7 +49,7 @@ export class XmlParser {
 
   /** Parses a slice that ends before a `<` or at the end of the document. */
   push(slice: string): void {
-    if (FOREIGN_TO_XML.test(slice)) throw malformed();
+    if (FOREIGN_TO_XML.test(slice)) throw malformedXml('Remove the control characters.');
     if (this.#unclosed.length > TEXT_LENGTH_MAX) throw tooLarge('has a comment that is too long');
     const text = this.#unclosed + (slice.includes('\r') ? slice.replace(/\r\n?/g, '\n') : slice);
     this.#unclosed = '';
@@ -64,10 +65,12 @@ export class XmlParser {
   }
 
   /** Parses the last slice. Returns the root, or undefined if there was only white space. */
-  finish(slice: string, rootName: string): XmlElement | undefined {
+  finish(slice: string, rootName: string, otherName = rootName): XmlElement | undefined {
     this.push(slice);
-    if (this.#unclosed !== '' || this.#open.length > 0) throw malformed();
-    if (this.#nodes > 0 && this.#root?.name !== rootName) throw malformed();
+    if (this.#unclosed !== '' || this.#open.length > 0)
+      throw malformedXml('Close every element and comment.');
+    if (this.#nodes > 0 && this.#root?.name !== rootName && this.#root?.name !== otherName)
+      throw malformedXml(`The root element must be ${rootName}.`);
     return this.#root;
   }
 
@@ -79,7 +82,8 @@ export class XmlParser {
       case QUESTION:
         return this.#skip(text, start + 2, '?>');
       case BANG:
-        if (!text.startsWith('<!--', start)) throw malformed();
+        if (!text.startsWith('<!--', start))
+          throw malformedXml('Remove DOCTYPE, and replace CDATA with escaped text.');
         return this.#skip(text, start + 4, '-->');
       default:
         return this.#startTag(text, start + 1);
@@ -115,7 +119,8 @@ export class XmlParser {
       ATTRIBUTE.lastIndex = at;
       const [, name, double, single] = ATTRIBUTE.exec(text) ?? [];
       if (name === undefined) return at;
-      if (names.includes(name) || names.push(name) > ATTRIBUTES_MAX) throw malformed();
+      if (names.includes(name) || names.push(name) > ATTRIBUTES_MAX)
+        throw malformedXml(`Give ${element.name} at most ${ATTRIBUTES_MAX} attributes, each once.`);
       this.#count();
       if (localName(name) === 'type') element.type = double ?? single;
     }
@@ -123,12 +128,13 @@ export class XmlParser {
 
   #endTag(text: string, from: number): number {
     const name = this.#openNames.pop();
-    if (name === undefined || !text.startsWith(name, from)) throw malformed();
+    if (name === undefined || !text.startsWith(name, from))
+      throw malformedXml('Each end tag must match its start tag.');
     const element = this.#open.pop();
     if (element?.isEscaped === true) this.escaped.push(element);
     const nameEnd = from + name.length;
     const end = text.charCodeAt(nameEnd) === GREATER ? nameEnd + 1 : endOf(TAG_END, text, nameEnd);
-    if (text.charCodeAt(end - 2) === SLASH) throw malformed();
+    if (text.charCodeAt(end - 2) === SLASH) throw malformedXml(INVALID_TAG);
     return end;
   }
 
@@ -136,7 +142,7 @@ export class XmlParser {
     this.#count();
     const parent = this.#open.at(-1);
     if (parent === undefined) {
-      if (this.#root !== undefined) throw malformed();
+      if (this.#root !== undefined) throw malformedXml('Send only one root element.');
       this.#root = element;
     } else if (parent.append(element) > this.#limits.children) throw tooLarge('has too many elements');
     if (this.#open.length >= DOCUMENT_DEPTH_MAX) throw tooLarge('is nested too deeply');
@@ -145,7 +151,7 @@ export class XmlParser {
   #characters(text: string): void {
     const element = this.#open.at(-1);
     if (element !== undefined) element.appendText(text);
-    else if (NOT_SPACE.test(text)) throw malformed();
+    else if (NOT_SPACE.test(text)) throw malformedXml('Remove the text outside the root element.');
   }
 
   #count(): void {
@@ -158,19 +164,18 @@ export class XmlParser {
 export function parseXml(text: string, rootName: string): XmlElement {
   const parser = new XmlParser({ nodes: Infinity, children: Infinity });
   const root = parser.finish(text.charCodeAt(0) === 0xfeff ? text.slice(1) : text, rootName);
-  if (root === undefined) throw malformed();
+  if (root === undefined) throw malformedXml(`The root element must be ${rootName}.`);
   return root;
 }
 
 export function tooLarge(problem: string): S3Error {
-  const { code, message } = malformed();
-  return new S3Error(code, `${message.replace(/\.?$/, '.')} The document ${problem}.`);
+  return malformedXml(`The document ${problem}.`);
 }
 
 /** Where the match of a sticky pattern at `from` ends. */
 function endOf(pattern: RegExp, text: string, from: number): number {
   pattern.lastIndex = from;
-  if (!pattern.test(text)) throw malformed();
+  if (!pattern.test(text)) throw malformedXml(INVALID_TAG);
   return pattern.lastIndex;
 }
 

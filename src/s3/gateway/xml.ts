@@ -3,7 +3,7 @@
 // The five predefined entities and character references are decoded here. Writing escapes control characters
 // in keys, too.
 
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { malformedXml } from '../../contracts/s3-errors.ts';
 
 export const S3_NAMESPACE = 'http://s3.amazonaws.com/doc/2006-03-01/';
 
@@ -47,13 +47,26 @@ export class XmlElement {
     if (this.#children === undefined) this.#rawText += rawText;
   }
 
+  /** The children, without marking them as read. */
+  get content(): readonly XmlElement[] {
+    return this.#children ?? NONE;
+  }
+
+  /** Returns the children that it has removed. */
+  remove(matches: (child: XmlElement) => boolean): readonly XmlElement[] {
+    const removed = this.content.filter(matches);
+    const kept = this.content.filter((child) => !matches(child));
+    this.#children = kept.length === 0 ? undefined : kept;
+    return removed;
+  }
+
   get isEscaped(): boolean {
     return this.#children === undefined && this.#rawText.includes('&');
   }
 
   /** The text of an element without children. */
   get text(): string {
-    if (this.#children !== undefined) throw malformed();
+    if (this.#children !== undefined) throw malformedXml(`${this.name} must hold text, not elements.`);
     return (this.#text ??= decodeReferences(this.#rawText));
   }
 
@@ -68,7 +81,7 @@ export class XmlElement {
     let found: XmlElement | undefined;
     for (const child of this.#children ?? NONE) {
       if (child.name !== name) continue;
-      if (found !== undefined) throw malformed();
+      if (found !== undefined) throw malformedXml(`Send only one ${name} in ${this.name}.`);
       child.#use = 'read';
       found = child;
     }
@@ -94,14 +107,10 @@ export class XmlElement {
 
 const NONE: readonly XmlElement[] = [];
 
-export function malformed(cause?: unknown): S3Error {
-  return new S3Error('MalformedXML', undefined, {}, cause);
-}
-
 function decodeReferences(text: string): string {
   if (!text.includes('&')) return text;
   return text.replace(/&([^;&]{0,10};?)/g, (_whole, body: string) => {
-    if (!body.endsWith(';')) throw malformed();
+    if (!body.endsWith(';')) throw malformedXml('Write an ampersand as &amp;.');
     const name = body.slice(0, -1);
     const predefined = PREDEFINED.get(name);
     if (predefined !== undefined) return predefined;
@@ -109,7 +118,8 @@ function decodeReferences(text: string): string {
     const decimal = /^#([0-9]{1,7})$/.exec(name);
     const code = hex?.[1] === undefined ? Number(decimal?.[1] ?? Number.NaN) : parseInt(hex[1], 16);
     const character = code <= 0x10ffff ? String.fromCodePoint(code) : '\0';
-    if (FOREIGN_TO_XML.test(character)) throw malformed();
+    if (FOREIGN_TO_XML.test(character))
+      throw malformedXml('Remove the reference to an unknown entity or a control character.');
     return character;
   });
 }

@@ -2,7 +2,7 @@
 // begins. AWS, in contrast, may send status 200 and then an error.
 
 import type { RequestOf } from '../../../contracts/operations.ts';
-import { invalidArgument } from '../../../contracts/s3-errors.ts';
+import { invalidArgument, malformedXml } from '../../../contracts/s3-errors.ts';
 import { LIST_PARTS_MAX, MULTIPART_PARTS_MAX } from '../../../base/core/limits.ts';
 import { nextTurn } from '../../../base/platform/clock.ts';
 import { CHECKSUM_KINDS, withoutChecksums } from '../checksum-headers.ts';
@@ -10,7 +10,7 @@ import { declaredReply } from '../declared-operation.ts';
 import { readXml } from '../document-codec.ts';
 import { readFields } from '../field-codec.ts';
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
-import { malformed, type XmlElement } from '../xml.ts';
+import { type XmlElement } from '../xml.ts';
 
 type Part = NonNullable<
   NonNullable<RequestOf<'CompleteMultipartUpload'>['MultipartUpload']>['Parts']
@@ -33,14 +33,16 @@ export async function completeMultipartUpload(request: GatewayRequest): Promise<
 
 function parseParts(root: XmlElement): Part[] {
   const parts = root.children('Part');
-  if (parts.length === 0 || parts.length > MULTIPART_PARTS_MAX) throw malformed();
+  if (parts.length === 0 || parts.length > MULTIPART_PARTS_MAX)
+    throw malformedXml(`List 1 to ${MULTIPART_PARTS_MAX} parts.`);
   return parts.map(parsePart);
 }
 
 function parsePart(part: XmlElement): Part {
   const number = part.child('PartNumber')?.text.trim() ?? '';
   const etag = part.child('ETag')?.text.trim() ?? '';
-  if (!/^-?\d{1,9}$/.test(number) || etag === '') throw malformed();
+  if (!/^-?\d{1,9}$/.test(number) || etag === '')
+    throw malformedXml('Give each Part an ETag and an integer as its PartNumber.');
   const parsed: Part = { PartNumber: Number(number), ETag: etag };
   if (parsed.PartNumber < 1 || parsed.PartNumber > MULTIPART_PARTS_MAX)
     throw invalidArgument('PartNumber must be >= 1', 'PartNumber', number);

@@ -1,14 +1,14 @@
 // Handles DeleteObjects, which reports a separate outcome for each key.
 
 import { operations, type ReplyOf, type RequestOf } from '../../../contracts/operations.ts';
-import { S3_ERRORS } from '../../../contracts/s3-errors.ts';
+import { malformedXml, S3_ERRORS } from '../../../contracts/s3-errors.ts';
 import { LIST_KEYS_MAX } from '../../../base/core/limits.ts';
 import { nextTurn } from '../../../base/platform/clock.ts';
 import { readDeclared, renderMembers } from '../document-codec.ts';
 import { readFields, replyHeaders } from '../field-codec.ts';
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
 import { checkKey } from '../request-target.ts';
-import { document, malformed } from '../xml.ts';
+import { document } from '../xml.ts';
 
 type Item = RequestOf<'DeleteObjects'>['Delete']['Objects'][number];
 type Refusal = NonNullable<ReplyOf<'DeleteObjects'>['Errors']>[number];
@@ -19,7 +19,8 @@ export async function deleteObjects(request: GatewayRequest): Promise<GatewayRep
   const fields = readFields(request, 'DeleteObjects');
   const root = await request.xml('DeleteObjects', 'Delete');
   const { Objects: items, Quiet = false } = readDeclared(root, 'DeleteObjects', 'Delete');
-  if (items.length === 0 || items.length > LIST_KEYS_MAX) throw malformed();
+  if (items.length === 0 || items.length > LIST_KEYS_MAX)
+    throw malformedXml(`List 1 to ${LIST_KEYS_MAX} objects.`);
   const refusals = items.flatMap(refusalOf);
   const Objects = refusals.length === 0 ? items : items.filter((item) => refusalOf(item).length === 0);
   if (Objects.length === 0) return replyOf({ Errors: refusals });

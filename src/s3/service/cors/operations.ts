@@ -4,7 +4,7 @@ import { onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
 import { type ServiceParts, untyped, definedFields, type TypedHandler } from '../handler.ts';
 import type { BucketSettings, CorsRule } from '../../../contracts/bucket-settings.ts';
 import { allowedByDefault, type CrossOriginRequest } from '../../../contracts/default-cors.ts';
-import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, malformedXml, S3Error } from '../../../contracts/s3-errors.ts';
 import { CORS_RULES_MAX, RULE_ID_CHARACTERS_MAX } from '../../../base/core/limits.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
@@ -26,7 +26,7 @@ const METHODS: ReadonlySet<string> = new Set(['GET', 'PUT', 'HEAD', 'POST', 'DEL
 
 /** Validates the rules and returns the form to store. Throws AWS's errors. */
 function checkedCors(rules: readonly CorsRule[]): NonNullable<BucketSettings['cors']> {
-  if (rules.length === 0) throw new S3Error('MalformedXML');
+  if (rules.length === 0) throw malformedXml('Add a CORSRule, or delete the configuration.');
   if (rules.length > CORS_RULES_MAX)
     throw invalidRequest(
       `The number of CORS rules should not exceed allowed limit of ${CORS_RULES_MAX} rules.`,
@@ -42,7 +42,8 @@ function withoutNegativeAge(rule: CorsRule): CorsRule {
 }
 
 function checkRule(rule: CorsRule): void {
-  if (rule.AllowedMethods.length === 0 || rule.AllowedOrigins.length === 0) throw new S3Error('MalformedXML');
+  if (rule.AllowedMethods.length === 0 || rule.AllowedOrigins.length === 0)
+    throw malformedXml('Give each CORSRule an AllowedMethod and an AllowedOrigin.');
   if ((rule.ID?.length ?? 0) > RULE_ID_CHARACTERS_MAX)
     throw invalidRequest(`ID length should not exceed allowed limit of ${RULE_ID_CHARACTERS_MAX}`);
   const method = rule.AllowedMethods.find((one) => !METHODS.has(one));

@@ -5,7 +5,7 @@
 import type { BucketSettings, EncryptionRule } from '../../../contracts/bucket-settings.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, KmsUse } from '../../../contracts/records.ts';
-import { deniedBecause, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, invalidArgument, malformedXml } from '../../../contracts/s3-errors.ts';
 
 type Encryption = NonNullable<BucketSettings['encryption']>;
 type GivenRule = RequestOf<'PutBucketEncryption'>['ServerSideEncryptionConfiguration']['Rules'][number];
@@ -24,10 +24,11 @@ export const ENCRYPTION_WITHOUT_CUSTOMER_KEYS: Encryption = {
 /** Validates the rule and returns the form to store. Throws AWS's errors. */
 export function checkedEncryption(rules: readonly GivenRule[]): EncryptionRule {
   const [rule] = rules;
-  if (rule === undefined || rules.length > 1) throw new S3Error('MalformedXML');
+  if (rule === undefined || rules.length > 1) throw malformedXml('Send exactly one Rule.');
   const { ApplyServerSideEncryptionByDefault: chosen, BucketKeyEnabled } = rule;
   const blocked = blockedTypes(rule);
-  if (chosen === undefined && blocked === undefined) throw new S3Error('MalformedXML');
+  if (chosen === undefined && blocked === undefined)
+    throw malformedXml('Add ApplyServerSideEncryptionByDefault to Rule.');
   return {
     ApplyServerSideEncryptionByDefault: chosen === undefined ? STORE_KEYS_CHOSEN : checkedChoice(chosen),
     ...(BucketKeyEnabled !== undefined && { BucketKeyEnabled }),
@@ -44,7 +45,7 @@ function checkedChoice({
 }: NonNullable<GivenRule['ApplyServerSideEncryptionByDefault']>): Choice {
   if (algorithm === 'aws:kms' || algorithm === 'aws:kms:dsse')
     return { SSEAlgorithm: algorithm, ...(key !== undefined && { KMSMasterKeyID: key }) };
-  if (algorithm !== 'AES256') throw new S3Error('MalformedXML');
+  if (algorithm !== 'AES256') throw malformedXml('SSEAlgorithm must be AES256, aws:kms or aws:kms:dsse.');
   if (key === undefined) return STORE_KEYS_CHOSEN;
   throw invalidArgument(
     'a KMSMasterKeyID is not applicable if the default sse algorithm is not aws:kms or aws:kms:dsse',
@@ -57,7 +58,8 @@ function blockedTypes({
 }: GivenRule): EncryptionRule['BlockedEncryptionTypes'] {
   if (blocked === undefined) return undefined;
   const [type, ...others] = blocked.EncryptionType;
-  if ((type !== 'SSE-C' && type !== 'NONE') || others.length > 0) throw new S3Error('MalformedXML');
+  if ((type !== 'SSE-C' && type !== 'NONE') || others.length > 0)
+    throw malformedXml('Send one EncryptionType, either SSE-C or NONE.');
   return { EncryptionType: [type] };
 }
 

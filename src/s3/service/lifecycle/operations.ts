@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
 import type { ServiceParts } from '../handler.ts';
 import type { LifecycleFilter, LifecycleRule } from '../../../contracts/bucket-settings.ts';
-import { invalidRequest, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidArgument, invalidRequest, malformedXml } from '../../../contracts/s3-errors.ts';
 import { LIFECYCLE_RULES_MAX, RULE_ID_CHARACTERS_MAX } from '../../../base/core/limits.ts';
 import { DAY_MS } from '../../../base/platform/clock.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
@@ -32,7 +32,7 @@ const NEWER_VERSIONS_MAX = 100;
 
 /** Validates the rules and assigns missing ids. Throws AWS's errors. */
 function checkedLifecycle(rules: readonly GivenRule[]): readonly LifecycleRule[] {
-  if (rules.length === 0) throw new S3Error('MalformedXML');
+  if (rules.length === 0) throw malformedXml('Add a Rule, or delete the configuration.');
   if (rules.length > LIFECYCLE_RULES_MAX)
     throw invalidRequest(
       `The number of lifecycle rules must not exceed the allowed limit of ${LIFECYCLE_RULES_MAX} rules`,
@@ -40,7 +40,8 @@ function checkedLifecycle(rules: readonly GivenRule[]): readonly LifecycleRule[]
   const ids = new Set<string>();
   return rules.map((given, at) => {
     const { Status: status } = given;
-    if (status !== 'Enabled' && status !== 'Disabled') throw new S3Error('MalformedXML');
+    if (status !== 'Enabled' && status !== 'Disabled')
+      throw malformedXml('Status must be Enabled or Disabled.');
     const id = given.ID === undefined || given.ID === '' ? idOf(given, at) : given.ID;
     if (id.length > RULE_ID_CHARACTERS_MAX)
       throw invalidArgument(`ID length should not exceed allowed limit of ${RULE_ID_CHARACTERS_MAX}`);
@@ -61,12 +62,12 @@ function checkedMinimumSize(given: string | undefined): string {
 }
 
 function checkFilter({ Prefix: prefix, Filter: filter }: GivenRule): void {
-  // Exactly one of Prefix and Filter is required.
-  if ((prefix === undefined) === (filter === undefined)) throw new S3Error('MalformedXML');
+  if ((prefix === undefined) === (filter === undefined))
+    throw malformedXml('Give each Rule either a Filter or a Prefix. An empty one selects every object.');
   if (filter === undefined) return;
-  if (Object.keys(filter).length > 1) throw new S3Error('MalformedXML');
+  if (Object.keys(filter).length > 1) throw malformedXml('Put the conditions of a Filter into one And.');
   const { And: all } = filter;
-  if (all !== undefined && Object.keys(all).length === 0) throw new S3Error('MalformedXML');
+  if (all !== undefined && Object.keys(all).length === 0) throw malformedXml('Remove the empty And.');
   checkConditions(filter);
 }
 
@@ -95,7 +96,7 @@ function checkExpiration({ Expiration: expiration, Filter: filter }: GivenRule):
   if (expiration === undefined) return;
   const { Days: days, Date: date, ExpiredObjectDeleteMarker: marker } = expiration;
   if ([days, date, marker].filter((given) => given !== undefined).length !== 1)
-    throw new S3Error('MalformedXML');
+    throw malformedXml('Give Expiration exactly one of Days, Date and ExpiredObjectDeleteMarker.');
   if (days !== undefined) requirePositive(days, "'Days' for Expiration action must be a positive integer");
   if (date !== undefined) requireMidnight(date);
   if (marker !== undefined && hasTags(filter))
@@ -105,7 +106,8 @@ function checkExpiration({ Expiration: expiration, Filter: filter }: GivenRule):
 function checkNoncurrent(action: LifecycleRule['NoncurrentVersionExpiration']): void {
   if (action === undefined) return;
   const { NoncurrentDays: days, NewerNoncurrentVersions: kept } = action;
-  if (days === undefined && kept === undefined) throw new S3Error('MalformedXML');
+  if (days === undefined && kept === undefined)
+    throw malformedXml('Add NoncurrentDays or NewerNoncurrentVersions to NoncurrentVersionExpiration.');
   if (days !== undefined) {
     requirePositive(
       days,
@@ -124,7 +126,8 @@ function requireNewerVersions(kept: number | undefined, action: string): void {
 
 function checkAbort({ AbortIncompleteMultipartUpload: abort, Filter: filter }: GivenRule): void {
   if (abort === undefined) return;
-  if (abort.DaysAfterInitiation === undefined) throw new S3Error('MalformedXML');
+  if (abort.DaysAfterInitiation === undefined)
+    throw malformedXml('Add DaysAfterInitiation to AbortIncompleteMultipartUpload.');
   requirePositive(
     abort.DaysAfterInitiation,
     "'DaysAfterInitiation' for AbortIncompleteMultipartUpload action must be a positive integer",
@@ -145,7 +148,7 @@ function requirePositive(days: number, message: string): void {
 
 function requireMidnight(date: string): void {
   const timeMs = Date.parse(date);
-  if (Number.isNaN(timeMs)) throw new S3Error('MalformedXML');
+  if (Number.isNaN(timeMs)) throw malformedXml('Write Date like 2030-01-01T00:00:00Z.');
   if (timeMs % DAY_MS !== 0) throw invalidArgument("'Date' must be at midnight GMT");
 }
 
@@ -181,7 +184,8 @@ function checkedTransitions(given: GivenRule, expiration: LifecycleRule['Expirat
 
 function checkedCurrent(given: NonNullable<GivenRule['Transitions']>[number]): CurrentTransition {
   const { Days: days, Date: date } = given;
-  if ((days === undefined) === (date === undefined)) throw new S3Error('MalformedXML');
+  if ((days === undefined) === (date === undefined))
+    throw malformedXml('Give each Transition either Days or Date.');
   const storageClass = checkedClass(given.StorageClass);
   if (days !== undefined) requireAge(days, { days: 'Days', action: 'Transition' });
   if (date !== undefined) requireMidnight(date);
@@ -195,7 +199,7 @@ function checkedNoncurrent(
   given: NonNullable<GivenRule['NoncurrentVersionTransitions']>[number],
 ): NoncurrentTransition {
   const { NoncurrentDays: days, NewerNoncurrentVersions: kept } = given;
-  if (days === undefined) throw new S3Error('MalformedXML');
+  if (days === undefined) throw malformedXml('Add NoncurrentDays to NoncurrentVersionTransition.');
   requireNewerVersions(kept, 'NoncurrentVersionTransition');
   const storageClass = checkedClass(given.StorageClass);
   requireAge(days, { days: 'NoncurrentDays', action: 'NoncurrentVersionTransition' });
@@ -203,9 +207,9 @@ function checkedNoncurrent(
 }
 
 function checkedClass(name: string | undefined): string {
-  if (name === undefined) throw new S3Error('MalformedXML');
+  if (name === undefined) throw malformedXml('Add StorageClass to each transition.');
   if (!CLASSES.has(name))
-    throw new S3Error('MalformedXML', undefined, { fields: { Element: 'StorageClass' } });
+    throw malformedXml(`StorageClass must be one of ${[...CLASSES].join(', ')}.`, 'StorageClass');
   return name;
 }
 

@@ -5,7 +5,7 @@ import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { LoggingSettings } from '../../../contracts/bucket-settings.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
-import { deniedBecause, S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, malformedXml, S3Error } from '../../../contracts/s3-errors.ts';
 import { OBJECT_KEY_BYTES_MAX } from '../../../base/core/limits.ts';
 import { isAllowedOnKey, requireKmsKey } from '../access/access.ts';
 import { onBucket, storeSetting } from '../bucket-settings.ts';
@@ -32,7 +32,7 @@ export const loggingOperations = (parts: ServiceParts) =>
 
 function settingsOf({ TargetBucket, TargetPrefix, TargetObjectKeyFormat: format }: Wanted): LoggingSettings {
   if (format?.SimplePrefix !== undefined && format.PartitionedPrefix !== undefined)
-    throw new S3Error('MalformedXML');
+    throw malformedXml('Remove SimplePrefix or PartitionedPrefix.');
   return { TargetBucket, TargetPrefix, ...(format !== undefined && { TargetObjectKeyFormat: format }) };
 }
 

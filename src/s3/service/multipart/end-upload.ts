@@ -4,7 +4,7 @@
 import { OBJECT_SIZE_HEADER } from '../../../contracts/access-log.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { ObjectRecord } from '../../../contracts/records.ts';
-import { invalidRequest, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidArgument, invalidRequest, malformedXml, S3Error } from '../../../contracts/s3-errors.ts';
 import { PART_BYTES_MIN } from '../../../base/core/limits.ts';
 import type {
   CompletedPart,
@@ -103,7 +103,7 @@ function completionErrorOf(outcome: Refusal, request: Request): S3Error {
     case 'no-such-upload':
       return noSuchUpload(request.UploadId);
     case 'no-parts':
-      return new S3Error('MalformedXML');
+      return malformedXml('Upload at least one part, and list it.');
     case 'invalid-part':
       return invalidPart(outcome.number, request);
     case 'invalid-part-order':

@@ -3,7 +3,13 @@
 
 import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import type { BucketRecord, ObjectProperties, RetentionRecord } from '../../../contracts/records.ts';
-import { deniedBecause, invalidRequest, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import {
+  deniedBecause,
+  invalidArgument,
+  invalidRequest,
+  malformedXml,
+  type S3Error,
+} from '../../../contracts/s3-errors.ts';
 import type { IncomingBody } from '../../../base/core/body.ts';
 import { carriesDigest, type BodyClaims } from '../objects/checksums.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
@@ -56,7 +62,7 @@ export function requestedRetention(
   const { Mode: mode, RetainUntilDate: until } = retention;
   if (mode === undefined && until === undefined) return undefined;
   if (mode === undefined || until === undefined || momentOf(until) === undefined)
-    throw new S3Error('MalformedXML');
+    throw malformedXml('Send both Mode and a RetainUntilDate like 2030-01-01T00:00:00Z, or neither.');
   return { mode, until: retainUntil(until, 'RetainUntilDate', nowMs) };
 }
 

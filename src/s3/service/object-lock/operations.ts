@@ -3,7 +3,7 @@
 
 import type { DefaultRetention, ObjectLockSettings } from '../../../contracts/bucket-settings.ts';
 import type { ObjectProperties, RetentionRecord, BucketRecord } from '../../../contracts/records.ts';
-import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidArgument, malformedXml, S3Error } from '../../../contracts/s3-errors.ts';
 import { RETENTION_DAYS_MAX, RETENTION_YEARS_MAX } from '../../../base/core/limits.ts';
 import { coversRetention, mayRetain } from '../../../objects/object-lock.ts';
 import { changeBucket, onBucket, withSetting, requiredSetting } from '../bucket-settings.ts';
@@ -119,7 +119,8 @@ function checkedObjectLock(given: ObjectLockSettings): ObjectLockSettings {
   const { Rule: rule } = given;
   if (rule === undefined) return { ObjectLockEnabled: 'Enabled' };
   const { Mode, Days, Years } = rule.DefaultRetention;
-  if ((Days === undefined) === (Years === undefined)) throw new S3Error('MalformedXML');
+  if ((Days === undefined) === (Years === undefined))
+    throw malformedXml('Give DefaultRetention either Days or Years.');
   const period: Omit<DefaultRetention, 'Mode'> =
     Days !== undefined
       ? { Days: bounded('Days', Days, RETENTION_DAYS_MAX) }

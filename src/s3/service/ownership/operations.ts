@@ -2,7 +2,7 @@
 
 import { OWNERSHIP_DEFAULT } from '../../../auth/bucket-access.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { malformedXml, S3Error } from '../../../contracts/s3-errors.ts';
 import { notConfigured, onBucket, storeSetting } from '../bucket-settings.ts';
 import type { ServiceParts } from '../handler.ts';
 
@@ -16,7 +16,7 @@ export const ownershipOperations = (parts: ServiceParts) =>
     },
     PutBucketOwnershipControls: (bucket, request) => {
       const [rule] = request.OwnershipControls.Rules;
-      if (rule === undefined) throw new S3Error('MalformedXML');
+      if (rule === undefined) throw malformedXml('Add a Rule.');
       const { ObjectOwnership: ownership } = rule;
       if (ownership === OWNERSHIP_DEFAULT && grantsToOthers(bucket))
         throw new S3Error('InvalidBucketAclWithObjectOwnership');

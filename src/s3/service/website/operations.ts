@@ -3,7 +3,7 @@
 
 import type { WebsiteSettings, WebsiteRoutingRule } from '../../../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
-import { invalidRequest, S3Error, invalidArgument } from '../../../contracts/s3-errors.ts';
+import { invalidArgument, invalidRequest, malformedXml, S3Error } from '../../../contracts/s3-errors.ts';
 import { findBucket } from '../access/access.ts';
 import { onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
 import { untyped, type ServiceParts } from '../handler.ts';
@@ -39,7 +39,7 @@ function checkedWebsite(website: WebsiteSettings): WebsiteSettings {
   const { RedirectAllRequestsTo: everything, IndexDocument: index, ErrorDocument: error } = website;
   if (everything !== undefined) {
     if (index !== undefined || error !== undefined || website.RoutingRules !== undefined) {
-      throw new S3Error('MalformedXML');
+      throw malformedXml('Send RedirectAllRequestsTo without other elements.');
     }
     requireProtocol(everything.Protocol);
     return website;
@@ -66,7 +66,8 @@ function checkRules(rules: readonly WebsiteRoutingRule[]): void {
 }
 
 function checkRule({ Condition: condition, Redirect: redirect }: WebsiteRoutingRule): void {
-  if (isEmpty(redirect) || (condition !== undefined && isEmpty(condition))) throw new S3Error('MalformedXML');
+  if (isEmpty(redirect) || (condition !== undefined && isEmpty(condition)))
+    throw malformedXml('Redirect and Condition must not be empty.');
   requireProtocol(redirect.Protocol);
   if (redirect.ReplaceKeyPrefixWith !== undefined && redirect.ReplaceKeyWith !== undefined)
     throw invalidRequest('You can only define ReplaceKeyPrefix or ReplaceKey but not both.');
@@ -84,7 +85,7 @@ function checkRule({ Condition: condition, Redirect: redirect }: WebsiteRoutingR
 
 function requireStatus(status: string | undefined, valid: RegExp, message: (status: string) => string): void {
   if (status === undefined) return;
-  if (!NUMBER.test(status)) throw new S3Error('MalformedXML');
+  if (!NUMBER.test(status)) throw malformedXml('Write each HTTP status as a number.');
   if (!valid.test(status)) throw invalidRequest(message(status));
 }
 
