@@ -18,6 +18,8 @@ export interface RequestOrigin {
   readonly isForm?: true;
   /** It is ListTagsForResource of S3 Control, which reaches the store as GetBucketTagging. */
   readonly listsResourceTags?: true;
+  /** It is a DeleteObject with `x-minio-force-delete`. */
+  readonly forcesDeletion?: true;
   readonly signatureAgeMs?: number;
   readonly contentSha256?: string;
   /** It came to the website listener. */

@@ -165,6 +165,7 @@ export const deleteObject = operation('DeleteObject', {
     'InsufficientStorage',
     'InvalidRequest',
     'NoSuchKey',
+    'NotImplemented',
     'PreconditionFailed',
     'QuotaExceeded',
   ],

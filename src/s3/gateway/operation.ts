@@ -188,7 +188,7 @@ export class GatewayRequest {
   }
 
   /** This request, with a flag in the origin that the store receives. */
-  markedAs(flag: 'isForm' | 'listsResourceTags'): GatewayRequest {
+  markedAs(flag: 'isForm' | 'listsResourceTags' | 'forcesDeletion'): GatewayRequest {
     const { context: before } = this.#parts;
     const context = { ...before, origin: { ...before.origin, [flag]: true } };
     return new GatewayRequest({ ...this.#parts, context }, this.#forwarded);

@@ -34,8 +34,10 @@ export interface Extension {
 
   /** Whether a header, parameter or element has MinIO's meaning in this request. Absent: it always has. */
   readonly applies?: (request: RoutedRequest, value: string) => boolean;
-  /** The extension makes a difference only where S3 answers with this error. */
+  /** The extension makes a difference only where the store answers with this error. */
   readonly replaces?: S3ErrorCode;
+  /** With `replaces`: the flag of the origin that tells the store about the extension. */
+  readonly marks?: 'forcesDeletion';
   /** MinIO's clients sign the request in a way that S3 rejects. */
   readonly skipsSignature?: true;
 }
@@ -59,11 +61,13 @@ const isReplicaOrImport = ({ headers }: RoutedRequest): boolean =>
 
 const OF_OBJECTS: readonly Extension[] = [
   {
-    feature: 'forced deletion of a prefix',
+    feature: 'forced deletion of a prefix or of all versions',
     alternative:
       'Nothing was deleted. Use `mc rm --recursive --force --versions`, or list the versions and delete them.',
     headers: ['x-minio-force-delete'],
     applies: flagOf('DeleteObject'),
+    marks: 'forcesDeletion',
+    replaces: 'NotImplemented',
   },
   {
     feature: 'extraction of uploaded archives (snowball)',
@@ -132,6 +136,12 @@ const OF_BUCKETS: readonly Extension[] = [
     feature: 'events for reads, buckets, tiers and the scanner',
     alternative: 'Select `put` and `delete`. The access log records reads.',
     argument: /^Event=s3:(?:ObjectAccessed|ObjectTransition|Scanner|BucketCreated|BucketRemoved):/,
+  },
+  {
+    feature: 'events for tags, locks and special deletions',
+    alternative: 'Select s3:ObjectTagging:* or s3:ObjectRemoved:*. The access log records changes of locks.',
+    argument:
+      /^Event=s3:Object(?:Created:\w+(?:Tagging|Retention|LegalHold)|Removed:(?:NoOP|DeleteAllVersions))$/,
   },
   {
     feature: 'event targets other than webhooks',

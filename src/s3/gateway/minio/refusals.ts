@@ -49,7 +49,7 @@ export function withMinioExtensions(operation: Operation, request: RoutedRequest
   if (ofPath !== undefined && isFromAdminClient(request)) return refusing(ofPath, true);
   const named = extensionInHeaders(request) ?? extensionInQuery(request);
   if (named?.replaces !== undefined)
-    return explaining(operation, ({ code }) => (code === named.replaces ? named : undefined));
+    return explaining(marking(operation, named), ({ code }) => (code === named.replaces ? named : undefined));
   if (named !== undefined) return refusing(named, named.skipsSignature);
   if (ofPath !== undefined)
     return explaining(operation, (error, sent) => (findsNoObject(error, sent) ? ofPath : undefined));
@@ -93,14 +93,17 @@ function findsNoObject({ code }: S3Error, { isAnonymous }: GatewayRequest): bool
   return code === 'NoSuchBucket' || code === 'NotImplemented' || (isAnonymous && code === 'AccessDenied');
 }
 
+/** An extension that is always refused takes precedence. */
 function extensionInHeaders(request: RoutedRequest): Extension | undefined {
   const { headers } = request;
+  let conditional: Extension | undefined;
   for (const name in headers) {
     const candidates = BY_HEADER.get(name) ?? byHeaderPrefix(name);
     const found = candidates && applying(candidates, request, String(headers[name]));
-    if (found !== undefined) return found;
+    if (found !== undefined && found.replaces === undefined) return found;
+    conditional ??= found;
   }
-  return undefined;
+  return conditional;
 }
 
 function byHeaderPrefix(name: string): readonly Extension[] | undefined {
@@ -136,6 +139,11 @@ function extensionInDocument({ code, fields }: S3Error, request: RoutedRequest):
 
 function refusing(extension: Extension, unsigned: true | undefined): Operation {
   return { name: REFUSED, ...(unsigned && { unsigned }), handle: () => Promise.reject(refusalOf(extension)) };
+}
+
+function marking(operation: Operation, { marks }: Extension): Operation {
+  if (marks === undefined) return operation;
+  return { ...operation, handle: (request) => operation.handle(request.markedAs(marks)) };
 }
 
 /** Runs the operation, and replaces an error for which `causeOf` finds an extension. */

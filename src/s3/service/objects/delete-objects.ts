@@ -13,6 +13,7 @@ import { eventCallerOf } from '../event-caller.ts';
 import { objectLocked, bypassesGovernance } from '../object-lock/object-lock.ts';
 import { replicaIn } from '../replication/replica.ts';
 import { versionOf } from '../versioning/version-id.ts';
+import { requireNothingRemains } from './forced-deletion.ts';
 import { noSuchKey, requireKey } from './object-headers.ts';
 
 type Target = RequestOf<'DeleteObjects'>['Delete']['Objects'][number];
@@ -116,6 +117,7 @@ export function deleteObject(parts: ServiceParts): TypedHandler<'DeleteObject'> 
     requireKey(request.Key);
     const version = versionOf(request.VersionId);
     const bucket = await authorizeBucket(parts, call, request, 's3:DeleteObject');
+    if (call.context.origin?.forcesDeletion === true) await requireNothingRemains(parts, bucket, request);
     const { requestId } = call.context;
     const conditions = removalConditionsOf(request);
     const bypassGovernance = await bypassesGovernance(parts, call, bucket, request);

@@ -99,7 +99,6 @@ const FAN_OUT = {
 };
 
 test.each([
-  ['DELETE /photos/a.zip', { headers: FORCE }, 'mc rm --recursive'],
   ['PUT /photos', { headers: { 'x-minio-force-create': 'true' } }, 'own the bucket'],
   ['PUT /photos/new', { headers: SNOWBALL }, 'Upload each object'],
   ['PUT /photos/new?X-Amz-Meta-Snowball-Auto-Extract=true', {}, 'Upload each object'],
