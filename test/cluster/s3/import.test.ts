@@ -234,6 +234,15 @@ const RULE = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expirat
     expect((await here('GetBucketLifecycleConfiguration', { Bucket })).Rules).toEqual([RULE]);
   });
 
+  test('copies a lifecycle rule without a filter, which only MinIO accepts', async () => {
+    const Bucket = 'no-filter';
+    const Rules = [{ ID: 'all', Status: 'Enabled', Expiration: { Days: 30 } }];
+    await there('CreateBucket', { Bucket });
+    await there('PutBucketLifecycleConfiguration', { Bucket, LifecycleConfiguration: { Rules } });
+    expect(await run(minio, Bucket)).toMatchObject({ code: 0 });
+    expect(await here('GetBucketLifecycleConfiguration', { Bucket })).toMatchObject({ Rules });
+  });
+
   test('holds back lifecycle rules that could expire objects which exist only here', async () => {
     const Bucket = 'shared';
     for (const call of [there, here]) await call('CreateBucket', { Bucket });
@@ -360,6 +369,7 @@ const RULE = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expirat
       'predastore config set s3.any_region true',
       "predastore config set s3.default_cors_origins '*'",
       'predastore config set s3.ignore_canned_acls true',
+      'predastore config set s3.minio_dialect true',
       'predastore restart',
     ];
     await there('CreateBucket', { Bucket });
@@ -368,6 +378,7 @@ const RULE = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expirat
     expect(SourceDefaults.Differences.map(({ Evidence }) => Evidence)).toEqual([
       'probed',
       'probed',
+      'inferred',
       'inferred',
     ]);
 

@@ -1,6 +1,7 @@
 // Lists the bucket settings that an import looks for, with how each is read from the source and written here.
 
 import { readDeclared } from '../../../../s3/gateway/document-codec.ts';
+import { rewriteMinioDocument } from '../../../../s3/gateway/minio/documents.ts';
 import { parseXml } from '../../../../s3/gateway/xml-parser.ts';
 import type { Store } from '../../../../net/client/index.ts';
 import { anonymousPolicyOf } from './anonymous-policy.ts';
@@ -146,8 +147,7 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
     whenSkipped: 'read',
     parse: (text) => {
       const root = parseXml(text, 'LifecycleConfiguration');
-      // MinIO adds the time of the last change.
-      root.leaveOut('ExpiryUpdatedAt');
+      rewriteMinioDocument(root, root.name);
       return { value: readDeclared(root, 'PutBucketLifecycleConfiguration', 'LifecycleConfiguration').Rules };
     },
     get: async (store, Bucket) => (await store.getBucketLifecycleConfiguration({ Bucket })).Rules,

@@ -59,6 +59,13 @@ const CANNED_ACLS: Difference = {
   Evidence: 'inferred',
   Reason: 'it ignores canned ACLs such as public-read (not probed, which takes a write; every MinIO does)',
 };
+const DIALECT: Difference = {
+  Setting: 's3.minio_dialect',
+  Value: 'true',
+  Evidence: 'inferred',
+  Reason:
+    'it reads the key /a/b as a/b, and accepts requests of its SDKs that AWS refuses (every MinIO does)',
+};
 
 /** `operator` returns how operator commands reach this cluster, or throws if they reach another one. */
 export async function findSourceDefaults(
@@ -83,7 +90,7 @@ export async function findSourceDefaults(
   const found = [
     anyRegion === true ? ANY_REGION : undefined,
     await attempt('the origins that the source allows', () => originsOf(source, buckets)),
-    source.isMinio ? CANNED_ACLS : undefined,
+    ...(source.isMinio ? [CANNED_ACLS, DIALECT] : []),
   ].filter((one) => one !== undefined);
   if (found.length === 0) return { Differences: [], Commands: [], Unknown };
   const settings = await attempt('whether this cluster has these settings', () => settingsOf(operator));
