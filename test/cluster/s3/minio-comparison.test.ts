@@ -4,6 +4,8 @@
 import { Comparison, listedDifferences, type Dimension } from '../../support/minio-comparison/comparison.ts';
 import { importedPolicies } from '../../support/minio-comparison/imported-policies.ts';
 import { policies } from '../../support/minio-comparison/policies.ts';
+import { documents } from '../../support/minio-comparison/documents.ts';
+import { keys } from '../../support/minio-comparison/keys.ts';
 import { signatures } from '../../support/minio-comparison/signatures.ts';
 import { startOriginal, startReplacement, type Store } from '../../support/minio-comparison/stores.ts';
 import { hasMinio } from '../../support/other-stores.ts';
@@ -12,6 +14,8 @@ import { SeededChance } from '../../support/seeded-chance.ts';
 const SEEDS = (process.env['MINIO_SEEDS'] ?? '1,2').split(',');
 /** By the name of their area in the table. */
 const DIMENSIONS: Record<string, Dimension> = {
+  keys,
+  documents,
   signatures,
   policies,
   'imported policies': importedPolicies,
