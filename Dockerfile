@@ -56,8 +56,8 @@ ENV PREDASTORE_AUTO_SETUP=1 \
 WORKDIR /var/lib/predastore
 # A number, so that Kubernetes can verify runAsNonRoot.
 USER 1000:1000
-# S3, NATS clients, NATS routes, shards.
-EXPOSE 8443 4222 6222 9991/udp
+# S3, S3 with MinIO's command, NATS clients, NATS routes, shards.
+EXPOSE 8443 9000 4222 6222 9991/udp
 # A node with much metadata takes long to start. The first success ends the start period.
 HEALTHCHECK --interval=10s --timeout=10s --start-period=1h CMD ["s3d", "ready"]
 ENTRYPOINT ["s3d"]

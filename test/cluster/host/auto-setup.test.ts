@@ -183,7 +183,11 @@ test(
     const variables = { MINIO_DOMAIN: 'a.test,b.test', MINIO_API_CORS_ALLOW_ORIGIN: 'https://*.a.test' };
     await prepare(earlier, { ...KEY, PREDASTORE_PORT: '9000', PREDASTORE_TLS: 'off' }, []);
     const before = await s3TableOf(earlier);
-    expect(await prepare(earlier, variables, ['server', earlier])).toContain(
+    await mkdir(join(directory, '.minio/certs'), { recursive: true });
+    for (const name of ['public.crt', 'private.key'])
+      await writeFile(join(directory, '.minio/certs', name), '');
+    const listeners = { MINIO_ADDRESS: ':9100', HOME: directory };
+    expect(await prepare(earlier, { ...variables, ...listeners }, ['server', earlier])).toContain(
       'MINIO_DOMAIN has no effect on this store: use PREDASTORE_DOMAINS',
     );
     expect(await s3TableOf(earlier)).toEqual(before);

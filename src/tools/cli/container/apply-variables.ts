@@ -27,9 +27,8 @@ export async function applyVariables(
   const [own = {}] = [...document.entries('storage'), ...document.entries('gateway')];
   const host = address ?? String(own['host']);
   await requireOwnAddress(host);
-  // The engine forwards published ports to an address of the container that changes between starts.
-  if (own['s3'] !== false) document.table('s3')['host'] ??= isIPv6(host) ? '::' : '0.0.0.0';
   const changed = [
+    own['s3'] !== false && (await listenEverywhere(document, isIPv6(host) || variables.minioStore === 'new')),
     document.set(own, 'host', address) && `the address of the node is now ${host}`,
     ...applyEndpoint(document, variables),
     key && document.set(firstKeyOf(document), 'access_key_id', key.id) && `the first key is now ${key.id}`,
@@ -40,6 +39,22 @@ export async function applyVariables(
     changed.push('the first key has a new secret, and the old one no longer works');
   await document.save();
   return changed.filter((change) => typeof change === 'string');
+}
+
+/**
+ * The engine forwards published ports to an address of the container that changes between starts. `::`
+ * includes IPv4. Resolves with a sentence if the kernel, which can also change, lacks IPv6.
+ */
+async function listenEverywhere(document: ConfigDocument, withIpv6: boolean): Promise<string | false> {
+  const s3 = document.table('s3');
+  s3['host'] ??= withIpv6 ? '::' : '0.0.0.0';
+  if (s3['host'] !== '::' || (await canListenOn('::'))) return false;
+  s3['host'] = '0.0.0.0';
+  return 'S3 now listens on IPv4 only, because this machine has no IPv6';
+}
+
+async function canListenOn(host: string): Promise<boolean> {
+  return (await findAddressProblem([{ host, port: 0, protocol: 'tcp', what: 'the node' }])) === undefined;
 }
 
 function requireRegion(stored: string, region: SetupVariables['region']): void {
@@ -71,8 +86,7 @@ async function replaceSecret(file: string, secret: string | undefined): Promise<
 
 /** Throws `invalid-config` unless this container can listen on the address. */
 export async function requireOwnAddress(host: string): Promise<void> {
-  if ((await findAddressProblem([{ host, port: 0, protocol: 'tcp', what: 'the node' }])) === undefined)
-    return;
+  if (await canListenOn(host)) return;
   const remedy = 'Set PREDASTORE_ADDRESS to an address or DNS name that it has, or to 127.0.0.1 for one node';
   throw misuse(`the node's address, ${host}, is not an address of this container. ${remedy}.`);
 }

@@ -1,15 +1,17 @@
 // Translates MinIO's command line, `server /data --address :9000`, into variables, so that a compose file
 // for one MinIO server works after a change of the image. What has no equivalent is refused or logged.
 
+import { existsSync } from 'node:fs';
 import { access, constants, mkdir } from 'node:fs/promises';
-import { resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { ifExists } from '../../../base/platform/if-exists.ts';
-import { SYSTEM_DIRECTORIES } from '../../../cluster/enrollment/installed-node.ts';
+import { NODE_FILES, SYSTEM_DIRECTORIES } from '../../../cluster/enrollment/installed-node.ts';
+import { ConfigDocument } from '../../../contracts/config/config-document.ts';
 import { misuse, parseOptions } from '../command.ts';
 import { firstOf, isOn, sourcesOf, type Given } from '../s3d-flags.ts';
 import { serverArgumentsOf } from './running-s3d.ts';
 import { isMounted } from './volume-checks.ts';
-import { hasNode, MINIO_VOLUME } from './volume-location.ts';
+import { CONFIG_DIRECTORY, hasNode, isNewVolume, MINIO_VOLUME } from './volume-location.ts';
 
 const MINIO_PORT = '9000';
 const OPTIONS = {
@@ -34,7 +36,7 @@ export async function translateMinioCommand(
   environment: NodeJS.ProcessEnv,
 ): Promise<CommandLine> {
   const rest = serverArgumentsOf(args);
-  const setting = (flag: 'auto-setup' | 'port' | 'base-path'): Given | undefined =>
+  const setting = (flag: 'auto-setup' | 'port' | 'base-path' | 'config-dir'): Given | undefined =>
     firstOf(sourcesOf({}, environment), (source) => source(flag));
   if (rest === undefined || !isOn(setting('auto-setup')?.text)) return { args, notices: [] };
   const unknown = rest.find((arg) => arg.startsWith('-') && !isKnownOption(arg));
@@ -42,11 +44,12 @@ export async function translateMinioCommand(
     throw misuse(`MinIO's option ${unknown.replace(/=.*/, '')} has no equivalent. ${REMOVE_COMMAND}.`);
   const { values, positionals } = parseOptions('s3d', rest, OPTIONS);
   const { address, ...unused } = values;
-  const port = portOf(address?.toString(), setting('port'));
   const directory = directoryOf(positionals);
   const volume = await volumeFor(directory, resolve(setting('base-path')?.text ?? SYSTEM_DIRECTORIES.data));
+  const followsMinio = hasDialect(volume, setting('config-dir'));
+  const port = portOf(takeAddress(address?.toString(), followsMinio ? environment : {}), setting('port'));
   Object.assign(environment, { PREDASTORE_BASE_PATH: volume, PREDASTORE_PORT: port });
-  if ((environment['PREDASTORE_TLS'] ?? '') === '') environment['PREDASTORE_TLS'] = 'off';
+  selectProtocol(environment, followsMinio);
   const notices = Object.keys(unused).map((name) =>
     name === 'console-address'
       ? `--console-address has no effect: the console is at /-/console on port ${port}`
@@ -57,19 +60,48 @@ export async function translateMinioCommand(
   return { args: [], notices, isOfMinio: true };
 }
 
+/** The clients of a store that an earlier release has set up rely on its port and its protocol. */
+function hasDialect(volume: string, named: Given | undefined): boolean {
+  const configDirectory = named?.text ?? join(volume, CONFIG_DIRECTORY);
+  if (isNewVolume({ configDirectory })) return true;
+  return 'minio_dialect' in new ConfigDocument(join(configDirectory, NODE_FILES.config)).table('s3');
+}
+
+/** Removes the variable if it counts, so that the log does not call it unused. */
+function takeAddress(flag: string | undefined, environment: NodeJS.ProcessEnv): Given | undefined {
+  if (flag !== undefined) return { text: flag, from: '--address' };
+  const from = 'MINIO_ADDRESS';
+  const text = environment[from] ?? '';
+  Reflect.deleteProperty(environment, from);
+  return text === '' ? undefined : { text, from };
+}
+
+/** MinIO serves HTTPS if it finds a certificate in the home directory. */
+function selectProtocol(environment: NodeJS.ProcessEnv, followsMinio: boolean): void {
+  if ((environment['PREDASTORE_TLS'] ?? '') !== '') return;
+  const directory = join(environment['HOME'] ?? '/root', '.minio/certs');
+  const files = {
+    PREDASTORE_TLS_CERT: join(directory, 'public.crt'),
+    PREDASTORE_TLS_KEY: join(directory, 'private.key'),
+  };
+  const isSecure = followsMinio && Object.values(files).every((file) => existsSync(file));
+  environment['PREDASTORE_TLS'] = isSecure ? 'on' : 'off';
+  if (isSecure) for (const [name, file] of Object.entries(files)) environment[name] ??= file;
+}
+
 function isKnownOption(arg: string): boolean {
   return Object.keys(OPTIONS).some((syntax) => syntax.split(' ')[0] === arg.split('=')[0]);
 }
 
-function portOf(address: string | undefined, variable: Given | undefined): string {
+function portOf(address: Given | undefined, variable: Given | undefined): string {
   if (address === undefined) return variable?.text ?? MINIO_PORT;
-  const [, port] = /^(?:0\.0\.0\.0)?:(\d+)$/.exec(address) ?? [];
+  const [, port] = /^(?:0\.0\.0\.0|\[::\])?:(\d+)$/.exec(address.text) ?? [];
   if (port === undefined)
     throw misuse(
-      `--address ${address} is not supported. Write it as :PORT, and put a host into PREDASTORE_HOST.`,
+      `${address.from} ${address.text} is not supported. Write it as :PORT, and put a host into PREDASTORE_HOST.`,
     );
   if (variable === undefined || variable.text === port) return port;
-  throw misuse(`--address and ${variable.from} name two ports. Keep one of them.`);
+  throw misuse(`${address.from} and ${variable.from} name two ports. Keep one of them.`);
 }
 
 function directoryOf(directories: readonly string[]): string {

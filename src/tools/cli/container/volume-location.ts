@@ -14,7 +14,7 @@ import { directoriesOfServers } from './running-s3d.ts';
 
 /** Where most compose files for MinIO mount their volume. */
 export const MINIO_VOLUME = '/data';
-const CONFIG_DIRECTORY = 'config';
+export const CONFIG_DIRECTORY = 'config';
 
 export interface Volume {
   readonly path: string;
@@ -51,7 +51,7 @@ export async function selectVolume(
 }
 
 /** Also true after an interrupted first start. */
-export function isNewVolume({ configDirectory }: Volume): boolean {
+export function isNewVolume({ configDirectory }: Pick<Volume, 'configDirectory'>): boolean {
   const has = (name: string): boolean => existsSync(join(configDirectory, name));
   return !has(NODE_FILES.config) || has(NODE_FILES.setup);
 }
