@@ -16,6 +16,8 @@ type Condition =
 export interface PostPolicy {
   readonly expiresMs: number;
   readonly conditions: readonly Condition[];
+  /** An absent field counts as empty. */
+  readonly isLenient: boolean;
 }
 
 /** Fields that carry the policy and its signature, and so need no condition. */
@@ -31,8 +33,8 @@ const BASE64 = /^[A-Za-z0-9+/\t\r\n ]*={0,2}[\t\r\n ]*$/;
 const IGNORED_PREFIX = 'x-ignore-';
 const EXPIRATION_PATTERN = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?Z$/;
 
-/** Reads the `policy` field of a form. */
-export function parsePostPolicy(base64: string): PostPolicy {
+/** Reads the `policy` field of a form. With `isLenient`, it accepts what MinIO accepts. */
+export function parsePostPolicy(base64: string, isLenient = false): PostPolicy {
   if (!BASE64.test(base64)) throw invalid('invalid Base64 encoding.');
   const decoded = decodeText(Buffer.from(base64, 'base64'));
   if (decoded.kind === 'foreign') throw invalid(`The policy is ${decoded.encoding}: write it in UTF-8.`);
@@ -41,13 +43,25 @@ export function parsePostPolicy(base64: string): PostPolicy {
   const { expiration, conditions, ...others } = document;
   const [unexpected] = Object.keys(others);
   if (unexpected !== undefined) throw invalid(`Unexpected: ${JSON.stringify(unexpected)}`);
-  if (expiration === undefined) throw invalid('Policy missing expiration.');
-  if (typeof expiration !== 'string') throw invalid('Invalid JSON.');
-  const expiresMs = EXPIRATION_PATTERN.test(expiration) ? Date.parse(expiration) : Number.NaN;
-  if (Number.isNaN(expiresMs)) throw invalid(`Invalid 'expiration' value: '${expiration}'`);
+  const expiresMs = expirationMs(expiration, isLenient);
   if (conditions === undefined) throw invalid('Policy missing conditions.');
   if (!Array.isArray(conditions)) throw invalid("Invalid 'conditions' value: must be a List.");
-  return { expiresMs, conditions: conditions.flatMap(parseCondition) };
+  const single = isLenient ? conditions.flatMap(oneForEachField) : conditions;
+  return { expiresMs, conditions: single.flatMap(parseCondition), isLenient };
+}
+
+function expirationMs(expiration: unknown, allowsOffset: boolean): number {
+  if (expiration === undefined) throw invalid('Policy missing expiration.');
+  if (typeof expiration !== 'string') throw invalid('Invalid JSON.');
+  const shape = allowsOffset ? expiration.replace(/[+-]\d\d:\d\d$/, 'Z') : expiration;
+  const expiresMs = EXPIRATION_PATTERN.test(shape) ? Date.parse(expiration) : Number.NaN;
+  if (Number.isNaN(expiresMs)) throw invalid(`Invalid 'expiration' value: '${expiration}'`);
+  return expiresMs;
+}
+
+function oneForEachField(condition: unknown): readonly unknown[] {
+  if (!isObject(condition)) return [condition];
+  return Object.entries(condition).map(([name, value]) => ({ [name]: value }));
 }
 
 /** Checks a form against its policy. `fields` have lower-case names, and the bucket under `bucket`. */
@@ -61,7 +75,7 @@ export function checkPostPolicy(
   for (const condition of policy.conditions) {
     if (condition.kind === 'content-length-range') continue;
     covered.add(condition.field);
-    const value = fields.get(condition.field);
+    const value = fields.get(condition.field) ?? (policy.isLenient ? '' : undefined);
     if (value === undefined || !holds(condition.kind, condition.field, value, condition.value)) {
       throw denied(`Policy Condition failed: ${condition.source}`);
     }

@@ -13,6 +13,13 @@ export interface ReceivedRequest {
   readonly headers: ReadonlyMap<string, string>;
   /** The bucket, when the host names it and not the path; version 2 signs it. */
   readonly hostBucket?: string;
+  /** If it is present, version 4 also does without `x-amz-content-sha256`. */
+  readonly leniency?: {
+    /** Selects the unsigned headers that are no reason to refuse the request. */
+    toleratedOf(names: readonly string[]): readonly string[];
+    /** Equivalent forms of the headers, which the client may have signed instead. */
+    otherHeaders(): readonly ReadonlyMap<string, string>[];
+  };
 }
 
 /** The signature fields of a request, before verification. */

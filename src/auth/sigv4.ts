@@ -8,7 +8,7 @@
 //   1. A request counts as signed only after the signature was recomputed from the bytes received and
 //      compared in constant time.
 //   2. The signature covers `host` and every `x-amz-*` header that arrived (except x-amz-content-sha256,
-//      which the canonical request contains anyway).
+//      which the canonical request contains anyway, and those that the request's `leniency` tolerates).
 //   3. A signature is valid for 15 minutes before and after its timestamp. A presigned URL is valid from then
 //      until its expiry (at most a week).
 
@@ -73,6 +73,8 @@ export type Authentication =
       readonly chunkSigning?: ChunkSigning;
       /** Present for Signature Version 2 alone. */
       readonly version?: 2;
+      /** The tolerated headers, if there are any. */
+      readonly unsignedHeaders?: readonly string[];
     };
 
 export interface SignatureVerifierOptions {
@@ -86,6 +88,7 @@ export interface SignatureVerifierOptions {
 }
 
 export const UNSIGNED_PAYLOAD = 'UNSIGNED-PAYLOAD';
+const EMPTY_PAYLOAD = hash('sha256', '', 'hex');
 
 export class SignatureVerifier {
   readonly #options: SignatureVerifierOptions;
@@ -117,18 +120,19 @@ export class SignatureVerifier {
     this.#checkTime(claim);
     requireSameDate(claim);
     const payload = payloadOf(request, query, claim);
-    checkCoverage(request, claim);
+    const unsignedHeaders = checkCoverage(request, claim);
     return whenResolved(this.#ownerOf(claim), (credential): Authentication => {
       const signingKey = this.#keyOf(credential, claim);
-      checkSignature(request, claim, payload, signingKey);
+      checkSignature(request, claim, payload ?? EMPTY_PAYLOAD, signingKey);
       const { scope, timestamp, signature } = claim;
       return {
         kind: 'signed',
         credential,
         presigned: claim.expiresInS !== undefined,
         signedAtMs: claim.signedAtMs,
-        payload,
+        payload: payload ?? UNSIGNED_PAYLOAD,
         chunkSigning: { signingKey, scope, timestamp, seedSignature: signature },
+        ...(unsignedHeaders.length > 0 && { unsignedHeaders }),
       };
     });
   }
@@ -276,19 +280,22 @@ function checkExpiry(claim: SignatureClaim, expiresInS: number, nowMs: number): 
   });
 }
 
-/** The value that represents the body in the canonical request. */
+/**
+ * The value that represents the body in the canonical request. Undefined for a client such as curl 7, which
+ * names none and signs the digest of an empty body, whatever it uploads.
+ */
 function payloadOf(
   request: ReceivedRequest,
   query: ReadonlyMap<string, string>,
   claim: SignatureClaim,
-): string {
+): string | undefined {
   const header = request.headers.get('x-amz-content-sha256');
   if (claim.expiresInS !== undefined) {
     return query.get('X-Amz-Content-Sha256') ?? header ?? UNSIGNED_PAYLOAD;
   }
-  if (header === undefined)
+  if (header !== undefined) requirePayloadName(header);
+  else if (request.leniency === undefined || claim.signedHeaders.includes('x-amz-content-sha256'))
     throw invalidRequest('Missing required header for this request: x-amz-content-sha256');
-  requirePayloadName(header);
   return header;
 }
 
@@ -310,14 +317,17 @@ export function invalidPayloadName(payload: string): S3Error {
   );
 }
 
-/** Refuses a request with headers that must be signed and are not. */
-function checkCoverage(request: ReceivedRequest, claim: SignatureClaim): void {
+/** Refuses a request with headers that must be signed and are not. Returns the tolerated ones. */
+function checkCoverage(request: ReceivedRequest, claim: SignatureClaim): readonly string[] {
   const unsigned: string[] = [];
   for (const name of request.headers.keys()) {
     if (mustBeSigned(name) && !claim.signedHeaders.includes(name)) unsigned.push(name);
   }
   if (!claim.signedHeaders.includes('host') && !unsigned.includes('host')) unsigned.push('host');
-  refuseUnsignedHeaders(unsigned);
+  if (unsigned.length === 0) return unsigned;
+  const tolerated = request.leniency?.toleratedOf(unsigned) ?? [];
+  refuseUnsignedHeaders(unsigned.filter((name) => !tolerated.includes(name)));
+  return tolerated;
 }
 
 /** Every header that affects the meaning of a request. */
@@ -344,10 +354,12 @@ function checkSignature(
     payload,
   };
   if (signsEitherPath(parts, claim, signingKey)) return;
-  const signedHost = hostsWithOtherPort(request.headers).find((host) => {
-    const headers = canonicalHeaders(claim.signedHeaders, new Map(request.headers).set('host', host));
-    return signsEitherPath({ ...parts, headers }, claim, signingKey);
-  });
+  const signsWith = (headers: ReadonlyMap<string, string>): boolean =>
+    signsEitherPath({ ...parts, headers: canonicalHeaders(claim.signedHeaders, headers) }, claim, signingKey);
+  if (request.leniency?.otherHeaders().some(signsWith) === true) return;
+  const signedHost = hostsWithOtherPort(request.headers).find((host) =>
+    signsWith(new Map(request.headers).set('host', host)),
+  );
   const error = mismatch(parts, claim);
   throw signedHost === undefined ? error : explained(error, wrongPort(signedHost, request.headers));
 }

@@ -15,7 +15,7 @@ import { reserveNetwork } from './reservations.ts';
 import { until } from './until.ts';
 
 const run = promisify(execFile);
-const MINIO = process.env['MINIO_BIN'] ?? 'minio';
+export const MINIO = process.env['MINIO_BIN'] ?? 'minio';
 const GARAGE = process.env['GARAGE_BIN'] ?? 'garage';
 export const hasMinio = isInstalled(MINIO, '--version');
 export const hasGarage = isInstalled(GARAGE, '--version');
@@ -62,7 +62,7 @@ function opened(endpoint: string, keys: Keys, child: ChildProcess, directory: st
 const addressOfItsOwn = (): string => `${reserveNetwork()}.9`;
 
 /** More than one drive form erasure sets of four. */
-export async function startMinio({ drives = 1 } = {}): Promise<OtherStore> {
+export async function startMinio({ drives = 1, variables = {} } = {}): Promise<OtherStore> {
   const directory = await mkdtemp(join(tmpdir(), 'predastore-minio-'));
   const [host, port, consolePort] = [addressOfItsOwn(), await freePort(), await freePort()];
   const keys = {
@@ -76,7 +76,7 @@ export async function startMinio({ drives = 1 } = {}): Promise<OtherStore> {
   // Without MINIO_CI_CD, it refuses several drives on the root file system.
   const sets = drives > 1 && { MINIO_CI_CD: '1', MINIO_ERASURE_SET_DRIVE_COUNT: '4' };
   const child = spawn(MINIO, ['server', '--quiet', ...addresses, data], {
-    env: { ...process.env, HOME: directory, ...ALONE, ...env, ...sets },
+    env: { ...process.env, HOME: directory, ...ALONE, ...env, ...sets, ...variables },
     stdio: 'ignore',
   });
   const endpoint = `http://${host}:${port}`;

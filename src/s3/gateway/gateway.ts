@@ -31,6 +31,7 @@ import { accessRecordOf, type AccessRecord } from './access-record.ts';
 import { GatewayMetrics, type InFlight, InFlightWatch, RequestIds } from './running-requests.ts';
 import { HandshakeFailures } from './handshake-failures.ts';
 import { HostNames, type HostNameOptions } from './host-names.ts';
+import { effectiveHeaders, readAsMinio } from './minio/signatures.ts';
 import { NodeRoutes, type NodeRouteOptions } from './node-routes.ts';
 import { Listener, type ListenOptions } from './listener.ts';
 import {
@@ -317,7 +318,7 @@ class RequestHandler {
     try {
       const gatewayRequest = new GatewayRequest({
         http: request,
-        headers,
+        headers: this.#options.minioDialect === true ? effectiveHeaders(entry.method, parts) : headers,
         target,
         authentication,
         context,
@@ -355,7 +356,9 @@ class RequestHandler {
 
   /** Finds the operation of the request and records it in `entry`. */
   #operationOf(entry: InFlight, target: RequestTarget, headers: IncomingHttpHeaders): Operation {
-    const operation = this.#consoleCall(entry.method, target) ?? routeOf(entry.method, target, headers);
+    const operation =
+      this.#consoleCall(entry.method, target) ??
+      routeOf(entry.method, target, headers, this.#options.minioDialect);
     entry.operation = operation.name;
     if (operation.longPoll === true) this.#metrics.running(this.#watch.exempt(entry));
     if (operation.ofOperators !== true) Object.assign(entry, { bucket: target.bucket, key: target.key });
@@ -400,7 +403,12 @@ class RequestHandler {
       ...(target.hostBucket === undefined ? {} : { hostBucket: target.hostBucket }),
     };
     const otherRegion = target.level === 'service' ? GLOBAL_REGION : undefined;
-    return this.#verifier.authenticate(received, target.query, otherRegion);
+    const isLenient = this.#options.minioDialect === true && !isAdminCall(target.raw, target.hostBucket);
+    return this.#verifier.authenticate(
+      isLenient ? readAsMinio(received, target) : received,
+      target.query,
+      otherRegion,
+    );
   }
 
   async #answerError(exchange: HttpExchange, entry: InFlight, error: unknown): Promise<void> {

@@ -29,6 +29,8 @@ export interface HostNameOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly nodeHosts?: () => readonly string[];
   /** Whether the certificate lists this very name, not just a wildcard that matches it. */
   readonly isCertified?: (name: string) => boolean;
+  /** As in MinIO, a name outside `domains` may then begin with the name of a bucket. */
+  readonly minioDialect?: boolean;
   readonly client: S3Client;
 }
 
@@ -102,10 +104,15 @@ export class HostNames {
 
   /** Refuses a request to an unknown name if it looks virtual-hosted. */
   async requirePathStyle(request: AddressedRequest): Promise<void> {
-    const { method, target, authentication } = request;
+    const { method, target } = request;
     const name = nameOf(request.host ?? '');
     if (lacksBucket(method, target)) throw refusal(name);
     refuseSnapshotHost(name, target);
+    if (this.#options.minioDialect !== true) await this.#refuseOwnBucketIn(name, request);
+  }
+
+  async #refuseOwnBucketIn(name: string, request: AddressedRequest): Promise<void> {
+    const { method, target, authentication } = request;
     // Signature Version 2 covers the bucket, so a valid one proves the style.
     if (authentication.kind !== 'signed' || authentication.version === 2) return;
     if (target.level === 'service' && listsBuckets(method, target)) return;

@@ -54,6 +54,8 @@ export interface NodeRouteOptions extends MaintenanceOptions, Pick<Runtime, 'log
   readonly console?: ConsolePages;
   /** Answers `/-/join/…`, or resolves with false for a 404. It authenticates its requests itself. */
   readonly join?: JoinHandler | undefined;
+  /** MinIO's health checks then also work at a name below a domain. */
+  readonly minioDialect?: boolean;
 }
 
 const BEARER = /^Bearer(?: +|$)(.*)$/i;
@@ -84,7 +86,7 @@ export class NodeRoutes {
   /** Resolves with false if the request belongs to the bucket that its host names. */
   async answer(request: IncomingMessage, response: ServerResponse, hostBucket?: string): Promise<boolean> {
     if (hostBucket !== undefined && !(await this.#isProbe(request, hostBucket))) return false;
-    if (await this.#isPublicObject(request)) return false;
+    if (hostBucket === undefined && (await this.#isPublicObject(request))) return false;
     this.#router(request as Request, response as Response, (error?: unknown) => {
       if (error === undefined || error === null) {
         sendText(response, 404, 'not found\n');
@@ -110,11 +112,17 @@ export class NodeRoutes {
     }
   }
 
-  /** Monitors may call a node by a name below a domain, such as node1.s3.example.org, that is no bucket's. */
-  async #isProbe({ method, url = '/', headers }: IncomingMessage, bucket: string): Promise<boolean> {
+  #mayBeProbe(request: IncomingMessage): boolean {
+    if (minioProbeOf(request) !== undefined) return this.#options.minioDialect === true;
+    const { method, url = '/', headers } = request;
     const reads = method === 'GET' || method === 'HEAD';
     const isSigned = headers.authorization !== undefined && !BEARER.test(headers.authorization);
-    if (!reads || !PROBE_URL.test(url) || isSigned) return false;
+    return reads && PROBE_URL.test(url) && !isSigned;
+  }
+
+  /** Monitors may call a node by a name below a domain, such as node1.s3.example.org, that is no bucket's. */
+  async #isProbe(request: IncomingMessage, bucket: string): Promise<boolean> {
+    if (!this.#mayBeProbe(request)) return false;
     try {
       await this.#options.client.call('HeadBucket', { Bucket: bucket }, { context: { requestId: 'probe' } });
       return false;

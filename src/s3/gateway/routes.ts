@@ -142,13 +142,32 @@ const PLAIN_METHODS: Readonly<Record<RequestTarget['level'], readonly string[]>>
  * (https://docs.aws.amazon.com/AmazonS3/latest/userguide/LogFormat.html).
  */
 const INDIFFERENT_PARAMETER = /^(x-.*|AWSAccessKeyId|Signature|Expires|content-type|content-md5)$/i;
+/** Besides the sub-resources, these select or refuse an operation on an object. */
+const ROUTING_PARAMETERS = ['partNumber', 'versionId', 'versions', 'x-id'];
 
 /**
  * Finds the operation of a request. Without a route, it returns an operation that fails after authentication.
  */
-export function routeOf(method: string, target: RequestTarget, headers: IncomingHttpHeaders = {}): Operation {
-  const operation = s3RouteOf(method, target, headers);
+export function routeOf(
+  method: string,
+  target: RequestTarget,
+  headers: IncomingHttpHeaders = {},
+  minioDialect = false,
+): Operation {
+  const operation = s3RouteOf(method, minioDialect ? withoutOwnParameters(method, target) : target, headers);
   return withMinioExtensions(operation, { operation: operation.name, method, target, headers });
+}
+
+/**
+ * Removes the parameters that an application adds to a read or an upload, as in `logo.png?1700000`.
+ * In an upload, one without a value may be a new sub-resource, whose document must not replace the object.
+ */
+function withoutOwnParameters(method: string, target: RequestTarget): RequestTarget {
+  const { level, query } = target;
+  if (level !== 'object' || query.size === 0 || method === 'POST' || method === 'DELETE') return target;
+  const isKept = ([name, value]: [string, string]): boolean =>
+    SUB_RESOURCES.object.has(name) || ROUTING_PARAMETERS.includes(name) || (method === 'PUT' && value === '');
+  return { ...target, query: new Map([...query].filter(isKept)) };
 }
 
 function s3RouteOf(method: string, target: RequestTarget, headers: IncomingHttpHeaders): Operation {

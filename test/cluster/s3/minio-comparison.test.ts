@@ -6,6 +6,9 @@ import { importedPolicies } from '../../support/minio-comparison/imported-polici
 import { policies } from '../../support/minio-comparison/policies.ts';
 import { documents } from '../../support/minio-comparison/documents.ts';
 import { keys } from '../../support/minio-comparison/keys.ts';
+import { forms } from '../../support/minio-comparison/forms.ts';
+import { hostNames } from '../../support/minio-comparison/host-names.ts';
+import { canCompareListeners, listeners } from '../../support/minio-comparison/listeners.ts';
 import { signatures } from '../../support/minio-comparison/signatures.ts';
 import { startOriginal, startReplacement, type Store } from '../../support/minio-comparison/stores.ts';
 import { hasMinio } from '../../support/other-stores.ts';
@@ -19,10 +22,12 @@ const DIMENSIONS: Record<string, Dimension> = {
   signatures,
   policies,
   'imported policies': importedPolicies,
+  forms,
+  'host names': hostNames,
 };
 
 test('every row of the table belongs to an area that is compared', () => {
-  expect(listedDifferences().filter(({ area }) => !(area in DIMENSIONS))).toEqual([]);
+  expect(listedDifferences().filter(({ area }) => !(area in { ...DIMENSIONS, listeners }))).toEqual([]);
 });
 
 (hasMinio ? describe : describe.skip)('the table lists exactly the differences from MinIO', () => {
@@ -36,15 +41,29 @@ test('every row of the table belongs to an area that is compared', () => {
 
   afterAll(() => Promise.all([minio?.stop(), here?.stop()]));
 
+  async function differencesFromTable(name: string, run: (comparison: Comparison) => Promise<void>) {
+    const comparison = new Comparison(minio, here);
+    await run(comparison);
+    const listed = listedDifferences().flatMap(({ area, row }) => (area === name ? [row] : []));
+    const found = [...comparison.differences].filter(([row]) => !listed.includes(row));
+    return [
+      ...found.map(([row, input]) => `not listed: ${row} (${JSON.stringify(input)})`),
+      ...listed.filter((row) => !comparison.differences.has(row)).map((row) => `not observed: ${row}`),
+    ];
+  }
+
   describe.each(Object.entries(DIMENSIONS))('in %s', (name, dimension) => {
     test.each(SEEDS)('with seed %s', async (seed) => {
-      const comparison = new Comparison(minio, here);
-      await dimension(comparison, new SeededChance(`${name}/${seed}`));
-      const listed = listedDifferences().flatMap(({ area, row }) => (area === name ? [row] : []));
-      expect({
-        notListed: Object.fromEntries([...comparison.differences].filter(([row]) => !listed.includes(row))),
-        notObserved: listed.filter((row) => !comparison.differences.has(row)),
-      }).toStrictEqual({ notListed: {}, notObserved: [] });
+      const chance = new SeededChance(`${name}/${seed}`);
+      expect(await differencesFromTable(name, (comparison) => dimension(comparison, chance))).toEqual([]);
     });
   });
+
+  (canCompareListeners() ? test : test.skip)(
+    'in listeners',
+    async () => {
+      expect(await differencesFromTable('listeners', listeners)).toEqual([]);
+    },
+    360_000,
+  );
 });

@@ -46,8 +46,13 @@ export class Comparison {
   }
 
   /** Records a difference if the results differ. Draw random values before, not in `observe`. */
-  async compare(name: string, observe: (store: Store) => Promise<string>, input?: unknown): Promise<void> {
+  async compare(
+    name: string,
+    observe: (store: Store) => Promise<string>,
+    input?: unknown,
+  ): Promise<string[]> {
     const [minio, here] = await this.both(observe);
     if (minio !== here) this.differences.set(rowOf([name, minio, here]), input);
+    return [minio, here];
   }
 }

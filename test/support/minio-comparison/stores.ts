@@ -12,6 +12,8 @@ import { reserveNetwork } from '../reservations.ts';
 import { until } from '../until.ts';
 import { sign, transmit, type Key, type RawRequest, type Reply, type Signing } from './requests.ts';
 
+export const MINIO_DOMAIN = 'store.test';
+
 interface Server extends Key {
   readonly endpoint: string;
   /** Here, it is the value of PREDASTORE_BASE_PATH for commands. */
@@ -40,7 +42,8 @@ function storeOf(server: Server): Store {
   return store;
 }
 
-export const startOriginal = async (): Promise<Store> => storeOf(await startMinio());
+export const startOriginal = async (): Promise<Store> =>
+  storeOf(await startMinio({ variables: { MINIO_DOMAIN } }));
 
 export async function startReplacement({ accessKeyId, secretAccessKey }: Key): Promise<Store> {
   const directory = await mkdtemp(join(tmpdir(), 'predastore-volume-'));
@@ -48,7 +51,7 @@ export async function startReplacement({ accessKeyId, secretAccessKey }: Key): P
   const env = {
     ...{ PREDASTORE_AUTO_SETUP: '1', PREDASTORE_BASE_PATH: directory },
     ...{ PREDASTORE_ADDRESS: host, PREDASTORE_HOST: host, NATS_SERVER_BIN: await natsServerPath() },
-    ...{ MINIO_ROOT_USER: accessKeyId, MINIO_ROOT_PASSWORD: secretAccessKey },
+    ...{ MINIO_ROOT_USER: accessKeyId, MINIO_ROOT_PASSWORD: secretAccessKey, MINIO_DOMAIN },
   };
   const child = spawn(process.execPath, [...NODE_PROCESS_FLAGS, ENTRY, 'server', directory], { env });
   const ended = once(child, 'close');

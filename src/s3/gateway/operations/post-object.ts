@@ -97,7 +97,7 @@ async function authorized(
     throw missingField('policy');
   }
   const signed = await request.signedByForm(fields);
-  const policy = parsePostPolicy(encoded);
+  const policy = parsePostPolicy(encoded, request.minioDialect);
   checkPostPolicy(policy, fields, request.nowMs);
   return { signed, policy };
 }
