@@ -193,7 +193,7 @@ test.each([
 
 test('a key with blanks is found behind many similar keys, which are no obstacle themselves', async () => {
   const similar = Array.from({ length: 33 }, (_, at) => ` a\t${at}`);
-  await Promise.all(['a', 'b', ' a ', ...similar].map((key) => put(key)));
+  await Promise.all(['a', 'b', ' a   ', ...similar].map((key) => put(key)));
   expect(await rename({ RenameSource: 'a' }, MOUNTPOINT)).toBe('InvalidArgument');
   expect(await rename({ RenameSource: 'b' }, MOUNTPOINT)).toBe('ok');
   await put('a ');
