@@ -117,7 +117,10 @@ function uniteFilter(rule: XmlElement): void {
     return;
   }
   without('', 'Prefix')(rule);
-  for (const prefix of rule.remove(({ name }) => name === 'Prefix')) addPrefix(filter, prefix);
+  const [prefix, another] = rule.content.filter(({ name }) => name === 'Prefix');
+  if (prefix === undefined || another !== undefined) return;
+  rule.remove((child) => child === prefix);
+  addPrefix(filter, prefix);
 }
 
 function addPrefix(filter: XmlElement, prefix: XmlElement): void {
