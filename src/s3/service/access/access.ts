@@ -10,6 +10,8 @@
 //     MinIO's clients.
 //  5. The policy of a VPC endpoint applies to every S3 action. It does not apply to the use of KMS keys.
 //  6. Policies and ACLs do not stop the removal of a Spinifex account (./account-remover.ts).
+//  7. In MinIO's dialect, a stored `/a` receives requests that would otherwise reach `a`. Policies must
+//     therefore allow both names.
 
 import type { CallContext, OperationCall } from '../../../net/bus/rpc/operation.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
@@ -40,6 +42,7 @@ import { requireSnapshotRead, resolveReadable, sourceNameOf } from '../snapshot-
 import { accessDenied } from './access-denied.ts';
 import { requestValuesOf, type KeyUse, encryptionOfUpload, kmsKeyOfWrite } from './request-values.ts';
 import { isAclWaived, requiredActions } from './required-actions.ts';
+import { hasSlash, withoutSlash } from './slash-keys.ts';
 
 const ACCOUNT_ID_PATTERN = /^[0-9]{12}$/;
 
@@ -382,10 +385,25 @@ interface Question {
   readonly bucket: BucketRecord;
   readonly action: string;
   readonly request: Readonly<Record<string, unknown>>;
+  /** The name that policies see instead of the request's key. */
+  readonly alias?: string;
 }
 
 /** Returns the first denied access check, or undefined if the request is allowed. */
-async function refusalOf(
+function refusalOf(
+  parts: ServiceParts,
+  call: OperationCall,
+  question: Question,
+): Promise<AccessRequest | undefined> {
+  const key = question.request['Key'];
+  const asSent = refusalOfName(parts, call, question);
+  if (!parts.minioDialect || !hasSlash(key)) return asSent;
+  return asSent.then(
+    (found) => found ?? refusalOfName(parts, call, { ...question, alias: withoutSlash(key) }),
+  );
+}
+
+async function refusalOfName(
   parts: ServiceParts,
   call: OperationCall,
   question: Question,
@@ -394,7 +412,7 @@ async function refusalOf(
   if (refusal === undefined || (await isRemoving(parts, call, question.bucket.account))) return undefined;
   if (hasDefaultGrants(question.action)) {
     const mayWrite = async (): Promise<boolean> =>
-      (await refusalOf(parts, call, { ...question, action: 's3:PutObject' })) === undefined;
+      (await refusalOfName(parts, call, { ...question, action: 's3:PutObject' })) === undefined;
     return (await isGrantedByDefault(parts, question, refusal, mayWrite)) ? undefined : refusal;
   }
   if (question.action !== 's3:PutObject') return refusal;
@@ -463,11 +481,11 @@ async function storedObject(
 function questionOf(
   parts: ServiceParts,
   call: OperationCall,
-  { identity, bucket, action, request }: Question,
+  { identity, bucket, action, request, alias }: Question,
   object: ObjectRecord | 'new' | 'unknown' | undefined,
 ): AccessRequest & { readonly bucket: BucketRecord; readonly access: BucketAccess } {
   const stored = typeof object === 'object' ? object : undefined;
-  const key = request['Key'];
+  const key = alias ?? request['Key'];
   const sources = { identity, request, bucket, object: stored };
   return {
     action,

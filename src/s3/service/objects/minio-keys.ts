@@ -3,7 +3,7 @@
 //
 // Invariants:
 //   1. Keys are replaced before the request is authorized, so policies see the key that is used.
-//   2. A key that is stored with its slash keeps its meaning, so the setting hides no object.
+//   2. A key that is stored with its slash keeps its meaning. Policies must allow both of its names.
 //   3. Dots are never resolved, so a key stays below the prefix that a form's policy requires.
 //   4. Requests over NATS, websites, log deliveries, replicas and imports use their keys literally.
 
@@ -14,14 +14,10 @@ import { operations, type ReplyOf, type RequestOf } from '../../../contracts/ope
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
 import type { OperationCall, OperationHandler } from '../../../net/bus/rpc/operation.ts';
+import { hasSlash, withoutSlash } from '../access/slash-keys.ts';
 import { mapHandlers, type OperationTable, type ServiceParts } from '../handler.ts';
 import { firstVersions } from '../listing/first-versions.ts';
 import { resolveReadable } from '../snapshot-reads/snapshot-names.ts';
-
-/** A key of slashes alone has no other spelling. */
-const LEADING_SLASH = /^\/+[^/]/;
-
-const hasSlash = (key: unknown): key is string => typeof key === 'string' && LEADING_SLASH.test(key);
 
 export function withMinioKeys(parts: ServiceParts, table: OperationTable): OperationTable {
   if (!parts.minioDialect) return table;
@@ -30,15 +26,17 @@ export function withMinioKeys(parts: ServiceParts, table: OperationTable): Opera
     let resolving = withKey(parts, withCopySource(parts, handler));
     if (name === 'DeleteObjects') resolving = withDeletedKeys(parts, handler);
     if (name === 'ListMultipartUploads') resolving = withUploadPrefix(parts, handler);
-    return (call) => (isLiteral(call) ? handler(call) : resolving(call));
+    // The handler checks the permission to replicate only if the request has this member.
+    const { members = {} } = operations[name].request.parts;
+    const ofReplica = 'ReplicaVersionId' in members ? 'ReplicaVersionId' : 'ReplicaModified';
+    return (call) => (isLiteral(call, ofReplica) ? handler(call) : resolving(call));
   });
 }
 
-function isLiteral({ context: { origin }, parameters }: OperationCall): boolean {
-  const { ReplicaVersionId, ReplicaModified, ImportedAs } = parameters;
+function isLiteral({ context: { origin }, parameters }: OperationCall, ofReplica: string): boolean {
   if (origin === undefined) return true;
   return (
-    (origin.website ?? origin.logSource ?? ReplicaVersionId ?? ReplicaModified ?? ImportedAs) !== undefined
+    (origin.website ?? origin.logSource ?? parameters[ofReplica] ?? parameters['ImportedAs']) !== undefined
   );
 }
 
@@ -46,8 +44,8 @@ function withKey(parts: ServiceParts, handler: OperationHandler): OperationHandl
   const resolved = async (call: OperationCall, sent: string) => {
     const { Bucket, UploadId } = call.parameters;
     const bucket = await currentBucket(parts, Bucket);
-    const isOfUpload = UploadId !== undefined && (await hasUpload(parts, bucket, sent));
-    return handler(changed(call, { Key: isOfUpload ? sent : await usedKey(parts, bucket, sent) }));
+    const ofUpload = await keyOfUpload(parts, bucket, sent, UploadId);
+    return handler(changed(call, { Key: ofUpload ?? (await usedKey(parts, bucket, sent)) }));
   };
   return (call) =>
     hasSlash(call.parameters['Key']) ? resolved(call, call.parameters['Key']) : handler(call);
@@ -108,7 +106,20 @@ async function currentBucket(parts: ServiceParts, name: unknown): Promise<Bucket
 async function usedKey(parts: ServiceParts, bucket: BucketRecord | undefined, sent: string): Promise<string> {
   if (!hasSlash(sent)) return sent;
   const [first] = bucket === undefined ? [] : await firstVersions(parts, bucket, sent, 1);
-  return first?.key === sent ? sent : sent.replace(/\/+/g, '/').slice(1);
+  return first?.key === sent ? sent : withoutSlash(sent);
+}
+
+/** An open upload keeps the key with which it began. */
+async function keyOfUpload(
+  { multipart }: ServiceParts,
+  bucket: BucketRecord | undefined,
+  sent: string,
+  uploadId: unknown,
+): Promise<string | undefined> {
+  if (bucket === undefined || typeof uploadId !== 'string') return undefined;
+  for (const key of [withoutSlash(sent), sent])
+    if ((await multipart.listParts({ bucket, key, uploadId }, 0, 1)).kind === 'page') return key;
+  return undefined;
 }
 
 async function hasUpload(

@@ -41,8 +41,8 @@ export async function checkSnapshotAccess(
 ): Promise<Refusal | undefined> {
   const asked = ask(action, request);
   if (!isSnapshotBucket(bucket)) return snapshotRefusal(asked);
-  const { key } = asked;
-  if (key === undefined || !dependsOnObject(asked)) return readRefusal(ask, action, request);
+  const key = request['Key'];
+  if (typeof key !== 'string' || !dependsOnObject(asked)) return readRefusal(ask, action, request);
   const object = await decidingObject(objects, bucket, key, request['VersionId']);
   const refusal = readRefusal(ask, action, request, object);
   if (refusal === undefined || object !== undefined || endpointVerdict(asked) !== 'allow') return refusal;

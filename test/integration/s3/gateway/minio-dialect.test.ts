@@ -32,6 +32,12 @@ const deleteAll = (...keys) =>
 const ENABLED = x('Status', 'Enabled');
 const enableVersioning = () => send('PUT', '?versioning', x('VersioningConfiguration', ENABLED));
 
+function deny(keys) {
+  const Resource = `arn:aws:s3:::${Bucket}/${keys}`;
+  const Statement = { Effect: 'Deny', Principal: '*', Action: 's3:*', Resource };
+  return bench.ask('PutBucketPolicy', { Bucket, Policy: JSON.stringify({ Statement }) });
+}
+
 describe('a key with a leading slash', () => {
   test('is literal without the setting', async () => {
     await start(false, 'a');
@@ -61,15 +67,51 @@ describe('a key with a leading slash', () => {
     expect(await stored()).toEqual(['/a', '/b', 'a']);
   });
 
+  test('names the key of its own upload, whatever else is open or stored', async () => {
+    await start(true);
+    await bench.ask('CreateMultipartUpload', { Bucket, Key: '/a' });
+    const [, id] = /<UploadId>(.*?)</.exec((await send('POST', '/a?uploads')).body);
+    await bench.ask('PutObject', { Bucket, Key: '/a' }, { body: '' });
+    expect((await send('PUT', `/a?partNumber=1&uploadId=${id}`)).status).toBe(200);
+  });
+
+  test('is not made literal by a header that needs no permission', async () => {
+    await start(true);
+    await send('PUT', '/a', '', { 'x-predastore-replica-modified': '2020-01-01T00:00:00.000Z' });
+    expect(await stored()).toEqual(['a']);
+  });
+
+  test.each([
+    [true, 'AccessDenied'],
+    [false, 'ok'],
+  ])('cannot hide or replace a protected key over NATS (setting: %s)', async (minioDialect, outcome) => {
+    await start(minioDialect, 'a/secret', '/a/stored');
+    await enableVersioning();
+    await deny('a/s*');
+    for (const [operation, Key, asked] of [
+      ['PutObject', '/a/secret', { body: '' }],
+      ['DeleteObject', '//a//secret'],
+      ['HeadObject', '/a/stored'],
+    ]) {
+      const reply = bench.ask(operation, { Bucket, Key }, asked);
+      expect(
+        await reply.then(
+          () => 'ok',
+          ({ code }) => code,
+        ),
+      ).toBe(outcome);
+    }
+  });
+
+  test('keeps the Deny of its stored spelling', async () => {
+    await start(true, '/a', '/b');
+    await deny('/a');
+    expect([(await send('GET', '/a')).status, (await send('GET', '/b')).status]).toEqual([403, 200]);
+  });
+
   test('does not evade a Deny', async () => {
     await start(true, 'a/secret');
-    const Statement = {
-      Effect: 'Deny',
-      Principal: '*',
-      Action: 's3:*',
-      Resource: 'arn:aws:s3:::photos/a/s*',
-    };
-    await bench.ask('PutBucketPolicy', { Bucket, Policy: JSON.stringify({ Statement }) });
+    await deny('a/s*');
     const copy = send('PUT', 'copy', '', { 'x-amz-copy-source': 'photos/%2Fa//secret' });
     for (const reply of [copy, deleteAll('/a//secret'), send('POST', '/a/secret?uploads')])
       expect((await reply).body).toContain('AccessDenied');
@@ -111,6 +153,12 @@ test.each([
 ])('without the setting, MalformedXML for ?%s says what to change (%#)', async (query, body, words) => {
   await start(false);
   expect((await send('PUT', `?${query}`, body)).body).toMatch(new RegExp(`MalformedXML.*${words}`));
+});
+
+test('a rule with several prefixes is refused before they are moved into its filter', async () => {
+  await start(true);
+  const rule = lifecycle(x('Prefix'), x('Prefix', 'a'), x('Prefix', 'b'), x('Filter'));
+  expect((await send('PUT', '?lifecycle', rule)).body).toContain('only one Prefix in Rule');
 });
 
 const [GLACIER, DATE] = [x('StorageClass', 'GLACIER'), x('Date', '2100-01-01T00:00:00Z')];
