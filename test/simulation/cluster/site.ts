@@ -39,7 +39,7 @@ const SPEEDS = [
 ];
 
 /** The tables of the configuration file, with the values that differ from the defaults. */
-export type Settings = Readonly<Record<string, Readonly<Record<string, number>>>>;
+export type Settings = Readonly<Record<string, Readonly<Record<string, number | boolean>>>>;
 
 export interface SiteOptions extends Omit<HostOptions, 'log'> {
   readonly time: SimTime;
@@ -76,7 +76,7 @@ export class Site {
     const { grace_seconds: grace, interval_seconds: interval } = options.settings['orphans']!;
     const beyondGracesMs = Math.min(
       PAUSE_MS_MAX,
-      Math.max(this.graceMs + 5_000, 2 * 1000 * (grace! + interval!)),
+      Math.max(this.graceMs + 5_000, 2 * 1000 * (Number(grace) + Number(interval))),
     );
     this.callFaults = new CallFaults({ ...options, chance: chance.fork('calls'), beyondGracesMs });
     installHooks(this.callFaults);
@@ -98,7 +98,7 @@ export class Site {
 
   /** How long the shards of a deleted object are kept. */
   get graceMs(): number {
-    return 1000 * this.#options.settings['reclaim']!['grace_seconds']!;
+    return 1000 * Number(this.#options.settings['reclaim']!['grace_seconds']);
   }
 
   note(line: string): void {

@@ -146,6 +146,20 @@ export const TRAFFIC: Readonly<Record<string, Action<Promise<void>>>> = {
       }
     },
   ),
+  "clients use MinIO's keys and forced deletions": needing(
+    { fits: hasThreeNodes, weight: 0.4, thorough: 0, settings: { s3: { minio_dialect: true } } },
+    async (context) => {
+      const { site, chance, clients, operator } = context;
+      await clients.do((workload) => workload.pause());
+      await operator.settle();
+      site.callFaults.delay((call) =>
+        READ_OR_VIEW.test(call) && chance.chance(0.3) ? 300 * chance.fraction() : undefined,
+      );
+      const addresses = site.hosts.map(({ machine }) => machine.address);
+      await clients.do((workload) => workload.spellKeys(addresses));
+      await finish(context);
+    },
+  ),
   'objects are rewritten during an outage': needing(
     { fits: hasThreeNodes, code: '2+1', weight: 1.5, thorough: 0 },
     async (context) => {

@@ -14,15 +14,21 @@ export interface HttpsAnswer {
   readonly hasSentBody: boolean;
 }
 
-/** With a `body` it is a PUT, and otherwise a GET. */
+interface HttpsOptions {
+  readonly body?: Buffer | undefined;
+  readonly method?: string;
+  /** Further headers. */
+  readonly more?: object;
+}
+
+/** By default, with a `body` it is a PUT, and otherwise a GET. */
 export async function httpsRequest(
   identity: SigningIdentity,
   host: string,
   path: string,
-  body?: Buffer,
+  { body, method = body === undefined ? 'GET' : 'PUT', more = {} }: HttpsOptions = {},
 ): Promise<HttpsAnswer> {
-  const method = body === undefined ? 'GET' : 'PUT';
-  const unsigned = { host: `${host}:${PORT}`, 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' };
+  const unsigned = { host: `${host}:${PORT}`, 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD', ...more };
   const signed = await signHeaders({ method, path, headers: unsigned }, identity, Date.now());
   const headers = { ...signed, ...(body && { expect: '100-continue', 'content-length': body.length }) };
   const outgoing = request({ host, port: PORT, method, path, headers });
@@ -37,7 +43,7 @@ export async function httpsRequest(
     outgoing.on('error', onError).on('response', (response) =>
       buffer(response).then((bytes) => {
         const failure =
-          response.statusCode === 200
+          response.statusCode! < 300
             ? undefined
             : String(bytes)
                 .replaceAll(/(<.*?>)+/g, ' ')

@@ -59,7 +59,7 @@ export class Load {
     for (const beganMs = performance.now(); ; await systemClock.sleep(RETRY_MS)) {
       const answer = await (route === NATS
         ? this.#overNats(String(size), body)
-        : httpsRequest(this.#identity!, route, `/${this.#bucket}/${size}`, body));
+        : httpsRequest(this.#identity!, route, `/${this.#bucket}/${size}`, { body }));
       const { failure, hasSentBody, headers = {} } = answer;
       const success = DEGRADED_WRITE in headers ? `ok with ${DEGRADED_WRITE}` : 'ok';
       this.#note(`${by} after ${Math.round(performance.now() - beganMs)} ms: ${failure ?? success}`);

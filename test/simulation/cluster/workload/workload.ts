@@ -22,6 +22,7 @@ import { MIXES, type Mix, type MixName } from './mixes.ts';
 import { MODELS, type OperationModel } from './models.ts';
 import { RareRequests } from './rare-requests.ts';
 import { RecoveryCheck } from './recovery-check.ts';
+import { spellKeys } from './spelled-keys.ts';
 import { World } from './world.ts';
 
 /** The mean time between two rounds, in each of which every client draws an operation. */
@@ -134,6 +135,10 @@ export class Workload {
         .finally(() => this.#busy.delete(work));
       this.#busy.add(work);
     }
+  }
+
+  spellKeys(addresses: readonly string[]): Promise<void> {
+    return spellKeys(this.#world, addresses);
   }
 
   /** The next rounds follow each other quickly, and use only a few operations. */
