@@ -24,6 +24,7 @@ import {
   type SessionClaims,
 } from '../../contracts/sessions.ts';
 import { assert } from '../../base/core/assert.ts';
+import { getOrCreate } from '../../base/core/maps.ts';
 import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -92,6 +93,7 @@ const KEY_ENDED = 'its access key is no longer valid';
 export class Sessions {
   readonly #options: SessionsOptions;
   readonly #derived = new WeakMap<OpenedSession | AccessKeyRecord, Derived>();
+  readonly #secretDigests = new WeakMap<Credential, string>();
 
   constructor(options: SessionsOptions) {
     this.#options = options;
@@ -243,22 +245,25 @@ export class Sessions {
   }
 
   #ofKey(session: OpenedSession): MaybePromise<Identity> {
-    const { claims, credential } = session;
-    return whenResolved(this.#options.keys.identityOf(claims.account, credential.principalArn), (ofKey) => {
-      if (typeof ofKey !== 'object') throw sessionEnded(KEY_ENDED);
-      return this.#cached(session, ofKey) ?? this.#deriveFromKey(session, ofKey);
+    const { keys } = this.#options;
+    const { account, key } = session.claims;
+    // The identity is that of the key's user, so it stays the same when only the secret changes.
+    return whenResolved(key && keys.find(key.id), (found) => {
+      const digest = found && getOrCreate(this.#secretDigests, found, () => secretDigestOf(found));
+      if (key === undefined || digest !== key.secretDigest) throw sessionEnded(KEY_ENDED);
+      return whenResolved(keys.identityOf(account, session.credential.principalArn), (ofKey) => {
+        if (typeof ofKey !== 'object') throw sessionEnded(KEY_ENDED);
+        return this.#cached(session, ofKey) ?? this.#deriveFromKey(session, ofKey);
+      });
     });
   }
 
-  async #deriveFromKey(session: OpenedSession, ofKey: Identity): Promise<Identity> {
-    const { keys, logger } = this.#options;
+  #deriveFromKey(session: OpenedSession, ofKey: Identity): Identity {
+    const { logger } = this.#options;
     const { account, key } = session.claims;
-    const credential = key && (await keys.find(key.id));
-    if (credential === undefined || secretDigestOf(credential) !== key?.secretDigest)
-      throw sessionEnded(KEY_ENDED);
-    const federated = key.federatedUser && { federatedArn: federatedUserArn(account, key.federatedUser) };
+    const federated = key?.federatedUser && { federatedArn: federatedUserArn(account, key.federatedUser) };
     const identity = { ...ofKey, caller: { ...ofKey.caller, ...federated } };
-    return this.#remember(session, ofKey, withSessionPolicy(identity, key.policy, logger));
+    return this.#remember(session, ofKey, withSessionPolicy(identity, key?.policy, logger));
   }
 
   #cached(credential: OpenedSession | AccessKeyRecord, source: Derived['source']): Identity | undefined {

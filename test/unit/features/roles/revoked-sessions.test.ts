@@ -104,7 +104,7 @@ test('a revoked session stays invalid when the wrong date of its issue arrives',
   await runFor(72);
   expect(revokedSessions.has(claims.id)).toBe(false);
   await expect(sessions.identityOf(credential.sessionToken)).rejects.toThrow('older than any session');
-  await expect(sessions.identityOf((await issue()).credential.sessionToken)).resolves.toBeDefined();
+  expect(await sessions.identityOf((await issue()).credential.sessionToken)).toBeDefined();
   parts.view.decoded.clusterVersion = 4;
   expect((await issue()).claims).not.toHaveProperty('hour');
 });
