@@ -59,7 +59,7 @@ const METADATA_BUCKET = 's3';
 /**
  * For this long a revoked key still passes the signature check. Nodes with a view then refuse its requests.
  */
-const REMEMBERED_MS = 5_000;
+export const KEY_CACHE_MS = 5_000;
 const REMEMBERED_MAX = 10_000;
 
 /** For a node that has no view: a gateway without shards. */
@@ -103,7 +103,7 @@ export class RemoteAccessKeys implements AccessKeyRecords {
     this.#found.delete(id);
     if (bytes === undefined) return undefined;
     const record = decodeAccessKey(bytes);
-    this.#found.set(id, { record, untilMs: this.#clock.monotonicMs() + REMEMBERED_MS });
+    this.#found.set(id, { record, untilMs: this.#clock.monotonicMs() + KEY_CACHE_MS });
     return record;
   }
 

@@ -15,7 +15,7 @@ const CONCURRENT_REMOVALS = 16;
 
 /** Undefined activates the key. A deleted key stays deleted. */
 export function withStatus(record: AccessKeyRecord, status: AccessKeyRecord['status']): AccessKeyRecord {
-  const { status: before, ...rest } = record;
+  const { status: before, awaitsImport: _awaitsImport, ...rest } = record;
   if (before === 'deleted') return record;
   if (status === undefined) return { ...rest, v: record.derived === undefined ? 1 : 2 };
   return { ...rest, v: 2, status, secret: status === 'deleted' ? '' : record.secret };

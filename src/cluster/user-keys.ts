@@ -309,7 +309,8 @@ export class UserKeys implements UserKeyStore {
 
   async #setActive(user: User, id: string, isActive: boolean): Promise<void> {
     const { keys, logger } = this.#parts;
-    if ((this.#changeable(user, id).status === undefined) === isActive) return;
+    const { status, awaitsImport } = this.#changeable(user, id);
+    if ((status === undefined) === isActive && awaitsImport !== true) return;
     const changed = await keys.change(id, (before) => {
       if (!this.#isOf(user, before)) throw noSuchKey(id);
       if (!isActive) refuseOperatorKey(before);

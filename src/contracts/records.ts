@@ -272,6 +272,10 @@ export interface AccessKeyRecord {
   readonly holder?: string;
   /** Set if this is no key, but the user `name` that CreateUser created. Its status is `deleted`. */
   readonly iam?: IamIdentity;
+  /** An import has made this key inactive, or has not completed this user. A later import may change that. */
+  readonly awaitsImport?: boolean;
+  /** The name that an import asked for, if the user has another. It tells a service account's parent. */
+  readonly importedAs?: string;
 }
 
 /** A key of the cluster's key service, under which objects are encrypted. */

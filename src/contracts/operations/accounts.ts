@@ -184,6 +184,7 @@ export const adminImportUser = operation('AdminImportUser', {
       },
       'Absent: only deactivate the key, which an earlier request has imported.',
     ).optional(),
+    restore: flag('With `user`: also undo what `turned_off` would report.').optional(),
     dry_run: flag('Check the request and report its outcome, but change nothing.').optional(),
   },
   reply: {
@@ -192,15 +193,41 @@ export const adminImportUser = operation('AdminImportUser', {
       ['created', 'updated', 'unchanged', 'revoked'],
       '`revoked`: the key was revoked in this cluster after an earlier import, and is not created again.',
     ),
+    turned_off: oneOf(
+      ['user', 'key', 'policy'],
+      'What was removed or deactivated in this cluster and stays so. `user` may be the parent of a service account.',
+    ).optional(),
+    adds_no_access: flag(
+      'With the outcome `updated` or `revoked`: the policy stays, and the key is neither activated nor valid for longer.',
+    ).optional(),
   },
 });
 
 export const adminRemoveUser = operation('AdminRemoveUser', {
   kind: 'change',
   about:
-    'Removes an IAM user and revokes its access keys, its role sessions and their keys. Its buckets and objects stay.',
+    'Removes an IAM user and revokes its access keys, its role sessions and their keys. It also removes its imported service accounts, and withdraws what bucket policies grant to its name. Its buckets and objects stay.',
   subject: 's3.admin.removeuser',
   errors: ['InsufficientStorage', 'InvalidRequest', 'NoSuchEntity', 'ServiceUnavailable'],
-  request: { account, name: userName },
-  reply: { ...userEntry, granting_buckets: grantedBy },
+  request: {
+    account,
+    name: userName,
+    by_import: flag(
+      'The user is no longer at MinIO. Its service accounts stay, and an import may create it again.',
+    ).optional(),
+  },
+  reply: {
+    ...userEntry,
+    granting_buckets: grantedBy,
+    service_accounts: list(
+      USERS_PER_PAGE_MAX,
+      text(128),
+      'The keys of the first service accounts that were removed with it. Absent if there are none.',
+    ).optional(),
+    withdrawn_grants: list(
+      NAMED_BUCKETS_MAX,
+      text([1, 255]),
+      'The buckets whose policy no longer grants access to its name. Absent if there are none.',
+    ).optional(),
+  },
 });

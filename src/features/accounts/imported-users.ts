@@ -4,18 +4,24 @@
 //   1. It changes only the user that it created for that key in that account, and only its own inline policy.
 //   2. A key is inactive while its secret and its policy do not belong together, so an interrupted request
 //      grants nothing, and a second one completes it.
-//   3. A user gets its policy after its key. One that has the policy and no key has lost it to a revocation,
-//      which an import does not undo.
+//   3. Without `restore`, it brings back no user, key or policy that is missing, and activates no key, unless
+//      `awaitsImport` shows that an import has left them so.
 //   4. It only deactivates keys while a member runs a release that would give their users more rights.
+//   5. A new secret is stored only after all that the old one has obtained has ended.
 
-import { hash } from 'node:crypto';
 import type { CredentialSource } from '../../auth/credentials.ts';
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
+import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
+import { KEY_CACHE_MS } from '../../cluster/access-key-records.ts';
 import { withStatus } from '../../cluster/key-removal.ts';
 import { userOfOperator } from '../../cluster/user-keys.ts';
-import { IMPORTED_USER_POLICIES_BYTES_MAX, USER_NAME_CHARACTERS_MAX } from '../../contracts/accounts.ts';
-import { IMPORTED_USERS_CAPABILITY, missingCapabilities } from '../../contracts/cluster-version.ts';
+import { IMPORTED_USER_POLICIES_BYTES_MAX } from '../../contracts/accounts.ts';
+import {
+  IMPORTED_USERS_CAPABILITY,
+  missingCapabilities,
+  VERSION_5,
+} from '../../contracts/cluster-version.ts';
 import { importCreatorOf, importedKeyOf, userRecordId } from '../../contracts/iam.ts';
 import { isFirstKeyOf } from '../../contracts/key-derivation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
@@ -28,15 +34,21 @@ import type { Administrator } from '../iam/administrator.ts';
 import { existing, noSuchEntity, type Slot } from '../iam/entities.ts';
 import type { IamParts } from '../iam/iam-parts.ts';
 import { compactDocument, newIdentity, putPolicy } from '../iam/inline-policies.ts';
+import { suffixedName } from '../iam/service-accounts.ts';
 import { isNameOfOtherUser, RESERVED_NAME, userSlot } from '../iam/user-slot.ts';
 import { createUser } from '../iam/users.ts';
+import type { Revocations } from '../roles/revocations.ts';
 
 type Request = Readonly<RequestOf<'AdminImportUser'>>;
 type Reply = ReplyOf<'AdminImportUser'>;
 type Wanted = NonNullable<Request['user']>;
 
 const POLICY_NAME = 'minio-import';
-const SUFFIX_CHARACTERS = 8;
+/**
+ * A key is inactive for this long before it gets a new secret. Gateways cache the old one, and NATS logins
+ * are checked only periodically. Either could otherwise obtain a session under the new secret.
+ */
+const SECRET_CHANGE_MS = KEY_CACHE_MS + 500;
 
 interface ImportParts {
   readonly keys: AccessKeyTable;
@@ -46,6 +58,8 @@ interface ImportParts {
   readonly cipher: SecretCipher;
   readonly service: ServiceParts;
   readonly iam: IamParts;
+  readonly revocations: Pick<Revocations, 'endRolesOf' | 'revokeCreatedBy'>;
+  readonly clock: Pick<Clock, 'sleep'>;
   readonly logger: Logger;
 }
 
@@ -55,6 +69,27 @@ interface Found {
   readonly caller: Administrator;
   readonly user: AccessKeyRecord | undefined;
   readonly key: AccessKeyRecord | undefined;
+}
+
+interface Rights {
+  /** Undefined if it was deleted here. */
+  readonly policy: string | undefined;
+  readonly expires: string | undefined;
+  readonly importedAs: string | undefined;
+}
+
+interface KeyState {
+  readonly secret: string;
+  readonly isActive: boolean;
+}
+
+/** What a request asks for, without what was turned off here. */
+interface Goal {
+  readonly name: string;
+  readonly rights: Rights;
+  /** Undefined if it was revoked here. */
+  readonly key: KeyState | undefined;
+  readonly restores: boolean;
 }
 
 export class ImportedUsers {
@@ -69,7 +104,7 @@ export class ImportedUsers {
     const found = await this.#find(request);
     const reply = await (wanted === undefined
       ? this.#deactivate(found, isDryRun)
-      : this.#import(found, wanted, isDryRun));
+      : this.#import(found, wanted, request));
     if (!isDryRun && ['created', 'updated'].includes(reply.outcome))
       this.#parts.logger.warn('an operator imported a user', { account, id: found.id, ...reply });
     return reply;
@@ -102,42 +137,85 @@ export class ImportedUsers {
   async #deactivate({ id, user, key }: Found, isDryRun: boolean): Promise<Reply> {
     if (user === undefined) throw noSuchEntity(`imported key ${id}`);
     if (key === undefined || key.status !== undefined) return { name: user.name, outcome: 'unchanged' };
-    if (!isDryRun) await this.#changeKey(key, (before) => withStatus(before, 'inactive'));
+    if (!isDryRun) await this.#suspend(user, key);
     return { name: user.name, outcome: 'updated' };
   }
 
-  async #import(found: Found, wanted: Wanted, isDryRun: boolean): Promise<Reply> {
-    const missing = missingCapabilities(this.#parts.members, [IMPORTED_USERS_CAPABILITY]);
-    if (missing !== undefined) throw invalidRequest(missing);
-    const { caller, user, key } = found;
-    const name = user?.name ?? (await this.#nameFor(found, wanted.name));
-    await putRights(withoutWrites(userSlot(caller, name), caller), wanted);
-    if (key === undefined && policyOf(user) !== undefined) {
-      // The user may have been given another key.
-      if (!isDryRun && !hasRights(user, wanted)) await putRights(userSlot(caller, name), wanted);
-      return { name, outcome: 'revoked' };
-    }
-    if (this.#hasKey(key, wanted) && hasRights(user, wanted)) return { name, outcome: 'unchanged' };
-    if (!isDryRun) await this.#write(found, { ...wanted, name });
-    return { name, outcome: policyOf(user) === undefined ? 'created' : 'updated' };
+  async #suspend(user: AccessKeyRecord, key: AccessKeyRecord): Promise<void> {
+    await this.#changeKey(key, (before) =>
+      before.status === undefined ? { ...withStatus(before, 'inactive'), ...this.#marks() } : before,
+    );
+    await this.#parts.revocations.endRolesOf(user);
   }
 
-  async #write(found: Found, wanted: Wanted): Promise<void> {
+  #storesMarks(): boolean {
+    return this.#parts.iam.clusterVersion() >= VERSION_5;
+  }
+
+  #marks(): Pick<AccessKeyRecord, 'awaitsImport'> {
+    return this.#storesMarks() ? { awaitsImport: true } : {};
+  }
+
+  async #import(found: Found, wanted: Wanted, request: Request): Promise<Reply> {
+    const { members, iam } = this.#parts;
+    const missing = missingCapabilities(members, [IMPORTED_USERS_CAPABILITY]);
+    if (missing !== undefined) throw invalidRequest(missing);
+    const { id, caller, user } = found;
+    const restores = request.restore === true;
+    if (user === undefined && !restores && iam.removal.wasRemoved(caller.account, id, wanted.name))
+      return { name: wanted.name, outcome: 'revoked', turned_off: 'user', adds_no_access: true };
+    const whole = await this.#goalOf(found, wanted, restores);
+    const goal = restores ? whole : withoutTurnedOff(whole, found);
+    await putRights(withoutWrites(userSlot(caller, goal.name), caller), goal.rights);
+    const isReached = this.#hasKey(found.key, goal.key) && hasRights(user, goal.rights);
+    if (!isReached && request.dry_run !== true) await this.#write(found, goal);
+    return { name: goal.name, ...outcomeOf(found, goal, isReached), ...turnedOffIn(goal, wanted) };
+  }
+
+  async #goalOf(found: Found, wanted: Wanted, restores: boolean): Promise<Goal> {
+    const name = found.user?.name ?? (await this.#nameFor(found, wanted.name));
+    const rights = {
+      policy: compactDocument(wanted.policy, IMPORTED_USER_POLICIES_BYTES_MAX),
+      expires: expiryOf(wanted),
+      importedAs: name !== wanted.name && this.#storesMarks() ? wanted.name : undefined,
+    };
+    return { name, rights, key: { secret: wanted.secret_access_key, isActive: wanted.is_active }, restores };
+  }
+
+  async #write(found: Found, goal: Goal): Promise<void> {
     const { id, caller } = found;
-    const { cipher, iam } = this.#parts;
-    if (found.user === undefined) await createUser({ UserName: wanted.name }, caller);
-    const slot = userSlot(caller, wanted.name);
+    if (goal.restores) await this.#parts.iam.removal.forget(caller.account, id);
+    if (found.user === undefined) await createUser({ UserName: goal.name }, caller, this.#marks());
+    const slot = userSlot(caller, goal.name);
+    // The user may have been given another key.
+    if (goal.key === undefined) return putRights(slot, goal.rights);
     const user = existing(slot);
-    const secret = cipher.encrypt(id, wanted.secret_access_key, iam.random);
-    const key = found.key ?? (await this.#addInactiveKey(user, id, secret));
-    const changesKey = !this.#hasKey(key, wanted);
-    if (!hasRights(user, wanted)) {
-      if (changesKey && key.status === undefined)
-        await this.#changeKey(key, (before) => withStatus(before, 'inactive'));
-      await putRights(slot, wanted);
+    const key = found.key ?? (await this.#addInactiveKey(user, id, goal.key.secret));
+    const changesKey = !this.#hasKey(key, goal.key);
+    if (changesKey && key.status === undefined) await this.#suspend(user, key);
+    if (!hasRights(user, goal.rights)) await putRights(slot, goal.rights);
+    if (changesKey) await this.#putKey(user, key, goal.key, goal.restores);
+  }
+
+  /** The key is inactive by now. */
+  async #putKey(
+    user: AccessKeyRecord,
+    key: AccessKeyRecord,
+    state: KeyState,
+    restores: boolean,
+  ): Promise<void> {
+    const { cipher, clock, revocations, iam } = this.#parts;
+    if (cipher.decrypt(key.id, key.secret) !== state.secret) {
+      if (state.isActive) await clock.sleep(SECRET_CHANGE_MS);
+      await revocations.revokeCreatedBy(key.id);
+      await revocations.endRolesOf(user);
     }
-    const status = wanted.is_active ? undefined : 'inactive';
-    if (changesKey) await this.#changeKey(key, (before) => withStatus({ ...before, secret }, status));
+    const secret = cipher.encrypt(key.id, state.secret, iam.random);
+    await this.#changeKey(key, (before) => {
+      // The account may have deactivated the key meanwhile.
+      const mayActivate = restores || before.awaitsImport === true || !this.#storesMarks();
+      return { ...(state.isActive && mayActivate ? withStatus(before, undefined) : before), secret };
+    });
   }
 
   /** Throws if the name, or the ARN under which the key signs, is that of a user from another source. */
@@ -151,24 +229,25 @@ export class ImportedUsers {
         `Account ${caller.account} already has a user ${other.name}, which this import has not created. Remove it with "predastore user remove ${other.name} --account ${caller.account}"`,
       );
     // MinIO distinguishes names by their case, and IAM does not.
-    const suffix = `=${hash('sha256', id, 'hex').slice(0, SUFFIX_CHARACTERS)}`;
-    const name =
-      userNamed(wanted) === undefined
-        ? wanted
-        : wanted.slice(0, USER_NAME_CHARACTERS_MAX - suffix.length) + suffix;
+    const name = userNamed(wanted) === undefined ? wanted : suffixedName(wanted, id);
     if (userNamed(name) === undefined && !(await isNameOfOtherUser(caller, name))) return name;
     throw conflict(`The user name ${name} is reserved or in use. Choose another account`);
   }
 
-  #hasKey(key: AccessKeyRecord | undefined, wanted: Wanted): boolean {
-    if (key === undefined || (key.status === undefined) !== wanted.is_active) return false;
-    return this.#parts.cipher.decrypt(key.id, key.secret) === wanted.secret_access_key;
+  #hasKey(key: AccessKeyRecord | undefined, state: KeyState | undefined): boolean {
+    if (state === undefined) return true;
+    if (key === undefined || (key.status === undefined) !== state.isActive) return false;
+    return this.#parts.cipher.decrypt(key.id, key.secret) === state.secret;
   }
 
-  async #addInactiveKey(user: AccessKeyRecord, id: string, secret: string): Promise<AccessKeyRecord> {
-    const { keys, service, iam } = this.#parts;
-    const created = new Date(service.nowMs()).toISOString();
-    const key = { v: 2, id, name: '', secret, created, status: 'inactive', ...userOfOperator(user) } as const;
+  async #addInactiveKey(user: AccessKeyRecord, id: string, plain: string): Promise<AccessKeyRecord> {
+    const { keys, cipher, service, iam } = this.#parts;
+    const [created, secret] = [
+      new Date(service.nowMs()).toISOString(),
+      cipher.encrypt(id, plain, iam.random),
+    ];
+    const origin = { ...userOfOperator(user), ...this.#marks() };
+    const key = { v: 2, id, name: '', secret, created, status: 'inactive', ...origin } as const;
     iam.requireCapacity();
     if (await keys.add(key)) return key;
     throw changedMeanwhile(id);
@@ -191,19 +270,57 @@ function policyOf(user: AccessKeyRecord | undefined): string | undefined {
   return user?.iam?.policies.find(({ name }) => name === POLICY_NAME)?.document;
 }
 
-function hasRights(user: AccessKeyRecord | undefined, wanted: Wanted): boolean {
-  const document = compactDocument(wanted.policy, IMPORTED_USER_POLICIES_BYTES_MAX);
-  return policyOf(user) === document && user?.expires === expiryOf(wanted);
+function isIncomplete(user: AccessKeyRecord | undefined): boolean {
+  return user === undefined || user.awaitsImport === true;
 }
 
-/** Stores the policy and the expiry in one change. */
-async function putRights(slot: Slot<AccessKeyRecord>, wanted: Wanted): Promise<void> {
-  const expires = expiryOf(wanted);
-  const withExpiry = ({ expires: _expires, ...user }: AccessKeyRecord): AccessKeyRecord =>
-    expires === undefined ? user : { ...user, expires };
+function withoutTurnedOff(goal: Goal, { user, key }: Found): Goal {
+  const keepsPolicy = isIncomplete(user) || policyOf(user) !== undefined;
+  const rights = keepsPolicy ? goal.rights : { ...goal.rights, policy: undefined };
+  if (key === undefined) return { ...goal, rights, key: isIncomplete(user) ? goal.key : undefined };
+  if (key.status === undefined || key.awaitsImport === true) return { ...goal, rights };
+  return { ...goal, rights, key: goal.key && { ...goal.key, isActive: false } };
+}
+
+function turnedOffIn({ key, rights }: Goal, wanted: Wanted): Pick<Reply, 'turned_off'> {
+  if (key?.isActive !== wanted.is_active) return { turned_off: 'key' };
+  return rights.policy === undefined ? { turned_off: 'policy' } : {};
+}
+
+function outcomeOf(found: Found, goal: Goal, isReached: boolean): Pick<Reply, 'outcome' | 'adds_no_access'> {
+  if (isIncomplete(found.user)) return { outcome: 'created' };
+  if (isReached && goal.key !== undefined) return { outcome: 'unchanged' };
+  return {
+    outcome: goal.key === undefined ? 'revoked' : 'updated',
+    adds_no_access: !mayAddAccess(found, goal),
+  };
+}
+
+function mayAddAccess({ user, key }: Found, { rights, key: state }: Goal): boolean {
+  const endMs = (expires: string | undefined): number =>
+    expires === undefined ? Infinity : Date.parse(expires);
+  const activates = state?.isActive === true && (key === undefined || key.status !== undefined);
+  return activates || policyOf(user) !== rights.policy || endMs(rights.expires) > endMs(user?.expires);
+}
+
+function hasRights(user: AccessKeyRecord | undefined, { policy, expires, importedAs }: Rights): boolean {
+  return policyOf(user) === policy && user?.expires === expires && user?.importedAs === importedAs;
+}
+
+/** Stores them in one change, which completes a new user. */
+async function putRights(
+  slot: Slot<AccessKeyRecord>,
+  { policy, expires, importedAs }: Rights,
+): Promise<void> {
+  const withFields = (before: AccessKeyRecord | undefined): AccessKeyRecord | undefined => {
+    if (before === undefined) return undefined;
+    const { expires: _expires, importedAs: _importedAs, awaitsImport: _awaitsImport, ...user } = before;
+    return { ...user, ...(expires && { expires }), ...(importedAs && { importedAs }) };
+  };
+  if (policy === undefined) return slot.change(withFields);
   await putPolicy(
-    { ...slot, change: (changed) => slot.change((before) => changed(before && withExpiry(before))) },
-    { PolicyName: POLICY_NAME, PolicyDocument: wanted.policy },
+    { ...slot, change: (changed) => slot.change((before) => changed(withFields(before))) },
+    { PolicyName: POLICY_NAME, PolicyDocument: policy },
     IMPORTED_USER_POLICIES_BYTES_MAX,
   );
 }

@@ -26,6 +26,8 @@ export function startAccounts(node: FeatureContext, runtime: Runtime) {
         members: metadata.members,
         credentials,
         cipher,
+        revocations: keys.revocations,
+        clock: runtime.clock,
         service,
         iam,
         logger,

@@ -117,8 +117,9 @@ export class Users {
     };
   }
 
-  async remove({ account, name }: RequestOf<'AdminRemoveUser'>): Promise<User> {
-    const { metadata, keys, logger } = this.#parts;
+  async remove(request: RequestOf<'AdminRemoveUser'>): Promise<User> {
+    const { metadata, service, iam } = this.#parts;
+    const { account, name, by_import: isByImport } = request;
     await metadata.accessKeys.catchUp();
     const record = metadata.accessKeys.get(userRecordId(account, name));
     if (record?.iam === undefined)
@@ -127,9 +128,15 @@ export class Users {
         `There is no user ${name} in account ${account}. See "predastore user list".`,
       );
     const user = describe(record, metadata.accessKeys.ofAccount(account));
-    await keys.adminKeys.revoke({ access_key_id: record.id });
-    logger.warn('a user was removed', { name, account });
-    return { ...user, ...this.#grantsTo(record) };
+    const { serviceAccounts, buckets } = await iam.removal.end(service, record, isByImport);
+    await iam.removal.deleteRecord(record);
+    const ids = serviceAccounts.flatMap((one) => importedKeyOf(one) ?? []);
+    return {
+      ...user,
+      ...this.#grantsTo(record),
+      ...(ids.length > 0 && { service_accounts: ids.sort().slice(0, USERS_PER_PAGE_MAX) }),
+      ...(buckets.length > 0 && { withdrawn_grants: buckets.toSorted().slice(0, NAMED_BUCKETS_MAX) }),
+    };
   }
 
   #grantsTo(user: AccessKeyRecord): Pick<User, 'granting_buckets'> {

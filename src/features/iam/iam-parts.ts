@@ -6,7 +6,7 @@ import type { ProviderTable, RevokedSessionTable, RoleTable } from '../../contra
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { AccessKeyTable } from '../../metadata/tables/key-tables.ts';
 import type { KeyUses } from './key-uses.ts';
-import type { Revocations } from '../roles/revocations.ts';
+import type { UserRemoval } from './user-removal.ts';
 import type { RoleAdmin } from '../roles/role-admin.ts';
 
 export interface IamParts extends Pick<Runtime, 'logger' | 'random'> {
@@ -20,7 +20,7 @@ export interface IamParts extends Pick<Runtime, 'logger' | 'random'> {
   /** The keys of the configuration and those created at run time, but not Spinifex's. */
   readonly ownKeys: CredentialSource;
   readonly keyUses: Pick<KeyUses, 'lastUseOf'>;
-  readonly endUser: Revocations['endUser'];
+  readonly removal: UserRemoval;
   readonly revokedSessions: Pick<RevokedSessionTable, 'count'>;
   /** Those of all accounts, from the view. */
   readonly buckets: () => readonly BucketRecord[];

@@ -6,7 +6,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { checkIssuer } from '../oidc/provider-settings.ts';
 import type { IamParts, IamSource } from './iam-parts.ts';
 import { KEY_USES, KeyUses } from './key-uses.ts';
-import { Revocations } from '../roles/revocations.ts';
+import { startKeys } from '../keys/start-keys.ts';
 import { createRoleAdmin } from '../roles/start-roles.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
 import type { FeatureContext } from '../feature.ts';
@@ -42,7 +42,7 @@ export function startIam(plan: FeatureContext, runtime: Runtime) {
     keys,
     ownKeys: identities.ownKeys,
     keyUses,
-    endUser: new Revocations(metadata, logger, plan.time).endUser,
+    removal: plan.started(startKeys).removal,
     revokedSessions: metadata.revokedSessions,
     buckets: () => metadata.usage.buckets(),
     isFinalized,

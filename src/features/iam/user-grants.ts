@@ -11,9 +11,16 @@ import type { AccessKeyRecord, BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { accessOf } from '../../s3/service/access/access.ts';
 import { withSetting } from '../../s3/service/bucket-settings.ts';
-import type { Administrator } from './administrator.ts';
+import type { ServiceParts } from '../../s3/service/handler.ts';
+import type { Logger } from '../../base/platform/log.ts';
 
-type Parts = Pick<Administrator, 'parts' | 'iam'>;
+/** No user or key has this name, and none has a shorter one. */
+const NOBODY = '!';
+
+interface Parts {
+  readonly parts: ServiceParts;
+  readonly iam: { readonly buckets: () => readonly BucketRecord[]; readonly logger: Logger };
+}
 type User = Pick<AccessKeyRecord, 'account' | 'name'>;
 
 /** The buckets of any account whose policy allows the user something, or exempts it from a Deny. */
@@ -21,17 +28,21 @@ export function grantingBuckets(parts: Parts, user: User): readonly BucketRecord
   return parts.iam.buckets().filter((bucket) => grants(parts, bucket, user));
 }
 
-/** As at AWS, the user's unique id replaces its name in those policies. No user can have that name. */
-export async function withdrawGrants(caller: Parts, user: AccessKeyRecord): Promise<void> {
+/**
+ * As at AWS, the user's unique id replaces its name in those policies. No user can have that name. Returns
+ * the names of the buckets that it has changed.
+ */
+export async function withdrawGrants(caller: Parts, user: AccessKeyRecord): Promise<readonly string[]> {
   const { parts, iam } = caller;
+  const changed: string[] = [];
   for (const bucket of grantingBuckets(caller, user)) {
     const { kind } = await parts.buckets.revise(bucket, (current) => {
       if (!grants(caller, current, user)) return current;
-      const policy = withUniqueId(current.settings?.policy ?? '', user);
       // A longer policy could not be read, and would deny every request.
-      return Buffer.byteLength(policy) > BUCKET_POLICY_BYTES_MAX
-        ? undefined
-        : withSetting(current, 'policy', policy);
+      const policy = [userIdOf(user), NOBODY]
+        .map((name) => withName(current.settings?.policy ?? '', user, name))
+        .find((text) => Buffer.byteLength(text) <= BUCKET_POLICY_BYTES_MAX);
+      return policy === undefined ? undefined : withSetting(current, 'policy', policy);
     });
     if (kind === 'conflict')
       throw new S3Error(
@@ -39,11 +50,13 @@ export async function withdrawGrants(caller: Parts, user: AccessKeyRecord): Prom
         'A bucket policy that names the user is being changed. Try again.',
       );
     const fields = { bucket: bucket.name, account: user.account, name: user.name };
-    if (kind === 'revised')
+    if (kind === 'revised') {
+      changed.push(bucket.name);
       iam.logger.info('a bucket policy no longer grants access to a deleted user', fields);
-    else if (kind !== 'absent')
+    } else if (kind !== 'absent')
       iam.logger.warn('a bucket policy is too large to change, and still names a deleted user', fields);
   }
+  return changed;
 }
 
 function grants({ parts }: Parts, bucket: BucketRecord, { account, name }: User): boolean {
@@ -58,9 +71,9 @@ function grants({ parts }: Parts, bucket: BucketRecord, { account, name }: User)
   );
 }
 
-function withUniqueId(text: string, user: AccessKeyRecord): string {
+function withName(text: string, user: User, replacement: string): string {
   const quotedArn = (name: string): string => JSON.stringify(principalArnOf(user.account, name));
-  const [named, unique] = [quotedArn(user.name), quotedArn(userIdOf(user))];
+  const [named, unique] = [quotedArn(user.name), quotedArn(replacement)];
   const Statement = openDocument(text).statements.map((statement) => {
     const field = statement['Effect'] === 'Allow' ? 'Principal' : 'NotPrincipal';
     if (statement[field] === undefined) return statement;

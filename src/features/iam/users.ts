@@ -41,7 +41,7 @@ import {
   putPolicy,
   requireNoPolicies,
 } from './inline-policies.ts';
-import { grantingBuckets, withdrawGrants } from './user-grants.ts';
+import { grantingBuckets } from './user-grants.ts';
 import { isNameOfOtherUser, userSlot } from './user-slot.ts';
 
 const USERS_PER_ACCOUNT_MAX = 500;
@@ -90,6 +90,7 @@ export const iamUserOperations = (parts: Parts) => ({
 export async function createUser(
   { UserName: name, Path, Tags }: Readonly<RequestOf<'CreateUser'>>,
   caller: Administrator,
+  marks: Pick<AccessKeyRecord, 'awaitsImport'> = {},
 ): Promise<Result<'CreateUser'>> {
   const { parts, iam, account } = caller;
   const slot = userSlot(caller, name);
@@ -103,6 +104,7 @@ export async function createUser(
     status: 'deleted',
     created: new Date(parts.nowMs()).toISOString(),
     ...newIdentity(caller, Tags),
+    ...marks,
   };
   if (await isNameOfOtherUser(caller, name)) throw alreadyExists(slot.title);
   await createEntity(caller, slot, user, {
@@ -138,8 +140,7 @@ async function deleteUser(caller: Administrator, name: string): Promise<Record<s
       'LimitExceeded',
       'The cluster has too many recent revocations. Try again later, or ask its operator to run predastore user remove.',
     );
-  await iam.endUser(user);
-  await withdrawGrants(caller, user);
+  await iam.removal.end(parts, user);
   await changeEntity(slot, (current) => {
     if (current.created !== user.created) throw noSuchEntity(slot.title);
     requireUnused(current);

@@ -10,6 +10,7 @@ import { Revocations } from '../roles/revocations.ts';
 import { accessKeyCipher } from '../../cluster/start-identities.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
 import type { MetadataContext } from '../feature.ts';
+import { UserRemoval } from '../iam/user-removal.ts';
 import { keyOperations } from './operations.ts';
 
 export type ClusterKeys = ReturnType<typeof startKeys>;
@@ -34,20 +35,22 @@ export function startKeys(
     missingSupport: () => missingSupport(metadata.members, storageNodes(config)),
     isFinalized: () => metadata.members.isFinalized,
   });
-  const { endRoleSessions, endUser } = new Revocations(metadata, common.logger, time);
-  const adminKeys = new AccessKeyChanges({
-    ...common,
-    clock: { nowMs: () => time.latestMs() },
-    isConfigured: (id) => configured.find(id) !== undefined,
-    hasEnded: userKeys.hasEnded,
-    roleKeyExpiry: userKeys.roleKeyExpiry,
-    rolesOfTenant: (account) =>
-      metadata.roles
-        .list()
-        .flatMap((role) => (role.account === account && role.iam !== undefined ? role.name : [])),
-    endRoleSessions,
-    endUser,
-  });
-  const handlers = (service: ServiceParts) => keyOperations(adminKeys, service);
-  return { adminKeys, userKeys, handlers };
+  const revocations = new Revocations(metadata, common.logger, time);
+  const removal = new UserRemoval(metadata, revocations, common.logger);
+  const adminKeysOf = (service: ServiceParts) =>
+    new AccessKeyChanges({
+      ...common,
+      clock: { nowMs: () => time.latestMs() },
+      isConfigured: (id) => configured.find(id) !== undefined,
+      hasEnded: userKeys.hasEnded,
+      roleKeyExpiry: userKeys.roleKeyExpiry,
+      rolesOfTenant: (account) =>
+        metadata.roles
+          .list()
+          .flatMap((role) => (role.account === account && role.iam !== undefined ? role.name : [])),
+      endRoleSessions: revocations.endRoleSessions,
+      endUser: async (user) => (await removal.end(service, user)).keys,
+    });
+  const handlers = (service: ServiceParts) => keyOperations(adminKeysOf(service), service);
+  return { userKeys, revocations, removal, handlers };
 }

@@ -73,13 +73,28 @@ export class Revocations {
   /**
    * Ends the keys of an IAM user, and all that it has obtained through roles. Every removal of a user calls
    * this before it deletes the user's record, so an interrupted removal can be repeated. Returns the keys.
+   * The keys of all `serviceAccounts` end before any role session, for which the table may have no room.
    */
-  readonly endUser = async (user: AccessKeyRecord): Promise<readonly AccessKeyRecord[]> => {
+  readonly endUser = async (
+    user: AccessKeyRecord,
+    serviceAccounts: readonly AccessKeyRecord[] = [],
+  ): Promise<readonly AccessKeyRecord[]> => {
+    const users = new Map([user, ...serviceAccounts].map((one) => [one.id, one]));
     const own = await this.#revokeKeys({ user: user.id }, (all) =>
-      all.filter((key) => isFirstKeyOf(key, user)),
+      all.filter((key) => isFirstKeyOf(key, users.get(key.derived?.user ?? ''))),
     );
-    return [...own, ...(await this.#endHolders(user.id, [user.id]))];
+    const keys = [...own];
+    for (const one of users.values()) keys.push(...(await this.endRolesOf(one)));
+    return keys;
   };
+
+  /** Ends the role sessions of an IAM user and their keys. Returns those keys. */
+  readonly endRolesOf = ({ id }: AccessKeyRecord): Promise<readonly AccessKeyRecord[]> =>
+    this.#endHolders(id, [id]);
+
+  /** Revokes the keys that a key or a session has created, directly or not. */
+  readonly revokeCreatedBy = (id: string): Promise<readonly AccessKeyRecord[]> =>
+    this.#revokeKeys({ creator: id }, (keys) => descendantsOf(keys, id, undefined));
 
   /** A key from a session may have assumed further roles, so this repeats until it finds no key. */
   async #endHolders(user: string, ids: readonly string[]): Promise<readonly AccessKeyRecord[]> {
@@ -125,7 +140,7 @@ export class Revocations {
     const outcome = await this.#tables.revokedSessions.add(id);
     if (outcome === 'full') throw tableFull();
     this.#logger.warn('a session was revoked', { id });
-    await this.#revokeKeys({ creator: id }, (keys) => descendantsOf(keys, id, undefined));
+    await this.revokeCreatedBy(id);
     return { already_revoked: outcome === 'present' };
   }
 

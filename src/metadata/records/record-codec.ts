@@ -214,6 +214,8 @@ const accessKey = fields(
     derived: keyDerivationFields,
     holder: text,
     iam: iamIdentityFields,
+    awaitsImport: flag,
+    importedAs: text,
   },
 );
 const weight = is((value) => typeof value === 'number' && value > 0);

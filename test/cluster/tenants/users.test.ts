@@ -253,16 +253,15 @@ test('a key is rotated without a gap, and a removed user loses every key', async
   expect((await admin.iam.listUsers({})).Users).toMatchObject([{ UserName: 'app' }]);
 });
 
-test('user remove and user add warn of a bucket policy that names the user', async () => {
-  await addUser('carol --bucket photos');
+test('user add warns of a bucket policy that names the user, and user remove withdraws it', async () => {
   const Principal = { AWS: 'arn:aws:iam::000000000000:user/carol' };
   const Statement = { Effect: 'Allow', Principal, Action: 's3:ListBucket', Resource: 'arn:aws:s3:::private' };
   await admin.s3.putBucketPolicy({ Bucket: 'private', Policy: JSON.stringify({ Statement }) });
   const warned = { code: 0, stderr: expect.stringContaining('Warning: the bucket policy of private grants') };
-  expect(await run('user remove carol')).toMatchObject(warned);
   expect(await run('user add carol --bucket photos --json')).toMatchObject(warned);
+  const stdout = expect.stringContaining('The bucket policy of private no longer grants');
+  expect(await run('user remove carol')).toMatchObject({ code: 0, stdout, stderr: '' });
   await admin.s3.deleteBucketPolicy({ Bucket: 'private' });
-  expect(await run('user remove carol')).toMatchObject({ code: 0, stderr: '' });
 });
 
 test('an account is created once, and options and listings use its name', async () => {

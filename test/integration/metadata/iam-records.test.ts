@@ -16,6 +16,7 @@ import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { PROVIDERS, ROLES } from '../../../src/metadata/records/kinds.ts';
 import { KEY_USES } from '../../../src/features/iam/key-uses.ts';
+import { REMOVED_IMPORTS } from '../../../src/features/iam/user-removal.ts';
 import { timeOf } from '../../support/open-gate.ts';
 
 const golden = (name) => readFileSync(`test/golden/iam/${name}.json`);
@@ -39,6 +40,13 @@ test('the golden records still decode, and are found under the same names', () =
   expect(ROLES.decode(golden('role-v1')).iam).toEqual(user.iam);
   expect(PROVIDERS.decode(golden('provider-v1')).iam.tags).toEqual([{ Key: 'team', Value: 'ops' }]);
   expect(Object.keys(KEY_USES.decode(golden('key-uses-v1')).uses).map(keyUseGroupOf)).toEqual(['4e']);
+  expect(decodeAccessKey(golden('imported-user-v2')).importedAs).toBe('alice=Uploader');
+  expect(decodeAccessKey(golden('imported-key-v2')).awaitsImport).toBe(true);
+  expect(REMOVED_IMPORTS.decode(golden('removed-import-v1'))).toEqual({
+    v: 1,
+    account: user.account,
+    id: 'alice',
+  });
 });
 
 test('the uses of keys reach other nodes and backups', async () => {

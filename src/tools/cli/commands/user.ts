@@ -137,8 +137,15 @@ async function remove(
     throw misuse(`the accounts ${accounts.join(', ')} each have a user ${name}. Add --account.`);
   if (found[0] === undefined) throw notFound(`there is no user ${name}. See predastore user list.`);
   const removed = await calls.askAny('AdminRemoveUser', { account: found[0].account, name });
+  const { service_accounts: services, withdrawn_grants: buckets } = removed;
   report(flags, removed, [
     `Removed the user ${removed.name} of account ${label(removed.account)} and revoked ${counted(removed.access_key_ids.length, 'key')}. Its buckets and objects stay.`,
+    ...(services ? [`Also removed its service accounts: ${services.join(', ')}.`] : []),
+    ...(buckets
+      ? [
+          `The bucket policy of ${buckets.join(', ')} no longer grants access to that name. To give it to a later user, put the policy again.`,
+        ]
+      : []),
   ]);
   warnOfGrants(removed, 'a later user of this name gets that access');
   return EXIT.ok;

@@ -118,7 +118,7 @@ async function addUser(
 }
 
 async function remove(session: Session, { account, name }: User, reload: () => void): Promise<void> {
-  const text = `Every node refuses the keys of ${name} from now on. Its buckets and objects stay.`;
+  const text = `Every node refuses the keys of ${name} from now on, and those of its service accounts. Its buckets and objects stay.`;
   if (!(await ask({ title: 'Remove the user?', text, action: 'Remove', isHarmful: true }))) return;
   await session.admin('AdminRemoveUser', { account, name });
   note('The user was removed.');

@@ -8,8 +8,11 @@ import { evaluate, parseIdentityPolicy } from '../../../../src/auth/policy/docum
 import { SecretCipher } from '../../../../src/auth/secret-cipher.ts';
 import { silentLogger as logger } from '../../../../src/base/platform/log.ts';
 import { systemRandom as random } from '../../../../src/base/platform/random.ts';
+import { KEY_CACHE_MS } from '../../../../src/cluster/access-key-records.ts';
+import { withStatus } from '../../../../src/cluster/key-removal.ts';
 import { VERSION_3_CAPABILITIES } from '../../../../src/contracts/cluster-version.ts';
 import { ImportedUsers } from '../../../../src/features/accounts/imported-users.ts';
+import { namesParent, suffixedName } from '../../../../src/features/iam/service-accounts.ts';
 import { allow, policyOf } from '../../../support/tenants/iam-callers.ts';
 
 const account = '111122223333';
@@ -45,15 +48,19 @@ function bench(clusterVersion = 5) {
     isFinalized: () => true,
     requireCapacity: () => {},
     buckets: () => [],
+    removal: { wasRemoved: () => false, forget: async () => {} },
   };
   const service = { nowMs: () => 0, identities: { identityOf: () => undefined } };
   const nodes = [1, 2].map((id) => ({ id, capabilities: [...VERSION_3_CAPABILITIES, 'imported-users'] }));
+  const clock = { sleep: async (_delayMs) => {} };
   const users = new ImportedUsers({
     keys,
     members: { list: () => nodes },
     cipher,
     iam,
     service,
+    clock,
+    revocations: { endRolesOf: async () => [], revokeCreatedBy: async () => [] },
     logger,
     credentials: { find: () => undefined },
   });
@@ -65,7 +72,7 @@ function bench(clusterVersion = 5) {
     return { ...FIRST, secret_access_key: cipher.decrypt('app', key.secret), policy, expires };
   };
   const put = (user, flags = {}) => users.put({ account, access_key_id: 'app', user, ...flags });
-  return { limit, nodes, usable, put, records, cipher };
+  return { clock, limit, nodes, usable, put, records, cipher };
 }
 
 test.each([
@@ -88,6 +95,55 @@ test.each([
     }
   },
 );
+
+test('a key is inactive while a gateway may have its old secret, and stays so if it is turned off then', async () => {
+  const { clock, usable, put, records } = bench();
+  await put(FIRST);
+  const seen = [];
+  clock.sleep = async (delayMs) => {
+    seen.push(usable(), delayMs > KEY_CACHE_MS);
+    records.set('app', withStatus(records.get('app'), 'inactive'));
+  };
+  await put(SECOND);
+  expect([...seen, usable()]).toEqual([undefined, true, undefined]);
+});
+
+test.each([
+  [{}, { secret_access_key: 'another-secret' }, true],
+  [{}, { is_active: false }, true],
+  [{}, { expires: '2030-01-01T00:00:00Z' }, true],
+  [{}, { policy: SECOND.policy }, false],
+  [{ is_active: false }, {}, false],
+  [{ expires: '2020-01-01T00:00:00Z' }, {}, false],
+  [{ expires: '2020-01-01T00:00:00Z' }, { expires: '2030-01-01T00:00:00Z' }, false],
+])('a change from %j to %j adds no access: %j', async (before, after, expected) => {
+  const { put } = bench();
+  await put({ ...FIRST, ...before });
+  expect((await put({ ...FIRST, ...after }, { dry_run: true })).adds_no_access).toBe(expected);
+});
+
+test('before version 5, no new field is stored, and an inactive key must be restored', async () => {
+  const { usable, put, records } = bench(4);
+  await put(FIRST);
+  await put({ ...SECOND, name: 'other=app' });
+  expect(usable().secret_access_key).toBe(SECOND.secret_access_key);
+  await put(undefined);
+  expect(JSON.stringify([...records])).not.toMatch(/awaitsImport|importedAs/);
+  expect([(await put(SECOND)).turned_off, usable()]).toEqual(['key', undefined]);
+  await put(SECOND, { restore: true });
+  expect(usable()).toBeDefined();
+});
+
+test.each([3, 60, 128])('the name of a service account tells its parent of %i characters', (length) => {
+  const parent = 'p'.repeat(length);
+  for (const name of [`${parent}=job-key`.slice(0, 64), suffixedName(`${parent}=job-key`, 'job-key')])
+    expect([parent, 'pp', parent.toUpperCase()].map((one) => namesParent(name, 'job-key', one))).toEqual([
+      true,
+      false,
+      false,
+    ]);
+  expect(namesParent(suffixedName(`${parent}2`, `${parent}2`), `${parent}2`, parent)).toBe(false);
+});
 
 test('while a node of 0.4.0 is a member, a key can be deactivated but not imported', async () => {
   const { nodes, usable, put } = bench();

@@ -3,6 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { userHolder } from '../../../../src/auth/sessions/holders.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { UserRemoval } from '../../../../src/features/iam/user-removal.ts';
 import { Revocations } from '../../../../src/features/roles/revocations.ts';
 
 test('the keys of its sessions end, then the sessions of those keys and their keys', async () => {
@@ -27,4 +28,29 @@ test('the keys of its sessions end, then the sessions of those keys and their ke
   };
   await new Revocations(tables, silentLogger).endUser({ id: 'user' });
   expect(ended).toEqual([userHolder('user'), 'first', userHolder('first'), 'second', userHolder('second')]);
+});
+
+test('the keys of its service accounts end even if no role session can be revoked', async () => {
+  const imported = (id, name) => [
+    { id: `user-${id}`, name, iam: { createdBy: `import ${id}` } },
+    { id, derived: { user: `user-${id}`, root: `user-${id}`, creators: [], omitted: 0 } },
+  ];
+  const records = [...imported('ann', 'ann'), ...imported('job', 'ann=job')];
+  const keys = new Map(records.map((one) => [one.id, one]));
+  const list = () => [...keys.values()];
+  const accessKeys = {
+    catchUp: async () => undefined,
+    list,
+    ofAccount: list,
+    get: (id) => keys.get(id),
+    change: async (id) => void keys.delete(id),
+  };
+  const tables = {
+    accessKeys,
+    revokedSessions: { addHolder: async () => 'full' },
+    roles: { list: () => [{}] },
+  };
+  const removal = new UserRemoval(tables, new Revocations(tables, silentLogger), silentLogger);
+  await expect(removal.end({}, records[0])).rejects.toThrow('which is the limit');
+  expect([...keys.keys()]).toEqual(['user-ann', 'user-job']);
 });
