@@ -44,6 +44,7 @@ async function importOf(archive, ...flags) {
   return { code, out, errors, ...(flags.includes('--json') && out !== '' && JSON.parse(out)) };
 }
 
+const flagsIn = ({ errors }) => errors.match(/--accept \S+/g).flatMap((flag) => flag.split(' '));
 const keyOf = (id, secret = secretOf(id)) => ({ accessKeyId: id, secretAccessKey: secret });
 const outcomesOf = ({ identities }) =>
   Object.fromEntries(identities.map((one) => [one.access_key_id, one.outcome]));
@@ -77,7 +78,14 @@ describe('an import', () => {
     await owner.s3.createBucket({ Bucket });
     await owner.s3.putObject({ Bucket, Key: 'a', Body: 'a' });
     const run = (identities, ...flags) =>
-      importOf(exportOf({ policies, ...identities }), '--account', owner.account, '--json', ...flags);
+      importOf(
+        exportOf({ policies, ...identities }),
+        '--account',
+        owner.account,
+        '--json',
+        `--accept=${Bucket}:users`,
+        ...flags,
+      );
     const access = async (key) => [
       await statusOf(key, `GET /${Bucket}/a`),
       await statusOf(key, `PUT /${Bucket}/b`),
@@ -122,6 +130,20 @@ describe('an import', () => {
     expect(await access(keyOf('Same'))).toEqual([200, 200]);
     expect(outcomesOf(await run(second, '--delete')).removed).toBe('removed');
     expect((await cluster.ask(1, 'AdminUsers', { account, name: 'removed' })).users).toEqual([]);
+    await run({ ...second, users: { ...users, ...changed } }, '--accept', 'leaked:restore');
+    for (const id of ['removed', 'leaked']) expect(await access(keyOf(id))).toEqual([200, 200]);
+  });
+
+  test('changes nothing until the buckets that its users would reach are accepted', async () => {
+    const { account, access } = await tenant('volumes');
+    const run = (users, ...flags) => importOf(exportOf({ policies, users }), '--account', account, ...flags);
+    const refused = await run({ wide: { policy: 'reader' } });
+    expect([refused.code, await access(keyOf('wide'))]).toEqual([1, [403, 403]]);
+    expect((await run({ wide: { policy: 'reader' } }, ...flagsIn(refused))).code).toBe(0);
+    expect(flagsIn(await run({ wide: { policy: 'writer' } }))).toEqual(['--accept', 'volumes:users']);
+    expect(await access(keyOf('wide'))).toEqual([200, 403]);
+    const disabled = await run({ wide: { policy: 'reader', status: 'disabled' } });
+    expect(disabled).toMatchObject({ code: 0, out: expect.stringContaining('from MinIO: volumes.') });
   });
 
   test('keeps a policy that the account has added, which may be larger than for other users', async () => {
@@ -168,7 +190,7 @@ describe('an import', () => {
     for (const line of ['PUT /lacking', 'PUT /lacking/a']) expect(await statusOf(owner, line)).toBe(200);
     const everything = [{ Effect: 'Allow', Action: ['*'], Resource: ['*'] }];
     const archive = exportOf({ policies: { everything }, users: { almighty: { policy: 'everything' } } });
-    expect((await importOf(archive, '--account', account)).out).toContain(
+    expect((await importOf(archive, '--account', account, '--accept', 'lacking:users')).out).toContain(
       'no imported user is an administrator',
     );
     const status = ['POST /-/admin/AdminStatus', { 'content-type': 'application/json' }, '{}'];
@@ -318,7 +340,8 @@ const REQUESTS = [
     await mc('cluster', 'iam', 'export', 'old');
     await Promise.all([fill(minio, minio), fill(here, TEST_CREDENTIALS)]);
     const archive = await readFile(join(cluster.directory, 'old-iam-info.zip'));
-    report = await importOf(archive, '--root-user', minio.accessKeyId, '--json');
+    const flags = ['--root-user', minio.accessKeyId, '--json'];
+    report = await importOf(archive, ...flags, ...flagsIn(await importOf(archive, ...flags)));
   });
   afterAll(() => minio?.stop());
 

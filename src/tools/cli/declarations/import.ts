@@ -20,7 +20,8 @@ them all; without it, the key is AWS_ACCESS_KEY_ID with AWS_SECRET_ACCESS_KEY`,
     '--delete': 'delete imported objects and versions that no longer exist at the source',
     '--overwrite': "prefer the source's object, lock or setting if both sides have changed it",
     '--recheck-tags': 'also compare the tags of objects that were copied before; use it in the last run',
-    '--accept BUCKET:ITEM...': 'do not fail for a difference that an earlier run listed with this flag',
+    '--accept BUCKET:ITEM...': `do not fail for a difference that an earlier run listed with this flag;
+with --iam: BUCKET:users or KEY:restore`,
     '--skip SETTING...': `neither copy nor list this setting in any bucket, such as policy or object-acl;
 versions are still copied, and an outdated policy or lifecycle rule still fails`,
     '--objects-only': 'copy current objects only, with new times, and no bucket settings',

@@ -30,14 +30,32 @@ export async function journalDirectory(
   }
 }
 
+/** The directories that may have a journal: `chosen`, or else all in the default places. */
+export async function journalDirectories(
+  chosen: string | undefined,
+  environment: Environment,
+): Promise<readonly string[]> {
+  if (chosen !== undefined) return [chosen];
+  const found: string[] = [];
+  for (const root of await rootsOf(environment)) {
+    const names = await ifExists(readdir(root), ['EACCES', 'ENOTDIR']);
+    found.push(...(names ?? []).map((name) => join(root, name)));
+  }
+  return found;
+}
+
 async function defaultDirectory(name: string, environment: Environment): Promise<string> {
-  const below = (root: string): string => join(root, 'predastore', name);
-  const named = environment['XDG_STATE_HOME'];
-  if (named !== undefined) return below(named);
-  const atHome = below(join(environment['HOME'] ?? homedir(), '.local', 'state'));
+  const [home, volume = home] = await rootsOf(environment);
   // Earlier releases used the home directory in a container too.
-  const volume = existsSync(atHome) ? undefined : await volumeOfNode(environment);
-  return volume === undefined ? atHome : below(join(volume, STATE_ON_VOLUME));
+  return join(existsSync(join(home, name)) ? home : volume, name);
+}
+
+/** The user's directory for journals, and in a container also that on the volume. */
+async function rootsOf(environment: Environment): Promise<readonly [string, ...string[]]> {
+  const named = environment['XDG_STATE_HOME'];
+  const home = join(named ?? join(environment['HOME'] ?? homedir(), '.local', 'state'), 'predastore');
+  const volume = named === undefined ? await volumeOfNode(environment) : undefined;
+  return volume === undefined ? [home] : [home, join(volume, STATE_ON_VOLUME, 'predastore')];
 }
 
 /** Undefined outside the image, and in a container that runs only this command. */

@@ -45,6 +45,8 @@ export interface ImportParts extends CopierParts, SettingsParts, DeletionParts {
   readonly objectsOnly: boolean;
   /** Compares the tags of the objects that were copied before. */
   readonly rechecksTags: boolean;
+  /** Called for a bucket that the import has created, or in which it has found nothing but copies. */
+  readonly onOnlyCopies: (bucket: string) => Promise<void>;
 }
 
 /** An entry of the source's listing, and what this cluster has under its key. */
@@ -73,8 +75,10 @@ async function openBucket(name: string, store: Store, parts: ImportParts): Promi
   const { source, report } = parts;
   report.begin(name, 'copying');
   await source.requireBucket(name);
-  if ((await store.headBucket({ Bucket: name }).catch(absent)) === undefined)
+  if ((await store.headBucket({ Bucket: name }).catch(absent)) === undefined) {
     await store.createBucket({ Bucket: name }, { idempotencyKey: 'auto' });
+    await parts.onOnlyCopies(name);
+  }
   await parts.journal.noteBucket(name);
   if (parts.objectsOnly || (await maySetTimes(store, source, name))) return parts;
   report.note(`${name}: ${OBJECTS_ONLY}`);
@@ -114,6 +118,7 @@ async function importObjects(target: Target, parts: ImportParts): Promise<Object
   const keptCopies = await handleVanishedCopies(target, parts);
   const surplus = await compare(target, parts);
   const own = Math.max(0, surplus - keptCopies);
+  if (own === 0) await parts.onOnlyCopies(target.bucket);
   return { isComplete: report.failedObjects === failedBefore, own, kept: keptCopies };
 }
 

@@ -31,6 +31,7 @@ import {
 import { ImportReport } from './import-report.ts';
 import { Journal } from './journal.ts';
 import { ListedItems } from './listed-items.ts';
+import { noteMinioBucket } from './minio-buckets.ts';
 import type { S3Source } from './s3-source.ts';
 import { findSourceDefaults } from './source-defaults.ts';
 
@@ -57,7 +58,7 @@ export async function runImport({
     const { origin } = options.endpoint;
     output.log(`${buckets.length} buckets from ${origin}; what is copied is noted in ${journal.directory}`);
     const stores = storesOf(connected, target);
-    return await copyAll(buckets, stores, { source, options, output, journal, environment });
+    return await copyAll(buckets, stores, { source, options, output, journal, environment, target });
   } catch (error) {
     stopIfFatal(error);
     if (error instanceof SourceError && !error.retryable) {
@@ -78,13 +79,14 @@ interface Around {
   readonly options: ImportOptions;
   readonly output: Output;
   readonly journal: Journal;
+  readonly target: Target;
   readonly environment: Environment;
 }
 
 async function copyAll(
   buckets: readonly PlannedBucket[],
   storeOf: (bucket: Owned) => Store,
-  { source, options, output, journal, environment }: Around,
+  { source, options, output, journal, environment, target }: Around,
 ): Promise<number> {
   const { isImmutable, atOnce } = options;
   const report = await ImportReport.open(output, join(journal.directory, 'not-copied.jsonl'));
@@ -101,6 +103,11 @@ async function copyAll(
     objectsOnly: options['objects-only'] === true,
     rechecksTags: options['recheck-tags'] === true,
     skipped: options.skip ?? [],
+    onOnlyCopies: async (name: string) => {
+      const account = buckets.find((bucket) => bucket.name === name)?.account;
+      const to = { servers: target.servers, ...(account && { account }) };
+      if (source.isMinio) await noteMinioBucket(journal.directory, name, to);
+    },
   };
   try {
     for (const bucket of buckets) await importBucket(bucket.name, storeOf(bucket), parts);

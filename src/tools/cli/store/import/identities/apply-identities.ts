@@ -3,6 +3,7 @@
 // Invariants:
 //   1. The cluster checks every identity before the first one is changed.
 //   2. A key that was imported earlier, and is not imported now, ends before anything is granted.
+//   3. No key gains a bucket from elsewhere through a wildcard, unless the operator accepts it.
 
 import { getOrCreate } from '../../../../../base/core/maps.ts';
 import { inParallel } from '../../../../../base/platform/parallel.ts';
@@ -11,13 +12,17 @@ import { isS3Error } from '../../../../../contracts/s3-errors.ts';
 import { CommandError, EXIT, misuse } from '../../../command.ts';
 import type { NodeCalls } from '../../../commands/node-calls.ts';
 import { listUsers } from '../../../commands/user.ts';
+import type { Acceptances } from './acceptances.ts';
 import { quoted } from './archived-json.ts';
 import { DIFFERENCES, type Difference } from './differences.ts';
+import { bucketsOfAccount, reachesOf } from './existing-buckets.ts';
 import type { IdentityReport } from './identity-report.ts';
 import type { PlannedIdentity } from './plan-identities.ts';
 
 type User = ReplyOf<'AdminRemoveUser'>;
-type Reply = ReplyOf<'AdminImportUser'>;
+type Request = RequestOf<'AdminImportUser'>;
+/** `restore` is set if the request had it. */
+type Reply = ReplyOf<'AdminImportUser'> & Pick<Request, 'restore'>;
 /** By the id of the key. */
 type Replies = ReadonlyMap<string, Reply>;
 
@@ -33,6 +38,8 @@ export interface Application {
   /** Remove the users that are no longer in the archive, instead of deactivating their keys. */
   readonly deletes: boolean;
   readonly knowsRootUser: boolean;
+  readonly accepted: Acceptances;
+  readonly bucketsFromMinio: ReadonlySet<string>;
 }
 
 export async function applyIdentities(planned: readonly PlannedIdentity[], run: Application): Promise<void> {
@@ -42,6 +49,7 @@ export async function applyIdentities(planned: readonly PlannedIdentity[], run: 
   );
   if (!run.knowsRootUser) requireKnownParents(planned, earlier);
   const checked = await checkAll(planned, run);
+  await checkBuckets(planned, checked, run);
   const inArchive = new Set(planned.map(({ id }) => id));
   for (const [id, user] of earlier) if (!inArchive.has(id)) await endAbsent(id, user, run);
   for (const { id, differences } of planned.filter(({ user }) => user === undefined)) {
@@ -63,20 +71,54 @@ function requireKnownParents(planned: readonly PlannedIdentity[], earlier: Reado
   );
 }
 
-/** Returns what each import would do. Throws one error for all the identities that the cluster refuses. */
-async function checkAll(
+/** Throws for buckets that the operator must accept, except in a dry run, and lists the others. */
+async function checkBuckets(
   planned: readonly PlannedIdentity[],
-  { calls, account }: Application,
-): Promise<Replies> {
+  checked: Replies,
+  run: Application,
+): Promise<void> {
+  const { calls, account, report, accepted, bucketsFromMinio } = run;
+  const others = (await bucketsOfAccount(calls, account)).filter((name) => !bucketsFromMinio.has(name));
+  const policies = new Map(
+    planned.flatMap(({ id, user }) =>
+      user && checked.get(id)?.turned_off !== 'user' ? [[id, user.policy] as const] : [],
+    ),
+  );
+  const unaccepted = new Set<string>();
+  for (const { isByName, buckets, ids } of reachesOf(policies, others)) {
+    const difference = DIFFERENCES.existingBuckets(buckets);
+    for (const id of ids) report.list(difference, id);
+    const open = buckets.filter((name) => !accepted.hasBucket(name));
+    if (!isByName && ids.some((id) => mayGrant(checked.get(id))))
+      for (const name of open) unaccepted.add(name);
+  }
+  if (unaccepted.size === 0) return;
+  const problem = DIFFERENCES.unacceptedBuckets(account, [...unaccepted].sort());
+  if (!run.isDryRun) throw new CommandError(EXIT.failed, problem.message);
+  report.list(problem);
+}
+
+function mayGrant(reply: Reply | undefined): boolean {
+  return reply?.outcome !== 'unchanged' && reply?.adds_no_access !== true;
+}
+
+async function check(request: Request, { calls, accepted }: Application): Promise<Reply> {
+  const reply = await calls.askAny('AdminImportUser', { ...request, dry_run: true });
+  if (reply.turned_off === undefined || !accepted.restores(request.access_key_id)) return reply;
+  return {
+    ...(await calls.askAny('AdminImportUser', { ...request, dry_run: true, restore: true })),
+    restore: true,
+  };
+}
+
+/** Returns what each import would do. Throws one error for all the identities that the cluster refuses. */
+async function checkAll(planned: readonly PlannedIdentity[], run: Application): Promise<Replies> {
   const replies = new Map<string, Reply>();
   const refusals: { readonly id: string; readonly message: string }[] = [];
   for (const { id, user } of planned) {
     if (user === undefined) continue;
     try {
-      replies.set(
-        id,
-        await calls.askAny('AdminImportUser', { account, access_key_id: id, user, dry_run: true }),
-      );
+      replies.set(id, await check({ account: run.account, access_key_id: id, user }, run));
     } catch (error) {
       if (!(error instanceof CommandError) || !isS3Error(error.cause) || error.cause.status !== 409)
         throw error;
@@ -100,13 +142,19 @@ async function putAll(
   checked: Replies,
   { calls, account }: Application,
 ): Promise<Replies> {
-  const byName = new Map<string, RequestOf<'AdminImportUser'>[]>();
+  const byName = new Map<string, Request[]>();
   for (const { id, user } of planned) {
-    if (user === undefined || checked.get(id)?.outcome === 'unchanged') continue;
-    getOrCreate(byName, user.name.toLowerCase(), () => []).push({ account, access_key_id: id, user });
+    const { outcome, turned_off: turnedOff, restore } = checked.get(id) ?? {};
+    if (user === undefined || outcome === 'unchanged' || turnedOff === 'user') continue;
+    getOrCreate(byName, user.name.toLowerCase(), () => []).push({
+      account,
+      access_key_id: id,
+      user,
+      ...(restore && { restore }),
+    });
   }
   const replies = new Map<string, Reply>();
-  const put = async (requests: readonly RequestOf<'AdminImportUser'>[]): Promise<void> => {
+  const put = async (requests: readonly Request[]): Promise<void> => {
     for (const request of requests)
       replies.set(request.access_key_id, await calls.askAny('AdminImportUser', request));
   };
@@ -121,20 +169,33 @@ function reportImport(
   { report }: Application,
 ): void {
   if (user === undefined || reply === undefined) return;
-  const { name, outcome } = reply;
-  const isRevoked = outcome === 'revoked';
-  report.add({ access_key_id: id, user: name, outcome, is_active: user.is_active && !isRevoked }, [
-    ...differences,
-    ...(isRevoked ? [DIFFERENCES.revoked] : []),
-    ...(user.is_active ? [] : survivingKeys(id, earlier)),
-  ]);
+  // A node of 0.5.0 tells only the outcome.
+  const { name, outcome, turned_off: turnedOff = outcome === 'revoked' ? 'key' : undefined } = reply;
+  const isActive = user.is_active && (turnedOff === undefined || turnedOff === 'policy');
+  report.add(
+    { access_key_id: id, ...(turnedOff !== 'user' && { user: name }), outcome, is_active: isActive },
+    [
+      ...differences,
+      ...(turnedOff === undefined ? [] : [DIFFERENCES.turnedOff[turnedOff]]),
+      ...(user.is_active ? [] : survivingKeys(id, earlier)),
+    ],
+  );
 }
 
 async function endAbsent(id: string, user: User, run: Application): Promise<void> {
-  const { calls, account, report } = run;
   if (!run.deletes) return deactivate(id, user, [DIFFERENCES.absent], run);
-  if (!run.isDryRun) await calls.askAny('AdminRemoveUser', { account, name: user.name });
-  report.add({ access_key_id: id, user: user.name, outcome: 'removed', is_active: false }, []);
+  if (!run.isDryRun) await remove(user, run);
+  run.report.add({ access_key_id: id, user: user.name, outcome: 'removed', is_active: false }, []);
+}
+
+async function remove({ account, name }: User, { calls }: Application): Promise<void> {
+  try {
+    await calls.askAny('AdminRemoveUser', { account, name, by_import: true });
+  } catch (error) {
+    // A node of 0.5.0 removes every user in that way.
+    if (!(error instanceof CommandError) || !error.message.includes('unknown field by_import')) throw error;
+    await calls.askAny('AdminRemoveUser', { account, name });
+  }
 }
 
 async function deactivate(

@@ -26,9 +26,11 @@ export function quoted(name: string): string {
 /** The members of a JSON object, which must all pass `check`. Throws ArchiveProblem. */
 export function membersOf<T>(file: string, bytes: Buffer, check: Check<T>): ReadonlyMap<string, T> {
   const text = bytes.toString('utf8');
-  const problem = isUtf8(bytes) ? structureProblem(text) : 'is not UTF-8 text';
-  const document = problem === undefined ? parsed(anyFields, text) : undefined;
-  if (document === undefined) throw new ArchiveProblem(`${file} ${problem ?? 'is not a JSON object'}`);
+  if (!isUtf8(bytes)) throw new ArchiveProblem(`${file} is not UTF-8 text`);
+  const document = parsed(anyFields, text);
+  if (document === undefined) throw new ArchiveProblem(`${file} is not a JSON object`);
+  const problem = structureProblem(text);
+  if (problem !== undefined) throw new ArchiveProblem(`${file} ${problem}`);
   const members = new Map(Object.entries(document));
   for (const [name, value] of members) {
     const where = check(value);
@@ -39,17 +41,19 @@ export function membersOf<T>(file: string, bytes: Buffer, check: Check<T>): Read
   return members as Map<string, T>;
 }
 
-/** Checks the depth and the names of members. JSON.parse checks the syntax afterwards. */
+/** Checks the depth and the names of members in valid JSON. */
 function structureProblem(text: string): string | undefined {
   const open: (Set<string> | undefined)[] = [];
-  for (let at = 0; at < text.length; at += 1) {
-    const character = text.charAt(at);
+  const signs = /[[\]{}"]/g;
+  while (signs.test(text)) {
+    const start = signs.lastIndex - 1;
+    const character = text.charAt(start);
     if ('{['.includes(character)) open.push(character === '{' ? new Set() : undefined);
     if ('}]'.includes(character)) open.pop();
     if (open.length > DEPTH_MAX) return 'is nested too deeply';
     if (character !== '"') continue;
-    const start = at;
-    at = closingQuoteAfter(text, at);
+    const at = closingQuoteAfter(text, start);
+    signs.lastIndex = at + 1;
     SEPARATOR.lastIndex = at + 1;
     const problem = SEPARATOR.test(text) ? nameProblem(text.slice(start, at + 1), open.at(-1)) : undefined;
     if (problem !== undefined) return problem;
@@ -64,10 +68,9 @@ function closingQuoteAfter(text: string, start: number): number {
 }
 
 function nameProblem(literal: string, siblings: Set<string> | undefined): string | undefined {
-  const [name] = Object.keys(parsed(anyFields, `{${literal}:0}`) ?? {});
-  if (name === undefined || siblings === undefined) return 'is not valid JSON';
+  const name = JSON.parse(literal) as string;
   if (!isPlainName(name)) return 'has a name that is reserved, too long, or contains a control character';
-  if (siblings.has(name)) return `has the name ${quoted(name)} twice`;
-  siblings.add(name);
+  if (siblings?.has(name) === true) return `has the name ${quoted(name)} twice`;
+  siblings?.add(name);
   return undefined;
 }

@@ -14,6 +14,8 @@ export const note = (message: string): Difference => ({ message, isLoss: false }
 const NEW_KEY = 'Give the application another key: predastore user add NAME --bucket BUCKET';
 const REWRITE = 'Change the policy at MinIO and import again';
 
+const RESTORE = 'To import it anyway, add --accept KEY:restore with the id of the key.';
+
 export const DIFFERENCES = {
   keyId: loss(`Not imported: an access key id here has 3 to 128 letters, digits and ._@+- only. ${NEW_KEY}`),
   secret: loss(`Not imported: the secret is longer than 128 characters. ${NEW_KEY}`),
@@ -60,9 +62,18 @@ export const DIFFERENCES = {
   externalUsers: note(
     'The archive attaches policies to users or groups of LDAP or OpenID Connect, which are not imported. Create roles for them: see docs/guide/roles.md.',
   ),
-  revoked: note(
-    'The key was revoked here, and is not created again. To import it anyway, run predastore user remove for its user first.',
-  ),
+  turnedOff: {
+    user: note(`The user or its parent was removed here, so it is not created. ${RESTORE}`),
+    key: note(`The key was revoked or is inactive here, and stays so. ${RESTORE}`),
+    policy: note(`The policy minio-import was deleted here, and is not written again. ${RESTORE}`),
+  },
+  existingBuckets: (buckets: readonly string[]) =>
+    note(`The policy covers buckets that are not known to have come from MinIO: ${buckets.join(', ')}.`),
+  unacceptedBuckets: (account: string, buckets: readonly string[]) =>
+    loss(
+      `The users would reach buckets of account ${account} that are not known to have come from MinIO: ${buckets.join(', ')}. Nothing was changed. Import buckets and users into another account with --account. If these buckets are MinIO's, import them first, with the same --state. To give the users access anyway, add: ${buckets.map((name) => `--accept ${name}:users`).join(' ')}`,
+    ),
+  unusedAcceptance: (value: string) => note(`--accept ${value} had no effect: this run lists no such item.`),
   absent: note('No longer in the archive, so the key is inactive. Add --delete to remove its user.'),
   otherKeys: loss(
     'The user has further keys that were created here, and they still work. Revoke them with predastore key remove, or remove the user.',

@@ -10,17 +10,21 @@ import { CommandError, EXIT, misuse } from '../../../command.ts';
 import { clusterAccess, type ClusterAccess } from '../../../commands/cluster-access.ts';
 import { NodeCalls } from '../../../commands/node-calls.ts';
 import { ACCESS } from '../../../shared-options.ts';
+import { journalDirectories } from '../../journal-directory.ts';
+import { minioBuckets, shareServer } from '../minio-buckets.ts';
+import { Acceptances } from './acceptances.ts';
 import { applyIdentities } from './apply-identities.ts';
+import { ARCHIVE_BYTES_MAX, ArchiveTooLarge } from './archive-limits.ts';
 import { DIFFERENCES } from './differences.ts';
 import { IdentityReport } from './identity-report.ts';
-import { ARCHIVE_BYTES_MAX, readExport, type MinioExport } from './minio-export.ts';
-import { planIdentities } from './plan-identities.ts';
+import { readExport, type MinioExport } from './minio-export.ts';
+import { planIdentities, type PlannedIdentity } from './plan-identities.ts';
 import { ArchiveProblem } from './zip-archive.ts';
 
 type Flags = Input<typeof IMPORT>['flags'];
 
 const OPTIONS = [
-  ...['iam', 'root-user', 'dry-run', 'delete', 'account', 'json', 'quiet'],
+  ...['iam', 'root-user', 'dry-run', 'delete', 'accept', 'state', 'account', 'json', 'quiet'],
   ...Object.keys(ACCESS.options).map((syntax) => syntax.replace(/^--| .*/g, '')),
 ];
 
@@ -32,22 +36,33 @@ export async function importIdentities(
   const other = Object.keys(flags).find((option) => !OPTIONS.includes(option));
   if (other !== undefined)
     throw misuse(`--${other} does not apply to --iam. Import buckets and identities with separate commands.`);
-  const found = await exportIn(file);
-  const rootUser = rootUserOf(flags, found);
-  const planned = planIdentities(found, rootUser);
+  const accepted = new Acceptances(flags.accept ?? []);
+  const { found, planned } = await planFor(file, flags);
   const access = operatorAccess(flags, environment);
   const account = accountOf(flags, environment, access);
+  const journals = await journalDirectories(flags.state, environment);
+  const bucketsFromMinio = await minioBuckets(journals, { servers: access.natsUrls, account });
   const report = new IdentityReport();
   const calls = await NodeCalls.connect(access);
   try {
     const [isDryRun, deletes] = [flags['dry-run'] === true, flags.delete === true];
-    const knowsRootUser = rootUser !== undefined;
-    await applyIdentities(planned, { calls, account, report, isDryRun, deletes, knowsRootUser });
+    const knowsRootUser = flags['root-user'] !== undefined;
+    await applyIdentities(planned, {
+      calls,
+      account,
+      report,
+      isDryRun,
+      deletes,
+      knowsRootUser,
+      accepted,
+      bucketsFromMinio,
+    });
   } finally {
     await calls.close();
   }
   const hasExternalGroups = [...found.groupPolicies.keys()].some((group) => !found.groups.has(group));
   if (found.externalPolicies.size > 0 || hasExternalGroups) report.list(DIFFERENCES.externalUsers);
+  for (const value of accepted.unused) report.list(DIFFERENCES.unusedAcceptance(value));
   return report.print(flags, account);
 }
 
@@ -57,14 +72,22 @@ function rootUserOf({ 'root-user': name }: Flags, { users }: MinioExport): strin
   throw misuse(`--root-user: ${problem}. Give the value of MinIO's MINIO_ROOT_USER, or omit the option.`);
 }
 
-async function exportIn(file: string): Promise<MinioExport> {
+async function planFor(
+  file: string,
+  flags: Flags,
+): Promise<{ readonly found: MinioExport; readonly planned: readonly PlannedIdentity[] }> {
   try {
-    return readExport(await bytesIn(file));
+    const found = readExport(await bytesIn(file));
+    return { found, planned: planIdentities(found, rootUserOf(flags, found)) };
   } catch (error) {
     if (!(error instanceof ArchiveProblem)) throw error;
+    const remedy =
+      error instanceof ArchiveTooLarge
+        ? 'Remove unused identities and policies at MinIO, or simplify the policies, and export again'
+        : 'Create one with "mc admin cluster iam export ALIAS"';
     throw new CommandError(
       EXIT.failed,
-      `${file === '-' ? 'the standard input' : file} is not a usable export of MinIO's identities: ${error.message}. Create one with "mc admin cluster iam export ALIAS". Nothing was changed.`,
+      `${file === '-' ? 'the standard input' : file} is not a usable export of MinIO's identities: ${error.message}. ${remedy}. Nothing was changed.`,
     );
   }
 }
@@ -93,9 +116,7 @@ async function bytesIn(file: string): Promise<Buffer> {
 function operatorAccess(flags: Flags, environment: Environment): ClusterAccess {
   const access = clusterAccess({ flags, cluster: undefined }, environment);
   const given = (flags.nats ?? flags['config-dir']) === undefined ? (environment['NATS_URL'] ?? '') : '';
-  const addressOf = (url: string): string => url.trim().replace(/^\w+:\/\//, '');
-  const known = access.natsUrls.map(addressOf);
-  if (given === '' || given.split(',').some((url) => known.includes(addressOf(url)))) return access;
+  if (given === '' || shareServer(given.split(','), access.natsUrls)) return access;
   throw misuse(
     '--iam needs an operator of the cluster that NATS_URL names. Run it on a node of that cluster, or add --nats and the --nkey of an operator.',
   );

@@ -19,6 +19,8 @@ const NO_SNAPSHOT = { operator: 'Bool', key: IS_SNAPSHOT_KEY, wanted: ['false'] 
 const REPLICATION_ACTIONS = ['PutReplicationConfiguration', 'ReplicateObject', 'ReplicateDelete'];
 /** No document of the allowed size has more. */
 const CLAUSES_MAX = IMPORTED_POLICY_BYTES_MAX / S3_PREFIX.length;
+const ORDINARY_CLAUSE_CHARACTERS = 1024;
+const CHARACTERS_PER_STEP = 16;
 
 /** A statement with one resource. */
 interface Row {
@@ -31,12 +33,13 @@ interface Row {
 /** Throws TooComplex. */
 export function inlinePolicyOf(layers: PolicyLayers, list: ListDifference, effort = new Effort()): string {
   const rules = new ActionRules(layers, list, effort);
+  const grants = grantsOf(rules, list).filter(({ allows }) => allows.length > 0);
+  for (const { allows, denies } of grants)
+    for (const clause of [...allows, ...denies]) effort.spend(stepsToWrite(clause));
   const statements = statementsOfGrants(
-    grantsOf(rules, list)
-      .filter(({ allows }) => allows.length > 0)
-      .map((grant) =>
-        grant.isGlobal ? grant : { ...grant, allows: withConditions(grant.allows, [NO_SNAPSHOT]) },
-      ),
+    grants.map((grant) =>
+      grant.isGlobal ? grant : { ...grant, allows: withConditions(grant.allows, [NO_SNAPSHOT]) },
+    ),
   );
   if (REPLICATION_ACTIONS.some((name) => rules.of(name, 'object').allows.length > 0))
     list(DIFFERENCES.replication);
@@ -45,6 +48,12 @@ export function inlinePolicyOf(layers: PolicyLayers, list: ListDifference, effor
   const text = JSON.stringify({ Version: VERSION_WITH_VARIABLES, Statement });
   if (Buffer.byteLength(text) > IMPORTED_POLICY_BYTES_MAX) throw new TooComplex();
   return text;
+}
+
+/** A clause is written once for each action, so a long one costs many times its size. */
+function stepsToWrite({ resource, except, conditions }: Clause): number {
+  const characters = JSON.stringify([resource, except, conditions]).length;
+  return Math.max(0, characters - ORDINARY_CLAUSE_CHARACTERS) / CHARACTERS_PER_STEP;
 }
 
 /** Joins the actions of equal rows, and then the resources that have the same actions. Throws TooComplex. */

@@ -2,6 +2,7 @@
 // because each imported user has its own policy, and its name may differ from the one at MinIO.
 
 import { compileCondition, type ConditionText } from '../../../../../auth/policy/condition.ts';
+import { BUCKET_POLICY_BYTES_MAX } from '../../../../../base/core/limits.ts';
 
 /** What MinIO knows about a caller before any request. */
 export interface MinioCaller {
@@ -61,6 +62,7 @@ export function withCallerValues(text: string, caller: MinioCaller, otherwise?: 
 export function translateCondition(written: ConditionText, caller: MinioCaller, isDeny: boolean): Translated {
   const wanted = written.wanted.flatMap((value) => withCallerValues(value, caller) ?? []);
   if (wanted.length === 0 || wanted.length < written.wanted.length) return undefined;
+  if (wanted.some(({ length }) => length > BUCKET_POLICY_BYTES_MAX)) return undefined;
   const condition = { ...written, wanted };
   if (CALLER_KEY.test(written.key)) return holdsAtMinio(condition, callerValuesOf(written.key, caller));
   if (caller.type === 'Anonymous' && SIGNATURE_KEYS.includes(written.key))

@@ -14,10 +14,10 @@ import {
   type Check,
   type TypeOf,
 } from '../../../../../contracts/stored-fields.ts';
+import { ARCHIVE_BYTES_MAX, ArchiveTooLarge, fileCounter } from './archive-limits.ts';
 import { isPlainName, membersOf, quoted } from './archived-json.ts';
 import { ArchiveProblem, openZip } from './zip-archive.ts';
 
-export const ARCHIVE_BYTES_MAX = 32 * 1024 * 1024;
 const FOLDER = 'iam-assets/';
 /** MinIO's own minimum. */
 const SECRET_BYTES_MIN = 8;
@@ -100,9 +100,11 @@ export interface MinioExport {
 /** Throws ArchiveProblem. */
 export function readExport(archive: Buffer): MinioExport {
   const entryNamed = openZip(archive, ARCHIVE_BYTES_MAX);
+  const count = fileCounter();
   const read = <T>(file: string, check: Check<T>): ReadonlyMap<string, T> => {
     const bytes = entryNamed(FOLDER + file);
     if (bytes === undefined) throw new ArchiveProblem(`it has no ${FOLDER}${file}`);
+    count(bytes);
     return membersOf(file, bytes, check);
   };
   const found = {
@@ -120,7 +122,7 @@ export function readExport(archive: Buffer): MinioExport {
 
 function requireDistinctKeys({ users, serviceAccounts }: MinioExport): void {
   if (users.size + serviceAccounts.size > IMPORTED_USERS_MAX)
-    throw new ArchiveProblem(`it has more than ${IMPORTED_USERS_MAX} users and service accounts`);
+    throw new ArchiveTooLarge(`it has more than ${IMPORTED_USERS_MAX} users and service accounts`);
   for (const [id, { accessKey }] of serviceAccounts) {
     if (users.has(id)) throw new ArchiveProblem(`${quoted(id)} is both a user and a service account`);
     if (accessKey !== id) throw new ArchiveProblem(`the service account ${quoted(id)} has two ids`);

@@ -13,16 +13,19 @@ import {
 } from '../../../../../contracts/accounts.ts';
 import type { RequestOf } from '../../../../../contracts/operations.ts';
 import type { PolicyLayers } from './action-rules.ts';
+import { planAllowances, SharedEffort, stepsFor } from './archive-limits.ts';
 import { quoted } from './archived-json.ts';
 import { DIFFERENCES, type Difference, type ListDifference } from './differences.ts';
 import { inlinePolicyOf } from './inline-policy.ts';
 import type { MinioCaller } from './minio-conditions.ts';
 import { allOf, type MinioExport, type MinioPolicy, type ServiceAccount } from './minio-export.ts';
 import { resolveStatement } from './resolve-statements.ts';
-import { TooComplex } from './resource-patterns.ts';
+import { TooComplex, type Effort } from './resource-patterns.ts';
 
 /** The policies of one identity together, as JSON. */
 const POLICY_CHARACTERS_MAX = 256 * 1024;
+/** What each group, policy, action, resource and variable of an identity counts, in addition to its text. */
+const ENTRY_BYTES = 128;
 const NEVER = '0001-01-01T00:00:00Z';
 const KEY_ID = new RegExp(IMPORTED_KEY_ID);
 /** MinIO copies these from the session of an LDAP or OpenID Connect user to its service accounts. */
@@ -40,8 +43,8 @@ export interface PlannedIdentity {
   readonly differences: readonly Difference[];
 }
 
-/** By their titles in messages. */
-type Policies = ReadonlyMap<string, MinioPolicy>;
+/** With their titles in messages. */
+type Policies = readonly (readonly [title: string, policy: MinioPolicy])[];
 
 interface Candidate {
   readonly id: string;
@@ -59,22 +62,40 @@ interface Translation {
   readonly differences: readonly Difference[];
 }
 
-/** `rootUser` is the name of MinIO's root user, which the archive does not tell. */
+/** An identity whose policies are counted. The call translates them. */
+type Counted = () => PlannedIdentity;
+
+interface PolicyFacts {
+  readonly index: number;
+  readonly characters: number;
+  /** Its actions and resources. */
+  readonly patterns: number;
+  readonly variables: number;
+  readonly conditionCharacters: number;
+  /** It has no condition and no variable, so it means the same for every caller. */
+  readonly isFixed: boolean;
+}
+
+/** `rootUser` is the name of MinIO's root user, which the archive does not tell. Throws ArchiveTooLarge. */
 export function planIdentities(found: MinioExport, rootUser: string | undefined): readonly PlannedIdentity[] {
   const planner = new Planner(found, rootUser);
-  return [
+  const counted = [
     ...[...found.users].map(([id, { secretKey, status }]) =>
       planner.user(id, secretKey, status === 'enabled'),
     ),
     ...[...found.serviceAccounts.values()].map((account) => planner.serviceAccount(account)),
   ];
+  return counted.map((one) => (typeof one === 'function' ? one() : one));
 }
 
 class Planner {
   readonly #found: MinioExport;
   readonly #rootUser: string | undefined;
   readonly #groupsOfUser = new Map<string, string[]>();
-  readonly #sizes = new Map<MinioPolicy, number>();
+  readonly #allowances = planAllowances();
+  readonly #facts = new Map<MinioPolicy, PolicyFacts>();
+  /** By the policies, and by the caller unless they are fixed. */
+  readonly #deferred = new Map<string, () => Translation>();
   /** By the resolved statements, which many identities share. */
   readonly #translations = new Map<string, Translation>();
 
@@ -85,7 +106,7 @@ class Planner {
       for (const member of new Set(members)) getOrCreate(this.#groupsOfUser, member, () => []).push(group);
   }
 
-  user(id: string, secret: string, isActive: boolean): PlannedIdentity {
+  user(id: string, secret: string, isActive: boolean): PlannedIdentity | Counted {
     const caller = { userName: id, type: 'User', groups: [] } as const;
     return this.#plan({
       id,
@@ -97,7 +118,7 @@ class Planner {
     });
   }
 
-  serviceAccount(account: ServiceAccount): PlannedIdentity {
+  serviceAccount(account: ServiceAccount): PlannedIdentity | Counted {
     const { accessKey: id, parent, claims } = account;
     const { users, externalPolicies } = this.#found;
     const parentUser = users.get(parent);
@@ -117,72 +138,118 @@ class Planner {
       expires: expiryOf(account),
       caller,
       layers: (list) => [
-        isOfRoot ? new Map([['the root user', ROOT_POLICY]]) : this.#attached(caller, list),
+        isOfRoot ? [['the root user', ROOT_POLICY]] : this.#attached(caller, list),
         ...ownLayersOf(account),
       ],
     });
   }
 
-  #plan({ id, name, secret, isActive, expires, caller, layers }: Candidate): PlannedIdentity {
+  #plan({ id, name, secret, isActive, expires, caller, layers }: Candidate): PlannedIdentity | Counted {
     if (!KEY_ID.test(id)) return { id, differences: [DIFFERENCES.keyId] };
     if (secret.length > IMPORTED_SECRET_CHARACTERS_MAX) return { id, differences: [DIFFERENCES.secret] };
     const listed: Difference[] = [];
-    const list: ListDifference = (difference) => void listed.push(difference);
-    const { policy, differences } = this.#translate(layers(list), caller, list);
-    if (policy === undefined) return { id, differences };
+    const translated = this.#count(
+      layers((difference) => void listed.push(difference)),
+      caller,
+    );
     const user = {
       name: name.slice(0, USER_NAME_CHARACTERS_MAX),
       secret_access_key: secret,
       is_active: isActive,
-      policy,
       ...(expires !== undefined && { expires }),
     };
-    return { id, user, differences: [...listed, ...differences] };
+    this.#allowances.differences.spend(listed.length);
+    return () => {
+      const { policy, differences } = translated();
+      this.#allowances.differences.spend(differences.length);
+      if (policy === undefined) return { id, differences };
+      return { id, user: { ...user, policy }, differences: [...listed, ...differences] };
+    };
   }
 
   /** The policies of a user and of its groups. */
   #attached({ userName, groups: claimed }: MinioCaller, list: ListDifference): Policies {
     const { groups, policies, userPolicies, groupPolicies } = this.#found;
     const own = this.#groupsOfUser.get(userName) ?? [];
+    this.#allowances.bytes.spend((own.length + claimed.length) * ENTRY_BYTES);
     const isEnabled = (group: string): boolean => groups.get(group)?.status === 'enabled';
     const disabled = own.find((group) => !isEnabled(group));
     if (disabled !== undefined) {
       list(DIFFERENCES.disabledGroup(quoted(disabled)));
-      return new Map();
+      return [];
     }
     const ofGroups = [...own, ...claimed.filter(isEnabled)].map((group) => groupPolicies.get(group));
-    const names = [userPolicies.get(userName), ...ofGroups].flatMap((one) => one?.policy.split(',') ?? []);
-    const attached = new Map<string, MinioPolicy>();
+    const names = [userPolicies.get(userName), ...ofGroups].flatMap((one) => {
+      const listed = one?.policy.split(',') ?? [];
+      this.#allowances.bytes.spend((one?.policy.length ?? 0) + listed.length * ENTRY_BYTES);
+      return listed;
+    });
+    const attached: [string, MinioPolicy][] = [];
     for (const name of new Set(names.filter((one) => one.trim() !== '').sort())) {
       const policy = policies.get(name);
       if (policy === undefined) list(DIFFERENCES.missingPolicy(quoted(name)));
-      else attached.set(`the policy ${JSON.stringify(name)}`, policy);
+      else attached.push([`the policy ${quoted(name)}`, policy]);
     }
     return attached;
   }
 
-  #translate(layers: readonly Policies[], caller: MinioCaller, list: ListDifference): Translation {
-    const characters = layers
-      .flatMap((layer) => [...layer.values()])
-      .reduce((sum, one) => sum + getOrCreate(this.#sizes, one, () => JSON.stringify(one).length), 0);
-    if (characters > POLICY_CHARACTERS_MAX) return { differences: [DIFFERENCES.tooLarge] };
-    if (layers.every((layer) => [...layer.values()].some(allowsAdministration)))
+  /** Returns a function that translates the policies once. */
+  #count(layers: readonly Policies[], caller: MinioCaller): () => Translation {
+    const facts = layers.map((layer) => layer.map(([, policy]) => this.#factsOf(policy)));
+    const total = (size: Exclude<keyof PolicyFacts, 'index' | 'isFixed'>): number =>
+      facts.flat().reduce((sum, one) => sum + one[size], 0);
+    const characters = total('characters');
+    if (characters > POLICY_CHARACTERS_MAX) return () => ({ differences: [DIFFERENCES.tooLarge] });
+    const indexes = facts.map((layer) => layer.map(({ index }) => index));
+    const key = JSON.stringify([indexes, facts.flat().every(({ isFixed }) => isFixed) || caller]);
+    return getOrCreate(this.#deferred, hash('sha256', key), () => {
+      this.#allowances.bytes.spend(characters + (total('patterns') + total('variables')) * ENTRY_BYTES);
+      this.#allowances.steps.spend(stepsFor(total('patterns'), total('conditionCharacters')));
+      let translation: Translation | undefined;
+      return () => (translation ??= this.#translate(layers, caller));
+    });
+  }
+
+  #factsOf(policy: MinioPolicy): PolicyFacts {
+    return getOrCreate(this.#facts, policy, () => {
+      const text = JSON.stringify(policy);
+      const patterns = allOf(policy.Statement).flatMap((one) =>
+        [one.Action, one.NotAction, one.Resource, one.NotResource].flatMap((values) => allOf(values)),
+      ).length;
+      return {
+        patterns,
+        variables: text.length > POLICY_CHARACTERS_MAX ? 0 : text.split('${').length - 1,
+        index: this.#facts.size,
+        characters: text.length,
+        conditionCharacters: JSON.stringify(allOf(policy.Statement).map((one) => one.Condition)).length,
+        isFixed: !/\$\{|"Condition"/.test(text),
+      };
+    });
+  }
+
+  #translate(layers: readonly Policies[], caller: MinioCaller): Translation {
+    const listed = new Map<string, Difference>();
+    const list: ListDifference = (difference) => void listed.set(difference.message, difference);
+    if (layers.every((layer) => layer.some(([, policy]) => allowsAdministration(policy))))
       list(DIFFERENCES.administration);
     const resolved = layers.map((layer) =>
-      [...layer].flatMap(([title, { Statement }]) =>
+      layer.flatMap(([title, { Statement }]) =>
         allOf(Statement).flatMap((statement) => resolveStatement(statement, { caller, title, list })),
       ),
     );
-    return getOrCreate(this.#translations, hash('sha256', JSON.stringify(resolved)), () =>
-      translate(resolved),
+    const result = getOrCreate(this.#translations, hash('sha256', JSON.stringify(resolved)), () =>
+      translate(resolved, new SharedEffort(this.#allowances.steps)),
     );
+    return result.policy === undefined
+      ? result
+      : { ...result, differences: [...listed.values(), ...result.differences] };
   }
 }
 
-function translate(layers: PolicyLayers): Translation {
+function translate(layers: PolicyLayers, effort: Effort): Translation {
   const differences = new Set<Difference>();
   try {
-    const policy = inlinePolicyOf(layers, (difference) => void differences.add(difference));
+    const policy = inlinePolicyOf(layers, (difference) => void differences.add(difference), effort);
     openEnforceable(policy);
     refuseDerivedNames(policy);
     return { policy, differences: [...differences] };
@@ -214,5 +281,5 @@ function expiryOf({ expiration }: ServiceAccount): string | undefined {
 /** MinIO's console stores a policy without any field for a service account that has its parent's rights. */
 function ownLayersOf({ sessionPolicy: policy }: ServiceAccount): readonly Policies[] {
   if (policy === null || (policy.Statement === null && !policy.Version && !policy.ID)) return [];
-  return [new Map([["the service account's policy", policy]])];
+  return [[["the service account's policy", policy]]];
 }
