@@ -56,6 +56,7 @@ test('keeps the text of a policy that means the same', () => {
 test.each([
   ['named users', [{ ...READ, Principal: { AWS: ['ann'] } }]],
   ['ExistingObjectTag', [{ ...READ, Condition: { StringEquals: { 's3:ExistingObjectTag/a': ['b'] } } }]],
+  ['behind a proxy', [allow('GetObject', 'b/*', { IpAddress: { 'aws:SourceIp': ['10.0.0.0/8'] } })]],
   ['one byte', [allow('GetObject', 'b/?')]],
   ['too large', Array.from({ length: 40 }, (_, at) => allow('*', 'b*', referer('StringEquals', `${at}`)))],
 ])('lists what it cannot keep: %s', (words, statements) => {

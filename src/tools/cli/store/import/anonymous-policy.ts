@@ -29,6 +29,7 @@ import { Effort, hasWildcard, TooComplex } from './identities/resource-patterns.
 const CALLER = { userName: '', type: 'Anonymous', groups: [] } as const;
 /** The principals that match the empty name at MinIO. */
 const ANONYMOUS_PRINCIPAL = /^\**(\?|$)/;
+const MAY_WIDEN = [DIFFERENCES.questionMark, DIFFERENCES.sourceIp];
 const NAMES_USERS = 'Its statements for named users have no effect at MinIO, and were left out.';
 const TOO_LARGE = 'its translation is too large; write a shorter policy here';
 
@@ -37,7 +38,7 @@ export function anonymousPolicyOf(text: string, bucket: string): PortablePolicy 
   const written = statementsOf(text);
   const listed = new Set(written.every(isForAnonymous) ? [] : [NAMES_USERS]);
   const list: ListDifference = (difference) => {
-    if (difference.isLoss || difference === DIFFERENCES.questionMark) listed.add(difference.message);
+    if (difference.isLoss || MAY_WIDEN.includes(difference)) listed.add(difference.message);
   };
   const resolved = written
     .filter(isForAnonymous)
