@@ -16,7 +16,7 @@ const POLICIES = Number(process.env['MINIO_POLICIES'] ?? 6);
 /** The requests add versions, which slow MinIO down. */
 const POLICIES_PER_BUCKET = 25;
 /** They need a signature or a further action here, and the import extends no Allow. */
-const MAY_BE_LOST = /version|acl|tagged|copy|locked/;
+const MAY_BE_LOST = /version|acl|tagged|copy|locked|website/;
 
 /** Removes the policy if there is no `body`. */
 export const setPolicy = (store: Store, bucket: string, body: string | undefined): Promise<Reply> =>

@@ -118,9 +118,14 @@ const REQUESTS = [
   ],
   ['PUT /KEY-copy', { 'x-amz-copy-source': 'BUCKET/closed/a' }],
   ['POST ?delete', {}, '<Delete><Object><Key>KEY-absent</Key></Object></Delete>'],
+  [
+    'POST ?delete&x-id=version',
+    {},
+    '<Delete><Object><Key>KEY-absent</Key><VersionId>null</VersionId></Object></Delete>',
+  ],
   ...words(
     'list-type=2 prefix=&delimiter= prefix=open/&delimiter=/ max-keys=5 versions&prefix=open/ uploads location',
-    'acl tagging versioning lifecycle',
+    'acl tagging versioning lifecycle website',
   ).map((query) => [`GET ?${query}`]),
   ['HEAD '],
   ['PUT ?tagging', {}, TAGS],
