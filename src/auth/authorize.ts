@@ -23,6 +23,7 @@ import { aclGrants, bucketPermissionFor, objectPermissionFor } from './acl.ts';
 import type { BucketAccess } from './bucket-access.ts';
 import { levelOfAction } from './policy/actions.ts';
 import { evaluate, evaluateStatements, type Policy, type PolicyVerdict } from './policy/document.ts';
+import { evaluateForMinio } from './policy/minio-anonymous.ts';
 import type { RequestValues } from './policy/pattern.ts';
 import type { Caller } from './policy/principal.ts';
 
@@ -60,6 +61,8 @@ export interface AccessRequest {
   readonly values: RequestValues;
   /** Set if the request came through a VPC endpoint that has a policy. */
   readonly endpoint?: EndpointCheck | undefined;
+  /** `[s3] minio_dialect`. */
+  readonly minioDialect?: boolean | undefined;
 }
 
 /** A denied request. `reason` is set if `denialOf` cannot explain it. */
@@ -132,8 +135,20 @@ function authorizeCaller(question: AccessRequest): AccessVerdict {
   const action = question.action.toLowerCase();
   if (owned === undefined || access === undefined) return ownerless(question, action);
   // Every request of a session comes here, and a spread would cost more than the policies do.
-  const { key, resource, object, values } = question;
-  return decide({ action, caller, identity, bucket: owned, access, key, resource, object, values, own });
+  const { key, resource, object, values, minioDialect } = question;
+  return decide({
+    action,
+    caller,
+    identity,
+    bucket: owned,
+    access,
+    key,
+    resource,
+    object,
+    values,
+    own,
+    minioDialect,
+  });
 }
 
 /**
@@ -269,7 +284,9 @@ function bucketPolicyVerdict(decision: Decision): PolicyVerdict {
   if (policy === undefined) return 'none';
   if (policy === 'unreadable') return 'deny';
   const { action, caller, values } = decision;
-  return evaluate(policy, { action, resource: resourceOf(decision, action), caller, values });
+  const asked = { action, resource: resourceOf(decision, action), caller, values };
+  const isOfMinio = decision.minioDialect === true && caller.accountId === undefined;
+  return isOfMinio ? evaluateForMinio(policy, asked) : evaluate(policy, asked);
 }
 
 /** `arn:aws:s3:::bucket`, `arn:aws:s3:::bucket/key`, or `*` where there is neither. */

@@ -68,6 +68,16 @@ const CASES: readonly (readonly [string, object, string?, Record<string, string>
     'GET /open/a?versionId=null',
   ],
   ['no Referer, with a Deny if `aws:Referer` is empty', forAll(READ, deny('GetObject', '@/*', NO_REFERER))],
+  ['an empty Resource', forAll({ ...READ, Resource: [], NotResource: ['arn:aws:s3:::@/top'] })],
+  [
+    'reading the current object, with a Deny of `s3:GetObjectVersion`',
+    forAll(READ, deny('GetObjectVersion', '@/*')),
+  ],
+  [
+    'no prefix, with `ForAllValues:StringNotLike` on `s3:prefix`',
+    forAll(allow('ListBucket', '@', { 'ForAllValues:StringNotLike': { 's3:prefix': ['top*'] } })),
+    'GET ?list-type=2',
+  ],
 ];
 const PROBES = [
   'GET /open/a',

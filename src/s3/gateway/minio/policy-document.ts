@@ -1,6 +1,6 @@
 // Rewrites the forms of a bucket policy that only MinIO accepts into AWS's grammar.
 //
-// Invariant: no Deny changes, and no Allow grows. A policy that AWS accepts keeps its text.
+// Invariant: no Deny changes its meaning, and no Allow grows. A policy that AWS accepts keeps its text.
 
 import { isDeepStrictEqual } from 'node:util';
 import { isNestedTooDeeply } from '../../../contracts/document-limits.ts';
@@ -22,7 +22,7 @@ export function inAwsGrammar(text: string): string | undefined {
   const document = isNestedTooDeeply(text) ? undefined : parsed(anyFields, text);
   const { ID, Id = ID, Version, Statement: written, ...unknown } = document ?? {};
   if (Object.keys(unknown).length > 0 || !(written === null || Array.isArray(written))) return text;
-  const Statement = (written ?? []).flatMap(withoutMinioActions);
+  const Statement = (written ?? []).flatMap(withoutMinioActions).map(withoutEmptyResource);
   if (Statement.length === 0) return undefined;
   return ID === undefined && isDeepStrictEqual(Statement, written)
     ? text
@@ -35,4 +35,11 @@ function withoutMinioActions(statement: unknown): readonly unknown[] {
   const Action = written.filter((action) => !MINIO_ACTIONS.has(action));
   if (Action.length === written.length) return [statement];
   return Action.length === 0 ? [] : [{ ...statement, Action }];
+}
+
+/** MinIO returns a NotResource together with an empty Resource, so a saved policy has both. */
+function withoutEmptyResource(statement: unknown): unknown {
+  if (!isObject(statement)) return statement;
+  const { Resource, ...others } = statement;
+  return isDeepStrictEqual(Resource, []) && 'NotResource' in others ? others : statement;
 }

@@ -10,13 +10,14 @@ import { assert } from '../../../base/core/assert.ts';
 import { abandon, once } from '../../../base/core/body.ts';
 import { readFields, replyHeaders } from '../field-codec.ts';
 import { headerValue, sendableText } from '../header-text.ts';
+import { sandboxHeaders } from '../object-sandbox.ts';
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
 import { isFutureStamp } from '../../../base/core/time-stamps.ts';
 
 type Parameters = RequestOf<'HeadObject'>;
 
 const ENCRYPTION = 'x-amz-server-side-encryption';
-/** Query parameters that replace a header of the reply. */
+/** Query parameters that replace a header of the reply. The type is first, because it selects the sandbox. */
 const OVERRIDES: ReadonlyMap<string, string> = new Map([
   ['response-content-type', 'Content-Type'],
   ['response-content-language', 'Content-Language'],
@@ -134,5 +135,7 @@ function applyOverrides(request: GatewayRequest, headers: Record<string, string>
       throw invalidRequest('Request specific response headers cannot be used for anonymous GET requests.');
     }
     headers[header] = sendableText(value);
+    // Anybody can write such a link, and could turn an uploaded image into a page with scripts.
+    if (request.isAnonymous) Object.assign(headers, sandboxHeaders(headers['Content-Type']));
   }
 }

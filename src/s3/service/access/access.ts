@@ -497,6 +497,7 @@ function questionOf(
     object: object satisfies StoredObject | 'new' | 'unknown' | undefined,
     values: valuesOf(parts, call, sources),
     endpoint: endpointCheckOf(parts, call, sources),
+    minioDialect: parts.minioDialect,
   };
 }
 
