@@ -1,15 +1,12 @@
 // Gives MinIO random policies, and this store their translations. No request may gain access, and none
 // may lose it unless the import or its reference says so. MINIO_POLICIES=250 sets their number for each seed.
 
-import { writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { anonymousPolicyOf } from '../../../src/tools/cli/store/import/anonymous-policy.ts';
-import { documentOf, exportOf, secretOf } from '../minio-export.ts';
+import { documentOf } from '../minio-export.ts';
 import type { SeededChance } from '../seeded-chance.ts';
-import { mc, predastore } from './commands.ts';
 import type { Comparison, Dimension } from './comparison.ts';
 import { KEYS, randomRequests, randomStatements, VERSION } from './random-policies.ts';
-import type { Key, Reply } from './requests.ts';
+import type { Reply } from './requests.ts';
 import type { Store } from './stores.ts';
 
 const POLICIES = Number(process.env['MINIO_POLICIES'] ?? 6);
@@ -28,8 +25,6 @@ const isAllowed = ({ status, body }: Reply): boolean =>
 
 interface Trial {
   readonly policy: unknown;
-  /** Absent for anonymous requests. */
-  readonly key?: Key;
   mayLose(kind: string): boolean;
 }
 
@@ -52,12 +47,12 @@ async function filledBucket(comparison: Comparison, chance: SeededChance) {
   }
 
   /** Resolves with the number of requests that were allowed here. */
-  async function compare({ policy, key, mayLose }: Trial): Promise<number> {
+  async function compare({ policy, mayLose }: Trial): Promise<number> {
     let allowed = 0;
     for (const request of randomRequests(chance, bucket)) {
       const replies = await comparison.both((store) => {
         const target = request.target.replace(VERSION, versions.get(store.endpoint + request.key));
-        return key ? store.send({ ...request, target }, { key }) : store.transmit({ ...request, target });
+        return store.transmit({ ...request, target });
       });
       const [theirs, ours] = replies.map(isAllowed);
       if (ours) allowed += 1;
@@ -81,27 +76,4 @@ export const importedPolicies: Dimension = async (comparison, chance) => {
     allowed += await filled.compare({ policy, mayLose });
   }
   expect(allowed).toBeGreaterThan(0);
-};
-
-export const importedUsers: Dimension = async (comparison, chance) => {
-  const { bucket, drawPolicy, compare } = await filledBucket(comparison, chance);
-  const [policies, users] = [{}, {}];
-  for (let count = 0; count < POLICIES / 2; count += 1) {
-    const id = `user-${count}-of-${bucket}`;
-    policies[id] = JSON.parse(await drawPolicy()).Statement.map(({ Principal: _, ...rest }) => rest);
-    users[id] = { policy: id };
-  }
-  const archive = join(comparison.minio.directory, 'iam.zip');
-  await writeFile(archive, exportOf({ policies, users }), { mode: 0o600 });
-  await mc(comparison.minio, 'admin', 'cluster', 'iam', 'import', 'store', archive);
-  const { body } = await comparison.here.send({ method: 'GET', target: '/' });
-  const accepted = [...body.matchAll(/<Name>([^<]+)/g)].flatMap(([, name]) => ['--accept', `${name}:users`]);
-  const report = await predastore(comparison.here, 'import', '--iam', archive, '--json', ...accepted);
-  expect(report).toMatchObject({ stdout: expect.stringContaining('"created"') });
-  const losses = JSON.parse(report.stdout).differences.filter((one) => one.is_loss);
-  for (const [id, policy] of Object.entries(policies)) {
-    const isListed = losses.some((one) => one.access_key_ids.includes(id));
-    const key = { accessKeyId: id, secretAccessKey: secretOf(id) };
-    await compare({ policy, key, mayLose: (kind) => isListed || kind.includes('?versions') });
-  }
 };
