@@ -1,4 +1,4 @@
-// Limits what a bucket policy grants to anonymous callers under `[s3] minio_dialect`. Applications set policies
+// Limits what a policy grants to anonymous callers under `[s3] minio_dialect`. Applications set policies
 // that were written for MinIO, where a Deny of s3:GetObject also covers `?versionId=null`, for example.
 //
 // Invariant: the verdict is never more permissive than AWS's.
@@ -7,7 +7,7 @@ import { evaluate, type Policy, type PolicyVerdict } from './document.ts';
 import type { PolicyRequest } from './statement.ts';
 
 const VERSION_ACTION = /^(s3:\w+object)version(tagging)?$/;
-/** MinIO has no actions for these settings. Where it serves them, the action for the bucket's policy decides. */
+/** MinIO has no actions for these settings. Where it serves them, the action for the policy decides. */
 const SETTING_ACTION =
   /^s3:get\w+acl$|website|logging|payment|publicaccess|accelerate|analytics|inventory|metrics|tiering/;
 const EMPTY_IF_ABSENT: ReadonlySet<string> = new Set(['aws:referer', 'aws:useragent']);

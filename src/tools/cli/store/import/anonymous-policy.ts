@@ -92,7 +92,7 @@ function grantsIn(bucket: string, all: readonly ResolvedStatement[], list: ListD
   return [...allowed, ...denied].filter(({ actions }) => actions.length > 0).map(withAcceptedActions);
 }
 
-/** As at AWS, a bucket policy may combine an action with the condition key of another only through a pattern. */
+/** A bucket policy may combine an action with the condition key of another only through a pattern. */
 function withAcceptedActions(grant: Grant): Grant {
   const rules = [...grant.allows, ...grant.denies]
     .flatMap(({ conditions }) => conditions)

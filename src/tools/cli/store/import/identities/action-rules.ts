@@ -140,7 +140,7 @@ function patternsAt(level: Level, pattern: string, mayWiden: boolean): readonly 
     .map((bucket) => (bucket.endsWith('*') ? bucket : `${bucket}/*`));
 }
 
-/** Like `patternsAt`, for a bucket policy. There, MinIO compares the bucket's name without a slash after it. */
+/** Like `patternsAt`, for a bucket policy. There, MinIO compares the bucket's name without a slash. */
 function patternsIn(bucket: string, level: Level, pattern: string, mayWiden: boolean): readonly string[] {
   if (level === 'object') {
     const isOfBucket = new Pattern(pattern, { wildcards: true, variables: false }).couldBegin(`${bucket}/`);
