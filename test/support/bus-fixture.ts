@@ -129,6 +129,7 @@ export class BusFixture {
       operations?: ServedOperation[];
       callers?: CallerCheck;
       cannotServe?: () => string | undefined;
+      issueWriteToken?: () => string;
     } = {},
   ): Promise<OperationServer> {
     const server = await serveOperations({
@@ -137,6 +138,7 @@ export class BusFixture {
       operations: options.operations ?? this.store.served(),
       version: '0.1.0',
       admission: testAdmission(),
+      issueWriteToken: options.issueWriteToken,
       ...(options.callers === undefined ? {} : { callers: options.callers }),
       ...(options.cannotServe === undefined ? {} : { cannotServe: options.cannotServe }),
     });

@@ -33,6 +33,7 @@ import {
   messageOf,
   systemCodeOf,
 } from '../../base/core/errors.ts';
+import { isLoopback } from '../../base/core/ip-range.ts';
 import { within, type Clock } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Logger } from '../../base/platform/log.ts';
@@ -147,6 +148,7 @@ export class BusConnection {
   /** The first subject to which a server has refused a subscription. The library does not repeat it. */
   refusedSubscription: string | undefined;
   watchdog: Pick<ServerWatchdog, 'moveOn'> | undefined;
+  current: CurrentSocket | undefined;
   readonly #logger: Logger;
   readonly #clock: Clock;
   readonly #replyPrefixes: readonly string[] | undefined;
@@ -175,6 +177,13 @@ export class BusConnection {
   /** False while the client is reconnecting. Messages published during that time are lost. */
   get connected(): boolean {
     return this.#connected;
+  }
+
+  /** The id of the server, if that runs on this machine. */
+  get localServer(): string | undefined {
+    const { localAddress, remoteAddress = '' } = this.current?.socket ?? {};
+    const isLocal = remoteAddress === localAddress || isLoopback(remoteAddress);
+    return isLocal && this.#connected ? this.nats.info?.server_id : undefined;
   }
 
   /** Whether the server of a paced connection has left much unread. */
@@ -508,6 +517,7 @@ async function connectOnce(options: BusOptions, wire?: ChunkWire): Promise<BusCo
     nats.setServers([...options.servers, ...announced]);
   const connection = new BusConnection(nats, options, pacing);
   const report = (): void => options.logger.warn('the NATS server is silent', { server: nats.getServer() });
+  connection.current = current;
   connection.watchdog = new ServerWatchdog(nats, current, () => connection.connected, report);
   return connection;
 }

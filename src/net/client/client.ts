@@ -50,6 +50,7 @@ import { lagFree } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { CallOptions, CallReply, ClientParts } from './call.ts';
 import { Failover, type Route, type RoutedCall } from './failover.ts';
+import { NearNode } from './near-node.ts';
 import { NodeLocator, suffixIn } from './node-locator.ts';
 import { PendingExchange, type ExchangeOptions } from './pending-exchange.ts';
 import { readReply, type Reader } from './reply.ts';
@@ -69,6 +70,8 @@ export interface ClientOptions {
   readonly signing?: SigningOptions;
   /** A login names its address in each request, for policies with `aws:SourceIp`. */
   readonly sendsAddress?: boolean;
+  /** Prefers the node on this machine. A gateway does not, because it carries the load of many callers. */
+  readonly staysNear?: boolean;
   /** How long to wait for a reply or a heartbeat. */
   readonly silenceTimeoutMs?: number;
 }
@@ -95,6 +98,7 @@ export class Client {
   readonly #locator: NodeLocator;
   readonly #silence: SilenceWatch;
   readonly #failover: Failover;
+  readonly #nearNode: NearNode | undefined;
   readonly #usual: Liveness;
   readonly #confirming: Liveness;
   readonly #longPoll: Liveness;
@@ -120,6 +124,7 @@ export class Client {
     this.#locator = new NodeLocator(this.#parts.inbox, bus);
     this.#silence = new SilenceWatch(this.#locator, bus.clock);
     this.#failover = new Failover(this.#locator, bus);
+    this.#nearNode = options.staysNear === true ? new NearNode(this.#locator, bus) : undefined;
     const accept: AcceptHeader = {
       v: PROTOCOL_VERSION,
       stream: true,
@@ -205,9 +210,12 @@ export class Client {
     const subject = node === undefined ? this.#subjectOf(operation) : this.#subjectAt(operation, node);
     const send = (attempt: CallOptions, route: Route): Promise<CallReply> =>
       this.#send({ operation, subject, parameters }, attempt, route);
-    const hasChoice = (node ?? this.#node) === undefined && operations[operation].queueGroup !== undefined;
+    const description = operations[operation];
+    const hasChoice = (node ?? this.#node) === undefined && description.queueGroup !== undefined;
     if (!hasChoice) return send(options, {});
-    return this.#failover.call({ operation, subject, parameters, options, send });
+    const nearNode =
+      description.longPoll === true || isAdminOperation({ description }) ? undefined : this.#nearNode;
+    return this.#failover.call({ operation, subject, parameters, options, nearNode, send });
   }
 
   async #send(
@@ -215,7 +223,7 @@ export class Client {
     { context, body, signal, canRepeat }: CallOptions,
     route: Route,
   ): Promise<CallReply> {
-    const { suffix, cancels, confirmMs } = route;
+    const { suffix, cancels, confirmMs, near } = route;
     const headers = this.#headersOf(operation, context, route);
     const { accept, silenceTimeoutMs } = this.#livenessOf(operation);
     headers.append(HEADER.accept, accept);
@@ -225,6 +233,7 @@ export class Client {
       // Any node may receive it there, also one that ignores the token.
       headers.delete(HEADER.writeToken);
       route.onGeneral?.();
+      near?.leave();
       watched?.end();
       return subject;
     };
@@ -249,7 +258,9 @@ export class Client {
           });
     try {
       const path = this.#slowPathTo(suffix, body);
-      const answer = await sendRequest(this.#parts, exchange, parameters, { body, path });
+      const sending = sendRequest(this.#parts, exchange, parameters, { body, path });
+      near?.follow(sending);
+      const answer = await sending;
       watched?.noteSign();
       watched?.end();
       return await readReply(this.#parts, answer, {
@@ -284,8 +295,13 @@ export class Client {
     return suffix === undefined ? undefined : (body) => this.#silence.watch({ subject, suffix, ...body });
   }
 
-  #headersOf(operation: OperationName, context: CallContext, { writeToken, cancels }: Route): BusHeaders {
+  #headersOf(
+    operation: OperationName,
+    context: CallContext,
+    { writeToken, cancels, near }: Route,
+  ): BusHeaders {
     const headers = contextHeaders(context);
+    if (near !== undefined) headers.append(HEADER.near, near.server);
     if (writeToken !== undefined) headers.append(HEADER.writeToken, writeToken);
     if (cancels !== undefined) headers.append(HEADER.cancel, cancels);
     if (this.#originSigner !== undefined && context.origin !== undefined) {

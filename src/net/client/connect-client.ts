@@ -1,5 +1,7 @@
 // Creates a client with its own NATS connection, for programs that run outside a node.
 
+import { networkInterfaces } from 'node:os';
+import { isLoopback } from '../../base/core/ip-range.ts';
 import { type BusAuth, type BusTls, connectBus } from '../bus/connection.ts';
 import type { AccessKeyLogin } from '../bus/logins/access-key-login.ts';
 import { type Client, createClient } from './client.ts';
@@ -25,12 +27,14 @@ export async function connectClient(options: ConnectOptions): Promise<ConnectedC
     clock: systemClock,
     random: systemRandom,
     ...(options.connectPatienceMs !== undefined && { connectTimeoutMs: options.connectPatienceMs }),
+    ...localServerFirst(options.servers, logger),
     ...options,
     logger,
     name: options.name ?? 'predastore-client',
   });
   const client = createClient({
     bus,
+    staysNear: true,
     sendsAddress: options.sendsAddress === true,
     ...(options.signing === undefined ? {} : { signing: options.signing }),
   });
@@ -45,6 +49,25 @@ export async function connectClient(options: ConnectOptions): Promise<ConnectedC
     throw error;
   }
   return { client, close };
+}
+
+/**
+ * The near node can be used only through the server on this machine. Host names are not resolved.
+ * @internal
+ */
+export function localServerFirst(servers: readonly string[], logger: Logger): { firstServer?: string } {
+  if (servers.length < 2) return {};
+  try {
+    const own = Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address));
+    const [firstServer, another] = servers.filter((url) => {
+      const host = url.replace(/^\w+:\/\/|:\d+$|[[\]]/g, '');
+      return isLoopback(host) || own.includes(host);
+    });
+    return firstServer === undefined || another !== undefined ? {} : { firstServer };
+  } catch (error) {
+    logger.warn('the addresses of this machine cannot be listed, so any NATS server is used', { error });
+    return {};
+  }
 }
 
 export interface ConnectOptions {

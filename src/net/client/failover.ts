@@ -2,7 +2,7 @@
 // (docs/internals/decisions/0055-silent-nodes.md).
 //
 // Invariants:
-//   F1. A write is sent only to a node that has just answered a probe, and only once.
+//   F1. A write is sent only to a node that has just answered, and only once.
 //   F2. A read whose node or NATS server goes silent is sent again. A PutObject is cancelled instead, which
 //       tells whether it was stored. Any other write waits for its timeout, because its node may be busy.
 
@@ -16,7 +16,8 @@ import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import type { Bus, BusConnection } from '../bus/connection.ts';
 import { NOT_STORED_HEADER } from '../bus/rpc/envelope.ts';
 import type { CallOptions, CallReply } from './call.ts';
-import type { LocatedNode, NodeLocator } from './node-locator.ts';
+import type { NearNode, NearRoute } from './near-node.ts';
+import type { NodeLocator } from './node-locator.ts';
 import { hasReachedNoNode } from './pending-exchange.ts';
 import { CONFIRM_MS, NodeSilentError } from './silence-watch.ts';
 
@@ -31,6 +32,7 @@ export interface Route {
   readonly cancels?: string;
   /** Called if the request went to the general subject after all, without its token. */
   readonly onGeneral?: () => void;
+  readonly near?: NearRoute['near'] | undefined;
 }
 
 export interface RoutedCall {
@@ -39,6 +41,8 @@ export interface RoutedCall {
   readonly subject: string;
   readonly parameters: object;
   readonly options: CallOptions;
+  /** Set if the call prefers the node on this machine. */
+  readonly nearNode: NearNode | undefined;
   readonly send: (options: CallOptions, route: Route) => Promise<CallReply>;
 }
 
@@ -74,47 +78,53 @@ export class Failover {
     return operations[call.operation].readOnly ? this.#read(call) : this.#write(call);
   }
 
-  async #read({ operation, subject, options, send }: RoutedCall): Promise<CallReply> {
+  async #read(call: RoutedCall): Promise<CallReply> {
     for (let attempt = 1; ; attempt += 1) {
-      const locating = this.#locator.isCautious ? this.#locator.locateShared(subject) : undefined;
       try {
-        const node = locating && (await unlessAborted(locating, options.signal));
-        // A node that cannot be probed looks silent while it works, so a read is given up for that only once.
-        const general = locating === undefined ? WATCHED : {};
-        return await send(options, node === undefined ? general : { suffix: node.suffix, ...WATCHED });
+        return await this.#readOnce(call);
       } catch (error) {
         if (attempt === ATTEMPTS) throw error;
-        if (!(error instanceof NodeSilentError) && !(await this.#hasMoved(operation, error))) throw error;
+        if (!(error instanceof NodeSilentError) && !(await this.#hasMoved(call.operation, error)))
+          throw error;
       }
     }
   }
 
+  async #readOnce({ subject, options, nearNode, send }: RoutedCall): Promise<CallReply> {
+    const route = nearNode && (await unlessAborted(nearNode.route(subject, 'read'), options.signal));
+    if (route !== undefined) return send(options, { suffix: route.suffix, near: route.near, ...WATCHED });
+    if (!this.#locator.isCautious) return send(options, WATCHED);
+    const node = await unlessAborted(this.#locator.locateShared(subject), options.signal);
+    // A node that cannot be probed looks silent while it works, so a read is given up for that only once.
+    return send(options, node === undefined ? {} : { suffix: node.suffix, ...WATCHED });
+  }
+
   async #write(call: RoutedCall): Promise<CallReply> {
     const { options, send } = call;
-    const node = await this.#locateFor(call);
-    let writeToken = isCancellable(call) ? node?.writeToken : undefined;
+    const node = (await this.#locateFor(call)) ?? {};
+    let writeToken = isCancellable(call) ? node.writeToken : undefined;
     const waitMs = options.canRepeat === true ? CONFIRM_MS.repeatable : CONFIRM_MS.failing;
     const confirmMs = writeToken === undefined ? undefined : waitMs;
     try {
       const onGeneral = (): void => (writeToken = undefined);
-      return await send(options, { suffix: node?.suffix, confirmMs, writeToken, onGeneral });
+      return await send(options, { suffix: node.suffix, near: node.near, confirmMs, writeToken, onGeneral });
     } catch (error) {
       const { code, headers } = s3ErrorOf(error);
       if (code === 'WriteCancelled') throw notStored(error);
-      if (headers[NOT_STORED_HEADER] !== undefined) throw asUnapplied(error);
+      if (headers[NOT_STORED_HEADER] !== undefined || hasReachedNoNode(error)) throw asUnapplied(error);
       if (writeToken === undefined || !needsCancelling(error, options)) throw error;
       return this.#cancel(call, writeToken, error);
     }
   }
 
-  async #locateFor({
-    operation,
-    subject,
-    options: { body, signal },
-  }: RoutedCall): Promise<LocatedNode | undefined> {
-    const locate = (): Promise<LocatedNode | undefined> =>
-      unlessAborted(this.#locator.locate(subject), signal);
+  async #locateFor(call: RoutedCall): Promise<Route | undefined> {
+    const { operation, subject, nearNode } = call;
+    const { body, signal } = call.options;
+    const locate = (): Promise<Route | undefined> => unlessAborted(this.#locator.locate(subject), signal);
     try {
+      const kind = isCancellable(call) ? 'cancellable' : 'other';
+      const route = nearNode && (await unlessAborted(nearNode.route(subject, kind), signal));
+      if (route !== undefined) return route;
       return await locate().catch(async (error: unknown) => {
         if (await this.#hasMoved(operation, error)) return locate();
         throw error;

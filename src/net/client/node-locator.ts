@@ -5,7 +5,7 @@
 //
 // Invariants:
 //   1. A probe never runs an operation. Earlier releases refuse the version in its `S3-Accept`.
-//   2. A suffix is returned only after a probe has reached its subject, which NATS permissions or imports may
+//   2. A suffix is used only after a probe has reached its subject, which NATS permissions or imports may
 //      not allow.
 
 import { errorCodeOf } from '../../base/core/errors.ts';
@@ -23,8 +23,10 @@ import { PendingExchange } from './pending-exchange.ts';
 export interface LocatedNode {
   readonly suffix: string;
   readonly writeToken: string | undefined;
-  /** The node is not in the queue group. Only a probe of the kind `waiting` gets such an answer. */
+  /** The node is not in the queue group. A plain probe gets no such answer. */
   readonly hasLeft: boolean;
+  /** The node is ready, and beside the server that the probe has named. */
+  readonly isNear: boolean;
 }
 
 const UNKNOWN_VERSION = '{"v":0}';
@@ -82,8 +84,11 @@ export class NodeLocator {
     this.#cautiousUntilMs = this.#clock.monotonicMs() + CAUTION_MS;
   }
 
-  /** Undefined if requests have to use the general subject. Rejects like a request that no node answers. */
-  locate(subject: string): Promise<LocatedNode | undefined> {
+  /**
+   * Undefined if requests have to use the general subject. Rejects like a request that no node answers. With
+   * `server`, the node may be used only if it is near.
+   */
+  locate(subject: string, server?: string): Promise<LocatedNode | undefined> {
     if (this.#clock.monotonicMs() < this.#unsupportedUntilMs) return Promise.resolve(undefined);
     let sent = 0;
     const send = (): Promise<LocatedNode | undefined> => {
@@ -91,9 +96,13 @@ export class NodeLocator {
       // The first probe has the timeout of a request, which ends the search.
       const probing =
         sent === 1
-          ? this.#probe(subject, undefined)
-          : new Promise<LocatedNode | undefined>((resolve) => this.ask(subject, PROBE.plain, resolve));
-      return probing.then((node) => node && this.#confirm(subject, node));
+          ? this.#probe(subject, undefined, PROBE.plain, server)
+          : new Promise<LocatedNode | undefined>((resolve) =>
+              this.ask(subject, PROBE.plain, resolve, server),
+            );
+      return probing.then(
+        (node) => node && (server === undefined || node.isNear ? this.#confirm(subject, node) : node),
+      );
     };
     const length = this.isCautious ? PROBES_AT_ONCE : 1;
     return hedged(this.#clock, () => Promise.race(Array.from({ length }, send)));
@@ -112,9 +121,14 @@ export class NodeLocator {
   }
 
   /** Sends one probe, and calls `onAnswer` if a node answers it. */
-  ask(subject: string, kind: string, onAnswer: (node: LocatedNode | undefined) => void): void {
+  ask(
+    subject: string,
+    kind: string,
+    onAnswer: (node: LocatedNode | undefined) => void,
+    server?: string,
+  ): void {
     this.#checkServer(subject);
-    this.#probe(subject, LOST_AFTER_MS, kind).then(onAnswer, (error: unknown) => {
+    this.#probe(subject, LOST_AFTER_MS, kind, server).then(onAnswer, (error: unknown) => {
       // Any other failure is one of the connection or the subject, which the caller's request meets too.
       if (errorCodeOf(error) === 'peer-stalled') this.noteSilence();
     });
@@ -123,6 +137,11 @@ export class NodeLocator {
   /** Resolves when everything that was sent to the subject of one node has arrived. */
   ping(subject: string): Promise<unknown> {
     return this.#probe(subject, CONFIRM_TIMEOUT_MS, PROBE.waiting);
+  }
+
+  /** Asks one node whether it is still ready, and beside `server`. */
+  probeNear(subject: string, server: string, timeoutMs: number): Promise<LocatedNode | undefined> {
+    return this.#probe(subject, timeoutMs, PROBE.near, server);
   }
 
   /** Leaves an embedded server whose node says that it is cut off from the others. */
@@ -170,9 +189,11 @@ export class NodeLocator {
     subject: string,
     silenceTimeoutMs: number | undefined,
     kind: string = PROBE.plain,
+    server?: string,
   ): Promise<LocatedNode | undefined> {
     const headers = singleHeader(HEADER.probe, kind);
     headers.append(HEADER.accept, UNKNOWN_VERSION);
+    if (server !== undefined) headers.append(HEADER.near, server);
     const answer = await new PendingExchange(this.#inbox, subject, headers, { silenceTimeoutMs }).send('');
     if (answer.headers?.has(HEADER.probe) !== true) {
       this.#noteUnsupported();
@@ -182,6 +203,11 @@ export class NodeLocator {
     const hasLeft = answer.headers.get(HEADER.probe) === PROBE.left;
     return suffix === undefined
       ? undefined
-      : { suffix, hasLeft, writeToken: token === '' ? undefined : token };
+      : {
+          suffix,
+          hasLeft,
+          isNear: answer.headers.has(HEADER.near),
+          writeToken: token === '' ? undefined : token,
+        };
   }
 }

@@ -4,6 +4,8 @@ import { randomBytes } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { connect, headers } from '@nats-io/transport-node';
 import { connectStore } from '../../../src/net/client/index.ts';
+import { storeOver } from '../../../src/net/client/store.ts';
+import { BusFixture } from '../../support/bus-fixture.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { until, untilValue } from '../../support/until.ts';
@@ -77,6 +79,13 @@ async function newStore(options = {}) {
   return opened;
 }
 
+/** Like a client on another machine, it prefers no node. */
+async function farStore(options = {}) {
+  const fixture = new BusFixture(shared.urls);
+  cleanUps.push(() => fixture.close());
+  return storeOver(await fixture.client(), { accountId, ...options });
+}
+
 /** Members that receive nine of ten requests to a subject. */
 async function joinQueueGroup(subject, callback) {
   for (let count = 0; count < 9; count += 1) {
@@ -99,7 +108,7 @@ async function writeThroughSilentNode(prefix, onWrite) {
       for (const cleanUp of leave) cleanUp();
     },
   });
-  const client = await newStore();
+  const client = await farStore();
   const before = cleanUps.length;
   await joinQueueGroup('s3.putobject', async (msg) => {
     const values = { 'S3-Probe': '1', 'S3-Node': SUFFIX, 'S3-Write-Token': (await probe(real)).token };
@@ -194,7 +203,7 @@ describe('the TypeScript client', () => {
         cleanUps.push(() => member.unsubscribe());
       }
       await nats.flush();
-      const client = await newStore({ attempts: 1 });
+      const client = await farStore({ attempts: 1 });
       for (let count = 0; count < 20; count += 1) {
         await client.putObject({ Bucket, Key: 'avoided', Body: `text ${count}` });
         const { Body } = await client.getObject({ Bucket, Key: 'avoided' });

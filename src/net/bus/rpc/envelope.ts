@@ -34,6 +34,8 @@ export const HEADER = {
   probe: 'S3-Probe',
   /** Reply: the suffix with which the operation's subject reaches the answering node alone. */
   node: 'S3-Node',
+  /** Request: the id of the NATS server on the caller's machine. Reply: the node is there too, and ready. */
+  near: 'S3-Near',
   /** Reply to a probe, and request: with this token the caller can cancel its PutObject. */
   writeToken: 'S3-Write-Token',
   /** Request: it stores nothing, but cancels the PutObject that had this token. */
@@ -182,8 +184,8 @@ export function asciiJson(json: string): string {
 /** The last token of the subject on which a node that is cut off names its NATS server. */
 export const CUT_OFF = 'cutoff';
 
-/** Values of `S3-Probe`. A node that has left the queue group answers only a caller that waits for it. */
-export const PROBE = { plain: '1', waiting: 'waiting', left: 'left' } as const;
+/** Values of `S3-Probe`. A node that has left the queue group answers only `waiting` and `near`. */
+export const PROBE = { plain: '1', waiting: 'waiting', near: 'near', left: 'left' } as const;
 
 /** All suffixes of a node begin with the same digits, so that a caller can judge it over all operations. */
 export const SUFFIX_NODE_CHARS = 8;

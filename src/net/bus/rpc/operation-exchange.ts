@@ -401,7 +401,7 @@ export class OperationExchange {
     if (Object.keys(fields).length > 0 || Object.keys(extra).length > 0) {
       headers.append(HEADER.errorDetail, headerJson({ fields, headers: extra }));
     }
-    this.#respond(errorPayload(s3), headers);
+    this.#respond(errorPayload(s3), headers, s3.status >= 500);
     return s3.code;
   }
 
@@ -413,7 +413,9 @@ export class OperationExchange {
     else this.#parts.logger.debug('an operation was refused', fields);
   }
 
-  #respond(payload: Uint8Array | string, headers: MsgHdrs): void {
+  #respond(payload: Uint8Array | string, headers: MsgHdrs, hasFailed = false): void {
+    const near = this.#headers.get(NAME.near);
+    if (near !== undefined && !hasFailed) this.#parts.confirmNear(this.#operation, near, headers);
     this.#replied = true;
     if (this.#receiver !== undefined) this.#receiver.finish(payload, headers);
     else this.#parts.publish(this.#replyTo, payload, headers);

@@ -63,6 +63,8 @@ export interface ServerParts extends Pick<Runtime, 'clock' | 'logger'> {
   newRequestId(): string;
   /** The suffix with which the subject of an operation reaches this node alone, if there is one. */
   suffixOf(operation: ServedOperation): string | undefined;
+  /** If this node is ready and beside that NATS server, the reply also answers the caller's next probe. */
+  readonly confirmNear: (operation: ServedOperation, server: string, reply: MsgHdrs) => void;
   /** Publishes on the connection of the request; a reply that cannot be sent is logged, not thrown. */
   publish(subject: string, payload: Uint8Array | string, headers: MsgHdrs): void;
 }

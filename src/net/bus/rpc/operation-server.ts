@@ -19,6 +19,7 @@
 //   O9. A caller that has reached this node through a queue group can reach it again, alone, on the same
 //       subject with a random suffix. Each operation has its own suffix, so a caller that NATS permissions
 //       keep from the general subject cannot learn it. These subjects are served until the last request ends.
+//   O10. A node confirms `S3-Near` only while it is in the queue group, so that near callers leave too.
 
 import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
 
@@ -149,6 +150,7 @@ export class OperationServer implements DirectCalls {
       allowsReplyTo: (subject) => bus.control.allowsReplyTo(subject),
       newRequestId: () => bus.random.bytes(8).toString('hex').toUpperCase(),
       suffixOf: ({ description }) => this.#suffixOf(this.#listening.get(description.name)),
+      confirmNear: (...reply) => this.#confirmNear(bus.control, ...reply),
       publish: (subject, payload, headers) => this.#publish(bus.control, subject, payload, headers),
     };
     this.#main = { connection: bus.control, parts: this.#parts, held: options.held };
@@ -236,6 +238,7 @@ export class OperationServer implements DirectCalls {
       callerChecks: new Limiter(OPERATIONS_RUNNING_MAX, CALLS_PENDING_MAX, wait),
       bulk: new LazyBulkLink(bus, `${LOGIN_STREAMS}.${node}`),
       replies: new PacedReplies(bus.control, bus.clock),
+      confirmNear: (...reply) => this.#confirmNear(bus.control, ...reply),
       publish: (subject, payload, headers) => this.#publish(bus.control, subject, payload, headers),
     };
     const held = new HeldRequests(refused, LOGIN_LIMITS);
@@ -360,16 +363,31 @@ export class OperationServer implements DirectCalls {
     this.#subscriptions.push(connection.subscribe(subject, { onMessage }));
   }
 
-  #answerProbe({ parts }: Channel, listening: Listening, replyTo: string, kind: string): void {
+  #answerProbe({ connection, parts }: Channel, listening: Listening, replyTo: string, probe: MsgHdrs): void {
+    const kind = probe.get(HEADER.probe);
     const hasLeft = this.#shared === undefined && isShared(listening.operation);
-    if (hasLeft && kind !== PROBE.waiting) return;
+    if (hasLeft && kind !== PROBE.waiting && kind !== PROBE.near) return;
     const headers = singleHeader(HEADER.probe, hasLeft ? PROBE.left : PROBE.plain);
     const suffix = this.#suffixOf(listening);
-    const isPut = listening.operation.description.name === 'PutObject';
-    const token = isPut && kind !== PROBE.waiting ? this.#options.issueWriteToken?.() : undefined;
     if (suffix !== undefined) headers.append(HEADER.node, suffix);
-    if (token !== undefined) headers.append(HEADER.writeToken, token);
+    if (!hasLeft && kind !== PROBE.waiting) this.#addWriteToken(listening.operation, headers);
+    if (this.#isReadyAt(connection, probe.get(HEADER.near))) headers.append(HEADER.near, '1');
     parts.publish(replyTo, '{}', headers);
+  }
+
+  #confirmNear(on: BusConnection, operation: ServedOperation, server: string, reply: MsgHdrs): void {
+    if (!this.#isReadyAt(on, server)) return;
+    reply.append(HEADER.near, '1');
+    this.#addWriteToken(operation, reply);
+  }
+
+  #isReadyAt(on: BusConnection, server: string): boolean {
+    return this.#shared !== undefined && this.#listening.size > 0 && server === on.localServer;
+  }
+
+  #addWriteToken({ description }: ServedOperation, headers: MsgHdrs): void {
+    const token = description.name === 'PutObject' ? this.#options.issueWriteToken?.() : undefined;
+    if (token !== undefined) headers.append(HEADER.writeToken, token);
   }
 
   #subscribe(
@@ -394,7 +412,7 @@ export class OperationServer implements DirectCalls {
       return;
     }
     if (msg.data.length === 0 && msg.headers?.has(HEADER.probe) === true) {
-      this.#answerProbe(channel, listening, msg.reply, msg.headers.get(HEADER.probe));
+      this.#answerProbe(channel, listening, msg.reply, msg.headers);
       return;
     }
     const exchange = new OperationExchange(parts, listening.operation, msg, msg.reply);

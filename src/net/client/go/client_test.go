@@ -143,29 +143,29 @@ func TestAFailedBodyStoresNothing(t *testing.T) {
 }
 
 func TestAWriteWhoseReplyIsLostIsNeverAppliedTwice(t *testing.T) {
+	const request = `"Key":"k"` // no probe has it
 	network := new(cutter)
 	b := sharedBucket(t, nats.SetCustomDialer(network))
 	b.enableVersioning()
-	network.cutAfter("s3.putobject-")
+	network.cutAfter(request)
 	_, err := b.PutObject(t.Context(), &PutObjectInput{Bucket: b.name, Key: "k", Body: strings.NewReader("1"), IdempotencyKey: b.name})
 	must(t, err)
 	expectEqual(t, fmt.Sprint(b.count()), "1 0")
 
-	network.cutAfter("s3.getobject")
+	network.cutAfter(request)
 	b.expectBody(b.open("k", ""), []byte("1"))
 
-	network.cutAfter("s3.putobject-")
+	network.cutAfter(request)
 	b.put("k", []byte("2"))
 	expectEqual(t, fmt.Sprint(b.count()), "2 0")
 
-	expectCode(t, b.Call(t.Context(), "DeleteObject", nil, nil), "ValidationError") // confirms the suffix
-	network.cutAfter("s3.deleteobject-")
+	network.cutAfter(request)
 	_, err = b.DeleteObject(t.Context(), &DeleteObjectInput{Bucket: b.name, Key: "k"})
 	expectEqual(t, expectCode(t, err, "ServiceUnavailable").OutcomeUnknown, true)
 }
 
 func TestASilentMemberOfTheQueueGroupCostsNoRequest(t *testing.T) {
-	b, member := sharedBucket(t), dial(t, variable(t, "SHARED_NATS_URL"))
+	b, member := sharedBucket(t, nats.SetCustomDialer(new(farLink))), dial(t, variable(t, "SHARED_NATS_URL"))
 	b.enableVersioning()
 	b.options.Attempts = 2
 	var lost atomic.Int64
@@ -362,4 +362,12 @@ func TestLargeBodiesFromAnotherNatsAccount(t *testing.T) {
 	b, data := sharedBucket(t, nats.UserInfo("app", "secret")), randomBytes(9*mib)
 	b.put("k", data)
 	b.expectBody(b.open("k", ""), data)
+}
+
+func TestTheServerOnThisMachineComesFirst(t *testing.T) {
+	for isOrdered, want := range map[bool]string{false: "[tls://[::1]:4222 far:4222]", true: "[far:4222 tls://[::1]:4222]"} {
+		options := nats.Options{Servers: []string{"far:4222", "tls://[::1]:4222"}, NoRandomize: isOrdered}
+		must(t, localServerFirst(&options))
+		expectEqual(t, fmt.Sprint(options.Servers, options.NoRandomize), want+" true")
+	}
 }

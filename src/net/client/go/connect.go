@@ -5,7 +5,11 @@ package predastore
 import (
 	"cmp"
 	"context"
+	"net"
+	"net/url"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/nats-io/nats.go"
 )
@@ -33,6 +37,25 @@ func ConfigFromEnv() Config {
 	}
 }
 
+// localServerFirst begins with the server on this machine, because the near node can be used only through it.
+func localServerFirst(options *nats.Options) error {
+	isRemote := func(server string) bool { return !isOnThisMachine(server) }
+	own := slices.DeleteFunc(slices.Clone(options.Servers), isRemote)
+	if len(own) == 1 && !options.NoRandomize {
+		options.Servers = append(own, slices.DeleteFunc(options.Servers, isOnThisMachine)...)
+		options.NoRandomize = true
+	}
+	return nil
+}
+
+// isOnThisMachine does not resolve host names.
+func isOnThisMachine(server string) bool {
+	host := (&url.URL{Host: server[strings.LastIndexAny(server, "/@")+1:]}).Hostname()
+	addresses, _ := net.InterfaceAddrs() // without them, any server is used
+	isOwn := func(address net.Addr) bool { return strings.HasPrefix(address.String(), host+"/") }
+	return host == "localhost" || net.ParseIP(host).IsLoopback() || slices.ContainsFunc(addresses, isOwn)
+}
+
 // Connect returns a client with a connection of its own, which reconnects until Close.
 func Connect(ctx context.Context, config Config, more ...nats.Option) (*Client, error) {
 	if config.URL == "" || config.KeyFile == "" {
@@ -52,7 +75,7 @@ func Connect(ctx context.Context, config Config, more ...nats.Option) (*Client, 
 	if config.CAFile != "" {
 		options = append(options, nats.RootCAs(config.CAFile))
 	}
-	conn, err := nats.Connect(config.URL, append(append(options, more...), Failover())...)
+	conn, err := nats.Connect(config.URL, append(append(options, more...), localServerFirst, Failover())...)
 	if err != nil {
 		return nil, local("ServiceUnavailable", "no NATS server accepted the connection", err)
 	}

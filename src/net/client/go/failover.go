@@ -1,7 +1,7 @@
 // Keeps requests away from a node that has gone silent. docs/reference/silent-nodes.md specifies the probes.
 //
 // Invariants:
-//  1. A write is sent only to a node that has just answered a probe.
+//  1. A write is sent only to a node that has just answered.
 //  2. A node counts as silent only if it sends nothing for a second after another node has answered.
 //     What it sends for any exchange counts, unless it says that it has left the queue group.
 //  3. A suffix is used only after a probe has reached it, which permissions or imports may not allow.
@@ -53,6 +53,7 @@ type route struct {
 	requestID   string
 	cancels     bool // the request cancels the write that had the token
 	cannotProbe bool
+	near        *nearNode // set if the node is on this machine
 }
 
 // nodes is what the probes of a client have shown.
@@ -65,6 +66,7 @@ type nodes struct {
 	answered                        map[answer]time.Time
 	confirmed                       map[string]bool // by subject
 	byID                            map[string]*node
+	near                            map[string]*nearNode // by operation
 	// One suffix is confirmed at a time, because nats.go remembers only the last refusal.
 	confirming chan struct{}
 }
@@ -111,6 +113,15 @@ func (n *nodes) update(change func()) {
 }
 
 func (n *nodes) noteSilence() { n.update(func() { n.cautiousUntil = time.Now().Add(cautionTime) }) }
+
+// noteRefusal takes the outcome of a request to one node, and reports whether NATS has refused it.
+func (n *nodes) noteRefusal(err *Error) bool {
+	isRefused := err != nil && errors.Is(err, nats.ErrPermissionViolation)
+	if isRefused {
+		n.update(func() { n.isForbidden = true })
+	}
+	return isRefused
+}
 
 func (n *nodes) noteAnswer(operation string, msg *nats.Msg) {
 	suffix, hasLeft := suffixIn(msg), msg.Header.Get("S3-Probe") == "left"
@@ -195,19 +206,26 @@ func (in *inbox) leaveServer() {
 }
 
 func (c *Client) sendToAny(ctx context.Context, x *exchange, req request) (*nats.Msg, *Error) {
-	to, err := c.locate(ctx, req.operation, !isRead(req.operation))
-	if err != nil {
-		return nil, err
+	to := c.nearRoute(ctx, req)
+	if to.near == nil {
+		var err *Error
+		if to, err = c.locate(ctx, req.operation, !isRead(req.operation), nil); err != nil {
+			return nil, err
+		}
 	}
 	if req.body == nil {
 		to.writeToken = ""
 	}
 	reply, err := c.sendTo(ctx, x, req, to)
+	if err != nil && err.undelivered && to.near != nil {
+		return c.sendToAny(ctx, x, req) // the client has left that node
+	}
 	if err != nil && err.undelivered && to.suffix != "" {
 		return c.sendTo(ctx, x, req, route{})
 	}
-	if err != nil && to.suffix != "" && errors.Is(err, nats.ErrPermissionViolation) {
-		c.inbox.nodes.update(func() { c.inbox.nodes.isForbidden = true })
+	if to.suffix != "" && c.inbox.nodes.noteRefusal(err) && isRead(req.operation) {
+		// The next attempt uses the general subject.
+		return nil, interrupted("the NATS server now refuses the subjects of single nodes")
 	}
 	if err != nil && err.OutcomeUnknown && err.isTransient() && to.writeToken != "" {
 		return c.cancel(ctx, req, to, err)
@@ -219,9 +237,9 @@ func (c *Client) sendToAny(ctx context.Context, x *exchange, req request) (*nats
 // stays unknown.
 func (c *Client) cancel(ctx context.Context, req request, write route, cause *Error) (*nats.Msg, *Error) {
 	req.idempotencyKey = "" // the cancelled write may still hold it
-	write.cancels = true
+	write.cancels, write.near = true, nil
 	for retry := c.newRetry(); ; {
-		to, err := c.locate(ctx, req.operation, true)
+		to, err := c.locate(ctx, req.operation, true, nil)
 		if err == nil && to.suffix == "" {
 			return nil, cause
 		}
@@ -245,8 +263,9 @@ func (c *Client) cancel(ctx context.Context, req request, write route, cause *Er
 	}
 }
 
-// locate finds a node that answers, if the request is a write or a node was silent lately.
-func (c *Client) locate(ctx context.Context, operation string, isWrite bool) (route, *Error) {
+// locate finds a node that answers, if the request is a write or a node was silent lately. With near,
+// the route may be used only if it leads to the near node.
+func (c *Client) locate(ctx context.Context, operation string, isWrite bool, near *nearNode) (route, *Error) {
 	var isCautious, isUnsupported bool
 	known := &c.inbox.nodes
 	known.update(func() {
@@ -257,7 +276,7 @@ func (c *Client) locate(ctx context.Context, operation string, isWrite bool) (ro
 		return route{cannotProbe: isUnsupported}, nil
 	}
 	x, subject := c.inbox.newExchange(), c.subjectOf(strings.ToLower(operation))
-	reply, sent, err := x.search(ctx, subject, isCautious)
+	reply, sent, err := x.search(ctx, subject, isCautious, near)
 	if err != nil || sent == 1 {
 		x.close()
 	} else {
@@ -266,7 +285,7 @@ func (c *Client) locate(ctx context.Context, operation string, isWrite bool) (ro
 	if err != nil {
 		return route{}, err
 	}
-	if suffixIn(reply) != "" {
+	if suffixIn(reply) != "" && (near == nil || isFromNear(reply)) {
 		err = c.confirm(ctx, subject+"-"+suffixIn(reply))
 	}
 	isRefused := err != nil && errors.Is(err, nats.ErrPermissionViolation)
@@ -283,6 +302,9 @@ func (c *Client) locate(ctx context.Context, operation string, isWrite bool) (ro
 	to := route{suffix: suffixIn(reply), writeToken: reply.Header.Get("S3-Write-Token")}
 	if to.writeToken != "" {
 		to.requestID = rand.Text()
+	}
+	if isFromNear(reply) {
+		to.near = near
 	}
 	return to, nil
 }
@@ -308,7 +330,7 @@ func (c *Client) confirm(ctx context.Context, subject string) *Error {
 	}
 	x := c.inbox.newExchange()
 	defer x.close()
-	_, _, err := x.search(ctx, subject, false)
+	_, _, err := x.search(ctx, subject, false, nil)
 	known.update(func() {
 		if len(known.confirmed) >= maxConfirmed {
 			clear(known.confirmed)
@@ -320,7 +342,9 @@ func (c *Client) confirm(ctx context.Context, subject string) *Error {
 }
 
 // search probes at once, and again after 100, 100, 200, 200, 400 ms and so on, until a node answers.
-func (x *exchange) search(ctx context.Context, subject string, isCautious bool) (*nats.Msg, int, *Error) {
+func (x *exchange) search(ctx context.Context, subject string, isCautious bool, near *nearNode) (*nats.Msg, int, *Error) {
+	probe := probeOf(subject, x.subject, "1")
+	near.ask(probe)
 	sent, count := 0, 1
 	if isCautious {
 		count = probesAtOnce
@@ -330,7 +354,7 @@ func (x *exchange) search(ctx context.Context, subject string, isCautious bool) 
 			return nil, sent, canceled(ctx)
 		}
 		for range count {
-			if err := x.publish(probeOf(subject, x.subject, "1")); err != nil {
+			if err := x.publish(probe); err != nil {
 				err.OutcomeUnknown = false
 				return nil, sent, err
 			}

@@ -163,6 +163,16 @@ func (c *cutConn) Read(data []byte) (int, error) {
 	return n, err
 }
 
+// farLink is a dialer whose server appears to be on another machine, so that no node is near.
+type farLink struct{ net.Conn }
+
+func (*farLink) Dial(network, address string) (net.Conn, error) {
+	conn, err := net.Dial(network, address)
+	return &farLink{conn}, err
+}
+
+func (*farLink) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
+
 // heldLink is a dialer whose connection queues everything for a moment, from the first body on.
 type heldLink struct {
 	net.Conn

@@ -45,7 +45,7 @@ type inbox struct {
 func openInbox(ctx context.Context, conn *nats.Conn) (*inbox, error) {
 	in := &inbox{conn: conn, prefix: conn.NewInbox() + ".", closed: make(chan struct{})}
 	in.nodes.confirming = make(chan struct{}, 1)
-	in.nodes.confirmed = map[string]bool{}
+	in.nodes.confirmed, in.nodes.near = map[string]bool{}, map[string]*nearNode{}
 	in.nodes.byID, in.paths.byNode = map[string]*node{}, map[string]*path{}
 	in.nodes.probed, in.nodes.answered = map[string]time.Time{}, map[answer]time.Time{}
 	subscription, err := conn.Subscribe(in.prefix+">", in.deliver)

@@ -89,6 +89,7 @@ func (c *Client) sendTo(ctx context.Context, x *exchange, req request, to route)
 		reply, err = x.next(ctx, replyTimeout, nil)
 	}
 	if err == nil && isNoResponders(reply) {
+		to.near.noteReply(nil)
 		return nil, noResponders(msg.Subject)
 	}
 	if err == nil && to.cancels && reply.Header.Get("S3-Grant") != "" {
@@ -99,6 +100,7 @@ func (c *Client) sendTo(ctx context.Context, x *exchange, req request, to route)
 		reply, err = stream.run(ctx, reply.Header.Get("S3-Grant"), to.suffix)
 		isComplete = stream.sentBytes == streamed.length
 	}
+	to.near.noteReply(reply)
 	if err != nil {
 		err.OutcomeUnknown = isComplete
 		return nil, err
@@ -146,6 +148,7 @@ func (c *Client) messageOf(ctx context.Context, x *exchange, req request, to rou
 	if to.suffix != "" {
 		msg.Subject += "-" + to.suffix
 	}
+	to.near.ask(msg)
 	if to.cancels {
 		header.Set("S3-Cancel", to.writeToken)
 	} else {

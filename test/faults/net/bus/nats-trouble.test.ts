@@ -5,7 +5,7 @@ import { connect as dial, type Socket } from 'node:net';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { OperationServer } from '../../../../src/net/bus/rpc/operation-server.ts';
-import { connectStore, type Store } from '../../../../src/net/client/index.ts';
+import { connectStore, storeOver, type Store } from '../../../../src/net/client/index.ts';
 import { CALL_SILENCE_TIMEOUT_MS } from '../../../../src/base/core/limits.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { BusFixture, patternBytes } from '../../../support/bus-fixture.ts';
@@ -113,6 +113,8 @@ async function silentReader(url: string): Promise<Socket> {
 }
 
 test('the server disconnects a client that does not read its replies, and no other client is delayed', async () => {
+  // It prefers no node, so that no probe precedes the measured requests.
+  const other = storeOver(await fixture.client(), { accountId: ACCOUNT });
   fixture.store.objects.set('half', patternBytes(380 * 1024));
   const before = executions();
   // Beyond what the server keeps there is what the kernel buffers of both ends take: tcp_rmem and tcp_wmem,
@@ -129,7 +131,7 @@ test('the server disconnects a client that does not read its replies, and no oth
   await until(() => executions() > before);
   while (executions() < before + asks) {
     const startedMs = performance.now();
-    await store.headBucket({ Bucket: 'b' });
+    await other.headBucket({ Bucket: 'b' });
     durations.push(performance.now() - startedMs);
   }
   // Who waited for that client would wait for the server's write deadline, ten seconds; what it asked for is
