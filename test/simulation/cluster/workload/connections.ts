@@ -100,8 +100,13 @@ export class Connections {
         random: systemRandom,
         logger: silentLogger,
       });
+      // Every second connection acts as if it ran on the machine of its server, and so stays with that node.
+      const staysNear = this.#links.indexOf(link) % 2 === 1;
+      Object.defineProperty(bus.control, 'localServer', {
+        get: () => (bus.control.connected ? bus.control.nats.info?.server_id : undefined),
+      });
       if (this.#isClosed) await bus.close();
-      else link.open = { bus, client: createClient({ bus }) };
+      else link.open = { bus, client: createClient({ bus, staysNear }) };
     } catch (error) {
       note(`no connection to ${link.name}: ${messageOf(error)}`);
       link.nextTryAt = performance.now() + RETRY_MS;
