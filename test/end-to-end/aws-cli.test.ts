@@ -22,7 +22,7 @@ import { verifiableBytes } from '../support/verifiable-bytes.ts';
   afterAll(async () => {
     await cluster.close();
     await rm(directory, { recursive: true, force: true });
-  }, 60_000);
+  });
 
   const aws = (...args: string[]): Promise<string> => awsIn(TEST_REGION, ...args);
 
@@ -78,5 +78,5 @@ import { verifiableBytes } from '../support/verifiable-bytes.ts';
     ).rejects.toMatchObject({
       stderr: expect.stringMatching(/NoSuchBucket.*The specified bucket does not exist/s),
     });
-  }, 60_000);
+  });
 });

@@ -41,7 +41,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await cluster.close();
   await rm(directory, { recursive: true, force: true });
-}, 60_000);
+});
 
 const testIf = (installed: boolean): typeof test | typeof test.skip => (installed ? test : test.skip);
 

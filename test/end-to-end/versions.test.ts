@@ -38,7 +38,7 @@ beforeAll(async () => {
 }, 120_000);
 afterAll(async () => {
   await cluster.close();
-}, 60_000);
+});
 
 /** Every request goes to the next node. */
 function next(): S3Client {

@@ -40,4 +40,4 @@ test("the name and the ARN of Spinifex's role are refused", async () => {
   await expect(create('ours', { roles: [theirs] })).rejects.toThrow('does not exist');
   await create('ours', { accounts: [account] });
   expect(metadata.roles.list().map(({ name }) => name)).toEqual(['ours']);
-}, 30_000);
+});

@@ -34,4 +34,4 @@ test('a failed restore of the events is reported, and the next attempt brings th
     await planes.closeAll();
     await nats.stop();
   }
-}, 60_000);
+});

@@ -24,7 +24,7 @@ const stops = [];
 
 afterAll(async () => {
   for (const stop of stops.reverse()) await stop();
-}, 60_000);
+});
 
 function configWith(natsPort) {
   const storage = [1, 2].map((id) => `[[storage]]\nid = ${id}\nhost = "${host}"\nport = ${9000 + id}\n`);

@@ -67,7 +67,7 @@ test('new objects stop at the limit, reads and deletions go on, and truncation m
   expect(isRefused()).toBe(false);
   expect((await plane.objects.put(address(0), RECORD, 'absent')).kind).toBe('committed');
   expect(await keysOf(plane, 'full')).toHaveLength(written - 9);
-}, 60_000);
+});
 
 /** Fills what is left with foreign messages, until JetStream refuses the next one. */
 async function fill(connection: BusConnection, subject: string): Promise<void> {
@@ -97,7 +97,7 @@ test('the limit of an account is seen; past it reads go on, and writes are refus
   });
   expect(performance.now() - listed).toBeLessThan(5_000);
   expect((await plane.status()).room).toMatchObject({ of: 'account', isFull: true });
-}, 60_000);
+});
 
 test('a full cluster has no leader, and the stream state that its servers report is not trusted', async () => {
   nats = await startNats({ servers: 3, fileStoreBytes: LIMIT_BYTES });
@@ -113,7 +113,7 @@ test('a full cluster has no leader, and the stream state that its servers report
   } finally {
     await bus.close();
   }
-}, 60_000);
+});
 
 test('a value in a full stream can still be overwritten, such as a claim by its reply', async () => {
   nats = await startNats();
@@ -146,4 +146,4 @@ test('a value in a full stream can still be overwritten, such as a claim by its 
   } finally {
     await bus.close();
   }
-}, 60_000);
+});

@@ -105,4 +105,4 @@ test('at every safe revision a lagging follower holds the last write of every ke
   expect(
     snapshots.filter((snapshot) => wrongAt(snapshot, snapshot.applied).length > 0).length,
   ).toBeGreaterThan(0);
-}, 60_000);
+});

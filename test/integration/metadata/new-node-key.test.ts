@@ -14,14 +14,14 @@ beforeEach(async () => {
   one = await DescribedNode.create();
   await one.start(1);
   await register('first');
-}, 60_000);
+});
 afterEach(() => one.close());
 
 test('a recovered node may register a new key', async () => {
   await expect(register('second')).rejects.toMatchObject(REJECTED);
   await register('second', { isRecovered: true });
   expect(one.plane.members.list()).toMatchObject([{ peerId: 'second' }]);
-}, 60_000);
+});
 
 test('after a restore of the metadata, a node may register a new key once, at its old address', async () => {
   const { view } = one.node.directory;
@@ -33,4 +33,4 @@ test('after a restore of the metadata, a node may register a new key once, at it
   await expect(register('second', { port: 7001 })).rejects.toMatchObject(REJECTED);
   await register('second');
   await expect(register('third')).rejects.toMatchObject(REJECTED);
-}, 60_000);
+});

@@ -66,4 +66,4 @@ test('the records reach other nodes and survive restores, of which only a lossle
   const epochs = [one.plane.revokedSessions.epoch(), await restore(false), await restore(false)];
   expect(new Set(epochs).size).toBe(3);
   expect(await restore(true)).toBe(epochs[2]);
-}, 60_000);
+});

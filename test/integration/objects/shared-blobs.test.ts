@@ -11,7 +11,7 @@ let bench: RestoreBench;
 
 beforeAll(async () => {
   bench = await RestoreBench.start();
-}, 60_000);
+});
 afterEach(() => removeNodes([]));
 afterAll(() => bench.base.stores.close());
 

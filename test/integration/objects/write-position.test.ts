@@ -23,4 +23,4 @@ test('a shard has the position before its commit, from cluster version 5 on', as
   } finally {
     await bench.close();
   }
-}, 60_000);
+});

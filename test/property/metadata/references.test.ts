@@ -193,7 +193,7 @@ describe('a blob', () => {
       }),
       { numRuns: 60 },
     );
-  }, 60_000);
+  });
 
   test('that was reclaimed is forgotten; one that is referenced again during reclaiming keeps its count', async () => {
     const view = await openView(await newDirectory());

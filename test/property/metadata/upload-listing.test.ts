@@ -109,7 +109,7 @@ describe('listing uploads', () => {
       ),
       { numRuns: 400 },
     );
-  }, 30_000);
+  });
 
   test('a marker may be any text at all', async () => {
     const bucketId = await store([{ key: 'k', id: 'a'.repeat(32) }]);

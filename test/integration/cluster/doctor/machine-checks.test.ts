@@ -76,7 +76,7 @@ describe('ports', () => {
         remedy: expect.stringMatching(/^Other ports of the machine respond.*firewall/),
       },
     ]);
-  }, 30_000);
+  });
 
   test('an external NATS server and the private S3 listener of another node are not probed', async () => {
     let connections = 0;

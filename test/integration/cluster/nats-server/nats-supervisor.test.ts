@@ -245,4 +245,4 @@ test('three empty servers of five elect a leader if they are the only voters', a
   await Promise.all([0, 1, 2].map((index) => start(index, master, natsNodes(config).slice(0, 3))));
   const log = () => readFileSync(join(root, 'nats-1', 'nats.log'), 'utf8');
   await until(async () => /new (JetStream cluster )?metadata leader/.test(log()), 40_000);
-}, 60_000);
+});

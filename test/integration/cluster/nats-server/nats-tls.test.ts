@@ -60,7 +60,7 @@ beforeAll(async () => {
   config = parse(textOf('[nats]\ntls = true\n', db));
   await start(0, CLUSTER_KEY, 'one');
   await start(1, CLUSTER_KEY, 'two');
-}, 60_000);
+});
 
 afterAll(async () => {
   for (const server of running) await server.stop();
@@ -87,7 +87,7 @@ test('servers with the same key find each other over TLS and form a JetStream of
   } finally {
     await bus.close();
   }
-}, 60_000);
+});
 
 test('a client that does not trust the CA, or does not use TLS, is refused', async () => {
   const options = {
@@ -136,7 +136,7 @@ test('a server with another key cannot join', async () => {
     /^nodes 1, 2 have another cluster key: this node uses \/a\.key\. .*--cluster-key-file/,
   );
   await expect(withKey(0, CLUSTER_KEY, () => clock.sleep(10_000))).resolves.toBeUndefined();
-}, 60_000);
+});
 
 test('the CA never changes', async () => {
   expect(await natsAuthorityPem(CLUSTER_KEY)).toBe(await natsAuthorityPem(Buffer.from(CLUSTER_KEY)));

@@ -348,7 +348,7 @@ test('the event of a deleted write-once key is not published while a read lease 
   } finally {
     await running.stop();
   }
-}, 60_000);
+});
 
 test.each([1, 2])(
   'a publisher stops while it prepares to follow the stream (request %i)',
@@ -394,4 +394,4 @@ test('truncation that passes an idle publisher is counted, and later commits hav
   } finally {
     await running.stop();
   }
-}, 20_000);
+});

@@ -24,7 +24,7 @@ let isFrozen = false;
     await vault.ask('sys/policies/acl/predastore', { policy });
     await vault.ask('sys/auth/approle', { type: 'approle' });
     await vault.ask('auth/approle/role/predastore', { token_policies: 'predastore', token_period: '1h' });
-  }, 30_000);
+  });
   afterAll(() => vault?.close());
 
   const transitOf = (login, clock) => {

@@ -42,7 +42,7 @@ test('a pause persists in restored metadata until it is lifted', async () => {
   expect(await isPaused()).toBe(true);
   await controls().request({ action: 'resume' });
   expect(await isPaused()).toBe(false);
-}, 60_000);
+});
 
 test('a pause from before the upgrade was finalized holds, and becomes a record only afterwards', async () => {
   await removeClusterVersion(node);
@@ -54,7 +54,7 @@ test('a pause from before the upgrade was finalized holds, and becomes a record 
   expect([await isPaused(values), await stored(), await isPaused()]).toEqual([true, golden, true]);
   await controls(values).request({ action: 'resume' });
   expect(await isPaused(values)).toBe(false);
-}, 60_000);
+});
 
 test('a pause that a slow node records after the resume does not hold', async () => {
   const values = memoryValues();
@@ -67,11 +67,11 @@ test('a pause that a slow node records after the resume does not hold', async ()
   };
   await controls({ ...values, read }).request({ action: 'pause' });
   expect([await isPaused(values), await stored()]).toEqual([false, { v: 1, paused: false }]);
-}, 60_000);
+});
 
 test('a pause whose node crashed before it wrote the record is recorded later', async () => {
   const values = memoryValues();
   await controls(values).request({ action: 'resume' });
   await values.write({ key: 'replication-paused', value: Buffer.from('paused') });
   expect([await isPaused(values), await stored()]).toEqual([true, { v: 1, paused: true }]);
-}, 60_000);
+});

@@ -7,7 +7,7 @@ let bench: SnapshotReadBench;
 
 beforeAll(async () => {
   bench = await SnapshotReadBench.start();
-}, 60_000);
+});
 afterAll(() => bench.stores.close());
 
 const bytes = (count) => 'x'.repeat(count);

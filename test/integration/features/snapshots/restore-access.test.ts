@@ -9,7 +9,7 @@ let bench: RestoreBench;
 
 beforeAll(async () => {
   bench = await RestoreBench.start();
-}, 60_000);
+});
 afterAll(() => bench.base.stores.close());
 
 test.each(['unversioned', 'current', 'noncurrent'])(

@@ -62,7 +62,7 @@ beforeAll(async () => {
       logger: silentLogger,
     },
   });
-}, 60_000);
+});
 afterAll(() => bench.stores.close());
 
 const caller =

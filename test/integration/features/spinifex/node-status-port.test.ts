@@ -58,7 +58,7 @@ beforeAll(() => {
   writeFileSync(at('rsa-chain.pem'), Buffer.concat([ca('rsa-chain'), ca('intermediate')]));
   writeFileSync(at('predastore.toml'), spinifexFile({ machines }));
   if (!hasGoClient) process.stderr.write(GO_CLIENT_HINT);
-}, 60_000);
+});
 afterEach(async () => {
   for (const close of open.splice(0).reverse()) await close();
 });

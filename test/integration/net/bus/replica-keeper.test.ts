@@ -22,7 +22,7 @@ beforeAll(async () => {
   nats = await startNats({ servers: 3 });
   bus = await connectBus(busOptions(nats.urls, 'replica test'));
   admin = await StreamAdmin.open(bus.control);
-}, 60_000);
+});
 afterAll(async () => {
   await bus.close();
   await nats.stop();
@@ -47,20 +47,20 @@ test('a stream with too few replicas is used, gains one, and keeps its identity 
 
 test('a stream that should have five replicas begins with three where only three servers run', async () => {
   expect((await admin.ensure(settings('wide', 5))).replicas.configured).toBe(3);
-}, 30_000);
+});
 
 test('a stream that is created on first use gets the replicas that the cluster has gained meanwhile', async () => {
   await admin.ensure(settings('model', 3));
   const late = await admin.ensureLike({ ...settings('late', 1), replicasLike: 'model' });
   expect(late.replicas.configured).toBe(3);
-}, 30_000);
+});
 
 test('a stream is not created while the replicas of its model are unknown, but an existing one opens', async () => {
   const early = { ...settings('early', 3), replicasLike: 'missing' };
   await expect(admin.ensureLike(early)).rejects.toMatchObject({ code: 'metadata-unavailable' });
   await admin.ensure(early);
   expect((await admin.ensureLike(early)).replicas.configured).toBe(3);
-}, 60_000);
+});
 
 test('a replica that has never answered a new leader does not count as following', async () => {
   const { leader } = await admin.ensure(settings('elected', 3));
@@ -80,4 +80,4 @@ test('a replica that has never answered a new leader does not count as following
     frozen.resume();
     await other.close();
   }
-}, 60_000);
+});

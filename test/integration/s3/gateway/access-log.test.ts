@@ -175,7 +175,7 @@ test('every request leaves a line, refused ones with their reason, also after th
     return (await jsonLines()).length > 0;
   });
   expect((await jsonLines()).at(-1)).toMatchObject({ operation: 'GetObject', status: 200, bytes_out: 5 });
-}, 30_000);
+});
 
 describe('text from clients', () => {
   test('no log has the signature of a presigned URL, wherever the URL appears', async () => {

@@ -199,7 +199,7 @@ describe('SSE-C parts', () => {
     expect(across.equals(whole.subarray(PART - 33, PART + 18))).toBe(true);
     expect((await read('k', { PartNumber: 2, ...key })).equals(bodies[1]!)).toBe(true);
     expect(await refusal(read('k'))).toBe('400 InvalidRequest');
-  }, 30_000);
+  });
 
   test('are completed with the key where the upload has a checksum too', async () => {
     const key = newKey();

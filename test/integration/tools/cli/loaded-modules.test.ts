@@ -96,7 +96,7 @@ test('the modules of `status` include neither the native core nor a library for 
   expect(stderr).toContain('s3-trust-anchor.js');
   expect(stderr).not.toContain('native/addon.js');
   expect(stderr).not.toMatch(/node_modules\/(@peculiar|@noble|reflect-metadata|ajv|lmdb|express|pino)/);
-}, 60_000);
+});
 
 test.each([
   ['predastore', BUNDLED, ['--use-openssl-ca']],
@@ -123,4 +123,4 @@ test('the bundle also runs on a V8 that rejects its code cache', () => {
   // The cache is valid only for the flags that it was made with.
   const printed = execFileSync(process.execPath, ['--no-flush-bytecode', BUNDLED, '--version']);
   expect(printed.toString()).toMatch(/^predastore \d/);
-}, 60_000);
+});

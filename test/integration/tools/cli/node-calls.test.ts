@@ -35,4 +35,4 @@ test('the call after a lost connection waits for the next connection', async () 
     await fixture.close();
     await nats.stop();
   }
-}, 30_000);
+});

@@ -43,4 +43,4 @@ test('rs set repeats its change and its report while the node is unavailable', a
     await fixture.close();
     await nats.stop();
   }
-}, 60_000);
+});

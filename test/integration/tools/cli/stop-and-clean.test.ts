@@ -60,7 +60,7 @@ test('without a name, down stops all five nodes, and clean then removes them', a
   });
   expect(existsSync(directory)).toBe(false);
   expect(predastore('clean')).toEqual({ status: 0, said: expect.stringMatching(/^nothing to remove/) });
-}, 60_000);
+});
 
 test.each([[[]], [['3node']]])(
   'clean %j leaves no node running, and keeps foreign files',
@@ -109,7 +109,7 @@ test('down stops nodes whose key has been deleted', async () => {
   await startNodes(2);
   await rm(join(directory, 'encryption.key'));
   expect(predastore('down')).toEqual({ status: 0, said: 'stopped 2 nodes\n' });
-}, 60_000);
+});
 
 test('the search for clusters follows no link', async () => {
   for (const name of ['cluster', 'second']) await mkdir(join(root, name));

@@ -42,7 +42,7 @@ test('512 MiB of short-lived buffers are freed in small steps, without full coll
   expect(young).toBeGreaterThanOrEqual(512 / stepMib);
   // V8 frees buffers on another thread, which a loaded machine may delay.
   expect(full).toBeLessThanOrEqual(2);
-}, 60_000);
+});
 
 test('objects that outlive the young generation leave a bounded heap', () => {
   const { result } = run(`
@@ -59,7 +59,7 @@ test('objects that outlive the young generation leave a bounded heap', () => {
     report(peak);`);
   expect(result.youngBytes).toBeLessThanOrEqual(33 * MIB);
   expect(result.heapBytes).toBeLessThan(230 * MIB);
-}, 60_000);
+});
 
 test('V8 starts no collection in a quiet process', () => {
   const program = `
@@ -69,14 +69,14 @@ test('V8 starts no collection in a quiet process', () => {
   // With these, the memory reducer would not first observe the process for several seconds.
   const eager = ['--optimize-for-size', '--gc-memory-reducer-start-delay-ms=100'];
   expect(run(program, [...eager, ...NODE_PROCESS_FLAGS]).full).toBe(0);
-}, 60_000);
+});
 
 test('a short buffer keeps at most 8 KiB alive', () => {
   const { result } = run(`
     for (let count = 0; count < 100; count += 1) Buffer.allocUnsafe(1_000);
     report(Buffer.from('record').buffer.byteLength);`);
   expect(result).toBeLessThan(9 * 1024);
-}, 60_000);
+});
 
 (process.versions.node.startsWith('24.') ? test : test.skip)(
   'Node.js 24 optimizes a function that has run 200 times',

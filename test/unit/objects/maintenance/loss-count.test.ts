@@ -72,4 +72,4 @@ test('sweeps go on during an endless count, and a sweep without a missing shard 
   maintenance.ask('repair');
   await until(async () => maintenance.report.repair.completedPass === 2, 10_000);
   await until(async () => !isCounting);
-}, 60_000);
+});
