@@ -146,7 +146,10 @@ class MovePlan {
   /** Whether the domain of `from` has more than `margin` shards more than that of `to`, and V7 holds. */
   #relievesDomain({ index, from, to }: ShardMove, margin: number): boolean {
     if (this.#excess(this.#domainLoad, from, to) <= margin) return false;
-    return !hasBytes(this.#blob, index) || this.#excess(this.#withBytes(this.#domainLoad), from, to) > 0;
+    if (!hasBytes(this.#blob, index)) return true;
+    // This move may come long before that of a shard on a leaving node.
+    const loads = [this.#domainLoad, this.#domainLoadWithLeaving];
+    return loads.every((loadOf) => this.#excess(this.#withBytes(loadOf), from, to) > 0);
   }
 
   spreadOverDomains(): void {
@@ -219,6 +222,9 @@ class MovePlan {
   /** Shards on leaving nodes do not count, because they are about to move. */
   readonly #domainLoad: Load = (id, nodes = this.#nodes) =>
     nodes.filter((node) => this.#pool.isActive(node) && this.#isSameDomain(node, id)).length;
+
+  readonly #domainLoadWithLeaving: Load = (id, nodes = this.#nodes) =>
+    nodes.filter((node) => this.#isSameDomain(node, id)).length;
 
   #withBytes(loadOf: Load): Load {
     return (id, nodes = this.#nodes) =>

@@ -207,6 +207,14 @@ test('the shard of a drained disk goes to an equally loaded node, unless fewer n
   expect(settle({ ...blob, k: 3, m: 3 }, ring).nodes).toEqual([1, 2, 2, 2, 3, 3]);
 });
 
+function domainsSurvived(blob, ring) {
+  const holders = blob.nodes.filter((_, index) => hasBytes(blob, index));
+  return failuresSurvived(
+    holders.map((id) => ring.domainOf(id)),
+    blob.m,
+  );
+}
+
 test('rebalancing and spreading never make a small blob survive fewer failed domains', () => {
   const members = fc.array(
     fc.record({ domain: fc.constantFrom('a', 'b', 'c'), since: fc.integer({ min: 1, max: 2 }) }),
@@ -223,13 +231,7 @@ test('rebalancing and spreading never make a small blob survive fewer failed dom
         2,
         list.map((more, at) => member(at + 1, more)),
       );
-      const survived = (blob) => {
-        const holders = blob.nodes.filter((_, index) => hasBytes(blob, index));
-        return failuresSurvived(
-          holders.map((id) => ring.domainOf(id)),
-          blob.m,
-        );
-      };
+      const survived = (blob) => domainsSurvived(blob, ring);
       const blob = { ...blobOn([...ring.members.keys()].slice(0, shape.k + shape.m), seed, 1), ...shape };
       const states = [blob];
       for (const move of movesOf(blob, ring))
@@ -240,6 +242,28 @@ test('rebalancing and spreading never make a small blob survive fewer failed dom
       expect(survived(settle(blob, ring, seed))).toBeGreaterThanOrEqual(survived(blob));
     }),
     { numRuns: 500, seed: 7 },
+  );
+});
+
+test('no shard leaves an active node for a domain that a draining node still crowds', () => {
+  const members = fc.array(
+    fc.record({ domain: fc.constantFrom('a', 'b', 'c', 'd'), since: fc.integer({ min: 1, max: 2 }) }),
+    { minLength: 6, maxLength: 7 },
+  );
+  fc.assert(
+    fc.property(members, fc.constantFrom(100, 1e6), fc.nat(0xffff_ffff), (list, size, seed) => {
+      const ring = ringOf(
+        2,
+        list.map((more, at) => member(at + 1, { ...more, ...(at === 0 && { state: 'draining' }) })),
+      );
+      const blob = { ...blobOn([1, 2, 3, 4].map(nodeId), seed, 1), m: 2, size };
+      for (const move of movesOf(blob, ring).filter(({ from }) => from !== 1))
+        expect(domainsSurvived(moved(blob, move, ring), ring)).toBeGreaterThanOrEqual(
+          domainsSurvived(blob, ring),
+        );
+      expect(settle(blob, ring, seed).nodes).not.toContain(1);
+    }),
+    { numRuns: 500, seed: 8 },
   );
 });
 
