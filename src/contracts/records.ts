@@ -454,6 +454,8 @@ export interface UploadRecord extends ObjectProperties {
   readonly account: string;
   /** The ARN of the user or session that began it, unless the account itself did. */
   readonly initiator?: string;
+  /** Its `aws:userid`, which differs for a later user or role of the same name. */
+  readonly initiatorId?: string;
   readonly checksum?: { readonly algorithm: DigestAlgorithm; readonly type: 'COMPOSITE' | 'FULL_OBJECT' };
   readonly request: string;
 }

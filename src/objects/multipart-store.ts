@@ -30,6 +30,7 @@ export interface CreateUploadRequest
   extends ObjectLocator, Pick<PutRequest, 'headers' | 'meta' | 'properties' | 'requestId'> {
   readonly account: string;
   readonly initiator?: string;
+  readonly initiatorId?: string | undefined;
   readonly checksum?: UploadRecord['checksum'];
   /** Encrypts the parts. Every part request must supply the same key. */
   readonly customerKey?: CustomerKey;

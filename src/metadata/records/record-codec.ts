@@ -151,7 +151,7 @@ const plainBlobs = fields({ blobs: list(blob) }, { parts: list(part) });
 
 const upload = fields(
   { ...described, id: text, key: text, initiated: text, account: text },
-  { ...properties, checksum: texts, initiator: text },
+  { ...properties, checksum: texts, initiator: text, initiatorId: text },
 );
 const uploadedPart = fields(
   {

@@ -62,9 +62,9 @@ export function createMultipartUpload(parts: ServiceParts): TypedHandler<'Create
 }
 
 /** A caller without policies acts as its account. */
-function initiatorOf(identity: Identity | undefined): { initiator?: string } {
+function initiatorOf(identity: Identity | undefined): Pick<CreateUploadRequest, 'initiator' | 'initiatorId'> {
   const arn = identity?.policies === undefined ? undefined : identity.caller.arns[0];
-  return arn === undefined ? {} : { initiator: arn };
+  return arn === undefined ? {} : { initiator: arn, initiatorId: identity?.userId };
 }
 
 interface UploadChecksum {

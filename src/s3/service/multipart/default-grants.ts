@@ -60,15 +60,17 @@ export async function isGrantedByDefault(
   if (upload === undefined) return mayWrite();
   if (denial === 'ungranted' && [upload.account, question.bucket.account].includes(caller.accountId))
     return true;
-  return isInitiator(refusal, upload) && (!isOfSession(refusal) || mayWrite());
+  return isInitiator(question, upload) && (!isOfSession(refusal) || mayWrite());
 }
 
 function isExempt({ bucket, identity }: CallerQuestion): boolean {
   return isSnapshotBucket(bucket) || identity?.isFromMinio === true;
 }
 
-function isInitiator({ caller }: AccessRequest, { initiator }: UploadRecord): boolean {
-  return initiator !== undefined && initiator === caller.arns[0];
+/** An upload from before cluster version 5 has only the ARN. */
+function isInitiator({ identity }: CallerQuestion, { initiator, initiatorId }: UploadRecord): boolean {
+  if (initiator === undefined || initiator !== identity?.caller.arns[0]) return false;
+  return initiatorId === undefined || initiatorId === identity.userId;
 }
 
 function isOfSession({ identity = [] }: AccessRequest): boolean {
