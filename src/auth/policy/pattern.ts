@@ -21,6 +21,12 @@ export const UNKNOWN_VALUE: readonly string[] = [];
  */
 export const POSSIBLE_ADDRESSES = 'PossibleAddresses';
 
+/**
+ * Has a value only in MinIO's dialect: a list with the object's ARN as it was sent, if its key has lost a
+ * leading slash, and otherwise an empty one. No policy can refer to it either.
+ */
+export const SENT_RESOURCES = 'SentResources';
+
 export interface PatternRules {
   /** `*` and `?` are wildcards. */
   readonly wildcards: boolean;
@@ -38,12 +44,16 @@ const VARIABLE = /\$\{([^{}]*)\}/g;
 const VARIABLE_BODY = /^\s*([a-z0-9][a-z0-9/_.~-]*:[a-z0-9:/_.~+=@-]+)\s*(?:,\s*'([^']*)'\s*)?$/i;
 /** `${*}`, `${?}` and `${$}` stand for the characters themselves. */
 const ESCAPES: ReadonlySet<string> = new Set(['*', '?', '$']);
+/** `bucket//*` forbids the slash itself. Without the slash, it would cover the whole bucket. */
+const KEY_WITH_SLASH = /^arn:[^/]*\/\/.*[^/*?]/s;
 
 export class Pattern {
   /** Names of the variables, lower case. */
   readonly variables: readonly string[];
   /** The pattern names a variable that can never have a value. */
   readonly malformed: boolean;
+  /** For the ARN of keys with a leading slash: what MinIO's dialect stores them as. */
+  readonly withoutSlash: Pattern | undefined;
   readonly #pieces: readonly Piece[];
   readonly #ignoreCase: boolean;
   /** The text, when there is neither wildcard nor variable. */
@@ -61,6 +71,7 @@ export class Pattern {
     this.#pieces = pieces;
     this.#ignoreCase = rules.ignoreCase === true;
     this.malformed = malformed;
+    this.withoutSlash = KEY_WITH_SLASH.test(text) ? new Pattern(text.replace(/\/+/g, '/'), rules) : undefined;
     this.variables = pieces.flatMap((piece) => (piece.kind === 'variable' ? [piece.name] : []));
     this.#units = this.variables.length > 0 ? undefined : pieces.flatMap(unitsOfPiece);
     const units = this.#units;

@@ -6,7 +6,7 @@
 
 import type { Condition } from './condition.ts';
 import type { Policy } from './document.ts';
-import type { RequestValues } from './pattern.ts';
+import { SENT_RESOURCES, type RequestValues } from './pattern.ts';
 import type { Matcher, Statement } from './statement.ts';
 
 export interface ResourcePrefix {
@@ -26,10 +26,16 @@ export function policyForPrefix(policy: Policy, scope: ResourcePrefix): Policy {
     const counts =
       statement.effect === 'Allow'
         ? conditions.length === statement.conditions.length && coversAll(statement.resources, scope)
-        : !coversAll({ ...statement.resources, inverted: !statement.resources.inverted }, scope);
+        : mayDenyOne(statement.resources, scope);
     return counts ? [{ ...statement, conditions, resources: ANY_RESOURCE }] : [];
   });
   return { statements, needsStoredObject: false, boundary: policy.boundary };
+}
+
+function mayDenyOne({ inverted, entries }: Matcher, scope: ResourcePrefix): boolean {
+  if (!coversAll({ inverted: !inverted, entries }, scope)) return true;
+  if (inverted || scope.values(SENT_RESOURCES) === undefined) return false;
+  return entries.some(({ withoutSlash }) => withoutSlash?.couldBegin(scope.prefix) === true);
 }
 
 function coversAll({ inverted, entries }: Matcher, { prefix, values }: ResourcePrefix): boolean {

@@ -5,7 +5,7 @@
 
 import { isChosenKey, isSessionKey } from './condition-keys.ts';
 import type { Condition } from './condition.ts';
-import { POSSIBLE_ADDRESSES, UNKNOWN_VALUE, type RequestValues } from './pattern.ts';
+import { POSSIBLE_ADDRESSES, SENT_RESOURCES, UNKNOWN_VALUE, type RequestValues } from './pattern.ts';
 import { ANONYMOUS, type Caller, type Principals, type Reach } from './principal.ts';
 import { RESOURCE_TAG_PREFIX, resourceTagValue } from './tag-keys.ts';
 
@@ -22,6 +22,7 @@ export interface PolicyRequest {
 export interface TextMatcher {
   /** The names of its variables, in lower case. */
   readonly variables?: readonly string[];
+  readonly withoutSlash?: TextMatcher | undefined;
   matches(text: string, values: RequestValues): boolean;
   /** Whether the request has a value for each of its variables. */
   isKnown(values: RequestValues): boolean;
@@ -128,11 +129,24 @@ export function namesAction(
   });
 }
 
+/** In MinIO's dialect, `/a` is stored as `a`. A Deny that names `/a` covers the request and the object. */
+function deniesOtherSpelling({ effect, resources }: Statement, { resource, values }: PolicyRequest): boolean {
+  const sent = effect === 'Deny' && !resources.inverted ? values(SENT_RESOURCES) : undefined;
+  if (typeof sent !== 'object') return false;
+  const arns = resource.startsWith('arn:aws:s3:') && resource.includes('/') ? sent : [];
+  return resources.entries.some(
+    (entry) =>
+      entry.withoutSlash?.matches(resource, values) === true ||
+      arns.some((arn) => entry.matches(arn, values)),
+  );
+}
+
 function includesResource(
   isUnknown: KeyTest | undefined,
   statement: Statement,
   question: PolicyRequest,
 ): boolean {
+  if (deniesOtherSpelling(statement, question)) return true;
   if (isUnknown === undefined) return includes(statement, 'resources', question);
   const { inverted, entries } = statement.resources;
   const known = entries.filter(({ variables = [] }) => !variables.some(isUnknown));

@@ -49,6 +49,8 @@ export interface OperationCall {
   readonly operation: string;
   readonly context: CallContext;
   readonly parameters: Readonly<Record<string, unknown>>;
+  /** For each key that MinIO's dialect has put into `parameters`: the spelling that was sent. */
+  readonly sentKeys?: ReadonlyMap<string, string>;
   /** Present for operations that take a body. */
   readonly body?: IncomingBody;
   /** Reserves memory for the bodies that the handler moves. Absent for the requests of operators. */

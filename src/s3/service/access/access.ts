@@ -531,7 +531,7 @@ interface KnownValues {
 
 function valuesOf(
   parts: ServiceParts,
-  { context, operation }: OperationCall,
+  { context, operation, sentKeys }: OperationCall,
   sources: KnownValues,
 ): ReturnType<typeof requestValuesOf> {
   return requestValuesOf({
@@ -542,6 +542,8 @@ function valuesOf(
     keyUse: sources.keyUse,
     context,
     operation,
+    sentKeys,
+    minioDialect: parts.minioDialect,
     region: parts.region,
     nowMs: parts.nowMs(),
     writtenUnder: () => kmsKeyOfWrite(parts, sources),

@@ -3,7 +3,7 @@
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/amazon-s3-policy-keys.html. A key that is not
 // listed here has no value, and the condition operator determines the result.
 
-import type { CallContext } from '../../../net/bus/rpc/operation.ts';
+import type { CallContext, OperationCall } from '../../../net/bus/rpc/operation.ts';
 import { parseCopySource } from '../../../contracts/copy-source.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
@@ -18,6 +18,7 @@ import {
 } from '../../../auth/policy/condition-keys.ts';
 import {
   POSSIBLE_ADDRESSES,
+  SENT_RESOURCES,
   UNKNOWN_VALUE,
   type RequestValue,
   type RequestValues,
@@ -45,6 +46,8 @@ export interface ValueSources {
   readonly object: ObjectRecord | undefined;
   readonly region: string;
   readonly nowMs: number;
+  readonly minioDialect?: boolean;
+  readonly sentKeys?: OperationCall['sentKeys'];
   /** Set if the request is checked against a KMS key. */
   readonly keyUse?: KeyUse | undefined;
   /** The ARN of the KMS key that would encrypt the write. */
@@ -91,6 +94,7 @@ const CREATIONS: ReadonlyMap<string, boolean> = new Map([
 const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['aws:sourceip', sourceIpOf],
   [POSSIBLE_ADDRESSES, ({ context }) => context.natsClient?.possibleAddresses],
+  [SENT_RESOURCES, sentResourcesOf],
   ['aws:vpcsourceip', ({ context: { origin } }) => origin?.endpoint && origin.sourceIp],
   ['aws:sourcevpce', ({ context }) => context.origin?.endpoint?.id],
   ['aws:sourcevpc', ({ context }) => context.origin?.endpoint?.vpcId],
@@ -186,6 +190,17 @@ export function requestValuesOf(sources: ValueSources): RequestValues {
       return principalTag(sources.identity, key.slice(PRINCIPAL_TAG_PREFIX.length));
     return webIdentityValue(sources.identity, key);
   };
+}
+
+function sentResourcesOf({
+  minioDialect,
+  sentKeys,
+  bucket,
+  request: { Key: key },
+}: ValueSources): RequestValue {
+  if (minioDialect !== true || bucket === undefined) return undefined;
+  const sent = typeof key === 'string' ? sentKeys?.get(key) : undefined;
+  return sent === undefined ? [] : [`arn:aws:s3:::${bucket.name}/${sent}`];
 }
 
 /** The snapshots of a deleted bucket do not have its tags. */

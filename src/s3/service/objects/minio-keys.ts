@@ -2,7 +2,8 @@
 // every repeated one, so `/a//b` names `a/b`. Prefixes and markers of object listings stay as they are.
 //
 // Invariants:
-//   1. Keys are replaced before the request is authorized, so policies see the key that is used.
+//   1. Keys are replaced before the request is authorized, so policies see the key that is used. A Deny
+//      also sees the key that was sent.
 //   2. A key that is stored with its slash keeps its meaning. Policies must allow both of its names.
 //   3. Dots are never resolved, so a key stays below the prefix that a form's policy requires.
 //   4. Requests over NATS, websites, log deliveries, replicas and imports use their keys literally.
@@ -45,7 +46,8 @@ function withKey(parts: ServiceParts, handler: OperationHandler): OperationHandl
     const { Bucket, UploadId } = call.parameters;
     const bucket = await currentBucket(parts, Bucket);
     const ofUpload = await keyOfUpload(parts, bucket, sent, UploadId);
-    return handler(changed(call, { Key: ofUpload ?? (await usedKey(parts, bucket, sent)) }));
+    const Key = ofUpload ?? (await usedKey(parts, bucket, sent));
+    return handler(changed(call, { Key }, [sent]));
   };
   return (call) =>
     hasSlash(call.parameters['Key']) ? resolved(call, call.parameters['Key']) : handler(call);
@@ -57,7 +59,7 @@ function withCopySource(parts: ServiceParts, handler: OperationHandler): Operati
     if (used === key) return handler(call);
     const path = [bucketName, ...used.split('/')].map((segment) => percentEncoded(segment)).join('/');
     const version = versionId === undefined ? '' : `?versionId=${percentEncoded(versionId)}`;
-    return handler(changed(call, { CopySource: path + version }));
+    return handler(changed(call, { CopySource: path + version }, [key]));
   };
   return (call) => {
     const { CopySource: text } = call.parameters;
@@ -77,7 +79,8 @@ function withDeletedKeys(parts: ServiceParts, handler: OperationHandler): Operat
     const Objects = [];
     for (const object of Delete.Objects)
       Objects.push({ ...object, Key: await usedKey(parts, mayHaveThem ? bucket : undefined, object.Key) });
-    return handler(changed(call, { Delete: { ...Delete, Objects } }));
+    const sent = Delete.Objects.map(({ Key }) => Key);
+    return handler(changed(call, { Delete: { ...Delete, Objects } }, sent));
   };
 }
 
@@ -134,6 +137,8 @@ async function hasUpload(
   return first?.kind === 'upload' && first.upload.record.key === key;
 }
 
-function changed(call: OperationCall, parameters: object): OperationCall {
-  return { ...call, parameters: { ...call.parameters, ...parameters } };
+function changed(call: OperationCall, parameters: object, sent: readonly string[] = []): OperationCall {
+  const sentKeys = new Map(call.sentKeys);
+  for (const key of sent.filter(hasSlash)) sentKeys.set(withoutSlash(key), key);
+  return { ...call, sentKeys, parameters: { ...call.parameters, ...parameters } };
 }

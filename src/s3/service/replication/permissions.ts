@@ -161,7 +161,12 @@ async function callerIn(
   return {
     identity,
     account,
-    values: requestValuesOf({ ...sources, region: parts.region, nowMs: parts.nowMs() }),
+    values: requestValuesOf({
+      ...sources,
+      minioDialect: parts.minioDialect,
+      region: parts.region,
+      nowMs: parts.nowMs(),
+    }),
   };
 }
 

@@ -32,9 +32,9 @@ const deleteAll = (...keys) =>
 const ENABLED = x('Status', 'Enabled');
 const enableVersioning = () => send('PUT', '?versioning', x('VersioningConfiguration', ENABLED));
 
-function deny(keys) {
+function deny(keys, element = 'Resource') {
   const Resource = `arn:aws:s3:::${Bucket}/${keys}`;
-  const Statement = { Effect: 'Deny', Principal: '*', Action: 's3:*', Resource };
+  const Statement = { Effect: 'Deny', Principal: '*', Action: 's3:*', [element]: Resource };
   return bench.ask('PutBucketPolicy', { Bucket, Policy: JSON.stringify({ Statement }) });
 }
 
@@ -107,6 +107,38 @@ describe('a key with a leading slash', () => {
     await start(true, '/a', '/b');
     await deny('/a');
     expect([(await send('GET', '/a')).status, (await send('GET', '/b')).status]).toEqual([403, 200]);
+  });
+
+  test.each(['/x/*', '*/x/*', '/*'])('keeps a Deny of %s for the spelling that was sent', async (keys) => {
+    await start(true, 'x/a');
+    await deny(keys);
+    const copy = (to, from) => send('PUT', to, '', { 'x-amz-copy-source': `photos/${from}` });
+    expect((await send('PUT', 'y')).status).toBe(200);
+    const replies = [
+      send('PUT', '/x/b'),
+      send('GET', '/x/a'),
+      send('POST', '/x/b?uploads'),
+      deleteAll('/x/a'),
+      copy('z', '%2Fx/a'),
+      copy('/x/b', '%2Fy'),
+    ];
+    for (const { body } of await Promise.all(replies)) expect(body).toContain('AccessDenied');
+    expect(await stored()).toEqual(['x/a', 'y']);
+  });
+
+  test.each([
+    [true, 403],
+    [false, 200],
+  ])('in a Deny also protects the key without it (setting: %s)', async (minioDialect, status) => {
+    await start(minioDialect, 'x/a');
+    await deny('/x/*');
+    expect((await send('GET', 'x/a')).status).toBe(status);
+  });
+
+  test('is within the exception of a Deny that names the stored key', async () => {
+    await start(true, 'x/a', 'y');
+    await deny('x/*', 'NotResource');
+    expect([(await send('GET', '/x/a')).status, (await send('GET', '/y')).status]).toEqual([200, 403]);
   });
 
   test('does not evade a Deny', async () => {

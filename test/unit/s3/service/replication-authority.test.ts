@@ -119,6 +119,19 @@ describe('a site with accounts and buckets', () => {
   });
 });
 
+test.each([
+  [true, 'x/', 'AccessDenied'],
+  [true, 'y/', 'ok'],
+  [false, 'x/', 'ok'],
+])(
+  "with a Deny of /x/* and MinIO's dialect %s, a rule for %s is %s",
+  async (minioDialect, Prefix, outcome) => {
+    const statements = [allow('s3:*'), deny('s3:Get*', 'arn:aws:s3:::photos//x/*')];
+    const { install } = await start([FAR], { statements, minioDialect });
+    expect(await install('photos', ruleTo('far', { Filter: { Prefix } }), USER)).toBe(outcome);
+  },
+);
+
 test('ARNs with and without the name of the site are one destination for priorities', async () => {
   const { bench, outcome } = await start([FAR]);
   const install = (Priority) => {
