@@ -41,6 +41,27 @@ test.each([
   expect([await statusWith(false), await statusWith(true)]).toEqual([without, within]);
 });
 
+test.each([
+  [false, 'ok'],
+  [true, 'AccessDenied'],
+])('with the dialect %s, an anonymous change of a retention is %s', async (minioDialect, outcome) => {
+  const stores = new ObjectBench();
+  const bench = await benchOn(stores, { minioDialect });
+  const object = { Bucket: 'locked', Key: 'a' };
+  const Policy = JSON.stringify(documentOf([{ Principal: '*', ...allow('*', 'locked/*') }]));
+  await bench.ask('CreateBucket', { Bucket: 'locked', ObjectLockEnabledForBucket: true });
+  stores.metadata.heldBuckets.set('locked', { record: await bench.buckets.head('locked'), revision: 1 });
+  await bench.ask('PutObject', object, { body: 'data' });
+  await bench.ask('PutBucketPolicy', { Bucket: 'locked', Policy });
+  const Retention = { Mode: 'GOVERNANCE', RetainUntilDate: '2060-01-01T00:00:00.000Z' };
+  const retain = (asked) =>
+    bench.ask('PutObjectRetention', { ...object, Retention }, asked).then(
+      () => 'ok',
+      ({ code }) => code,
+    );
+  expect([await retain({ account: undefined }), await retain({})]).toEqual([outcome, 'ok']);
+});
+
 test('a link cannot make a browser run a public object', async () => {
   const { headers } = await replyTo('GET /a?response-content-type=text/html', [READ], true);
   expect(headers).toMatchObject({
