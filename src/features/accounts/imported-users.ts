@@ -105,6 +105,7 @@ export class ImportedUsers {
     const reply = await (wanted === undefined
       ? this.#deactivate(found, isDryRun)
       : this.#import(found, wanted, request));
+    if (!isDryRun && wanted?.is_active !== true) await this.#completeSuspension(found);
     if (!isDryRun && ['created', 'updated'].includes(reply.outcome))
       this.#parts.logger.warn('an operator imported a user', { account, id: found.id, ...reply });
     return reply;
@@ -146,6 +147,17 @@ export class ImportedUsers {
       before.status === undefined ? { ...withStatus(before, 'inactive'), ...this.#marks() } : before,
     );
     await this.#parts.revocations.endRolesOf(user);
+  }
+
+  /**
+   * The request that deactivated the key may have been interrupted. If the user has an active key, its
+   * sessions may be from that one, and they continue.
+   */
+  async #completeSuspension({ user, key }: Found): Promise<void> {
+    if (user === undefined || key?.status === undefined) return;
+    const { keys, revocations } = this.#parts;
+    if (!keys.ofAccount(user.account).some((one) => one.status === undefined && isFirstKeyOf(one, user)))
+      await revocations.endRolesOf(user);
   }
 
   #storesMarks(): boolean {

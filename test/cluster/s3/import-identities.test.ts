@@ -12,6 +12,7 @@ import { awsSigner } from '../../support/aws-signer.ts';
 import { PREDASTORE, TEST_CREDENTIALS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
 import { hasMc, mcEnvironment } from '../../support/minio-clients.ts';
 import { allow, deny, exportOf, secretOf } from '../../support/minio-export.ts';
+import { clientEnvironment } from '../../support/tenants/two-sites.ts';
 import { hasMinio, startMinio } from '../../support/other-stores.ts';
 import { iamCallers, policyOf } from '../../support/tenants/iam-callers.ts';
 import { until } from '../../support/until.ts';
@@ -384,6 +385,27 @@ const REQUESTS = [
     expect(allowedOnce.size).toBe(REQUESTS.length + 5);
     const losses = report.differences.filter(({ is_loss: isLoss }) => isLoss);
     expect([report.code, losses.map(({ access_key_ids: keys }) => keys)]).toEqual([1, [['tagged']]]);
+  });
+
+  test('names a bucket that was deleted and created again after its import', async () => {
+    const [{ account, s3 }, Bucket] = [await operatorsKey(), 'reused'];
+    await send(minio, minio, [`PUT /${Bucket}`]);
+    const flags = ['--account', account, '--state', join(cluster.directory, 'journal')];
+    const { NATS_URL, NATS_NKEY } = await clientEnvironment(cluster);
+    const env = {
+      ...process.env,
+      NATS_URL,
+      NATS_NKEY,
+      AWS_ACCESS_KEY_ID: minio.accessKeyId,
+      AWS_SECRET_ACCESS_KEY: minio.secretAccessKey,
+    };
+    const from = ['--from', minio.endpoint, '--region', minio.region, '--bucket', Bucket];
+    await promisify(execFile)(process.execPath, [PREDASTORE, 'import', ...from, ...flags], { env });
+    const archive = exportOf({ policies: { all: [allow('*', '*')] }, users: { later: { policy: 'all' } } });
+    expect(await importOf(archive, ...flags, '--dry-run')).toMatchObject({ code: 0 });
+    await s3.deleteBucket({ Bucket });
+    await s3.createBucket({ Bucket });
+    expect((await importOf(archive, ...flags)).errors).toContain('--accept reused:users');
   });
 
   test('keeps the expiry of a service account', async () => {

@@ -87,12 +87,13 @@ function fieldsOf(quota: Quota | undefined): { quota_bytes?: number; quota_objec
 }
 
 function described(source: UsageTable, { name, bucket }: Reported) {
-  const { id, account, settings } = bucket;
+  const { id, account, created, settings } = bucket;
   const { objects, bytes, versions, versionBytes, uploads, partBytes, snapshotObjects, snapshotBytes } =
     source.of(id);
   return {
     bucket: name,
     account,
+    created,
     objects,
     bytes,
     versions,

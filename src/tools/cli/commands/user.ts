@@ -2,6 +2,7 @@
 
 import { counted } from '../../../cluster/health/phrases.ts';
 import { ACCOUNT_ID, SECRET_REPEAT_MINUTES, USER_BUCKETS_MAX } from '../../../contracts/accounts.ts';
+import { VERSION_5 } from '../../../contracts/cluster-version.ts';
 import { IAM_NAME } from '../../../contracts/iam.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { USER } from '../declarations/account.ts';
@@ -148,7 +149,16 @@ async function remove(
       : []),
   ]);
   warnOfGrants(removed, 'a later user of this name gets that access');
+  if (removed.imported_key !== undefined && !(await recordsRemovals(calls)))
+    printMessage(
+      'Warning: the cluster records removed users only after "predastore upgrade finalize", so a later import creates this one again. Remove it at MinIO too.',
+    );
   return EXIT.ok;
+}
+
+/** Whether an import will know that a user was removed. False if no node answers. */
+export async function recordsRemovals(calls: NodeCalls): Promise<boolean> {
+  return ((await calls.report(undefined, 'AdminStatus'))?.cluster_version ?? 0) >= VERSION_5;
 }
 
 export async function listUsers(calls: NodeCalls, filter: Filter): Promise<readonly User[]> {

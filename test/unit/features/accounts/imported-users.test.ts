@@ -1,7 +1,7 @@
 // AdminImportUser with a table that fails after any number of writes, and beside a node of 0.4.0.
 
 import { randomBytes } from 'node:crypto';
-import { expect, test } from '@jest/globals';
+import { expect, jest, test } from '@jest/globals';
 import { AccessKeys } from '../../../../src/auth/access-keys.ts';
 import { IS_SNAPSHOT_KEY } from '../../../../src/auth/policy/condition-keys.ts';
 import { evaluate, parseIdentityPolicy } from '../../../../src/auth/policy/document.ts';
@@ -53,6 +53,7 @@ function bench(clusterVersion = 5) {
   const service = { nowMs: () => 0, identities: { identityOf: () => undefined } };
   const nodes = [1, 2].map((id) => ({ id, capabilities: [...VERSION_3_CAPABILITIES, 'imported-users'] }));
   const clock = { sleep: async (_delayMs) => {} };
+  const endRolesOf = jest.fn(async () => []);
   const users = new ImportedUsers({
     keys,
     members: { list: () => nodes },
@@ -60,7 +61,7 @@ function bench(clusterVersion = 5) {
     iam,
     service,
     clock,
-    revocations: { endRolesOf: async () => [], revokeCreatedBy: async () => [] },
+    revocations: { endRolesOf, revokeCreatedBy: async () => [] },
     logger,
     credentials: { find: () => undefined },
   });
@@ -72,7 +73,7 @@ function bench(clusterVersion = 5) {
     return { ...FIRST, secret_access_key: cipher.decrypt('app', key.secret), policy, expires };
   };
   const put = (user, flags = {}) => users.put({ account, access_key_id: 'app', user, ...flags });
-  return { clock, limit, nodes, usable, put, records, cipher };
+  return { clock, endRolesOf, limit, nodes, usable, put, records, cipher };
 }
 
 test.each([
@@ -95,6 +96,31 @@ test.each([
     }
   },
 );
+
+test.each([
+  ['has another secret', SECOND],
+  ['is disabled', { ...FIRST, is_active: false }],
+  ['has left the source', undefined],
+])('a repetition ends the role sessions of a key that %s', async (_, wanted) => {
+  for (const { endRolesOf, put, usable } of [bench(4), bench(5)]) {
+    await put(FIRST);
+    endRolesOf.mockRejectedValueOnce(new Error('interrupted'));
+    await expect(put(wanted)).rejects.toThrow('interrupted');
+    await put(wanted, { dry_run: true });
+    expect([usable(), endRolesOf.mock.calls.length]).toEqual([undefined, 1]);
+    await put(wanted);
+    expect(endRolesOf).toHaveBeenCalledTimes(2);
+  }
+});
+
+test('a repetition keeps the role sessions of a user that was given another key', async () => {
+  const { endRolesOf, put, records } = bench();
+  await put(FIRST);
+  await put(undefined);
+  records.set('other', { ...withStatus(records.get('app'), undefined), id: 'other' });
+  await put(undefined);
+  expect(endRolesOf).toHaveBeenCalledTimes(1);
+});
 
 test('a key is inactive while a gateway may have its old secret, and stays so if it is turned off then', async () => {
   const { clock, usable, put, records } = bench();

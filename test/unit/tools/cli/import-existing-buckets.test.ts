@@ -31,11 +31,15 @@ test.each([
 
 test('a bucket counts only for its cluster and account, and not beside a second source', async () => {
   const [first, second] = [join(root, 'first'), join(root, 'second')];
-  const here = { servers: ['nats://127.0.0.1:4222'], account: '111122223333' };
+  const here = {
+    servers: ['nats://127.0.0.1:4222'],
+    account: '111122223333',
+    created: '2026-12-31T00:00:00.000Z',
+  };
   await noteMinioBucket(first, 'photos', here);
   await noteMinioBucket(second, 'logs', { ...here, account: '444455556666' });
   await noteMinioBucket(second, 'films', { ...here, servers: ['nats://127.0.0.2:4222'] });
-  expect([...(await minioBuckets([first, second, root], here))]).toEqual(['photos']);
+  expect([...(await minioBuckets([first, second, root], here))]).toEqual([['photos', here.created]]);
   await copyFile('test/golden/iam/minio-bucket-v1.json', join(second, 'minio-buckets/logs'));
   expect([...(await minioBuckets([first, second], here))]).toEqual([]);
 });

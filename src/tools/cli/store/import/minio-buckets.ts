@@ -6,17 +6,36 @@
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ifExists } from '../../../../base/platform/if-exists.ts';
+import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import { fields, is, list, parsed, text, type TypeOf } from '../../../../contracts/stored-fields.ts';
+import type { Store } from '../../../../net/client/index.ts';
 
 /** It has one file for each bucket. */
 const FOLDER = 'minio-buckets';
 const UNREADABLE = ['EACCES', 'ENOTDIR'];
 
-/** The cluster, by the addresses of NATS, and the account if the import was told it. */
-const destination = fields({ v: is((value) => value === 1), servers: list(text) }, { account: text });
-type Destination = Omit<TypeOf<typeof destination>, 'v'>;
+/** The cluster, by the addresses of NATS, the bucket's creation there, and the account if it is known. */
+const destination = fields(
+  { v: is((value) => value === 1), servers: list(text), created: text },
+  { account: text },
+);
+type Note = Omit<TypeOf<typeof destination>, 'v'>;
+type Destination = Omit<Note, 'created'>;
+/** When each bucket was created here, by name. */
+type Creations = ReadonlyMap<string, string>;
 
-export async function noteMinioBucket(journal: string, bucket: string, to: Destination): Promise<void> {
+/** Undefined if the caller may not list the bucket, or another account owns it. */
+export async function creationOf(store: Store, bucket: string): Promise<string | undefined> {
+  try {
+    const { Buckets } = await store.listBuckets({ Prefix: bucket, MaxBuckets: 1 });
+    return Buckets.find(({ Name }) => Name === bucket)?.CreationDate;
+  } catch (error) {
+    if (isS3Error(error) && error.code === 'AccessDenied') return undefined;
+    throw error;
+  }
+}
+
+export async function noteMinioBucket(journal: string, bucket: string, to: Note): Promise<void> {
   await mkdir(join(journal, FOLDER), { recursive: true });
   await writeFile(
     join(journal, FOLDER, bucket),
@@ -25,28 +44,27 @@ export async function noteMinioBucket(journal: string, bucket: string, to: Desti
 }
 
 /** If the account has several sources, the users may be those of any, so a bucket must have come from all. */
-export async function minioBuckets(
-  journals: readonly string[],
-  to: Destination,
-): Promise<ReadonlySet<string>> {
+export async function minioBuckets(journals: readonly string[], to: Destination): Promise<Creations> {
   const sources = await Promise.all(journals.map((journal) => notedIn(join(journal, FOLDER), to)));
   const [first = [], ...others] = sources.filter(({ size }) => size > 0);
-  return new Set([...first].filter((bucket) => others.every((other) => other.has(bucket))));
+  return new Map(
+    [...first].filter(([bucket, created]) => others.every((other) => other.get(bucket) === created)),
+  );
 }
 
 export function shareServer(some: readonly string[], others: readonly string[]): boolean {
   return some.some((url) => others.map(addressOf).includes(addressOf(url)));
 }
 
-async function notedIn(folder: string, { servers, account }: Destination): Promise<ReadonlySet<string>> {
-  const found = new Set<string>();
+async function notedIn(folder: string, { servers, account }: Destination): Promise<Creations> {
+  const found = new Map<string, string>();
   for (const bucket of (await ifExists(readdir(folder), UNREADABLE)) ?? []) {
     const note = parsed(
       destination,
       (await ifExists(readFile(join(folder, bucket), 'utf8'), UNREADABLE)) ?? '',
     );
     if (note && (note.account ?? account) === account && shareServer(note.servers, servers))
-      found.add(bucket);
+      found.set(bucket, note.created);
   }
   return found;
 }

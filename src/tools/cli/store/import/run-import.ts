@@ -31,7 +31,7 @@ import {
 import { ImportReport } from './import-report.ts';
 import { Journal } from './journal.ts';
 import { ListedItems } from './listed-items.ts';
-import { noteMinioBucket } from './minio-buckets.ts';
+import { creationOf, noteMinioBucket } from './minio-buckets.ts';
 import type { S3Source } from './s3-source.ts';
 import { findSourceDefaults } from './source-defaults.ts';
 
@@ -105,8 +105,10 @@ async function copyAll(
     skipped: options.skip ?? [],
     onOnlyCopies: async (name: string) => {
       const account = buckets.find((bucket) => bucket.name === name)?.account;
-      const to = { servers: target.servers, ...(account && { account }) };
-      if (source.isMinio) await noteMinioBucket(journal.directory, name, to);
+      const owner = { ...(account && { account }) };
+      const created = source.isMinio ? await creationOf(storeOf(owner), name) : undefined;
+      if (created !== undefined)
+        await noteMinioBucket(journal.directory, name, { servers: target.servers, created, ...owner });
     },
   };
   try {

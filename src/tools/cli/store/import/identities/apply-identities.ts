@@ -11,12 +11,13 @@ import type { ReplyOf, RequestOf } from '../../../../../contracts/operations.ts'
 import { isS3Error } from '../../../../../contracts/s3-errors.ts';
 import { CommandError, EXIT, misuse } from '../../../command.ts';
 import type { NodeCalls } from '../../../commands/node-calls.ts';
-import { listUsers } from '../../../commands/user.ts';
+import { listUsers, recordsRemovals } from '../../../commands/user.ts';
+import { printMessage } from '../../../terminal.ts';
 import type { Acceptances } from './acceptances.ts';
 import { quoted } from './archived-json.ts';
 import { DIFFERENCES, type Difference } from './differences.ts';
-import { bucketsOfAccount, reachesOf } from './existing-buckets.ts';
-import type { IdentityReport } from './identity-report.ts';
+import { otherBuckets, reachesOf } from './existing-buckets.ts';
+import { keyList, type IdentityReport } from './identity-report.ts';
 import type { PlannedIdentity } from './plan-identities.ts';
 
 type User = ReplyOf<'AdminRemoveUser'>;
@@ -39,7 +40,8 @@ export interface Application {
   readonly deletes: boolean;
   readonly knowsRootUser: boolean;
   readonly accepted: Acceptances;
-  readonly bucketsFromMinio: ReadonlySet<string>;
+  /** When each was created here, by name. */
+  readonly bucketsFromMinio: ReadonlyMap<string, string>;
 }
 
 export async function applyIdentities(planned: readonly PlannedIdentity[], run: Application): Promise<void> {
@@ -50,6 +52,7 @@ export async function applyIdentities(planned: readonly PlannedIdentity[], run: 
   if (!run.knowsRootUser) requireKnownParents(planned, earlier);
   const checked = await checkAll(planned, run);
   await checkBuckets(planned, checked, run);
+  await warnOfUnknownRemovals(checked, run);
   const inArchive = new Set(planned.map(({ id }) => id));
   for (const [id, user] of earlier) if (!inArchive.has(id)) await endAbsent(id, user, run);
   for (const { id, differences } of planned.filter(({ user }) => user === undefined)) {
@@ -78,7 +81,7 @@ async function checkBuckets(
   run: Application,
 ): Promise<void> {
   const { calls, account, report, accepted, bucketsFromMinio } = run;
-  const others = (await bucketsOfAccount(calls, account)).filter((name) => !bucketsFromMinio.has(name));
+  const others = await otherBuckets(calls, account, bucketsFromMinio);
   const policies = new Map(
     planned.flatMap(({ id, user }) =>
       user && checked.get(id)?.turned_off !== 'user' ? [[id, user.policy] as const] : [],
@@ -96,6 +99,14 @@ async function checkBuckets(
   const problem = DIFFERENCES.unacceptedBuckets(account, [...unaccepted].sort());
   if (!run.isDryRun) throw new CommandError(EXIT.failed, problem.message);
   report.list(problem);
+}
+
+async function warnOfUnknownRemovals(checked: Replies, { calls }: Application): Promise<void> {
+  const ids = [...checked].flatMap(([id, { outcome }]) => (outcome === 'created' ? id : []));
+  if (ids.length === 0 || (await recordsRemovals(calls))) return;
+  printMessage(
+    `Warning: the cluster records removed users only after "predastore upgrade finalize". The import creates these keys, even if their users were removed here: ${keyList(ids)}. Remove unwanted ones both at MinIO and here.`,
+  );
 }
 
 function mayGrant(reply: Reply | undefined): boolean {
@@ -145,7 +156,9 @@ async function putAll(
   const byName = new Map<string, Request[]>();
   for (const { id, user } of planned) {
     const { outcome, turned_off: turnedOff, restore } = checked.get(id) ?? {};
-    if (user === undefined || outcome === 'unchanged' || turnedOff === 'user') continue;
+    if (user === undefined || turnedOff === 'user') continue;
+    // An interrupted import may have left the role sessions of an inactive key.
+    if (outcome === 'unchanged' && user.is_active) continue;
     getOrCreate(byName, user.name.toLowerCase(), () => []).push({
       account,
       access_key_id: id,

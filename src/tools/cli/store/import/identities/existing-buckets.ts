@@ -22,10 +22,16 @@ export interface Reach {
   readonly ids: readonly string[];
 }
 
-export async function bucketsOfAccount(calls: NodeCalls, account: string): Promise<readonly string[]> {
+/** `fromMinio` has the time of each bucket's creation, because a later bucket can have the same name. */
+export async function otherBuckets(
+  calls: NodeCalls,
+  account: string,
+  fromMinio: ReadonlyMap<string, string>,
+): Promise<readonly string[]> {
   const pages = await allPages((cursor) => calls.askAny('AdminUsage', { account, ...cursor }));
   return pages
     .flatMap((page) => page.buckets)
+    .filter(({ bucket, created }) => created === undefined || created !== fromMinio.get(bucket))
     .flatMap((one) => (one.deleted_bucket === undefined ? one.bucket : []));
 }
 

@@ -78,7 +78,7 @@ export class IdentityReport {
   }
 }
 
-function keyList(ids: readonly string[]): string {
+export function keyList(ids: readonly string[]): string {
   const more = ids.length > NAMED_KEYS_MAX ? ` and ${ids.length - NAMED_KEYS_MAX} more` : '';
   return ids.slice(0, NAMED_KEYS_MAX).join(', ') + more;
 }
