@@ -34,7 +34,7 @@ import type { Administrator } from '../iam/administrator.ts';
 import { existing, noSuchEntity, type Slot } from '../iam/entities.ts';
 import type { IamParts } from '../iam/iam-parts.ts';
 import { compactDocument, newIdentity, putPolicy } from '../iam/inline-policies.ts';
-import { suffixedName } from '../iam/service-accounts.ts';
+import { suffixedName } from '../keys/service-accounts.ts';
 import { isNameOfOtherUser, RESERVED_NAME, userSlot } from '../iam/user-slot.ts';
 import { createUser } from '../iam/users.ts';
 import type { Revocations } from '../roles/revocations.ts';

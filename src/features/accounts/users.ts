@@ -22,7 +22,7 @@ import type { Administrator } from '../iam/administrator.ts';
 import { existing } from '../iam/entities.ts';
 import type { IamParts } from '../iam/iam-parts.ts';
 import { putPolicy } from '../iam/inline-policies.ts';
-import { grantingBuckets } from '../iam/user-grants.ts';
+import { grantingBuckets } from '../keys/user-grants.ts';
 import { userSlot } from '../iam/user-slot.ts';
 import { createUser } from '../iam/users.ts';
 import { scopeOfUser, USER_POLICY_NAME, userPolicyOf } from './user-policy.ts';

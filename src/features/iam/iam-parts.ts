@@ -6,7 +6,7 @@ import type { ProviderTable, RevokedSessionTable, RoleTable } from '../../contra
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { AccessKeyTable } from '../../metadata/tables/key-tables.ts';
 import type { KeyUses } from './key-uses.ts';
-import type { UserRemoval } from './user-removal.ts';
+import type { UserRemoval } from '../keys/user-removal.ts';
 import type { RoleAdmin } from '../roles/role-admin.ts';
 
 export interface IamParts extends Pick<Runtime, 'logger' | 'random'> {

@@ -41,7 +41,7 @@ import {
   putPolicy,
   requireNoPolicies,
 } from './inline-policies.ts';
-import { grantingBuckets } from './user-grants.ts';
+import { grantingBuckets } from '../keys/user-grants.ts';
 import { isNameOfOtherUser, userSlot } from './user-slot.ts';
 
 const USERS_PER_ACCOUNT_MAX = 500;

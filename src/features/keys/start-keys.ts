@@ -10,7 +10,7 @@ import { Revocations } from '../roles/revocations.ts';
 import { accessKeyCipher } from '../../cluster/start-identities.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
 import type { MetadataContext } from '../feature.ts';
-import { UserRemoval } from '../iam/user-removal.ts';
+import { UserRemoval } from './user-removal.ts';
 import { keyOperations } from './operations.ts';
 
 export type ClusterKeys = ReturnType<typeof startKeys>;

@@ -16,7 +16,7 @@ import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { PROVIDERS, ROLES } from '../../../src/metadata/records/kinds.ts';
 import { KEY_USES } from '../../../src/features/iam/key-uses.ts';
-import { REMOVED_IMPORTS } from '../../../src/features/iam/user-removal.ts';
+import { REMOVED_IMPORTS } from '../../../src/features/keys/user-removal.ts';
 import { timeOf } from '../../support/open-gate.ts';
 
 const golden = (name) => readFileSync(`test/golden/iam/${name}.json`);

@@ -12,7 +12,7 @@ import { KEY_CACHE_MS } from '../../../../src/cluster/access-key-records.ts';
 import { withStatus } from '../../../../src/cluster/key-removal.ts';
 import { VERSION_3_CAPABILITIES } from '../../../../src/contracts/cluster-version.ts';
 import { ImportedUsers } from '../../../../src/features/accounts/imported-users.ts';
-import { namesParent, suffixedName } from '../../../../src/features/iam/service-accounts.ts';
+import { namesParent, suffixedName } from '../../../../src/features/keys/service-accounts.ts';
 import { allow, policyOf } from '../../../support/tenants/iam-callers.ts';
 
 const account = '111122223333';

@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { userHolder } from '../../../../src/auth/sessions/holders.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { UserRemoval } from '../../../../src/features/iam/user-removal.ts';
+import { UserRemoval } from '../../../../src/features/keys/user-removal.ts';
 import { Revocations } from '../../../../src/features/roles/revocations.ts';
 
 test('the keys of its sessions end, then the sessions of those keys and their keys', async () => {
