@@ -11,6 +11,7 @@ import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { S3Client } from '@aws-sdk/client-s3';
 import { endpointOf } from '../../src/tools/cli/local/endpoint-probe.ts';
+import { NODE_POOL_THREADS } from '../../src/tools/cli/local/local-cluster.ts';
 import { NODE_PROCESS_FLAGS } from '../../src/base/platform/process-flags.ts';
 import { loadConfig } from '../../src/contracts/config/load-config.ts';
 import { readPointer } from '../../src/storage/data-directory/metadata-location.ts';
@@ -198,7 +199,7 @@ export class Machine {
     const s3d = [process.execPath, ...NODE_PROCESS_FLAGS, this.#program(ENTRY)];
     const [program = '', ...args] = [...this.#options.prefix, ...s3d];
     const child = spawn(program, args, {
-      env: this.#environment,
+      env: { UV_THREADPOOL_SIZE: NODE_POOL_THREADS, ...this.#environment },
       stdio: ['ignore', log.fd, log.fd],
       detached: true,
     });

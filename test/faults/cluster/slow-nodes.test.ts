@@ -3,7 +3,9 @@
 import { spawn } from 'node:child_process';
 import { text } from 'node:stream/consumers';
 import { describe, expect, test } from '@jest/globals';
+import { NODE_POOL_THREADS } from '../../../src/tools/cli/local/local-cluster.ts';
 import { canBuildGoPrograms } from '../../support/go-program.ts';
+import { Machines } from '../../support/machines.ts';
 import { isInstalled } from '../../support/outside-client.ts';
 
 const SCRIPT = 'scripts/bench/perturbation.sh';
@@ -27,6 +29,17 @@ async function measure(selector: string) {
     errors: figures.flatMap((figure) => Object.keys(figure.errors ?? {})),
   };
 }
+
+test('the nodes have the thread pool of an installed node, because slow syncs fill a smaller one', async () => {
+  const machines = await Machines.create();
+  try {
+    const machine = machines.add({ prefix: ['sh', '-c', 'printf %s "$UV_THREADPOOL_SIZE"'] });
+    await machine.launch();
+    expect(await machine.log()).toBe(process.env['UV_THREADPOOL_SIZE'] ?? NODE_POOL_THREADS);
+  } finally {
+    await machines.close();
+  }
+});
 
 // These tests need root for the namespaces, and iproute2, a C compiler and Go.
 (canRun ? describe : describe.skip)('three nodes in network namespaces', () => {
