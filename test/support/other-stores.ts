@@ -19,8 +19,8 @@ export const MINIO = process.env['MINIO_BIN'] ?? 'minio';
 const GARAGE = process.env['GARAGE_BIN'] ?? 'garage';
 export const hasMinio = isInstalled(MINIO, '--version');
 export const hasGarage = isInstalled(GARAGE, '--version');
-/** Neither may look for news of itself elsewhere. */
-const ALONE = { MINIO_UPDATE: 'off', MINIO_BROWSER: 'off', RUST_LOG: 'garage=warn' };
+/** Neither may look for news of itself elsewhere. With the variable `CI`, MinIO skips some of its checks. */
+const ALONE = { CI: '', MINIO_UPDATE: 'off', MINIO_BROWSER: 'off', RUST_LOG: 'garage=warn' };
 
 export interface OtherStore {
   readonly endpoint: string;

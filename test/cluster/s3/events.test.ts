@@ -22,7 +22,7 @@ import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
 import { EVENT_STREAM } from '../../../src/features/events/event-log.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { TEST_CREDENTIALS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
-import { until } from '../../support/until.ts';
+import { until, untilValue } from '../../support/until.ts';
 import { validateMessage } from '../../support/validate-message.ts';
 import { WebhookReceiver } from '../../support/webhook-receiver.ts';
 
@@ -177,7 +177,8 @@ test('no acknowledged write loses its event when the publishing machine loses po
   await put(first, 'in/first');
   await told((events) => events.length === 1);
 
-  const dying = await holder();
+  // The bucket does not answer while its leader moves to that of the metadata.
+  const dying = await untilValue(holder);
   const survivor = (dying % 3) + 1;
   alive = survivor;
   const s3 = cluster.s3(survivor, 5);
@@ -204,7 +205,7 @@ test('no acknowledged write loses its event when the publishing machine loses po
   const last = events.filter(({ key }) => key === 'in/last');
   expect(last.map(({ subject }) => subject)).toEqual(['s3.events.told.created', 's3.events.told.removed']);
   expect(last[0]?.sequencer.localeCompare(last[1]?.sequencer ?? '')).toBe(-1);
-  expect(await holder()).not.toBe(dying);
+  expect(await untilValue(holder)).not.toBe(dying);
 }, 120_000);
 
 test('objects that a lifecycle rule expires while a node is down are deleted and reported as expired', async () => {

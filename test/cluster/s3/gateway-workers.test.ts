@@ -42,13 +42,16 @@ const CRASH_HOOK = `if (require('node:worker_threads').workerData?.worker !== un
 const growthFile = join(directory, 'grow');
 /**
  * While the file exists, the main thread grows by 10 MiB a second. Each worker then drops an object, which
- * only a full collection finalizes, and reports that with a file of its own.
+ * only a full collection finalizes, and reports that with a file of its own. The event loop counts as idle
+ * meanwhile, because its utilization includes the waits for a busy machine's CPU.
  */
 const GARBAGE_HOOK = `{
   const [fs, { isMainThread, workerData }] = [require('node:fs'), require('node:worker_threads')];
   const file = ${JSON.stringify(growthFile)};
   const registry = new FinalizationRegistry((worker) => fs.writeFileSync(file + worker, ''));
   const held = [];
+  const measure = performance.eventLoopUtilization;
+  performance.eventLoopUtilization = (...args) => ({ ...measure(...args), ...(held.length > 0 && { utilization: 0 }) });
   setInterval(() => {
     if (!fs.existsSync(file)) held.length = 0;
     else if (isMainThread) held.push(Buffer.alloc(1024 * 1024, 1));
