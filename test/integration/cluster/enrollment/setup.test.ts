@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { chown, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { clusterOfNode, defaultNode } from '../../../../src/tools/cli/commands/default-node.ts';
 import { resolveSettings } from '../../../../src/tools/cli/s3d-settings.ts';
 import { clusterAccess } from '../../../../src/tools/cli/commands/cluster-access.ts';
@@ -246,7 +246,10 @@ describe('an installed node', () => {
     const [NATS_URL, input] = [`tls://${host}:4223`, { flags: { nkey: 'operator.nk' }, cluster: undefined }];
     expect(clusterAccess(input, { ...environment, NATS_URL }).natsUrls).toEqual([`nats://${host}:4222`]);
     const bare = { PREDASTORE_CONFIG_DIR: join(directory, 'none'), NATS_URL };
+    // The user who runs this test may also run `make dev`. Another user's cluster does not count.
+    jest.spyOn(process, 'getuid').mockReturnValueOnce(-1);
     expect(clusterAccess(input, bare).natsUrls).toEqual([NATS_URL]);
+    jest.restoreAllMocks();
     expect(clusterAccess({ ...input, flags: {} }, bare).natsUrls).not.toContain(NATS_URL);
   });
 
