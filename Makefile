@@ -51,7 +51,8 @@ test: test-tools ## the quick tests, against real servers and clients
 	npm test -- --testPathIgnorePatterns $(LONG_TESTS)
 
 test-long: test-tools nats-cli ## the other tests: clusters, faults, simulations and every folder named long
-	npm test -- $(LONG_TESTS)
+	npm test -- $(LONG_TESTS) --testPathIgnorePatterns request-budgets
+	npm test -- request-budgets
 
 test-long-without-core: test-tools
 	files=$$($(CORE_TESTS) | grep -E $(addprefix -e ,$(LONG_TESTS))) && PREDASTORE_NATIVE=off npm test -- --runTestsByPath $$files
