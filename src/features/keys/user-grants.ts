@@ -15,7 +15,7 @@ import type { ServiceParts } from '../../s3/service/handler.ts';
 import type { Logger } from '../../base/platform/log.ts';
 
 /** No user or key has this name, and none has a shorter one. */
-const NOBODY = '!';
+const UNUSED_NAME = '!';
 
 interface Parts {
   readonly parts: ServiceParts;
@@ -39,7 +39,7 @@ export async function withdrawGrants(caller: Parts, user: AccessKeyRecord): Prom
     const { kind } = await parts.buckets.revise(bucket, (current) => {
       if (!grants(caller, current, user)) return current;
       // A longer policy could not be read, and would deny every request.
-      const policy = [userIdOf(user), NOBODY]
+      const policy = [userIdOf(user), UNUSED_NAME]
         .map((name) => withName(current.settings?.policy ?? '', user, name))
         .find((text) => Buffer.byteLength(text) <= BUCKET_POLICY_BYTES_MAX);
       return policy === undefined ? undefined : withSetting(current, 'policy', policy);
