@@ -335,25 +335,36 @@ describe('a power cut that keeps only the new name in the stream', () => {
     await new StreamClient(control(), METADATA_STREAM).thin(barrierSubject('*'), 20_000, 0);
   }
 
-  /** Stores the next batch without its last message, then calls `afterwards` in place of the reply. */
-  function tearNextBatch(afterwards) {
-    jest.spyOn(StreamClient.prototype, 'appendBatch').mockImplementationOnce(async function (batch) {
-      const { sequence } = await this.appendBatch(
+  /**
+   * Stores the next rename without its last message, then calls `afterwards` in place of the reply. The stream
+   * may first refuse the batch, because an earlier test has revoked its guard.
+   */
+  function tearNextRename(afterwards) {
+    const { appendBatch } = StreamClient.prototype;
+    const spy = jest.spyOn(StreamClient.prototype, 'appendBatch');
+    spy.mockImplementation(async function (batch, timeoutMs) {
+      if (!batch.messages.some(({ beginsPair }) => beginsPair))
+        return appendBatch.call(this, batch, timeoutMs);
+      const outcome = await appendBatch.call(
+        this,
         { ...batch, messages: batch.messages.slice(0, -1) },
         20_000,
       );
-      return afterwards(sequence + 1);
+      if (outcome.kind !== 'stored') return outcome;
+      spy.mockRestore();
+      return afterwards(outcome.sequence + 1);
     });
   }
 
   /** The writer dies too. Returns the sequence of the new name, which is the last one of the stream. */
   async function tornRename() {
     let torn;
-    tearNextBatch((sequence) => {
+    tearNextRename((sequence) => {
       torn = sequence;
       throw new Error('the power is off');
     });
     await service.ask('RenameObject', { Bucket, Key: 'new', RenameSource: 'old' }).catch(() => undefined);
+    expect(torn).toBeGreaterThan(0);
     return torn;
   }
 
@@ -383,7 +394,7 @@ describe('a power cut that keeps only the new name in the stream', () => {
 
   test('makes a writer that survives try again', async () => {
     await put('old');
-    tearNextBatch(() => ({ kind: 'unanswered', reason: 'the power is off' }));
+    tearNextRename(() => ({ kind: 'unanswered', reason: 'the power is off' }));
     expect(await rename({ DestinationIfNoneMatch: '*' })).toBe('ok');
     await bench.stores.reclaim();
     expect(await contents()).toEqual(['NoSuchKey', 'old']);
