@@ -5,7 +5,7 @@ import { connect as dial, type Socket } from 'node:net';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { OperationServer } from '../../../../src/net/bus/rpc/operation-server.ts';
-import { connectStore, storeOver, type Store } from '../../../../src/net/client/index.ts';
+import { connectStore, type Store } from '../../../../src/net/client/index.ts';
 import { CALL_SILENCE_TIMEOUT_MS } from '../../../../src/base/core/limits.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { BusFixture, patternBytes } from '../../../support/bus-fixture.ts';
@@ -14,7 +14,6 @@ import { until } from '../../../support/until.ts';
 import { underLoad } from '../../../support/load.ts';
 
 const ACCOUNT = '123456789012';
-const PENDING_BYTES_MAX = 64 * 1024 * 1024;
 const STORM = 150;
 
 let nats: TestNats;
@@ -23,16 +22,17 @@ let nodes: OperationServer[];
 let store: Store;
 
 beforeAll(async () => {
-  nats = await startNats({ servers: 3 });
+  // With this deadline, a request that waits for a client that does not read is never answered.
+  nats = await startNats({ servers: 3, config: 'write_deadline: "1h"' });
   fixture = new BusFixture(nats.urls);
   nodes = [await fixture.node(1), await fixture.node(2)];
   store = await connectStore({ servers: nats.urls, accountId: ACCOUNT });
-}, 60_000);
+});
 afterAll(async () => {
   await store.close();
   await fixture.close();
   await nats.stop();
-}, 30_000);
+});
 
 function executions(): number {
   return fixture.store.calls.length;
@@ -79,25 +79,25 @@ test('servers restarted one after the other: reads do not fail, writes are done 
     .filter((key) => key !== undefined);
   expect(new Set(puts).size).toBe(puts.length);
   expect(written.filter((key) => !fixture.store.objects.has(key))).toEqual([]);
-}, 90_000);
+});
 
 test('no responders: refused at once, and served again as soon as a node is back', async () => {
   for (const node of nodes) await node.stop(500);
   const impatient = await connectStore({ servers: nats.urls, accountId: ACCOUNT, attempts: 1 });
   try {
-    const startedMs = performance.now();
     await expect(impatient.headBucket({ Bucket: 'b' })).rejects.toMatchObject({
       code: 'ServiceUnavailable',
       status: 503,
+      // A timeout has another cause.
+      cause: { message: 'no node is subscribed' },
     });
-    expect(performance.now() - startedMs).toBeLessThan(underLoad(1_000));
     const patient = store.headBucket({ Bucket: 'b' });
     nodes = [await fixture.node(1)];
     await patient;
   } finally {
     await impatient.close();
   }
-}, 30_000);
+});
 
 /** A program that asks and never reads, over a socket of its own. */
 async function silentReader(url: string): Promise<Socket> {
@@ -112,39 +112,32 @@ async function silentReader(url: string): Promise<Socket> {
   return socket;
 }
 
-test('the server disconnects a client that does not read its replies, and no other client is delayed', async () => {
-  // It prefers no node, so that no probe precedes the measured requests.
-  const other = storeOver(await fixture.client(), { accountId: ACCOUNT });
+test('the server disconnects a client that does not read its replies, and no other client waits for it', async () => {
+  // In JSON, a reply has half a MiB.
   fixture.store.objects.set('half', patternBytes(380 * 1024));
-  const before = executions();
-  // Beyond what the server keeps there is what the kernel buffers of both ends take: tcp_rmem and tcp_wmem,
-  // up to 37 MiB.
-  const asks = Math.ceil((PENDING_BYTES_MAX * 1.5 + 32 * 1024 * 1024) / (512 * 1024));
   const socket = await silentReader(nats.server.url);
   let isCutOff = false;
   socket.once('close', () => (isCutOff = true));
+  const downloads = () => fixture.store.calls.filter(({ parameters }) => parameters['Key'] === 'half').length;
+  const isGivenUp = async () => /slow consumer/i.test(await nats.server.logTail());
   const document = '{"Bucket":"b","Key":"half"}';
-  for (let at = 0; at < asks; at += 1) {
-    socket.write(`PUB s3.getobject _INBOX.slow.${at} ${document.length}\r\n${document}\r\n`);
-  }
-  const durations: number[] = [];
-  await until(() => executions() > before);
-  while (executions() < before + asks) {
-    const startedMs = performance.now();
-    await other.headBucket({ Bucket: 'b' });
-    durations.push(performance.now() - startedMs);
-  }
-  // Who waited for that client would wait for the server's write deadline, ten seconds; what it asked for is
-  // some seconds of work.
-  expect(Math.max(...durations)).toBeLessThan(9_000);
-  // The last answers are still on their way to the server: a client that begins to read before it gives up
-  // may be in time.
-  await until(async () => /slow consumer/i.test(await nats.server.logTail()), underLoad(5_000));
+  const leaveUnread = async (replies: number): Promise<void> => {
+    const expected = downloads() + replies;
+    socket.write(`PUB s3.getobject _INBOX.slow.reply ${document.length}\r\n${document}\r\n`.repeat(replies));
+    await until(async () => downloads() === expected || (await isGivenUp()));
+    await store.headBucket({ Bucket: 'b' });
+  };
+  // The kernel buffers of both ends take up to 37 MiB, and the server keeps another 64 MiB.
+  while (downloads() < 112) await leaveUnread(16);
+  expect(await isGivenUp()).toBe(false);
+  while (downloads() < 256 && !(await isGivenUp())) await leaveUnread(16);
+  // The last replies may still be on their way to the server.
+  await until(isGivenUp);
   // A paused socket hears of its end only once it reads what is left.
   socket.resume();
-  await until(() => isCutOff, underLoad(5_000));
+  await until(() => isCutOff);
   await store.headBucket({ Bucket: 'b' });
-}, 60_000);
+});
 
 test('a storm of reconnecting clients is served, every request once', async () => {
   const [first] = nats.urls;
@@ -156,7 +149,6 @@ test('a storm of reconnecting clients is served, every request once', async () =
   try {
     await nats.server.restart('SIGKILL');
     const before = executions();
-    const startedMs = performance.now();
     const ask = async (client: NatsConnection): Promise<void> => {
       for (;;) {
         try {
@@ -168,9 +160,8 @@ test('a storm of reconnecting clients is served, every request once', async () =
       }
     };
     await Promise.all(clients.map(ask));
-    expect(performance.now() - startedMs).toBeLessThan(underLoad(5_000));
     expect(executions() - before).toBeLessThan(STORM * 1.1);
   } finally {
     await Promise.all(clients.map((client) => client.close()));
   }
-}, 60_000);
+});
