@@ -164,7 +164,7 @@ test('records that the leader has lost are still found', async () => {
   const manager = await jetstreamManager(one.bus.control.nats);
   await manager.streams.deleteMessage('KV_s3', done.revision);
   expect((await one.plane.objects.get(address))?.record).toEqual(record);
-}, 20_000);
+});
 
 describe('a stream that was lost as a whole', () => {
   const bucket = someBucket('b', { id: 'b' });
@@ -242,7 +242,7 @@ describe('a stream that was lost as a whole', () => {
     const again = await planes.open(nats.urls, 2, two.directory);
     expect((await again.plane.objects.get({ bucketId: 'b', key: 'later' }))?.record.etag).toBe('later');
     expect((await again.plane.status()).fenced).toBe(false);
-  }, 30_000);
+  });
 
   test('lifts the fence of nodes that saw it being re-created, empty', async () => {
     const one = await planes.open(nats.urls, 1);
@@ -254,7 +254,7 @@ describe('a stream that was lost as a whole', () => {
     const restored = await planes.open(nats.urls, 1, one.directory, { restores: true });
     await expectFilled(restored);
     expect((await restored.plane.status()).fenced).toBe(false);
-  }, 30_000);
+  });
 
   test('is not restored over foreign records, nor followed by a view that is ahead of it', async () => {
     const [one, two] = [await planes.open(nats.urls, 1), await planes.open(nats.urls, 2)];
@@ -275,7 +275,7 @@ describe('a stream that was lost as a whole', () => {
     await removeStream();
     await planes.open(nats.urls, 2, two.directory, restoring);
     await expect(planes.open(nats.urls, 1, one.directory)).rejects.toThrow(/the view of this node goes to/);
-  }, 30_000);
+  });
 
   test('a view that is behind fetches the restored one, and conditions on old records still hold', async () => {
     const [one, two] = [await planes.open(nats.urls, 1), await planes.open(nats.urls, 2)];
@@ -291,7 +291,7 @@ describe('a stream that was lost as a whole', () => {
     const { revision } = (await objects.get(address))!;
     expect((await objects.put(address, someObject(), 'absent')).kind).toBe('conflict');
     expect((await objects.put(address, someObject(), { revision })).kind).toBe('committed');
-  }, 30_000);
+  });
 
   test('an interrupted restore makes the other nodes wait, and is finished by the next start', async () => {
     const one = await lostUnder();
@@ -306,7 +306,7 @@ describe('a stream that was lost as a whole', () => {
     await until(() => hasSaid('is being restored'));
     await expectFilled(await planes.open(nats.urls, 1, one, { restores: true }));
     await expectFilled(await empty);
-  }, 30_000);
+  });
 
   test('a running node that appends to an unfinished restore neither fences the others nor ends it', async () => {
     const [one, two] = [await planes.open(nats.urls, 1), await planes.open(nats.urls, 2)];
@@ -327,7 +327,7 @@ describe('a stream that was lost as a whole', () => {
     await until(() => hasSaid('is being restored'), 10_000);
     await expectFilled(await planes.open(nats.urls, 1, one.directory, { restores: true }));
     await expectFilled(await waiting);
-  }, 60_000);
+  });
 
   test.each([true, false])('a restore by an earlier version (finished: %s) is taken over', async (done) => {
     const directory = await lostUnder();
@@ -355,7 +355,7 @@ describe('a stream that was lost as a whole', () => {
     const holder = { peers: [], startTimeoutMs: 2_000 };
     await expect(planes.open(nats.urls, 1, one, holder)).rejects.toThrow(/is missing/);
     expect(await refused).toMatchObject({ message: expect.stringContaining('node 1 has data') });
-  }, 30_000);
+  });
 
   test('a marked node leaves the restore to a node whose view goes further', async () => {
     const behind = await planes.open(nats.urls, 2);
@@ -373,7 +373,7 @@ describe('a stream that was lost as a whole', () => {
     await cp(one, copy, { recursive: true, filter: (name) => !name.endsWith('-lock') });
     await planes.open(nats.urls, 3, copy, { restores: true });
     for (const opening of [ahead, waiting]) await expectFilled(await opening);
-  }, 30_000);
+  });
 
   test('is not restored from a view that may answer wrongly, and the message names the intact one', async () => {
     const intact = await planes.open(nats.urls, 2);
@@ -400,7 +400,7 @@ describe('a stream that was lost as a whole', () => {
     await until(() => hasSaid('That view is damaged and cannot be handed over'));
     await planes.open(nats.urls, 3, copy, { restores: true });
     for (const opening of waiting) await expectFilled(await opening);
-  }, 60_000);
+  });
 
   /** Fills a stream through node 1 and loses it. Returns the directory of the view. */
   async function lostUnder(): Promise<string> {

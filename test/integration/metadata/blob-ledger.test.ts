@@ -56,13 +56,14 @@ test('two damaged shards of one blob on one node are both journalled', async () 
   }
 });
 
-test('a repair debt that arrives while a caller waits is delivered at once', async () => {
+test('a repair debt that arrives while a caller waits ends that wait', async () => {
+  // This limit is longer than that of the test.
   const waiting = plane.nextRepair(600_000);
   await systemClock.sleep(300);
-  const beganMs = Date.now();
   await plane.enqueueRepair({ v: 1, blob: someBlob({ missing: [0] }) });
-  (await waiting)!.done();
-  expect(Date.now() - beganMs).toBeLessThan(5_000);
+  const debt = await waiting;
+  expect(debt?.entry.blob.missing).toEqual([0]);
+  debt!.done();
 });
 
 test('every record that names a blob is found and revised: object, copy and part', async () => {

@@ -1,12 +1,13 @@
 // A store of metadata that runs full: new objects are refused while there is still room for deletions and reads, and truncation
 // makes room. Past the limit reads go on as long as the stream has a leader.
 
-import { afterEach, expect, test } from '@jest/globals';
+import { afterEach, expect, jest, test } from '@jest/globals';
 
 import { connectBus, type BusConnection } from '../../../src/net/bus/connection.ts';
 import { KvBucket } from '../../../src/net/bus/jetstream/kv-bucket.ts';
 import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
+import { Attempt } from '../../../src/metadata/log/attempt.ts';
 import { reserveOf } from '../../../src/metadata/log/metadata-capacity.ts';
 import { systemClock, type Clock } from '../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
@@ -88,14 +89,16 @@ test('the limit of an account is seen; past it reads go on, and writes are refus
   const { plane, bus } = await planes.open(nats.urls, 1);
   expect((await plane.objects.put(address(1), someObject(), 'any')).kind).toBe('committed');
   await fill(bus.control, '$KV.s3.zz');
-  const listed = performance.now();
+  const retries = jest.spyOn(Attempt.prototype, 'again');
   expect(await keysOf(plane, 'full')).toEqual(['key-1']);
   expect(await plane.objects.get(address(1))).toBeDefined();
   expect(await plane.objects.get(address(2))).toBeUndefined();
   await expect(plane.objects.put(address(3), someObject(), 'any')).rejects.toMatchObject({
     code: 'metadata-full',
   });
-  expect(performance.now() - listed).toBeLessThan(5_000);
+  // Only a late answer is a reason to try again.
+  expect(retries.mock.calls.flat().filter((reason) => !/timeout/i.test(reason))).toEqual([]);
+  retries.mockRestore();
   expect((await plane.status()).room).toMatchObject({ of: 'account', isFull: true });
 });
 

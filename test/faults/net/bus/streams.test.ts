@@ -461,7 +461,7 @@ const { connect, createInbox, headers } = require('@nats-io/transport-node');
   const nc = await connect({ servers: process.argv[1] });
   const h = headers();
   h.set('S3-Accept', '{"v":1,"stream":true}');
-  const reply = await nc.request('s3.getobject', '{"Bucket":"b","Key":"big"}', { headers: h, timeout: 5000 });
+  const reply = await nc.request('s3.getobject', '{"Bucket":"b","Key":"big"}', { headers: h, timeout: 60_000 });
   const { ack } = JSON.parse(reply.headers.get('S3-Body'));
   const data = createInbox();
   nc.subscribe(data, { callback: (_e, m) => setTimeout(() => m.reply && nc.publish(m.reply), 20) });

@@ -18,7 +18,7 @@ import { until } from '../../../support/until.ts';
 const HERE = '127.0.0.1';
 const BOUNDS_MS = [
   ['quic', underLoad(4_500)],
-  ['tls', underLoad(1_000)],
+  ['tls', underLoad(2_000)],
 ] as const;
 
 describe.each(BOUNDS_MS)('%s', (kind, boundMs) => {

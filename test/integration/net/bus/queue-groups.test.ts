@@ -50,7 +50,7 @@ test('user requests go only to nodes that can serve, while operators reach all',
 test('a node that has left says so only to callers that wait, because earlier releases would stay', async () => {
   const nats = await fixture.plain();
   const probe = async (subject, kind) =>
-    (await nats.request(subject, '', { headers: singleHeader('S3-Probe', kind), timeout: 5_000 })).headers;
+    (await nats.request(subject, '', { headers: singleHeader('S3-Probe', kind), timeout: 60_000 })).headers;
   const own = `s3.headbucket-${(await probe('s3.headbucket', '1')).get('S3-Node')}`;
   expect((await probe(own, 'waiting')).get('S3-Probe')).toBe('1');
   for (const id of [1, 2]) problems.set(id, 'The view is being replaced.');

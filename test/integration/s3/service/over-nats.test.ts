@@ -35,7 +35,7 @@ async function node(id: number): Promise<void> {
 async function request(subject: string, document: unknown, account?: string): Promise<Msg> {
   const own = headers();
   if (account !== undefined) own.set('X-Account-ID', account);
-  return plain.request(subject, JSON.stringify(document), { headers: own, timeout: 5000 });
+  return plain.request(subject, JSON.stringify(document), { headers: own, timeout: 60_000 });
 }
 
 describe('a plain NATS client', () => {

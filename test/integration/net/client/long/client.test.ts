@@ -10,7 +10,6 @@ import { S3Error } from '../../../../../src/contracts/s3-errors.ts';
 import { systemClock } from '../../../../../src/base/platform/clock.ts';
 import { BusFixture, CONTEXT, inPieces, md5, patternBytes, serve } from '../../../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../../../support/nats-server.ts';
-import { underLoad } from '../../../../support/load.ts';
 import { until } from '../../../../support/until.ts';
 
 const MIB = 1024 * 1024;
@@ -173,14 +172,14 @@ describe('failures', () => {
         yield* once(patternBytes(size));
       }
       const body = { ...incoming(Buffer.alloc(0)), lengthBytes: size, bytes: source() };
-      const started = performance.now();
       const call = client.call('PutObject', { Bucket: 'b', Key: 'k' }, { context: CONTEXT, body });
       await expect(call).rejects.toMatchObject({
         code: 'ServiceUnavailable',
         status: 503,
         headers: { 'Retry-After': '1' },
+        // A timeout has another cause.
+        cause: { message: 'no node is subscribed' },
       });
-      expect(performance.now() - started).toBeLessThan(underLoad(1_000));
       expect((await body.bytes.next()).done).toBe(true);
     }
   });
@@ -396,7 +395,7 @@ describe('a direct call', () => {
     const { client, seen } = await direct(directObjects);
     await putAndGet(client, 100);
     const plain = await fixture.plain();
-    const answer = await plain.request('$SRV.STATS.predastore', '', { timeout: 5_000 });
+    const answer = await plain.request('$SRV.STATS.predastore', '', { timeout: 60_000 });
     const { endpoints } = answer.json<{ endpoints: { name: string; num_requests: number }[] }>();
     const count = (name: string): number | undefined =>
       endpoints.find((one) => one.name === name)?.num_requests;

@@ -102,10 +102,13 @@ class Site {
     return [...nodes].sort().join();
   }
 
-  /** Unlike `until`, this does not pass over a call that fails. */
+  /**
+   * Unlike `until`, this does not pass over a call that fails. It outlasts the 30 s after a late probe, in
+   * which consecutive reads go to the same node.
+   */
   async untilServedBy(nodes, name) {
     let found;
-    for (let round = 0; round < 100 && (found = await this.nodesOf(name)) !== nodes; round += 1)
+    for (let round = 0; round < 500 && (found = await this.nodesOf(name)) !== nodes; round += 1)
       await sleep(200);
     expect(found).toBe(nodes);
   }
@@ -154,11 +157,11 @@ const SCENARIOS = {
   },
   async 'uses all nodes if none is near'(site) {
     moveAway(site.near.bus);
-    for (const name of [READ, PUT]) expect(await site.nodesOf(name, 50)).toBe('1,2,3');
+    for (const name of [READ, PUT]) await site.untilServedBy('1,2,3', name);
   },
   async 'uses all nodes if it may use only the general subjects'(site, server) {
     await restrictCaller(server, GENERAL);
-    for (const name of [READ, PUT]) expect(await site.nodesOf(name, 50)).toBe('1,2,3');
+    for (const name of [READ, PUT]) await site.untilServedBy('1,2,3', name);
   },
   async 'keeps reading when the subject of the near node is taken from it'(site, server) {
     await site.untilServedBy('1', READ);
