@@ -15,7 +15,7 @@ import type { DeclaredFaults } from './declared-faults.ts';
 import { areSame, hasLeft, type HeldBytes, type Inspection } from './inspection.ts';
 import type { ShardHistory } from './shard-history.ts';
 import type { Holder } from './stored-records.ts';
-import { blobOf, blobText, domainsSurvivedAt, holderText, UNITS, type Blob, type Shard } from './survival.ts';
+import { blobOf, blobText, holderText, survivalAt, UNITS, type Blob, type Shard } from './survival.ts';
 
 type ByOrigin = ReadonlyMap<string, readonly { readonly holder: Holder; readonly blob: Blob }[]>;
 
@@ -170,8 +170,12 @@ class ProtectionCheck {
     const unrecorded = old.shards.filter(({ index, copy }) => copy && old.record.missing?.includes(index));
     const excused = lost + (isSameWrite ? 0 : unrecorded.length);
     const { size } = blob.record;
-    const merged = size > old.record.size ? domainsSurvivedAt(old.record, size, before.domains) : Infinity;
-    const due = { ...old.survives, domains: Math.min(old.survives.domains, merged) };
+    const merged = size > old.record.size ? survivalAt(old.record, size, before.domains) : old.survives;
+    const due = {
+      ...old.survives,
+      machines: Math.min(old.survives.machines, merged.machines),
+      domains: Math.min(old.survives.domains, merged.domains),
+    };
     const lowered = UNITS.filter((unit) => unit !== 'domains' || before.domains === after.domains).filter(
       (unit) => blob.survives[unit] + excused + (unit === 'shards' ? 0 : moved) < due[unit],
     );

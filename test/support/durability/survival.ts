@@ -59,17 +59,15 @@ export function blobOf(record: BlobRecord, copies: readonly ShardCopy[], domains
   return { record, shards, copies, survives };
 }
 
-/** The failed domains that the blob would survive on the same nodes if it had grown to this size. */
-export function domainsSurvivedAt(
+/** The failures that the blob would survive on the same nodes if it had grown to this size. */
+export function survivalAt(
   { nodes, k, m, cell }: BlobRecord,
   sizeBytes: number,
   domains: Domains,
-): number {
+): Pick<Survival, 'machines' | 'domains'> {
   const holders = nodes.filter((_, index) => shardBytes({ sizeBytes, k, m, cellBytes: cell }, index) > 0);
-  return failuresSurvived(
-    holders.map((node) => domains.get(node) ?? node),
-    m,
-  );
+  const places = holders.map((node) => domains.get(node) ?? node);
+  return { machines: failuresSurvived(holders, m), domains: failuresSurvived(places, m) };
 }
 
 /** `places` has the place of each shard. The worst case is that the places with the most shards fail. */
