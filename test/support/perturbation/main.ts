@@ -30,7 +30,7 @@ A selector is a list of words, such as row1,quic,100mbit,x32. It selects the cas
 
   --seconds N       the time in which measured requests begin; default 10
   --jobs N          runs that many clusters at once; default 1
-  --counts-only     row 3 sends fewer reads, and omits the comparison with a stopped node
+  --counts-only     row 3 sends fewer reads, waits until a node with 500 ms is not ready, and stops no node
   --checkout DIR    measures the nodes and the Go client of another built checkout
   --env NAME=VALUE  sets a variable of the nodes, such as PREDASTORE_NATIVE=off
   --logs DIR        keeps the logs of each cluster, and every call

@@ -18,6 +18,8 @@ import type { Site, SiteNode } from './site.ts';
 
 /** The time that the cluster gets to adapt to a slow disk. */
 const GRACE_MS = 15_000;
+/** A node whose syncs take longer stops being ready. On a busy machine, it may need this long to notice. */
+const UNREADY = { syncMs: 250, limitMs: 60_000 };
 /** New clients connect in this time. */
 const CONNECT_MS = 2_000;
 const READ_OBJECTS = 6;
@@ -34,11 +36,15 @@ export async function oneSlowDisk(site: Site, plan): Promise<Figure[]> {
   const traffic = { keys, delayMs, writers: sound, ...(countsOnly && { rangesPerSecond: 2 }) };
 
   slow.delaySyncs(delayMs);
-  const fromMs = Date.now() + GRACE_MS;
-  const observed = observeAfter(site, plan);
-  const [all, probes] = await Promise.all([
+  const adapted = countsOnly && delayMs > UNREADY.syncMs ? graceUntilUnready(slow) : sleep(GRACE_MS);
+  const observed = observeAfter(site, plan, adapted);
+  const [all, probes, fromMs] = await Promise.all([
     sendTraffic(site, { ...traffic, nodes: site.nodes }, observed),
-    watchReadiness(slow, fromMs + windowMs),
+    watchReadiness(
+      slow,
+      adapted.then(() => sleep(windowMs)),
+    ),
+    adapted.then(() => Date.now()),
   ]);
   // A load balancer would not have sent these. The Go client has none.
   const isExcused = ({ client, node, startMs }: Call) =>
@@ -85,7 +91,7 @@ export async function allSlowDisks(site: Site, plan): Promise<Figure[]> {
   const keys = await storeObjects(site, READ_OBJECTS);
   for (const node of nodes) node.delaySyncs(delayMs);
   const fromMs = Date.now() + GRACE_MS;
-  const observed = observeAfter(site, plan);
+  const observed = observeAfter(site, plan, sleep(GRACE_MS));
   const all = await sendTraffic(site, { keys, delayMs, nodes, writers: nodes }, observed);
   const calls = begunIn(all, fromMs, windowMs);
   return [
@@ -111,19 +117,28 @@ async function sendTraffic(
   return (await Promise.all([smallRequests(site, requests, end), ...writing])).flat();
 }
 
+/** A node that stays ready is measured too, and must then serve. */
+async function graceUntilUnready(node: SiteNode): Promise<void> {
+  const deadlineMs = Date.now() + UNREADY.limitMs;
+  await sleep(GRACE_MS - CONNECT_MS);
+  while (Date.now() < deadlineMs && !(await node.isUnready())) await sleep(PROBE_INTERVAL_MS);
+  await sleep(CONNECT_MS);
+}
+
 /** The status at the end of the window, while the load still runs. */
-async function observeAfter(site: Site, { windowMs, inspect }) {
-  await sleep(GRACE_MS + windowMs);
+async function observeAfter(site: Site, { windowMs, inspect }, adapted: Promise<void>) {
+  await adapted;
+  await sleep(windowMs);
   await inspect();
   return site.status();
 }
 
-async function watchReadiness(node: SiteNode, untilMs: number) {
+async function watchReadiness(node: SiteNode, end: Promise<void>) {
   const probes = [];
-  while (Date.now() < untilMs) {
+  const ended = end.then(() => true);
+  do {
     probes.push({ atMs: Date.now(), isUnready: await node.isUnready() });
-    await sleep(PROBE_INTERVAL_MS);
-  }
+  } while (!(await Promise.race([ended, sleep(PROBE_INTERVAL_MS, false)])));
   return probes;
 }
 
