@@ -15,7 +15,7 @@ function cluster(...syncTimesMs) {
     isUsable: true,
     stopping: new AbortController(),
   }));
-  const world = { clock, nodes, listeners: [], idleFromMs: Infinity };
+  const world = { clock, nodes, leader: 's1', listeners: [], idleFromMs: Infinity };
   for (const node of nodes) start(node, world);
   const each = (read) => nodes.map(({ pace }) => read(pace));
   return Object.assign(world, { each, serving: () => each(({ problem }) => problem === undefined) });
@@ -25,10 +25,11 @@ function start(node, world) {
   const { clock, nodes, listeners } = world;
   const end = (agoMs = 0) => Math.floor(Math.min(clock.monotonicMs() - agoMs, world.idleFromMs) / 10);
   const state = () => ({
-    leader: 's1',
+    leader: world.leader,
     servers: nodes.map(({ id }) => `s${id}`),
     lags: new Map(nodes.slice(1).map(({ id, replicaMs }) => [`s${id}`, end() - end(replicaMs)])),
   });
+  let lastState = state();
   const connection = {
     subscribe: (_subject, { onMessage }) => (listeners.push(onMessage), { unsubscribe: () => undefined }),
     publish: (subject, text) => listeners.forEach((hear) => hear({ subject, data: Buffer.from(text) })),
@@ -44,7 +45,7 @@ function start(node, world) {
   node.pace = new MetadataPace({
     ...{ self: node.id, connection, clock, logger: silentLogger, directory: '/view' },
     files: { open: () => Promise.resolve(file) },
-    admin: { look: state, lastState: state },
+    admin: { look: () => clock.sleep(1).then(() => (lastState = state())), lastState: () => lastState },
     committed: () => end(),
     view: { stream: 'created', decoded: { nodes: () => nodes } },
     feed: Object.defineProperty({}, 'position', { get: () => Math.max(0, end(node.viewMs)) }),
@@ -70,6 +71,26 @@ test.each([
   expect(nodes.map(({ avoided }) => avoided())).toEqual([['s3'], ['s3'], ['s3']]);
   expect(nodes[2].pace.fasterServers).toEqual(['s1', 's2']);
   expect(serving()).toEqual([true, true, serves]);
+});
+
+test.each([
+  ['it has become slow', [1, 1, 1]],
+  ['the others have become fast', [100, 100, 100]],
+])('a disk counts as slow 8 s after %s', async (_what, beforeMs) => {
+  const { clock, nodes, each } = cluster(...beforeMs);
+  await clock.advance(8_500);
+  [100, 1, 1].forEach((syncMs, index) => (nodes[index].syncMs = syncMs));
+  await clock.advance(8_000);
+  expect(each(({ isDiskSlow }) => isDiskSlow)).toEqual([true, false, false]);
+});
+
+test('a slow server is avoided within a second of its handover', async () => {
+  const world = cluster(100, 1, 1);
+  await world.clock.advance(14_500);
+  expect(world.nodes.flatMap(({ avoided }) => avoided())).toEqual([]);
+  world.leader = 's2';
+  await world.clock.advance(1_000);
+  expect(world.nodes.flatMap(({ avoided }) => avoided())).toEqual(['s1', 's1', 's1']);
 });
 
 test.each([[[500]], [[500, 500, 500]], [[500, 500, 1]]])(

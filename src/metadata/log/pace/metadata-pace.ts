@@ -21,7 +21,7 @@ import { ReplicaLags, type ReplicaLagsParts } from './replica-lags.ts';
 import { SyncProbe, type SyncProbeParts } from './sync-probe.ts';
 
 const INTERVAL_MS = 1_000;
-/** A disk that seems slow is sampled more often, so that a few slow syncs decide nothing. */
+/** Frequent samples move a median sooner, and keep a few slow syncs from deciding anything. */
 const SUSPECT_INTERVAL_MS = 250;
 const DISK_DELAYS = { onMs: 5_000, offMs: 10_000 };
 /** A slow disk counts as this many times slower than it is, so that one near the limit keeps its state. */
@@ -128,6 +128,8 @@ export class MetadataPace {
       name: 'measuring the lag of metadata replicas',
       step: async () => {
         if (this.#isActive || this.#replicas.isUnsettled) await this.#replicas.look();
+        // A leader that has handed over falls behind at once, and reads wait for the consumers on it.
+        if (!signal.aborted) this.#nameSlowServers();
       },
       onFailure: (reason) => logger.debug('the lag of the replicas was not measured', { reason }),
     }).start(logger);
@@ -151,8 +153,8 @@ export class MetadataPace {
     this.#position = position;
     if (this.#isActive) this.#probe.sample();
     if (this.#isActive || wasActive) this.#announce();
-    const isSuspect = !this.isDiskSlow && this.#slowDisk.isChanging;
-    return Promise.resolve(isSuspect ? SUSPECT_INTERVAL_MS : INTERVAL_MS);
+    const isSuspect = this.#slowDisk.isChanging || (this.#isActive && this.#probe.mayRevealSlowDisk);
+    return Promise.resolve(isSuspect && !this.isDiskSlow ? SUSPECT_INTERVAL_MS : INTERVAL_MS);
   }
 
   get #isUnsettled(): boolean {

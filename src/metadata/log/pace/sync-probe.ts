@@ -9,7 +9,7 @@ import { messageOf } from '../../../base/core/errors.ts';
 import { PAGE_BYTES, type Files } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
-import { SyncTime, timeSync } from '../../../base/platform/sync-time.ts';
+import { isFarSlower, SyncTime, timeSync } from '../../../base/platform/sync-time.ts';
 
 const FILE = 'sync-probe';
 const PAGE = Buffer.alloc(PAGE_BYTES);
@@ -53,6 +53,15 @@ export class SyncProbe {
     const upperMs = Math.min(...recent.map((sample) => sample.upperMs));
     const lowers = recent.map(({ lowerMs }) => lowerMs).sort((one, other) => other - one);
     return { lowerMs: Math.min(upperMs, ...lowers.slice(0, CONFIRMATIONS)), upperMs };
+  }
+
+  /** Whether more samples like the last would make this disk look far slower, or those of the others. */
+  get mayRevealSlowDisk(): boolean {
+    const last = this.#recent.at(-1);
+    if (last === undefined) return false;
+    return (
+      isFarSlower(last.lowerMs, this.lower.ms ?? Infinity) || isFarSlower(this.upper.ms ?? 0, last.upperMs)
+    );
   }
 
   get #recent(): readonly Sample[] {
