@@ -111,7 +111,9 @@ export class MeasuredStore {
       const beganMs = performance.now();
       let sent = 0;
       while (sent < wanted && performance.now() < beganMs + this.#options.warmUpMaxMs)
-        sent += (await inTime(load(0, { durationMs: WARM_UP_STEP_MS }), WARM_UP_STEP_MS)).requests;
+        sent += Math.round(
+          (await inTime(load(0, { durationMs: WARM_UP_STEP_MS }), WARM_UP_STEP_MS)).requests,
+        );
       const outcome =
         sent < wanted ? `is NOT warm: --warm-up allowed only ${sent} of ${wanted}` : `is warm after ${sent}`;
       console.error(`${this.name}, ${row}: the store ${outcome} requests in ${secondsSince(beganMs)} s.`);
@@ -131,7 +133,7 @@ export class MeasuredStore {
     let problem = 'it is starting';
     while (problem !== '' && performance.now() < beganMs + SETTLE_MAX_MS) {
       problem = await inTime(runLoad({ ...probe, durationMs: QUIET_MS, readShare: 0.5 }), QUIET_MS).then(
-        ({ errors, requests }) => (errors.size > 0 || requests === 0 ? 'requests fail or are slow' : ''),
+        ({ errors, requests }) => (errors.size > 0 || requests < 1 ? 'requests fail or are slow' : ''),
         String,
       );
       if (problem === '' && waitCommand !== undefined)
@@ -171,12 +173,12 @@ export class MeasuredStore {
     const growth = (name: string): number => cacheFigure(after, name) - cacheFigure(before, name);
     const { p50Ms, p99Ms } = summarise(options, result);
     return {
-      perSecond: result.exactRequests / result.seconds,
+      perSecond: result.requests / result.seconds,
       p50Ms,
       p99Ms,
-      cpuMs: used.cpuMs / result.exactRequests,
-      mainThreadMs: used.mainThreadMs / result.exactRequests,
-      mainThreadsMs: used.mainThreadsMs / result.exactRequests,
+      cpuMs: used.cpuMs / result.requests,
+      mainThreadMs: used.mainThreadMs / result.requests,
+      mainThreadsMs: used.mainThreadsMs / result.requests,
       v8Share: used.v8Ms / used.cpuMs,
       hitRate: growth('hits_total') / (growth('hits_total') + growth('misses_total')),
       besidePerSecond: other === undefined ? 0 : other.requests / other.seconds,

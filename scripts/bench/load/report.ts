@@ -29,7 +29,7 @@ export function summarise(options: LoadOptions, result: LoadResult): Summary {
     rangeBytes: options.rangeBytes,
     connections: options.connections,
     seconds: result.seconds,
-    requests: result.requests,
+    requests: Math.round(result.requests),
     errors: [...result.errors.values()].reduce((sum, count) => sum + count, 0),
     requestsPerSecond: round(result.requests / result.seconds),
     mibPerSecond: round(result.bytes / result.seconds / 1_048_576),

@@ -39,12 +39,11 @@ export interface LoadOptions {
 }
 
 export interface LoadResult {
-  readonly requests: number;
   /**
-   * Like `requests`, but a request that overlaps the start or the end of the run counts in part. Short runs
+   * A request that overlaps the start or the end of the run counts in part, here and in `bytes`. Short runs
    * of slow requests need this precision.
    */
-  readonly exactRequests: number;
+  readonly requests: number;
   readonly errors: ReadonlyMap<string, number>;
   readonly seconds: number;
   readonly bytes: number;
@@ -102,7 +101,6 @@ class LoadRun {
   readonly #latency = new Histogram();
   readonly #perSecond: number[] = [];
   #requests = 0;
-  #exactRequests = 0;
   #bytes = 0;
   #next = 0;
 
@@ -169,7 +167,6 @@ class LoadRun {
     finish();
     return {
       requests: this.#requests,
-      exactRequests: this.#exactRequests,
       errors: this.#errors,
       seconds: (end - begin) / 1000,
       bytes: this.#bytes,
@@ -197,11 +194,11 @@ class LoadRun {
       this.#errors.set(what, (this.#errors.get(what) ?? 0) + 1);
       return;
     }
-    this.#exactRequests += Math.max(0, Math.min(now, end) - Math.max(sentMs, begin)) / (now - sentMs);
+    const share = Math.max(0, Math.min(now, end) - Math.max(sentMs, begin)) / (now - sentMs);
+    this.#requests += share;
+    this.#bytes += share * step.bodyBytes;
     if (now < begin || now >= end) return;
     this.#latency.record((now - sentMs) * 1000);
-    this.#requests += 1;
-    this.#bytes += step.bodyBytes;
     const second = Math.floor((now - begin) / 1000);
     this.#perSecond[second] = (this.#perSecond[second] ?? 0) + 1;
   }
