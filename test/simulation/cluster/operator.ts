@@ -175,6 +175,8 @@ export class Operator {
       // With the new machine, a wide code tolerates more failures than it did before the replacement.
       const remedy = /accept that with "predastore (node drain \d+ --force)"/.exec(last.stderr)?.[1];
       if (remedy !== undefined) await site.insist(...remedy.split(' '));
+      if (last.stderr.includes('repair the disks that "predastore status" names'))
+        for (const reason of (await this.verdict())?.reasons ?? []) await this.#follow(reason);
       await site.until(`${stays.name} is ready`, () => stays.isReady);
       last = await site.run(stays, 'node', 'retire', String(host.id), ...force);
     }

@@ -104,7 +104,7 @@ async function requireNothingLost({ calls, id, isLost }: Departure): Promise<voi
     if (state === 'unavailable')
       throw new CommandError(
         EXIT.failed,
-        `${summary} Removing node ${id} could lose objects. Start the other nodes, or accept the loss with "predastore node remove ${id} --force".`,
+        `${summary} Removing node ${id} could lose objects. Start the other nodes and repair the disks that "predastore status" names, or accept the loss with "predastore node remove ${id} --force".`,
       );
     return;
   }
