@@ -44,6 +44,7 @@ export default {
   roots: ['<rootDir>/test'],
   testMatch: ['**/*.test.ts'],
   setupFiles: ['<rootDir>/test/support/loopback-only.ts', '<rootDir>/test/support/forget-contexts.ts'],
+  setupFilesAfterEnv: ['<rootDir>/test/support/equal-bytes.ts'],
   extensionsToTreatAsEsm: ['.ts'],
   transform: {
     '^.+\\.ts$': [

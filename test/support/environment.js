@@ -3,9 +3,17 @@
 // Jest routes every access to a global, such as `Math` or `Buffer`, through an interceptor and a proxy. That also keeps
 // V8 from optimizing the code around it, and costs the simulations about a sixth of their time.
 
+import { setFlagsFromString } from 'node:v8';
 import { constants, createContext } from 'node:vm';
 import { TestEnvironment } from 'jest-environment-node';
 import './shared-bytecode.js';
+
+if (process.versions.node.startsWith('24.')) {
+  // Otherwise every 100 MiB of short-lived buffers cause a full collection (see process-flags.ts).
+  setFlagsFromString('--scavenger-max-new-space-capacity-mb=8');
+  // Optimized code ends with its test file, so only the busiest functions repay the compiler's time.
+  setFlagsFromString('--invocation-count-for-maglev=2000 --invocation-count-for-turbofan=30000');
+}
 
 /** Jest replaces these with the ones of the process, so that `instanceof` works on what Node.js returns. */
 const SHARED = new Set(['ArrayBuffer', 'Uint8Array']);
