@@ -7,10 +7,14 @@ const POLL_INTERVAL_MS = 10;
 /** An asynchronous condition usually asks a server or reads a file, so it is checked less often. */
 const ASYNC_POLL_INTERVAL_MS = 100;
 const POLL_INTERVAL_MAX_MS = 1_000;
+/** After this time, a slow check is repeated less often. */
+const LONG_WAIT_MS = 6_000;
+const LONG_WAIT_INTERVAL_MAX_MS = 3_000;
 
 /** Resolves when `condition` holds; a check that throws or rejects is repeated. Rejects after `limitMs`. */
 export async function until(condition: () => boolean | Promise<boolean>, limitMs = 60_000): Promise<void> {
-  const deadline = Date.now() + limitMs;
+  const begunMs = Date.now();
+  const deadline = begunMs + limitMs;
   let lastFailure = '';
   for (;;) {
     const startMs = Date.now();
@@ -23,14 +27,15 @@ export async function until(condition: () => boolean | Promise<boolean>, limitMs
     }
     if (Date.now() > deadline) throw new Error(`The condition did not hold in ${limitMs} ms.${lastFailure}`);
     await systemClock.sleep(
-      typeof result === 'boolean' ? POLL_INTERVAL_MS : pauseAfter(Date.now() - startMs),
+      typeof result === 'boolean' ? POLL_INTERVAL_MS : pauseAfter(Date.now() - startMs, startMs - begunMs),
     );
   }
 }
 
 /** A check that starts a command would otherwise take most of a core from the nodes for which it waits. */
-function pauseAfter(checkMs: number): number {
-  return Math.min(Math.max(2 * checkMs, ASYNC_POLL_INTERVAL_MS), POLL_INTERVAL_MAX_MS);
+function pauseAfter(checkMs: number, waitedMs: number): number {
+  const maxMs = waitedMs < LONG_WAIT_MS ? POLL_INTERVAL_MAX_MS : LONG_WAIT_INTERVAL_MAX_MS;
+  return Math.min(Math.max(2 * checkMs, ASYNC_POLL_INTERVAL_MS), maxMs);
 }
 
 /** Resolves with the first result of `read` that `holds` accepts. The error shows the last result. */

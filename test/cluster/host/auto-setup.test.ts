@@ -14,6 +14,7 @@ import {
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
 import { parse } from 'smol-toml';
+import { NODE_PROCESS_FLAGS } from '../../../src/base/platform/process-flags.ts';
 import { ENTRY, PREDASTORE, natsServerPath, sdkClientOf } from '../../support/cluster.ts';
 import { reserveNetwork } from '../../support/reservations.ts';
 import { refusal } from '../../support/sdk.ts';
@@ -49,7 +50,8 @@ const at = (host: number) => ({
 
 function start(volume: string, variables: Variables, args: string[] = [], program = ENTRY) {
   const image = { PREDASTORE_AUTO_SETUP: '1', PREDASTORE_BASE_PATH: volume, NATS_SERVER_BIN: natsServer };
-  const child = spawn(process.execPath, [program, ...args], { env: { ...image, ...variables } });
+  const flags = program === ENTRY ? NODE_PROCESS_FLAGS : [];
+  const child = spawn(process.execPath, [...flags, program, ...args], { env: { ...image, ...variables } });
   children.push(child);
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk));

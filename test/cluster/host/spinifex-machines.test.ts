@@ -12,6 +12,7 @@ import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } fro
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { issueNatsCertificate, natsAuthorityPem } from '../../../src/net/pki/nats-certificates.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
+import { NODE_PROCESS_FLAGS } from '../../../src/base/platform/process-flags.ts';
 import { ENTRY } from '../../support/cluster.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { reserveNetwork } from '../../support/reservations.ts';
@@ -67,7 +68,9 @@ async function start(ports, isNewer = false) {
       SPINIFEX_PREDASTORE_ENCRYPTION_KEY_FILE: join(settings, 'predastore', 'encryption.key'),
     };
     const stdio = ['ignore', 'ignore', 'inherit'];
-    running.push(spawn(process.execPath, [ENTRY, '-host', String(index + 1)], { env, stdio }));
+    running.push(
+      spawn(process.execPath, [...NODE_PROCESS_FLAGS, ENTRY, '-host', String(index + 1)], { env, stdio }),
+    );
     if (!isNewer || index > 0) continue;
     // The first node has no quorum yet, but its admin port answers.
     await until(

@@ -14,6 +14,7 @@ import {
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { RebuildReport } from '../../../src/storage/segments/index/rebuild-index.ts';
 import type { StoreScan } from '../../../src/storage/segments/segment-scan.ts';
+import { NODE_PROCESS_FLAGS } from '../../../src/base/platform/process-flags.ts';
 import { ENTRY, TestCluster } from '../../support/cluster.ts';
 
 const Bucket = 'tools';
@@ -42,7 +43,7 @@ async function s3dWith(keyFile: string, ...args: string[]): Promise<string> {
     ...['--config', join(cluster.directory, 'cluster.toml'), '--node', '1'],
     ...['--base-path', cluster.directory, '--encryption-key-file', join(cluster.directory, keyFile)],
   ];
-  const { stdout } = await run(process.execPath, [ENTRY, ...args, ...common]);
+  const { stdout } = await run(process.execPath, [...NODE_PROCESS_FLAGS, ENTRY, ...args, ...common]);
   return stdout;
 }
 

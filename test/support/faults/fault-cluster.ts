@@ -13,7 +13,16 @@ import { nodeId } from '../../../src/base/core/ids.ts';
 import { NODE_PROCESS_FLAGS } from '../../../src/base/platform/process-flags.ts';
 import { LocalCluster } from '../../../src/tools/cli/local/local-cluster.ts';
 import { dataDirectoryOf } from '../../../src/storage/data-directory/data-directory.ts';
-import { ENTRY, NO_READ_CACHE, nodeBusOf, NodeProcesses, PORTS, tomlOf } from '../cluster.ts';
+import {
+  COMMAND_FLAGS,
+  ENTRY,
+  NO_READ_CACHE,
+  nodeBusOf,
+  NodeProcesses,
+  PORTS,
+  PREDASTORE,
+  tomlOf,
+} from '../cluster.ts';
 import { truncateStream } from '../metadata-stream.ts';
 import { reserveNetwork } from '../reservations.ts';
 import type { SeededChance } from '../seeded-chance.ts';
@@ -186,7 +195,9 @@ export class FaultCluster {
   /** Runs `predastore ARGS` against this cluster, with the newest build that a node has. */
   predastore(...args: readonly string[]): Promise<CommandResult> {
     const entry = this.#upgraded.size > 0 ? ENTRY : this.cluster.options.entry;
-    return this.#command([join(dirname(entry), 'predastore.js'), ...args, this.cluster.config.file]);
+    // Earlier releases have no bundle.
+    const program = entry === ENTRY ? PREDASTORE : join(dirname(entry), 'predastore.js');
+    return this.#command([...COMMAND_FLAGS, program, ...args, this.cluster.config.file]);
   }
 
   /** Runs `s3d COMMAND` on the data directory of a node. */
