@@ -16,6 +16,8 @@ const LOADER = 'src/base/native/addon.ts';
 /** Relative imports of values. Importing only types runs no code. */
 const IMPORT = /^(?:import|export) (?!type )[^;]*?'(\.[^']+\.ts)';/gm;
 const SLOW = /^test\/(cluster|simulation|faults\/storage\/segments)\//;
+/** These import the loader only to skip the tests that need the core. */
+const ONLY_SKIPPING = /\/(release-remedies|request-budgets|cluster\/node-status)\.test\.ts$/;
 
 function importsBelow(directory: string): Imports {
   const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
@@ -46,6 +48,7 @@ const direct = reachingLoader(tests);
 const indirect = reachingLoader(new Map([...sources, ...tests]));
 
 function isListed(file: string): boolean {
+  if (ONLY_SKIPPING.test(file)) return false;
   if (direct.has(file) || names.has(basename(file))) return true;
   return folders.some((folder) => file.includes(folder)) && indirect.has(file) && !SLOW.test(file);
 }

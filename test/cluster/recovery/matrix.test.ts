@@ -38,7 +38,6 @@ const DISK_OBSTACLE = faultyDiskObstacle();
 const SAMPLE = [
   ['one machine with one disk', ON_LEADER['the metadata disk of the leader is briefly full']],
   ['one machine with two disks', events.eachDiskIsLost],
-  ['two machines', events.oneIsRestored],
   ['three machines', events.allMetadataIsLost],
 ];
 

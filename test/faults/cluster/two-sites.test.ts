@@ -44,6 +44,8 @@ const ENABLED = { Status: 'Enabled' };
 const chance = new SeededChance(process.env['FAULTS_SEED'] || 'two-sites');
 /** What is written meanwhile has to be copied afterwards. */
 const seconds = Number(process.env['FAULTS_SECONDS'] ?? 0);
+/** With the core, one direction uses QUIC and the other HTTPS, so a run without it would add nothing. */
+const withCore = nativeCore === null ? test.skip : test;
 let centre;
 let edge;
 /** From the edge to the centre, and back. */
@@ -261,7 +263,7 @@ async function trouble() {
   return way.mend();
 }
 
-test(
+withCore(
   'two sites that write the same keys converge despite every kind of link fault',
   async () => {
     const ways = [line, lineBack];
@@ -370,7 +372,7 @@ async function fillAsDocumented({ from, to, link, name }) {
   await until(() => runCommand(from, check), 60_000 + seconds * 3_000);
 }
 
-test(
+withCore(
   'a site that is rebuilt as the manual says gets every class of object',
   async () => {
     for (const way of [line, lineBack]) way.shape(PROFILES.lan);

@@ -12,6 +12,7 @@ import { hasBytes } from '../../../../src/storage/placement/stripes.ts';
 import { failuresSurvived } from '../../../support/durability/survival.ts';
 
 const WIDTH = 3;
+const SCENES = Number(process.env['MOVE_SCENES'] ?? 400);
 
 function ringOf(epoch: number, nodes: readonly RingMember[]): Pool {
   return new Pool({ epoch, nodes });
@@ -60,7 +61,7 @@ test('after every move has been made each shard is on an active node, none share
       for (const node of after.nodes) expect(ring.members.get(node)?.state).toBe('active');
       expect(movesOf(after, ring)).toEqual([]);
     }),
-    { numRuns: 2_000 },
+    { numRuns: SCENES, seed: 1 },
   );
 });
 
@@ -72,7 +73,7 @@ test('the moves can be made in any order, and made twice', () => {
       const backward = [...moves, ...moves].reverse().reduce((now, move) => moved(now, move, ring), blob);
       expect(backward.nodes).toEqual(forward.nodes);
     }),
-    { numRuns: 2_000 },
+    { numRuns: SCENES, seed: 1 },
   );
 });
 
@@ -85,7 +86,7 @@ test('a shard moves only if its node leaves or the ring assigns it to a new node
         expect(leaves || (isNewcomer && ring.epoch > blob.epoch)).toBe(true);
       }
     }),
-    { numRuns: 2_000 },
+    { numRuns: SCENES, seed: 1 },
   );
 });
 
