@@ -1,6 +1,6 @@
 // Bodies that can be checked without keeping them: a seed in the first 16 bytes, the rest follows from it.
 
-import { createCipheriv, createHash, randomBytes, type Hash } from 'node:crypto';
+import { createCipheriv, randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 
 export const SEED_BYTES = 16;
@@ -20,28 +20,26 @@ export function isVerifiable(bytes: Buffer): boolean {
 
 export interface LongBody {
   readonly stream: Readable;
-  /** Hex SHA-256, once the stream has ended. */
-  sha256(): string;
+  /** Whether `received` delivers exactly the bytes of `stream`. */
+  equals(received: AsyncIterable<Uint8Array>): Promise<boolean>;
 }
 
-/** A body too long to hold, produced piece by piece. */
+/** A body too long to hold, produced piece by piece. Producing it again is much faster than hashing it. */
 export function longBody(lengthBytes: number): LongBody {
-  const cipher = createCipheriv('aes-128-ctr', randomBytes(16), Buffer.alloc(16));
-  const hash: Hash = createHash('sha256');
-  const zeros = Buffer.alloc(PIECE_BYTES);
+  const key = randomBytes(16);
+  const newCipher = () => createCipheriv('aes-128-ctr', key, Buffer.alloc(16));
   function* pieces(): Generator<Buffer> {
-    for (let left = lengthBytes; left > 0; left -= PIECE_BYTES) {
-      const piece = cipher.update(left >= PIECE_BYTES ? zeros : zeros.subarray(0, left));
-      hash.update(piece);
-      yield piece;
-    }
+    const [cipher, zeros] = [newCipher(), Buffer.alloc(PIECE_BYTES)];
+    for (let left = lengthBytes; left > 0; left -= PIECE_BYTES) yield cipher.update(zeros.subarray(0, left));
   }
-  return { stream: Readable.from(pieces()), sha256: () => hash.digest('hex') };
-}
-
-/** Hex SHA-256 of everything a stream delivers. */
-export async function sha256Of(stream: AsyncIterable<Uint8Array>): Promise<string> {
-  const hash = createHash('sha256');
-  for await (const piece of stream) hash.update(piece);
-  return hash.digest('hex');
+  async function equals(received: AsyncIterable<Uint8Array>): Promise<boolean> {
+    const cipher = newCipher();
+    let left = lengthBytes;
+    for await (const piece of received) {
+      if (!cipher.update(Buffer.alloc(piece.length)).equals(piece)) return false;
+      left -= piece.length;
+    }
+    return left === 0;
+  }
+  return { stream: Readable.from(pieces()), equals };
 }

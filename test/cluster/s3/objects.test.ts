@@ -14,7 +14,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { TestCluster } from '../../support/cluster.ts';
-import { isVerifiable, longBody, sha256Of, verifiableBytes } from '../../support/verifiable-bytes.ts';
+import { isVerifiable, longBody, verifiableBytes } from '../../support/verifiable-bytes.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -89,9 +89,9 @@ describe('objects of every size', () => {
     }, 250);
     await at(1).send(new PutObjectCommand({ Bucket, Key: 'huge', Body, ContentLength: 1024 * MIB }));
     const reply = await at(1).send(new GetObjectCommand({ Bucket, Key: 'huge' }));
-    const digest = await sha256Of(reply.Body as Readable);
+    const isSame = await body.equals(reply.Body as Readable);
     clearInterval(watch);
-    expect(digest).toBe(body.sha256());
+    expect(isSame).toBe(true);
     // 16 MiB belong to the request; the rest is what a garbage collector leaves lying about.
     expect(peak - before).toBeLessThan(300 * MIB);
   }, 300_000);

@@ -13,6 +13,7 @@ import type { SimulationEnd } from './simulate.ts';
 
 /** Runs from its translation. */
 const PROGRAM = new URL('simulate.ts', import.meta.url);
+const SIMULATED_DEVICES = ['chance', 'content', 'disk', 'files', 'loss', 'tables', 'tables-state', 'world'];
 /** A bug that hides longer than this is not caught: histories, seeds of a fault run, damages. */
 const RUNS: Readonly<Record<Canary['caughtBy'], number>> = { crash: 60, faults: 1, corruption: 2000 };
 const AT_ONCE = 2;
@@ -34,7 +35,7 @@ async function simulate(canary: Canary | undefined, ...runs: readonly string[][]
         'src/base/native',
         'src/base/platform',
         'src/storage/segments',
-        'test/simulation',
+        ...SIMULATED_DEVICES.map((name) => `test/simulation/${name}.ts`),
         'test/simulation/segments',
         'test/support/portions.ts',
         'test/support/segment-stores.ts',

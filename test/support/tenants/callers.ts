@@ -5,7 +5,7 @@
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { request as httpsRequest } from 'node:https';
+import { Agent, request as httpsRequest } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import * as sdk from '@aws-sdk/client-s3';
@@ -38,7 +38,11 @@ export async function outcomeOf(reply) {
 export const caFileOf = (cluster) => join(cluster.directory, 'certs', 'ca.pem');
 
 /** One HTTPS request, signed if there are keys. Resolves with the text of a 2xx reply. */
-export async function httpText(cluster, keys, { method = 'GET', path, query = '', headers = {}, body = '' }) {
+export async function httpText(
+  cluster,
+  keys,
+  { method = 'GET', path, query = '', headers = {}, body = '', agent = false },
+) {
   const url = new URL(`${path}${query && `?${query}`}`, cluster.endpoint(1));
   const wanted = {
     method,
@@ -49,7 +53,7 @@ export async function httpText(cluster, keys, { method = 'GET', path, query = ''
   };
   const sent =
     keys === undefined ? headers : await signHeaders(wanted, { ...keys, region: TEST_REGION }, Date.now());
-  const options = { method, headers: sent, ca: readFileSync(caFileOf(cluster)), agent: false };
+  const options = { method, headers: sent, ca: readFileSync(caFileOf(cluster)), agent };
   const [response] = await once(httpsRequest(url, options).end(body), 'response');
   const answer = await text(response);
   if (response.statusCode < 300) return answer;
@@ -59,10 +63,12 @@ export async function httpText(cluster, keys, { method = 'GET', path, query = ''
 /** The AWS SDK, and `POST /-/admin/` for admin operations. Without keys the requests are anonymous. */
 export function overHttp(cluster, keys) {
   const client = cluster.s3(1, 1, keys);
+  // A handshake costs more than most admin operations.
+  const agent = new Agent({ keepAlive: true, timeout: 10_000 });
   if (keys === undefined) client.middlewareStack.remove('httpSigningMiddleware');
   return async (operation, request) => {
     if (operations[operation].subject.startsWith('s3.admin.')) {
-      const call = { method: 'POST', path: `/-/admin/${operation}`, query: 'node=1' };
+      const call = { method: 'POST', path: `/-/admin/${operation}`, query: 'node=1', agent };
       return JSON.parse(await httpText(cluster, keys, { ...call, body: JSON.stringify(request) }));
     }
     if (sdk[`${operation}Command`] === undefined) return askExtension(cluster, keys, operation, request);
