@@ -50,7 +50,7 @@ export interface OutgoingBatch {
   /** The messages have no ids of their own. The last one commits the batch. */
   readonly messages: readonly OutgoingMessage[];
   readonly batchId: string;
-  /** As for a single message: if it is true, the batch is not committed. */
+  /** As for a single message: if it is true, nothing is sent. */
   readonly isExpired?: () => boolean;
   readonly messageId: string;
 }
@@ -104,6 +104,11 @@ export type ExtentOutcome =
   | Unanswered;
 
 interface SendOptions {
+  /**
+   * The other messages of a batch. They are sent immediately before its commit, so a connection has one open
+   * batch at a time. By default, a stream refuses more than 50.
+   */
+  readonly preceding?: readonly { readonly message: OutgoingMessage; readonly lines: MsgHdrs }[];
   readonly lines?: MsgHdrs | undefined;
   readonly isExpired?: (() => boolean) | undefined;
 }
@@ -251,15 +256,9 @@ export class StreamClient {
     });
     const commit = prepared.pop();
     assert(commit !== undefined, 'a batch has a last message');
-    try {
-      for (const { message, lines } of prepared) {
-        this.#connection.nats.publish(message.subject, message.payload, { headers: lines });
-      }
-    } catch (error) {
-      return unansweredOf(error);
-    }
     const answer = await this.#request(commit.message.subject, commit.message.payload, timeoutMs, {
       lines: commit.lines,
+      preceding: prepared,
       isExpired: batch.isExpired,
     });
     if (!Buffer.isBuffer(answer)) return answer;
@@ -347,7 +346,7 @@ export class StreamClient {
     subject: string,
     payload: Uint8Array,
     timeoutMs: number,
-    { lines: withHeaders, isExpired }: SendOptions = {},
+    { lines: withHeaders, isExpired, preceding = [] }: SendOptions = {},
   ): Promise<Buffer | Unanswered> {
     await this.#connection.outbox.turn();
     if (isExpired?.() === true)
@@ -356,6 +355,8 @@ export class StreamClient {
     const options = withHeaders === undefined ? { timeout } : { timeout, headers: withHeaders };
     let end: (outcome: Unanswered) => void = () => undefined;
     try {
+      for (const { message, lines } of preceding)
+        this.#connection.nats.publish(message.subject, message.payload, { headers: lines });
       return await new Promise<Buffer | Unanswered>((resolve, reject) => {
         end = resolve;
         this.#waiting.add(end);
