@@ -63,7 +63,7 @@ export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'>, Run
   readonly trust: Pick<StreamTrust, 'applied' | 'check' | 'pictures' | 'throwIfFenced'>;
   readonly room: Pick<MetadataCapacity, 'refuses' | 'require' | 'refused'>;
   /** Absent while the stream is being created, when it has no other writer. */
-  readonly feed?: Pick<ViewFeed, 'position' | 'reach' | 'recordAt' | 'truncatedTo' | 'watch'>;
+  readonly feed?: Pick<ViewFeed, 'position' | 'reach' | 'recordAt' | 'tombstoneAt' | 'truncatedTo' | 'watch'>;
   readonly disclosures?: Disclosures;
   readonly peerProof?: Pick<PeerProof, 'ask'>;
 }
@@ -371,9 +371,11 @@ export class MetadataLog {
     const { subject, expected } = commit;
     if (expected === 'any') return commit;
     // The view makes retained records itself, so their subjects have no message until they are rewritten.
-    if (expected === 'absent' || isRetainedSubject(subject)) return { ...commit, over: 0 };
-    const hasLeft = expected.revision <= (this.#options.feed?.truncatedTo ?? 0);
-    return { ...commit, over: hasLeft ? 0 : expected.revision };
+    if (isRetainedSubject(subject)) return { ...commit, over: 0 };
+    const { feed } = this.#options;
+    // The stream refuses the commit unless that tombstone is still the last message of the subject.
+    const last = expected === 'absent' ? (feed?.tombstoneAt(subject) ?? 0) : expected.revision;
+    return { ...commit, over: last <= (feed?.truncatedTo ?? 0) ? 0 : last };
   }
 
   /**

@@ -4,6 +4,7 @@
 // A message is first "delivered" (readable by subject, from memory) and later "written" (in LMDB, and visible
 // to listings). The feed never queries the stream; metadata-log.ts does.
 
+import { LRUCache } from 'lru-cache';
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import type { TailBatch, TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
@@ -20,6 +21,9 @@ import { RevisionWaiters } from './revision-waiters.ts';
 /** A short record keeps a larger buffer alive. */
 const RECENT_BYTES_MIN = 1_024;
 const TRACKED_CHANGES_MAX = 10_000;
+/** About 10,000 tombstones. */
+const TOMBSTONES_BYTES_MAX = 2 * 1024 * 1024;
+const TOMBSTONE_OVERHEAD_BYTES = 128;
 
 /** The messages that were delivered on the subjects of a commit since before it was sent. */
 export interface CommitWatch {
@@ -65,6 +69,11 @@ export class ViewFeed {
   readonly #lastChanges = new Map<string, number>();
   /** No part or orphan mark came after this revision, except those in `#lastChanges`. */
   #untrackedTo = 0;
+  /** By subject, the revisions of the latest tombstones of objects. The view has no rows for them. */
+  readonly #tombstones = new LRUCache<string, number>({
+    maxSize: TOMBSTONES_BYTES_MAX,
+    sizeCalculation: (_revision, subject) => TOMBSTONE_OVERHEAD_BYTES + subject.length,
+  });
   readonly #writer: ViewWriter;
   readonly #watches = new Map<string, Set<CommitWatch>>();
   /**
@@ -146,7 +155,13 @@ export class ViewFeed {
     return Math.max(this.#untrackedTo, this.#lastChanges.get(name) ?? 0);
   }
 
-  #track({ subject, sequence }: TailMessage): void {
+  /** The revision of the last tombstone that was delivered for an object, if that was recently. */
+  tombstoneAt(subject: string): number | undefined {
+    return this.#tombstones.peek(subject);
+  }
+
+  #track({ subject, sequence, payload }: TailMessage): void {
+    if (payload.length === 0 && isObjectSubject(subject)) this.#tombstones.set(subject, sequence);
     const name = isOrphanMarkSubject(subject) ? subject : uploadIdOfPart(subject);
     if (name === undefined) return;
     if (this.#lastChanges.size >= TRACKED_CHANGES_MAX) this.#forgetChanges(sequence);
@@ -231,6 +246,7 @@ export class ViewFeed {
     this.written.restart();
     await this.#writer.reset(replace).finally(() => {
       this.#forgetRecent();
+      this.#tombstones.clear();
       this.#forgetChanges(this.position);
       this.#miss(Infinity);
       this.listener?.onReplaced();
