@@ -22,6 +22,7 @@ export type MetadataStore = Pick<
   | 'members'
   | 'quotas'
   | 'room'
+  | 'isReplicated'
   | 'enqueueRepair'
   | 'reached'
   | 'viewedBucket'

@@ -158,11 +158,20 @@ export interface RemoveRequest extends VersionLocator, Requested {
   readonly conditions: Conditions;
   /** Set if a lifecycle rule requests the removal. */
   readonly expiry?: Expiry;
+  /** Set if the removal is one of many. It then waits in the node's queue (commit/bulk-deletions.ts). */
+  readonly bulk?: BulkOperation;
   /** A delete marker that another site made. */
   readonly replica?: Replica;
   /** Lifts a retention of mode GOVERNANCE. */
   readonly bypassGovernance?: boolean;
   readonly requestId: string;
+}
+
+export interface BulkOperation {
+  /** The same for all removals of one request or scan. */
+  readonly id: string;
+  /** Once it fires, the removals that still wait are rejected. */
+  readonly signal?: AbortSignal;
 }
 
 /**

@@ -5,6 +5,7 @@ import { listPage } from './read/find-record.ts';
 import { getObject, headObject, type ReadContext } from './read/get-object.ts';
 import { listSnapshot, listSnapshotVersions } from './read/snapshot-records.ts';
 import { putObject } from './write/put-object.ts';
+import { BulkDeletions } from './commit/bulk-deletions.ts';
 import { removeObject } from './commit/remove-object.ts';
 import { reviseObject } from './commit/revise-object.ts';
 import { transitionObject } from './commit/transition-object.ts';
@@ -17,11 +18,12 @@ import type { Restorer } from './restore/restorer.ts';
 
 export function createObjectStore(context: ReadContext): ObjectStore {
   const running = { gets: 0 };
+  const deletions = new BulkDeletions(context);
   return {
     put: (request, body, signal) => putObject(context, request, body, signal),
     get: (request) => getObject(context, request, running),
     head: (request) => headObject(context, request),
-    remove: (request) => removeObject(context, request),
+    remove: (request) => deletions.run(request, () => removeObject(context, request)),
     revise: (request) => reviseObject(context, request),
     transition: (request) => transitionObject(context, request),
     list: (request) =>

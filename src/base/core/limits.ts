@@ -55,8 +55,10 @@ export const LIST_KEYS_UNLIMITED_MAX = 100_000;
 export const LIST_PAGE_BYTES_MAX = 768 * KIB;
 /** AWS: keys of one DeleteObjects request. */
 export const DELETIONS_PER_REQUEST_MAX = 1000;
-/** Keys of one DeleteObjects worked on at once: hides latency without starving other requests. */
+/** This many deletions at once hide latency without starving other requests, even if they share no syncs. */
 export const CONCURRENT_DELETIONS_MAX = 16;
+/** The deletions of DeleteObjects and lifecycle rules that a node runs at once if they share syncs. */
+export const BULK_DELETIONS_MAX = 128;
 /** AWS: part numbers of an upload, and therefore its parts. */
 export const MULTIPART_PARTS_MAX = 10_000;
 /** AWS: every part but the last one has at least this. */

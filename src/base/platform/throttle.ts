@@ -45,11 +45,14 @@ export class Throttle {
     this.#budget = new TimeBudget(clock);
   }
 
-  /** Resolves when the rate allows these bytes, or when `signal` fires. */
-  async take(bytes: number, signal?: AbortSignal): Promise<void> {
+  /**
+   * Resolves when the rate allows these bytes, or when `signal` fires. If it must wait, it waits at least
+   * `pauseMinMs`. Up to BURST_MS that does not lower the rate, because the next calls pass at once.
+   */
+  async take(bytes: number, signal?: AbortSignal, pauseMinMs = 0): Promise<void> {
     const { waitMs } = this.#budget;
     this.#budget.spend((bytes / this.bytesPerSecond) * MS_PER_SECOND);
-    if (waitMs > 0) await this.#clock.sleep(waitMs, signal);
+    if (waitMs > 0) await this.#clock.sleep(Math.max(waitMs, pauseMinMs), signal);
   }
 }
 

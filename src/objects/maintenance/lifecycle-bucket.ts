@@ -31,6 +31,7 @@ import {
 import type { MultipartStore } from '../multipart-store.ts';
 import { versionName, type ObjectStore, type RemoveRequest } from '../object-store.ts';
 import { dueTransition, hasTransitionTo, type AgedVersion } from '../transitions.ts';
+import { BULK_DELETIONS_MAX } from '../../base/core/limits.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { Throttle } from '../../base/platform/throttle.ts';
 import type { ScanThrottle } from '../../base/scheduler/scan-throttle.ts';
@@ -41,8 +42,10 @@ import type { TrustedTime } from '../../base/platform/trusted-time.ts';
 const PAGE_ROWS = 500;
 /** One record of 10,000 parts takes as long to read as a whole page of plain ones. */
 const PAGE_BYTES = 512 * 1024;
-/** The maximum number of concurrent deletions. They wait for disks and use little CPU. */
+/** The maximum number of concurrent transitions and aborts. They wait for disks and use little CPU. */
 const AT_ONCE = 8;
+/** The actions that the rate allows in this time start together, so that their commits share syncs. */
+const PAUSE_MIN_MS = 100;
 
 export type LifecycleActionKind =
   'expired' | 'marked' | 'noncurrent' | 'markers' | 'uploads' | 'transitioned' | 'passedOver';
@@ -95,6 +98,8 @@ export class BucketWalk {
   #rulesRevision: number | undefined;
   #targets: readonly string[];
   readonly #line = new Limiter(AT_ONCE, Infinity);
+  readonly #deletions = new Limiter(BULK_DELETIONS_MAX, Infinity);
+  readonly #pacing = new Limiter(1, Infinity);
   #work: Promise<unknown>[] = [];
   #keyState: KeyState | undefined;
   #wasHeld = false;
@@ -197,7 +202,7 @@ export class BucketWalk {
       this.#judgeTransition(current, aged, nowMs);
       return;
     }
-    void this.#begin(async () => {
+    void this.#beginDeletion(async () => {
       const outcome = await this.#remove({ key, expiry: { revision } });
       const kind = outcome?.versionId === undefined ? 'expired' : 'marked';
       this.#count(outcome === undefined ? 'passedOver' : kind, key, due);
@@ -219,7 +224,7 @@ export class BucketWalk {
       this.#judgeTransition(version, aged, nowMs);
       return;
     }
-    const removal = this.#begin(async () => {
+    const removal = this.#beginDeletion(async () => {
       const removed = await this.#remove({ key, versionId: versionName(record), expiry: { revision } });
       this.#count(removed === undefined ? 'passedOver' : 'noncurrent', key, due);
       if (removed === undefined) this.#judgeTransition(version, aged, nowMs);
@@ -256,7 +261,7 @@ export class BucketWalk {
     this.#work.push(
       Promise.all(keyState.removals).then(async (removed) => {
         if (removed.includes(false)) return;
-        await this.#begin(async () => {
+        await this.#beginDeletion(async () => {
           const versionId = versionName(record);
           const outcome = await this.#remove({ key, versionId, expiry: { revision, isLone: true } });
           this.#count(outcome === undefined ? 'passedOver' : 'markers', key, due);
@@ -306,16 +311,21 @@ export class BucketWalk {
   ): Promise<{ readonly versionId?: string } | undefined> {
     const requestId = this.#parts.requestId();
     const expiry = { isInForce: this.#isInForce, ...what.expiry };
-    const request = { bucket: this.#bucket, conditions: {}, requestId, ...what, expiry };
+    const bulk = { id: 'lifecycle', signal: this.#parts.stopping };
+    const request = { bucket: this.#bucket, conditions: {}, requestId, bulk, ...what, expiry };
     const outcome = await this.#parts.objects.remove({ ...request, caller: serviceCaller(requestId) });
     return outcome.kind === 'removed' ? outcome : undefined;
   }
 
+  #beginDeletion<T>(work: () => Promise<T>): Promise<T> {
+    return this.#begin(work, this.#deletions);
+  }
+
   /** Starts work that `#settle` awaits. `#settle` also throws its failure. */
-  #begin<T>(work: () => Promise<T>): Promise<T> {
+  #begin<T>(work: () => Promise<T>, line = this.#line): Promise<T> {
     const { pace, stopping } = this.#parts;
-    const running = this.#line.run(async () => {
-      await pace?.take(1, stopping);
+    const running = line.run(async () => {
+      if (pace !== undefined) await this.#pacing.run(() => pace.take(1, stopping, PAUSE_MIN_MS));
       stopping.throwIfAborted();
       return work();
     });

@@ -3,7 +3,12 @@
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
-import { CONCURRENT_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX } from '../../../base/core/limits.ts';
+import { getOrCreate } from '../../../base/core/maps.ts';
+import {
+  BULK_DELETIONS_MAX,
+  CONCURRENT_DELETIONS_MAX,
+  DELETIONS_PER_REQUEST_MAX,
+} from '../../../base/core/limits.ts';
 import type { Conditions, RemoveOutcome, RemoveRequest } from '../../../objects/object-store.ts';
 import { Limiter } from '../../../base/platform/limiter.ts';
 import { authorizeBucket, findBucket, noSuchBucket, refusedKeys } from '../access/access.ts';
@@ -37,28 +42,37 @@ export function deleteObjects(parts: ServiceParts): TypedHandler<'DeleteObjects'
     const advice = first && adviceFor(first);
     const { BypassGovernanceRetention = false } = request;
     const caller = await eventCallerOf(parts, call);
+    const bulk = { id: requestId };
     const remove = async (target: Target, id: string): Promise<Removed | S3Error> => {
       const asked = { ...target, BypassGovernanceRetention };
       const bypassGovernance = await bypassesGovernance(parts, call, bucket, asked);
-      return removeOne(parts, target, { bucket, bypassGovernance, caller, requestId: id });
+      return removeOne(parts, target, { bucket, bulk, bypassGovernance, caller, requestId: id });
     };
-    const limiter = new Limiter(CONCURRENT_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX);
+    const limited = requestLimiter();
     const outcomes = await Promise.all(
       targets.map((target, index) =>
         // Each key needs its own request id, by which the store recognizes a retried commit.
         refused[index] !== undefined
           ? Promise.resolve(new S3Error('AccessDenied', refused[index] === first ? advice : undefined))
-          : limiter.run(() => remove(target, `${requestId}-${index}`)),
+          : limited(target.Key, () => remove(target, `${requestId}-${index}`)),
       ),
     );
     return { result: report(targets, outcomes, quiet) };
   };
 }
 
+/** The versions of one key have a lower limit, because their deletions can conflict with each other. */
+function requestLimiter(): <T>(key: string, work: () => Promise<T>) => Promise<T> {
+  const all = new Limiter(BULK_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX);
+  const byKey = new Map<string, Limiter>();
+  const create = (): Limiter => new Limiter(CONCURRENT_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX);
+  return (key, work) => getOrCreate(byKey, key, create).run(() => all.run(work));
+}
+
 async function removeOne(
   parts: ServiceParts,
   target: Target,
-  common: Pick<RemoveRequest, 'bucket' | 'bypassGovernance' | 'caller' | 'requestId'>,
+  common: Pick<RemoveRequest, 'bucket' | 'bulk' | 'bypassGovernance' | 'caller' | 'requestId'>,
 ): Promise<Removed | S3Error> {
   try {
     const { Key: key } = target;

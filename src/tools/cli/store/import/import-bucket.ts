@@ -8,7 +8,7 @@ import { Limiter } from '../../../../base/platform/limiter.ts';
 import { inParallel } from '../../../../base/platform/parallel.ts';
 import type { ObjectLockSettings } from '../../../../contracts/bucket-settings.ts';
 import { given } from '../../../../s3/gateway/header-text.ts';
-import { AdaptiveLimit } from './adaptive-limit.ts';
+import { AdaptiveLimit } from '../../../../base/platform/adaptive-limit.ts';
 import { BucketSettings, type ObjectsHere, type SettingsParts } from './bucket-settings.ts';
 import { copyObject, knownCopy, objectDifference, type CopierParts } from './copier.ts';
 import { copyVersion, hasCopy, versionDifference } from './copy-version.ts';

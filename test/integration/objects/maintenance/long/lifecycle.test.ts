@@ -134,7 +134,7 @@ function node(changes: Partial<LifecycleSources> & { readonly members?: object }
     gate: openGate(clock),
     ...changes,
   };
-  const limits = { calendar: AWS_CALENDAR, deletionsPerSecondMax: 1e6, stopping: stop.signal };
+  const limits = { calendar: AWS_CALENDAR, deletionsPerSecondMax: Infinity, stopping: stop.signal };
   return { lifecycle: new Lifecycle(sources, limits), stop };
 }
 

@@ -2,7 +2,7 @@
 
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
-import { AdaptiveLimit } from '../../../../src/tools/cli/store/import/adaptive-limit.ts';
+import { AdaptiveLimit } from '../../../../src/base/platform/adaptive-limit.ts';
 
 test('copies more objects concurrently while they are quick, and fewer while they are slow', async () => {
   let nowMs = 0;

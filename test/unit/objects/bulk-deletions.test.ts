@@ -1,0 +1,143 @@
+// How many deletions of DeleteObjects requests and lifecycle rules run at once, and in which order.
+
+import { setImmediate } from 'node:timers/promises';
+import { expect, test } from '@jest/globals';
+import { Throttle } from '../../../src/base/platform/throttle.ts';
+import { AWS_CALENDAR } from '../../../src/objects/expiry.ts';
+import { BucketWalk } from '../../../src/objects/maintenance/lifecycle-bucket.ts';
+import { someBucket, someObject } from '../../support/metadata-planes.ts';
+import { ObjectBench } from '../../support/object-bench.ts';
+import { timeOf } from '../../support/open-gate.ts';
+import { unlimitedScheduler } from '../../support/scheduler.ts';
+import { benchOn } from '../../support/service-bench.ts';
+import { TestClock } from '../../support/test-clock.ts';
+
+const keysOf = (prefix, length) => Array.from({ length }, (_, at) => `${prefix}${at}`);
+const sizesOf = (rounds) => rounds.map(({ length }) => length);
+
+/** A node on which every key exists unless it begins with `absent`. Lookups wait for the next round. */
+async function startNode({ isReplicated = true, isFull = false } = {}) {
+  const clock = new TestClock();
+  const stores = new ObjectBench(clock);
+  const service = await benchOn(stores);
+  const found = { record: someObject(), revision: 1 };
+  const waiting = [];
+  Object.assign(stores.metadata, { isReplicated, room: { isFull } });
+  Object.assign(stores.metadata.objects, {
+    get: ({ key }) => new Promise((resolve) => waiting.push({ key, resolve })),
+    remove: async () => ({ kind: 'committed', revision: 2 }),
+  });
+  const ask = (Objects) => service.ask('DeleteObjects', { Bucket: 'photos', Delete: { Objects } });
+  return {
+    waiting,
+    ask,
+    deleteKeys: (keys) => ask(keys.map((Key) => ({ Key }))),
+    remove: (account, key, bulk) =>
+      stores.objects.remove({ bucket: { ...stores.bucket, account }, key, conditions: {}, bulk }),
+    /** Returns the keys of each round. `durationMs` receives their number. */
+    async rounds(durationMs = (_count) => 10) {
+      const rounds = [];
+      for (let idle = 0; idle < 50; idle += 1) {
+        await setImmediate();
+        if (waiting.length === 0) continue;
+        idle = 0;
+        rounds.push(waiting.map(({ key }) => key));
+        clock.skip(durationMs(waiting.length));
+        for (const { key, resolve } of waiting.splice(0))
+          resolve(key.startsWith('absent') ? undefined : found);
+      }
+      return rounds;
+    },
+  };
+}
+
+test('1,000 keys take ten rounds', async () => {
+  const node = await startNode();
+  const deleting = node.deleteKeys(keysOf('k', 1000));
+  expect(sizesOf(await node.rounds())).toEqual([16, 32, 64, 128, 128, 128, 128, 128, 128, 120]);
+  expect((await deleting).result.Deleted).toHaveLength(1000);
+});
+
+test.each([
+  ['several replicas', 128, {}],
+  ['one replica', 16, { isReplicated: false }],
+  ['full metadata', 16, { isFull: true }],
+  ['slow disks', 32, { eachMs: 20 }],
+  ['one replica on a slow disk', 4, { isReplicated: false, eachMs: 200 }],
+  ['keys that need no commit', 16, { prefix: 'absent' }],
+])('with %s, all requests together run %i deletions at once', async (_, most, state) => {
+  const { prefix = 'k', eachMs = 0 } = state;
+  const node = await startNode(state);
+  const requests = ['a', 'b', 'c'].map((name) => node.deleteKeys(keysOf(prefix + name, 150)));
+  expect(Math.max(...sizesOf(await node.rounds((count) => count * eachMs)))).toBe(most);
+  for (const { result } of await Promise.all(requests)) expect(result.Deleted).toHaveLength(150);
+});
+
+test('a repeated key takes one slot, and the versions of one key take 16', async () => {
+  const node = await startNode();
+  await Promise.all([node.deleteKeys(keysOf('k', 128)), node.rounds()]);
+  const [, rounds] = await Promise.all([node.deleteKeys(['a', 'a', 'a', 'b']), node.rounds()]);
+  expect(rounds).toEqual([['a', 'b'], ['a'], ['a']]);
+  const versions = keysOf('', 40).map((id) => ({ Key: 'a', VersionId: id.padStart(32, '0') }));
+  const [, [first]] = await Promise.all([node.ask(versions), node.rounds()]);
+  expect(first).toHaveLength(16);
+});
+
+test('accounts take turns, so do their requests, and a single deletion does not wait', async () => {
+  const node = await startNode();
+  const begin = (account, id) => keysOf(id, 100).map((key) => node.remove(account, key, { id }));
+  const earlier = ['a', 'b', 'c'].flatMap((id) => begin('one', id));
+  await setImmediate();
+  const later = [...begin('one', 'd'), ...begin('two', 'e'), node.remove('one', 'single')];
+  const [first, second] = await node.rounds();
+  await Promise.all([...earlier, ...later]);
+  const shareOf = (id) => second.filter((key) => key.startsWith(id)).length / second.length;
+  expect(first).toContain('single');
+  expect(shareOf('d')).toBeGreaterThanOrEqual(0.1);
+  expect(shareOf('e')).toBeGreaterThanOrEqual(0.33);
+});
+
+test('deletions that are stopped or fail release their slots', async () => {
+  const node = await startNode();
+  const stop = new AbortController();
+  const bulk = { id: 'scan', signal: stop.signal };
+  const ending = Promise.allSettled(keysOf('k', 50).map((key) => node.remove('one', key, bulk)));
+  await setImmediate();
+  stop.abort();
+  for (const { resolve } of node.waiting.splice(0)) resolve(Promise.reject(new Error('unavailable')));
+  expect(await node.rounds()).toEqual([]);
+  expect((await ending).filter(({ status }) => status === 'rejected')).toHaveLength(50);
+  const [, rounds] = await Promise.all([node.deleteKeys(keysOf('k', 16)), node.rounds()]);
+  expect(sizesOf(rounds)).toEqual([16]);
+});
+
+test('lifecycle deletions start in groups, at the configured rate', async () => {
+  const clock = new TestClock({ startMs: Date.parse('2030-01-01') });
+  const Rules = [{ ID: 'all', Status: 'Enabled', Filter: {}, Expiration: { Days: 1 } }];
+  const bucket = someBucket('logs', { settings: { lifecycle: { Rules } } });
+  const record = someObject({ modified: '2020-01-01T00:00:00.000Z' });
+  const entries = keysOf('k', 300).map((key) => ({ kind: 'version', version: { key, record } }));
+  const startsMs = [];
+  const remove = async ({ bulk }) => {
+    if (bulk !== undefined) startsMs.push(clock.nowMs());
+    await clock.sleep(10);
+    return { kind: 'removed' };
+  };
+  const parts = {
+    objects: { listVersions: async () => ({ page: { entries } }), remove },
+    current: () => ({ record: bucket, revision: 1 }),
+    targets: () => [],
+    calendar: AWS_CALENDAR,
+    pace: new Throttle(clock, 300),
+    scheduler: unlimitedScheduler(clock),
+    admit: () => timeOf(clock),
+    stopping: new AbortController().signal,
+    requestId: () => 'request',
+    examined: () => undefined,
+    ended: () => undefined,
+  };
+  const walking = new BucketWalk(parts, bucket).run(undefined, async () => true);
+  await setImmediate();
+  await Promise.all([walking, clock.advance(60_000)]);
+  expect([startsMs.length, new Set(startsMs).size, startsMs.at(-1) - startsMs[0]]).toEqual([300, 11, 1000]);
+});
