@@ -21,11 +21,12 @@ import type { ChunkPiece } from './chunk-filter.ts';
 import {
   PROBE_AFTER_MS,
   isNoResponders,
+  readAbort,
   pieceOf,
   type LinkedStream,
   type WindowShape,
 } from './body-stream.ts';
-import { HEADER, errorPayload, parseObject, readClaims, readError, textOf } from '../rpc/envelope.ts';
+import { HEADER, errorPayload, parseObject, readClaims, textOf } from '../rpc/envelope.ts';
 
 /** Acknowledging every chunk immediately would cost both ends and the server a fifth of their work. */
 const IDLE_ACK_MS = 2;
@@ -164,7 +165,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
         this.#takeEnd(textOf(msg.data));
         return;
       case 'abort':
-        this.#fail(readError(textOf(msg.data)), 'quiet');
+        this.#fail(readAbort(msg), 'quiet');
         return;
       default:
         this.#fail(protocolError('a message with headers is ping, end or abort'), 'notify');

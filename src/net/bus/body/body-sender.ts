@@ -25,20 +25,13 @@ import {
   agreeShape,
   isImportedReply,
   isNoResponders,
+  readAbort,
   type LinkedStream,
   type WindowShape,
 } from './body-stream.ts';
 import type { PathMark, PathSender, SendPath } from './send-path.ts';
 import type { EndRecord } from '../../../contracts/messages.ts';
-import {
-  HEADER,
-  errorPayload,
-  parseObject,
-  readError,
-  singleHeader,
-  textOf,
-  wireClaims,
-} from '../rpc/envelope.ts';
+import { HEADER, errorPayload, parseObject, singleHeader, textOf, wireClaims } from '../rpc/envelope.ts';
 
 export interface OutgoingStream {
   readonly lengthBytes: number;
@@ -179,7 +172,7 @@ export class BodySender implements LinkedStream, PathSender {
     switch (msg.headers?.has(HEADER.errorCode) === true ? 'f' : tail) {
       case 'x':
         this.#receiverKnows = true;
-        this.#fail(readError(textOf(msg.data)));
+        this.#fail(readAbort(msg));
         return;
       case 'f':
         this.#takeFinalReply(msg);

@@ -27,8 +27,10 @@
 import type { Msg } from '@nats-io/transport-node';
 
 import { STREAM_CHUNK_BYTES_MAX, STREAM_WINDOW_CHUNKS } from '../../../base/core/limits.ts';
-import type { PredastoreError } from '../../../base/core/errors.ts';
+import { PredastoreError } from '../../../base/core/errors.ts';
+import { invalidRequest } from '../../../contracts/s3-errors.ts';
 import { inboxPrefixOf, LOGIN_STREAMS } from '../logins/login-subjects.ts';
+import { readError, textOf } from '../rpc/envelope.ts';
 import type { ChunkPiece } from './chunk-filter.ts';
 
 /** The interface through which a link calls its streams. */
@@ -118,3 +120,17 @@ function isLiteral(subject: string | undefined): subject is string {
 /** Two subjects and the sizes must fit the NATS control line of 4096 bytes. */
 const SUBJECT_CHARS_MAX = 512;
 const SUBJECT_PATTERN = /^[^\s.*>]+(\.[^\s.*>]+)*$/;
+
+/** Every release sends this text, and `readAbort` depends on it. */
+export const UNKNOWN_STREAM = invalidRequest('There is no such stream here, or it has ended.');
+
+/**
+ * A peer forgets its streams when it loses its connection. The request was valid, so its caller must get an
+ * error that allows a retry.
+ */
+export function readAbort(msg: Msg): Error {
+  const error = readError(textOf(msg.data));
+  return error.message === UNKNOWN_STREAM.message
+    ? new PredastoreError('peer-unreachable', 'the other end has lost the body stream', error)
+    : error;
+}

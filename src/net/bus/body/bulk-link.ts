@@ -15,7 +15,6 @@
 import type { Msg, MsgHdrs } from '@nats-io/transport-node';
 
 import { PredastoreError } from '../../../base/core/errors.ts';
-import { invalidRequest } from '../../../contracts/s3-errors.ts';
 import { lagFree, type TimeoutClock } from '../../../base/platform/clock.ts';
 import type { ChunkPiece } from './chunk-filter.ts';
 import { ChunkWire } from './chunk-wire.ts';
@@ -25,6 +24,7 @@ import {
   isLoginStreamSubject,
   isReplySubject,
   shapeFor,
+  UNKNOWN_STREAM,
   type LinkedStream,
   type WindowShape,
 } from './body-stream.ts';
@@ -36,7 +36,6 @@ import { Sweep } from '../sweep.ts';
 
 const TICK_MS = 500;
 const RECONNECT_TIMEOUT_MS = 2_000;
-const UNKNOWN_STREAM = invalidRequest('There is no such stream here, or it has ended.');
 
 export type ReceiverLink = Pick<BulkLink, 'clock' | 'add' | 'remove' | 'publish'>;
 

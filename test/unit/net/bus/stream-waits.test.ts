@@ -216,3 +216,27 @@ describe('a receiver', () => {
     expect(sentTo).toEqual(['ack.2', 'ack.3']);
   });
 });
+
+test.each([
+  ['There is no such stream here, or it has ended.', 'peer-unreachable'],
+  ['The checksum header is wrong.', 'InvalidRequest'],
+])('the abort "%s" fails either end with %s', async (Message, code) => {
+  const data = Buffer.from(JSON.stringify({ Code: 'InvalidRequest', Message }));
+  const sender = new BodySender(link, { lengthBytes: 3, bytes: once(Buffer.from('abc')) }, 'owner');
+  sender.start('_INBOX.data', { chunk: 1024, window: 4 });
+  const running = sender.run();
+  sender.onMessage({ ...message('x'), data }, 'x');
+  expect(await state(running)).toBe(code);
+
+  const receiver = new BodyReceiver({
+    link,
+    ack: 'ack',
+    lengthBytes: 3,
+    shape: SHAPE,
+    ownerFinishes: false,
+    onClose() {},
+  });
+  const reading = receiver[Symbol.asyncIterator]().next();
+  receiver.onMessage({ ...message('', 'abort'), data }, undefined);
+  expect(await state(reading)).toBe(code);
+});
