@@ -1,6 +1,7 @@
 // `predastore metadata` lists and changes the metadata members.
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { errorCodeOf } from '../../../base/core/errors.ts';
 import { NODE_ID_MAX } from '../../../base/core/ids.ts';
 import { nodeList } from '../../../cluster/health/phrases.ts';
 import type { METADATA } from '../declarations/metadata.ts';
@@ -8,7 +9,7 @@ import type { Input } from '../input.ts';
 import { EXIT, misuse, report } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
-import { waitUntil } from './wait-until.ts';
+import { retryDuringOutage, waitUntil } from './wait-until.ts';
 
 type Members = ReplyOf<'AdminMetadata'>;
 
@@ -20,14 +21,33 @@ const REPLICA_WORDS: Readonly<Record<Members['members'][number]['replica'], stri
   unknown: 'state unknown',
 };
 
+const LOST_REPLY = { limitMs: 15_000, pauseMs: 1_000, notice: 'Checking whether the change has begun.' };
+
 export function metadata(input: Input<typeof METADATA>): Promise<number> {
   const request = requestOf(input);
   return withCalls(input, async (calls) => {
-    const answer = await calls.askAny('AdminMetadata', request);
+    const answer = await ask(calls, request);
     const members = input.flags.wait === true ? await untilComplete(calls, answer) : answer;
     report(input.flags, members, describe(members));
     return EXIT.ok;
   });
+}
+
+/** A change stops the NATS servers of the members that leave, so it can cause the loss of its own reply. */
+async function ask(calls: NodeCalls, request: RequestOf<'AdminMetadata'>): Promise<Members> {
+  try {
+    return await calls.askAny('AdminMetadata', request);
+  } catch (error) {
+    if (request.action === undefined || errorCodeOf(error) !== 'peer-unreachable') throw error;
+    const members = await retryDuringOutage(() => calls.askAny('AdminMetadata', {}), LOST_REPLY);
+    if (!hasBegun(request, members)) throw error;
+    return members;
+  }
+}
+
+function hasBegun({ action, node, to }: RequestOf<'AdminMetadata'>, { members }: Members): boolean {
+  const stays = (id?: number): boolean => members.some((one) => one.node === id && one.role !== 'leaving');
+  return stays(node) === (action === 'add') && (to === undefined || stays(to));
 }
 
 function requestOf({
