@@ -35,19 +35,36 @@ export function metadata(input: Input<typeof METADATA>): Promise<number> {
 
 /** A change stops the NATS servers of the members that leave, so it can cause the loss of its own reply. */
 async function ask(calls: NodeCalls, request: RequestOf<'AdminMetadata'>): Promise<Members> {
+  const before = await calls.askAny('AdminMetadata', {});
+  if (request.action === undefined) return before;
   try {
     return await calls.askAny('AdminMetadata', request);
   } catch (error) {
-    if (request.action === undefined || errorCodeOf(error) !== 'peer-unreachable') throw error;
-    const members = await retryDuringOutage(() => calls.askAny('AdminMetadata', {}), LOST_REPLY);
-    if (!hasBegun(request, members)) throw error;
-    return members;
+    if (errorCodeOf(error) !== 'peer-unreachable') throw error;
+    const begun = await retryDuringOutage(async () => {
+      const after = await calls.askAny('AdminMetadata', {});
+      if (hasBegun(request, before, after)) return after;
+      // A node that reaches no leader lists what it last knew, so the question is repeated.
+      if (after.epoch < before.epoch || !after.members.some(({ replica }) => replica === 'leader'))
+        throw error;
+      return undefined;
+    }, LOST_REPLY);
+    if (begun === undefined) throw error;
+    return begun;
   }
 }
 
-function hasBegun({ action, node, to }: RequestOf<'AdminMetadata'>, { members }: Members): boolean {
-  const stays = (id?: number): boolean => members.some((one) => one.node === id && one.role !== 'leaving');
-  return stays(node) === (action === 'add') && (to === undefined || stays(to));
+/** Every named node must have changed its role, because a request for the role that it had is invalid. */
+function hasBegun(
+  { action, node, to }: RequestOf<'AdminMetadata'>,
+  before: Members,
+  after: Members,
+): boolean {
+  const stays = ({ members }: Members, id?: number): boolean =>
+    members.some((one) => one.node === id && one.role !== 'leaving');
+  const joins = (id?: number): boolean => !stays(before, id) && stays(after, id);
+  const hasChanged = action === 'add' ? joins(node) : stays(before, node) && !stays(after, node);
+  return after.epoch > before.epoch && hasChanged && (to === undefined || joins(to));
 }
 
 function requestOf({
