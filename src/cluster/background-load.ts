@@ -33,7 +33,7 @@ interface LoadParts {
 interface Peer {
   isAsking: boolean;
   reportedMs: number;
-  report: LoadFields | undefined;
+  load: Load;
 }
 
 export function createScheduler(config: Config, { clock }: Pick<Runtime, 'clock'>): Scheduler {
@@ -46,24 +46,30 @@ export function observeLoad({ scheduler, objects, ring, statuses }: LoadParts): 
   const peers = new Map<NodeId, Peer>();
   const refresh = async (id: NodeId, peer: Peer): Promise<void> => {
     peer.isAsking = true;
-    peer.report = await statuses.of(id, PEER_REPORT_MS / 2).finally(() => {
+    const askedMs = clock.monotonicMs();
+    const report = await statuses.of(id, PEER_REPORT_MS / 2).finally(() => {
       peer.isAsking = false;
       peer.reportedMs = clock.monotonicMs();
     });
+    peer.load = loadIn(report ?? {}, askedMs);
   };
   const loadOfPeer = (id: NodeId): Load => {
-    const peer = peers.get(id) ?? { isAsking: false, reportedMs: -Infinity, report: undefined };
+    const peer = peers.get(id) ?? { isAsking: false, reportedMs: -Infinity, load: UNKNOWN };
     peers.set(id, peer);
     const ageMs = clock.monotonicMs() - peer.reportedMs;
     if (ageMs >= PEER_REPORT_MS && !peer.isAsking)
       supervise(refresh(id, peer), logger, 'asking a node for its load');
-    return ageMs > OUTDATED_MS ? UNKNOWN : loadIn(peer.report ?? {});
+    return ageMs > OUTDATED_MS ? UNKNOWN : peer.load;
   };
   scheduler.load = (scope) => {
     const loads =
       scope === 'node' ? [] : [...ring.members.keys()].filter((id) => id !== self).map(loadOfPeer);
     return {
       smallRequestAgeMs: Math.min(bodyTurns.shortBodyAgeMs, ...loads.map((load) => load.smallRequestAgeMs)),
+      lastSmallRequestMs: Math.max(
+        clock.monotonicMs() - bodyTurns.shortBodyAgeMs,
+        ...loads.map((load) => load.lastSmallRequestMs ?? -Infinity),
+      ),
       isRebuildingElsewhere: loads.some((load) => load.isRebuildingElsewhere),
     };
   };
@@ -77,9 +83,11 @@ export function observeLoad({ scheduler, objects, ring, statuses }: LoadParts): 
 }
 
 /** Earlier releases report no age. */
-function loadIn(report: LoadFields): Load {
+function loadIn(report: LoadFields, askedMs: number): Load {
+  const ageMs = report.serves_small_requests === true ? (report.small_request_age_ms ?? 0) : Infinity;
   return {
-    smallRequestAgeMs: report.serves_small_requests === true ? (report.small_request_age_ms ?? 0) : Infinity,
+    smallRequestAgeMs: ageMs,
+    lastSmallRequestMs: askedMs - ageMs,
     isRebuildingElsewhere: report.rebuilds_shards === true,
   };
 }

@@ -53,6 +53,11 @@ export class AdaptiveLimit {
     };
   }
 
+  /** Returns to the lowest limit. Work that is running continues. */
+  reset(): void {
+    this.#limit = this.#min;
+  }
+
   #admit(): void {
     for (const start of this.#waiting.splice(0, Math.max(0, this.#limit - this.#running))) {
       this.#running += 1;

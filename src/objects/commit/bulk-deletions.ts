@@ -3,33 +3,53 @@
 // Each deletion is a commit of its own, but concurrent ones share read barriers, packets and Raft's syncs.
 // A stream with one replica syncs every message, so there they would only queue ahead of other commits.
 //
+// Other requests wait behind the running deletions, so the limit stays at its minimum while clients send
+// small requests. Only those that begin during deletions count, so that a caller that first writes and then
+// deletes gets the full rate.
+//
 // Invariants:
 //   1. A deletion waits before it reads anything, so no decision ages and no deadline runs in the queue.
 //   2. Only one deletion of each account waits for a slot, and only one of each operation waits for that
 //      place. So accounts take turns, and so do the operations of one account.
-//   3. Deletions of the same key and version run one after the other, and wait without a slot.
+//   3. Deletions of the same key and version run one after the other. At most CONCURRENT_DELETIONS_MAX
+//      versions of one key run at once, because they can conflict. The others wait without a slot.
 //   4. An operation submits at most BULK_DELETIONS_MAX at once, so admission control bounds the queue.
 
 import { BULK_DELETIONS_MAX, CONCURRENT_DELETIONS_MAX } from '../../base/core/limits.ts';
+import { getOrCreate } from '../../base/core/maps.ts';
 import { AdaptiveLimit } from '../../base/platform/adaptive-limit.ts';
 import { KeyLocks } from '../../base/platform/key-locks.ts';
+import { Limiter } from '../../base/platform/limiter.ts';
+import { CLIENTS_ACTIVE_MS } from '../../base/scheduler/tuning.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { BulkOperation, RemoveOutcome, RemoveRequest } from '../object-store.ts';
 
 /** A limit can double before it meets a slow deletion. That is still half of a commit's timeout. */
 const SLOW_MS = 500;
 const DELETIONS_MIN = 4;
+/** An earlier report of another node could show only requests from before the deletions. */
+const ASK_PEERS_AFTER_MS = 100;
+/** Deletions count as running across such a gap, because a whole group can end before the next begins. */
+const GAP_MS_MAX = 100;
+
+type Parts = Pick<ObjectContext, 'metadata' | 'clock' | 'scheduler'>;
 
 export class BulkDeletions {
-  readonly #metadata: ObjectContext['metadata'];
+  readonly #parts: Parts;
   readonly #many: AdaptiveLimit;
   readonly #few: AdaptiveLimit;
   readonly #targets = new KeyLocks();
   readonly #operations = new KeyLocks();
   readonly #accounts = new KeyLocks();
+  /** A key has an entry only while deletions of it run or wait. */
+  readonly #keys = new Map<string, Limiter>();
+  #busySinceMs = 0;
+  #endedMs = -Infinity;
+  #yieldUntilMs = -Infinity;
 
-  constructor({ metadata, clock }: Pick<ObjectContext, 'metadata' | 'clock'>) {
-    this.#metadata = metadata;
+  constructor(parts: Parts) {
+    const { clock } = parts;
+    this.#parts = parts;
     this.#many = new AdaptiveLimit(clock, CONCURRENT_DELETIONS_MAX, BULK_DELETIONS_MAX, SLOW_MS);
     this.#few = new AdaptiveLimit(clock, DELETIONS_MIN, CONCURRENT_DELETIONS_MAX, SLOW_MS);
   }
@@ -38,17 +58,52 @@ export class BulkDeletions {
   run(request: RemoveRequest, remove: () => Promise<RemoveOutcome>): Promise<RemoveOutcome> {
     const { bulk, bucket, key, versionId = '' } = request;
     if (bulk === undefined) return remove();
-    return this.#targets.run([`${bucket.id}\0${versionId}\0${key}`], async () => {
-      const release = await this.#acquire(bucket.account, bulk);
-      let outcome: RemoveOutcome | undefined;
-      try {
-        bulk.signal?.throwIfAborted();
-        outcome = await remove();
-        return outcome;
-      } finally {
-        release(outcome?.kind === 'removed');
-      }
-    });
+    return this.#targets.run([`${bucket.id}\0${versionId}\0${key}`], () =>
+      this.#withinKeyLimit(`${bucket.id}\0${key}`, () => this.#inSlot(bucket.account, bulk, remove)),
+    );
+  }
+
+  async #withinKeyLimit(key: string, remove: () => Promise<RemoveOutcome>): Promise<RemoveOutcome> {
+    const { clock } = this.#parts;
+    if (this.#keys.size === 0 && clock.monotonicMs() - this.#endedMs > GAP_MS_MAX)
+      this.#busySinceMs = clock.monotonicMs();
+    const versions = getOrCreate(this.#keys, key, () => new Limiter(CONCURRENT_DELETIONS_MAX, Infinity));
+    const release = await versions.acquire();
+    try {
+      return await remove();
+    } finally {
+      release();
+      this.#endedMs = clock.monotonicMs();
+      if (versions.busy === 0) this.#keys.delete(key);
+    }
+  }
+
+  async #inSlot(
+    account: string,
+    bulk: BulkOperation,
+    remove: () => Promise<RemoveOutcome>,
+  ): Promise<RemoveOutcome> {
+    const release = await this.#acquire(account, bulk);
+    let outcome: RemoveOutcome | undefined;
+    try {
+      bulk.signal?.throwIfAborted();
+      outcome = await remove();
+      return outcome;
+    } finally {
+      const yields = this.#checkForClients();
+      if (yields) this.#limit.reset();
+      release(!yields && outcome?.kind === 'removed');
+    }
+  }
+
+  /** Whether a small request has recently begun while deletions were running. */
+  #checkForClients(): boolean {
+    const { clock, scheduler } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    const scope = nowMs - this.#busySinceMs < ASK_PEERS_AFTER_MS ? 'node' : 'cluster';
+    const requestMs = scheduler?.load(scope).lastSmallRequestMs ?? -Infinity;
+    if (requestMs > this.#busySinceMs) this.#yieldUntilMs = requestMs + CLIENTS_ACTIVE_MS;
+    return nowMs < this.#yieldUntilMs;
   }
 
   #acquire(account: string, { id, signal }: BulkOperation): ReturnType<AdaptiveLimit['acquire']> {
@@ -60,6 +115,7 @@ export class BulkDeletions {
 
   /** Commits in flight have passed the capacity check, so few may run once the reserve is in use. */
   get #limit(): AdaptiveLimit {
-    return this.#metadata.isReplicated && !this.#metadata.room.isFull ? this.#many : this.#few;
+    const { metadata } = this.#parts;
+    return metadata.isReplicated && !metadata.room.isFull ? this.#many : this.#few;
   }
 }

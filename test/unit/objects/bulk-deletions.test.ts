@@ -3,6 +3,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from '@jest/globals';
 import { Throttle } from '../../../src/base/platform/throttle.ts';
+import { observeLoad } from '../../../src/cluster/background-load.ts';
 import { AWS_CALENDAR } from '../../../src/objects/expiry.ts';
 import { BucketWalk } from '../../../src/objects/maintenance/lifecycle-bucket.ts';
 import { someBucket, someObject } from '../../support/metadata-planes.ts';
@@ -27,13 +28,26 @@ async function startNode({ isReplicated = true, isFull = false } = {}) {
     get: ({ key }) => new Promise((resolve) => waiting.push({ key, resolve })),
     remove: async () => ({ kind: 'committed', revision: 2 }),
   });
+  const scheduler = unlimitedScheduler(clock);
+  const peer = { requestMs: -Infinity, questions: 0 };
+  const of = async () => {
+    peer.questions += 1;
+    return { serves_small_requests: true, small_request_age_ms: clock.monotonicMs() - peer.requestMs };
+  };
+  observeLoad({ scheduler, objects: stores.context, ring: stores.context.ring, statuses: { of } });
+  Object.assign(stores.context, { scheduler });
   const ask = (Objects) => service.ask('DeleteObjects', { Bucket: 'photos', Delete: { Objects } });
   return {
+    clock,
+    peer,
     waiting,
-    ask,
+    smallRequestOn: {
+      'this node': () => stores.context.bodyTurns.begin(4096),
+      'another node': () => (peer.requestMs = clock.monotonicMs()),
+    },
     deleteKeys: (keys) => ask(keys.map((Key) => ({ Key }))),
-    remove: (account, key, bulk) =>
-      stores.objects.remove({ bucket: { ...stores.bucket, account }, key, conditions: {}, bulk }),
+    remove: (account, key, bulk, versionId?) =>
+      stores.objects.remove({ bucket: { ...stores.bucket, account }, key, conditions: {}, bulk, versionId }),
     /** Returns the keys of each round. `durationMs` receives their number. */
     async rounds(durationMs = (_count) => 10) {
       const rounds = [];
@@ -78,9 +92,43 @@ test('a repeated key takes one slot, and the versions of one key take 16', async
   await Promise.all([node.deleteKeys(keysOf('k', 128)), node.rounds()]);
   const [, rounds] = await Promise.all([node.deleteKeys(['a', 'a', 'a', 'b']), node.rounds()]);
   expect(rounds).toEqual([['a', 'b'], ['a'], ['a']]);
-  const versions = keysOf('', 40).map((id) => ({ Key: 'a', VersionId: id.padStart(32, '0') }));
-  const [, [first]] = await Promise.all([node.ask(versions), node.rounds()]);
-  expect(first).toHaveLength(16);
+  const expire = (id) => node.remove('one', 'a', { id: 'lifecycle' }, id.padStart(32, '0'));
+  const deleting = [...keysOf('', 40).map(expire), node.remove('one', 'b', { id: 'lifecycle' })];
+  const [[first]] = await Promise.all([node.rounds(), ...deleting]);
+  expect(first.toSorted()).toEqual([...Array(16).fill('a'), 'b']);
+});
+
+test.each([
+  ['this node', 16, 128, {}],
+  ['another node', 16, 128, {}],
+  ['this node', 4, 16, { isReplicated: false }],
+])('beside small requests on %s, %i deletions run instead of %i', async (where, few, many, state) => {
+  const node = await startNode(state);
+  const sizesWith = async (request) => {
+    const deleting = node.deleteKeys(keysOf('k', 5 * many));
+    const rounds = await node.rounds(() => {
+      node.clock.skip(100);
+      request?.();
+      return 100;
+    });
+    expect((await deleting).result.Deleted).toHaveLength(5 * many);
+    return sizesOf(rounds).slice(0, -1);
+  };
+  await sizesWith();
+  node.clock.skip(5_000);
+  expect(new Set((await sizesWith(node.smallRequestOn[where])).slice(2))).toEqual(new Set([few]));
+  expect((await sizesWith()).slice(0, 2)).toEqual([few, few]);
+  node.clock.skip(5_000);
+  // A request from before the deletions does not count.
+  node.smallRequestOn[where]();
+  node.clock.skip(1);
+  expect((await sizesWith()).at(-1)).toBe(many);
+});
+
+test('a short request asks no other node for its load', async () => {
+  const node = await startNode();
+  await Promise.all([node.deleteKeys(keysOf('k', 100)), node.rounds()]);
+  expect(node.peer.questions).toBe(0);
 });
 
 test('accounts take turns, so do their requests, and a single deletion does not wait', async () => {

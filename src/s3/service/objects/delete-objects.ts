@@ -3,12 +3,7 @@
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
-import { getOrCreate } from '../../../base/core/maps.ts';
-import {
-  BULK_DELETIONS_MAX,
-  CONCURRENT_DELETIONS_MAX,
-  DELETIONS_PER_REQUEST_MAX,
-} from '../../../base/core/limits.ts';
+import { BULK_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX } from '../../../base/core/limits.ts';
 import type { Conditions, RemoveOutcome, RemoveRequest } from '../../../objects/object-store.ts';
 import { Limiter } from '../../../base/platform/limiter.ts';
 import { authorizeBucket, findBucket, noSuchBucket, refusedKeys } from '../access/access.ts';
@@ -48,25 +43,17 @@ export function deleteObjects(parts: ServiceParts): TypedHandler<'DeleteObjects'
       const bypassGovernance = await bypassesGovernance(parts, call, bucket, asked);
       return removeOne(parts, target, { bucket, bulk, bypassGovernance, caller, requestId: id });
     };
-    const limited = requestLimiter();
+    const submitted = new Limiter(BULK_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX);
     const outcomes = await Promise.all(
       targets.map((target, index) =>
         // Each key needs its own request id, by which the store recognizes a retried commit.
         refused[index] !== undefined
           ? Promise.resolve(new S3Error('AccessDenied', refused[index] === first ? advice : undefined))
-          : limited(target.Key, () => remove(target, `${requestId}-${index}`)),
+          : submitted.run(() => remove(target, `${requestId}-${index}`)),
       ),
     );
     return { result: report(targets, outcomes, quiet) };
   };
-}
-
-/** The versions of one key have a lower limit, because their deletions can conflict with each other. */
-function requestLimiter(): <T>(key: string, work: () => Promise<T>) => Promise<T> {
-  const all = new Limiter(BULK_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX);
-  const byKey = new Map<string, Limiter>();
-  const create = (): Limiter => new Limiter(CONCURRENT_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX);
-  return (key, work) => getOrCreate(byKey, key, create).run(() => all.run(work));
 }
 
 async function removeOne(
