@@ -82,6 +82,7 @@ const SMALL_BODIES: Constants = {
 };
 
 const SMALL_PAGES: Constants = {
+  'base/core/limits.ts': { BULK_DELETIONS_MAX: 2, CONCURRENT_DELETIONS_MAX: 1 },
   'cluster/disks/history/history-check.ts': { PAGE_KEYS: 16 },
   'cluster/disks/waiting-bytes.ts': { PAGE_ENTRIES: 8 },
   'cluster/reencoding/reencoding-pass.ts': { BATCH_BLOBS: 2, BATCH_PARTS: 2 },
@@ -98,6 +99,7 @@ const SMALL_PAGES: Constants = {
   'metadata/snapshots/unneeded-rows.ts': { PAGE_SUBJECTS: 2 },
   'metadata/view/view-batch.ts': { BLOBS_PER_TRANSACTION: 16 },
   'objects/buckets/stored-buckets.ts': { UPLOADS_PAGE: 1 },
+  'objects/commit/bulk-deletions.ts': { DELETIONS_MIN: 1, ASK_PEERS_AFTER_MS: 5 },
   'objects/maintenance/lifecycle-bucket.ts': { PAGE_ROWS: 3 },
   'objects/maintenance/lost/find-unreadable.ts': { PAGE_RECORDS: 16 },
   'objects/maintenance/orphans.ts': { PAGE_KEYS: 16, DELETE_KEYS: 4 },
