@@ -6,7 +6,7 @@
 //   X1. `apply` is atomic, and durable when it resolves.
 //   X2. The totals of a segment change in the same transaction as its rows.
 //   X3. Late rows are rows of new shards that exist only in memory so far. Lookups and listings include them,
-//       counts do not, and every `apply` writes them to disk.
+//       counts do not, and every `apply` writes those to disk that it finds at its start.
 //   X4. Before `apply` settles, it removes the keys that it has changed from the cache of `getCached`.
 
 import { crc32 } from 'node:zlib';
@@ -247,12 +247,13 @@ export class ShardIndex {
     const { shards, segments, about } = this.#tables;
     // Everything that can throw runs first, because the callback of `write` must not throw.
     const marksRow = marks.size === 0 ? undefined : encodeMarks(marks);
-    const put = [...this.#late.values(), ...change.put].map((entry) => {
+    const [late, lateTotals] = [new Map(this.#late), new Map(this.#lateTotals)];
+    const put = [...late.values(), ...change.put].map((entry) => {
       const key = encodeKey(entry.key);
       return { key, value: encodeEntry(key, entry) };
     });
     const removed = change.remove.map(encodeKey);
-    const totals = [...this.#lateTotals, ...change.totals].map(([segment, alive]) => ({
+    const totals = [...lateTotals, ...change.totals].map(([segment, alive]) => ({
       key: segmentKey(segment),
       value: alive.liveShards === 0 ? undefined : encodeTotals(segmentKey(segment), alive),
     }));
@@ -274,8 +275,9 @@ export class ShardIndex {
       for (const { key } of change.put) this.#cached.delete(shardKeyText(key));
       for (const key of change.remove) this.#cached.delete(shardKeyText(key));
     }
-    this.#late.clear();
-    this.#lateTotals.clear();
+    for (const name of late.keys()) this.#late.delete(name);
+    for (const [segment, alive] of lateTotals)
+      if (this.#lateTotals.get(segment) === alive) this.#lateTotals.delete(segment);
   }
 
   /** The sequence of the state file that was in force when this index was last opened. */

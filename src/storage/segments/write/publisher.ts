@@ -14,8 +14,11 @@
 //       rows, so recovery never restores a deleted shard.
 //   U4. A move replaces only the row that it was read from. It has no effect on a shard that was deleted,
 //       replaced or moved meanwhile.
+//   U5. The periodic flush of late rows runs alongside publications that only add late rows. Those lie behind
+//       the marks that it writes. Everything else waits for the flush.
 
 import { PredastoreError, messageOf } from '../../../base/core/errors.ts';
+import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
 import type { Timer } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
@@ -92,6 +95,8 @@ export class Publisher {
   /** The queue stays short, because the committer submits one batch at a time. */
   readonly #turns = new Limiter(1, Infinity);
   #timer: Timer | undefined;
+  /** The latest periodic flush. It begins in a turn, but does not keep it. Never rejects. */
+  #flushing: Promise<void> = Promise.resolve();
   #watch: { readonly segment: number; readonly removedRows: Set<number> } | undefined;
   /**
    * A publication has failed since the last watch began, so the index on disk may differ from its lookups.
@@ -116,7 +121,7 @@ export class Publisher {
   async watching<T>(segment: Segment, work: (watch: RemovalWatch) => Promise<T>): Promise<T> {
     const { index } = this.#parts;
     const removedRows = new Set<number>();
-    const liveShards = await this.#turns.run(async () => {
+    const liveShards = await this.#afterFlush(async () => {
       assert(segment.retired && segment.writers === 0, 'a watched segment gets no new shards');
       // Without its mark, no start adds a row of this segment to the index.
       if (this.#isInDoubt || this.#marks.has(segment.number)) await this.#catchUp();
@@ -146,11 +151,15 @@ export class Publisher {
    * rejects.
    */
   close(): Promise<void> {
-    return this.#turns.run(async () => {
+    return this.#afterFlush(async () => {
       if (this.#marks.size + this.#marked.size + this.#parts.index.lateRows === 0) return;
       this.#marks.clear();
       await this.#catchUpOrLog();
     });
+  }
+
+  #afterFlush<T>(work: () => MaybePromise<T>): Promise<T> {
+    return this.#turns.run(() => this.#flushing.then(work));
   }
 
   readonly #doubt = (error: unknown): never => {
@@ -163,6 +172,7 @@ export class Publisher {
     deletes: readonly (readonly ShardKey[])[],
   ): Promise<Publication> {
     const { index, segments, lateness } = this.#parts;
+    if (!this.#onlyAddsLateRows(shards, deletes.length)) await this.#flushing;
     // Must run before planning, because it removes the marks of retired segments.
     if (index.lateRows >= lateness.rowsMax) await this.#catchUp();
     const plan = new IndexPlan({
@@ -185,6 +195,13 @@ export class Publisher {
     return { outcomes, removed };
   }
 
+  #onlyAddsLateRows(shards: readonly DurableShard[], deletes: number): boolean {
+    const { index, lateness } = this.#parts;
+    return (
+      deletes === 0 && index.lateRows < lateness.rowsMax && shards.every((shard) => this.#isFound(shard))
+    );
+  }
+
   /** Whether crash recovery would find the shard in its sidecar. */
   #isFound({ entry, expects }: DurableShard): boolean {
     return expects.kind === 'absent' && this.#marked.has(entry.extent.segment);
@@ -199,10 +216,11 @@ export class Publisher {
 
   #applyLate(change: IndexChange): void {
     this.#parts.index.applyLate(change);
-    this.#timer ??= this.#parts.clock.after(
-      this.#parts.lateness.msMax,
-      () => void this.#turns.run(() => this.#catchUpOrLog()),
-    );
+    this.#timer ??= this.#parts.clock.after(this.#parts.lateness.msMax, () => {
+      void this.#afterFlush(() => {
+        if (this.#parts.index.lateRows > 0) this.#flushing = this.#catchUpOrLog();
+      });
+    });
   }
 
   async #applyNow(change: IndexChange): Promise<void> {
