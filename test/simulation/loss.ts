@@ -19,6 +19,12 @@ export const keepEverything: Loss = {
   keepTransaction: () => true,
 };
 
+/** Keeps sidecar rows, but loses the end of the fragments that they describe. */
+export const tearLongWrites: Loss = {
+  ...keepEverything,
+  keepWrite: (bytes) => [0, bytes > 8192 ? bytes - 16 : bytes],
+};
+
 /** Any legal loss. Edges (whole, nothing, one byte short) are likelier than the middle. */
 export function lossByChance(chance: Chance): Loss {
   const keepness = chance.pick([0.2, 0.5, 0.9]);

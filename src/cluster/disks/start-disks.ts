@@ -38,6 +38,7 @@ import { usesAllDisks } from '../../storage/placement/blob-layout.ts';
 import type { Pool } from '../../storage/placement/pool.ts';
 import type { KeyDisk } from '../../storage/disks/disk-key-files.ts';
 import { highestParity } from '../../storage/placement/wanted-layout.ts';
+import { VERSION_5 } from '../../contracts/cluster-version.ts';
 import { pageCacheBudget } from '../../storage/segments/write/page-cache-budget.ts';
 
 /** Of the memory: an image that was just imported is read from there. */
@@ -97,6 +98,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     accounts: spaceAccountsOf(runtime),
     cpuUtilization,
     compaction: config.compaction,
+    overlapsSyncs: () => members.clusterVersion >= VERSION_5,
     takePageCache: pageCacheBudget(runtime.clock, memoryLimitBytes() * CACHED_BURST_SHARE, cpuUtilization),
     ...(!config.segments.directWrites && { directBytesMin: Infinity }),
     watermarks: { nearFull: config.watermark.nearFullFraction, full: config.watermark.fullFraction },

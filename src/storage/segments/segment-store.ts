@@ -90,6 +90,7 @@ class SegmentStore implements DiskStore {
       clock,
       batchDelay,
       lateness: options.lateness,
+      overlapsSyncs: options.overlapsSyncs,
       onBatch,
     });
     this.#compactor = this.#createCompactor();

@@ -21,7 +21,7 @@ const SECONDS_MAX = 300;
 /** A history takes a tenth of a second of an otherwise idle core. */
 const SECONDS_PER_HISTORY_MAX = 2;
 /** Histories of the engine without a bug. */
-const SOUND_RUNS = Number(env['SIMULATION_RUNS'] ?? 15);
+const SOUND_RUNS = Number(env['SIMULATION_RUNS'] ?? 17);
 const SOUND_SEED = Number(env['SIMULATION_SEED'] ?? 7);
 /** A long run keeps two cores busy, each with histories of its own. */
 const SOUND_PARTS = SOUND_RUNS >= 100 ? AT_ONCE : 1;

@@ -9,7 +9,7 @@
 import { Chance } from '../chance.ts';
 import type { Loss, SimulatedDisk } from '../disk.ts';
 import { DiskPort } from '../files.ts';
-import { keepEverything, loseEverything, lossByChance } from '../loss.ts';
+import { keepEverything, loseEverything, lossByChance, tearLongWrites } from '../loss.ts';
 import { World } from '../world.ts';
 import { benchAtOnce, emptyDisk, openOn, type Bench, type Engine } from './engine.ts';
 import { Expectation } from './expectation.ts';
@@ -45,6 +45,9 @@ const LOSSES_BY_CHANCE = 2;
 /** Often, in simulated time, and with its rests. */
 const COMPACTION = { intervalMs: 5, bytesPerS: 1_000_000_000 };
 
+/** The periodic flush of the index begins during the next commit. */
+const EARLY_FLUSH = { lateness: { msMax: 0.01, rowsMax: 4 } };
+
 class PowerCut extends Error {}
 
 export async function runCrashScript(
@@ -56,13 +59,14 @@ export async function runCrashScript(
   const ledger = new NonceLedger();
   const expected = new Expectation();
   const hasHoles = seed % 2 === 0;
+  const flushesEarly = seed % 3 === 0;
   let disk = emptyDisk();
   for (const part of parts) {
-    const run = new PartRun({ engine, disk, chance, ledger, expected, counts, hasHoles });
+    const run = new PartRun({ engine, disk, chance, ledger, expected, counts, hasHoles, flushesEarly });
     await run.play(part);
     disk = disk.crash(lossByChance(chance));
   }
-  await new PartRun({ engine, disk, chance, ledger, expected, counts, hasHoles }).play({
+  await new PartRun({ engine, disk, chance, ledger, expected, counts, hasHoles, flushesEarly }).play({
     steps: [],
     compactsByItself: false,
     endsEmpty: true,
@@ -78,6 +82,7 @@ interface PartRunParts {
   readonly expected: Expectation;
   readonly counts: CrashCounts;
   readonly hasHoles: boolean;
+  readonly flushesEarly: boolean;
 }
 
 class PartRun {
@@ -108,6 +113,7 @@ class PartRun {
         open: () =>
           openOn(engine, this.#bench, {
             blockingReadBytesMax: 0,
+            ...(this.#parts.flushesEarly && EARLY_FLUSH),
             ...(compactsByItself ? { compaction: COMPACTION } : {}),
           }),
         expected,
@@ -141,7 +147,7 @@ class PartRun {
     if (durable !== this.#probedDurable) losses.push(loseEverything);
     this.#probedDurable = durable;
     if (!disk.isClean) {
-      losses.push(keepEverything);
+      losses.push(keepEverything, tearLongWrites);
       for (let count = 0; count < LOSSES_BY_CHANCE; count += 1) losses.push(lossByChance(chance));
     }
     for (const loss of losses) {

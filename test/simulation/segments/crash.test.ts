@@ -11,7 +11,7 @@ import { runCrashScript, type CrashScript } from './crash-run.ts';
 import { writingDirectly } from './engine.ts';
 import { CRASH_SCRIPTS } from './known-steps.ts';
 
-const RUNS = Number(env['SIMULATION_RUNS'] ?? 12);
+const RUNS = Number(env['SIMULATION_RUNS'] ?? 14);
 const SEED = env['SIMULATION_SEED'];
 const PATH = env['SIMULATION_PATH'];
 const STEPS_MAX = 14;

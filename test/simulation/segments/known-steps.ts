@@ -104,6 +104,22 @@ export const CRASH_SCRIPTS: readonly CrashScript[] = [
     ),
     seed: 2,
   },
+  // Shards of the `.seg` file behind a mark, alone and in batches. A row may or may not overtake a sync.
+  scriptOf(
+    ...Array.from({ length: 5 }, () => [
+      ...[[0], [1], [2, 3], [4, 5]].flatMap((keys) =>
+        together(...keys.map((key): Deed => ({ do: 'store', key, length: 9001, portion: 9001 }))),
+      ),
+      ...together({ do: 'delete', keys: [0, 1, 2, 3, 4, 5] }),
+    ]).flat(),
+  ),
+  // With a seed that is a multiple of 3, shards are published during the periodic flush of the index.
+  {
+    ...scriptOf(
+      ...Array.from({ length: 16 }, (_, key) => together({ do: 'store', key, length: 1, portion: 1 })).flat(),
+    ),
+    seed: 3,
+  },
 ];
 
 function scriptOf(...steps: Step[]): CrashScript {

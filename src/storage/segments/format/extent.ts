@@ -21,6 +21,8 @@ export const LARGE_WINDOW_FRAGMENTS = 4 * WINDOW_FRAGMENTS;
 export const JOB_BYTES_MIN = 128 * 1024;
 /** The longest shard that may be stored inline, in the sidecar behind its row. */
 export const INLINE_BYTES_MAX = 8 * FRAGMENT_BODY_BYTES;
+/** Limits what recovery reads of each `.seg` file. It is part of the format, and cannot be lowered. */
+const SYNCED_WITH_ROW_BYTES_MAX = 512 * FRAGMENT_BODY_BYTES;
 
 /** The values that authentication binds a fragment to, in addition to its position. */
 export interface ShardIdentity {
@@ -88,4 +90,9 @@ export function storedBytes(extent: Extent, rowBytes: number): number {
 export function outranks(one: Extent, other: Extent): boolean {
   if (one.shardNumber !== other.shardNumber) return one.shardNumber > other.shardNumber;
   return one.segment === other.segment ? one.offset > other.offset : one.segment > other.segment;
+}
+
+/** Whether the row of a shard may reach the disk before its fragments in the `.seg` file do. */
+export function maySyncWithRow({ format, isInline, lengthBytes }: Extent): boolean {
+  return format === 2 && !isInline && lengthBytes <= SYNCED_WITH_ROW_BYTES_MAX;
 }

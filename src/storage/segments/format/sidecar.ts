@@ -99,16 +99,19 @@ export async function tornTailBytes(file: OpenFile, keys: KeyRing, segment: numb
 function decodeVerified(bytes: Buffer, keys: KeyRing, place: RowPlace): SidecarRow | undefined {
   const row = decodeRow(bytes, keys, place);
   if (row?.extent.isInline !== true) return row;
-  const { identity, extent } = row;
-  const fragments = bytes.subarray(extent.offset - place.offset);
-  if (fragments.length < extentBytes(extent)) return undefined;
+  return hasFragments(row, keys, bytes.subarray(row.extent.offset - place.offset)) ? row : undefined;
+}
+
+/** Whether `fragments` begins with all fragments of the shard, and they pass authentication. */
+export function hasFragments({ identity, extent }: SidecarRow, keys: KeyRing, fragments: Buffer): boolean {
+  if (fragments.length < extentBytes(extent)) return false;
   const codec = new FragmentCodec(keys.keyOf(extent), identity, extent);
   try {
     for (let at = 0; at < fragmentsOf(extent.lengthBytes); at += 1)
       codec.open(at, fragments, at * FRAGMENT_BYTES);
-    return row;
+    return true;
   } catch (error) {
-    if (isPredastoreError(error) && error.code === 'shard-corrupt') return undefined;
+    if (isPredastoreError(error) && error.code === 'shard-corrupt') return false;
     throw error;
   }
 }

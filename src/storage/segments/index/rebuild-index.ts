@@ -1,5 +1,5 @@
 // Rebuilds the index of a data directory from its sidecars. The caller must make sure that no process uses
-// the directory. The rebuild does not verify the `.seg` files; scrubbing detects corruption in them.
+// the directory. The rebuild verifies only the last shard of each `.seg` file; scrubbing checks the others.
 //
 // The old index is renamed, never removed. A delete changes only the index, so deleted shards reappear unless
 // their space has been freed. No metadata record refers to them, and they are collected as orphans.

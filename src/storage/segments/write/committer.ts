@@ -9,6 +9,9 @@
 //   C2. Batches stay in order. The steps may run concurrently, each on one batch at a time.
 //   C3. A failed fsync is never retried, because the kernel may have dropped the dirty pages. The segment is
 //       poisoned and its pending commits fail.
+//   C4. As an exception to C1, a new shard that is alone in its batch takes the first two steps at once. Its
+//       row stays the last of the sidecar until both are durable, and recovery verifies the fragments of a
+//       last row (index/late-rows.ts).
 
 import { assert, present } from '../../../base/core/assert.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
@@ -19,7 +22,7 @@ import { nextTurn } from '../../../base/platform/clock.ts';
 import type { BatchDelay } from '../../../base/platform/batch-delay.ts';
 import type { NonceSource } from '../format/nonces.ts';
 import { diskError } from '../disk-errors.ts';
-import type { Format2Extent } from '../format/extent.ts';
+import { maySyncWithRow, type Format2Extent } from '../format/extent.ts';
 import {
   Publisher,
   type PublishOutcome,
@@ -60,6 +63,7 @@ type DeleteTask = Waiting<readonly ShardKey[], number>;
 export interface CommitterParts extends PublisherParts {
   readonly nonces: NonceSource;
   readonly batchDelay: BatchDelay;
+  readonly overlapsSyncs: () => boolean;
   /** Called for every batch with the number of its operations. */
   readonly onBatch: (operations: number) => void;
 }
@@ -138,16 +142,32 @@ export class Committer {
       this.#parts.onBatch(commits.length + deletes.length);
       this.#parts.batchDelay.begin(commits.length + deletes.length);
       let written = this.#refuseKnown(commits);
-      if (written.some(({ request }) => !request.extent.isInline))
+      const overlaps = this.#mayOverlap(written);
+      if (overlaps) written = await this.#awaitWrites(written);
+      else if (written.some(({ request }) => !request.extent.isInline))
         written = await this.#inSegments(written, (segment, tasks) => this.#syncData(segment, tasks));
-      this.#rowsFree = this.#finish(written, deletes);
+      this.#rowsFree = this.#finish(written, deletes, overlaps);
     }
     // Cleared synchronously with the last check of the queues, so a later caller restarts the loop.
     this.#busy = false;
   }
 
-  async #finish(written: readonly CommitTask[], deletes: readonly DeleteTask[]): Promise<void> {
-    const persisted = await this.#inSegments(written, (segment, tasks) => this.#syncRows(segment, tasks));
+  #mayOverlap(tasks: readonly CommitTask[]): boolean {
+    const [only] = tasks;
+    if (only === undefined || tasks.length > 1) return false;
+    const { extent, expects, segment } = only.request;
+    if (!maySyncWithRow(extent) || expects.kind !== 'absent' || segment.hasStrayRows) return false;
+    return this.#parts.overlapsSyncs();
+  }
+
+  async #finish(
+    written: readonly CommitTask[],
+    deletes: readonly DeleteTask[],
+    overlaps: boolean,
+  ): Promise<void> {
+    const persisted = await this.#inSegments(written, (segment, tasks) =>
+      overlaps ? this.#syncBoth(segment, tasks) : this.#syncRows(segment, tasks),
+    );
     await this.#indexFree;
     this.#indexFree = this.#publish(persisted, deletes);
   }
@@ -205,6 +225,14 @@ export class Committer {
     });
   }
 
+  /** Waits for both steps even if one fails, so that no later row is written before they have ended. */
+  async #syncBoth(segment: Segment, tasks: readonly CommitTask[]): Promise<readonly Persisted[]> {
+    const [rows, data] = await Promise.allSettled([this.#syncRows(segment, tasks), this.syncAhead(segment)]);
+    if (data.status === 'rejected') throw data.reason;
+    if (rows.status === 'rejected') throw rows.reason;
+    return rows.value;
+  }
+
   /** Appends the entries of a batch to the sidecar with one write and one sync. */
   async #syncRows(segment: Segment, tasks: readonly CommitTask[]): Promise<readonly Persisted[]> {
     const handles = handlesOf(segment);
@@ -225,6 +253,7 @@ export class Committer {
     try {
       await handles.sidecar.pwrite(entries, start);
     } catch (error) {
+      segment.hasStrayRows = true;
       throw diskError('writing a sidecar', error);
     } finally {
       bodyBuffers.give(entries);

@@ -51,6 +51,8 @@ export class Segment {
    * as used space.
    */
   sidecarEnd = FILE_HEADER_BYTES;
+  /** A failed write may have left rows behind `sidecarEnd`. */
+  hasStrayRows = false;
   totals: SegmentTotals = EMPTY_SEGMENT_TOTALS;
   /** Present while something may still be written; gone after the last writer of a retired segment. */
   handles: SegmentHandles | undefined;
