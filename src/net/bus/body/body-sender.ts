@@ -10,6 +10,7 @@
 import type { Msg } from '@nats-io/transport-node';
 
 import type { DigestClaim } from '../../../base/core/body.ts';
+import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import {
   CALL_ALIVE_INTERVAL_MS,
@@ -73,11 +74,8 @@ export class BodySender implements LinkedStream, PathSender {
   #sent = 0;
   #acked = 0;
   #bytesSent = 0;
-  /**
-   * One buffer per chunk of the window, reused only after its chunk was acknowledged. Every byte is copied,
-   * because a source may reuse its memory as soon as it is asked for more.
-   */
-  readonly #buffers: Buffer[] = [];
+  /** The next chunk. Every byte is copied, because a source may reuse its memory. */
+  #buffer: Buffer | undefined;
   #partialBytes = 0;
 
   #readingSource = false;
@@ -274,15 +272,8 @@ export class BodySender implements LinkedStream, PathSender {
     }
   }
 
-  /**
-   * The buffer for the next chunk. The window has room, so the chunk that last used this buffer is
-   * acknowledged.
-   */
   #fillBuffer(): Buffer {
-    const place = this.#sent % this.#shape.windowChunks;
-    const buffer = this.#buffers[place] ?? Buffer.allocUnsafeSlow(this.#shape.chunkBytes);
-    this.#buffers[place] = buffer;
-    return buffer;
+    return (this.#buffer ??= bodyBuffers.take(this.#shape.chunkBytes));
   }
 
   /** False if the chunk has to wait for its turn. */
@@ -294,6 +285,7 @@ export class BodySender implements LinkedStream, PathSender {
 
   sendChunk(): number {
     const chunk = this.#fillBuffer().subarray(0, this.#partialBytes);
+    this.#buffer = undefined;
     this.#partialBytes = 0;
     this.#publishChunk(chunk);
     this.#wake?.();

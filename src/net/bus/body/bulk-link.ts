@@ -148,7 +148,7 @@ export class BulkLink {
     if (this.#connection.connected) this.#connection.nats.publish(subject, payload, options);
   }
 
-  /** Sends one chunk, which must not change until it is acknowledged. */
+  /** Sends one chunk, whose memory the caller must not use again. */
   sendChunk(subject: string, reply: string, bytes: Uint8Array): void {
     if (!this.#connection.connected) return;
     if (!this.#wire.send(subject, reply, bytes)) this.#connection.nats.publish(subject, bytes, { reply });

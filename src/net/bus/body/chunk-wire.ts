@@ -9,7 +9,8 @@
 //       the `send` calls, and before any message published later.
 //   W2. The fast path is unavailable if other code in the process has connected with its own transport.
 //       `send` then returns false and chunks arrive through the subscription, which is slower but equivalent.
-//   W3. The caller must not modify a sent chunk until it is acknowledged.
+//   W3. A sent chunk returns to `bodyBuffers` when the socket has written it. An ack would not do:
+//       a peer that sends one early would receive the bytes of the buffer's next user.
 
 import type { Socket } from 'node:net';
 import { checkServerIdentity, type PeerCertificate, type TLSSocket, type TlsOptions } from 'node:tls';
@@ -23,6 +24,7 @@ import {
 } from '@nats-io/transport-node';
 import { NodeTransport, nodeResolveHost } from '@nats-io/transport-node/lib/node_transport.js';
 
+import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { STREAM_CHUNK_BYTES_MAX } from '../../../base/core/limits.ts';
 import { systemClock, within, type TimeoutClock } from '../../../base/platform/clock.ts';
@@ -60,7 +62,7 @@ export class ChunkWire {
     if (socket === undefined) return false;
     // A peer chooses `subject`. Latin-1 would truncate some of its letters to spaces and line ends.
     socket.write(`PUB ${subject} ${reply} ${bytes.length}\r\n`, 'utf8');
-    socket.write(bytes);
+    socket.write(bytes, () => bodyBuffers.give(bytes));
     socket.write(LINE_END);
     return true;
   }

@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
 
+import { bodyBuffers } from '../../../../src/base/core/buffer-pool.ts';
 import type { ChunkPiece } from '../../../../src/net/bus/body/chunk-filter.ts';
 import { ChunkWire, connectWired } from '../../../../src/net/bus/body/chunk-wire.ts';
 import { BulkLink } from '../../../../src/net/bus/body/bulk-link.ts';
@@ -54,6 +55,20 @@ test('chunks are sent and received in order among other messages, also after a s
     await connection.close();
   }
   expect(wire.send(`${BASE}a`, 'r.3', Buffer.from('late'))).toBe(false);
+});
+
+test('the buffer of a chunk is reused, but only after the socket has written it', async () => {
+  const connection = await connectWired({ servers: [...nats.urls] }, wire);
+  try {
+    const chunk = bodyBuffers.take(100_000);
+    const isReused = () => bodyBuffers.take(chunk.length).buffer === chunk.buffer;
+    wire.send(`${BASE}a`, 'r.1', chunk);
+    expect(isReused()).toBe(false);
+    await connection.flush();
+    expect(isReused()).toBe(true);
+  } finally {
+    await connection.close();
+  }
 });
 
 test('a chunk goes to exactly the subject that was checked, also if that is not ASCII', async () => {
