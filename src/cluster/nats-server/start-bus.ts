@@ -8,6 +8,7 @@ import {
   type BusOptions,
   type BusTls,
 } from '../../net/bus/connection.ts';
+import { localServerFirst } from '../../net/bus/local-server.ts';
 import { deriveNkey, type KeyRole } from '../../net/bus/nkey.ts';
 import { natsEncrypted, natsUrls, type Config, type NatsLogin } from '../../contracts/config/config.ts';
 import type { Logger } from '../../base/platform/log.ts';
@@ -46,6 +47,7 @@ export async function busOptionsOf(plan: BusPlan, runtime: Omit<Runtime, 'metric
       return servers?.() ?? natsUrls(config);
     },
     inOrder: servers !== undefined,
+    ...localServerFirst(config.nats.urls, runtime.logger),
     name: plan.name,
     ...(auth === undefined ? {} : { auth }),
     ...(tls === undefined ? {} : { tls }),

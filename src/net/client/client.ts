@@ -50,6 +50,7 @@ import { lagFree } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { CallOptions, CallReply, ClientParts } from './call.ts';
 import { Failover, type Route, type RoutedCall } from './failover.ts';
+import { HomeServer } from './home-server.ts';
 import { NearNode } from './near-node.ts';
 import { NodeLocator, suffixIn } from './node-locator.ts';
 import { PendingExchange, type ExchangeOptions } from './pending-exchange.ts';
@@ -72,6 +73,8 @@ export interface ClientOptions {
   readonly sendsAddress?: boolean;
   /** Prefers the node on this machine. A gateway does not, because it carries the load of many callers. */
   readonly staysNear?: boolean;
+  /** The servers of a bus that only this client uses. It returns to the first, which is on this machine. */
+  readonly homeFirst?: readonly [string, ...string[]];
   /** How long to wait for a reply or a heartbeat. */
   readonly silenceTimeoutMs?: number;
 }
@@ -99,6 +102,7 @@ export class Client {
   readonly #silence: SilenceWatch;
   readonly #failover: Failover;
   readonly #nearNode: NearNode | undefined;
+  readonly #home: HomeServer | undefined;
   readonly #usual: Liveness;
   readonly #confirming: Liveness;
   readonly #longPoll: Liveness;
@@ -125,6 +129,8 @@ export class Client {
     this.#silence = new SilenceWatch(this.#locator, bus.clock);
     this.#failover = new Failover(this.#locator, bus);
     this.#nearNode = options.staysNear === true ? new NearNode(this.#locator, bus) : undefined;
+    const isIdle = (): boolean => this.#running + (this.#parts.bulk.opened?.streams ?? 0) === 0;
+    this.#home = options.homeFirst && new HomeServer(options.homeFirst, bus, this.#locator, isIdle);
     const accept: AcceptHeader = {
       v: PROTOCOL_VERSION,
       stream: true,
@@ -182,6 +188,8 @@ export class Client {
   }
 
   async #call(operation: OperationName, parameters: object, options: CallOptions): Promise<CallReply> {
+    const moving = this.#home?.moveIfDue();
+    if (moving !== undefined) await moving;
     if (operations[operation].longPoll === true) return this.#route(operation, parameters, options);
     this.#running += 1;
     try {
@@ -215,6 +223,7 @@ export class Client {
     if (!hasChoice) return send(options, {});
     const nearNode =
       description.longPoll === true || isAdminOperation({ description }) ? undefined : this.#nearNode;
+    if (nearNode !== undefined) this.#home?.check(subject);
     return this.#failover.call({ operation, subject, parameters, options, nearNode, send });
   }
 

@@ -1,8 +1,7 @@
 // Creates a client with its own NATS connection, for programs that run outside a node.
 
-import { networkInterfaces } from 'node:os';
-import { isLoopback } from '../../base/core/ip-range.ts';
 import { type BusAuth, type BusTls, connectBus } from '../bus/connection.ts';
+import { localServerFirst } from '../bus/local-server.ts';
 import type { AccessKeyLogin } from '../bus/logins/access-key-login.ts';
 import { type Client, createClient } from './client.ts';
 import type { SigningOptions } from './request-signer.ts';
@@ -23,11 +22,12 @@ export interface ConnectedClient {
 export async function connectClient(options: ConnectOptions): Promise<ConnectedClient> {
   const logger = options.logger ?? options.log ?? silentLogger;
   if (options.quic === true) logger.warn('the option quic has no effect: bodies always travel over NATS');
+  const { firstServer } = localServerFirst(options.servers, logger);
   const bus = await connectBus({
     clock: systemClock,
     random: systemRandom,
     ...(options.connectPatienceMs !== undefined && { connectTimeoutMs: options.connectPatienceMs }),
-    ...localServerFirst(options.servers, logger),
+    ...(firstServer !== undefined && { firstServer }),
     ...options,
     logger,
     name: options.name ?? 'predastore-client',
@@ -35,6 +35,9 @@ export async function connectClient(options: ConnectOptions): Promise<ConnectedC
   const client = createClient({
     bus,
     staysNear: true,
+    ...(firstServer !== undefined && {
+      homeFirst: [firstServer, ...options.servers.filter((url) => url !== firstServer)],
+    }),
     sendsAddress: options.sendsAddress === true,
     ...(options.signing === undefined ? {} : { signing: options.signing }),
   });
@@ -49,25 +52,6 @@ export async function connectClient(options: ConnectOptions): Promise<ConnectedC
     throw error;
   }
   return { client, close };
-}
-
-/**
- * The near node can be used only through the server on this machine. Host names are not resolved.
- * @internal
- */
-export function localServerFirst(servers: readonly string[], logger: Logger): { firstServer?: string } {
-  if (servers.length < 2) return {};
-  try {
-    const own = Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address));
-    const [firstServer, another] = servers.filter((url) => {
-      const host = url.replace(/^\w+:\/\/|:\d+$|[[\]]/g, '');
-      return isLoopback(host) || own.includes(host);
-    });
-    return firstServer === undefined || another !== undefined ? {} : { firstServer };
-  } catch (error) {
-    logger.warn('the addresses of this machine cannot be listed, so any NATS server is used', { error });
-    return {};
-  }
 }
 
 export interface ConnectOptions {

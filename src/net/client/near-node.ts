@@ -18,7 +18,6 @@ import type { NodeLocator } from './node-locator.ts';
 const FRESH_MS = 250;
 /** How long a call waits for the first search, and for a probe. */
 const WAIT_MS = 1_000;
-const SEARCH_PROBES = 16;
 const SEARCH_PAUSE_MS = 2_000;
 
 type CallKind = 'read' | 'cancellable' | 'other';
@@ -92,11 +91,7 @@ export class NearNode {
   async #search(subject: string, known: Known): Promise<void> {
     known.searchAtMs = Infinity;
     try {
-      for (let sent = 0; sent < SEARCH_PROBES && known.suffix === undefined; sent += 1) {
-        const node = await this.#locator.locate(subject, known.server);
-        if (node === undefined) return;
-        if (node.isNear) known.suffix = node.suffix;
-      }
+      known.suffix = await this.#locator.findNear(subject, known.server);
     } finally {
       known.searchAtMs = this.#clock.monotonicMs() + SEARCH_PAUSE_MS;
     }

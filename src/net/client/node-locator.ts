@@ -38,6 +38,7 @@ const CAUTION_MS = 30_000;
 /** Meanwhile each search sends this many probes at once, and reads share its result for a moment. */
 const PROBES_AT_ONCE = 3;
 const SHARED_MS = 250;
+const SEARCH_PROBES = 16;
 const SERVER_CHECK_MS = 400;
 const CONFIRMED_MAX = 1_000;
 /** After an answer of an earlier release or an unreachable suffix, no probe is sent for this long. */
@@ -106,6 +107,15 @@ export class NodeLocator {
     };
     const length = this.isCautious ? PROBES_AT_ONCE : 1;
     return hedged(this.#clock, () => Promise.race(Array.from({ length }, send)));
+  }
+
+  /** The suffix of a ready node beside the NATS server with that id, if one is found. */
+  async findNear(subject: string, server: string): Promise<string | undefined> {
+    for (let sent = 0; sent < SEARCH_PROBES; sent += 1) {
+      const node = await this.locate(subject, server);
+      if (node === undefined || node.isNear) return node?.suffix;
+    }
+    return undefined;
   }
 
   /** Like `locate`, for requests that need no token of their own. */

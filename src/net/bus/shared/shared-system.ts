@@ -16,6 +16,7 @@ import { DONE, Task } from '../../../base/platform/task.ts';
 import type { DialedServer } from '../body/chunk-wire.ts';
 import type { Bus, BusConnection, BusOptions } from '../connection.ts';
 import { keepConnecting } from '../keep-connecting.ts';
+import { localServerFirst } from '../local-server.ts';
 import { isEmbeddedServer } from '../logins/access-key-login.ts';
 import { HeldRequests } from '../rpc/held-requests.ts';
 import { isAdminOperation, type ServedOperation } from '../rpc/operation-parts.ts';
@@ -109,7 +110,12 @@ export class SharedSystem {
   async #connectAndServe(task: Task): Promise<number> {
     const { connect, replyPrefixes } = this.#options;
     const { signal } = this.#stopping;
-    const options: BusOptions = { ...connect, isPaced: true, shared: { replyPrefixes, checkServer } };
+    const options: BusOptions = {
+      ...connect,
+      ...localServerFirst(connect.servers, connect.logger),
+      isPaced: true,
+      shared: { replyPrefixes, checkServer },
+    };
     const bus = await keepConnecting(options, signal, (reason) => (this.#problem = reason));
     if (bus === undefined) return DONE;
     try {

@@ -48,6 +48,7 @@ type Client struct {
 	inbox    *inbox
 	subjects string // precedes the name of an operation
 	ownsConn bool
+	home     *homeServer
 	// inlineSlots limits the unanswered inline bodies of a login, which is disconnected for a flood.
 	inlineSlots chan struct{}
 	running     atomic.Int64 // requests; the inline body of a lone one is not paced
@@ -148,7 +149,7 @@ func (c *Client) run(ctx context.Context, req request, output any) (nats.Header,
 }
 
 func (c *Client) attempt(ctx context.Context, req request, output any) (nats.Header, *Error) {
-	exchange := c.inbox.newExchange()
+	exchange := c.beginAttempt()
 	defer exchange.close()
 	reply, err := c.send(ctx, exchange, req)
 	if err != nil {

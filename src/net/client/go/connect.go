@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"net"
-	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -39,8 +38,7 @@ func ConfigFromEnv() Config {
 
 // localServerFirst begins with the server on this machine, because the near node can be used only through it.
 func localServerFirst(options *nats.Options) error {
-	isRemote := func(server string) bool { return !isOnThisMachine(server) }
-	own := slices.DeleteFunc(slices.Clone(options.Servers), isRemote)
+	own := ownServers(options.Servers)
 	if len(own) == 1 && !options.NoRandomize {
 		options.Servers = append(own, slices.DeleteFunc(options.Servers, isOnThisMachine)...)
 		options.NoRandomize = true
@@ -48,9 +46,13 @@ func localServerFirst(options *nats.Options) error {
 	return nil
 }
 
+func ownServers(servers []string) []string {
+	return slices.DeleteFunc(slices.Clone(servers), func(server string) bool { return !isOnThisMachine(server) })
+}
+
 // isOnThisMachine does not resolve host names.
 func isOnThisMachine(server string) bool {
-	host := (&url.URL{Host: server[strings.LastIndexAny(server, "/@")+1:]}).Hostname()
+	host := hostOf(server).Hostname()
 	addresses, _ := net.InterfaceAddrs() // without them, any server is used
 	isOwn := func(address net.Addr) bool { return strings.HasPrefix(address.String(), host+"/") }
 	return host == "localhost" || net.ParseIP(host).IsLoopback() || slices.ContainsFunc(addresses, isOwn)
@@ -84,6 +86,6 @@ func Connect(ctx context.Context, config Config, more ...nats.Option) (*Client, 
 		conn.Close()
 		return nil, err
 	}
-	client.ownsConn, client.inbox.isEmbedded = true, true
+	client.ownsConn, client.inbox.isEmbedded, client.home = true, true, homeOf(conn)
 	return client, nil
 }

@@ -179,6 +179,8 @@ func probeOf(subject, reply, kind string) *nats.Msg {
 func (c *Client) send(ctx context.Context, x *exchange, req request) (*nats.Msg, *Error) {
 	c.running.Add(1)
 	defer c.running.Add(-1)
+	x.isLongPoll.Store(req.operation == "Watch")
+	c.checkHome(req.operation)
 	reply, err := c.sendToAny(ctx, x, req)
 	if err != nil && errors.Is(err, nats.ErrDisconnected) {
 		c.inbox.nodes.noteSilence() // the node on the machine of that server may be silent too

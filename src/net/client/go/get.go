@@ -124,7 +124,7 @@ func (d *download) fetchOnce(input GetObjectInput) (*getResult, *Error) {
 	if input.Range == "" {
 		parameters.ChecksumMode = "ENABLED"
 	}
-	exchange := d.client.inbox.newExchange()
+	exchange := d.client.beginAttempt()
 	d.inline, d.stream = nil, nil
 	defer func() {
 		if d.stream == nil {

@@ -36,7 +36,8 @@ type inbox struct {
 	closed     chan struct{}
 	close      func()
 	lastID     atomic.Uint64
-	exchanges  sync.Map // by id
+	exchanges  sync.Map     // by id
+	moving     sync.RWMutex // no exchange begins while the connection returns to its home server
 	nodes      nodes
 	paths      paths
 	isEmbedded bool // the servers are those of the nodes
@@ -124,6 +125,7 @@ type exchange struct {
 	earlierError error
 	watch        *watch               // set if the exchange can be repeated on another node
 	node         atomic.Pointer[node] // nil until the node has named itself
+	isLongPoll   atomic.Bool
 	upload       atomic.Pointer[sender]
 	progress     atomic.Uint64 // counts the messages of the exchange, except for pings and their answers
 }
@@ -141,6 +143,8 @@ func (x *exchange) wake() {
 }
 
 func (in *inbox) newExchange() *exchange {
+	in.moving.RLock()
+	defer in.moving.RUnlock()
 	id := strconv.FormatUint(in.lastID.Add(1), 36)
 	x := &exchange{inbox: in, id: id, subject: in.prefix + id, queue: make(chan *nats.Msg, queueLength)}
 	x.reconnects = in.conn.Stats().Reconnects

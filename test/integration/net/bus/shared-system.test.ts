@@ -97,6 +97,14 @@ function heldOperation() {
 }
 
 describe('what is served', () => {
+  test('of several servers, a node uses the one on its machine, where its near callers are', async () => {
+    // The node takes this spelling for the name of another machine.
+    const far = `nats://LOCALHOST:${(await otherServer('')).server.port}`;
+    await serving({ urls: [far, ...sharedNats.urls], connect: { inOrder: true } });
+    const reply = await (await shared.plain()).request('s3.headbucket', HEAD, PATIENT);
+    expect(reply.json()).toEqual({ BucketRegion: 'here' });
+  });
+
   test('bodies larger than max_payload travel in both directions', async () => {
     await serving();
     const client = await shared.client();

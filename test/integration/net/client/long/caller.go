@@ -1,5 +1,5 @@
 // Makes one call with the Go client for each line of its input, such as "PutObject KEY", and prints "ok" or
-// the error. Its argument is the URL of a NATS server.
+// the error. Its arguments are the URLs of NATS, and a key file if the client is to own its connection.
 package main
 
 import (
@@ -12,13 +12,20 @@ import (
 	"predastore"
 )
 
-func main() {
-	ctx := context.Background()
+func connect(ctx context.Context) (*predastore.Client, error) {
+	if len(os.Args) > 2 {
+		return predastore.Connect(ctx, predastore.Config{URL: os.Args[1], KeyFile: os.Args[2]})
+	}
 	conn, err := nats.Connect(os.Args[1], nats.Timeout(nats.DefaultDrainTimeout))
 	if err != nil {
-		log.Fatal(err)
+		return nil, err
 	}
-	store, err := predastore.New(ctx, conn, predastore.Options{})
+	return predastore.New(ctx, conn, predastore.Options{})
+}
+
+func main() {
+	ctx := context.Background()
+	store, err := connect(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}

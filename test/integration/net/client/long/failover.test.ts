@@ -10,6 +10,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, expect, test } from '@jest/globals';
 import { S3Error } from '../../../../../src/contracts/s3-errors.ts';
+import { deriveNkey } from '../../../../../src/net/bus/nkey.ts';
 import { connectStore } from '../../../../../src/net/client/index.ts';
 import { BusFixture, serve } from '../../../../support/bus-fixture.ts';
 import { buildGoProgram, canBuildGoPrograms } from '../../../../support/go-program.ts';
@@ -27,18 +28,20 @@ let goProgram;
 afterAll(() => rmSync(directory, { recursive: true }));
 
 const CLIENTS = {
-  async TypeScript(url) {
+  async TypeScript(url, seed) {
     const store = await connectStore({
-      servers: [url],
-      auth: { kind: 'password', user: 'caller', password: 'secret' },
+      servers: url.split(','),
+      auth: seed ? { kind: 'nkey', seed } : { kind: 'password', user: 'caller', password: 'secret' },
     });
     const call = (name, Key) =>
       store[name[0].toLowerCase() + name.slice(1)]({ Bucket: 'photos', Key }).then(() => 'ok', String);
     return { call, close: () => store.close() };
   },
-  async Go(url) {
+  async Go(url, seed) {
     goProgram ??= buildGoProgram(new URL('caller.go', import.meta.url), directory);
-    const child = spawn(await goProgram, [url.replace('//', '//caller:secret@')]);
+    const keyFile = join(directory, 'client.nk');
+    if (seed) writeFileSync(keyFile, seed);
+    const child = spawn(await goProgram, seed ? [url, keyFile] : [url.replace('//', '//caller:secret@')]);
     const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
     const call = async (name, key) => {
       child.stdin.write(`${name} ${key}\n`);
@@ -53,6 +56,7 @@ class Site {
   readonly nodes = {};
   /** Of node 1. */
   near = { bus: undefined, problem: undefined, onCall: () => undefined };
+  onFarCall = () => Promise.resolve();
   isStoredBeforeCancelling = false;
   client;
   observer;
@@ -80,9 +84,10 @@ class Site {
     });
   }
 
-  #handle(node, { parameters, context: { writeToken, cancels } }) {
+  async #handle(node, { parameters, context: { writeToken, cancels } }) {
     this.calls.push({ node, key: parameters.Key, writeToken, cancels });
     if (node === 1) this.near.onCall();
+    else await this.onFarCall();
     if (cancels !== undefined && !this.isStoredBeforeCancelling) throw new S3Error('WriteCancelled');
     return { result: {} };
   }
@@ -224,6 +229,39 @@ const SCENARIOS = {
   },
 };
 
+async function returnsHome(connect) {
+  const { seed, publicKey } = deriveNkey(Buffer.alloc(32), 'client');
+  const config = configOf(ANY).replace('users: [', `users: [{ nkey: ${publicKey} }, `);
+  const nats = await startNats({ servers: 3, config });
+  const [home, ...others] = nats.servers;
+  const site = new Site();
+  site.fixture = new BusFixture(nats.urls);
+  const startAt = async (id, { url }) =>
+    site.startNode(id, await site.fixture.bus(`node ${id}`, { servers: [url] }));
+  try {
+    for (const [index, server] of others.entries()) await startAt(index + 2, server);
+    await startAt(1, home);
+    // The clients take this spelling for the name of another machine.
+    const urls = [...others.map(({ port }) => `nats://LOCALHOST:${port}`), home.url];
+    site.client = await connect(urls.join(), seed);
+    await site.untilServedBy('1', READ);
+    await site.nodes[1].stop(10_000);
+    await home.restart();
+    await nats.waitReady();
+    // On a server without a node, a client would use both other nodes.
+    for (const endMs = Date.now() + 7_000; Date.now() < endMs; await sleep(200)) await site.call(READ);
+    await until(async () => (await site.nodesOf(DELETE, 24)).length === 1);
+    await startAt(1, home);
+    // A move during one of these calls would make it fail.
+    site.onFarCall = () => sleep(50);
+    await site.untilServedBy('1', DELETE);
+  } finally {
+    await site.client?.close();
+    await site.fixture.close();
+    await nats.stop();
+  }
+}
+
 for (const [language, connect] of Object.entries(CLIENTS)) {
   const run = language !== 'Go' || canBuildGoPrograms() ? test.concurrent : test.skip;
   run.each(Object.keys(SCENARIOS))(
@@ -241,6 +279,11 @@ for (const [language, connect] of Object.entries(CLIENTS)) {
         await nats.stop();
       }
     },
+    TIMEOUT_MS,
+  );
+  run(
+    `the ${language} client returns to its own server between calls, once the node there is ready`,
+    () => returnsHome(connect),
     TIMEOUT_MS,
   );
 }

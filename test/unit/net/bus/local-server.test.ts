@@ -1,8 +1,8 @@
-// Which of several NATS servers a client tries first. Nothing is connected.
+// Which of several NATS servers a client or a node tries first. Nothing is connected.
 
 import { expect, test } from '@jest/globals';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { localServerFirst } from '../../../../src/net/client/connect-client.ts';
+import { localServerFirst } from '../../../../src/net/bus/local-server.ts';
 
 test.each([
   [['nats://far:4222', 'tls://[::1]:4222'], 'tls://[::1]:4222'],
