@@ -224,7 +224,7 @@ export class Machine {
   async stop(): Promise<void> {
     const pid = await this.pid();
     if (pid !== undefined) signalProcess(pid, 'SIGTERM');
-    await until(async () => (await this.#pids()).length === 0, WAIT_LIMIT_MS);
+    await until(async () => (await this.pids()).length === 0, WAIT_LIMIT_MS);
   }
 
   /** Kills s3d and its NATS server at once, as a power cut would. */
@@ -234,7 +234,7 @@ export class Machine {
 
   /** Signals s3d and its NATS server, for example with SIGSTOP. Resolves with the number of processes. */
   async signal(signal: NodeJS.Signals): Promise<number> {
-    return (await this.#pids()).filter((pid) => signalProcess(pid, signal)).length;
+    return (await this.pids()).filter((pid) => signalProcess(pid, signal)).length;
   }
 
   /** Of s3d; undefined if it does not run. */
@@ -262,7 +262,7 @@ export class Machine {
     return join(this.release, relative(ROOT, path).replace('s3d.cjs', 's3d.js'));
   }
 
-  async #pids(): Promise<number[]> {
+  async pids(): Promise<number[]> {
     const metadata = readPointer(this.nodeDir)?.path ?? this.nodeDir;
     const nats = await runningProcess(natsRecordFile(join(metadata, 'nats')));
     return [await this.pid(), nats?.pid].filter((pid) => pid !== undefined);

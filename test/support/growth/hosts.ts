@@ -3,8 +3,9 @@
 // The caller must run in a network and mount namespace of its own (scripts/test/growth.sh), so that nothing
 // outside is reachable and everything is released when it ends.
 
-import { execFileSync } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const NETWORK = '10.33.0';
@@ -49,6 +50,37 @@ export function limitLink(number: number, mbit: number): void {
   const queue = mbit === Infinity ? 'pfifo' : `tbf rate ${mbit}mbit burst 32k latency 20ms`;
   run(`tc -n host${number} qdisc replace dev eth0 root ${queue}`);
   run(`tc qdisc replace dev host${number} root ${queue}`);
+}
+
+/** While `work` runs, routes the packets between the hosts through `program` (perturbation/delay-packets.c). */
+export async function withRoundTrip<T>(
+  program: string,
+  numbers: readonly number[],
+  ms: number,
+  work: () => Promise<T>,
+): Promise<T> {
+  const [device, table] = [`line${numbers[0]}`, 1000 + numbers[0]];
+  const line = spawn(program, [device, String((1000 * ms) / 2)], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const ended = once(line, 'exit');
+  await Promise.race([once(line.stdout, 'data'), ended]);
+  run(`ip link set ${device} up`);
+  run(`ip route add default dev ${device} table ${table}`);
+  writeFileSync('/proc/sys/net/ipv4/ip_forward', '1');
+  for (const name of ['all', device]) writeFileSync(`/proc/sys/net/ipv4/conf/${name}/rp_filter`, '0');
+  const changes = numbers.flatMap((to) => [
+    `ip rule # iif ${BRIDGE} to ${NETWORK}.${to} table ${table}`,
+    ...numbers
+      .filter((from) => from !== to)
+      .map((from) => `ip -n host${from} route # ${NETWORK}.${to} via ${NETWORK}.254`),
+  ]);
+  for (const change of changes) run(change.replace('#', 'add'));
+  try {
+    return await work();
+  } finally {
+    for (const change of changes.toReversed()) run(change.replace('#', 'del'));
+    line.kill();
+    await ended;
+  }
 }
 
 /** The bytes that a host has sent or received since its link was limited, with all headers. */

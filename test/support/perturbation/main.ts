@@ -10,6 +10,7 @@ import { parseArgs } from 'node:util';
 import { buildGoProgram } from '../go-program.ts';
 import { createNetwork } from '../growth/hosts.ts';
 import { Machines } from '../machines.ts';
+import { REQUESTS, clientsCompared } from './client-cases.ts';
 import { TABLE_HEAD, areMet, share, tableLine, type Figure } from './figures.ts';
 import { fullLink, oneSlowLink, rangesBesideUploads, rebuild } from './link-cases.ts';
 import { CLIENTS } from './load.ts';
@@ -27,6 +28,8 @@ A selector is a list of words, such as row1,quic,100mbit,x32. It selects the cas
   row4                                                   three slow disks
   row5  https|go                                         one slow link
   row6                                                   a rebuild
+  row7  follower|leader                                  the Go client against HTTPS
+        range|small-put|large-get|large-put
 
   --seconds N       the time in which measured requests begin; default 10
   --jobs N          runs that many clusters at once; default 1
@@ -41,7 +44,7 @@ It exits with 1 if a requirement is missed.`;
 
 const TRANSFERS = [128, 32, 4];
 /** The other rows stop a node, or leave a judgement of it that would affect the next case. */
-const SHARING_ROWS = [1, 2];
+const SHARING_ROWS = [1, 2, 7];
 const ROWS = [
   [fullLink, { mbit: [20, 100], transfers: TRANSFERS, operation: ['put', 'get'], client: CLIENTS }],
   [rangesBesideUploads, { transfers: TRANSFERS, client: CLIENTS }],
@@ -49,6 +52,7 @@ const ROWS = [
   [allSlowDisks, {}],
   [oneSlowLink, { client: CLIENTS }],
   [rebuild, {}],
+  [clientsCompared, { role: ['follower', 'leader'], request: Object.keys(REQUESTS) }],
 ];
 const WORD_FORMS = { row: 'row#', mbit: '#mbit', transfers: 'x#', delayMs: '#ms' };
 
@@ -103,15 +107,13 @@ function selectCases() {
 async function buildPrograms() {
   const directory = mkdtempSync(join(tmpdir(), 'programs-'));
   const checkout = flags.checkout && resolve(flags.checkout);
-  const delayProgram = join(directory, 'delay-syncs');
-  execFileSync('cc', [
-    '-pthread',
-    '-o',
-    delayProgram,
-    fileURLToPath(new URL('delay-syncs.c', import.meta.url)),
-  ]);
+  const [delayProgram, lineProgram] = ['delay-syncs', 'delay-packets'].map((name) => {
+    const [program, source] = [join(directory, name), fileURLToPath(new URL(`${name}.c`, import.meta.url))];
+    execFileSync('cc', ['-pthread', '-o', program, source]);
+    return program;
+  });
   const loadProgram = await buildGoProgram(new URL('load.go', import.meta.url), directory, checkout);
-  return { checkout, delayProgram, loadProgram };
+  return { checkout, delayProgram, lineProgram, loadProgram };
 }
 
 const idleMs = () => cpus().reduce((sum, { times }, _, all) => sum + times.idle / all.length, 0);

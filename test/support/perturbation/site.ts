@@ -6,15 +6,17 @@ import { randomBytes } from 'node:crypto';
 import { appendFileSync, closeSync, mkdirSync, openSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CreateBucketCommand } from '@aws-sdk/client-s3';
+import { threadTimesOf } from '../../../scripts/bench/load/thread-times.ts';
 import { probeEndpoint } from '../../../src/tools/cli/local/endpoint-probe.ts';
 import { NO_READ_CACHE, tomlOf } from '../cluster.ts';
-import { createHost, limitLink } from '../growth/hosts.ts';
+import { createHost, limitLink, withRoundTrip } from '../growth/hosts.ts';
 import type { Machine, Machines } from '../machines.ts';
 
 export interface SiteOptions {
   readonly transport: string;
   readonly loadProgram: string;
   readonly delayProgram: string;
+  readonly lineProgram: string;
   /** A built checkout whose programs the nodes run. */
   readonly checkout?: string;
   /** A directory that receives the logs. */
@@ -53,6 +55,12 @@ export class SiteNode {
 
   delaySyncs(ms: number): void {
     truncateSync(this.#delayFile, ms);
+  }
+
+  /** The CPU time of `s3d` and of its NATS server. */
+  async cpuMs(): Promise<number[]> {
+    const pids = await this.machine.pids();
+    return pids.map((pid) => [...threadTimesOf(pid).values()].reduce((sum, { us }) => sum + us / 1000, 0));
   }
 
   /** Whether the node answers its readiness probe with a refusal. */
@@ -118,6 +126,11 @@ export class Site {
 
   limitLinks(mbit: number): void {
     for (const { host } of this.nodes) limitLink(host, mbit);
+  }
+
+  withRoundTrip<T>(ms: number, work: () => Promise<T>): Promise<T> {
+    const numbers = this.nodes.map(({ host }) => host);
+    return withRoundTrip(this.options.lineProgram, numbers, ms, work);
   }
 
   /** Waits until every node is ready and has all its shards. */
