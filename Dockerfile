@@ -4,16 +4,16 @@
 # that it makes from the offline package (scripts/package/image.ts). That stage may therefore only hold settings.
 
 # The native core. Where crates.io cannot be reached: `docker build --build-arg NATIVE=off`. Everything runs then, slower.
-FROM node:24-trixie-slim AS core
+# Debian's own Rust is too old for napi-rs.
+FROM rust:1-slim-trixie AS core
 ARG NATIVE=on
 WORKDIR /core
-RUN mkdir /native && if [ "$NATIVE" = on ]; then \
-    apt-get update && apt-get install --yes --no-install-recommends ca-certificates cargo gcc libc6-dev; fi
+RUN mkdir /native
 COPY src/base/native/core .
 # The loader verifies the checksum at the end of the binary.
 RUN if [ "$NATIVE" = on ]; then cargo build --release --locked \
  && library=target/release/libpredastore_core.so \
- && { cat $library; sha256sum <$library | head -c 64; } >"/native/linux-$(node -p process.arch)-gnu.node"; fi
+ && { cat $library; sha256sum <$library | head -c 64; } >"/native/linux-$(dpkg --print-architecture | sed s/amd64/x64/)-gnu.node"; fi
 
 FROM node:24-trixie-slim AS build
 WORKDIR /build

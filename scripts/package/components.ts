@@ -48,11 +48,17 @@ export function bundledPackages(): NpmPackage[] {
   return lockedPackages().filter(({ directory }) => directories.includes(directory));
 }
 
-/** The crates that the native core depends on, without those that only build scripts use. */
+/** The crates that the native core depends on, without those that only build scripts and macros use. */
 export function crates(architecture: Architecture): Component[] {
   const { rust } = NAMES[architecture];
   const cargo = (...args: string[]): string => run('cargo', [...args, '--locked'], CRATE_DIRECTORY);
-  const tree = cargo('tree', '--edges=normal', '--prefix=none', '--color=never', `--target=${rust}`);
+  const tree = cargo(
+    'tree',
+    '--edges=normal,no-proc-macro',
+    '--prefix=none',
+    '--color=never',
+    `--target=${rust}`,
+  );
   const used = new Set(tree.match(/^\S+ v\S+/gm));
   const { packages } = JSON.parse(cargo('metadata', '--format-version=1', `--filter-platform=${rust}`)) as {
     readonly packages: readonly (Omit<Component, 'directory'> & {

@@ -56,7 +56,8 @@ function shardOf(format, length) {
         try {
           return Number.isInteger(await nativeCore[name](...Object.assign([], right[name], others)));
         } catch (error) {
-          return error.name === 'TypeError' && error.message !== 'the native core failed';
+          // A panic has the code GenericFailure.
+          return /^(InvalidArg|\w+Expected)$/.test(error.code);
         }
       };
       const wrong = fc.dictionary(places, anything, { maxKeys: 3 });

@@ -105,7 +105,7 @@ function echoOverTls(port, length, { maxVersion, silenceMs = 0 }) {
       fragments: [1, key, buffers[5], 0, 2, buffers[8]],
       crc64nvme: [handles[2], buffers[8], buffers[2]],
       md5Finish: [handles[1], buffers[3]],
-      frontWrite: [key, 0, buffers[0], buffers[8]],
+      frontWrite: [key, 0, buffers[0], [buffers[8]]],
       frontLend: [key, 0, buffers[8]],
       encodeRun: [
         [buffers[5]],
@@ -131,7 +131,8 @@ function echoOverTls(port, length, { maxVersion, silenceMs = 0 }) {
       try {
         return (await nativeCore[name](...Object.assign([], right[name], others))) !== null;
       } catch (error) {
-        return error.name === 'TypeError' && error.message !== 'the native core failed';
+        // A panic has the code GenericFailure.
+        return /^(InvalidArg|\w+Expected)$/.test(error.code);
       }
     };
     const property = fc.asyncProperty(fc.constantFrom(...Object.keys(right)), wrong, async (name, others) => {

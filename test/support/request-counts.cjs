@@ -65,7 +65,7 @@ function countCoreCalls() {
       observe(addon, name, (args) => {
         counts.coreCalls += 1;
         const copies = name === 'quicOrder' ? COPYING_ORDERS.has(args[1]) : FILLING_FUNCTIONS.has(name);
-        if (copies) for (const argument of args) countCopy(argument?.byteLength);
+        if (copies) for (const argument of args.flat()) countCopy(argument?.byteLength);
       });
   });
 }

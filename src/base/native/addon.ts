@@ -211,14 +211,15 @@ export const FrontInput = {
 export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
 
 /** The version of the interface below. It must equal the one in `core/src/lib.rs`. */
-const EDITION = 16;
+const EDITION = 17;
 
 export interface NativeCore {
   edition(): number;
   /** Calls `listener` with an index of PANIC_SITES after each panic, until the process ends. */
   watchPanics(listener: (site: number, unused: 0, alsoUnused: 0, message: Buffer) => void): void;
   /**
-   * For tests: makes the next call at this index of PANIC_SITES panic. No setting or request can trigger it.
+   * For tests: makes the next work at this index of PANIC_SITES panic; for 'call', that is this call. No
+   * setting or request can trigger it.
    */
   injectPanic(site: number): void;
   /** Returns the free pages of malloc to the system. Blocks meanwhile; does nothing without glibc. */
@@ -373,16 +374,15 @@ export interface NativeCore {
   /** Sets the certificates and key that a host presents to new clients. Empty: their handshakes fail. */
   quicSecure(endpoint: QuicEndpoint, certificates: Uint8Array, key: Uint8Array): void;
   /**
-   * Queues a command with at most four buffers. The next `quicFlush` executes it at the latest. A command
-   * that lends a buffer returns its ticket; the caller must not change that buffer until the ticket is
-   * reported.
+   * Queues a command. The next `quicFlush` executes it at the latest. A command that lends a buffer returns
+   * its ticket; the caller must not change that buffer until the ticket is reported.
    */
   quicOrder(
     endpoint: QuicEndpoint,
     order: number,
     connection: number,
     stream: number,
-    ...bytes: readonly Uint8Array[]
+    bytes: readonly Uint8Array[],
   ): number;
   /** Executes the queued commands, on this thread unless the endpoint has or recently had `heavy` work. */
   quicFlush(endpoint: QuicEndpoint, heavy: 0 | 1): void;

@@ -101,7 +101,7 @@ interface EndpointPlace {
 
 export class CoreEndpoint implements QuicServer {
   readonly lent = new LentBuffers((buffer) =>
-    this.#core.quicOrder(this.#handle, QuicOrder.STOCK, 0, 0, buffer),
+    this.#core.quicOrder(this.#handle, QuicOrder.STOCK, 0, 0, [buffer]),
   );
   readonly #core: NativeCore;
   readonly #handle: QuicEndpoint;
@@ -167,7 +167,7 @@ export class CoreEndpoint implements QuicServer {
    * system call. Returns the ticket of a buffer that the command lends.
    */
   order(order: number, connection: number, stream: number, ...bytes: readonly Uint8Array[]): number {
-    const ticket = this.#core.quicOrder(this.#handle, order, connection, stream, ...bytes);
+    const ticket = this.#core.quicOrder(this.#handle, order, connection, stream, bytes);
     for (const part of bytes) this.#orderedBytes += part.length;
     this.#flushSoon();
     if (this.#orderedBytes >= FLUSH_BYTES) this.#flushAfterRunningCode();

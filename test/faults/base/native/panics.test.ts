@@ -77,8 +77,7 @@ async function echoesOverQuic(connection) {
   afterAll(() => stopReporting());
 
   test('fails one call', async () => {
-    inject('call');
-    expect(() => nativeCore.trimMemory()).toThrow('the native core failed');
+    expect(() => inject('call')).toThrow(expect.objectContaining({ code: 'GenericFailure' }));
     nativeCore.trimMemory();
     await expectReported('call');
   });

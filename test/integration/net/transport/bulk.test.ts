@@ -36,7 +36,7 @@ function countedCore() {
         ...rest,
       ),
     quicOrder: (...values) => {
-      const [, order, , , ...bytes] = values;
+      const [, order, , , bytes] = values;
       if (LOANS.includes(order)) counts.loans += 1;
       else for (const part of bytes) counts.writtenBytes += part.length;
       if (order === QuicOrder.LEND_BRIEFLY) counts.briefLoans += 1;

@@ -1,4 +1,5 @@
 // The top-level modules of the Rust crate import each other without a cycle, and so do the files of a folder.
+// Every entry point catches panics.
 
 import { readFileSync, readdirSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -37,7 +38,7 @@ function importsWithin(folder) {
 
 test('the modules of the native core have no import cycle', () => {
   const imports = readImports(FILES, (file) => file.split(/[./]/)[0], /\bcrate::(\w+|\{)/g);
-  expect(imports.get('bridge')).toContain('node');
+  expect(imports.get('events')).toContain('panics');
   // A grouped import, `crate::{a, b}`, would hide its modules from this test.
   expect([...imports.values()].flat()).not.toContain('{');
   expect(cyclicModules(imports)).toEqual([]);
@@ -52,4 +53,10 @@ test('the files of a folder have no import cycle among themselves', () => {
     expect([...imports.values()].flat().filter((name) => name.startsWith('{'))).toEqual([]);
     expect(cyclicModules(imports)).toEqual([]);
   }
+});
+
+test('every entry point catches panics, which would otherwise end the process', () => {
+  const marks = FILES.flatMap((file) => readFileSync(join(SOURCES, file), 'utf8').match(/#\[napi.*/g) ?? []);
+  expect(marks).not.toEqual([]);
+  expect(marks.filter((mark) => !mark.includes('catch_unwind'))).toEqual([]);
 });

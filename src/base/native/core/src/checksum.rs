@@ -1,22 +1,21 @@
 //! Checksums for which Node.js has nothing fast.
 
-use std::sync::Mutex;
-
 use crc64fast_nvme::Digest;
+use napi::bindgen_prelude::{BufferSlice, External};
+use napi_derive::napi;
 
-use crate::node::{Answer, Call};
+use crate::arguments::Result;
 
-/// `newCrc64nvme()`: a checksum of nothing yet.
-pub fn new_crc64nvme(call: &mut Call) -> Answer {
-    call.wrap(Mutex::new(Digest::new()))
+/// A checksum of nothing yet.
+#[napi(catch_unwind, js_name = "newCrc64nvme")]
+pub fn new_crc64nvme() -> External<Digest> {
+    Digest::new().into()
 }
 
-/// `crc64nvme(checksum, bytes, sum)`: takes bytes, and writes what the sum is now, 8 bytes big-endian.
-pub fn crc64nvme(call: &mut Call) -> Answer {
-    let digest: &Mutex<Digest> = call.handle(0, "a checksum")?;
-    let mut digest = digest.lock().map_err(|_| "the checksum is lost")?;
-    digest.write(call.memory(1)?);
-    let sum = digest.sum64().to_be_bytes();
-    call.memory(2)?.get_mut(..8).ok_or("8 bytes are expected")?.copy_from_slice(&sum);
-    call.answer(0.0)
+/// Takes bytes, and writes what the sum is now, 8 bytes big-endian.
+#[napi(catch_unwind, js_name = "crc64nvme")]
+pub fn crc64nvme(digest: &mut External<Digest>, bytes: BufferSlice, mut sum: BufferSlice) -> Result<()> {
+    digest.write(&bytes);
+    sum.get_mut(..8).ok_or("8 bytes are expected")?.copy_from_slice(&digest.sum64().to_be_bytes());
+    Ok(())
 }

@@ -3,16 +3,19 @@
 use std::io;
 use std::mem::MaybeUninit;
 
-use crate::node::{Answer, Call};
+use napi::bindgen_prelude::BufferSlice;
+use napi_derive::napi;
+
+use crate::arguments::Whole;
 
 /// As `PAGE_BYTES` of `files.ts`.
 const PAGE: usize = 4096;
 /// ext4 and XFS, from linux/magic.h. Others take the flag and write through a cache of their own, or want other alignments.
 const SUITED: [u32; 2] = [0xef53, 0x5846_5342];
 
-/// `beginDirect(descriptor)`: 1 when the file is written past the cache from now on, 0 when it stays as it is.
-pub fn begin(call: &mut Call) -> Answer {
-    let descriptor = call.number(0)? as libc::c_int;
+/// 1 when the file is written past the cache from now on, 0 when it stays as it is.
+#[napi(catch_unwind)]
+pub fn begin_direct(Whole(descriptor): Whole<i32>) -> u32 {
     let mut system = MaybeUninit::<libc::statfs>::uninit();
     // SAFETY: `system` has room for the answer, and is read only after one. The other calls touch no memory.
     let is_direct = unsafe {
@@ -23,7 +26,7 @@ pub fn begin(call: &mut Call) -> Answer {
             && libc::fallocate(descriptor, libc::FALLOC_FL_KEEP_SIZE, 0, 1) == 0
             && libc::fcntl(descriptor, libc::F_SETFL, libc::O_DIRECT) == 0
     };
-    call.answer(f64::from(u8::from(is_direct)))
+    is_direct.into()
 }
 
 /// Preallocates disk space, unless `length` is 0. Both numbers are below 2^53.
@@ -38,8 +41,8 @@ pub fn allocate(descriptor: libc::c_int, position: u64, length: u64) -> io::Resu
     Ok(())
 }
 
-/// `toNextPage(bytes)`: how many of them lie before the first one that begins a page.
-pub fn to_next_page(call: &mut Call) -> Answer {
-    let (start, _) = call.place(0)?;
-    call.answer(((start as usize).wrapping_neg() % PAGE) as f64)
+/// How many bytes lie before the first one that begins a page.
+#[napi(catch_unwind)]
+pub fn to_next_page(bytes: BufferSlice) -> u32 {
+    (bytes.as_ptr().addr().wrapping_neg() % PAGE) as u32
 }

@@ -9,22 +9,32 @@ use std::mem::ManuallyDrop;
 use std::os::fd::{FromRawFd, RawFd};
 use std::os::unix::fs::FileExt;
 
+use napi::bindgen_prelude::{Buffer, BufferSlice, External};
+use napi_derive::napi;
+
+use crate::arguments::{Result, Whole};
 use crate::direct;
-use crate::fragments::{key_of, Run, Task};
-use crate::node::{Answer, Call, Refusal, View};
+use crate::fragments::{Key, Run, Task};
+use crate::thread_pool::{on_thread_pool, Pending};
 
 const DONE: f64 = 0.0;
 const CUT_SHORT: f64 = 1.0;
 /// Is added to what `Run::perform` says about a corrupt fragment.
 const CORRUPT: f64 = 2.0;
 
-/// `readFragments(descriptor, key, shard, first, count, window, position)`: see `addon.ts`.
-pub fn read(call: &mut Call) -> Answer {
-    let (descriptor, key) = (descriptor_of(call)?, key_of(call)?.clone());
-    let run = Run::from_arguments(call, Task::Open)?;
-    let (window, position) = (memory_of(call)?, call.large_number(6)?);
-    let stored = run.stored_bytes_within(window.length)?;
-    call.on_thread_pool(&[], &[window], move |_, outputs| {
+#[napi(catch_unwind)]
+pub fn read_fragments(
+    Whole(descriptor): Whole<RawFd>,
+    key: &External<Key>,
+    shard: BufferSlice,
+    Whole(first): Whole,
+    Whole(count): Whole,
+    window: Buffer,
+    Whole(position): Whole<u64>,
+) -> Result<Pending> {
+    let (key, run) = (Key::clone(key), Run::new(Task::Open, &shard, first, count)?);
+    let stored = run.stored_bytes_within(window.len())?;
+    on_thread_pool(vec![], vec![window], move |_, outputs| {
         let window = &mut outputs[0][..stored];
         match file(descriptor).read_exact_at(window, position) {
             Ok(()) => run.perform(&key, window, |_| {}).map_or(DONE, |corrupt| CORRUPT + corrupt),
@@ -34,22 +44,30 @@ pub fn read(call: &mut Call) -> Answer {
     })
 }
 
-/// `writeFragments(descriptor, key, shard, first, count, memory, position, pieces, runAt, length, allocation)`: see
-/// `addon.ts`.
-pub fn write(call: &mut Call) -> Answer {
-    let (descriptor, key) = (descriptor_of(call)?, key_of(call)?.clone());
-    let run = Run::from_arguments(call, Task::Seal)?;
-    let (memory, position, pieces) = (memory_of(call)?, call.large_number(6)?, call.views(7)?);
-    let (run_at, length) = (call.number(8)? as usize, call.number(9)? as usize);
-    let allocation = call.large_number(10)?;
-    if run_at.max(length) > memory.length {
+#[napi(catch_unwind)]
+#[allow(clippy::too_many_arguments)]
+pub fn write_fragments(
+    Whole(descriptor): Whole<RawFd>,
+    key: &External<Key>,
+    shard: BufferSlice,
+    Whole(first): Whole,
+    Whole(count): Whole,
+    memory: Buffer,
+    Whole(position): Whole<u64>,
+    pieces: Vec<Buffer>,
+    Whole(run_at): Whole<usize>,
+    Whole(length): Whole<usize>,
+    Whole(allocation): Whole<u64>,
+) -> Result<Pending> {
+    let (key, run) = (Key::clone(key), Run::new(Task::Seal, &shard, first, count)?);
+    if run_at.max(length) > memory.len() {
         return Err("the memory is shorter than the write".into());
     }
-    run.stored_bytes_within(memory.length - run_at)?;
-    if pieces.iter().map(|piece| piece.length as u64).sum::<u64>() != run.data_bytes() {
+    run.stored_bytes_within(memory.len() - run_at)?;
+    if pieces.iter().map(|piece| piece.len() as u64).sum::<u64>() != run.data_bytes() {
         return Err("the pieces have another length than the run".into());
     }
-    call.on_thread_pool(&pieces, &[memory], move |pieces, outputs| {
+    on_thread_pool(pieces, vec![memory], move |pieces, outputs| {
         let memory = &mut *outputs[0];
         run.perform(&key, &mut memory[run_at..], gather(pieces));
         direct::allocate(descriptor, position, allocation)
@@ -59,7 +77,7 @@ pub fn write(call: &mut Call) -> Answer {
 }
 
 /// Fills each body with the next bytes of `pieces`, right before it is encrypted, so that it is still in the CPU's cache.
-fn gather<'a>(pieces: &'a [&'a [u8]]) -> impl FnMut(&mut [u8]) + 'a {
+fn gather(pieces: &[Buffer]) -> impl FnMut(&mut [u8]) + '_ {
     let (mut pieces, mut piece) = (pieces.iter(), &[][..]);
     move |mut body| {
         while !body.is_empty() {
@@ -71,15 +89,6 @@ fn gather<'a>(pieces: &'a [&'a [u8]]) -> impl FnMut(&mut [u8]) + 'a {
             (body, piece) = (&mut body[count..], &piece[count..]);
         }
     }
-}
-
-pub fn descriptor_of(call: &Call) -> Result<RawFd, Refusal> {
-    RawFd::try_from(call.number(0)?).map_err(|_| "a file descriptor is expected".into())
-}
-
-fn memory_of(call: &Call) -> Result<View, Refusal> {
-    let [memory] = <[View; 1]>::try_from(call.views(5)?).map_err(|_| "one buffer is expected")?;
-    Ok(memory)
 }
 
 fn file(descriptor: RawFd) -> ManuallyDrop<File> {

@@ -4,9 +4,11 @@
 
 use std::sync::Arc;
 
+use napi::bindgen_prelude::{BufferSlice, External};
+use napi_derive::napi;
 use ring::aead::{Aad, LessSafeKey, Nonce, UnboundKey, AES_256_GCM};
 
-use crate::node::{Answer, Call, Refusal};
+use crate::arguments::{Result, Whole};
 
 const BODY: usize = 8192;
 const HEADER: usize = 32;
@@ -19,32 +21,32 @@ const IDENTITY: usize = 16 + 32 + 4;
 /// Identity; then, big-endian, format and key epoch (2 bytes each), shard number and length (8 each), and the base of the nonces.
 const SHARD: usize = IDENTITY + 2 + 2 + 8 + 8 + NONCE;
 
-/// `sealKey(key)`: 32 bytes of key; a handle.
-pub fn seal_key(call: &mut Call) -> Answer {
-    let mut bytes = call.copy::<32>(0)?;
-    let key = UnboundKey::new(&AES_256_GCM, &bytes).map_err(|_| "no key".to_string());
-    bytes.fill(0);
-    std::hint::black_box(&bytes);
-    call.wrap(Arc::new(LessSafeKey::new(key?)))
+pub type Key = Arc<LessSafeKey>;
+
+#[napi(catch_unwind)]
+pub fn seal_key(bytes: BufferSlice) -> Result<External<Key>> {
+    let key = UnboundKey::new(&AES_256_GCM, &bytes).map_err(|_| "a key has 32 bytes")?;
+    Ok(Arc::new(LessSafeKey::new(key)).into())
 }
 
-/// `fragments(task, key, shard, first, count, window)`: see `addon.ts`.
-pub fn fragments(call: &mut Call) -> Answer {
-    let task = match call.number(0)? {
+#[napi(catch_unwind)]
+pub fn fragments(
+    Whole(task): Whole,
+    key: &External<Key>,
+    shard: BufferSlice,
+    Whole(first): Whole,
+    Whole(count): Whole,
+    mut window: BufferSlice,
+) -> Result<f64> {
+    let task = match task {
         0 => Task::Seal,
         1 => Task::Open,
         _ => return Err("there are two tasks".into()),
     };
-    let (run, key) = (Run::from_arguments(call, task)?, key_of(call)?);
-    let window = call.memory(5)?;
+    let run = Run::new(task, &shard, first, count)?;
     run.stored_bytes_within(window.len())?;
-    let corrupt = run.perform(key, window, |_| {});
-    call.answer(corrupt.unwrap_or(-1.0))
-}
-
-/// The key, which is argument 1.
-pub fn key_of<'a>(call: &Call) -> Result<&'a Arc<LessSafeKey>, Refusal> {
-    call.handle(1, "a key")
+    let corrupt = run.perform(key, &mut window, |_| {});
+    Ok(corrupt.unwrap_or(-1.0))
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -67,9 +69,8 @@ pub struct Run {
 }
 
 impl Run {
-    /// Arguments 2 to 4 are the shard, `first` and `count`.
-    pub fn from_arguments(call: &mut Call, task: Task) -> Result<Run, Refusal> {
-        let (shard, first, count) = (call.copy::<SHARD>(2)?, call.number(3)?, call.number(4)?);
+    pub fn new(task: Task, shard: &[u8], first: u32, count: u32) -> Result<Run> {
+        let shard: &[u8; SHARD] = shard.try_into().map_err(|_| format!("{SHARD} bytes describe a shard"))?;
         let (identity, fields) = shard.split_at(IDENTITY);
         let is_format_1 = match fields[..2] {
             [0, 1] => true,
@@ -93,7 +94,7 @@ impl Run {
     }
 
     /// The bytes that the run takes on disk. Refuses a window that is shorter.
-    pub fn stored_bytes_within(&self, window: usize) -> Result<usize, Refusal> {
+    pub fn stored_bytes_within(&self, window: usize) -> Result<usize> {
         let bytes = match self.count.checked_sub(1) {
             None => Some(0),
             Some(last) => (last as usize)

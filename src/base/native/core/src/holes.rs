@@ -5,16 +5,23 @@
 
 use std::io;
 
-use crate::fragment_io::{descriptor_of, failure};
-use crate::node::{Answer, Call};
+use napi_derive::napi;
 
-/// `punchHole(descriptor, position, length)`: frees these bytes, which then read as zeros. The file keeps its size.
-pub fn punch(call: &mut Call) -> Answer {
-    let (descriptor, position, length) = (descriptor_of(call)?, call.large_number(1)?, call.large_number(2)?);
-    call.on_thread_pool(&[], &[], move |_, _| {
+use crate::arguments::{Result, Whole};
+use crate::fragment_io::failure;
+use crate::thread_pool::{on_thread_pool, Pending};
+
+/// Frees these bytes, which then read as zeros. The file keeps its size.
+#[napi(catch_unwind)]
+pub fn punch_hole(
+    Whole(descriptor): Whole<i32>,
+    Whole(position): Whole<i64>,
+    Whole(length): Whole<i64>,
+) -> Result<Pending> {
+    on_thread_pool(vec![], vec![], move |_, _| {
         let mode = libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_KEEP_SIZE;
         // SAFETY: touches no memory.
-        while unsafe { libc::fallocate(descriptor, mode, position as i64, length as i64) } != 0 {
+        while unsafe { libc::fallocate(descriptor, mode, position, length) } != 0 {
             let error = io::Error::last_os_error();
             if error.kind() != io::ErrorKind::Interrupted {
                 return failure(&error);
@@ -24,10 +31,10 @@ pub fn punch(call: &mut Call) -> Answer {
     })
 }
 
-/// `isInHole(descriptor, position)`: 1 if the file system stores nothing there, and otherwise 0.
-pub fn includes(call: &mut Call) -> Answer {
-    let (descriptor, position) = (descriptor_of(call)?, call.large_number(1)? as i64);
-    call.on_thread_pool(&[], &[], move |_, _| {
+/// 1 if the file system stores nothing there, and otherwise 0.
+#[napi(catch_unwind)]
+pub fn is_in_hole(Whole(descriptor): Whole<i32>, Whole(position): Whole<i64>) -> Result<Pending> {
+    on_thread_pool(vec![], vec![], move |_, _| {
         // SAFETY: touches no memory. It moves the offset of the descriptor, which no read or write uses.
         let data = unsafe { libc::lseek(descriptor, position, libc::SEEK_DATA) };
         let error = io::Error::last_os_error();

@@ -2,12 +2,12 @@
 
 use std::ffi::{c_int, c_void};
 use std::os::fd::RawFd;
-use std::ptr::null_mut;
+use std::rc::Weak;
 
-use napi_sys as sys;
+use napi::{sys, Env};
 
-use crate::bridge::Notifications;
-use crate::node::{Call, Refusal};
+use crate::arguments::Result;
+use crate::events::Channel;
 use crate::panics::{contain, Site};
 
 const UV_POLL: c_int = 8;
@@ -41,22 +41,21 @@ pub trait Resident {
 
 pub struct Home {
     worker: Box<dyn Resident>,
+    channel: Weak<Channel>,
     env: sys::napi_env,
     handle: Vec<u128>,
 }
 
 impl Home {
     /// From now on the worker works whenever there is something to do, until it has ended.
-    pub fn settle(call: &Call, worker: Box<dyn Resident>) -> Result<(), Refusal> {
+    pub fn settle(env: Env, channel: Weak<Channel>, worker: Box<dyn Resident>) -> Result<()> {
         // SAFETY: the handle has room for what libuv keeps there, and lives until `free`, as the home does.
         unsafe {
-            let mut event_loop = null_mut();
-            if sys::napi_get_uv_event_loop(call.env, &mut event_loop) != sys::Status::napi_ok {
-                return Err("Node.js has no event loop".into());
-            }
+            let event_loop = env.get_uv_event_loop()?;
             let room = uv_handle_size(UV_POLL).div_ceil(size_of::<u128>());
             let poll = worker.poll();
-            let home = Box::into_raw(Box::new(Home { worker, env: call.env, handle: vec![0; room] }));
+            let home =
+                Box::into_raw(Box::new(Home { worker, channel, env: env.raw(), handle: vec![0; room] }));
             let handle: *mut c_void = (*home).handle.as_mut_ptr().cast();
             if uv_poll_init(event_loop.cast(), handle, poll) != 0 {
                 drop(Box::from_raw(home));
@@ -65,7 +64,7 @@ impl Home {
             uv_handle_set_data(handle, home.cast());
             // The listener of JavaScript keeps the process alive.
             uv_unref(handle);
-            sys::napi_add_env_cleanup_hook(call.env, Some(Home::stop), home.cast());
+            sys::napi_add_env_cleanup_hook(env.raw(), Some(Home::stop), home.cast());
             uv_poll_start(handle, UV_READABLE, Home::attend);
         }
         Ok(())
@@ -76,9 +75,12 @@ impl Home {
         unsafe {
             let home = uv_handle_get_data(handle).cast::<Home>();
             // After a panic the descriptor is still readable, so the event loop calls again.
-            let (is_done, notifications) =
-                Notifications::during((*home).env, || contain(Site::Callback, || (*home).worker.turn()));
-            notifications.deliver();
+            let channel = (*home).channel.upgrade();
+            let turn = || contain(Site::Callback, || (*home).worker.turn());
+            let is_done = match channel {
+                Some(channel) => channel.deliver_after(turn),
+                None => turn(),
+            };
             contain(Site::Callback, || (*home).worker.after_events());
             if is_done == Some(true) {
                 sys::napi_remove_env_cleanup_hook((*home).env, Some(Home::stop), home.cast());

@@ -1,13 +1,13 @@
 //! Returns freed memory to the operating system.
 
-use crate::node::{Answer, Call};
+use napi_derive::napi;
 
-/// `trimMemory()`. glibc keeps free pages inside its heaps until it is asked; musl has no such call.
-pub fn trim(call: &mut Call) -> Answer {
+/// glibc keeps free pages inside its heaps until it is asked; musl has no such call.
+#[napi(catch_unwind)]
+pub fn trim_memory() {
     #[cfg(target_env = "gnu")]
     // SAFETY: releases only pages that hold no allocation.
     unsafe {
         libc::malloc_trim(0);
     }
-    call.answer(0.0)
 }

@@ -1,11 +1,14 @@
-//! Reports contained panics to JavaScript. It is separate from `panics.rs` because the bridge itself uses `contain`.
+//! Reports contained panics to JavaScript. It is separate from `panics.rs` because a channel itself uses `contain`.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, OnceLock};
 
-use crate::bridge::{Bridge, Notifier, Payload, Source, Teller};
-use crate::node::{Answer, Call};
-use crate::panics::{lock, Observer, Site, INJECTED, OBSERVERS};
+use napi::Env;
+use napi_derive::napi;
+
+use crate::arguments::{Result, Whole};
+use crate::events::{Channel, Listener, Notifier, Payload, Source, IDLE};
+use crate::panics::{lock, observe, panic_if_injected, Observer, Site, INJECTED, OBSERVERS};
 
 /// Reports that wait for JavaScript; further ones are dropped.
 const REPORTS_MAX: usize = 1024;
@@ -16,21 +19,21 @@ struct Watcher {
     notifier: OnceLock<Notifier>,
 }
 
-/// `watchPanics(listener)`: see `addon.ts`.
-pub fn watch(call: &mut Call) -> Answer {
+#[napi(catch_unwind)]
+pub fn watch_panics(env: Env, listener: Listener) -> Result<()> {
     let watcher = Arc::new(Watcher::default());
-    Bridge::build_idle(call, watcher.clone(), |notifier| {
+    Channel::open::<IDLE>(env, listener, watcher.clone(), |notifier| {
         watcher.notifier.get_or_init(|| notifier);
-        lock(&OBSERVERS).push(watcher);
+        observe(watcher);
         Ok(Vec::new())
     })?;
-    call.answer(0.0)
+    Ok(())
 }
 
-/// `injectPanic(site)`: see `addon.ts`.
-pub fn inject(call: &mut Call) -> Answer {
-    INJECTED.store(call.number(0)?, Ordering::Relaxed);
-    call.answer(0.0)
+#[napi(catch_unwind)]
+pub fn inject_panic(Whole(site): Whole) {
+    INJECTED.store(site, Ordering::Relaxed);
+    panic_if_injected(Site::Call);
 }
 
 impl Observer for Watcher {
@@ -44,15 +47,14 @@ impl Observer for Watcher {
 }
 
 impl Source for Watcher {
-    /// After this no thread uses the notifier, because `report` calls it under the same lock.
     fn stop(&self) {
         lock(&OBSERVERS).retain(|observer| !std::ptr::addr_eq(Arc::as_ptr(observer), self));
     }
 
-    fn deliver(&self, teller: &Teller) -> bool {
+    fn deliver(&self, channel: &Channel) -> bool {
         let reports = std::mem::take(&mut *lock(&self.reports));
         for (site, message) in reports {
-            teller.tell(site as u32, 0, 0.0, Payload::Bytes(message.as_bytes()));
+            channel.tell(site as u32, 0, 0.0, Payload::Bytes(message.as_bytes()));
         }
         false
     }

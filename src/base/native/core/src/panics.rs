@@ -1,11 +1,13 @@
 //! Contains panics and passes them to observers (`panic_reports.rs`).
 //!
 //! Every thread of the core and every callback from Node.js runs its work inside `contain`. The caller discards
-//! the state that the work may have left inconsistent, usually one connection, and continues.
+//! the state that the work may have left inconsistent, usually one connection, and continues. Entry points have
+//! the `catch_unwind` of napi-rs instead, which throws an error. A panic hook reports both kinds.
 
-use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::cell::Cell;
+use std::panic::{self, catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
 
 /// A thread waits this long before it restarts its loop, so that a recurring panic does not occupy a core.
@@ -39,24 +41,51 @@ pub trait Observer: Send + Sync {
 pub static INJECTED: AtomicU32 = AtomicU32::new(NONE);
 pub static OBSERVERS: Mutex<Vec<Arc<dyn Observer>>> = Mutex::new(Vec::new());
 
+thread_local! {
+/// Where a panic of this thread would be caught.
+static SITE: Cell<Site> = const { Cell::new(Site::Call) };
+}
+
+pub fn observe(observer: Arc<dyn Observer>) {
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        let print = panic::take_hook();
+        panic::set_hook(Box::new(move |panic| {
+            print(panic);
+            let text = panic.payload().downcast_ref::<String>().map(String::as_str);
+            let message = text.or(panic.payload().downcast_ref::<&str>().copied()).unwrap_or("no message");
+            for observer in lock(&OBSERVERS).iter() {
+                observer.report(SITE.get(), message);
+            }
+        }));
+    });
+    lock(&OBSERVERS).push(observer);
+}
+
 /// Runs `work`. Returns `None` if it panicked, which has then been reported.
 pub fn contain<T>(site: Site, work: impl FnOnce() -> T) -> Option<T> {
-    let outcome = catch_unwind(AssertUnwindSafe(|| {
-        let number = site as u32;
-        if INJECTED.load(Ordering::Relaxed) == number && INJECTED.swap(NONE, Ordering::Relaxed) == number {
-            panic!("injected by a test");
-        }
-        work()
-    }));
-    outcome
-        .map_err(|payload| {
-            let text = payload.downcast_ref::<String>().map(String::as_str);
-            let message = text.or(payload.downcast_ref::<&str>().copied()).unwrap_or("no message");
-            for observer in lock(&OBSERVERS).iter() {
-                observer.report(site, message);
-            }
-        })
+    at_site(site, || {
+        catch_unwind(AssertUnwindSafe(|| {
+            panic_if_injected(site);
+            work()
+        }))
         .ok()
+    })
+}
+
+/// Attributes the panics that are caught within `work` to `site`.
+pub fn at_site<T>(site: Site, work: impl FnOnce() -> T) -> T {
+    let outer = SITE.replace(site);
+    let result = work();
+    SITE.set(outer);
+    result
+}
+
+pub fn panic_if_injected(site: Site) {
+    let number = site as u32;
+    if INJECTED.load(Ordering::Relaxed) == number && INJECTED.swap(NONE, Ordering::Relaxed) == number {
+        panic!("injected by a test");
+    }
 }
 
 /// Locks a mutex even if a panic poisoned it: the caller of `contain` has dealt with that panic.

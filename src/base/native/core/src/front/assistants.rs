@@ -7,8 +7,11 @@ use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, Weak};
 
-use super::{address_of, Front, Shared};
-use crate::node::{Answer, Call};
+use napi::bindgen_prelude::External;
+use napi_derive::napi;
+
+use super::{Front, Shared};
+use crate::arguments::{Result, Whole};
 use crate::panics::lock;
 
 /// The fronts of this process that listen.
@@ -24,14 +27,14 @@ pub fn register(address: SocketAddr, front: &Arc<Shared>) {
     listening.push((address, Arc::downgrade(front)));
 }
 
-/// `frontAssist(front, ip, port)`: see `addon.ts`.
-pub fn assist(call: &mut Call) -> Answer {
-    let address = address_of(call)?;
+#[napi(catch_unwind)]
+pub fn front_assist(front: &External<Front>, ip: String, Whole(port): Whole<u16>) -> Result<()> {
+    let address = SocketAddr::new(ip.parse()?, port);
     let found =
         lock(&LISTENING).iter().filter(|(at, _)| *at == address).find_map(|(_, front)| running(front));
     let listening = found.ok_or("no front of this process listens at that address")?;
-    lock(&listening.assistants).push(Arc::downgrade(&Front::of(call, 0)?.shared));
-    call.answer(0.0)
+    lock(&listening.assistants).push(Arc::downgrade(&front.shared));
+    Ok(())
 }
 
 /// The assistant with the fewest connections, and the number of connections of all assistants.

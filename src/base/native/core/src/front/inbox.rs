@@ -7,11 +7,11 @@
 //!   1. Every byte goes one of the two ways. `divert` says how many went to the socket, so JavaScript knows their order.
 //!   2. The end of the input reaches the socket only after JavaScript has seen every byte that went the other way.
 
-use crate::node::Lent;
+use napi::bindgen_prelude::Buffer;
 
 /// A lent buffer on its way back.
 pub struct Filled {
-    pub buffer: Lent,
+    pub buffer: Buffer,
     pub count: usize,
 }
 
@@ -39,7 +39,7 @@ impl Inbox {
     }
 
     /// True if the worker must be woken.
-    pub fn lend(&mut self, buffer: Lent) -> bool {
+    pub fn lend(&mut self, buffer: Buffer) -> bool {
         self.target = Some(Filled { buffer, count: 0 });
         self.has_lent = true;
         std::mem::take(&mut self.is_awaited)
@@ -60,16 +60,14 @@ impl Inbox {
 
     /// What the lent buffer still takes.
     pub fn room(&self) -> usize {
-        self.target.as_ref().map_or(0, |target| target.buffer.bytes().len() - target.count)
+        self.target.as_ref().map_or(0, |target| target.buffer.len() - target.count)
     }
 
     /// Copies what fits into the lent buffer. Returns that number, and the buffer if it is full now.
     pub fn fill(&mut self, bytes: &[u8]) -> (usize, Option<Filled>) {
         let count = bytes.len().min(self.room());
         if let Some(target) = &mut self.target {
-            // SAFETY: JavaScript does not touch the buffer until it has it back, and `self` is its only holder here.
-            let memory = unsafe { target.buffer.bytes_mut() };
-            memory[target.count..target.count + count].copy_from_slice(&bytes[..count]);
+            target.buffer[target.count..target.count + count].copy_from_slice(&bytes[..count]);
             target.count += count;
         }
         (count, if self.room() == 0 { self.target.take() } else { None })

@@ -12,13 +12,15 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
+use napi::bindgen_prelude::{Buffer, BufferSlice};
+use napi::Env;
 use rustls::ProtocolVersion;
 
 use super::connection::{guarded, length_of, Connection, Owner, HEAD_MAX, REPLY_MAX, SEALED_MAX};
 use super::failure::Failure;
 use super::inbox::{Filled, Inbox};
 use super::{Event, Gate};
-use crate::node::{Call, Lent, Refusal};
+use crate::arguments::Result;
 use crate::panics::lock;
 
 /// JavaScript hears when a client has taken so much of a longer write. `WINDOW_BYTES` in `send-body.ts` is the same.
@@ -29,7 +31,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 /// Bytes for the client, on their way to the worker.
 struct Reply {
     head: Vec<u8>,
-    body: Vec<Lent>,
+    body: Vec<Buffer>,
     /// How much of `head` and `body` together has been encrypted.
     done: usize,
     /// `done` and the time when the write began, or when JavaScript last heard of its progress.
@@ -90,13 +92,13 @@ impl Line {
         }
     }
 
-    /// On the thread of JavaScript: sends `head` and the buffers at `body`, or leaves them for the worker.
-    pub fn write(&self, call: &Call, head: Vec<u8>, body: usize) -> Result<Written, Refusal> {
+    /// On the thread of JavaScript: sends `head` and `body`, or leaves them for the worker.
+    pub fn write(&self, env: &Env, head: &[u8], body: Vec<BufferSlice>) -> Result<Written> {
         let mut reply = lock(&self.reply);
         if reply.is_some() {
             return Err("a connection takes one write at a time".into());
         }
-        let parts = call.memories(body)?;
+        let parts: Vec<&[u8]> = body.iter().map(AsRef::as_ref).collect();
         let length = head.len() + length_of(&parts);
         if length > REPLY_MAX || head.len() > HEAD_MAX {
             return Err("a write is too long".into());
@@ -105,7 +107,7 @@ impl Line {
         let mut done = 0;
         if let Some(mut connection) = at_hand.filter(|it| it.sends_at_once(length)) {
             match SEALED
-                .with_borrow_mut(|sealed| guarded(|| connection.send(&head, &parts, &mut done, sealed)))
+                .with_borrow_mut(|sealed| guarded(|| connection.send(head, &parts, &mut done, sealed)))
             {
                 Err(_) => return Ok(Written::Gone),
                 Ok(true) if connection.has_sent_all() => return Ok(Written::Sent),
@@ -113,7 +115,8 @@ impl Line {
                 Ok(_) => {}
             }
         }
-        *reply = Some(Reply { head, body: call.lend_all(body)?, done, reported: (0, Instant::now()) });
+        let body = body.into_iter().map(|part| part.into_buffer(env)).collect::<napi::Result<_>>()?;
+        *reply = Some(Reply { head: head.to_vec(), body, done, reported: (0, Instant::now()) });
         Ok(Written::Lent)
     }
 
@@ -170,7 +173,7 @@ impl Owner for Line {
         let Some(reply) = slot.as_mut() else {
             return Ok(false);
         };
-        let body: Vec<&[u8]> = reply.body.iter().map(Lent::bytes).collect();
+        let body: Vec<&[u8]> = reply.body.iter().map(AsRef::as_ref).collect();
         if send(&reply.head, &body, &mut reply.done)? {
             drop(slot);
             self.give_back(true);

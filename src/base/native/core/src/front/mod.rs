@@ -15,12 +15,15 @@ mod worker;
 
 use std::collections::HashMap;
 use std::io;
-use std::net::{IpAddr, SocketAddr, TcpListener};
+use std::net::{SocketAddr, TcpListener};
 use std::os::fd::{AsRawFd, IntoRawFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
+use napi::bindgen_prelude::{Buffer, BufferSlice, External};
+use napi::Env;
+use napi_derive::napi;
 use rustls::crypto::ring::{self, cipher_suite};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
@@ -28,9 +31,9 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::ResolvesServerCertUsingSni;
 use rustls::{ProtocolVersion, ServerConfig, SupportedProtocolVersion};
 
-use crate::bridge::{Bridge, Notifier, Payload, Source, Teller};
+use crate::arguments::{Result, Whole};
+use crate::events::{Channel, Listener, Notifier, Payload, Source, KEEPS_ALIVE};
 use crate::home::Home;
-use crate::node::{Answer, Call, Lent, Refusal};
 use crate::panics::lock;
 use failure::Failure;
 use inbox::Filled;
@@ -52,33 +55,39 @@ pub struct Front {
 }
 
 impl Front {
-    fn of<'a>(call: &Call, at: usize) -> Result<&'a Front, Refusal> {
-        call.handle(at, "a front")
+    /// The connection, unless it is gone.
+    fn line(&self, number: u32) -> Option<Arc<Line>> {
+        lock(&self.shared.lines).get(&number).and_then(Weak::upgrade)
     }
 }
 
-/// `frontOpen(listener, ip, port, connections, threads, refusal)`: has no certificate until `frontSecure`.
+/// Has no certificate until `frontSecure`.
 /// With an empty `ip` it listens nowhere, and gets its connections after `frontAssist`.
-pub fn open(call: &mut Call) -> Answer {
+#[napi(catch_unwind)]
+pub fn front_open(
+    env: Env,
+    listener: Listener,
+    ip: String,
+    Whole(port): Whole<u16>,
+    Whole(connections): Whole,
+    Whole(threads): Whole,
+    refusal: BufferSlice,
+) -> Result<External<Front>> {
     let config = config(Vec::new(), Vec::new(), 12)?;
-    let (connections, threads) = (call.number(3)?, call.number(4)?);
-    let refusal = call.memory(5)?.to_vec();
-    let wanted = if call.text(1)?.is_empty() { None } else { Some(address_of(call)?) };
-    let listener = wanted.map(listen).transpose().map_err(|error| error.to_string())?;
-    let address =
-        listener.as_ref().map(TcpListener::local_addr).transpose().map_err(|error| error.to_string())?;
+    let mut socket = if ip.is_empty() { None } else { Some(listen(SocketAddr::new(ip.parse()?, port))?) };
+    let address = socket.as_ref().map(TcpListener::local_addr).transpose()?;
     let port = address.map_or(0, |address| address.port());
     let mailboxes =
         (0..FIRST_THREAD + threads.max(1) as usize).map(|_| Mailbox::new()).collect::<io::Result<Vec<_>>>();
     let shared = Arc::new(Shared {
         config: Mutex::new(config),
-        refusal,
+        refusal: refusal.to_vec(),
         open: AtomicUsize::new(0),
         open_max: connections as usize,
         running: AtomicUsize::new(0),
         is_closing: AtomicBool::new(false),
         is_stopping: AtomicBool::new(false),
-        mailboxes: mailboxes.map_err(|error| error.to_string())?,
+        mailboxes: mailboxes?,
         events: Mutex::default(),
         lines: Mutex::default(),
         numbered: AtomicU32::new(0),
@@ -90,113 +99,106 @@ pub fn open(call: &mut Call) -> Answer {
     let source = shared.clone();
     let mut home = None;
     let at_home = &mut home;
-    Bridge::build(call, shared.clone(), move |notifier| {
+    let channel = Channel::open::<KEEPS_ALIVE>(env, listener, shared.clone(), move |notifier| {
         let gate = Gate { shared: source.clone(), notifier };
-        let mut listener = listener;
         *at_home = Some(Worker::new(gate.clone(), HOME, None)?);
         source.running.store(source.mailboxes.len(), Ordering::SeqCst);
         let start = |at| {
-            let worker = Worker::new(gate.clone(), at, listener.take())?;
+            let worker = Worker::new(gate.clone(), at, socket.take())?;
             std::thread::Builder::new().name("tls".into()).spawn(move || worker.run())
         };
         (FIRST_THREAD..source.mailboxes.len()).map(start).collect()
     })?;
-    Home::settle(call, Box::new(home.ok_or("no worker")?))?;
-    call.wrap(Front { shared, port })
+    Home::settle(env, channel, Box::new(home.ok_or("no worker")?))?;
+    Ok(Front { shared, port }.into())
 }
 
-/// Arguments 1 and 2 of the call.
-fn address_of(call: &mut Call) -> Result<SocketAddr, Refusal> {
-    let ip: IpAddr = call.text(1)?.parse().map_err(|_| "an IP address is expected")?;
-    Ok(SocketAddr::new(ip, call.number(2)? as u16))
+#[napi(catch_unwind)]
+pub fn front_port(front: &External<Front>) -> u16 {
+    front.port
 }
 
-/// `frontPort(front)`
-pub fn port(call: &mut Call) -> Answer {
-    call.answer(Front::of(call, 0)?.port.into())
+/// What new connections are shown.
+#[napi(catch_unwind)]
+pub fn front_secure(
+    front: &External<Front>,
+    certificates: BufferSlice,
+    key: BufferSlice,
+    Whole(version): Whole,
+) -> Result<()> {
+    let config = config(certificates.to_vec(), key.to_vec(), version)?;
+    *lock(&front.shared.config) = config;
+    Ok(())
 }
 
-/// `frontSecure(front, certificates, key, version)`: what new connections are shown.
-pub fn secure(call: &mut Call) -> Answer {
-    let config = config(call.memory(1)?.to_vec(), call.memory(2)?.to_vec(), call.number(3)?)?;
-    *lock(&Front::of(call, 0)?.shared.config) = config;
-    call.answer(0.0)
+#[napi(catch_unwind)]
+pub fn front_write(
+    env: Env,
+    front: &External<Front>,
+    Whole(line): Whole,
+    head: BufferSlice,
+    body: Vec<BufferSlice>,
+) -> Result<u8> {
+    Ok(front.line(line).map_or(Ok(Written::Gone), |line| line.write(&env, &head, body))? as u8)
 }
 
-/// The connection that arguments 0 and 1 name, unless it is gone.
-fn line_of(call: &Call) -> Result<Option<Arc<Line>>, Refusal> {
-    let (shared, number) = (&Front::of(call, 0)?.shared, call.number(1)?);
-    let line = lock(&shared.lines).get(&number).and_then(Weak::upgrade);
-    Ok(line)
+#[napi(catch_unwind)]
+pub fn front_divert(front: &External<Front>, Whole(line): Whole) -> f64 {
+    front.line(line).map_or(GONE, |line| line.inbox().divert() as f64)
 }
 
-/// `frontWrite(front, line, head, body)`: see `addon.ts`.
-pub fn write(call: &mut Call) -> Answer {
-    let line = line_of(call)?;
-    let head = call.memory(2)?.to_vec();
-    let written = line.map_or(Ok(Written::Gone), |line| line.write(call, head, 3))?;
-    call.answer(f64::from(written as u8))
-}
-
-/// `frontDivert(front, line)`: see `addon.ts`.
-pub fn divert(call: &mut Call) -> Answer {
-    call.answer(line_of(call)?.map_or(GONE, |line| line.inbox().divert() as f64))
-}
-
-/// `frontLend(front, line, buffer)`: see `addon.ts`.
-pub fn lend(call: &mut Call) -> Answer {
-    let Some(line) = line_of(call)? else {
-        return call.answer(GONE);
+#[napi(catch_unwind)]
+pub fn front_lend(front: &External<Front>, Whole(line): Whole, buffer: Buffer) -> Result<f64> {
+    let Some(line) = front.line(line) else {
+        return Ok(GONE);
     };
     let mut inbox = line.inbox();
-    if !inbox.takes_buffer() || call.place(2)?.1 == 0 {
+    if !inbox.takes_buffer() || buffer.is_empty() {
         return Err("a diverted connection takes one buffer at a time, which is not empty".into());
     }
-    call.answer(inbox.lend(call.lend(2)?).into())
+    Ok(inbox.lend(buffer).into())
 }
 
-/// `frontRecall(front, line)`: see `addon.ts`.
-pub fn recall(call: &mut Call) -> Answer {
-    if let Some(line) = line_of(call)? {
+#[napi(catch_unwind)]
+pub fn front_recall(front: &External<Front>, Whole(line): Whole) {
+    if let Some(line) = front.line(line) {
         line.recall();
     }
-    call.answer(0.0)
 }
 
-/// `frontRestore(front, line)`: see `addon.ts`.
-pub fn restore(call: &mut Call) -> Answer {
-    let wakes = line_of(call)?.map_or(Some(false), |line| line.inbox().restore());
-    call.answer(wakes.ok_or("a buffer is still lent")?.into())
+#[napi(catch_unwind)]
+pub fn front_restore(front: &External<Front>, Whole(line): Whole) -> Result<u8> {
+    let wakes = front.line(line).map_or(Some(false), |line| line.inbox().restore());
+    Ok(wakes.ok_or("a buffer is still lent")?.into())
 }
 
-/// `frontRelease(front)`: a connection that was handed over to Node.js has closed.
-pub fn release(call: &mut Call) -> Answer {
-    Front::of(call, 0)?.shared.open.fetch_sub(1, Ordering::SeqCst);
-    call.answer(0.0)
+/// A connection that was handed over to Node.js has closed.
+#[napi(catch_unwind)]
+pub fn front_release(front: &External<Front>) {
+    front.shared.open.fetch_sub(1, Ordering::SeqCst);
 }
 
-/// `limitUnsent(descriptor)`: see `addon.ts`.
-pub fn limit_unsent(call: &mut Call) -> Answer {
-    buffers::limit_unsent(call.number(0)? as libc::c_int, NODE_UNSENT_BYTES);
-    call.answer(0.0)
+#[napi(catch_unwind)]
+pub fn limit_unsent(Whole(descriptor): Whole<i32>) {
+    buffers::limit_unsent(descriptor, NODE_UNSENT_BYTES);
 }
 
-/// `frontEnd(front, now)`: takes no more connections; those that are open end with their sockets, or now.
-pub fn end(call: &mut Call) -> Answer {
-    let shared = &Front::of(call, 0)?.shared;
+/// Takes no more connections; those that are open end with their sockets, or now.
+#[napi(catch_unwind)]
+pub fn front_end(front: &External<Front>, Whole(now): Whole) {
+    let shared = &front.shared;
     shared.is_closing.store(true, Ordering::SeqCst);
-    if call.number(1)? == 1 {
+    if now == 1 {
         shared.is_stopping.store(true, Ordering::SeqCst);
     }
     shared.ring();
-    call.answer(0.0)
 }
 
 /// AES-128 first, as between nodes: strong enough, and the fastest where the processor has AES.
 /// With empty `certificates`, rustls rejects every ClientHello.
 // Warns that it lacks post-quantum key exchange, which ring does not have.
 #[allow(deprecated)]
-pub fn config(certificates: Vec<u8>, key: Vec<u8>, oldest: u32) -> Result<Arc<ServerConfig>, Refusal> {
+pub fn config(certificates: Vec<u8>, key: Vec<u8>, oldest: u32) -> Result<Arc<ServerConfig>> {
     let mut suites = vec![cipher_suite::TLS13_AES_128_GCM_SHA256];
     suites.extend(
         ring::ALL_CIPHER_SUITES.iter().filter(|suite| **suite != suites[0]).copied().collect::<Vec<_>>(),
@@ -205,20 +207,19 @@ pub fn config(certificates: Vec<u8>, key: Vec<u8>, oldest: u32) -> Result<Arc<Se
     let both: &[&SupportedProtocolVersion] = &[&rustls::version::TLS13, &rustls::version::TLS12];
     let chain = CertificateDer::pem_slice_iter(&certificates).collect::<Result<Vec<_>, _>>();
     let builder = ServerConfig::builder_with_provider(provider)
-        .with_protocol_versions(if oldest == 12 { both } else { &both[..1] })
-        .map_err(|error| error.to_string())?
+        .with_protocol_versions(if oldest == 12 { both } else { &both[..1] })?
         .with_no_client_auth();
     let mut config = if certificates.is_empty() {
         builder.with_cert_resolver(Arc::new(ResolvesServerCertUsingSni::new()))
     } else {
-        let key = PrivateKeyDer::from_pem_slice(&key).map_err(|error| error.to_string())?;
-        let chain = chain.map_err(|error| error.to_string())?;
-        builder.with_single_cert(chain, key).map_err(|error| error.to_string())?
+        let key = PrivateKeyDer::from_pem_slice(&key)?;
+        let chain = chain?;
+        builder.with_single_cert(chain, key)?
     };
     config.ignore_client_order = true;
     config.alpn_protocols = vec![b"http/1.1".to_vec(), b"http/1.0".to_vec()];
     config.send_tls13_tickets = 1;
-    config.ticketer = ring::Ticketer::new().map_err(|error| error.to_string())?;
+    config.ticketer = ring::Ticketer::new()?;
     Ok(Arc::new(config))
 }
 
@@ -254,7 +255,7 @@ enum Event {
     /// What JavaScript lent is its own again.
     Written {
         line: u32,
-        body: Vec<Lent>,
+        body: Vec<Buffer>,
         is_sent: bool,
     },
     /// So is a buffer for the input.
@@ -303,7 +304,7 @@ impl Source for Shared {
         self.ring();
     }
 
-    fn deliver(&self, teller: &Teller) -> bool {
+    fn deliver(&self, channel: &Channel) -> bool {
         let events = std::mem::take(&mut *lock(&self.events));
         let mut is_closed = false;
         for event in events {
@@ -311,32 +312,32 @@ impl Source for Shared {
                 Event::Arrived { line, socket, peer, version } => {
                     let peer = format!("{} {} {version}", peer.ip(), peer.port());
                     // From here on it is JavaScript that closes it.
-                    teller.tell(1, line, socket.into_raw_fd().into(), Payload::Bytes(peer.as_bytes()));
+                    channel.tell(1, line, socket.into_raw_fd().into(), Payload::Bytes(peer.as_bytes()));
                 }
                 Event::Refused { peer, failure } => {
                     let text = format!("{} {}", peer.ip(), failure.detail);
-                    teller.tell(2, 0, f64::from(failure.reason as u8), Payload::Bytes(text.as_bytes()));
+                    channel.tell(2, 0, f64::from(failure.reason as u8), Payload::Bytes(text.as_bytes()));
                 }
                 Event::HandedOver { socket, hello } => {
-                    teller.tell(4, 0, socket.into_raw_fd().into(), Payload::Bytes(&hello));
+                    channel.tell(4, 0, socket.into_raw_fd().into(), Payload::Bytes(&hello));
                 }
                 Event::AcceptFailed(error) => {
-                    teller.tell(5, 0, 0.0, Payload::Bytes(error.to_string().as_bytes()))
+                    channel.tell(5, 0, 0.0, Payload::Bytes(error.to_string().as_bytes()))
                 }
                 Event::Written { line, body, is_sent } => {
-                    body.into_iter().for_each(|part| teller.release(part));
-                    teller.tell(3, line, is_sent.into(), Payload::None);
+                    drop(body);
+                    channel.tell(3, line, is_sent.into(), Payload::None);
                 }
                 Event::Received { line, filled, is_last } => {
-                    teller.release(filled.buffer);
-                    teller.tell(if is_last { 7 } else { 6 }, line, filled.count as f64, Payload::None);
+                    drop(filled.buffer);
+                    channel.tell(if is_last { 7 } else { 6 }, line, filled.count as f64, Payload::None);
                 }
-                Event::Progressed { line } => teller.tell(8, line, 0.0, Payload::None),
+                Event::Progressed { line } => channel.tell(8, line, 0.0, Payload::None),
                 Event::Closed => is_closed = true,
             }
         }
         if is_closed {
-            teller.tell(0, 0, 0.0, Payload::None);
+            channel.tell(0, 0, 0.0, Payload::None);
         }
         is_closed
     }

@@ -162,7 +162,7 @@ pub fn compress_together(mut states: [&mut [u32; 4]; LANES], bytes: [&[u8]; LANE
 /// The same arithmetic in registers of eight words: compilers do not find it by themselves.
 #[cfg(target_arch = "x86_64")]
 mod wide {
-    // Rust 1.85, which Debian 13 has, calls every intrinsic unsafe.
+    // These functions consist of intrinsics, so each is unsafe as a whole.
     #![allow(unsafe_op_in_unsafe_fn)]
 
     use std::arch::x86_64::*;

@@ -9,8 +9,12 @@ mod hash;
 use std::collections::VecDeque;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
-use crate::bridge::{Bridge, Notifier, Payload, Source, Teller};
-use crate::node::{Answer, Call, Lent, Refusal};
+use napi::bindgen_prelude::{Buffer, BufferSlice, External};
+use napi::Env;
+use napi_derive::napi;
+
+use crate::arguments::{Result, Whole};
+use crate::events::{Channel, Listener, Notifier, Payload, Source, IDLE};
 use crate::panics::{contain, lock, Site};
 pub use hash::Md5;
 use hash::{compress_together, together_min, BLOCK, LANES};
@@ -23,7 +27,7 @@ const THREADS_MAX: u32 = 64;
 struct Job {
     hash: Arc<Mutex<Md5>>,
     ticket: u32,
-    parts: Vec<Lent>,
+    parts: Vec<Buffer>,
     /// The next byte to hash.
     part: usize,
     at: usize,
@@ -36,7 +40,7 @@ impl Job {
 
     /// What is left of the current part.
     fn rest(&self) -> &[u8] {
-        &self.parts[self.part].bytes()[self.at..]
+        &self.parts[self.part][self.at..]
     }
 
     /// Hashes single bytes until the hash and the current part both have a whole block next, or the job is done.
@@ -109,31 +113,37 @@ pub struct Hasher {
     arrived: Condvar,
 }
 
-/// `md5Start(listener, threads)`: the threads, which end with the process.
-pub fn start(call: &mut Call) -> Answer {
-    let threads = call.number(1)?.clamp(1, THREADS_MAX);
+/// The threads, which end with the process.
+#[napi(catch_unwind)]
+pub fn md5_start(env: Env, listener: Listener, Whole(threads): Whole) -> Result<External<Arc<Hasher>>> {
+    let threads = threads.clamp(1, THREADS_MAX);
     let hasher = Arc::new(Hasher::default());
     let shared = hasher.clone();
-    Bridge::build_idle(call, hasher.clone(), move |notifier| {
+    Channel::open::<IDLE>(env, listener, hasher.clone(), move |notifier| {
         let start = |_| {
-            let hasher = shared.clone();
+            let (hasher, notifier) = (shared.clone(), notifier.clone());
             std::thread::Builder::new().name("md5".into()).spawn(move || hasher.run(notifier))
         };
         (0..threads).map(start).collect()
     })?;
-    call.wrap(hasher)
+    Ok(hasher.into())
 }
 
-/// `md5New()`: a hash that has no bytes yet.
-pub fn new(call: &mut Call) -> Answer {
-    call.wrap(Arc::<Mutex<Md5>>::default())
+/// A hash that has no bytes yet.
+#[napi(catch_unwind)]
+pub fn md5_new() -> External<Arc<Mutex<Md5>>> {
+    External::new(Arc::default())
 }
 
-/// `md5Update(hasher, hash, ticket, parts)`: the listener hears `ticket` when the bytes are in the hash.
-pub fn update(call: &mut Call) -> Answer {
-    let (hasher, hash) = (hasher_of(call)?, hash_of(call, 1)?);
-    let ticket = call.number(2)?;
-    let job = Job { hash: hash.clone(), ticket, parts: call.lend_all(3)?, part: 0, at: 0 };
+/// The listener hears `ticket` when the bytes are in the hash.
+#[napi(catch_unwind)]
+pub fn md5_update(
+    hasher: &External<Arc<Hasher>>,
+    hash: &External<Arc<Mutex<Md5>>>,
+    Whole(ticket): Whole,
+    parts: Vec<Buffer>,
+) {
+    let job = Job { hash: Arc::clone(hash), ticket, parts, part: 0, at: 0 };
     let mut work = lock(&hasher.work);
     work.waiting.push_back(job);
     let calls = work.working == 0 && !std::mem::replace(&mut work.is_called, true);
@@ -141,26 +151,18 @@ pub fn update(call: &mut Call) -> Answer {
     if calls {
         hasher.arrived.notify_one();
     }
-    call.answer(0.0)
 }
 
-/// `md5Finish(hash, digest)`: writes 16 bytes. What was to be in the hash must be in it.
-pub fn finish(call: &mut Call) -> Answer {
-    let mut hash = lock(hash_of(call, 0)?);
+/// Writes 16 bytes. What was to be in the hash must be in it.
+#[napi(catch_unwind)]
+pub fn md5_finish(hash: &External<Arc<Mutex<Md5>>>, mut into: BufferSlice) -> Result<()> {
+    let mut hash = lock(hash);
     if hash.has_failed {
         return Err("the native core failed while it computed an MD5".into());
     }
     let digest = hash.finish();
-    call.memory(1)?.get_mut(..16).ok_or("room for 16 bytes is expected")?.copy_from_slice(&digest);
-    call.answer(0.0)
-}
-
-fn hasher_of<'a>(call: &Call) -> Result<&'a Arc<Hasher>, Refusal> {
-    call.handle(0, "a hasher")
-}
-
-fn hash_of<'a>(call: &Call, at: usize) -> Result<&'a Arc<Mutex<Md5>>, Refusal> {
-    call.handle(at, "a hash")
+    into.get_mut(..16).ok_or("room for 16 bytes is expected")?.copy_from_slice(&digest);
+    Ok(())
 }
 
 impl Hasher {
@@ -229,11 +231,10 @@ impl Source for Hasher {
     }
 
     /// Tells `listener(ticket)`.
-    fn deliver(&self, teller: &Teller) -> bool {
+    fn deliver(&self, channel: &Channel) -> bool {
         let done = std::mem::take(&mut lock(&self.work).done);
         for job in done {
-            job.parts.into_iter().for_each(|part| teller.release(part));
-            teller.tell(job.ticket, 0, 0.0, Payload::None);
+            channel.tell(job.ticket, 0, 0.0, Payload::None);
         }
         false
     }

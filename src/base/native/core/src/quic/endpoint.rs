@@ -24,7 +24,7 @@ use super::datagram_buffers::{DatagramBuffers, DATAGRAMS_AT_ONCE};
 use super::frames::{self, Decoder, Part};
 use super::loans::{Loan, Loans};
 use super::lookups::{self, Published};
-use crate::bridge::Notifier;
+use crate::events::Notifier;
 use crate::panics::{contain, lock, Site};
 use crate::poll::Bell;
 

@@ -8,32 +8,33 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use napi::bindgen_prelude::Buffer;
 
-use crate::node::Lent;
 use crate::panics::lock;
 
 /// A buffer of the stock that was not needed for this long is returned.
 const STOCK_TIME: Duration = Duration::from_secs(1);
 
-type Returned = Arc<Mutex<Vec<(u32, Lent)>>>;
+type Returned = Arc<Mutex<Vec<(u32, Buffer)>>>;
 
 pub struct Loan {
     pub ticket: u32,
     /// Absent only while the loan ends.
-    memory: Option<Lent>,
+    memory: Option<Buffer>,
     returned: Returned,
 }
 
 impl Loan {
-    /// Ends the loan without returning it: the caller tells JavaScript.
-    pub fn into_memory(mut self) -> Option<Lent> {
-        self.memory.take()
+    /// Ends the loan without returning it: the caller tells JavaScript the ticket.
+    pub fn end(mut self) -> u32 {
+        self.memory = None;
+        self.ticket
     }
 }
 
 impl AsRef<[u8]> for Loan {
     fn as_ref(&self) -> &[u8] {
-        self.memory.as_ref().map_or(&[], Lent::bytes)
+        self.memory.as_deref().unwrap_or_default()
     }
 }
 
@@ -54,7 +55,7 @@ pub struct Loans {
 }
 
 impl Loans {
-    pub fn borrow(&self, memory: Lent) -> Loan {
+    pub fn borrow(&self, memory: Buffer) -> Loan {
         let ticket = self.tickets.fetch_add(1, Ordering::Relaxed);
         Loan { ticket, memory: Some(memory), returned: self.returned.clone() }
     }
@@ -70,8 +71,7 @@ impl Loans {
         let at = stock.iter().rposition(|(_, loan)| (length..2 * length).contains(&loan.as_ref().len()))?;
         let (_, mut loan) = stock.remove(at);
         drop(stock);
-        // SAFETY: JavaScript leaves a buffer of the stock alone, and lends it once.
-        let mut room = unsafe { loan.memory.as_mut()?.bytes_mut() };
+        let mut room = loan.memory.as_deref_mut()?;
         for chunk in chunks {
             let (part, rest) = room.split_at_mut(chunk.len());
             part.copy_from_slice(chunk);
@@ -95,7 +95,7 @@ impl Loans {
         !lock(&self.returned).is_empty()
     }
 
-    pub fn take_returned(&self) -> Vec<(u32, Lent)> {
+    pub fn take_returned(&self) -> Vec<(u32, Buffer)> {
         std::mem::take(&mut *lock(&self.returned))
     }
 }

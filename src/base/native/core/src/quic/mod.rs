@@ -9,22 +9,25 @@ mod lookups;
 mod tls;
 mod turns;
 
-use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::net::{SocketAddr, UdpSocket};
 use std::os::fd::AsRawFd;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
+use napi::bindgen_prelude::{BufferSlice, External};
+use napi::Env;
+use napi_derive::napi;
 use quinn_proto::{
     AckFrequencyConfig, ClientConfig, Endpoint, EndpointConfig, HashedConnectionIdGenerator, ServerConfig,
     StreamId, TransportConfig, VarInt,
 };
 use quinn_udp::UdpSocketState;
 
-use crate::bridge::{Bridge, Payload, Source, Teller};
+use crate::arguments::{Result, Whole};
+use crate::events::{Channel, Listener, Payload, Source, KEEPS_ALIVE};
 use crate::home::Home;
-use crate::node::{Answer, Call, Refusal};
 use crate::panics::lock;
 use endpoint::{length_of, ConnectionId, Driver, Event, Order, Settings, Shared, ACK_DELAY, FIRST_STREAMS};
 use turns::Turns;
@@ -37,31 +40,33 @@ pub struct QuicEndpoint {
     dialled: AtomicU32,
 }
 
-impl QuicEndpoint {
-    fn of<'a>(call: &Call, at: usize) -> Result<&'a QuicEndpoint, Refusal> {
-        call.handle(at, "an endpoint")
-    }
-}
-
-/// `quicOpen(listener, certificate, key, settings, ip, port, role, alpn)`
-pub fn open(call: &mut Call) -> Answer {
-    let certificate = call.memory(1)?.to_vec();
-    let key = call.memory(2)?.to_vec();
-    let numbers = call.copy::<36>(3)?;
-    let address = SocketAddr::new(ip(call, 4)?, call.number(5)? as u16);
+#[napi(catch_unwind)]
+#[allow(clippy::too_many_arguments)]
+pub fn quic_open(
+    env: Env,
+    listener: Listener,
+    certificate: BufferSlice,
+    key: BufferSlice,
+    numbers: BufferSlice,
+    ip: String,
+    Whole(port): Whole<u16>,
+    Whole(role_number): Whole,
+    alpn: String,
+) -> Result<External<QuicEndpoint>> {
+    let numbers: [u8; 36] = numbers[..].try_into().map_err(|_| "nine numbers are expected")?;
+    let address = SocketAddr::new(ip.parse()?, port);
     let number = |at: usize| u32::from_be_bytes(numbers[4 * at..4 * at + 4].try_into().expect("4 bytes"));
     let (idle, keep_alive) = (number(0), number(1));
     let (streams, stream_window, window) = (number(2), number(3), number(4));
     let (first_window, is_lossy) = (number(6), number(7) == 1);
-    let alpn = call.text(7)?;
     // Anybody may dial a host, and what visitors bring are bodies.
-    let is_member = call.number(6)? < 2;
-    let Role { client, server, mut config } = role(call.number(6)?, certificate, key, &alpn)?;
-    let socket = UdpSocket::bind(address).map_err(|error| error.to_string())?;
-    let state = UdpSocketState::new((&socket).into()).map_err(|error| error.to_string())?;
+    let is_member = role_number < 2;
+    let Role { client, server, mut config } = role(role_number, certificate.to_vec(), key.to_vec(), &alpn)?;
+    let socket = UdpSocket::bind(address)?;
+    let state = UdpSocketState::new((&socket).into())?;
     enlarge_buffers(&socket, number(5));
-    let port = socket.local_addr().map_err(|error| error.to_string())?.port();
-    config.max_udp_payload_size(65_527).map_err(|error| error.to_string())?;
+    let port = socket.local_addr()?.port();
+    config.max_udp_payload_size(65_527)?;
     let endpoint = Endpoint::new(Arc::new(config), server.clone().map(Arc::new), !state.may_fragment(), None);
     let settings = Settings {
         client,
@@ -88,16 +93,16 @@ pub fn open(call: &mut Call) -> Answer {
             config
         }),
     };
-    let shared = Arc::new(Shared::new().map_err(|error| error.to_string())?);
+    let shared = Arc::new(Shared::new()?);
     let driver = Driver::new(shared.clone(), socket, state, endpoint, settings);
     let mut made = None;
-    Bridge::build(call, shared.clone(), |notifier| {
+    let channel = Channel::open::<KEEPS_ALIVE>(env, listener, shared.clone(), |notifier| {
         let turns = made.insert(Arc::new(Turns::new(shared.clone(), driver, notifier, is_member)?)).clone();
         Ok(vec![std::thread::Builder::new().name("quic".into()).spawn(move || turns.run())?])
     })?;
     let turns = made.ok_or("no thread")?;
-    Home::settle(call, Box::new(turns.clone())).inspect_err(|_| shared.stop())?;
-    call.wrap(QuicEndpoint { shared, turns, port, alpn, dialled: AtomicU32::new(0) })
+    Home::settle(env, channel, Box::new(turns.clone())).inspect_err(|_| shared.stop())?;
+    Ok(QuicEndpoint { shared, turns, port, alpn, dialled: AtomicU32::new(0) }.into())
 }
 
 struct Role {
@@ -108,7 +113,7 @@ struct Role {
 
 /// 0 and 1: a member of the cluster, which others may (1) dial. 2: dials whoever the authorities in `certificate` vouch for.
 /// 3: shows a certificate to anybody. PEM for the last two, else DER. Members ignore `alpn`.
-fn role(number: u32, certificate: Vec<u8>, key: Vec<u8>, alpn: &str) -> Result<Role, Refusal> {
+fn role(number: u32, certificate: Vec<u8>, key: Vec<u8>, alpn: &str) -> Result<Role> {
     let mut config = EndpointConfig::default();
     if number == 2 {
         let client = ClientConfig::new(Arc::new(tls::visitor(&certificate, alpn)?));
@@ -124,99 +129,102 @@ fn role(number: u32, certificate: Vec<u8>, key: Vec<u8>, alpn: &str) -> Result<R
         let server = ServerConfig::with_crypto(Arc::new(tls::host(certificate, key, alpn)?));
         return Ok(Role { client: None, server: Some(server), config });
     }
-    let (client, server) = tls::configs(certificate, key).map_err(|error| error.to_string())?;
+    let (client, server) = tls::configs(certificate, key)?;
     let server = (number == 1).then(|| ServerConfig::with_crypto(Arc::new(server)));
     Ok(Role { client: Some(ClientConfig::new(Arc::new(client))), server, config })
 }
 
-/// `quicSecure(endpoint, certificates, key)`: what new connections are shown; PEM.
-pub fn secure(call: &mut Call) -> Answer {
-    let alpn = &QuicEndpoint::of(call, 0)?.alpn;
-    let server = tls::host(call.memory(1)?.to_vec(), call.memory(2)?.to_vec(), alpn)?;
+/// What new connections are shown; PEM.
+#[napi(catch_unwind)]
+pub fn quic_secure(
+    endpoint: &External<QuicEndpoint>,
+    certificates: BufferSlice,
+    key: BufferSlice,
+) -> Result<()> {
+    let server = tls::host(certificates.to_vec(), key.to_vec(), &endpoint.alpn)?;
     let server = ServerConfig::with_crypto(Arc::new(server));
-    QuicEndpoint::of(call, 0)?.shared.order(Order::Secure(Box::new(server)));
-    QuicEndpoint::of(call, 0)?.turns.flush(true);
-    call.answer(0.0)
+    endpoint.shared.order(Order::Secure(Box::new(server)));
+    endpoint.turns.flush(true);
+    Ok(())
 }
 
-/// `quicPort(endpoint)`
-pub fn port(call: &mut Call) -> Answer {
-    call.answer(QuicEndpoint::of(call, 0)?.port.into())
+#[napi(catch_unwind)]
+pub fn quic_port(endpoint: &External<QuicEndpoint>) -> u16 {
+    endpoint.port
 }
 
-/// `quicConnect(endpoint, ip, port, name)`: the number of the connection.
-pub fn connect(call: &mut Call) -> Answer {
-    let address = SocketAddr::new(ip(call, 1)?, call.number(2)? as u16);
-    let name = call.text(3)?;
-    let endpoint = QuicEndpoint::of(call, 0)?;
+/// The number of the connection.
+#[napi(catch_unwind)]
+pub fn quic_connect(
+    endpoint: &External<QuicEndpoint>,
+    ip: String,
+    Whole(port): Whole<u16>,
+    name: String,
+) -> Result<u32> {
+    let address = SocketAddr::new(ip.parse()?, port);
     // Accepted connections have odd numbers.
     let id = endpoint.dialled.fetch_add(2, Ordering::Relaxed);
     endpoint.shared.order(Order::Connect(id, address, name));
     endpoint.turns.flush(true);
-    call.answer(id.into())
+    Ok(id)
 }
 
-/// `quicOrder(endpoint, order, connection, stream, ...bytes)`: the ticket of a buffer that the order borrows, else 0.
-pub fn order(call: &mut Call) -> Answer {
-    let (order, connection) = (call.number(1)?, call.number(2)?);
-    let stream = StreamId::from(VarInt::from_u64(call.large_number(3)?).map_err(|error| error.to_string())?);
-    let shared = &QuicEndpoint::of(call, 0)?.shared;
+/// The ticket of a buffer that the order borrows, else 0.
+#[napi(catch_unwind)]
+pub fn quic_order(
+    env: Env,
+    endpoint: &External<QuicEndpoint>,
+    Whole(order): Whole,
+    Whole(connection): Whole,
+    Whole(stream): Whole<u64>,
+    parts: Vec<BufferSlice>,
+) -> Result<u32> {
+    let gathered = || Bytes::from(parts.iter().map(AsRef::as_ref).collect::<Vec<&[u8]>>().concat());
+    let stream = StreamId::from(VarInt::from_u64(stream)?);
+    let shared = &endpoint.shared;
     let order = match order {
         0 => Order::Close,
         1 => Order::Disconnect(connection),
         2 => Order::Open(connection),
         3 => Order::Read(connection, stream),
-        4 | 5 => Order::Write(connection, stream, gathered(call, 4)?, order == 5),
+        4 | 5 => Order::Write(connection, stream, gathered(), order == 5),
         6 => Order::Finish(connection, stream),
         7 => Order::Reset(connection, stream),
         8 => Order::Stop(connection, stream),
         9 => Order::Pause(connection, stream),
         10 => Order::AllowLookups(connection),
-        11 => Order::LookUp(connection, stream.into(), gathered(call, 4)?),
+        11 => Order::LookUp(connection, stream.into(), gathered()),
         12 => Order::ReadFrames(connection, stream),
         13..=15 => {
-            let loan = shared.loans.borrow(call.lend(4)?);
+            let [part]: [_; 1] = parts.try_into().map_err(|_| "one buffer is expected")?;
+            let loan = shared.loans.borrow(part.into_buffer(&env)?);
             let ticket = loan.ticket;
             match order {
                 15 => shared.loans.add_to_stock(loan),
                 _ => shared.order(Order::WriteFrames(connection, stream, loan, order == 14)),
             }
-            return call.answer(ticket.into());
+            return Ok(ticket);
         }
         _ => return Err("there is no such order".into()),
     };
     shared.order(order);
-    call.answer(0.0)
+    Ok(0)
 }
 
-/// A copy of the buffers from argument `first` on, one behind the other.
-fn gathered(call: &mut Call, first: usize) -> Result<Bytes, Refusal> {
-    let places = first..call.count().max(first + 1);
-    let length = places.clone().map(|at| Ok(call.memory(at)?.len())).sum::<Result<usize, Refusal>>()?;
-    let mut bytes = Vec::with_capacity(length);
-    for at in places {
-        bytes.extend_from_slice(call.memory(at)?);
-    }
-    Ok(bytes.into())
+#[napi(catch_unwind)]
+pub fn quic_flush(endpoint: &External<QuicEndpoint>, Whole(heavy): Whole) {
+    endpoint.turns.flush(heavy == 1);
 }
 
-/// `quicFlush(endpoint, heavy)`
-pub fn flush(call: &mut Call) -> Answer {
-    QuicEndpoint::of(call, 0)?.turns.flush(call.number(1)? == 1);
-    call.answer(0.0)
+#[napi(catch_unwind)]
+pub fn quic_publish(endpoint: &External<QuicEndpoint>, question: BufferSlice, answer: BufferSlice) {
+    endpoint.shared.published.replace(question.to_vec(), answer.to_vec());
 }
 
-/// `quicPublish(endpoint, question, answer)`
-pub fn publish(call: &mut Call) -> Answer {
-    let (question, answer) = (call.memory(1)?.to_vec(), call.memory(2)?.to_vec());
-    QuicEndpoint::of(call, 0)?.shared.published.replace(question, answer);
-    call.answer(0.0)
-}
-
-/// `quicTake(endpoint, into)`
-pub fn take(call: &mut Call) -> Answer {
-    let mut arrived = lock(&QuicEndpoint::of(call, 0)?.shared.arrived);
-    let mut into = call.memory(1)?;
+#[napi(catch_unwind)]
+pub fn quic_take(endpoint: &External<QuicEndpoint>, mut into: BufferSlice) -> Result<()> {
+    let mut arrived = lock(&endpoint.shared.arrived);
+    let mut into = &mut *into;
     while !into.is_empty() {
         let chunk = arrived.front_mut().ok_or("fewer bytes have arrived")?;
         let (part, rest) = into.split_at_mut(chunk.len().min(into.len()));
@@ -226,11 +234,7 @@ pub fn take(call: &mut Call) -> Answer {
             arrived.pop_front();
         }
     }
-    call.answer(0.0)
-}
-
-fn ip(call: &Call, at: usize) -> Result<IpAddr, Refusal> {
-    call.text(at)?.parse().map_err(|_| "an IP address is expected".into())
+    Ok(())
 }
 
 /// As far as this process may: root gets what it wants, others what `net.core.rmem_max` allows.
@@ -264,9 +268,9 @@ impl Source for Shared {
     }
 
     /// Tells `listener(event, connection, stream, payload)`.
-    fn deliver(&self, teller: &Teller) -> bool {
+    fn deliver(&self, channel: &Channel) -> bool {
         let tell = |event: u32, connection: ConnectionId, stream: StreamId, payload: Payload| {
-            teller.tell(event, connection, u64::from(stream) as f64, payload);
+            channel.tell(event, connection, u64::from(stream) as f64, payload);
         };
         let none = VarInt::from_u32(0).into();
         let tell_bytes = |event: u32, connection: ConnectionId, stream: StreamId, chunks: Vec<Bytes>| {
@@ -278,7 +282,7 @@ impl Source for Shared {
         };
         let tell_returned = || {
             for (ticket, memory) in self.loans.take_returned() {
-                teller.release(memory);
+                drop(memory);
                 tell(13, ticket, none, Payload::None);
             }
         };
@@ -299,11 +303,7 @@ impl Source for Shared {
                 Event::Payload(id, stream, chunks) => tell_bytes(11, id, stream, chunks),
                 Event::Filled(id, stream, loan, bytes) => {
                     self.taken(bytes);
-                    let ticket = loan.ticket;
-                    if let Some(memory) = loan.into_memory() {
-                        teller.release(memory);
-                    }
-                    tell(12, ticket, none, Payload::None);
+                    tell(12, loan.end(), none, Payload::None);
                     tell(11, id, stream, Payload::Number(bytes));
                 }
                 Event::Ended(id, stream) => tell(6, id, stream, Payload::None),
@@ -311,7 +311,7 @@ impl Source for Shared {
                 Event::Stopped(id, stream) => tell(9, id, stream, Payload::None),
                 Event::Written(id, stream) => tell(8, id, stream, Payload::None),
                 Event::Answered(id, number, answer) => {
-                    teller.tell(10, id, number as f64, Payload::Bytes(&answer))
+                    channel.tell(10, id, number as f64, Payload::Bytes(&answer))
                 }
             }
         }

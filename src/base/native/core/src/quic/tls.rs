@@ -18,8 +18,8 @@ use rustls::{
     SignatureScheme,
 };
 
+use crate::arguments::Refusal;
 use crate::front;
-use crate::node::Refusal;
 
 /// The protocol name of libp2p, whose identities the nodes use.
 const ALPN: &[u8] = b"libp2p";
@@ -42,7 +42,7 @@ fn provider() -> Arc<CryptoProvider> {
 pub fn host(certificates: Vec<u8>, key: Vec<u8>, alpn: &str) -> Result<QuicServerConfig, Refusal> {
     let mut config = (*front::config(certificates, key, 13)?).clone();
     config.alpn_protocols = vec![alpn.into()];
-    config.try_into().map_err(no_suite)
+    Ok(config.try_into().map_err(no_suite)?)
 }
 
 /// Trusts whom HTTPS would trust.
@@ -50,12 +50,11 @@ pub fn visitor(authorities: &[u8], alpn: &str) -> Result<QuicClientConfig, Refus
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(CertificateDer::pem_slice_iter(authorities).flatten());
     let mut config = rustls::ClientConfig::builder_with_provider(provider())
-        .with_protocol_versions(&[&rustls::version::TLS13])
-        .map_err(|error| error.to_string())?
+        .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_root_certificates(roots)
         .with_no_client_auth();
     config.alpn_protocols = vec![alpn.into()];
-    config.try_into().map_err(no_suite)
+    Ok(config.try_into().map_err(no_suite)?)
 }
 
 fn no_suite<E>(_: E) -> String {

@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use super::endpoint::{Driver, Shared, Turn};
-use crate::bridge::Notifier;
+use crate::events::Notifier;
 use crate::home::Resident;
 use crate::panics::{contain, lock, Site, RESTART_DELAY};
 use crate::poll::{Alarm, Bell, Poll};

@@ -2,8 +2,11 @@
 
 use std::sync::{Arc, Mutex};
 
+use napi::bindgen_prelude::{BufferSlice, External};
+use napi_derive::napi;
+
 use super::openssl::Hash;
-use crate::node::{Answer, Call, Refusal};
+use crate::arguments::{Result, Whole};
 
 enum Digest {
     Sha(Hash),
@@ -14,7 +17,7 @@ enum Digest {
 
 impl Digest {
     /// `number` is an index of `RUN_DIGESTS` in `addon.ts`.
-    fn new(number: u8) -> Result<Digest, Refusal> {
+    fn new(number: u8) -> Result<Digest> {
         Ok(match number {
             0 => Digest::Sha(Hash::new(c"SHA1")?),
             1 => Digest::Sha(Hash::new(c"SHA256")?),
@@ -52,31 +55,27 @@ pub struct Digests(Vec<Option<Digest>>);
 pub type SharedDigests = Arc<Mutex<Digests>>;
 
 impl Digests {
-    pub fn of(call: &Call, at: usize) -> Result<SharedDigests, Refusal> {
-        call.handle(at, "digests").cloned()
-    }
-
     pub fn update(&mut self, bytes: &[u8]) {
         self.0.iter_mut().flatten().for_each(|digest| digest.update(bytes));
     }
 }
 
-/// `newDigests(algorithms)`: see `addon.ts`.
-pub fn new(call: &mut Call) -> Answer {
-    let digests = call.memory(0)?.iter().map(|number| Digest::new(*number).map(Some));
-    let digests = Digests(digests.collect::<Result<_, _>>()?);
-    call.wrap(SharedDigests::new(Mutex::new(digests)))
+#[napi(catch_unwind)]
+pub fn new_digests(algorithms: BufferSlice) -> Result<External<SharedDigests>> {
+    let digests = algorithms.iter().map(|number| Digest::new(*number).map(Some));
+    let digests = Digests(digests.collect::<Result<_>>()?);
+    Ok(SharedDigests::new(Mutex::new(digests)).into())
 }
 
-/// `finishDigest(digests, position, digest)`: see `addon.ts`.
-pub fn finish(call: &mut Call) -> Answer {
-    let (digests, position) = (Digests::of(call, 0)?, call.number(1)? as usize);
+#[napi(catch_unwind)]
+pub fn finish_digest(
+    digests: &External<SharedDigests>,
+    Whole(position): Whole<usize>,
+    mut into: BufferSlice,
+) -> Result<f64> {
     let mut digests = digests.try_lock().map_err(|_| "the digests are in use, or have failed")?;
     let digest =
         digests.0.get_mut(position).and_then(Option::take).ok_or("there is no such digest")?.finish();
-    call.memory(2)?
-        .get_mut(..digest.len())
-        .ok_or("room for the digest is expected")?
-        .copy_from_slice(&digest);
-    call.answer(digest.len() as f64)
+    into.get_mut(..digest.len()).ok_or("room for the digest is expected")?.copy_from_slice(&digest);
+    Ok(digest.len() as f64)
 }

@@ -45,7 +45,7 @@ fn product(mut factor: u8, other: u8) -> u8 {
 /// `apply` does as many bytes as fill whole registers, and returns their number.
 #[cfg(target_arch = "x86_64")]
 mod vector {
-    // Rust 1.85, which Debian 13 has, calls every intrinsic unsafe.
+    // These functions consist of intrinsics, so each is unsafe as a whole.
     #![allow(unsafe_op_in_unsafe_fn)]
 
     use std::arch::x86_64::*;

@@ -6,36 +6,51 @@ pub mod digests;
 mod field;
 mod openssl;
 
-use crate::node::{Answer, Call, Refusal};
-use digests::Digests;
+use napi::bindgen_prelude::{Buffer, BufferSlice, Either, External};
+use napi_derive::napi;
+
+use crate::arguments::{Result, Whole};
+use crate::thread_pool::{on_thread_pool, Pending};
+use digests::SharedDigests;
 use field::Factor;
 use openssl::{Keystream, KEY};
 
-/// `encodeRun(parts, [data, parity], k, cellBytes, matrix, key, offset, digests)`: see `addon.ts`.
-pub fn encode(call: &mut Call) -> Answer {
-    let (k, cell) = (call.number(2)? as usize, call.number(3)? as usize);
-    let matrix = Matrix::of(call, 4, k)?;
-    let offset = call.large_number(6)?;
-    let mut keystream = match &*call.memory(5)? {
+#[napi(catch_unwind)]
+#[allow(clippy::too_many_arguments)]
+pub fn encode_run(
+    parts: Vec<Buffer>,
+    targets: Vec<Buffer>,
+    Whole(k): Whole,
+    Whole(cell): Whole,
+    matrix: BufferSlice,
+    key: BufferSlice,
+    Whole(offset): Whole<u64>,
+    digests: Either<u32, &External<SharedDigests>>,
+) -> Result<Pending> {
+    let (k, cell) = (k as usize, cell as usize);
+    let matrix = Matrix::new(&matrix, k)?;
+    let mut keystream = match &*key {
         [] => None,
         key => Some(Keystream::new(<&[u8; KEY]>::try_from(key).map_err(|_| "a key has 32 bytes")?, offset)?),
     };
-    let digests = if call.number(7).is_ok() { None } else { Some(Digests::of(call, 7)?) };
-    let (parts, targets) = (call.views(0)?, call.views(1)?);
+    let digests = match digests {
+        Either::A(_) => None,
+        Either::B(digests) => Some(SharedDigests::clone(digests)),
+    };
     let [data, parity] = &targets[..] else {
         return Err("two targets are expected".into());
     };
-    let pitch = data.length / k;
-    let fits = parts.iter().map(|part| part.length).sum::<usize>() <= data.length;
+    let pitch = data.len() / k;
+    let fits = parts.iter().map(|part| part.len()).sum::<usize>() <= data.len();
     if cell == 0
         || pitch == 0
-        || data.length % (k * cell) != 0
-        || parity.length != matrix.rows() * pitch
+        || data.len() % (k * cell) != 0
+        || parity.len() != matrix.rows() * pitch
         || !fits
     {
         return Err("the targets do not fit the run".into());
     }
-    call.on_thread_pool(&parts, &targets, move |parts, targets| {
+    on_thread_pool(parts, targets, move |parts, targets| {
         let [data, parity] = targets else { unreachable!("there are two targets") };
         let mut digests = digests.as_ref().map(|digests| digests.lock().expect("the digests are intact"));
         let mut body = Parts { parts, rest: &[] };
@@ -63,22 +78,25 @@ pub fn encode(call: &mut Call) -> Answer {
     })
 }
 
-/// `multiplyRun(parts, results, k, matrix)`: see `addon.ts`.
-pub fn multiply(call: &mut Call) -> Answer {
-    let k = call.number(2)? as usize;
-    let matrix = Matrix::of(call, 3, k)?;
-    let (parts, results) = (call.views(0)?, call.views(1)?);
-    let bytes: usize = parts.iter().map(|part| part.length).sum();
+#[napi(catch_unwind)]
+pub fn multiply_run(
+    parts: Vec<Buffer>,
+    results: Buffer,
+    Whole(k): Whole<usize>,
+    matrix: BufferSlice,
+) -> Result<Pending> {
+    let matrix = Matrix::new(&matrix, k)?;
+    let bytes: usize = parts.iter().map(|part| part.len()).sum();
     let pitch = bytes / k;
-    if pitch == 0 || bytes % k != 0 || !matches!(&results[..], [one] if one.length == matrix.rows() * pitch) {
+    if pitch == 0 || !bytes.is_multiple_of(k) || results.len() != matrix.rows() * pitch {
         return Err("the results do not fit the run".into());
     }
-    call.on_thread_pool(&parts, &results, move |parts, results| {
+    on_thread_pool(parts, vec![results], move |parts, results| {
         let mut sources = Parts { parts, rest: &[] };
         for source in 0..k {
             let mut column = 0;
             while let Some(piece) = sources.next(pitch - column) {
-                matrix.apply(source, piece, results[0], column);
+                matrix.apply(source, piece, &mut results[0], column);
                 column += piece.len();
             }
         }
@@ -93,9 +111,8 @@ struct Matrix {
 }
 
 impl Matrix {
-    fn of(call: &mut Call, at: usize, k: usize) -> Result<Matrix, Refusal> {
-        let coefficients = call.memory(at)?;
-        if k == 0 || coefficients.len() % k != 0 {
+    fn new(coefficients: &[u8], k: usize) -> Result<Matrix> {
+        if k == 0 || !coefficients.len().is_multiple_of(k) {
             return Err("a matrix has whole rows".into());
         }
         Ok(Matrix { k, factors: coefficients.iter().copied().map(Factor::new).collect() })
@@ -116,7 +133,7 @@ impl Matrix {
 
 /// Reads buffers as one sequence of bytes.
 struct Parts<'a> {
-    parts: &'a [&'a [u8]],
+    parts: &'a [Buffer],
     rest: &'a [u8],
 }
 

@@ -3,7 +3,7 @@
 use std::ffi::{c_int, c_uint, c_void, CStr};
 use std::ptr::{null_mut, NonNull};
 
-use crate::node::Refusal;
+use crate::arguments::Refusal;
 
 pub const KEY: usize = 32;
 const BLOCK: usize = 16;
@@ -50,7 +50,7 @@ impl Hash {
             let hash = Hash(NonNull::new(EVP_MD_CTX_new()).ok_or("OpenSSL has no memory")?);
             let kind = EVP_get_digestbyname(name.as_ptr());
             if kind.is_null() || EVP_DigestInit_ex(hash.0.as_ptr(), kind, null_mut()) != 1 {
-                return Err(format!("OpenSSL does not offer {name:?}"));
+                return Err(format!("OpenSSL does not offer {name:?}").into());
             }
             Ok(hash)
         }
