@@ -160,6 +160,8 @@ export interface RemoveRequest extends VersionLocator, Requested {
   readonly expiry?: Expiry;
   /** Set if the removal is one of many. It then waits in the node's queue (commit/bulk-deletions.ts). */
   readonly bulk?: BulkOperation;
+  /** The request has passed a read barrier, and has changed nothing since. */
+  readonly isViewCurrent?: boolean;
   /** A delete marker that another site made. */
   readonly replica?: Replica;
   /** Lifts a retention of mode GOVERNANCE. */

@@ -155,6 +155,7 @@ export const copyObject = operation('CopyObject', {
 
 export const deleteObject = operation('DeleteObject', {
   kind: 'change',
+  direct: true,
   about: 'Deletes an object; succeeds if there is none.',
   support: { remark: 'conditions on entity tag, time and size; no MFA' },
   http: 'DELETE object',

@@ -47,15 +47,14 @@ async function removeOnly(context: ObjectContext, request: RemoveRequest): Promi
   const { metadata } = context;
   const address = addressOf(request);
   const condition = bucketUnchanged(metadata, request.bucket, request.expiry?.isInForce);
-  const current = await metadata.objects.get(address);
+  const current = viewedRecord(context, request) ?? (await metadata.objects.get(address));
   if (request.expiry?.isInForce?.() === false) return { kind: 'conflict' };
   if (!condition()) return { kind: 'raced' };
   if (current === undefined) return explainAbsence(context, request);
   if (isAnother(request, current)) return { kind: 'conflict' };
   const verdict = evaluateWriteConditions(request.conditions, current.record);
   if (verdict !== 'proceed') return { kind: verdict };
-  const isAny = unconditional(request.conditions) && request.expiry === undefined;
-  const expected = isAny ? 'any' : { revision: current.revision };
+  const expected = removesAny(request) ? 'any' : { revision: current.revision };
   const outcome = await metadata.objects.remove(
     address,
     request.requestId,
@@ -63,6 +62,23 @@ async function removeOnly(context: ObjectContext, request: RemoveRequest): Promi
     withCaller(context, request, noteOf(request)),
   );
   return { kind: outcome.kind === 'committed' ? 'removed' : 'raced' };
+}
+
+function removesAny({ conditions, expiry }: RemoveRequest): boolean {
+  return unconditional(conditions) && expiry === undefined;
+}
+
+/**
+ * Saves a second barrier if any record leads to a tombstone. A reply without a commit reveals the view, so it
+ * needs a read that other nodes learn of (metadata/log/disclosures.ts).
+ */
+function viewedRecord(
+  { metadata }: ObjectContext,
+  request: RemoveRequest,
+): Versioned<ObjectRecord> | undefined {
+  return request.isViewCurrent === true && removesAny(request)
+    ? metadata.objects.peek(addressOf(request))
+    : undefined;
 }
 
 async function markDeleted(context: ObjectContext, request: RemoveRequest): Promise<Attempt> {

@@ -17,7 +17,13 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
-import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, type S3Client } from '@aws-sdk/client-s3';
+import {
+  CreateBucketCommand,
+  DeleteObjectCommand,
+  GetObjectCommand,
+  PutObjectCommand,
+  type S3Client,
+} from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nativeCore } from '../../../src/base/native/addon.ts';
 import { TestCluster } from '../../support/cluster.ts';
@@ -30,6 +36,7 @@ const BUDGETS = {
   range: { promises: 53, reports: 0 },
   leasedRange: { promises: 47, reports: 0 },
   smallPut: { promises: 375, reports: 0.7 },
+  deletion: { promises: 165 },
   largeGet: { promises: 950, callbacks: 280, coreCalls: 90, copiedKib: 16_600 },
   largePut: { promises: 2600, callbacks: 600, coreCalls: 140, copiedKib: 4000 },
 } satisfies Record<string, Partial<Counts>>;
@@ -88,7 +95,11 @@ type Request = (client: S3Client, sample: number) => Promise<unknown>;
  * A sample sends one request to each node, so it does not matter which node leads or has a shard. Background
  * work, new connections and hedged reads inflate samples, so the test goes on until a few are within budget.
  */
-async function expectWithinBudget(kind: keyof typeof BUDGETS, request: Request): Promise<void> {
+async function expectWithinBudget(
+  kind: keyof typeof BUDGETS,
+  request: Request,
+  prepare?: Request,
+): Promise<void> {
   const budget: Partial<Counts> = BUDGETS[kind];
   if (budget.callbacks !== undefined)
     await Promise.all(sockets.map((path) => json(connect(`${path}.callbacks`))));
@@ -101,12 +112,12 @@ async function expectWithinBudget(kind: keyof typeof BUDGETS, request: Request):
       (name) => `${name}: ${low(name).toFixed(1)}, but the budget is ${budget[name]}`,
     );
   const endMs = Date.now() + TRYING_MS;
-  let before = await countsSoFar();
   while (samples.length < SAMPLES_MIN || (excesses().length > 0 && Date.now() < endMs)) {
+    for (const client of clients) await prepare?.(client, samples.length);
+    const before = await countsSoFar();
     for (const client of clients) await request(client, samples.length);
     const after = await countsSoFar();
     samples.push(countsOf((name) => after[name] - before[name]));
-    before = after;
   }
   if (process.env['PRINT_COUNTS'] === '1')
     process.stderr.write(`${kind}: ${NAMES.map((name) => `${name} ${low(name).toFixed(1)}`).join(', ')}\n`);
@@ -153,6 +164,19 @@ withCore(
     const Body = OBJECT.subarray(0, BLOCK_BYTES);
     await expectWithinBudget('smallPut', (client) =>
       client.send(new PutObjectCommand({ Bucket: 'usual', Key: `small/${written++}`, Body })),
+    );
+  },
+  3 * TRYING_MS,
+);
+
+withCore(
+  'a DELETE',
+  async () => {
+    const objectOf = (client: S3Client) => ({ Bucket: 'usual', Key: `deleted/${clients.indexOf(client)}` });
+    await expectWithinBudget(
+      'deletion',
+      (client) => client.send(new DeleteObjectCommand(objectOf(client))),
+      (client) => client.send(new PutObjectCommand({ ...objectOf(client), Body: '' })),
     );
   },
   3 * TRYING_MS,

@@ -1,4 +1,4 @@
-// What a small PUT sends to the metadata stream, and what it waits for.
+// What a small PUT or a DELETE sends to the metadata stream, and what it waits for.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
@@ -19,11 +19,11 @@ let Bucket;
 let buckets = 0;
 let keys = 0;
 
-/** Set within a PUT, because the nodes also query the stream for their maintenance. */
-const inPut = new AsyncLocalStorage();
+/** Set within a request, because the nodes also query the stream for their maintenance. */
+const inRequest = new AsyncLocalStorage();
 /** Every key is new, so that no node reclaims a blob and revokes the guards for that. */
 const put = () =>
-  inPut.run(true, () => service.ask('PutObject', { Bucket, Key: `key-${keys++}` }, { body: 'small' }));
+  inRequest.run(true, () => service.ask('PutObject', { Bucket, Key: `key-${keys++}` }, { body: 'small' }));
 const story = (steps) => () => cluster.run(steps);
 
 beforeAll(async () => {
@@ -50,7 +50,7 @@ function recordRequests() {
   const { ask } = StreamExtent.prototype;
   const queries = [];
   jest.spyOn(StreamExtent.prototype, 'ask').mockImplementation(function () {
-    if (inPut.getStore() === true) queries.push('query');
+    if (inRequest.getStore() === true) queries.push('query');
     return ask.call(this);
   });
   return () => [...appends.mock.calls.map(([{ subject }]) => subject.split('.')[2]), ...queries];
@@ -168,6 +168,21 @@ test(
     await Promise.all([marking, writing]);
     expect([isAnswered, writtenAt]).toEqual([false, markedAt + 1]);
     expect((await other.metadata.buckets.get(Bucket)).record.state).toBe('active');
+  }),
+);
+
+test(
+  'a DELETE passes one barrier, and its repetition writes nothing even if the view lags',
+  story(async () => {
+    const Key = `key-${keys - 1}`;
+    const remove = () => inRequest.run(true, () => service.ask('DeleteObject', { Bucket, Key }));
+    const sent = recordRequests();
+    const resume = holdViews();
+    await remove();
+    const sentByFirst = sent();
+    await Promise.all([remove(), cluster.time.sleep(100).then(resume)]);
+    expect(sentByFirst).toEqual(['o', 'query']);
+    expect(sent().filter((kind) => kind !== 'query')).toEqual(['o']);
   }),
 );
 

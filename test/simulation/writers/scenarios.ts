@@ -153,7 +153,7 @@ export const SCENARIOS = {
   },
   'DELETE while a locked version is written': {
     prepare: putOld,
-    act: (place) => place.writer.objects.remove(request(place)),
+    act: (place) => place.writer.objects.remove(request(place, { isViewCurrent: true })),
     meanwhile: putLockedVersion,
     check: expectLockedVersion,
   },

@@ -182,9 +182,12 @@ const SETTINGS = {
     max: 16,
     default: 0,
   }),
-  direct_calls: flag('Pass GET, HEAD, PUT and listings to the local node in-process, bypassing NATS.', {
-    default: true,
-  }),
+  direct_calls: flag(
+    'Pass GET, HEAD, PUT, DELETE and listings to the local node in-process, bypassing NATS.',
+    {
+      default: true,
+    },
+  ),
   enable_http2: { about: 'Go version only: ignored.', options: {}, parse: (): undefined => undefined },
 };
 

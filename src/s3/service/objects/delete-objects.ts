@@ -131,6 +131,7 @@ export function deleteObject(parts: ServiceParts): TypedHandler<'DeleteObject'> 
       bypassGovernance,
       caller: await eventCallerOf(parts, call),
       requestId,
+      isViewCurrent: true,
       ...replica,
     };
     const outcome = await parts.objects.remove(removal);
