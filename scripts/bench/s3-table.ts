@@ -2,18 +2,22 @@
 // rate, latency, CPU time and memory as Markdown tables. Linux only.
 //
 //   node dist/scripts/bench/s3-table.js [--turns 3] [--duration 2] [--warm-up 30] [--rows 'ROW;…']
-//     [--ca FILE] [--one-at-a-time] [--wait 'NAME=COMMAND']… [--raw FILE] NAME=ENDPOINT[,PID…] …
+//     [--ca FILE] [--one-at-a-time] [--wait 'NAME=COMMAND']… [--nats NAME] [--no-versioning NAME] [--raw FILE]
+//     NAME=ENDPOINT[,PID…] …
 //
 // The first store is compared with the others. The pids are those of a store's server processes: the script
 // reads their CPU time and memory, and with --one-at-a-time it pauses them while it measures another store.
 // --wait gives a command that must succeed before each turn of that store. Give Predastore
 // `predastore status --wait`, because it elects leaders and sweeps for lost shards after a pause. Before its
 // first turn, Predastore gets a fixed number of requests of each kind, for at most --warm-up seconds each.
+// --nats names the store that the variables of `predastore client-key` lead to. Only it gets the NATS rows.
+// --no-versioning names a store that cannot run the rows of versioned buckets.
 // --raw appends each measurement to a file, as a line of JSON. All stores take the credentials of
 // AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and the region of AWS_DEFAULT_REGION.
 
 import { appendFileSync, readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { connectStore } from '../../src/net/client/index.ts';
 import { MeasuredStore, type Measurement } from './load/measured-store.ts';
 import { tablesOf } from './load/store-tables.ts';
 import type { Store, Work } from './load/turns.ts';
@@ -47,12 +51,18 @@ const ROWS: Readonly<Record<string, Work>> = {
   'GET 1 MiB': { operation: 'get', sizeBytes: MIB, objects: 48 },
   'GET 4 MiB': LARGE_GETS,
   '64 KiB beside large GETs': { ...GUEST, beside: { ...LARGE_GETS, connections: 16 } },
+  'NATS, 4 KiB range, uncached, alone': { ...BLOCKS, order: 'cycle', usesNats: true },
+  'NATS, GET 4 MiB': { ...LARGE_GETS, usesNats: true },
   'PUT 4 KiB, alone': { ...SMALL_PUTS, connections: 1 },
   'PUT 4 KiB': SMALL_PUTS,
+  'PUT 4 KiB, versioned': { ...SMALL_PUTS, isVersioned: true },
+  'NATS, PUT 4 KiB': { ...SMALL_PUTS, usesNats: true },
+  DELETE: { operation: 'delete', sizeBytes: 4 * KIB, objects: 1500 },
   '64 KiB beside small PUTs': { ...GUEST, beside: { ...SMALL_PUTS, connections: 1 } },
   'PUT 1 MiB': { operation: 'put', sizeBytes: MIB, objects: 200 },
   'PUT 4 MiB, alone': { ...LARGE_PUTS, connections: 1 },
   'PUT 4 MiB': LARGE_PUTS,
+  'NATS, PUT 4 MiB': { ...LARGE_PUTS, usesNats: true },
   '64 KiB beside large PUTs': { ...GUEST, beside: { ...LARGE_PUTS, connections: 16 } },
 };
 
@@ -64,11 +74,18 @@ const { values, positionals } = parseArgs({
     'warm-up': { type: 'string', default: '30' },
     wait: { type: 'string', multiple: true, default: [] },
     'one-at-a-time': { type: 'boolean', default: false },
+    nats: { type: 'string' },
+    'no-versioning': { type: 'string' },
     raw: { type: 'string' },
     ca: { type: 'string' },
     rows: { type: 'string' },
   },
 });
+
+for (const name of [values.nats, values['no-versioning']])
+  if (name !== undefined && !positionals.some((text) => text.startsWith(`${name}=`)))
+    throw new Error(`There is no store "${name}".`);
+const natsClient = values.nats === undefined ? undefined : await connectStore();
 
 function storeOf(text: string): Store {
   const [, name, endpoint, pids = ''] = /^([^=]+)=([^,]+)(?:,(.*))?$/.exec(text) ?? [];
@@ -80,6 +97,7 @@ function storeOf(text: string): Store {
     endpoint: url,
     pids: pids.split(',').filter((pid) => pid !== ''),
     ca: values.ca === undefined ? undefined : readFileSync(values.ca),
+    natsClient: name === values.nats ? natsClient : undefined,
     identity: {
       accessKeyId: process.env['AWS_ACCESS_KEY_ID'] ?? '',
       secretAccessKey: process.env['AWS_SECRET_ACCESS_KEY'] ?? '',
@@ -115,8 +133,12 @@ for (let round = 0; round < Number(values.turns); round += 1)
   for (const store of stores) {
     if (values['one-at-a-time'])
       for (const other of stores) other.signal(other === store ? 'SIGCONT' : 'SIGSTOP');
+    const supported = rows.filter(
+      ([, { usesNats = false, isVersioned = false }]) =>
+        (!usesNats || store.name === values.nats) && (!isVersioned || store.name !== values['no-versioning']),
+    );
     try {
-      for await (const measurement of store.measureRound(round, rows)) {
+      for await (const measurement of store.measureRound(round, supported)) {
         measurements.push(measurement);
         if (values.raw !== undefined) appendFileSync(values.raw, `${JSON.stringify(measurement)}\n`);
       }

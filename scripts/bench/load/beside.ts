@@ -5,7 +5,7 @@ import { parentPort, Worker, workerData } from 'node:worker_threads';
 import { prepareLoad, type LoadOptions, type LoadResult } from './workload.ts';
 
 /** The options that can be passed to a worker thread. */
-type Order = Omit<LoadOptions, 'endpoints' | 'ca' | 'keyOf' | 'onBegin' | 'onEnd'> & {
+type Order = Omit<LoadOptions, 'endpoints' | 'ca' | 'keyOf' | 'natsClient' | 'onBegin' | 'onEnd'> & {
   readonly endpoint: string;
   readonly ca: string | undefined;
 };

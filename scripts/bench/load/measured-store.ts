@@ -21,7 +21,7 @@ const RAMP_MS = 200;
 /** The data set of a cycle is this many times as large as the store's read cache. */
 const CYCLE_CACHE_FACTOR = 1.25;
 /** A load that has not ended this long after its time has hung. */
-const OVERTIME_MS = 15_000;
+const OVERTIME_MS = 30_000;
 const SETTLE_MAX_MS = 40_000;
 const QUIET_MS = 400;
 /** A store has settled when it uses less than this share of a core. */
@@ -186,19 +186,20 @@ export class MeasuredStore {
   }
 
   async #loadOf(work: Work): Promise<Load> {
-    const id = [work.operation, work.sizeBytes, work.rangeBytes, work.objects, work.order].join();
+    const { operation, sizeBytes, rangeBytes, order, isVersioned, usesNats } = work;
+    const id = [operation, sizeBytes, rangeBytes, work.objects, order, isVersioned, usesNats].join();
     const known = this.#loads.get(id);
     if (known !== undefined) return known;
-    const cacheBytes = work.order === 'cycle' ? cacheFigure(await this.#metrics(), 'capacity_bytes') : 0;
-    const objects = Math.max(work.objects, Math.ceil((CYCLE_CACHE_FACTOR * cacheBytes) / work.sizeBytes));
-    const fillsPageCache = work.operation === 'get' && work.order !== 'sequential';
+    const cacheBytes = order === 'cycle' ? cacheFigure(await this.#metrics(), 'capacity_bytes') : 0;
+    const objects = Math.max(work.objects, Math.ceil((CYCLE_CACHE_FACTOR * cacheBytes) / sizeBytes));
+    const fillsPageCache = operation === 'get' && order !== 'sequential';
     const load = await prepareLoad({ ...this.#optionsOf(work), objects, connections: 16, fillsPageCache });
     this.#loads.set(id, load);
     return load;
   }
 
   #optionsOf(work: Work): LoadOptions {
-    const { endpoint, ca, identity, bucket = BUCKET } = this.#store;
+    const { endpoint, ca, identity, natsClient, bucket = BUCKET } = this.#store;
     const usual = { connections: 16, rangeBytes: 0, readShare: 1, signedPayload: false, warmUpMs: 0 };
     return {
       ...usual,
@@ -206,7 +207,8 @@ export class MeasuredStore {
       endpoints: [endpoint],
       ca,
       identity,
-      bucket,
+      bucket: work.isVersioned === true ? `${bucket}-versioned` : bucket,
+      natsClient: work.usesNats === true ? natsClient : undefined,
       durationMs: this.#options.durationMs,
     };
   }
@@ -232,7 +234,7 @@ export class MeasuredStore {
 
 function warmUpRequestsOf({ operation, sizeBytes, rangeBytes = sizeBytes }: Work): number {
   if (operation === 'list' || rangeBytes >= MIB) return WARM_UP_REQUESTS.large;
-  return operation === 'put' ? WARM_UP_REQUESTS.smallWrite : WARM_UP_REQUESTS.smallRead;
+  return ['put', 'delete'].includes(operation) ? WARM_UP_REQUESTS.smallWrite : WARM_UP_REQUESTS.smallRead;
 }
 
 function secondsSince(beganMs: number): string {

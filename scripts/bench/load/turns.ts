@@ -18,12 +18,13 @@ const WARM_UP_MS = 400;
 const TICK_MS = 10;
 
 export type Work = Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects'> &
-  Partial<Pick<LoadOptions, 'rangeBytes' | 'order' | 'connections'>> & {
+  Partial<Pick<LoadOptions, 'rangeBytes' | 'order' | 'connections' | 'isVersioned'>> & {
+    readonly usesNats?: boolean;
     /** A background load that runs during the measurement. */
     readonly beside?: Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects' | 'connections'>;
   };
 
-export interface Store extends Pick<LoadOptions, 'ca' | 'identity'> {
+export interface Store extends Pick<LoadOptions, 'ca' | 'identity' | 'natsClient'> {
   readonly name: string;
   readonly endpoint: URL;
   /** Default: BUCKET. */

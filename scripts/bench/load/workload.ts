@@ -2,19 +2,26 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { Histogram } from './histogram.ts';
-import { LoadConnection } from './connection.ts';
+import { LoadConnection, type Answer } from './connection.ts';
+import { sendOverNats, type ObjectRequest } from './nats-route.ts';
+import type { Store } from '../../../src/net/client/index.ts';
 import type { SigningIdentity } from '../../../src/auth/signer.ts';
 import { pathOf } from '../../../src/s3/remote-store-client.ts';
 import { signedHead } from './signer.ts';
 import { UnreadRanges, type RangeOrder } from './unread-ranges.ts';
 
-export type LoadOperation = 'put' | 'get' | 'head' | 'list' | 'mixed';
+export type LoadOperation = 'put' | 'get' | 'head' | 'list' | 'mixed' | 'delete';
 
 export interface LoadOptions {
   readonly endpoints: readonly URL[];
   readonly ca: Buffer | undefined;
   readonly identity: SigningIdentity;
   readonly bucket: string;
+  /** Enables versioning on the bucket. */
+  readonly isVersioned?: boolean;
+  /** Sends the measured GETs and PUTs instead of the HTTP connections. */
+  readonly natsClient?: Store | undefined;
+  /** `delete` stores its objects before each run, and ends the run early when it has deleted them all. */
   readonly operation: LoadOperation;
   readonly sizeBytes: number;
   /** Length of ranged reads; 0 reads whole objects. */
@@ -52,13 +59,18 @@ export interface LoadResult {
   readonly perSecond: readonly number[];
 }
 
+type Query = readonly (readonly [string, string])[];
+
 interface Step {
   readonly head: string;
   readonly body: Buffer | undefined;
   readonly bodyBytes: number;
+  /** The same request for the NATS client. */
+  readonly request?: ObjectRequest;
 }
 
 const HEADS_CACHED_MAX = 100_000;
+const VERSIONING = Buffer.from('<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>');
 
 export async function runLoad(options: LoadOptions): Promise<LoadResult> {
   return (await prepareLoad(options))(options.warmUpMs);
@@ -74,8 +86,10 @@ export type Load = (
 export async function prepareLoad(options: LoadOptions): Promise<Load> {
   const prefix = `load-${randomBytes(3).toString('hex')}/`;
   const first = new LoadRun(options, prefix);
-  await first.createBucket();
-  if (options.operation !== 'put' && options.keyOf === undefined) await first.prepare();
+  await first.putBucket([], Buffer.alloc(0));
+  if (options.isVersioned === true) await first.putBucket([['versioning', '']], VERSIONING);
+  const deletes = options.operation === 'delete';
+  if (options.operation !== 'put' && !deletes && options.keyOf === undefined) await first.prepare();
   const { order = 'random' } = options;
   if (order !== 'random' && options.operation !== 'get')
     throw new Error(`the order "${order}" applies only to GET`);
@@ -83,11 +97,12 @@ export async function prepareLoad(options: LoadOptions): Promise<Load> {
     order === 'random' ? undefined : new UnreadRanges(options, order);
   let unread = newRanges();
   return async (warmUpMs, changes) => {
-    if (unread?.needsNewObjects === true) {
+    if (deletes || unread?.needsNewObjects === true) {
       await new LoadRun(options, prefix).prepare();
       unread = newRanges();
     }
-    return new LoadRun({ ...options, ...changes, warmUpMs }, prefix).measure(unread);
+    // A fast store would delete all objects during the warm-up.
+    return new LoadRun({ ...options, ...changes, warmUpMs: deletes ? 0 : warmUpMs }, prefix).measure(unread);
   };
 }
 
@@ -113,11 +128,11 @@ class LoadRun {
       : 'UNSIGNED-PAYLOAD';
   }
 
-  async createBucket(): Promise<void> {
+  async putBucket(query: Query, body: Buffer): Promise<void> {
     const connection = this.#connect(0);
     const answer = await connection.request(
-      `${await this.#head('PUT', '', [])}Content-Length: 0\r\n\r\n`,
-      undefined,
+      `${await this.#head('PUT', '', query)}Content-Length: ${body.length}\r\n\r\n`,
+      body,
     );
     connection.close();
     if (answer.status !== 200 && answer.status !== 409)
@@ -141,6 +156,9 @@ class LoadRun {
   }
 
   async measure(unread?: UnreadRanges): Promise<LoadResult> {
+    // Each of these requests is sent once, so the run would otherwise include the time to sign it.
+    if (this.#options.operation === 'delete')
+      for (let number = 0; number < this.#options.objects; number += 1) await this.#delete(number);
     const connections = await this.#openConnections();
     const begin = performance.now() + this.#options.warmUpMs;
     let end = begin + this.#options.durationMs;
@@ -159,7 +177,7 @@ class LoadRun {
           finish();
           break;
         }
-        const answer = await connection.request(step.head, step.body);
+        const answer = await this.#send(connection, step);
         this.#record({ answer, step, sentMs: now, begin, end });
       }
     });
@@ -175,8 +193,15 @@ class LoadRun {
     };
   }
 
+  #send(connection: LoadConnection, { head, body, request }: Step): Promise<Answer> {
+    const { natsClient, operation } = this.#options;
+    if (natsClient === undefined) return connection.request(head, body);
+    if (request === undefined) throw new Error(`this load of "${operation}" cannot use NATS`);
+    return sendOverNats(natsClient, request, body);
+  }
+
   #record(sample: {
-    readonly answer: { status: number; bodyBytes: number; errorText: string };
+    readonly answer: Answer;
     readonly step: Step;
     readonly sentMs: number;
     readonly begin: number;
@@ -203,10 +228,11 @@ class LoadRun {
     this.#perSecond[second] = (this.#perSecond[second] ?? 0) + 1;
   }
 
-  #choose(): Promise<Step> {
+  #choose(): Promise<Step> | undefined {
     const { operation, objects, readShare, keyOf } = this.#options;
     if (keyOf !== undefined) return this.#anywhere(keyOf);
     if (operation === 'list') return this.#list();
+    if (operation === 'delete') return this.#next < objects ? this.#delete(this.#next++) : undefined;
     if (operation === 'put') return this.#put(this.#next++ % objects);
     if (operation === 'mixed' && Math.random() >= readShare) return this.#put(this.#next++ % objects);
     return this.#get(Math.floor(Math.random() * objects));
@@ -234,7 +260,15 @@ class LoadRun {
     const head = await this.#cached(`put${number}`, async () => {
       return `${await this.#head('PUT', key, [], this.#hash)}Content-Length: ${this.#body.length}\r\n\r\n`;
     });
-    return { head, body: this.#body, bodyBytes: this.#body.length };
+    const request = { Bucket: this.#options.bucket, Key: key };
+    return { head, body: this.#body, bodyBytes: this.#body.length, request };
+  }
+
+  async #delete(number: number): Promise<Step> {
+    const head = await this.#cached(`delete${number}`, () =>
+      this.#head('DELETE', `${this.#prefix}${number}`, []),
+    );
+    return { head: `${head}\r\n`, body: undefined, bodyBytes: 0 };
   }
 
   #getUnread(unread: UnreadRanges, connection: number, isWarmUp: boolean): Promise<Step> | undefined {
@@ -245,14 +279,17 @@ class LoadRun {
   }
 
   async #get(number: number, at?: number): Promise<Step> {
-    const { rangeBytes, sizeBytes } = this.#options;
-    const head = await this.#cached(`get${number}`, () => this.#head('GET', `${this.#prefix}${number}`, []));
-    if (rangeBytes === 0) return { head: `${head}\r\n`, body: undefined, bodyBytes: sizeBytes };
+    const { bucket, rangeBytes, sizeBytes } = this.#options;
+    const request = { Bucket: bucket, Key: `${this.#prefix}${number}` };
+    const head = await this.#cached(`get${number}`, () => this.#head('GET', request.Key, []));
+    if (rangeBytes === 0) return { head: `${head}\r\n`, body: undefined, bodyBytes: sizeBytes, request };
     const start = at ?? Math.floor(Math.random() * Math.max(1, sizeBytes - rangeBytes));
+    const range = `bytes=${start}-${start + rangeBytes - 1}`;
     return {
-      head: `${head}Range: bytes=${start}-${start + rangeBytes - 1}\r\n\r\n`,
+      head: `${head}Range: ${range}\r\n\r\n`,
       body: undefined,
       bodyBytes: rangeBytes,
+      request: { ...request, Range: range },
     };
   }
 
@@ -274,12 +311,7 @@ class LoadRun {
     return head;
   }
 
-  #head(
-    method: string,
-    key: string,
-    query: readonly (readonly [string, string])[],
-    hash = 'UNSIGNED-PAYLOAD',
-  ): Promise<string> {
+  #head(method: string, key: string, query: Query, hash = 'UNSIGNED-PAYLOAD'): Promise<string> {
     const { bucket, identity, endpoints } = this.#options;
     const path = pathOf(key === '' ? { bucket } : { bucket, key });
     const headers = { host: endpoints[0]?.host ?? '', 'x-amz-content-sha256': hash };
