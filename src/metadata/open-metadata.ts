@@ -100,7 +100,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
   const trust = new StreamTrust(view, logger, metrics);
   const feed = new ViewFeed({ ...options, view });
   const { room, disks } = openRoom(options, admin);
-  const { log, disclosures, peers } = await openLog(options, { view, trust, feed, room });
+  const { log, disclosures, peers } = await openLog(options, { view, trust, feed, room, admin });
   const comparison = new ViewComparison({ ...options, view, feed, log });
   const plane = new StreamMetadata({
     ...options,
@@ -138,7 +138,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
 
 async function openLog(
   options: MetadataOptions,
-  parts: Pick<PlaneParts, 'view' | 'trust' | 'feed' | 'room'>,
+  parts: Pick<PlaneParts, 'view' | 'trust' | 'feed' | 'room' | 'admin'>,
 ): Promise<Pick<PlaneParts, 'log' | 'disclosures' | 'peers'>> {
   const { connection, servers, clock } = options;
   const disclosures = new Disclosures({
@@ -155,6 +155,8 @@ async function openLog(
     believesLeader: servers === 1 || options.believesLeader === true,
     disclosures,
     peerProof: peers,
+    groupsCommits: () =>
+      parts.admin.lastState(METADATA_STREAM)?.replicas.configured === 1 && !parts.room.isFull,
   });
   return { log, disclosures, peers };
 }

@@ -42,6 +42,7 @@ import {
 } from '../records/commits.ts';
 import type { Disclosures } from './disclosures.ts';
 import type { PeerProof } from './peer-proof.ts';
+import { GroupCommit } from './group-commit.ts';
 import { Guards, type Guard } from './guards.ts';
 import { newSequenceOf, SharedBarriers } from './shared-barriers.ts';
 import type { MetadataCapacity } from './metadata-capacity.ts';
@@ -66,12 +67,15 @@ export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'>, Run
   readonly feed?: Pick<ViewFeed, 'position' | 'reach' | 'recordAt' | 'tombstoneAt' | 'truncatedTo' | 'watch'>;
   readonly disclosures?: Disclosures;
   readonly peerProof?: Pick<PeerProof, 'ask'>;
+  /** Whether concurrent batches should be merged now (group-commit.ts). */
+  readonly groupsCommits?: () => boolean;
 }
 
 export class MetadataLog {
   readonly #options: LogOptions;
   readonly #extent: StreamExtent;
   readonly #guards: Guards;
+  readonly #groups: GroupCommit;
   readonly #answers = new SharedBarriers();
   readonly #retries: CounterMetric;
   readonly #closing = new AbortController();
@@ -95,6 +99,7 @@ export class MetadataLog {
       mark: () => this.mark(),
     });
     this.#guards = new Guards(options, () => this.#begin('barrier'), this.#answers);
+    this.#groups = new GroupCommit(options.client);
     this.#retries = options.metrics.counter(
       'predastore_metadata_retries_total',
       'Metadata requests sent again because they were not answered',
@@ -301,7 +306,7 @@ export class MetadataLog {
     const sending =
       messages.length === 1
         ? client.append({ messageId, isExpired, ...first }, attempt.timeoutMs())
-        : client.appendBatch(
+        : this.#senderOfBatch(pending).appendBatch(
             { messages, messageId, isExpired, batchId: `${messageId}.${pending.tries.toString(36)}` },
             attempt.timeoutMs(),
           );
@@ -312,6 +317,15 @@ export class MetadataLog {
     this.#answers.stored(outcome.sequence, messages.length);
     this.#committedTo = Math.max(this.#committedTo, outcome.sequence + messages.length - 1);
     return { kind: 'committed', revision: outcome.sequence };
+  }
+
+  /**
+   * Only the first try joins a group, so other commits can make this one fail only once. A commit without a
+   * guard was not checked against the view, and is more likely to be refused.
+   */
+  #senderOfBatch({ tries, guard }: Pending): Pick<StreamClient, 'appendBatch'> {
+    const { client, groupsCommits } = this.#options;
+    return tries === 1 && guard !== undefined && groupsCommits?.() === true ? this.#groups : client;
   }
 
   /**

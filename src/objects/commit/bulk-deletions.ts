@@ -1,7 +1,7 @@
 // Limits how many deletions of DeleteObjects requests and lifecycle rules a node runs at once.
 //
 // Each deletion is a commit of its own, but concurrent ones share read barriers, packets and Raft's syncs.
-// A stream with one replica syncs every message, so there they would only queue ahead of other commits.
+// A stream with one replica syncs each plain deletion, so many would only queue ahead of other commits.
 //
 // Other requests wait behind the running deletions, so the limit stays at its minimum while clients send
 // small requests. Only those that begin during deletions count, so that a caller that first writes and then

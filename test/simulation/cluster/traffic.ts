@@ -4,7 +4,9 @@
 import { Callers } from './calls/callers.ts';
 import { needing, type Action, type Context } from './context.ts';
 import { withFileFaults } from './damage/tampering.ts';
-import { endOutages, loseShardDisk, LOSSES_OF_SHARDS, OUTAGES } from './faults.ts';
+import { cutPower, endOutages, loseShardDisk, LOSSES_OF_SHARDS, OUTAGES } from './faults.ts';
+import { headerOf } from './nats/message.ts';
+import { natsServerIn } from './nats/server.ts';
 import { mayLackParity, SECOND_CLASS, type Shape } from './shapes.ts';
 import type { MixName } from './workload/mixes.ts';
 
@@ -90,6 +92,17 @@ export const TRAFFIC: Readonly<Record<string, Action<Promise<void>>>> = {
           send(context, 'new objects', 30).then(() => finish(context)),
         ),
       );
+    },
+  ),
+  'the power is cut while commits share a batch': needing(
+    { fits: (shape) => shape.machines === 1 && isSmall(shape), weight: 0.5, thorough: 0 },
+    async (context) => {
+      for (const name of ['versions', 'appends and renames', 'conditions'] as const) {
+        for (const disk of context.host.machine.files.disks) disk.slowness = 10;
+        await cutPowerInGroup(context, send(context, name, 60));
+        await finish(context);
+        await context.operator.settle();
+      }
     },
   ),
   'snapshots, buckets and expired objects are deleted': needing(
@@ -237,6 +250,22 @@ export const TRAFFIC: Readonly<Record<string, Action<Promise<void>>>> = {
 function send({ site, clients }: Context, name: MixName, calls: number): Promise<void> {
   site.note(`the clients send ${name}`);
   return clients.do((workload) => workload.mix(name, calls));
+}
+
+/** Restarts the machine when its stream syncs the messages of several commits, unless `sending` ends first. */
+async function cutPowerInGroup(context: Context, sending: Promise<void>): Promise<void> {
+  const { site, host } = context;
+  const raft = natsServerIn(host.natsServer)?.jetStream?.replicas.get('KV_s3')?.raft;
+  const ended = sending.then(() => true);
+  while (!(await Promise.race([ended, site.time.sleep(2)]))) {
+    const messages = raft?.underway.flatMap((one) => (one.kind === 'append' ? one.messages : [])) ?? [];
+    if (new Set(messages.map((message) => headerOf(message, 'Predastore-Batch'))).size < 2) continue;
+    site.note(`the power is cut during a batch of ${messages.length} messages`);
+    cutPower(context);
+    break;
+  }
+  endOutages(context);
+  await ended;
 }
 
 /** Other requests then come between the reads of a change and its commit, and the view lags behind the stream. */

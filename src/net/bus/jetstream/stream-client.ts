@@ -236,7 +236,7 @@ export class StreamClient {
   /**
    * Appends all messages consecutively, or none (atomic batch publish). `conflict` means that an expected
    * sequence did not match, and `stored` has the sequence of the first message. `batchId` is new for every
-   * attempt, whereas `messageId` is stored with the messages.
+   * attempt, whereas `messageId` is stored with the messages that have no label.
    */
   async appendBatch(batch: OutgoingBatch, timeoutMs: number): Promise<AppendOutcome> {
     const { messages, batchId, messageId } = batch;
@@ -249,7 +249,7 @@ export class StreamClient {
       const lines = headersOf(message) ?? headers();
       lines.append('Nats-Batch-Id', batchId);
       lines.append('Nats-Batch-Sequence', String(index + 1));
-      lines.append(BATCH_ID_HEADER, messageId);
+      if (message.label === undefined) lines.append(BATCH_ID_HEADER, messageId);
       if (message.beginsPair === true) lines.append(PAIR_HEADER, '1');
       if (index === last) lines.append('Nats-Batch-Commit', '1');
       return { message, lines };

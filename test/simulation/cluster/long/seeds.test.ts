@@ -38,6 +38,8 @@ const REGRESSIONS = {
 
 /** The situations that check the ordinary work of a cluster. */
 const BASICS = {
+  // A group commit that is torn loses no acknowledged change, and applies none twice.
+  'one-disk': ['the power is cut while commits share a batch'],
   // Clients race and take snapshots. Shards are durable, scrubbed and repaired, and orphans are collected.
   'four-disks': [
     'objects are encoded again, and then rebuilt',

@@ -1,0 +1,127 @@
+// Merges the concurrent atomic batches of a node, so that they share the syncs of a stream with one replica.
+//
+// The server of such a stream stores one request at a time. It stages each batch in a new file store, so a
+// batch of any size takes six syncs. Batches therefore wait here while it is busy, and are then sent as one.
+// Single messages take one sync and do not come here: on a fast disk, merging made them slower.
+//
+// Invariants:
+//   1. The messages of a commit stay adjacent and in order, and keep its expectations and its id. Readers see
+//      what separate batches would have stored, even if a power loss keeps only the start of a group.
+//   2. Nothing is sent twice. If a group is not stored, each commit gets an outcome that decides nothing, and
+//      metadata-log.ts then consults the view.
+//   3. A commit waits only for requests that were sent before it came, each of which has a timeout.
+
+import { messageOf } from '../../base/core/errors.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
+import type { AppendOutcome, OutgoingBatch, StreamClient } from '../../net/bus/jetstream/stream-client.ts';
+
+/** By default, a server refuses a batch of more than 1,000 messages. */
+const GROUP_MESSAGES_MAX = 500;
+const GROUP_BYTES_MAX = 1024 * 1024;
+
+type Client = Pick<StreamClient, 'appendBatch'>;
+
+interface Waiting {
+  readonly commit: OutgoingBatch;
+  readonly resolve: (outcome: Promise<AppendOutcome>) => void;
+}
+
+export class GroupCommit {
+  readonly #client: Client;
+  /** Each belongs to a request or a task, so admission control bounds them. */
+  readonly #waiting: Waiting[] = [];
+  /** The number of requests that have no answer yet. */
+  #sent = 0;
+  /** The subjects of the commits that were sent last. */
+  #subjects = new Set<string>();
+
+  constructor(client: Client) {
+    this.#client = client;
+  }
+
+  /** `stored` has the sequence of the commit's first message. */
+  appendBatch(commit: OutgoingBatch): Promise<AppendOutcome> {
+    if (this.#sent === 0) {
+      this.#subjects = new Set(subjectsOf(commit));
+      return this.#send(commit);
+    }
+    return new Promise((resolve) => this.#waiting.push({ commit, resolve }));
+  }
+
+  async #send(request: OutgoingBatch): Promise<AppendOutcome> {
+    this.#sent += 1;
+    try {
+      return await this.#client.appendBatch(request, METADATA_REQUEST_TIMEOUT_MS);
+    } finally {
+      this.#sent -= 1;
+      if (this.#sent === 0) this.#sendWaiting();
+    }
+  }
+
+  #sendWaiting(): void {
+    const group: Waiting[] = [];
+    // A commit that follows another one to the same subject is likely to be refused, and its group with it.
+    const contended: Waiting[] = [];
+    const before = this.#subjects;
+    this.#subjects = new Set();
+    let [count, bytes] = [0, 0];
+    for (const waiting of this.#waiting.splice(0)) {
+      const { messages } = waiting.commit;
+      const isContended = messages.some(({ subject }) => before.has(subject) || this.#subjects.has(subject));
+      (isContended ? contended : group).push(waiting);
+      for (const { subject, payload } of messages) {
+        this.#subjects.add(subject);
+        count += 1;
+        bytes += payload.length;
+      }
+      if (count < GROUP_MESSAGES_MAX && bytes < GROUP_BYTES_MAX) continue;
+      this.#sendGroup(group.splice(0));
+      [count, bytes] = [0, 0];
+    }
+    this.#sendGroup(group);
+    this.#sendEach(contended);
+  }
+
+  #sendEach(commits: readonly Waiting[]): void {
+    for (const { commit, resolve } of commits) resolve(this.#send(commit));
+  }
+
+  #sendGroup(group: readonly Waiting[]): void {
+    const commits = group.map(({ commit }) => commit);
+    const [first] = commits;
+    if (first === undefined || commits.length === 1) {
+      this.#sendEach(group);
+      return;
+    }
+    const sending = this.#send({
+      batchId: first.batchId,
+      messageId: first.messageId,
+      messages: commits.flatMap(({ messages, messageId }) =>
+        messages.map((message) => ({ label: messageId, ...message })),
+      ),
+      isExpired: () => commits.some(({ isExpired }) => isExpired?.() === true),
+    });
+    let count = 0;
+    for (const { commit, resolve } of group) {
+      const offset = count;
+      count += commit.messages.length;
+      resolve(sending.then((outcome) => outcomeAt(offset, outcome), undecided));
+    }
+  }
+}
+
+function outcomeAt(offset: number, ofGroup: AppendOutcome): AppendOutcome {
+  if (ofGroup.kind === 'stored')
+    return { kind: 'stored', sequence: ofGroup.sequence + offset, duplicate: false };
+  // The commit alone may still fit.
+  return ofGroup.kind === 'full' ? { kind: 'conflict' } : ofGroup;
+}
+
+/** The commit that has caused the error gets it again when it is sent alone. */
+function undecided(error: unknown): AppendOutcome {
+  return { kind: 'unanswered', reason: messageOf(error) };
+}
+
+function subjectsOf({ messages }: OutgoingBatch): string[] {
+  return messages.map(({ subject }) => subject);
+}
