@@ -124,6 +124,7 @@ async function assemble(
       directory: segmentsDirectory,
       keys,
       index,
+      logger,
       syncs: !isReadOnly,
     });
     if (!isReadOnly) await index.apply(NO_CHANGE);

@@ -7,6 +7,7 @@ import { KIB, MIB } from '../../../src/base/core/limits.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { rebuildIndex } from '../../../src/storage/segments/index/rebuild-index.ts';
 import * as engine from '../../../src/storage/segments/segment-store.ts';
+import { segmentFileName } from '../../../src/storage/segments/write/segment.ts';
 import { bytesOf, hashOf, keyOf, recordOf, store } from '../../support/segment-stores.ts';
 import { TestClock } from '../../support/test-clock.ts';
 import { DiskPort, SimulatedFiles } from '../files.ts';
@@ -97,29 +98,67 @@ test('a new shard does not wait for the periodic flush of the index, but a delet
 });
 
 /** Cuts the power while the fragments of a shard are being synced. Their last bytes are lost. */
-async function cutDuringCommit({ disk, calls, shards, release }, number) {
+async function cutDuringCommit({ disk, calls, shards, release }, number, loss = tearLongWrites) {
   calls.holds = isDataSync;
   const storing = store(shards, keyOf(number), LENGTH);
   await turns();
-  const image = disk.crash(tearLongWrites);
+  const image = disk.crash(loss);
   release();
   await storing;
   return image;
 }
 
-test('neither a start nor a later rebuild indexes a row whose fragments are torn', async () => {
-  const image = await cutDuringCommit(await markedStore(), 1);
-  expect(await verdictsOn(image, [0, 1])).toEqual(['whole', 'absent']);
-  const { port } = benchAtOnce(image, 3);
+function rebuild({ port }) {
   const parts = { files: new SimulatedFiles(port), openIndexTables: simulatedTables(port) };
-  const report = await rebuildIndex({
-    ...parts,
-    directory: DIRECTORY,
-    masterKey: MASTER_KEY,
-    logger: silentLogger,
-  });
-  expect(report.damagedBytes).toBeGreaterThan(0);
+  return rebuildIndex({ ...parts, directory: DIRECTORY, masterKey: MASTER_KEY, logger: silentLogger });
+}
+
+test.each([
+  ['ends in zeros', tearLongWrites],
+  ['is cut short', { ...tearLongWrites, keepSize: (least) => least }],
+])('neither a start nor a later rebuild indexes a shard that %s', async (_, loss) => {
+  const image = await cutDuringCommit(await markedStore(), 1, loss);
   expect(await verdictsOn(image, [0, 1])).toEqual(['whole', 'absent']);
+  expect((await rebuild(benchAtOnce(image, 3))).damagedBytes).toBeGreaterThan(0);
+  expect(await verdictsOn(image, [0, 1])).toEqual(['whole', 'absent']);
+});
+
+test('a start drops a shard behind a mark that has lost only a few bytes', async () => {
+  const loss = { ...tearLongWrites, keepWrite: (bytes) => [0, bytes - 4] };
+  expect(await verdictsOn(await cutDuringCommit(await markedStore(), 1, loss), [1])).toEqual(['absent']);
+});
+
+test('a rebuild keeps a last shard with a flipped bit, whose other ranges are still readable', async () => {
+  const { disk, shards } = await markedStore();
+  await shards.close();
+  const bench = benchAtOnce(disk, 3);
+  const path = `${DIRECTORY}/segments/${segmentFileName(1, 'seg')}`;
+  const [file, byte] = [await new SimulatedFiles(bench.port).open(path, 'update'), Buffer.alloc(1)];
+  await file.pread(byte, LENGTH);
+  await file.pwrite(Buffer.of(byte[0] ^ 1), LENGTH);
+  await file.close();
+  expect(await rebuild(bench)).toMatchObject({ shards: 1, damagedBytes: 0 });
+  expect(await verdictsOn(disk, [0])).toEqual(['damaged']);
+});
+
+test.each([
+  ['start', async (bench) => (await openOn(engine, bench)).close()],
+  ['rebuild', rebuild],
+])('a %s keeps a last shard that cannot be read', async (_, recover) => {
+  const { disk, shards } = await markedStore();
+  await store(shards, keyOf(1), LENGTH);
+  const image = disk.crash(loseEverything);
+  const bench = benchAtOnce(image, 3);
+  let [isPastHeader, failures] = [false, 0];
+  bench.port.fault = (call) => {
+    isPastHeader ||= isDataSync(call);
+    if (!isPastHeader || call.operation !== 'pread' || !call.path.endsWith('.seg')) return undefined;
+    failures += 1;
+    return { code: 'EIO' };
+  };
+  await recover(bench);
+  expect(failures).toBeGreaterThan(0);
+  expect(await verdictsOn(image, [0, 1])).toEqual(['whole', 'whole']);
 });
 
 test('the remains of a failed write to the sidecar do not make a torn shard look complete', async () => {

@@ -4,18 +4,24 @@
 
 import { join } from 'node:path';
 import type { ByteRange } from '../../../base/core/body.ts';
+import { isDeviceError, messageOf } from '../../../base/core/errors.ts';
 import { MIB } from '../../../base/core/limits.ts';
+import { shardKeyText } from '../../../base/core/shard-key.ts';
 import type { Files, OpenFile } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
+import type { Logger } from '../../../base/platform/log.ts';
 import { diskError } from '../disk-errors.ts';
 import { IndexPlan } from './index-plan.ts';
 import { totalsIn, type ShardIndex, entryOf, type IndexEntry } from './shard-index.ts';
 import type { KeyRing } from '../format/data-key.ts';
-import { FILE_HEADER_BYTES, extentBytes, maySyncWithRow, type Extent } from '../format/extent.ts';
+import { FILE_HEADER_BYTES, extentBytes, maySyncWithRow } from '../format/extent.ts';
 import { hasFragments, scanSidecar, type SidecarItem } from '../format/sidecar.ts';
 import type { SidecarRow } from '../format/sidecar-row.ts';
 import { segmentFileName } from '../write/segment.ts';
 import { freedExtentsOf } from './freed-extents.ts';
+
+/** A file system shows zeros in place of a lost write. Sealed fragments never have so many in a row. */
+const UNWRITTEN = Buffer.alloc(16);
 
 export interface LateRowsParts extends SidecarSource {
   readonly index: ShardIndex;
@@ -42,17 +48,16 @@ export async function findLateRows(parts: LateRowsParts): Promise<number> {
 
 async function addTail(source: SidecarSource, plan: IndexPlan, segment: number, mark: number): Promise<void> {
   if (source.syncs) await rewrite(source, segmentFileName(segment, 'idx'), { start: mark, end: Infinity });
-  let last: Extent | undefined;
   for await (const item of committedEntries(source, segment, mark)) {
     if (item.kind !== 'entry' || plan.find(item.entry.key) !== undefined) continue;
+    // This shard was written just before the crash, so any damage counts as a torn write.
+    if (item.fragments === 'damaged') continue;
     plan.put(item.entry);
-    last = item.entry.extent;
+    if (!source.syncs || item.fragments !== 'whole') continue;
+    const { extent } = item.entry;
+    const range = { start: extent.offset, end: extent.offset + extentBytes(extent) };
+    await rewrite(source, segmentFileName(segment, 'seg'), range);
   }
-  if (!source.syncs || last === undefined || !maySyncWithRow(last)) return;
-  await rewrite(source, segmentFileName(segment, 'seg'), {
-    start: last.offset,
-    end: last.offset + extentBytes(last),
-  });
 }
 
 /**
@@ -84,10 +89,14 @@ export interface SidecarSource {
    * the page cache only.
    */
   readonly syncs: boolean;
+  readonly logger?: Logger;
 }
 
+/** `torn`: some bytes are missing or zeroed. `damaged`: all were written, but fail authentication. */
+type FragmentsState = 'unchecked' | 'whole' | 'torn' | 'damaged';
+
 type CommittedItem =
-  | { readonly kind: 'entry'; readonly entry: IndexEntry }
+  | { readonly kind: 'entry'; readonly entry: IndexEntry; readonly fragments: FragmentsState }
   | { readonly kind: 'damage'; readonly bytes: number }
   | { readonly kind: 'no sidecar' };
 
@@ -99,10 +108,11 @@ type CommittedItem =
  * a sidecar may have been synced at the same time as its row.
  */
 export async function* committedEntries(
-  { files, directory, keys, syncs }: SidecarSource,
+  source: SidecarSource,
   segment: number,
   from = FILE_HEADER_BYTES,
 ): AsyncGenerator<CommittedItem> {
+  const { files, directory, keys, syncs } = source;
   const sidecar = await ifExists(files.open(join(directory, segmentFileName(segment, 'idx')), 'read'));
   if (sidecar === undefined) {
     yield { kind: 'no sidecar' };
@@ -119,7 +129,7 @@ export async function* committedEntries(
     for await (const item of scanSidecar(sidecar, keys, segment, { from, verifiesInline: true })) {
       if (item.kind === 'damage') yield item;
       else if (item.row.extent.isInline || (await isFreed?.(item.row.extent)) === false) {
-        yield await checked(item, { keys, data, sizeBytes });
+        yield await checked(source, item, { data, sizeBytes });
       }
     }
   } finally {
@@ -129,15 +139,36 @@ export async function* committedEntries(
 
 /** Reports the last row of a sidecar of `sizeBytes` as damage if its fragments are torn. */
 async function checked(
+  source: SidecarSource,
   { row, offset, bytes }: SidecarItem & { readonly kind: 'row' },
-  { keys, data, sizeBytes }: { keys: KeyRing; data: OpenFile | undefined; sizeBytes: number },
+  { data, sizeBytes }: { data: OpenFile | undefined; sizeBytes: number },
 ): Promise<CommittedItem> {
-  if (offset + bytes >= sizeBytes && (await isTorn(row, keys, data))) return { kind: 'damage', bytes };
-  return { kind: 'entry', entry: entryOf(row, offset, bytes) };
+  const mayBeTorn = offset + bytes >= sizeBytes && maySyncWithRow(row.extent);
+  const fragments = mayBeTorn && data !== undefined ? await checkFragments(source, row, data) : 'unchecked';
+  if (fragments === 'torn') return { kind: 'damage', bytes };
+  return { kind: 'entry', entry: entryOf(row, offset, bytes), fragments };
 }
 
-async function isTorn(row: SidecarRow, keys: KeyRing, data: OpenFile | undefined): Promise<boolean> {
-  if (data === undefined || !maySyncWithRow(row.extent)) return false;
+async function checkFragments(
+  { keys, logger }: SidecarSource,
+  row: SidecarRow,
+  data: OpenFile,
+): Promise<FragmentsState> {
+  const fields = { shard: shardKeyText(row.identity.key), segment: row.extent.segment };
   const fragments = Buffer.alloc(extentBytes(row.extent));
-  return !hasFragments(row, keys, fragments.subarray(0, await data.pread(fragments, row.extent.offset)));
+  let readBytes: number;
+  try {
+    readBytes = await data.pread(fragments, row.extent.offset);
+  } catch (error) {
+    if (!isDeviceError(error)) throw error;
+    logger?.error('the last shard of a segment cannot be read; scrubbing will check it', {
+      ...fields,
+      reason: messageOf(error),
+    });
+    return 'unchecked';
+  }
+  if (hasFragments(row, keys, fragments.subarray(0, readBytes))) return 'whole';
+  const state = readBytes < fragments.length || fragments.includes(UNWRITTEN) ? 'torn' : 'damaged';
+  logger?.warn('the last shard of a segment fails authentication', { ...fields, state });
+  return state;
 }

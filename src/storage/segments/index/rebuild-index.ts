@@ -1,5 +1,5 @@
 // Rebuilds the index of a data directory from its sidecars. The caller must make sure that no process uses
-// the directory. The rebuild verifies only the last shard of each `.seg` file; scrubbing checks the others.
+// the directory. The rebuild skips a torn shard at the end of a sidecar; scrubbing finds damaged shards.
 //
 // The old index is renamed, never removed. A delete changes only the index, so deleted shards reappear unless
 // their space has been freed. No metadata record refers to them, and they are collected as orphans.
@@ -128,7 +128,13 @@ class IndexBuilder {
 
   async #addSegment(segment: number): Promise<void> {
     const { files, directory, logger } = this.#options;
-    const source = { files, directory: join(directory, SEGMENTS_DIRECTORY), keys: this.#keys, syncs: true };
+    const source = {
+      files,
+      directory: join(directory, SEGMENTS_DIRECTORY),
+      keys: this.#keys,
+      syncs: true,
+      logger,
+    };
     this.report.segments += 1;
     this.highestSegment = segment;
     const batch: IndexEntry[] = [];
