@@ -72,6 +72,8 @@ func Connect(ctx context.Context, config Config, more ...nats.Option) (*Client, 
 		nats.Name("predastore-go"),
 		nats.CustomInboxPrefix(cmp.Or(config.InboxPrefix, ClientInboxPrefix)),
 		nats.MaxReconnects(-1),
+		// Otherwise two refusals by the home server close the connection, although the others accept it.
+		nats.IgnoreAuthErrorAbort(),
 		nats.Timeout(replyTimeout),
 	}
 	if config.CAFile != "" {

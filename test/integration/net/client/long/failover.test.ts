@@ -251,7 +251,19 @@ async function returnsHome(connect) {
     // On a server without a node, a client would use both other nodes.
     for (const endMs = Date.now() + 7_000; Date.now() < endMs; await sleep(200)) await site.call(READ);
     await until(async () => (await site.nodesOf(DELETE, 24)).length === 1);
+    const file = join(home.directory, home.name);
+    const accepting = readFileSync(`${file}.conf`, 'utf8');
+    const reload = (text) => {
+      writeFileSync(`${file}.conf`, text);
+      process.kill(home.pid, 'SIGHUP');
+    };
+    const logged = (text) => readFileSync(`${file}.log`, 'utf8').split(text).length - 1;
+    reload(accepting.replace(publicKey, deriveNkey(Buffer.alloc(32, 1), 'client').publicKey));
+    await until(() => logged('Reloaded server configuration') > 0);
     await startAt(1, home);
+    // By default, the NATS libraries close a connection when one server has refused it twice.
+    for (; logged('authentication error') < 2; await sleep(200)) await site.call(READ);
+    reload(accepting);
     // A move during one of these calls would make it fail.
     site.onFarCall = () => sleep(50);
     await site.untilServedBy('1', DELETE);
