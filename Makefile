@@ -125,15 +125,19 @@ bench-perturbation: build ## three nodes on slow links and disks; needs root and
 release: compile ## audit the clean commit, build every file of a release in dist/release, and tag it; takes the ARGS of audit
 	node dist/scripts/release/release.js $(ARGS)
 
-package: $(NODE_MODULES) ## a tarball and a .deb that install without a network, in dist/packages; ARGS=--fast compresses less
-	npm run --silent build:native
+# `compile` is not a prerequisite, because `npm ci` compiles too, and the check must come first even with --jobs.
+package: ## a tarball and a .deb that install without a network, in dist/packages; ARGS=--fast compresses less
+	@./scripts/package/check-prerequisites.sh $(or $(CHECKED_TARGET),package)
+	@$(MAKE) --no-print-directory compile
+	node dist/scripts/build/build-native.js
 	node dist/scripts/package/package.js $(ARGS)
 
 test-package: $(if $(RELEASE),,package) ## install both in a bare Debian root without a network, and use them; needs root, debootstrap and systemd-container
 	./scripts/test/test-package.sh $(PACKAGES)
 	./scripts/test/test-spinifex.sh $(PACKAGES)
 
-image: package ## build the images `predastore` and `predastore-root` from that package, without a registry; needs podman, buildah or docker
+image: CHECKED_TARGET := image
+image: package ## build the images `predastore` and `predastore-root` from that package, without a registry, and load them into podman, docker or buildah
 	node dist/scripts/package/image.js
 
 test-image: $(if $(RELEASE),$(NODE_MODULES),image) ## run those images; needs podman or docker; CONTAINER_RUN_FLAGS adds flags to `run`

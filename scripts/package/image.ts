@@ -28,7 +28,8 @@ await runScript('image', (work) => {
   });
   const tarball = resolve(values.package);
   if (!existsSync(tarball)) throw new Error(`there is no ${values.package}. Run make package.`);
-  const engine = values.engine || ENGINES.find((name) => spawnSync(name, ['--version']).status === 0);
+  // Unlike `--version`, `info` fails if Docker's daemon is down or refuses this user.
+  const engine = values.engine || ENGINES.find((name) => spawnSync(name, ['info']).status === 0);
   const [, name = '', tag = 'latest'] = /^(.*?)(?::([\w.-]+))?$/.exec(values.tag) ?? [];
   const names = [[name, tag] as const];
   const out = dirname(tarball);
@@ -42,8 +43,7 @@ await runScript('image', (work) => {
     out,
   });
   console.log(file);
-  if (engine === undefined)
-    console.log('No container engine was found. Load the archive where you have one.');
+  if (engine === undefined) console.log('No container engine answers. Load the archive where you have one.');
   // Buildah has no command `load`.
   else if (engine === 'buildah')
     for (const suffix of ['', '-root'])

@@ -68,6 +68,15 @@ export function nodeFromNpm(architecture: Architecture, work: string): string {
   return unpackNode(`${name}-${NODE.version}.tgz`, 'package', work);
 }
 
+export function nodeFromArchiveOrNpm(architecture: Architecture, work: string): string {
+  try {
+    return nodeFromArchive(architecture, work);
+  } catch (error) {
+    console.log(`${messageOf(error)}; taking the same files from npm`);
+    return nodeFromNpm(architecture, work);
+  }
+}
+
 function unpackNode(archive: string, folder: string, work: string): string {
   run('tar', ['--no-same-owner', '-xzf', archive, `${folder}/bin/node`, `${folder}/LICENSE`], work);
   return join(work, folder);

@@ -1,0 +1,66 @@
+// `make package` and `make image` name everything that a machine lacks, before they install or compile anything.
+
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, test } from '@jest/globals';
+import { write } from '../../../scripts/package/tools.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'predastore-prerequisites-'));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+/** The programs of a machine, each with what it prints. */
+const BARE = { id: '1000', node: 'v20.19.0', npm: 'npm ran', 'apt-get': '', 'dpkg-deb': '' };
+const COMPLETE = { ...BARE, cargo: 'cargo 1.200.0', rustc: 'rustc 1.200.0', cc: '', readelf: '' };
+const OLD_RUST = { ...COMPLETE, cargo: 'cargo 1.65.0', rustc: 'rustc 1.63.0' };
+const APT = 'sudo apt-get update && sudo apt-get install';
+
+function runWith(programs: Record<string, string>, program: string, ...args: string[]) {
+  const PATH = mkdtempSync(join(directory, 'bin-'));
+  for (const name of ['make', 'dirname', 'sed', 'sort', 'grep', 'find', 'tar', 'gzip'])
+    symlinkSync(
+      execFileSync('sh', ['-c', `command -v ${name}`], { encoding: 'utf8' }).trim(),
+      join(PATH, name),
+    );
+  for (const [name, text] of Object.entries(programs))
+    write(join(PATH, name), `#!/bin/sh\necho '${text}'\n`, 0o755);
+  return spawnSync(program, args, { env: { PATH }, encoding: 'utf8' });
+}
+
+function check(programs: Record<string, string>, codename = 'bookworm') {
+  const osRelease = join(directory, 'os-release');
+  write(osRelease, `VERSION_CODENAME=${codename}\n`);
+  return runWith(programs, 'scripts/package/check-prerequisites.sh', 'package', osRelease);
+}
+
+test('a complete machine passes silently', () => {
+  expect(check(COMPLETE)).toMatchObject({ status: 0, stdout: '', stderr: '' });
+});
+
+test.each([
+  ['bookworm', `${APT} ca-certificates cargo-web rustc-web gcc libc6-dev binutils`, BARE],
+  [
+    'bookworm',
+    'apt-get update && apt-get install ca-certificates cargo-web rustc-web',
+    { ...OLD_RUST, id: '0' },
+  ],
+  ['noble', `${APT} ca-certificates rustup && rustup default stable`, OLD_RUST],
+  ['bookworm', 'rustup update stable && rustup default stable', { ...OLD_RUST, rustup: '' }],
+])('on %s it prints: %s', (codename, line, programs) => {
+  const { status, stderr } = check(programs, codename);
+  expect(status).toBe(1);
+  expect(stderr.split('\n').at(-2)).toBe(`  ${line}`);
+});
+
+test('it refuses an old Node.js', () => {
+  expect(check({ ...COMPLETE, node: 'v20.9.0' }).stderr).toContain('Node.js 20.19 or newer');
+});
+
+test.each(['package', 'image'])('make %s checks before it runs npm', (target) => {
+  const args = ['--always-make', '--jobs=2', target, 'CONTAINER_ENGINE=docker'];
+  const { status, stdout, stderr } = runWith(BARE, 'make', ...args);
+  expect({ status, stdout }).toEqual({ status: 2, stdout: '' });
+  expect(stderr).toContain(`make ${target} needs:`);
+  expect(stderr.includes(' docker.io')).toBe(target === 'image');
+});
