@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # test-package.sh DIRECTORY: installs the .deb and the tarball of that directory in a bare Debian root. Each serves
-# a first object by the README's steps under systemd. Then, with a mock of systemd, each serves an S3 client, and
+# a first object after the README's steps under systemd. Then, with a mock of systemd, each serves an S3 client, and
 # the .deb is upgraded and purged. Needs root, debootstrap, systemd-container, iproute2 and curl.
 #
 # The test runs in its own network, mount and process namespaces. Its only network is loopback, and nothing that
@@ -19,11 +19,11 @@ fail() {
   exit 1
 }
 
-# Prints the commands below the heading "Install" of a page, for this machine's architecture.
+# Prints the commands below the heading "Install" of a page, for this machine's architecture and without the build.
 install_commands() {
   # shellcheck disable=SC2016 # the backticks are those of Markdown
   sed -n '/^## Install$/,/^## /p' "$checkout/$1" | sed -n '/^```sh$/,/^```$/{/^```/!p}' |
-    sed "s/_amd64/_$debian_architecture/; s/-x64/-$architecture/"
+    sed "/^make /d; s|dist/packages/||; s/_amd64/_$debian_architecture/; s/-x64/-$architecture/"
 }
 
 # The README installs the .deb. For the tarball, the guide's two commands take the place of that line.
@@ -45,6 +45,7 @@ follow_readme() {
     echo 'exec >/steps.log 2>&1; cd /release'
     echo 'if command -v node || command -v nats-server || command -v cc; then exit 1; fi'
     first_steps "$1"
+    echo 'echo hello | predastore put - photos/hello.txt; predastore get photos/hello.txt -'
     echo 'systemctl is-active predastore'
     # The user of the node cannot read this directory, and `recover` becomes that user.
     echo 'cd /root; runuser -u predastore -- predastore version'

@@ -64,8 +64,6 @@ test.each(COMMANDS)('$page names a key that fits $command', ({ keyLine, command 
       .s3()
       .send(new PutBucketNotificationConfigurationCommand({ Bucket, NotificationConfiguration }));
     await put();
-    // The README's request names the object that its first steps store.
-    await cluster.s3().send(new PutObjectCommand({ Bucket, Key: 'LICENSE', Body: 'text' }));
   }, 120_000);
 
   afterAll(() => cluster.close());

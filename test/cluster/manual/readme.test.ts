@@ -1,15 +1,14 @@
-// Every command of the README runs as typed, against real nodes, `aws` and `nats`. Only what a reader must
+// Every command of the README runs as typed, against real nodes and `nats`. Only what a reader must
 // replace is replaced: addresses and paths. Some commands are run by other tests, and a
 // command that no test runs fails the first test here.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { predastoreVersion } from '../../../src/base/platform/version.ts';
-import { hasAwsClients } from '../../support/aws-clients/pinned-clients.ts';
 import { natsServerPath } from '../../support/cluster.ts';
 import { documentedCommands, documentedSections } from '../../support/documented-commands.ts';
 import { Machines } from '../../support/machines.ts';
@@ -26,7 +25,11 @@ const IN_A_CONTAINER = 'In a container';
 /** Commands that need more than these tests have, each with the file that runs it and the text that does. */
 const RUN_ELSEWHERE: Record<string, [file: string, text: string]> = {
   'make test': ['.ci/run', 'PATH="$bare" make test\n'],
-  [`dpkg -i predastore_${predastoreVersion()}-1_amd64.deb`]: ['scripts/test/test-package.sh', "'^dpkg -i '"],
+  'make package': ['Makefile', 'test-package: $(if $(RELEASE),,package)'],
+  [`dpkg -i dist/packages/predastore_${predastoreVersion()}-1_amd64.deb`]: [
+    'scripts/test/test-package.sh',
+    "'^dpkg -i '",
+  ],
 };
 
 /** One command for each element, without its comment. */
@@ -41,12 +44,11 @@ function commandsOf(heading: string): string[] {
 const runHere = (heading: string): string[] => commandsOf(heading).filter((line) => !(line in RUN_ELSEWHERE));
 
 test('a test runs every command of the README', () => {
-  expect(new Set(README.match(/^ *```.+/gm))).toEqual(new Set(['```sh']));
+  expect(new Set(README.match(/^ *```.+/gm))).toEqual(new Set(['```sh', '```text']));
   expect(new Set(SECTIONS.keys())).toEqual(new Set([IN_A_CLONE, ON_A_MACHINE, IN_A_CONTAINER]));
-  // `make test-image` runs these blocks in host/image.test.ts.
-  const [load] = documentedCommands('containers.md', 'Load the image', 1);
+  // `make test-image` makes the image, and runs this block in host/image.test.ts.
   const [start] = documentedCommands('containers.md', 'Start a store', 3);
-  expect(SECTIONS.get(IN_A_CONTAINER)).toEqual([`${load}${start}`]);
+  expect(SECTIONS.get(IN_A_CONTAINER)).toEqual([`make image CONTAINER_ENGINE=docker\n${start}`]);
 
   for (const [command, [file, text]] of Object.entries(RUN_ELSEWHERE)) {
     expect([...SECTIONS.keys()].flatMap(commandsOf)).toContain(command);
@@ -56,7 +58,7 @@ test('a test runs every command of the README', () => {
 
 // `make dev` has fixed addresses, so it gets its own network. Its processes end with the namespace.
 const UNSHARE = ['--map-root-user', '--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
-const canRunClone = isInstalled('unshare', ...UNSHARE, 'ip', 'link') && hasAwsClients;
+const canRunClone = isInstalled('unshare', ...UNSHARE, 'ip', 'link');
 const hasNats = hasNatsCli();
 const DONE = 'the last command has ended';
 
@@ -73,8 +75,6 @@ function scriptOfClone(directory: string): string {
       kill -0 $! || { cat ${directory}/dev.log; exit 1; }
       sleep 0.5
     done
-    # Object commands find this cluster without a variable.
-    ./bin/predastore ls || echo 'FAILED: predastore ls' >&2
     ${secondTerminal}
     echo '${DONE}'
     wait`;
@@ -100,9 +100,8 @@ function scriptOfClone(directory: string): string {
       await until(() => output.includes(DONE) || shell.exitCode !== null, 2 * WAIT_MS);
       expect(output).toContain(DONE);
       expect(output).not.toMatch(/FAILED|Error-Code/);
-      expect(output).toContain('no admin rights');
-      expect(output).toContain('to s3://photos/LICENSE');
-      if (hasNats) expect(output).toContain(`"ContentLength":${statSync('LICENSE').size}`);
+      expect(output).toMatch(/^hello$/m);
+      if (hasNats) expect(output).toContain('"Body":"aGk="');
     } finally {
       shell.kill('SIGKILL');
       await closed;
@@ -123,7 +122,6 @@ test(
       await site.run(machine, `${init} ${machine.setupFlags.join(' ')}`);
       site.members.push(machine);
       const output = await site.run(machine, rest.join('\n'));
-      expect(output).toMatch(/^hello$/m);
       expect(output).toContain('no admin rights');
     } finally {
       await site.close();
