@@ -1,12 +1,19 @@
 // The procedures of the manual that need one machine run as they are printed, one after the other on the same
-// node. After each one, every object that the node has acknowledged is still readable.
+// node. Until the last one, every object that the node has acknowledged is still readable.
 
-import { readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { CreateBucketCommand, PutBucketLifecycleConfigurationCommand } from '@aws-sdk/client-s3';
+import {
+  CreateBucketCommand,
+  DeleteObjectCommand,
+  GetObjectCommand,
+  HeadObjectCommand,
+  PutBucketLifecycleConfigurationCommand,
+} from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { hasAwsClients } from '../../support/aws-clients/pinned-clients.ts';
+import { hasAwsClients, PYTHON } from '../../support/aws-clients/pinned-clients.ts';
 import { documentedCommands, documentedSections } from '../../support/documented-commands.ts';
+import { isInstalled } from '../../support/outside-client.ts';
 import { Deployment, WAIT_MS } from '../../support/recovery/deployment.ts';
 
 let site: Deployment;
@@ -24,13 +31,50 @@ function follow(page: string, heading: string, blocks: number): Promise<string> 
   return site.run(site.first, documentedCommands(page, heading, blocks).join(''));
 }
 
+const commandsOf = (page: string): string => [...documentedSections(page).values()].flat().join('');
+
+/** Runs `commands` with the variables that `predastore LOGIN` prints. */
+function asClient(login: string, commands: string): Promise<string> {
+  const { address, directory } = site.first;
+  const setup = `cd ${directory}; export NO_PROXY=${address} no_proxy=${address}; eval "$(predastore ${login})"`;
+  return site.run(site.first, `${setup}\n${commands}`);
+}
+
+(hasAwsClients ? test : test.skip)(
+  'Versioning and Object Lock',
+  async () => {
+    expect(await asClient('env', commandsOf('versioning.md'))).toContain('"Mode": "GOVERNANCE"');
+    const s3 = site.first.s3(5);
+    const { Body } = await s3.send(new GetObjectCommand({ Bucket: 'records', Key: 'report' }));
+    expect(await Body!.transformToString()).toBe('first\n');
+    const contract = { Bucket: 'records', Key: 'contract' };
+    const { VersionId } = await s3.send(new HeadObjectCommand(contract));
+    const remove = (BypassGovernanceRetention: boolean) =>
+      s3.send(new DeleteObjectCommand({ ...contract, VersionId, BypassGovernanceRetention }));
+    await expect(remove(false)).rejects.toMatchObject({ name: 'AccessDenied' });
+    await remove(true);
+  },
+  WAIT_MS,
+);
+
+const canMount =
+  isInstalled('s3fs', '--version') && isInstalled('fusermount', '-V') && existsSync('/dev/fuse');
+
+(hasAwsClients && canMount ? test : test.skip)(
+  'minio-py lists what s3fs has stored',
+  async () => {
+    const setup = `mkdir docs; echo text > docs/page.txt; trap 'fusermount -uq mounted || true' EXIT\n`;
+    const blocks = ['s3fs', 'minio-py'].flatMap((heading) => documentedCommands('clients.md', heading, 1));
+    const commands = setup + blocks.join('').replace('python3', `${PYTHON} -I`);
+    expect(await asClient('user add app --bucket photos', commands)).toContain("'s3fs/'");
+  },
+  WAIT_MS,
+);
+
 (hasAwsClients ? test : test.skip)(
   'Expire objects',
   async () => {
-    const { address } = site.first;
-    const setup = `export NO_PROXY=${address} no_proxy=${address}; eval "$(predastore env)"\n`;
-    const commands = [...documentedSections('lifecycle.md').values()].flat().join('');
-    const output = await site.run(site.first, setup + commands);
+    const output = await asClient('env', commandsOf('lifecycle.md'));
     expect(output).toMatch(/expiry-date=.* 00:00:00 GMT.*rule-id=\\"old-logs/);
   },
   WAIT_MS,
@@ -108,6 +152,18 @@ test(
     await site.expectIntact();
     // The cleanup must still find both s3d and its NATS server.
     expect(await site.first.signal('SIGCONT')).toBe(2);
+  },
+  WAIT_MS,
+);
+
+test(
+  'Start over after a trial',
+  async () => {
+    await follow('maintenance.md', 'Start over after a trial', 1);
+    await site.first.init();
+    const buckets = await site.run(site.first, 'predastore bucket add fresh >/dev/null; predastore ls');
+    expect(buckets).toContain('fresh');
+    expect(buckets).not.toContain('photos');
   },
   WAIT_MS,
 );
