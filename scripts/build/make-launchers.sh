@@ -7,13 +7,16 @@ mkdir -p "$directory"
 cp "$root/scripts/build/require-node.cjs" "$directory/"
 
 # launcher NAME FILE FLAGS [PREPARATION]
+# Node.js 24 fails to preload a file in a directory that the user cannot enter, so its version is not checked there.
 launcher() {
   cat > "$directory/$1" <<LAUNCHER
 #!/bin/sh
 here="\$(dirname "\$(readlink -f "\$0")")"
 command -v node >/dev/null || { echo "$1: there is no Node.js on PATH. Install it, or add its directory to PATH." >&2; exit 127; }
 ${4:-}
-exec node $3 --require "\$here/require-node.cjs" "\$here/../dist/src/bin/$2" "\$@"
+set -- "\$here/../dist/src/bin/$2" "\$@"
+[ ! -x "\$PWD" ] || set -- --require "\$here/require-node.cjs" "\$@"
+exec node $3 "\$@"
 LAUNCHER
   chmod 755 "$directory/$1"
 }

@@ -89,9 +89,9 @@ function writeLaunchers(tree: string): void {
   for (const path of LAUNCHERS.map((name) => join(tree, 'bin', name))) {
     const launcher = readFileSync(path, 'utf8').replace(/^command -v node .*\n/m, '');
     if (!/^exec node /m.test(launcher)) throw new Error(`${path} does not end with "exec node"`);
-    // The included Node.js needs no check, and fails to preload one in a directory that it cannot read. The
-    // file stays, because a running node of an earlier release names it when it restarts.
-    const unchecked = launcher.replace(' --require "$here/require-node.cjs"', '');
+    // The included Node.js needs no check. The file stays, because a running node of an earlier release
+    // names it when it restarts.
+    const unchecked = launcher.replace(/^.*require-node\.cjs.*\n/m, '');
     write(path, unchecked.replace(/^exec node /m, 'exec "$here/../libexec/node" '), 0o755);
   }
 }
