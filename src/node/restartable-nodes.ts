@@ -107,7 +107,7 @@ export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stop
     logger.info('restarting on request');
     await present(this.#running, 'the running nodes').stopCompletely();
     this.#running = undefined;
-    if (!this.#isEnding) this.#runInstalledRelease();
+    await this.#runInstalledRelease();
     const previous = this.#settings;
     for (;;) {
       this.restartProblem = undefined;
@@ -119,10 +119,13 @@ export class RestartableNodes implements ProcessControl, Omit<RunningNode, 'stop
   }
 
   /** Does not return if another release is installed, because this process becomes that program. */
-  #runInstalledRelease(): void {
+  async #runInstalledRelease(): Promise<void> {
     const { logger } = this.#runtime;
     try {
       if (restartProgram === undefined || !isOtherReleaseInstalled()) return;
+      // Node.js aborts if it cannot run the program, which may have changed while the nodes stopped.
+      await requireInstalledProgram();
+      if (this.#isEnding) return;
       logger.info('starting the installed release', { ...installedRelease() });
       restartProgram(process.execArgv, this.#sources.environment);
     } catch (error) {
