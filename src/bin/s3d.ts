@@ -13,9 +13,10 @@ import { commandHelp } from '../tools/cli/help.ts';
 import { S3D_COMMANDS, parseS3dFlags, s3dHelp } from '../tools/cli/s3d-flags.ts';
 import { S3D_HANDLERS } from '../tools/cli/s3d-handlers.ts';
 import { errorCodeOf, isDeviceError, isResourceError, messageOf } from '../base/core/errors.ts';
-import { isJournal, withPriority } from '../base/platform/journal.ts';
+import { isJournal, isSystemdService, withPriority } from '../base/platform/journal.ts';
 import { replaceEarlierFlags } from '../base/platform/process-flags.ts';
 import { releaseText, RUNNING_RELEASE } from '../base/platform/version.ts';
+import { mayPass } from '../base/core/passing-condition.ts';
 
 const MISUSES: readonly string[] = ['invalid-config', 'invalid-key-file'];
 /** The first word of a command line that was written for MinIO. */
@@ -45,16 +46,23 @@ async function main(line: readonly string[]): Promise<number> {
     const volume = await selectVolume(flags, process.env, isOfMinio);
     const { resolveSettings } = await import('../tools/cli/s3d-settings.ts');
     if (load !== undefined) return (await load())(resolveSettings(flags, process.env).settings, flags);
-    const resolved =
+    const prepared =
       volume === undefined
-        ? resolveSettings(flags, process.env)
+        ? undefined
         : await (
             await import('../tools/cli/container/prepare-volume.ts')
           ).prepareVolume(volume, flags, process.env);
     const { runNode } = await import('../tools/cli/run-node.ts');
-    await runNode({ ...resolved, notices: [...notices, ...resolved.notices] });
+    await runNode(() => prepared ?? resolveSettings(flags, process.env), notices);
   }
   return EXIT.ok;
+}
+
+/** systemd restarts no node after a misuse, so there a condition that may pass is an ordinary failure. */
+function isMisuse(error: unknown): boolean {
+  // A file that could not be read may be valid.
+  if (!MISUSES.includes(errorCodeOf(error)) || isDeviceError(error) || isResourceError(error)) return false;
+  return !(mayPass(error) && isSystemdService());
 }
 
 main(process.argv.slice(2)).then(
@@ -63,8 +71,6 @@ main(process.argv.slice(2)).then(
     // The message may end with the last lines of nats-server's log.
     const line = textFor(process.stderr, `s3d: ${messageOf(error)}`.split('\n'));
     process.stderr.write(isJournal(process.stderr.fd) ? withPriority(line) : line);
-    // A file that could not be read may be valid, and systemd restarts no node after a misuse.
-    const isMisuse = MISUSES.includes(errorCodeOf(error)) && !isDeviceError(error) && !isResourceError(error);
-    process.exit(isMisuse ? EXIT.misused : EXIT.failed);
+    process.exit(isMisuse(error) ? EXIT.misused : EXIT.failed);
   },
 );

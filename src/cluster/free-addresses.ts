@@ -9,6 +9,7 @@ import { natsRecordFile } from './nats-server/nats-supervisor.ts';
 import { runningProcess } from '../storage/data-directory/process-record.ts';
 import { ownerOf, type SocketOwner } from './socket-owner.ts';
 import type { Port } from '../base/platform/port-probe.ts';
+import { PassingCondition } from '../base/core/passing-condition.ts';
 
 export interface ListenerAddress extends Port {
   /** The service that listens at the address. */
@@ -21,6 +22,8 @@ export interface ListenProblem {
   readonly remedy: string;
   /** The data directory of the Predastore process that already holds the address. */
   readonly takenFor?: string;
+  /** The address may yet arrive or become free. */
+  readonly mayPass?: true;
 }
 
 export interface ListeningNode {
@@ -35,8 +38,21 @@ export async function requireFreeAddresses(
 ): Promise<void> {
   await requireUnused(directory);
   const obstacle = await findListenProblem(listening, directory);
-  if (obstacle === undefined) return;
-  throw invalidConfig(`${obstacle.problem}. ${obstacle.remedy}`);
+  if (obstacle !== undefined) throw refusalOf(obstacle);
+}
+
+/** Throws a `PassingCondition` while the machine lacks an address or a name of the node. */
+export async function requireOwnHosts(listening: ListeningNode): Promise<void> {
+  const places = listenAddressesOf(listening);
+  for (const place of places.filter((one) => one === places.find(({ host }) => host === one.host))) {
+    const obstacle = await findAddressProblem([{ ...place, protocol: 'tcp', port: 0 }]);
+    if (obstacle?.mayPass === true) throw refusalOf(obstacle);
+  }
+}
+
+function refusalOf({ problem, remedy, mayPass }: ListenProblem): Error {
+  const message = `${problem}. ${remedy}`;
+  return mayPass === true ? new PassingCondition(message) : invalidConfig(message);
 }
 
 /** Finds the first address that the node cannot bind. */
@@ -119,11 +135,21 @@ export async function explainListenError(place: ListenerAddress, error: Error): 
   const { host, port, what } = place;
   switch (systemCodeOf(error)) {
     case 'EADDRINUSE':
-      return taken(place, await ownerOf(place));
+      return { ...taken(place, await ownerOf(place)), mayPass: true };
     case 'EADDRNOTAVAIL':
       return {
         problem: `${host} for ${what} is not an address of this machine`,
-        remedy: 'Correct it in the configuration, or check that --node names a node of this machine.',
+        remedy:
+          'If it has changed, correct it in the configuration. Otherwise check the network, and that --node names a node of this machine.',
+        mayPass: true,
+      };
+    case 'ENOTFOUND':
+    case 'EAI_AGAIN':
+    case 'EAI_FAIL':
+      return {
+        problem: `the name ${host} for ${what} does not resolve`,
+        remedy: 'Check the name server, or correct the name.',
+        mayPass: true,
       };
     case 'EACCES':
       return {

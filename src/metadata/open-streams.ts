@@ -15,7 +15,7 @@ import {
   type StreamState,
 } from '../net/bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../net/bus/jetstream/stream-client.ts';
-import { invalidConfig, isPredastoreError, PredastoreError, wrapError } from '../base/core/errors.ts';
+import { isPredastoreError, PredastoreError, wrapError } from '../base/core/errors.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import { METADATA_CONSUMERS_MAX, METADATA_HISTORY, METADATA_RECORD_BYTES_MAX } from '../base/core/limits.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
@@ -42,6 +42,7 @@ import {
 } from './recovery/stream-succession.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS } from './subjects.ts';
 import type { View } from './view/view.ts';
+import { PassingCondition } from '../base/core/passing-condition.ts';
 
 /**
  * Longer than any operation retries (METADATA_RETRY_TIMEOUT_MS). The server keeps the message ids of this
@@ -299,7 +300,7 @@ async function requireNoEarlierData({ earlierData, peers = [] }: StreamsOptions)
   if (peers.length > 0) throw new MetadataLoss(cause);
   const remedy =
     'Mount the disk with the metadata, or run "predastore recover" if it is lost (docs/guide/recovery.md)';
-  throw invalidConfig(`${cause}. It does not start as an empty store. ${remedy}.`);
+  throw new PassingCondition(`${cause}. It does not start as an empty store. ${remedy}.`);
 }
 
 /**

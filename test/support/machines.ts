@@ -86,6 +86,8 @@ export class Machine {
   /** A built checkout of another release, whose programs the machine runs from now on. */
   release: string | undefined;
   readonly #options: Required<MachineOptions>;
+  /** A node that waits for its machine has written no record of its process. */
+  #waitingPid: (() => number | undefined) | undefined;
   readonly #clients: S3Client[] = [];
 
   constructor(directory: string, options: Required<MachineOptions>) {
@@ -194,6 +196,7 @@ export class Machine {
   /** Starts `s3d` without flags, and waits for nothing. Resolves with a function that says whether it has ended. */
   async launch(): Promise<() => boolean> {
     await mkdir(this.dataDir, { recursive: true });
+    const { length } = await this.log();
     const log = await open(join(this.dataDir, 's3d.log'), 'a');
     // The code cache of s3d is valid only with these flags.
     const s3d = [process.execPath, ...NODE_PROCESS_FLAGS, this.#program(ENTRY)];
@@ -206,8 +209,10 @@ export class Machine {
     child.unref();
     await log.close();
     const hasEnded = (): boolean => (child.exitCode ?? child.signalCode) !== null;
+    const isWaiting = async () => (await this.log()).includes('has to wait for this machine', length);
     // From here on `kill` and `stop` find the process.
-    await until(async () => hasEnded() || (await this.pid()) !== undefined, WAIT_LIMIT_MS);
+    await until(async () => hasEnded() || (await this.pid()) !== undefined || isWaiting(), WAIT_LIMIT_MS);
+    if (await isWaiting()) this.#waitingPid = () => (hasEnded() ? undefined : child.pid);
     return hasEnded;
   }
 
@@ -239,7 +244,7 @@ export class Machine {
 
   /** Of s3d; undefined if it does not run. */
   async pid(): Promise<number | undefined> {
-    return (await runningProcess(join(this.nodeDir, 's3d.process.json')))?.pid;
+    return (await runningProcess(join(this.nodeDir, 's3d.process.json')))?.pid ?? this.#waitingPid?.();
   }
 
   async log(): Promise<string> {

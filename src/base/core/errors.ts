@@ -129,7 +129,7 @@ export function systemCodeOf(error: unknown): string | undefined {
 }
 
 /** The code of the system call that caused an error, through any wrapping. */
-function rootCodeOf(error: unknown): string | undefined {
+export function rootCodeOf(error: unknown): string | undefined {
   const hasCause = typeof error === 'object' && error !== null && 'cause' in error;
   return (hasCause ? rootCodeOf(error.cause) : undefined) ?? systemCodeOf(error);
 }

@@ -20,3 +20,8 @@ export function withPriority(line: string): string {
   const priority = line.startsWith('{') ? PRIORITIES[line.charAt(LEVEL_AT)] : undefined;
   return `<${priority ?? ERROR}>${line}`;
 }
+
+/** Whether systemd runs this process. It sets the variable since version 248. */
+export function isSystemdService(): boolean {
+  return process.env['SYSTEMD_EXEC_PID'] === String(process.pid) || isJournal(process.stderr.fd);
+}

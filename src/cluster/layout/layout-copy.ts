@@ -13,8 +13,9 @@ import type { Config } from '../../contracts/config/config.ts';
 import { clusterFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
 import { anyFields, checked, fields, text } from '../../contracts/stored-fields.ts';
 import { invalidConfig, messageOf, PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
-import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
+import { isBare, type DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { PassingCondition } from '../../base/core/passing-condition.ts';
 
 type Place = Pick<DataDirectory, 'path'>;
 
@@ -39,10 +40,13 @@ export function readLayoutCopy(
   const path = layoutCopyFile(directory);
   const record = recordIn(path);
   if (clusterId === undefined || clusterId === record?.id) return record;
+  if (record === undefined) {
+    const message = `${file} names cluster ${clusterId}, but ${path} is missing. Check that the data directory is mounted. If its disk was lost, run \`predastore recover\`.`;
+    // A directory with other files is mounted, and an operator may be restoring it.
+    throw isBare(directory.path) ? new PassingCondition(message) : invalidConfig(message);
+  }
   throw invalidConfig(
-    record === undefined
-      ? `${file} names cluster ${clusterId}, but ${path} is missing. Check that the data directory is mounted. If its disk was lost, run \`predastore recover\`.`
-      : `${file} names cluster ${clusterId}, but ${directory.path} belongs to cluster ${record.id}. Use the data directory of this cluster.`,
+    `${file} names cluster ${clusterId}, but ${directory.path} belongs to cluster ${record.id}. Use the data directory of this cluster.`,
   );
 }
 

@@ -26,13 +26,7 @@ import {
   type Subscription,
 } from '@nats-io/transport-node';
 
-import {
-  invalidConfig,
-  PredastoreError,
-  isPredastoreError,
-  messageOf,
-  systemCodeOf,
-} from '../../base/core/errors.ts';
+import { PredastoreError, isPredastoreError, messageOf, systemCodeOf } from '../../base/core/errors.ts';
 import { isLoopback } from '../../base/core/ip-range.ts';
 import { within, type Clock } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -58,6 +52,7 @@ import { signChallenge } from './nkey.ts';
 import { Outbox } from './outbox.ts';
 import { ServerWatchdog } from './server-watchdog.ts';
 import type { FloodGuard } from './logins/floods.ts';
+import { PassingCondition } from '../../base/core/passing-condition.ts';
 
 export type BusAuth =
   | { readonly kind: 'token'; readonly token: string }
@@ -482,7 +477,7 @@ async function openConnection(options: BusOptions, wire?: ChunkWire): Promise<Bu
       if (isPredastoreError(error) && error.code === 'invalid-config') throw error;
       if (isRefusal(error)) {
         const causes = accessKeyOf(options) === undefined ? '' : `. ${REFUSAL_CAUSES}`;
-        throw invalidConfig(`NATS rejected the credentials: ${reason}${causes}`, error);
+        throw new PassingCondition(`NATS rejected the credentials: ${reason}${causes}`, error);
       }
       const waitMs = RECONNECT_WAIT_MS / 2 + backoffMs(random, attempt, RECONNECT_WAIT_MS, RETRY_MAX_MS);
       if (clock.monotonicMs() + waitMs > deadlineMs) {

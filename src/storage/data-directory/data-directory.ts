@@ -4,15 +4,16 @@
 //   1. Only one process uses a data directory. A second one is rejected while the first is running.
 //   2. The directory is created with mode 0700, and one that belongs to another user is rejected.
 
-import { existsSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { lstat, readFile, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { makeDirectory } from '../../base/platform/atomic-file.ts';
-import { invalidConfig, messageOf } from '../../base/core/errors.ts';
+import { invalidConfig, messageOf, systemCodeOf, undefinedOn } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import { readPointer, requireMetadataMounted } from './metadata-location.ts';
 import { runningProcess, writeRecord, type ProcessRecord } from './process-record.ts';
+import { PassingCondition } from '../../base/core/passing-condition.ts';
 
 const DIRECTORY_MODE = 0o700;
 /** Matches the name of a node's directory in the base path. */
@@ -55,6 +56,13 @@ export function isUsed({ nats, segments, view, nodeKeyFile }: DataDirectory): bo
   return [nats, segments, view, nodeKeyFile].some((path) => existsSync(path));
 }
 
+/** Whether a directory is absent, empty or locked, as it is before its disk is mounted. */
+export function isBare(path: string): boolean {
+  const isUnlisted = (error: unknown): boolean =>
+    ['ENOENT', 'ENOTDIR', 'EACCES'].includes(systemCodeOf(error) ?? '');
+  return (undefinedOn(isUnlisted, () => readdirSync(path)) ?? []).length === 0;
+}
+
 /** The file in which a running s3d records that it owns the directory. */
 function nodeRecordFile(directory: DataDirectory): string {
   return join(directory.path, 's3d.process.json');
@@ -73,7 +81,7 @@ export async function requireUnused(directory: DataDirectory): Promise<void> {
   const other = await runningNode(directory);
   if (other === undefined || other.pid === process.pid) return;
   const remedy = 'Stop it first, or use another --base-path or --node';
-  throw invalidConfig(`${directory.path} is in use by process ${other.pid}. ${remedy}.`);
+  throw new PassingCondition(`${directory.path} is in use by process ${other.pid}. ${remedy}.`);
 }
 
 /** The process that uses the directory, if one does. */

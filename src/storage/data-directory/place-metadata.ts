@@ -22,6 +22,7 @@ import {
   writeMetadataLabel,
   writePointer,
 } from './metadata-location.ts';
+import { PassingCondition } from '../../base/core/passing-condition.ts';
 
 /** Afterwards `dataDirectoryOf` returns the effective metadata directory, which is verified to be mounted. */
 export async function placeMetadata(
@@ -30,8 +31,7 @@ export async function placeMetadata(
   random: Random,
 ): Promise<void> {
   const directory = dataDirectoryOf(basePath, node);
-  const target =
-    metadataPath === undefined ? directory.metadata : join(resolve(metadataPath), `node-${node}`);
+  const target = metadataTargetOf(directory, metadataPath, node);
   if (target !== directory.metadata) {
     await requireUnused(directory);
     const pointer = readPointer(directory.path);
@@ -52,6 +52,15 @@ export async function placeMetadata(
   requireMetadataMounted(directory.path);
 }
 
+/** Where the settings want the metadata. */
+export function metadataTargetOf(
+  directory: DataDirectory,
+  metadataPath: string | undefined,
+  node: NodeId,
+): string {
+  return metadataPath === undefined ? directory.metadata : join(resolve(metadataPath), `node-${node}`);
+}
+
 function checkFirstUse(directory: DataDirectory, target: string): void {
   const left = [directory.nats, directory.view].filter((path) => existsSync(path));
   if (left.length > 0) {
@@ -64,7 +73,7 @@ function checkFirstUse(directory: DataDirectory, target: string): void {
   const hasRun = [directory.segments, directory.diskListFile].some((path) => existsSync(path));
   const needed = hasRun ? target : join(target, '..');
   if (!existsSync(needed))
-    throw configRefusal(`${needed} does not exist`, 'Mount the disk, or create the directory');
+    throw new PassingCondition(`${needed} does not exist. Mount the disk, or create the directory.`);
 }
 
 /**

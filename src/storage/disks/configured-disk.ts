@@ -4,10 +4,10 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { NodeConfig } from '../../contracts/config/config.ts';
-import { invalidConfig } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { readDiskList } from './disk-records.ts';
+import { PassingCondition } from '../../base/core/passing-condition.ts';
 
 type Node = Pick<NodeConfig, 'id' | 'locations'>;
 
@@ -25,7 +25,7 @@ export async function configuredDiskPath(node: Node, directory: DataDirectory): 
   if (list?.configuredPath === path || list?.disks.some((disk) => disk.path === path) === true) return path;
   if (!existsSync(shardDirectory)) {
     const cause = `${shardDirectory}, the data_dir of a blob node, does not exist`;
-    throw invalidConfig(`${cause}. Mount the disk, or create the directory.`);
+    throw new PassingCondition(`${cause}. Mount the disk, or create the directory.`);
   }
   await systemFiles.mkdir(path);
   await systemFiles.syncDirectory(shardDirectory);

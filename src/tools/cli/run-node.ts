@@ -21,12 +21,43 @@ import { RecentLines } from '../../base/platform/recent-lines.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { ResolvedSettings } from './s3d-settings.ts';
 import { EXIT } from './command.ts';
+import { isSystemdService } from '../../base/platform/journal.ts';
+import { requireLateResources } from '../../node/late-resources.ts';
+import { waitForMachine } from './wait-for-machine.ts';
 
 /** An unresponsive trace collector must not delay the exit. */
 const LAST_TRACES_MS = 2_000;
 
-export async function runNode(command: ResolvedSettings): Promise<void> {
+/** `resolve` is called again while the node waits for its machine, so that a corrected file takes effect. */
+export async function runNode(resolve: () => ResolvedSettings, notices: readonly string[]): Promise<void> {
   applyProcessSettings();
+  const asked = signalled();
+  // Without a listener, a reload would end a waiting node, which has yet to read its key and certificate.
+  process.on('SIGHUP', () => undefined);
+  const command = await Promise.race([whenMachineIsReady(resolve), asked]);
+  if (typeof command !== 'string')
+    await serve({ ...command, notices: [...notices, ...command.notices] }, asked);
+}
+
+function whenMachineIsReady(resolve: () => ResolvedSettings): Promise<ResolvedSettings> {
+  let command: ResolvedSettings | undefined;
+  let logger: Logger | undefined;
+  const attempt = async (): Promise<ResolvedSettings> => {
+    command = resolve();
+    await requireLateResources(command.settings);
+    return command;
+  };
+  return waitForMachine(attempt, {
+    clock: systemClock,
+    isSupervised: process.pid === 1 || isSystemdService(),
+    report: (fields) => {
+      logger ??= createLogger(command?.logLevel ?? 'info', { node: command?.settings.node.id });
+      logger.warn('the start has to wait for this machine', fields);
+    },
+  });
+}
+
+async function serve(command: ResolvedSettings, asked: Promise<NodeJS.Signals>): Promise<void> {
   const { logLevel } = command;
   const natsServerEnvironment = natsEnvironment(process.env, {
     cores: availableParallelism(),
@@ -46,7 +77,6 @@ export async function runNode(command: ResolvedSettings): Promise<void> {
     metrics: createMetrics(),
     tracer: tracing?.tracer,
   };
-  const asked = signalled();
   const readAgain = (node: RestartableNodes): void => {
     supervise(node.rotateMasterKey(), logger, 'reading the encryption key again');
     supervise(node.renewCertificate(), logger, 'reading the certificate again');

@@ -21,6 +21,7 @@ import {
   type Given,
   type Source,
 } from './s3d-flags.ts';
+import { PassingCondition } from '../../base/core/passing-condition.ts';
 
 const LOG_LEVELS: readonly LogLevel[] = ['trace', 'debug', 'info', 'warn', 'error', 'silent'];
 const NUMBER = /^\d{1,5}$/;
@@ -184,7 +185,7 @@ function chooseNode(config: Config, id: number | undefined, machineNames: readon
   if (own === undefined && !nodes.some(({ host }) => isLoopback(host))) {
     const problem = `no node in ${config.file} has an address of this machine (${machineNames.join(', ')})`;
     const remedy = `If the address has changed, correct it in the file. Behind NAT, use --node with one of: ${ids}`;
-    throw misuse(`${problem}. ${remedy}.`);
+    throw new PassingCondition(`${problem}. ${remedy}.`);
   }
   const remedy = `Use --node with one of: ${ids}; or run them all with \`predastore dev\``;
   throw misuse(`${config.file} has several nodes. ${remedy}.`);

@@ -1,6 +1,7 @@
 // An operator changes the disks of a running node with `predastore disk`, and a disk is pulled. Objects are
 // read with another node switched off, so every shard of the changed node has to be there.
 
+import { once } from 'node:events';
 import { mkdir, readdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
@@ -82,7 +83,11 @@ test('the metadata moves to another disk, and the node does not start without th
   for (const name of ['nats', 'view']) await rename(pathOf(`node-2/${name}`), pathOf(`fast/node-2/${name}`));
   await placeMetadata({ basePath: cluster.directory, metadataPath: pathOf('fast') }, nodeId(2), systemRandom);
   await rename(pathOf('fast'), pathOf('unmounted'));
-  expect(await cluster.shell(2, 's3d')).toEqual({ code: 1, text: expect.stringContaining('Mount its disk') });
+  const waiting = cluster.spawn(2);
+  const [line] = await once(waiting.stdout, 'data');
+  waiting.kill('SIGTERM');
+  expect(await once(waiting, 'exit')).toEqual([0, null]);
+  expect(String(line)).toContain('Mount its disk');
   await rename(pathOf('unmounted'), pathOf('fast'));
   await cluster.restart(2);
   expect((await status()).objects).toBe(objects.size);

@@ -5,6 +5,7 @@ import { appendFile, mkdir, readdir, readFile, rename, writeFile } from 'node:fs
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { Machines } from '../../support/machines.ts';
+import { until } from '../../support/until.ts';
 
 const TIMEOUT_MS = 120_000;
 
@@ -31,6 +32,7 @@ test(
       const text = await failures();
       expect(text).toMatch(/^configuration: .*cluster\.json is missing/m);
       expect(text).toContain(`files: ${machine.nodeDir} does not exist. Mount`);
+      expect(text).toMatch(/^node: .*has to wait for this machine/m);
       expect(existsSync(machine.dataDir)).toBe(false);
     } finally {
       await rename(`${machine.dataDir}.away`, machine.dataDir);
@@ -83,6 +85,26 @@ test(
     expect(await failures()).toContain(`disks: The disk ${disk} has a problem`);
     expect(await measured()).toBe(0);
     expect(await readdir(disk)).toEqual([]);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'a node waits for its data directory, writes nothing there, and takes a disk that comes later still',
+  async () => {
+    const disk = join(machine.directory, 'disk');
+    const away = join(machine.directory, 'unmounted');
+    const { length } = await machine.log();
+    const untilLogged = (text) => until(async () => (await machine.log()).includes(text, length), 60_000);
+    await rename(machine.nodeDir, away);
+    await machine.launch();
+    await untilLogged('has to wait for this machine');
+    await machine.signal('SIGHUP');
+    expect(existsSync(machine.nodeDir)).toBe(false);
+    await rename(away, machine.nodeDir);
+    await untilLogged('"msg":"ready"');
+    await rename(`${disk}.away`, disk);
+    await untilLogged('a disk is in service again');
   },
   TIMEOUT_MS,
 );

@@ -14,6 +14,7 @@ import { explainListenError, requireFreeAddresses } from '../../../src/cluster/f
 import { LocalCluster } from '../../../src/tools/cli/local/local-cluster.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
+import { PassingCondition } from '../../../src/base/core/passing-condition.ts';
 
 const HOST = '127.9.13.1';
 const DIRECTORY = '/nonexistent/predastore';
@@ -45,6 +46,7 @@ test.each([8443, 4222])('a TCP port that is in use is reported with its owner: %
   const message = new RegExp(`${HOST}:${port} for .* is in use by process ${process.pid}\\. Stop it`);
   await expect(start()).rejects.toThrow(message);
   await expect(start()).rejects.toMatchObject({ code: 'invalid-config' });
+  await expect(start()).rejects.toBeInstanceOf(PassingCondition);
 });
 
 test('two listeners of one node at the same address are reported', async () => {
@@ -65,18 +67,24 @@ test('a UDP shard port that is in use is reported', async () => {
 });
 
 test.each([
-  ['EADDRNOTAVAIL', '192.0.2.1 for S3 is not an address of this machine', '--node'],
-  ['EACCES', 'port 443 for S3 is a privileged port', 'above 1023'],
-  ['ENOTFOUND', '192.0.2.1:443 for S3 cannot be bound (no luck)', 'Correct the address'],
-])('an error that prevents listening is reported with its remedy: %s', async (code, problem, remedy) => {
-  // From the block that is kept for documentation.
-  const place = { host: '192.0.2.1', port: 443, protocol: 'tcp', what: 'S3' };
-  const error = Object.assign(new Error('no luck'), { code });
-  expect(await explainListenError(place, error)).toEqual({
-    problem,
-    remedy: expect.stringContaining(remedy),
-  });
-});
+  ['EADDRNOTAVAIL', '192.0.2.1 for S3 is not an address of this machine', '--node', true],
+  ['EACCES', 'port 443 for S3 is a privileged port', 'above 1023', undefined],
+  ['ENOTFOUND', 'the name 192.0.2.1 for S3 does not resolve', 'name server', true],
+  ['EAI_AGAIN', 'the name 192.0.2.1 for S3 does not resolve', 'name server', true],
+  ['EINVAL', '192.0.2.1:443 for S3 cannot be bound (no luck)', 'Correct the address', undefined],
+])(
+  'an error that prevents listening is reported with its remedy: %s',
+  async (code, problem, remedy, mayPass) => {
+    // From the block that is kept for documentation.
+    const place = { host: '192.0.2.1', port: 443, protocol: 'tcp', what: 'S3' };
+    const error = Object.assign(new Error('no luck'), { code });
+    expect(await explainListenError(place, error)).toEqual({
+      problem,
+      mayPass,
+      remedy: expect.stringContaining(remedy),
+    });
+  },
+);
 
 test('a cluster that conflicts with a running one is told where that one is, and creates nothing', async () => {
   const other = '/tmp/the-other-cluster';

@@ -53,7 +53,11 @@ async function systemDiskIsLost(site: Deployment, verdict, machine: Machine): Pr
 
 /** The node does not pass for an empty store, and `recover` says that it found nothing. */
 async function expectTotalLoss(machine: Machine): Promise<void> {
-  await expect(machine.start()).rejects.toThrow(/predastore recover/);
+  const { length } = await machine.log();
+  await machine.launch();
+  await until(async () => (await machine.log()).includes('predastore recover', length));
+  expect((await machine.log()).slice(length)).not.toContain('"msg":"ready"');
+  await machine.stop();
   const { code, stdout, stderr } = await machine.predastore('recover', '--apply');
   expect({ code, text: stdout + stderr }).toMatchObject({
     code: 2,

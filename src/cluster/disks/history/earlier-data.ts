@@ -4,7 +4,7 @@
 // names it, or if it is a local mount point or a directory directly in one.
 
 import { readFile, realpath } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { errorCodeOf, PredastoreError, systemCodeOf } from '../../../base/core/errors.ts';
 import type { DataDirectory } from '../../../storage/data-directory/data-directory.ts';
 import { systemClock, within } from '../../../base/platform/clock.ts';
@@ -18,6 +18,7 @@ import {
 } from '../../../storage/disks/disk-records.ts';
 import { storedDisks } from '../../../storage/disks/stored-disks.ts';
 import { readDescription } from './disk-description.ts';
+import { PassingCondition } from '../../../base/core/passing-condition.ts';
 
 const MOUNTS_FILE = '/proc/self/mounts';
 const FSTAB_FILE = '/etc/fstab';
@@ -53,7 +54,7 @@ export async function earlierDataOf(plan: EarlierDataPlan): Promise<string | und
   for (const path of [...listed, ...configured, ...(await mountedDisksOf(owner, plan.mountsFile))])
     if (await wasUsed(path)) return `the disk at ${path} holds earlier data of this node`;
   const unmounted = await unmountedParentOf([directory.path, directory.metadata, ...configured], plan);
-  if (unmounted !== undefined) return `${unmounted} is listed in ${FSTAB_FILE} and is not mounted`;
+  if (unmounted !== undefined) return unmountedText(unmounted);
   // `init` writes the first epoch, and only a running cluster writes later ones.
   return layoutEpoch > 1 ? 'cluster.json was written by a cluster that has run before' : undefined;
 }
@@ -92,13 +93,22 @@ export async function disksAddedSince(
   return added;
 }
 
+/** Throws a `PassingCondition` if one of the paths is on a disk of /etc/fstab that is not mounted. */
+export async function requireMounted(paths: readonly string[]): Promise<void> {
+  const point = paths.length === 0 ? undefined : await unmountedParentOf(paths, {});
+  if (point === undefined) return;
+  throw new PassingCondition(`${unmountedText(point)}. Mount it, or remove its line if it is out of date.`);
+}
+
+function unmountedText(point: string): string {
+  return `${point} is listed in ${FSTAB_FILE} and is not mounted`;
+}
+
 /** A mount point above one of the paths whose disk is missing. An empty directory there proves nothing. */
 async function unmountedParentOf(
   paths: readonly string[],
-  { mountsFile = MOUNTS_FILE, fstabFile = FSTAB_FILE }: EarlierDataPlan,
+  { mountsFile = MOUNTS_FILE, fstabFile = FSTAB_FILE }: Pick<EarlierDataPlan, 'mountsFile' | 'fstabFile'>,
 ): Promise<string | undefined> {
-  const resolved = async (path: string): Promise<string> =>
-    (await ifReadable(realpath(path))) ?? resolve(path);
   const mounted = new Set((await readMounts(mountsFile)).map(({ path }) => path));
   // Without /proc, nothing is known about mounts.
   if (mounted.size === 0) return undefined;
@@ -109,6 +119,13 @@ async function unmountedParentOf(
     if (!mounted.has(point) && own.some((one) => `${one}/`.startsWith(`${point}/`))) return path;
   }
   return undefined;
+}
+
+/** Follows the links in the part of the path that exists. */
+async function resolved(given: string): Promise<string> {
+  const path = resolve(given);
+  if (path === dirname(path)) return path;
+  return (await ifReadable(realpath(path))) ?? join(await resolved(dirname(path)), basename(path));
 }
 
 /** Reads a table in the format of fstab(5). Comments and swap space have no mount point. */

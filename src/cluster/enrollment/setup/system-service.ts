@@ -68,6 +68,16 @@ export async function findSystemService(system: System, dataDirectory: string): 
   return { owner, unit: new SystemdUnit(system) };
 }
 
+/** The units that could mount the path or one of its parents, named as by `systemd-escape --path`. */
+function mountUnitsOf(path: string): readonly string[] {
+  if (path === dirname(path)) return [];
+  const name = path
+    .slice(1)
+    .replace(/^\.|[^\w:./]/gu, (character) => Buffer.from(character).toString('hex').replace(/../g, '\\x$&'))
+    .replaceAll('/', '-');
+  return [...mountUnitsOf(dirname(path)), `${name}.mount`];
+}
+
 export class SystemdUnit {
   readonly startCommand = `systemctl enable --now ${UNIT}`;
   readonly logCommand = `journalctl -u ${UNIT}`;
@@ -77,17 +87,21 @@ export class SystemdUnit {
     this.#system = system;
   }
 
-  /** The unit may write only to its state directory, so another data directory needs a drop-in. */
+  /**
+   * Another data directory needs a drop-in. Its mounts are wanted and not required, because systemd never
+   * repeats a start whose requirement has failed. The node waits for the directory itself.
+   */
   async allowDataDirectory(path: string): Promise<void> {
     const file = join(this.#system.root, DROP_IN);
     if (path === SYSTEM_DIRECTORIES.data) {
       await rm(file, { force: true });
     } else {
-      const quoted = `"${path.replace(/["\\]/g, '\\$&').replaceAll('%', '%%')}"`;
+      const mounts = mountUnitsOf(path).join(' ');
+      const quoted = `"-${path.replace(/["\\]/g, '\\$&').replaceAll('%', '%%')}"`;
       await makeDirectory(dirname(file));
       await replaceFile(
         file,
-        `[Unit]\nRequiresMountsFor=${quoted}\n\n[Service]\nReadWritePaths=${quoted}\n`,
+        `[Unit]\nWants=${mounts}\nAfter=${mounts}\n\n[Service]\nReadWritePaths=${quoted}\n`,
         PUBLIC_MODE,
       );
     }

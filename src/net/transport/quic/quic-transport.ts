@@ -7,13 +7,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { assert } from '../../../base/core/assert.ts';
-import {
-  invalidConfig,
-  isPredastoreError,
-  messageOf,
-  PredastoreError,
-  wrapError,
-} from '../../../base/core/errors.ts';
+import { isPredastoreError, messageOf, PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import {
   PEER_OPEN_TIMEOUT_MS,
   TRANSPORT_CREDIT_BYTES,
@@ -43,6 +37,7 @@ import type {
   TransportConnection,
   TransportListener,
 } from '../transport.ts';
+import { PassingCondition } from '../../../base/core/passing-condition.ts';
 
 const MIB = 1024 * 1024;
 /** Above our credit, so that a write never blocks on the stream's window and can always be reset. */
@@ -98,7 +93,7 @@ class QuicTransport implements Transport {
       server = await this.#library.listen(ip, address.port);
     } catch (error) {
       const where = `${address.host}:${address.port}`;
-      throw invalidConfig(`cannot listen on UDP ${where}: ${messageOf(error)}`, error);
+      throw new PassingCondition(`cannot listen on UDP ${where}: ${messageOf(error)}`, error);
     }
     const acceptor = new ChannelAcceptor({ ...this.#options, onStream });
     const listener = new QuicListener(server, acceptor, this.#options);

@@ -17,7 +17,7 @@ import {
 import { webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
 import { assert } from '../../../base/core/assert.ts';
-import { invalidConfig, messageOf, PredastoreError, wrapError } from '../../../base/core/errors.ts';
+import { messageOf, PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import { PEER_OPEN_TIMEOUT_MS, TRANSPORT_SOCKETS_MAX } from '../../../base/core/limits.ts';
 import { lagFree } from '../../../base/platform/clock.ts';
 import { limitHandshakes } from '../../../base/platform/handshake-timeout.ts';
@@ -36,6 +36,7 @@ import type {
 } from '../transport.ts';
 import type { RawPipe, RawSink } from '../framing/raw-pipe.ts';
 import { ED25519_SPKI_PREFIX, certificateFieldsOf, peerIdOf, type NodeKey } from '../node-key.ts';
+import { PassingCondition } from '../../../base/core/passing-condition.ts';
 
 const ALPN = 'predastore-shard/1';
 /**
@@ -212,7 +213,7 @@ function listening(server: Server, address: PeerAddress): Promise<void> {
   return new Promise((resolve, reject) => {
     const failed = (error: Error): void => {
       const where = `${address.host}:${address.port}`;
-      reject(invalidConfig(`cannot listen on TCP ${where}: ${messageOf(error)}`, error));
+      reject(new PassingCondition(`cannot listen on TCP ${where}: ${messageOf(error)}`, error));
     };
     server.once('error', failed);
     server.listen({ host: address.host, port: address.port }, () => {

@@ -23,11 +23,14 @@ import { systemRandom } from '../../../base/platform/random.ts';
 import type { Flags } from '../command.ts';
 import { resolveSettings } from '../s3d-settings.ts';
 import { variable, type ClusterAccess } from './cluster-access.ts';
+import { PassingCondition } from '../../../base/core/passing-condition.ts';
 
 const SERVICE_USER = 'predastore';
 
 export interface LocalNode {
   readonly settings: NodeSettings;
+  /** The settings before the cluster record is applied to them. */
+  readonly ofFile: NodeSettings;
   /** Where its file disagrees with its copy of the cluster record. */
   readonly conflicts: readonly string[];
   /** The systemd unit runs the node. */
@@ -63,6 +66,7 @@ export function localNodes(
   };
   const nodes = orElse([], find).map((settings) => ({
     ...orElse({ settings, conflicts: [] }, () => withLayout(settings)),
+    ofFile: settings,
     isService: installed?.directory === SYSTEM_DIRECTORIES.config,
   }));
   return { nodes, problems };
@@ -104,7 +108,12 @@ function withLayout(settings: NodeSettings): Pick<LocalNode, 'settings' | 'confl
   };
 }
 
-export function checkLocalNode({ settings, conflicts, isService }: LocalNode): Promise<readonly Check[]> {
+export function checkLocalNode({
+  settings,
+  ofFile,
+  conflicts,
+  isService,
+}: LocalNode): Promise<readonly Check[]> {
   return attempt('node', async () => {
     const { MachineChecks } = await import('../../../cluster/doctor/machine-checks.ts');
     const { storedDisks } = await import('../../../storage/disks/stored-disks.ts');
@@ -124,7 +133,6 @@ export function checkLocalNode({ settings, conflicts, isService }: LocalNode): P
       ...conflicts.map(conflictWarning),
     ];
     if (pid !== undefined) return checks;
-    const remedy = 'Start it, for example with `systemctl start predastore`. Its log says why it stopped.';
     const incomplete = [
       unknown('versions', 'A stopped node does not report its versions.', 'Start the node.'),
       unknown(
@@ -133,8 +141,20 @@ export function checkLocalNode({ settings, conflicts, isService }: LocalNode): P
         'Start the node.',
       ),
     ];
-    return [failed('node', 'The node is not running.', remedy), ...checks, ...incomplete];
+    return [await stoppedNode(ofFile), ...checks, ...incomplete];
   });
+}
+
+async function stoppedNode(settings: NodeSettings): Promise<Check> {
+  const { requireLateResources } = await import('../../../node/late-resources.ts');
+  try {
+    await requireLateResources(settings);
+  } catch (error) {
+    const outcome = error instanceof PassingCondition ? 'has to wait for this machine' : 'would fail';
+    return failed('node', `The node is not running, and its start ${outcome}.`, messageOf(error));
+  }
+  const remedy = 'Start it, for example with `systemctl start predastore`. Its log says why it stopped.';
+  return failed('node', 'The node is not running.', remedy);
 }
 
 /** The user of the running process, or else that of the unit, or else the owner of the data directory. */

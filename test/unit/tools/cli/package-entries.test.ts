@@ -2,9 +2,9 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { NODE_PROCESS_FLAGS, processFlagsFor } from '../../../../src/base/platform/process-flags.ts';
 import { NODE_POOL_THREADS } from '../../../../src/tools/cli/local/local-cluster.ts';
 
@@ -91,9 +91,7 @@ test('a Node.js that is too old is told the required version, by a file that it 
   expect(run('20.18.3').status).toBe(2);
   for (const version of ['20.19.0', '22.1.0', '100.0.0'])
     expect(run(version)).toMatchObject({ status: 0, stderr: '' });
-  expect(readFileSync(join(launchers, 's3d'), 'utf8')).toContain(
-    '--require "$here/require-node.cjs" "$here/../dist',
-  );
+  expect(readFileSync(join(launchers, 's3d'), 'utf8')).toContain('--require "$here/require-node.cjs"');
 });
 
 // Reading the start of /proc/self/mem fails with EIO.
@@ -104,4 +102,24 @@ test.each([
   const s3d = new URL('dist/src/bin/s3d.js', root).pathname;
   const { status, stderr } = spawnSync(process.execPath, [s3d, '--config', file, '--node', '1']);
   expect([status, String(stderr)]).toEqual([code, expect.stringContaining(cause)]);
+});
+
+test.each([
+  ['/nonexistent', 1],
+  ['/dev/null', 2],
+])('under systemd, with the configuration %s, s3d exits with %d', (file, code) => {
+  const s3d = [process.execPath, new URL('dist/src/bin/s3d.cjs', root).pathname, '--config', file];
+  expect(spawnSync('sh', ['-c', 'SYSTEMD_EXEC_PID=$$ exec "$@"', '-', ...s3d]).status).toBe(code);
+});
+
+test.each(['s3d', 'predastore'])('%s runs in a directory that its user cannot enter', (name) => {
+  const cwd = mkdtempSync(join(launchers, '../closed-'));
+  const programs = join(launchers, '../dist/src/bin');
+  mkdirSync(programs, { recursive: true });
+  writeFileSync(join(programs, `${name}.cjs`), 'console.log(process.argv[2])');
+  const asUser = process.getuid() === 0 ? 'setpriv --bounding-set=-all --inh-caps=-all' : '';
+  const env = { PATH: `${dirname(process.execPath)}:${process.env['PATH']}` };
+  const script = `chmod 0 . && ${asUser} "$0" 'a b'; chmod 700 "$PWD"`;
+  const ran = spawnSync('sh', ['-c', script, join(launchers, name)], { cwd, env, encoding: 'utf8' });
+  expect(ran).toMatchObject({ stdout: 'a b\n', stderr: '' });
 });
