@@ -11,6 +11,7 @@ import { reportNativeCore } from '../base/platform/native-status.ts';
 import {
   claimDataDirectory,
   dataDirectoryOf,
+  isUsed,
   releaseDataDirectory,
   requireUnused,
   whileClaimed,
@@ -42,6 +43,7 @@ import { NodeStatusPort } from '../features/spinifex/node-status/node-status-por
 import { discardStream, StreamDiscarded } from '../cluster/node-recovery/discard-stream.ts';
 import { awaitedMembers, requirePreparedRecovery } from '../cluster/node-recovery/recovery-request.ts';
 import type { NodeComponents } from './node-components.ts';
+import { testFileSystem } from '../storage/disks/file-system-test.ts';
 
 /** A member that still runs would hand the discarded stream back to this one. */
 const MEMBERS_STOP_MS = 3_000;
@@ -228,6 +230,7 @@ class NodeBuilder {
       () => claimDataDirectory(this.#directory),
       () => releaseDataDirectory(this.#directory),
     );
+    if (this.#settings.node.storage !== undefined) await testNewDirectory(this.#directory);
     await this.#parts.start(
       'space reserve',
       () => reserve.start(),
@@ -241,6 +244,13 @@ class NodeBuilder {
       startServedCertificate(plan, this.#runtime),
     );
   }
+}
+
+/** A node with a hand-written configuration has had no setup that tested its file systems. */
+async function testNewDirectory(directory: DataDirectory): Promise<void> {
+  if (isUsed(directory)) return;
+  await testFileSystem(directory.path, ['keys']);
+  await testFileSystem(directory.metadata, ['databases']);
 }
 
 /** For a full disk whose space reserve is gone. An ordinary start loads the code of the view later. */

@@ -10,6 +10,7 @@ import { ifExists } from '../../base/platform/if-exists.ts';
 import { failed, ok, warning, type Check } from './check.ts';
 import { PROBE_FILE_PREFIX } from './fsync-latency.ts';
 import { shellQuoted } from '../../base/core/text.ts';
+import { isSystemEntry } from '../../storage/data-directory/system-entries.ts';
 
 /** A store may have millions of files, so the check takes a sample from every directory. */
 const ENTRIES_PER_DIRECTORY_MAX = 200;
@@ -118,7 +119,7 @@ async function* sampleOf(path: string, top: Stats): AsyncGenerator<readonly [str
 async function firstEntries(directory: string): Promise<readonly string[]> {
   const paths: string[] = [];
   for await (const { name } of (await ifExists(opendir(directory))) ?? []) {
-    if (name !== 'lost+found' && !name.startsWith(PROBE_FILE_PREFIX)) paths.push(join(directory, name));
+    if (!isSystemEntry(name) && !name.startsWith(PROBE_FILE_PREFIX)) paths.push(join(directory, name));
     if (paths.length >= ENTRIES_PER_DIRECTORY_MAX) break;
   }
   return paths;

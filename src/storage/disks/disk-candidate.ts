@@ -15,6 +15,7 @@ import type { Disk } from './disk.ts';
 import { deviceOf, PROBE_FILE, storeIdAt } from './disk-probe.ts';
 import { foreignOwner, LABEL_FILE, readLabel, type DiskOwner } from './disk-records.ts';
 import { READ_ONLY_REMEDY } from './write-access.ts';
+import { isSystemEntry } from '../data-directory/system-entries.ts';
 
 const HOME_DIRECTORIES = /^\/(home|root|run\/user)(?=\/|$)/;
 const ELSEWHERE = 'Choose a directory on another disk';
@@ -128,7 +129,7 @@ async function checkContent(
   if (label !== undefined || (store !== undefined && path === directory.segments)) return store;
   const names = await systemFiles.readdir(path);
   const other = names.find(
-    (name) => !['lost+found', PROBE_FILE].includes(name) && !name.startsWith(`${LABEL_FILE}.`),
+    (name) => !isSystemEntry(name) && name !== PROBE_FILE && !name.startsWith(`${LABEL_FILE}.`),
   );
   if (other === undefined) return undefined;
   throw refusal(`${path} is not empty: it holds ${JSON.stringify(other)}`, 'Name an empty directory');

@@ -31,12 +31,13 @@ import { systemFiles } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { writeActivationMarker, type Placement } from '../../layout/activation.ts';
 import { environmentLine, NODE_FILES, parseEnvironment, readEnvironment } from '../installed-node.ts';
+import { isSystemEntry } from '../../../storage/data-directory/system-entries.ts';
+import { testFileSystem } from '../../../storage/disks/file-system-test.ts';
+import { requireMounted } from '../../disks/history/earlier-data.ts';
 
 const OPEN_DIRECTORY_MODE = 0o755;
 const PRIVATE_DIRECTORY_MODE = 0o700;
 export const LOG_FILE = 's3d.log';
-/** What a new file system, a home directory or a package may have left in an empty directory. */
-export const HARMLESS_ENTRY = /^(lost\+found|cache|\..*)$/;
 /** What a setup writes into the directory of a node, including temporary files. */
 const SETUP_ENTRY = /^(node\.key|cluster\.json|joining\.json|recovery$)/;
 /** The variables of `s3d` that say where a node has its configuration, its keys and its data. */
@@ -101,10 +102,11 @@ export class NodeSetup {
       return new NodeSetup(plan, earlier, true);
     }
     const isOurs = earlier !== undefined && !earlier.isWritten;
-    const foreign = entries.find((name) => name !== NODE_FILES.environment && !HARMLESS_ENTRY.test(name));
+    const foreign = entries.find((name) => name !== NODE_FILES.environment && !isHarmlessEntry(name));
     if (!isOurs && foreign !== undefined) throw notEmpty(configDirectory, foreign, '--config-dir');
     if (!isOurs) requireNoOtherLocations(plan);
     await requireEmptyData(plan, isOurs);
+    await requireMounted([configDirectory, dataDirectory]);
     await requireStartupSpace(systemFiles, [dataDirectory]);
     return new NodeSetup(plan, earlier, false);
   }
@@ -113,7 +115,7 @@ export class NodeSetup {
     return join(this.plan.configDirectory, name);
   }
 
-  /** Creates both directories and records that a setup is in progress. */
+  /** Creates both directories, records that a setup is in progress, and tests their file systems. */
   async begin(): Promise<void> {
     const { configDirectory, dataDirectory, owner } = this.plan;
     // `join` may have waited for the network since `open`, while another run has begun or even finished.
@@ -126,6 +128,9 @@ export class NodeSetup {
     }
     // Of two first runs at the same time, only one can create the file.
     await this.#saveState(this.isWritten, this.#earlier === undefined ? createFile : replaceFile);
+    if (this.isWritten) return;
+    await testFileSystem(dataDirectory, ['keys', 'databases']);
+    await testFileSystem(configDirectory, ['keys']);
   }
 
   async write({ id, files: all, cluster, joining, recovery }: NewNode): Promise<void> {
@@ -201,6 +206,11 @@ export class NodeSetup {
   }
 }
 
+/** What a file system, a NAS, a home directory or a package may have left in an empty directory. */
+export function isHarmlessEntry(name: string): boolean {
+  return name === 'cache' || name.startsWith('.') || isSystemEntry(name);
+}
+
 async function readState(file: string): Promise<SetupState | undefined> {
   if (!existsSync(file)) return undefined;
   const other = await runningProcess(file);
@@ -249,7 +259,7 @@ function requireNoOtherLocations({ configDirectory, dataDirectory }: SetupPlan):
 async function requireEmptyData(plan: SetupPlan, isContinued: boolean): Promise<void> {
   const { configDirectory, dataDirectory, keptEntries = [] } = plan;
   for (const name of await entriesOf(dataDirectory, configDirectory, '--data-dir')) {
-    if (HARMLESS_ENTRY.test(name) || keptEntries.includes(name)) continue;
+    if (isHarmlessEntry(name) || keptEntries.includes(name)) continue;
     if (!isContinued || !(await isUnstartedNode(dataDirectory, name)))
       throw notEmpty(dataDirectory, name, '--data-dir');
   }

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { isPredastoreError, messageOf, systemCodeOf } from '../../../base/core/errors.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { NODE_FILES, SYSTEM_DIRECTORIES } from '../../../cluster/enrollment/installed-node.ts';
-import { HARMLESS_ENTRY } from '../../../cluster/enrollment/setup/node-setup.ts';
+import { isHarmlessEntry } from '../../../cluster/enrollment/setup/node-setup.ts';
 import { misuse } from '../command.ts';
 import { MINIO_VOLUME, type Volume } from './volume-location.ts';
 
@@ -73,7 +73,7 @@ async function requireWritable({ path, configDirectory, hasMinioCommand }: Volum
 
 async function requireEmpty({ path, configDirectory }: Volume, buckets: readonly string[]): Promise<void> {
   const isForeign = (name: string): boolean =>
-    !HARMLESS_ENTRY.test(name) && !buckets.includes(name) && join(path, name) !== configDirectory;
+    !isHarmlessEntry(name) && !buckets.includes(name) && join(path, name) !== configDirectory;
   const entry = (await readdir(path)).find(isForeign);
   if (entry === undefined) return;
   const remedy = entry.startsWith('node-')

@@ -19,6 +19,7 @@ import { clusterNamed } from '../commands/clusters.ts';
 import { defaultNode } from '../commands/default-node.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
 import { resolveSettings } from '../s3d-settings.ts';
+import { isSystemEntry } from '../../../storage/data-directory/system-entries.ts';
 
 const DIRECTORY_MODE = 0o700;
 /** The user of the node has to pass through the directories above its own. */
@@ -140,7 +141,7 @@ async function handOver(path: string, { uid, gid }: Stats): Promise<void> {
     if (parent === undefined || parent.uid === uid) return;
     await makeDirectory(path, DIRECTORY_MODE);
   }
-  const names = (await readdir(path)).filter((name) => name !== 'lost+found');
+  const names = (await readdir(path)).filter((name) => !isSystemEntry(name));
   const isUnused = names.every((name) => statOf(join(path, name))?.uid === uid);
   if (isUnused && statOf(path)?.uid === 0) await lchown(path, uid, gid);
 }

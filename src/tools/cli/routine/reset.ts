@@ -28,7 +28,7 @@ import {
   SYSTEM_DIRECTORIES,
   type InstalledNode,
 } from '../../../cluster/enrollment/installed-node.ts';
-import { HARMLESS_ENTRY, LOG_FILE } from '../../../cluster/enrollment/setup/node-setup.ts';
+import { isHarmlessEntry, LOG_FILE } from '../../../cluster/enrollment/setup/node-setup.ts';
 import { findSystemService, thisSystem } from '../../../cluster/enrollment/setup/system-service.ts';
 import { layoutCopyFile, readLayoutCopy } from '../../../cluster/layout/layout-copy.ts';
 import { stopLeftoverServer } from '../../../cluster/nats-server/nats-supervisor.ts';
@@ -193,7 +193,7 @@ async function deletionsOf(node: RemovedNode): Promise<Deletions> {
   const paths = [...outside.paths, peersDirectory(data), join(basePath, LOG_FILE), data.path, ...settings];
   const isInTheWay = (path: string): boolean =>
     ![...paths, join(directory, NODE_FILES.environment), join(directory, MARKER_FILE)].includes(path) &&
-    !HARMLESS_ENTRY.test(basename(path)) &&
+    !isHarmlessEntry(basename(path)) &&
     ![directory, basePath].some((kept) => `${kept}/`.startsWith(`${path}/`));
   const others = [...(await pathsIn(directory)), ...(await pathsIn(basePath))].filter(isInTheWay);
   return {

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { chown, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -67,6 +68,32 @@ async function put(file: string, content = '') {
 }
 
 describe('the directories of a new node', () => {
+  test("may hold a NAS's own folders, and keep nothing of the file system test", async () => {
+    const folders = ['#recycle', '@Recently-Snapshot', '@eaDir'];
+    for (const name of folders) await mkdir(join(plan.dataDirectory, name), { recursive: true });
+    await written();
+    expect((await readdir(plan.dataDirectory)).sort()).toEqual([...folders, 'node-1']);
+  });
+
+  for (const [lack, program, ...options] of [
+    ['cannot keep a key private', 'bindfs', '--perms=0755', '--chmod-ignore'],
+    ['lacks shared memory maps', 'mergerfs', '-o', 'cache.files=off,minfreespace=1M'],
+  ]) {
+    const canMount = isRoot && existsSync('/dev/fuse') && existsSync(`/usr/bin/${program}`);
+    (canMount ? test : test.skip)(`get no key on a file system that ${lack}`, async () => {
+      const [source, dataDirectory] = [join(directory, 'source'), join(directory, 'share')];
+      for (const path of [source, dataDirectory]) await mkdir(path);
+      execFileSync(program, [...options, source, dataDirectory]);
+      try {
+        await expect(written({ dataDirectory })).rejects.toThrow(`file system of ${dataDirectory} ${lack}`);
+        expect(await readdir(plan.configDirectory)).toEqual(['setup.json']);
+      } finally {
+        execFileSync('umount', ['--lazy', dataDirectory]);
+      }
+      await written();
+    });
+  }
+
   test('are refused once the setup has finished', async () => {
     await (await written()).finish();
     for (const command of ['init', 'join'] as const)
@@ -310,8 +337,11 @@ describe('systemd', () => {
     await unit.allowDataDirectory('/srv/100% s3');
     await unit.start();
     expect(calls).toEqual(['systemctl daemon-reload', 'systemctl enable --now predastore.service']);
+    const mounts = 'srv.mount srv-100\\x25\\x20s3.mount';
     const dropIn = join(directory, 'etc/systemd/system/predastore.service.d/data-dir.conf');
-    expect(await readFile(dropIn, 'utf8')).toContain('ReadWritePaths="/srv/100%% s3"');
+    expect(await readFile(dropIn, 'utf8')).toBe(
+      `[Unit]\nWants=${mounts}\nAfter=${mounts}\n\n[Service]\nReadWritePaths="-/srv/100%% s3"\n`,
+    );
     expect(await unit.isRunning()).toBe(false);
   });
 
