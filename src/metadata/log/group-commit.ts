@@ -23,6 +23,8 @@ type Client = Pick<StreamClient, 'appendBatch'>;
 
 interface Waiting {
   readonly commit: OutgoingBatch;
+  /** It follows an unanswered commit to one of its subjects, so it is likely to be refused. */
+  readonly isContended: boolean;
   readonly resolve: (outcome: Promise<AppendOutcome>) => void;
 }
 
@@ -32,20 +34,25 @@ export class GroupCommit {
   readonly #waiting: Waiting[] = [];
   /** The number of requests that have no answer yet. */
   #sent = 0;
-  /** The subjects of the commits that were sent last. */
-  #subjects = new Set<string>();
+  /** The last commit to each subject, until it has its answer. */
+  readonly #unanswered = new Map<string, OutgoingBatch>();
 
   constructor(client: Client) {
     this.#client = client;
   }
 
   /** `stored` has the sequence of the commit's first message. */
-  appendBatch(commit: OutgoingBatch): Promise<AppendOutcome> {
-    if (this.#sent === 0) {
-      this.#subjects = new Set(subjectsOf(commit));
-      return this.#send(commit);
+  async appendBatch(commit: OutgoingBatch): Promise<AppendOutcome> {
+    const { messages } = commit;
+    const isContended = messages.some(({ subject }) => this.#unanswered.has(subject));
+    for (const { subject } of messages) this.#unanswered.set(subject, commit);
+    try {
+      if (this.#sent === 0) return await this.#send(commit);
+      return await new Promise((resolve) => this.#waiting.push({ commit, isContended, resolve }));
+    } finally {
+      for (const { subject } of messages)
+        if (this.#unanswered.get(subject) === commit) this.#unanswered.delete(subject);
     }
-    return new Promise((resolve) => this.#waiting.push({ commit, resolve }));
   }
 
   async #send(request: OutgoingBatch): Promise<AppendOutcome> {
@@ -59,18 +66,12 @@ export class GroupCommit {
   }
 
   #sendWaiting(): void {
+    const all = this.#waiting.splice(0);
     const group: Waiting[] = [];
-    // A commit that follows another one to the same subject is likely to be refused, and its group with it.
-    const contended: Waiting[] = [];
-    const before = this.#subjects;
-    this.#subjects = new Set();
     let [count, bytes] = [0, 0];
-    for (const waiting of this.#waiting.splice(0)) {
-      const { messages } = waiting.commit;
-      const isContended = messages.some(({ subject }) => before.has(subject) || this.#subjects.has(subject));
-      (isContended ? contended : group).push(waiting);
-      for (const { subject, payload } of messages) {
-        this.#subjects.add(subject);
+    for (const waiting of all.filter(({ isContended }) => !isContended)) {
+      group.push(waiting);
+      for (const { payload } of waiting.commit.messages) {
         count += 1;
         bytes += payload.length;
       }
@@ -79,7 +80,7 @@ export class GroupCommit {
       [count, bytes] = [0, 0];
     }
     this.#sendGroup(group);
-    this.#sendEach(contended);
+    this.#sendEach(all.filter(({ isContended }) => isContended));
   }
 
   #sendEach(commits: readonly Waiting[]): void {
@@ -120,8 +121,4 @@ function outcomeAt(offset: number, ofGroup: AppendOutcome): AppendOutcome {
 /** The commit that has caused the error gets it again when it is sent alone. */
 function undecided(error: unknown): AppendOutcome {
   return { kind: 'unanswered', reason: messageOf(error) };
-}
-
-function subjectsOf({ messages }: OutgoingBatch): string[] {
-  return messages.map(({ subject }) => subject);
 }

@@ -6,6 +6,7 @@ import { GroupCommit } from '../../../src/metadata/log/group-commit.ts';
 import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
 import { MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
+import { until } from '../../support/until.ts';
 
 const CLIENTS = 32;
 const { appendBatch } = StreamClient.prototype;
@@ -92,6 +93,27 @@ test('writers that race for a key do not make a group fail', async () => {
   const outcomes = await forAll((_address, at) => putIfUnchanged(addresses[at % 30], at % 30));
   expect(outcomes.filter(({ kind }) => kind === 'committed')).toHaveLength(30);
   expect(batches.mock.calls.map(([{ messages }]) => messages.length)).toEqual([2, 58, 2, 2]);
+});
+
+test('commits that reuse the guards of an answered group are merged while a contended one is slow', async () => {
+  let answer;
+  const slow = new Promise((resolve) => (answer = resolve));
+  batches
+    .mockImplementationOnce(appendBatch)
+    .mockImplementationOnce(appendBatch)
+    .mockImplementationOnce(function (...request) {
+      return slow.then(() => appendBatch.apply(this, request));
+    });
+  const writes = addresses.map((_address, at) => putIfUnchanged(addresses[at % 31], at % 31));
+  await Promise.all(writes.slice(0, 31));
+  const queued = jest.spyOn(GroupCommit.prototype, 'appendBatch');
+  const others = forAll(({ key }) =>
+    objects.put({ bucketId: 'other', key }, someObject(), { expected: 'absent', condition }),
+  );
+  await until(() => queued.mock.calls.length === CLIENTS);
+  answer();
+  await Promise.all([others, ...writes]);
+  expect(batches.mock.calls.map(([{ messages }]) => messages.length)).toEqual([2, 60, 2, 64]);
 });
 
 test.each([
