@@ -11,6 +11,8 @@ export interface Component {
   readonly name: string;
   readonly version: string;
   readonly license?: string | null;
+  /** Only crates have them. */
+  readonly authors?: readonly string[];
   /** Where its files are. That of an npm package is relative to the checkout. */
   readonly directory: string;
 }

@@ -12,13 +12,13 @@ export function writeLicences(tree: string, node: string, architecture: Architec
   const bundled = filesIn(join(tree, 'dist')).filter((name) => name.endsWith('.LICENSE'));
   const files = {
     'node.txt': nodeLicence(node),
-    'nats-server.txt': readFileSync('scripts/package/nats-server-licences.txt', 'utf8'),
+    'nats-server.txt': `${readFileSync('scripts/package/nats-server-licences.txt', 'utf8')}\n${mitTerms()}`,
     'npm-packages.txt': [
-      ...productionPackages(tree).map((one) => describe(one, join(tree, one.directory))),
+      ...productionPackages(tree).map((one) => licenceOf(one, join(tree, one.directory))),
       ...bundled.map((name) => readFileSync(join(tree, 'dist', name), 'utf8')),
     ].join('\n\n'),
     'rust-crates.txt': crates(architecture)
-      .map((crate) => describe(crate, crate.directory))
+      .map((crate) => licenceOf(crate, crate.directory))
       .join('\n\n'),
   };
   for (const [name, text] of Object.entries(files)) write(join(tree, 'licenses', name), text);
@@ -36,12 +36,19 @@ function nodeLicence(node: string): string {
   return readFileSync(found, 'utf8');
 }
 
-function describe({ name, version, license }: Component, directory: string): string {
+function mitTerms(): string {
+  return readFileSync('scripts/package/mit-licence.txt', 'utf8');
+}
+
+export function licenceOf({ name, version, license, authors = [] }: Component, directory: string): string {
   const texts = readdirSync(directory)
     .sort()
     .filter((file) => LICENCE_FILE.test(file) && statSync(join(directory, file)).isFile())
     .map((file) => readFileSync(join(directory, file), 'utf8'));
   if (texts.length === 0 && typeof license !== 'string')
     throw new Error(`${name} ${version} states no licence`);
+  // These terms must accompany every copy, but napi-rs, for example, publishes its crates without them.
+  if (texts.length === 0 && license === 'MIT')
+    texts.push(`Copyright ${[...authors, `the contributors to ${name}`].join(', ')}`, mitTerms());
   return [`${name} ${version} (${license ?? 'see below'})`, ...texts].join('\n\n');
 }

@@ -7,6 +7,7 @@ import { afterAll, expect, test } from '@jest/globals';
 import { productionPackages } from '../../../scripts/package/components.ts';
 import { fetchDebianPackages } from '../../../scripts/package/debian-packages.ts';
 import { imageSettingsOf } from '../../../scripts/package/image-settings.ts';
+import { licenceOf } from '../../../scripts/package/licences.ts';
 import { write } from '../../../scripts/package/tools.ts';
 import { billOfMaterials } from '../../../scripts/release/bill-of-materials.ts';
 import { pinnedNatsServer } from '../../../scripts/release/inputs.ts';
@@ -47,7 +48,15 @@ test('the bill of materials names every component once, by its package URL', () 
   ]);
 });
 
-test('it refuses a nats-server whose modules are unknown', () => {
+test('a component under the MIT licence gets its terms, unless it has a licence file', () => {
+  const crate = { name: 'a', version: '1.0.0', license: 'MIT', authors: ['Ann'] };
+  const directory = mkdtempSync(join(inputs, 'crate-'));
+  expect(licenceOf(crate, directory)).toMatch(/Copyright Ann.*Permission is hereby granted/s);
+  write(join(directory, 'LICENSE'), 'Its own text');
+  expect(licenceOf(crate, directory)).toBe('a 1.0.0 (MIT)\n\nIts own text');
+});
+
+test('the bill of materials refuses a nats-server whose modules are unknown', () => {
   const natsServer = { buildInfo: 'file: go1.26.1\n\tpath\tserver\n', sha256 };
   expect(() => billOfMaterials('image.tar', '1.2.3', { ...CONTENTS, natsServer })).toThrow('Go modules');
 });
