@@ -45,7 +45,9 @@ export class UnparsedRequests {
   /** The parser's messages are fixed texts that quote nothing of the request. */
   #refusalOf(error: Error, { remoteAddress: peer }: Socket): string | undefined {
     const reason = systemCodeOf(error) ?? '';
-    if (reason === 'ERR_HTTP_REQUEST_TIMEOUT') return rawRefusal('RequestTimeout');
+    // The client may have sent nothing. Go's client logs every status but 408 as an unsolicited response.
+    if (reason === 'ERR_HTTP_REQUEST_TIMEOUT')
+      return rawRefusal('RequestTimeout', undefined, '408 Request Timeout');
     if (reason === 'HPE_HEADER_OVERFLOW') return rawRefusal('RequestHeaderSectionTooLarge');
     if (!reason.startsWith('HPE_')) return undefined;
     const nowMs = this.#clock.monotonicMs();
@@ -70,8 +72,12 @@ export function watchHandshakes(server: TlsServer, clock: Clock): void {
 }
 
 /** A whole HTTP reply, after which the connection ends. */
-function rawRefusal(code: S3ErrorCode, message: string = S3_ERRORS[code].message): string {
+function rawRefusal(
+  code: S3ErrorCode,
+  message: string = S3_ERRORS[code].message,
+  status = '400 Bad Request',
+): string {
   const body = `<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>${code}</Code><Message>${escapeXml(message)}</Message></Error>`;
   const headers = `Content-Type: application/xml\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close`;
-  return `HTTP/1.1 ${S3_ERRORS[code].status} Bad Request\r\n${headers}\r\n\r\n${body}`;
+  return `HTTP/1.1 ${status}\r\n${headers}\r\n\r\n${body}`;
 }

@@ -5,11 +5,11 @@ import { connect as connectTcp } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { connect } from 'node:tls';
 import { afterEach, expect, test } from '@jest/globals';
-import { Listener } from '../../../../src/s3/gateway/listener.ts';
-import { systemClock } from '../../../../src/base/platform/clock.ts';
-import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { createAuthority } from '../../../support/endpoint-relay.ts';
-import { until } from '../../../support/until.ts';
+import { Listener } from '../../../../../src/s3/gateway/listener.ts';
+import { systemClock } from '../../../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../../../src/base/platform/log.ts';
+import { createAuthority } from '../../../../support/endpoint-relay.ts';
+import { until } from '../../../../support/until.ts';
 
 let listener;
 afterEach(() => listener.close(100));
@@ -45,6 +45,22 @@ test('a client that misses the handshake timeout is disconnected, and its valid 
   await until(async () => failures.length > 0, 100_000);
   expect(await replyOn(socket)).toBe('');
   expect(failures).toEqual(['timeout']);
+}, 120_000);
+
+test('a connection that is never used gets 408, whatever terminates its TLS', async () => {
+  const fallback = await withoutFront();
+  const listeners: Listener[] = [];
+  const replies: Promise<string>[] = [];
+  for (const options of [{}, { tls: fallback.tls }, fallback]) {
+    const socket = await open({}, options);
+    listeners.push(listener);
+    replies.push(text(options.tls ? connect({ socket, rejectUnauthorized: false }) : socket));
+  }
+  try {
+    for (const reply of replies) expect(await reply).toMatch(/^HTTP\/1.1 408 Request Timeout\r/);
+  } finally {
+    await Promise.all(listeners.slice(0, -1).map((other) => other.close(100)));
+  }
 }, 120_000);
 
 test('the handshake timeout does not count the time in which the node itself was stalled', async () => {
