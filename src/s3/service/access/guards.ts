@@ -2,28 +2,47 @@
 // consent, a missing key is hidden from callers who may not list the bucket, and new records require free
 // metadata capacity. ../pipeline.ts has their order.
 
+import { HEADER } from '../../../net/bus/rpc/envelope.ts';
 import type { OperationCall, OperationReply } from '../../../net/bus/rpc/operation.ts';
 import { whenResolved, whenSettled, type MaybePromise } from '../../../base/core/maybe-promise.ts';
 import { parseCopySource } from '../../../contracts/copy-source.ts';
 import { operations } from '../../../contracts/operations.ts';
 import { renamedKeyOf } from '../../../contracts/rename-source.ts';
-import { deniedBecause, isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
+import { deniedBecause, isS3Error, S3_ERRORS, S3Error } from '../../../contracts/s3-errors.ts';
 import { isReadableBucketName } from '../../../contracts/snapshot-buckets.ts';
 import { type ServiceParts, mapHandlers, type OperationTable } from '../handler.ts';
 import { resolveReadable } from '../snapshot-reads/snapshot-names.ts';
 import { concealed, identityOf, type Hidden } from './access.ts';
 
-/** Rejects anonymous callers of the operations that declare `needsAccount`. */
+const NO_ACCOUNT = `The request is anonymous, because it has no ${HEADER.accountId} header and no signature.`;
+
+/**
+ * Rejects anonymous callers of the operations that declare `needsAccount`. Over NATS, a refusal names the
+ * missing header. That sentence depends only on the request, so it reveals nothing about a bucket.
+ */
 export function requireCallers(parts: ServiceParts, table: OperationTable): OperationTable {
   return mapHandlers(table, (handler, name) => {
-    const message = operations[name].needsAccount;
     // MinIO's clients upload large files to a public bucket in parts.
-    if (message === false || (name === 'CreateMultipartUpload' && parts.minioDialect)) return handler;
-    return async (call) => {
-      if ((call.context.accountId ?? '') === '') throw deniedBecause(message);
-      return handler(call);
+    const message =
+      name === 'CreateMultipartUpload' && parts.minioDialect ? false : operations[name].needsAccount;
+    return (call) => {
+      const { accountId = '', origin } = call.context;
+      if (accountId !== '') return handler(call);
+      if (message !== false)
+        return Promise.reject(deniedBecause(origin === undefined ? `${message} ${NO_ACCOUNT}` : message));
+      if (origin !== undefined) return handler(call);
+      return whenSettled(
+        () => handler(call),
+        (reply) => reply,
+        explainAnonymous,
+      );
     };
   });
+}
+
+function explainAnonymous(error: unknown): never {
+  if (!isS3Error(error) || error.message !== S3_ERRORS.AccessDenied.message) throw error;
+  throw new S3Error(error.code, `${error.message} ${NO_ACCOUNT}`, error, error.cause);
 }
 
 /** In a Requester Pays bucket, other accounts must send `RequestPayer`, and anonymous callers are denied. */

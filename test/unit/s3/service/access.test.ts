@@ -161,8 +161,18 @@ describe('a refusal', () => {
 
   test('tells no other caller why', async () => {
     await deny('*', 's3:PutObject');
-    for (const account of [OTHER_ACCOUNT, undefined])
-      expect(await words('PutObject', OBJECT, { account, body: 'x' })).toBe('Access Denied.');
+    for (const caller of [{ account: OTHER_ACCOUNT }, { account: undefined, origin: { secure: true } }])
+      expect(await words('PutObject', OBJECT, { ...caller, body: 'x' })).toBe('Access Denied.');
+  });
+
+  test.each([
+    ['PutObject', OBJECT],
+    ['GetObject', { ...OBJECT, Key: 'missing' }],
+    ['ListBuckets', {}],
+    ['CreateBucket', { Bucket: 'other' }],
+    ['CreateMultipartUpload', OBJECT],
+  ])('of %s over NATS without an account names the header', async (operation, request) => {
+    expect(await words(operation, request, { account: undefined, body: 'x' })).toContain('no X-Account-ID');
   });
 });
 
