@@ -1,11 +1,14 @@
 // The operator commands against a running node: their JSON, their exit codes, and whom they trust.
 
 import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { CreateBucketCommand, GetObjectCommand, ListMultipartUploadsCommand } from '@aws-sdk/client-s3';
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { RUNNING_RELEASE } from '../../../src/base/platform/version.ts';
+import { partBytesOf } from '../../../src/tools/cli/store/put-stream.ts';
 import { PREDASTORE, TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 
@@ -19,9 +22,9 @@ afterAll(() => cluster.close(), 60_000);
 
 const pathOf = (name) => join(cluster.directory, name);
 
-function start(args, variables = {}) {
+function start(args, variables = {}, last = pathOf('cluster.toml')) {
   const env = { PATH: process.env['PATH'], PREDA_DIR: cluster.directory, ...variables };
-  const child = spawn(process.execPath, [PREDASTORE, ...args, pathOf('cluster.toml')], { env });
+  const child = spawn(process.execPath, [PREDASTORE, ...args, last], { env });
   const printed = { stdout: '', stderr: '' };
   for (const name of ['stdout', 'stderr']) child[name].on('data', (bytes) => (printed[name] += bytes));
   return { child, printed, closed: once(child, 'close') };
@@ -117,6 +120,65 @@ test('ca --with-nats adds the CA certificate of the NATS servers', async () => {
   expect(stdout).toContain(await readFile(pathOf('certs/ca.pem'), 'utf8'));
   expect(new Set(stdout.match(/-----BEGIN CERTIFICATE-----[^-]+/g)).size).toBe(2);
 }, 60_000);
+
+describe('put -', () => {
+  const [Bucket, PART] = ['piped', partBytesOf(0)];
+  const bytes = randomBytes(2 * PART + 1);
+  const get = (Key) => cluster.s3(1).send(new GetObjectCommand({ Bucket, Key }));
+  const uploads = async () =>
+    (await cluster.s3(1).send(new ListMultipartUploadsCommand({ Bucket }))).Uploads ?? [];
+  const put = (key) => {
+    const variables = {
+      PREDASTORE_CONFIG: pathOf('cluster.toml'),
+      PREDASTORE_ACCOUNT: TEST_CREDENTIALS.accountId,
+      TMPDIR: pathOf('missing'),
+    };
+    return start(['put', '--json', '-'], variables, `${Bucket}/${key}`);
+  };
+  beforeAll(() => cluster.s3(1).send(new CreateBucketCommand({ Bucket })));
+
+  test.each([0, PART, 2 * PART + 1])(
+    'stores %d bytes with a checksum, and without a temporary file',
+    async (Size) => {
+      const { child, printed, closed } = put('whole');
+      child.stdin.end(bytes.subarray(0, Size));
+      expect([await closed, printed.stderr]).toEqual([[0, null], '']);
+      const { Body, ETag, ChecksumCRC32C } = await get('whole');
+      expect(bytes.subarray(0, Size).equals(await Body.transformToByteArray())).toBe(true);
+      expect(JSON.parse(printed.stdout)).toEqual({ Bucket, Key: 'whole', Size, ETag });
+      expect(ChecksumCRC32C).toHaveLength(8);
+    },
+    60_000,
+  );
+
+  test.each(['SIGINT', 'SIGTERM'])(
+    'leaves nothing after %s',
+    async (signal) => {
+      const { child, closed } = put('cut');
+      child.stdin.write(bytes.subarray(0, PART + 1));
+      await until(async () => (await uploads()).length === 1, 50_000);
+      child.kill(signal);
+      // Ctrl-C also ends the writer of the pipe.
+      if (signal === 'SIGINT') child.stdin.end();
+      expect([await closed, await uploads()]).toEqual([[null, signal], []]);
+      await expect(get('cut')).rejects.toMatchObject({ name: 'NoSuchKey' });
+    },
+    60_000,
+  );
+
+  test('leaves no upload when a part is refused', async () => {
+    await json(`quota --bucket ${Bucket} --size 40M`);
+    const { child, printed, closed } = put('large');
+    child.stdin.end(bytes.subarray(0, PART + 1));
+    expect((await closed)[0]).toBeGreaterThan(0);
+    expect([printed.stderr, await uploads()]).toEqual([expect.stringMatching(/quota/i), []]);
+  }, 60_000);
+
+  test('has room for the 5 TiB of a single PUT', () => {
+    const sizes = Array.from({ length: 10_000 }, (_, index) => partBytesOf(index));
+    expect(sizes.reduce((sum, size) => sum + size)).toBeGreaterThan(5 * 2 ** 40);
+  });
+});
 
 test('changes of a key are reported as JSON', async () => {
   const { access_key_id: id } = await json('key create');

@@ -16,6 +16,9 @@ export const PUT = {
   args: 'FILE BUCKET[/KEY]',
   summary: 'upload a file (- is standard input) or a directory',
   options: RECURSIVE,
+  details: `Standard input of more than 16 MiB becomes a multipart upload, which is aborted if the command fails or
+is interrupted. One part is in memory at a time. Parts have 16 MiB for the first 12 GiB, and reach 1 GiB after
+787 GiB.`,
   shared: STORE,
 } as const;
 

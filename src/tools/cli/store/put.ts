@@ -1,10 +1,8 @@
 // `predastore put` uploads a file, a directory or standard input.
 
 import { createReadStream } from 'node:fs';
-import { mkdtemp, open, opendir, rm, stat } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { opendir, stat } from 'node:fs/promises';
 import { basename, join, relative, sep } from 'node:path';
-import { pipeline } from 'node:stream/promises';
 import type { PUT } from '../declarations/objects.ts';
 import type { Input } from '../input.ts';
 import { misuse } from '../command.ts';
@@ -13,6 +11,7 @@ import { inParallel } from '../../../base/platform/parallel.ts';
 import { parseLocation, show, targetOf, type Location } from './location.ts';
 import { result } from './output.ts';
 import { Progress } from './progress.ts';
+import { putStream } from './put-stream.ts';
 import { withStore, type Session } from './store-command.ts';
 
 export function put(input: Input<typeof PUT>): Promise<number> {
@@ -56,17 +55,12 @@ async function* filesBelow(folder: string): AsyncGenerator<string> {
   }
 }
 
-/** The length of a pipe is known only at its end, so its data is spooled to a file first. */
-async function putStandardInput(session: Session, location: Location): Promise<void> {
-  if (location.key === '' || location.key.endsWith('/'))
-    throw misuse('standard input needs a key: put - BUCKET/KEY');
-  const folder = await mkdtemp(join(tmpdir(), 'predastore-put-'));
-  try {
-    const file = join(folder, basename(location.key));
-    const kept = await open(file, 'wx', 0o600);
-    await pipeline(process.stdin, kept.createWriteStream());
-    await putFile(session, file, location);
-  } finally {
-    await rm(folder, { recursive: true, force: true });
-  }
+async function putStandardInput({ store, output }: Session, { bucket, key }: Location): Promise<void> {
+  if (key === '' || key.endsWith('/')) throw misuse('standard input needs a key: put - BUCKET/KEY');
+  const target = { Bucket: bucket, Key: key };
+  const source = new Progress(output, basename(key), undefined).count(process.stdin);
+  const stored = await putStream(store, target, source).finally(() => {
+    if (output.isTerminal) output.draw('');
+  });
+  await result(output, { ...target, ...stored }, `standard input -> ${show({ bucket, key })}`);
 }

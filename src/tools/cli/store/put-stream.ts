@@ -1,0 +1,157 @@
+// Uploads a stream of unknown length through one buffer: as a single PUT if it fits, and otherwise in parts.
+//
+// Invariant: after a failure or a signal, the upload is aborted, or else a message names it.
+
+import { constants } from 'node:os';
+import { messageOf } from '../../../base/core/errors.ts';
+import { MIB, MULTIPART_PARTS_MAX } from '../../../base/core/limits.ts';
+import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
+import { CommandError } from '../command.ts';
+import { printMessage } from '../terminal.ts';
+import type { Session } from './store-command.ts';
+
+const FIRST_PART_BYTES = 16 * MIB;
+const LARGEST_PART_BYTES = 1024 * MIB;
+/** Parts grow, so that an upload can have the 5 TiB of a single PUT, and a short one needs little memory. */
+const PARTS_PER_DOUBLING = 800;
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+const REPEATABLE = { idempotencyKey: 'auto' } as const;
+/** The checksum that a single PUT stores. Downloads verify it. */
+const CHECKSUM = { ChecksumAlgorithm: 'CRC32C', ChecksumType: 'FULL_OBJECT' } as const;
+
+type Store = Session['store'];
+type Target = Readonly<Record<'Bucket' | 'Key', string>>;
+type Upload = Target & { readonly UploadId: string };
+/** It returns the last part. A part is valid until the next one is requested. */
+type Parts = AsyncGenerator<Uint8Array, Uint8Array>;
+
+interface Stored {
+  readonly Size: number;
+  readonly ETag: string;
+}
+
+export function partBytesOf(index: number): number {
+  return Math.min(LARGEST_PART_BYTES, FIRST_PART_BYTES * 2 ** Math.floor(index / PARTS_PER_DOUBLING));
+}
+
+export async function putStream(
+  store: Store,
+  target: Target,
+  source: AsyncIterable<Uint8Array>,
+): Promise<Stored> {
+  const parts = partsOf(source);
+  const first = await parts.next();
+  if (first.done === true) {
+    const { ETag } = await store.putObject({ ...target, Body: first.value }, REPEATABLE);
+    return { Size: first.value.length, ETag };
+  }
+  return deferringSignals(async (signal) => {
+    // This call is not interrupted, because the abort needs its reply.
+    const { UploadId } = await store.createMultipartUpload({ ...target, ...CHECKSUM }, REPEATABLE);
+    const upload = { ...target, UploadId };
+    try {
+      return await sendParts(store, upload, { first: first.value, rest: parts }, signal);
+    } catch (error) {
+      await abort(store, upload);
+      throw error;
+    }
+  });
+}
+
+async function* partsOf(source: AsyncIterable<Uint8Array>): Parts {
+  let buffer = Buffer.allocUnsafe(partBytesOf(0));
+  let [index, filled] = [0, 0];
+  for await (let piece of source) {
+    while (filled + piece.length > buffer.length) {
+      const room = buffer.length - filled;
+      buffer.set(piece.subarray(0, room), filled);
+      yield buffer;
+      [index, filled, piece] = [index + 1, 0, piece.subarray(room)];
+      if (index === MULTIPART_PARTS_MAX)
+        throw new S3Error('EntityTooLarge', 'The input exceeds 5 TiB. Split it into several objects.');
+      if (partBytesOf(index) > buffer.length) buffer = Buffer.allocUnsafe(partBytesOf(index));
+    }
+    buffer.set(piece, filled);
+    filled += piece.length;
+  }
+  return buffer.subarray(0, filled);
+}
+
+async function sendParts(
+  store: Store,
+  upload: Upload,
+  { first, rest }: { readonly first: Uint8Array; readonly rest: Parts },
+  signal: AbortSignal,
+): Promise<Stored> {
+  const sent = [];
+  let Size = 0;
+  for (
+    let part: IteratorResult<Uint8Array, Uint8Array> = { value: first };
+    ;
+    part = await nextPart(rest, signal)
+  ) {
+    const PartNumber: number = sent.length + 1;
+    const request = { ...upload, PartNumber, Body: part.value };
+    const { ETag } = await store.uploadPart(request, { ...REPEATABLE, signal });
+    sent.push({ PartNumber, ETag });
+    Size += part.value.length;
+    if (part.done === true) break;
+  }
+  // Ctrl-C also ends the program that writes the input, so its end does not prove that it is complete.
+  signal.throwIfAborted();
+  const { ETag } = await store.completeMultipartUpload(
+    { ...upload, MultipartUpload: { Parts: sent } },
+    REPEATABLE,
+  );
+  return { Size, ETag };
+}
+
+/** The input may stay silent for any time, so a signal ends the wait. */
+function nextPart(parts: Parts, signal: AbortSignal): ReturnType<Parts['next']> {
+  signal.throwIfAborted();
+  return new Promise((resolve, reject) => {
+    const stop = (): void => reject(signal.reason as Error);
+    signal.addEventListener('abort', stop);
+    parts
+      .next()
+      .finally(() => signal.removeEventListener('abort', stop))
+      .then(resolve, reject);
+  });
+}
+
+async function abort(store: Store, upload: Upload): Promise<void> {
+  try {
+    await store.abortMultipartUpload(upload, REPEATABLE);
+  } catch (error) {
+    if (isS3Error(error) && error.status === 404) return;
+    printMessage(
+      `predastore: the upload ${upload.UploadId} could not be aborted: ${messageOf(error)}`,
+      'Its parts take space until an S3 client or a lifecycle rule aborts it.',
+    );
+  }
+}
+
+/**
+ * A signal ends the process only after `work` has cleaned up. Further signals wait too, because `timeout`,
+ * `sudo` and a closing terminal can each deliver two.
+ */
+async function deferringSignals<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const interrupted = new AbortController();
+  const received: NodeJS.Signals[] = [];
+  const onSignal = (name: NodeJS.Signals): void => {
+    received[0] ??= name;
+    interrupted.abort();
+  };
+  for (const name of STOP_SIGNALS) process.on(name, onSignal);
+  try {
+    return await work(interrupted.signal).finally(() => {
+      for (const name of STOP_SIGNALS) process.off(name, onSignal);
+    });
+  } catch (error) {
+    const [name] = received;
+    if (name === undefined) throw error;
+    // A shell stops its script only if the signal has ended the command. Process 1 survives this call.
+    process.kill(process.pid, name);
+    throw new CommandError(128 + constants.signals[name], `${name} has interrupted the upload.`, error);
+  }
+}
