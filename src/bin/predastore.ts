@@ -2,6 +2,7 @@
 // Entry point of the `predastore` CLI. It runs one command of cli/command-table.ts and maps errors to exit
 // codes.
 
+import { printCheckResult } from '../tools/cli/check-result.ts';
 import { CommandError, EXIT, say } from '../tools/cli/command.ts';
 import { printMessage } from '../tools/cli/terminal.ts';
 import { isUniformJson } from '../tools/cli/json-output.ts';
@@ -37,6 +38,11 @@ main().then(
   (code) => process.exit(code),
   (error: unknown) => {
     if (isNotRead(error)) process.exit(NOT_READ);
+    // A monitoring system reads only standard output, and would take the code of a usage error for an outage.
+    if (process.argv[2] === 'check') {
+      const flags = { json: process.argv.includes('--json') };
+      process.exit(printCheckResult(flags, [{ state: 'unknown', text: messageOf(error) }]));
+    }
     printMessage(`predastore: ${messageOf(error)}`);
     const code = exitCodeOf(error);
     if (isUniformJson() && process.argv.includes('--json'))

@@ -11,6 +11,7 @@ import type { Readiness } from '../s3/gateway/node-routes.ts';
 import type { ViewPosition } from './health/layout-lag.ts';
 import { askOverBus, firstAnswer, membersOf } from './health/observe.ts';
 import type { PaceReport } from './health/pace-report.ts';
+import { REPLICA_BEHIND } from './health/phrases.ts';
 import { lagText } from './health/slow-nodes.ts';
 import { isReady } from './health/shard-state.ts';
 import type { SweepCoverage } from '../objects/maintenance/repair-coverage.ts';
@@ -162,8 +163,7 @@ function withReplicaProblem(
   replicaProblem: string | undefined,
 ): MemberStatus {
   const { replicas, servers = [], behind = [] } = status;
-  if (behind.includes(server))
-    return { ...status, replicaProblem: replicaProblem ?? 'its replica is not up to date' };
+  if (behind.includes(server)) return { ...status, replicaProblem: replicaProblem ?? REPLICA_BEHIND };
   if (replicaProblem === undefined) return status;
   const isCounted = replicas !== undefined && servers.includes(server);
   const corrected = isCounted && { replicas: { ...replicas, following: replicas.following - 1 } };

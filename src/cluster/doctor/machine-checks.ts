@@ -24,6 +24,7 @@ import { checkDirectory, checkFile, type Account, type NeededFile } from './file
 import { checkFsync, hungDisk } from './fsync-latency.ts';
 import { checkDescriptors, checkUdpBuffers } from './kernel-limits.ts';
 import { checkPorts } from './ports.ts';
+import { checkFileSystem } from './production.ts';
 import { shellQuoted } from '../../base/core/text.ts';
 
 const DISK_TIMEOUT_MS = 10_000;
@@ -75,6 +76,7 @@ export class MachineChecks {
       ),
       ...paths.map((path) => this.#onDisk('files', path, () => checkDirectory(path, user))),
       ...paths.map((path) => this.#onDisk('fsync', path, () => checkFsync(path, this.#runtime))),
+      ...paths.map((path) => this.#onDisk('file-system', path, () => checkFileSystem(path))),
       this.#checkCertificate(settings, directory),
     ]);
     return [...groups.flat(), ...disks.flatMap((disk) => diskProblem(disk, node.id)), ...file.checks];

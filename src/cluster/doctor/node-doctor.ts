@@ -10,12 +10,14 @@ import type { BucketRecord, NodeRecord } from '../../contracts/records.ts';
 import { present } from '../../base/core/assert.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { warningsAboutNode } from '../../base/platform/node-release.ts';
+import { memoryLimitBytes } from '../../base/platform/process-usage.ts';
 import { installedRelease, releaseText, RUNNING_RELEASE } from '../../base/platform/version.ts';
 import { checkBucketPolicies } from './bucket-policies.ts';
 import { attempt, ok, warning, worstFirst, type Check } from './check.ts';
 import { accountOf } from './file-access.ts';
 import { checkIamRecords, type IamInspector } from './iam-records.ts';
 import { MachineChecks, type DoctorRuntime } from './machine-checks.ts';
+import { checkMemory, checkRedundancy } from './production.ts';
 
 /** The limit of the schema. */
 const CHECKS_MAX = 200;
@@ -60,7 +62,8 @@ async function checkNode(sources: DoctorSources, machine: MachineChecks, nowMs: 
   const policies = await attempt('policies', () =>
     checkBucketPolicies(sources.usage.buckets(), replacesMinio),
   );
-  const all = [...checks, ...records, ...checkEventTargets(sources), ...policies, ...versions];
+  const production = [checkMemory(memoryLimitBytes()), checkRedundancy(settings.config.erasure.parityShards)];
+  const all = [...checks, ...production, ...records, ...checkEventTargets(sources), ...policies, ...versions];
   return worstFirst(all).slice(0, CHECKS_MAX);
 }
 

@@ -9,3 +9,6 @@ export function counted(count: number, noun: string): string {
 export function nodeList(ids: readonly number[]): string {
   return `${ids.length === 1 ? 'node' : 'nodes'} ${ids.join(', ')}`;
 }
+
+/** The problem of a metadata replica that is behind, but has not stopped. */
+export const REPLICA_BEHIND = 'its replica is not up to date';

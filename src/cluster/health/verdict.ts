@@ -60,6 +60,17 @@ export function healthOf(observed: Observations): Health {
   return { ...health, reasons: health.reasons.slice(0, REASONS_MAX) };
 }
 
+/** The reasons about storage that repair does not remove. */
+export function lastingFaultsOf({ nodes, membership }: Observations): readonly string[] {
+  const holders = nodes.filter(({ id }) => mayHoldShards(id, membership));
+  return [
+    ...holders.flatMap(diskFaultsOf),
+    ...holders.flatMap(protectionFaultsOf),
+    ...fullStorageFaultsOf(nodes, takersOf(holders, membership)),
+    ...unplacedFaultsOf(nodes),
+  ];
+}
+
 /** Names the slow disks and links. The slowness that costs tolerance is among the faults already. */
 function withSlowNodes(health: Health, { nodes }: Observations): Health {
   const found = slownessOf(nodes);
@@ -237,7 +248,6 @@ function assessShards(
     const slow = node.status && tooSlow(node.id, observers);
     return slow ? { faults: [slownessText(slow), ...state.faults, ...state.unknowns], unknowns: [] } : state;
   });
-  const unplaced = Math.max(0, ...statuses.map(({ shards_unplaced: count = 0 }) => count));
   const parity = lowest(statuses.map(({ lowest_parity: shards }) => shards));
   const nodes = lowest(statuses.map((status) => status.node_failures_tolerated ?? status.lowest_parity));
   const failed = states.filter(({ faults }) => faults.length > 0).length;
@@ -250,7 +260,7 @@ function assessShards(
       ...sentencesOf(states, 'faults'),
       ...holders.flatMap(unfinishedMirrorsOf),
       ...holders.flatMap(crowdingFaultsOf),
-      ...(unplaced === 0 ? [] : [unplacedSentence(unplaced)]),
+      ...unplacedFaultsOf(observers),
     ],
     unknowns: [...unlisted, ...sentencesOf(states, 'unknowns'), ...unconfirmedMovesOf(holders, states)],
     limits: [
@@ -309,8 +319,10 @@ function sentencesOf(states: readonly ShardState[], kind: keyof ShardState): rea
   return states.flatMap((state) => state[kind]);
 }
 
-function unplacedSentence(shards: number): string {
-  return `No node is free to take ${counted(shards, 'shard')} of removed nodes. Add a node.`;
+function unplacedFaultsOf(nodes: readonly NodeObservation[]): readonly string[] {
+  const shards = Math.max(0, ...nodes.map(({ status }) => status?.shards_unplaced ?? 0));
+  if (shards === 0) return [];
+  return [`No node is free to take ${counted(shards, 'shard')} of removed nodes. Add a node.`];
 }
 
 function parityLimits(parity: number | undefined, statuses: readonly Status[]): readonly string[] {
@@ -388,7 +400,7 @@ function isFailedMember({ status }: NodeObservation): boolean {
   return status === undefined || status.metadata_replica_problem !== undefined;
 }
 
-function replicaFaultsOf({ id, status }: NodeObservation): readonly string[] {
+export function replicaFaultsOf({ id, status }: NodeObservation): readonly string[] {
   const problem = status?.metadata_replica_problem;
   if (problem === undefined) return [];
   const lag = laggingReplica({ id, status });

@@ -23,7 +23,7 @@ import { CONFIG } from './declarations/config.ts';
 import { CA, CLIENT_KEY, ENV, KEYGEN, NATS_USERS } from './declarations/credentials.ts';
 import { DEV, DEV_CERTS, DEV_CLEAN, DEV_DOWN, DEV_UP } from './declarations/dev.ts';
 import { DISK } from './declarations/disk.ts';
-import { DOCTOR } from './declarations/doctor.ts';
+import { CHECK, DOCTOR } from './declarations/doctor.ts';
 import { INIT, JOIN, TOKEN } from './declarations/enrollment.ts';
 import { IMPORT } from './declarations/import.ts';
 import { KEY } from './declarations/key.ts';
@@ -90,6 +90,7 @@ export const COMMANDS: Readonly<Record<string, Runnable>> = {
   snapshot: command(SNAPSHOT, async () => (await import('./commands/snapshot.ts')).snapshot),
   status: command(STATUS, async () => (await import('./commands/status.ts')).status),
   doctor: command(DOCTOR, async () => (await import('./commands/doctor.ts')).doctor),
+  check: command(CHECK, async () => (await import('./commands/check.ts')).check),
   top: command(TOP, async () => (await import('./commands/top.ts')).top),
   du: command(DU, async () => (await import('./commands/usage.ts')).du),
   tasks: command(TASKS, async () => (await import('./commands/tasks.ts')).tasks),

@@ -21,7 +21,7 @@ const COMMON_COMMANDS: Groups = {
 const ALL_COMMANDS: Groups = {
   'Get started': 'init user env dev',
   'Store objects': 'bucket ls put get cp rm stat watch snapshot import',
-  Monitor: 'status doctor top du tasks support-bundle',
+  Monitor: 'status doctor check top du tasks support-bundle',
   Maintain: 'config restart upgrade rs class clock',
   'Add or replace machines and disks': 'token join node disk metadata reset',
   'Control access and encryption': 'account key role session oidc kms',
@@ -59,7 +59,7 @@ those servers and your own login: --nkey, --creds or their variables, or else AW
 AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN. --sign needs these three and AWS_REGION.`;
 
 const EXIT_CODES = `Every command takes --json. Exit codes: 0 success, 1 failure, 2 usage error, 3 not found,
-4 access denied, 5 unavailable.`;
+4 access denied, 5 unavailable. Only check has those of Nagios.`;
 
 /** `line` begins with `help`, has `--help` anywhere, or is empty. */
 export function helpAbout(commands: Commands, line: readonly string[]): string {

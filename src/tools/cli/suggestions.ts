@@ -16,7 +16,7 @@ const OTHER_COMMANDS = byWord({
   'bucket add': 'mkdir',
   'bucket remove': 'rmdir',
   status: 'info health ping stats ready',
-  doctor: 'check diagnose',
+  doctor: 'diagnose',
   du: 'usage size',
   'tasks start repair': 'heal',
   'tasks status lifecycle': 'ilm',

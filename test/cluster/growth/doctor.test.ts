@@ -1,4 +1,4 @@
-// `predastore doctor` against real nodes: all up, one stopped, and all stopped with a key that is refused.
+// `predastore doctor` and `check` against real nodes: all up, one stopped, and all stopped with a key that is refused.
 
 import { chmod } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -20,6 +20,11 @@ async function doctor() {
   return (node, name) => checks.filter((one) => one.node === node && one.check === name);
 }
 
+async function expectCheck(code, line, ...flags) {
+  const text = expect.stringMatching(new RegExp(`^PREDASTORE ${line}.*\\n$`));
+  expect(await cluster.predastore('check', ...flags)).toEqual({ code, text });
+}
+
 test(
   'every node checks itself and reaches every port of its peers',
   async () => {
@@ -28,12 +33,39 @@ test(
       expect(of(node, 'ports')).toMatchObject([
         { result: 'ok', detail: 'All ports (11) answer at node 1, 2, 3.' },
       ]);
-      for (const name of ['files', 'certificates', 'configuration'])
+      for (const name of ['files', 'certificates', 'configuration', 'redundancy'])
         expect(new Set(of(node, name).map(({ result }) => result))).toEqual(new Set(['ok']));
       // These results depend on the machine that runs the test.
-      for (const name of ['fsync', 'clock', 'udp-buffers', 'descriptors', 'versions'])
+      for (const name of [
+        'fsync',
+        'clock',
+        'udp-buffers',
+        'descriptors',
+        'versions',
+        'file-system',
+        'memory',
+      ])
         expect(of(node, name)).not.toEqual([]);
     }
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'check passes a sound cluster, and prints one line for a usage error and at its timeout',
+  async () => {
+    await cluster.predastore('status', '--wait');
+    const { code, text } = await cluster.predastore('check', '--json');
+    const { state, problems } = JSON.parse(text);
+    // These depend on the machine that runs the test.
+    expect(problems.filter((one) => !/% free|metadata storage|An fsync/.test(one.text))).toEqual([]);
+    expect(state).toBe(['ok', 'warning', 'critical'][code]);
+    await expectCheck(3, 'UNKNOWN - Unknown option', '--nonsense');
+    await cluster.pause(3);
+    await expectCheck(3, 'UNKNOWN - .*no answer within 1s', '--timeout', '1s').finally(() =>
+      cluster.resume(3),
+    );
+    await cluster.predastore('status', '--wait');
   },
   TIMEOUT_MS,
 );
@@ -50,6 +82,7 @@ test(
     expect(of(3, 'node')).toContainEqual(expect.objectContaining({ detail: 'The node is not running.' }));
     expect(of(3, 'descriptors')).toMatchObject([{ result: 'unknown' }]);
     expect(of(3, 'fsync')[0].detail).toContain('An fsync in');
+    await expectCheck(2, 'CRITICAL - ');
   },
   TIMEOUT_MS,
 );
@@ -58,6 +91,7 @@ test(
   'without a cluster and with a key that cannot be loaded, it still finds the cause',
   async () => {
     await Promise.all([cluster.powerOff(1), cluster.powerOff(2)]);
+    await expectCheck(2, 'CRITICAL - Unavailable: ');
     const key = join(cluster.directory, 'encryption.key');
     await chmod(key, 0o644);
     const { code, text } = await cluster.predastore('doctor');

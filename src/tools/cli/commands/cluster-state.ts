@@ -31,6 +31,8 @@ export interface NodeState extends NodeObservation {
   readonly id: NodeId;
   readonly ready: boolean;
   readonly condition: string;
+  /** The answer of its readiness check, if that names a problem although the node is ready. */
+  readonly caveat?: string;
   /** The address that it has registered, or else that of the configuration. */
   readonly host: string | undefined;
   readonly endpoint: string | undefined;
@@ -228,7 +230,7 @@ interface Findings {
   readonly gateway: NodeState['gateway'];
 }
 
-type Judgement = Pick<NodeState, 'ready' | 'condition' | 'unseen'>;
+type Judgement = Pick<NodeState, 'ready' | 'condition' | 'caveat' | 'unseen'>;
 
 /**
  * A node with an unreachable S3 endpoint is not ready, whatever it reports. A certificate that this command
@@ -253,6 +255,7 @@ function judgeWithoutStatus({ ready, pid, gateway }: Findings, unseen: Pick<Judg
 }
 
 function judged(ready: boolean, reason: string): Judgement {
+  if (ready && reason.startsWith('ready, but ')) return { ready, condition: 'ready', caveat: reason };
   return { ready, condition: ready ? 'ready' : `not ready (${reason})` };
 }
 

@@ -2,6 +2,7 @@
 //
 // The command must work when nothing else does, so a failure to reach the cluster is one of its results.
 
+import { isIP } from 'node:net';
 import type { Config } from '../../../contracts/config/config.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { messageOf } from '../../../base/core/errors.ts';
@@ -23,6 +24,7 @@ import {
   type NodeReport,
 } from '../../../cluster/doctor/cluster-checks.ts';
 import { checkPorts, isClosedShardPort } from '../../../cluster/doctor/ports.ts';
+import { checkFixedAddress } from '../../../cluster/doctor/production.ts';
 import type { InstalledNode } from '../../../cluster/enrollment/installed-node.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
@@ -46,6 +48,18 @@ interface Answers {
 }
 
 export async function doctor(input: Input<typeof DOCTOR>): Promise<number> {
+  const rows = await doctorRows(input);
+  const result = rows[0]?.result ?? 'unknown';
+  report(
+    input.flags,
+    { result, counts: countsOf(rows), checks: rows },
+    doctorLines(rows, input.flags.all === true),
+  );
+  return result === 'failed' ? EXIT.failed : EXIT.ok;
+}
+
+/** The results of all checks, worst first. */
+export async function doctorRows(input: Input<typeof DOCTOR>): Promise<readonly Row[]> {
   const { access, installed, problem } = locate(input);
   const { nodes: local, problems } = localNodes(access, installed, input.flags);
   const { connection, reports } = access === undefined ? notAsked(problem) : await askCluster(access, local);
@@ -60,14 +74,11 @@ export async function doctor(input: Input<typeof DOCTOR>): Promise<number> {
     // A node opens its shard port only after its metadata, so no firewall is to blame.
     .filter((row) => !reports.some(({ node, isWaiting }) => isWaiting && isClosedShardPort(row, node)));
   const general = await checkThisMachine(access?.config, local.length > 0, connection);
-  const rows = worstFirst<Row>([...problems, connection, ...general, ...ofNodes]);
-  const result = rows[0]?.result ?? 'unknown';
-  report(
-    input.flags,
-    { result, counts: countsOf(rows), checks: rows },
-    doctorLines(rows, input.flags.all === true),
+  const addresses = new Set(
+    local.map(({ settings }) => settings.node.host).filter((host) => isIP(host) !== 0),
   );
-  return result === 'failed' ? EXIT.failed : EXIT.ok;
+  const fixed = await Promise.all([...addresses].map((address) => checkFixedAddress(address)));
+  return worstFirst<Row>([...problems, connection, ...general, ...fixed, ...ofNodes]);
 }
 
 /** Unusable files of an installed node are a result. Any other error here is a usage error. */

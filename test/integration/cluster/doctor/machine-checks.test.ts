@@ -13,6 +13,12 @@ import { checkFsync } from '../../../../src/cluster/doctor/fsync-latency.ts';
 import { checkDescriptors, checkUdpBuffers } from '../../../../src/cluster/doctor/kernel-limits.ts';
 import { MachineChecks } from '../../../../src/cluster/doctor/machine-checks.ts';
 import { checkPorts } from '../../../../src/cluster/doctor/ports.ts';
+import {
+  checkFileSystem,
+  checkFixedAddress,
+  checkMemory,
+  checkRedundancy,
+} from '../../../../src/cluster/doctor/production.ts';
 import { ensureCertificates } from '../../../../src/net/pki/certificates.ts';
 import { openS3Authority } from '../../../../src/net/pki/s3-authority.ts';
 import { DAY_MS, systemClock } from '../../../../src/base/platform/clock.ts';
@@ -279,4 +285,20 @@ test('a certificate is checked for its dates, its names and its key', async () =
   expect(await resultIn(0, { certFile: await put('text', 'no PEM') })).toBe('failed');
   await copyFile((await issue('b')).keyFile, plan.keyFile);
   expect(await resultIn(0)).toBe('failed');
+});
+
+describe('before production', () => {
+  test('tmpfs, little memory and a code without parity are warnings, which leave the exit code alone', async () => {
+    const checks = [await checkFileSystem('/dev/shm'), checkMemory(2 ** 30), checkRedundancy(0)];
+    expect(checks.map(({ result }) => result)).toEqual(['warning', 'warning', 'warning']);
+  });
+
+  test.each([
+    ['warning', 'echo 2: eth0 inet $5/24 scope global dynamic eth0'],
+    ['ok', 'echo 2: eth0 inet $5/24 scope global eth0'],
+    ['unknown', 'exit 1'],
+  ])('an address is %s after "%s"', async (result, script) => {
+    const program = await put('ip', `#!/bin/sh\n${script}\n`, 0o700);
+    expect(await checkFixedAddress(HOST, program)).toMatchObject({ result });
+  });
 });
