@@ -2,6 +2,7 @@
 
 import { createSocket } from 'node:dgram';
 import { createServer, isIPv6 } from 'node:net';
+import { CHANGED_ADDRESS_REMEDY } from '../contracts/config/address.ts';
 import { natsNodes, plainListenerOf, type Config, type NodeConfig } from '../contracts/config/config.ts';
 import { invalidConfig, messageOf, systemCodeOf } from '../base/core/errors.ts';
 import { requireUnused, type DataDirectory } from '../storage/data-directory/data-directory.ts';
@@ -139,8 +140,7 @@ export async function explainListenError(place: ListenerAddress, error: Error): 
     case 'EADDRNOTAVAIL':
       return {
         problem: `${host} for ${what} is not an address of this machine`,
-        remedy:
-          'If it has changed, correct it in the configuration. Otherwise check the network, and that --node names a node of this machine.',
+        remedy: `${CHANGED_ADDRESS_REMEDY}. Otherwise check the network, and that --node names a node of this machine.`,
         mayPass: true,
       };
     case 'ENOTFOUND':

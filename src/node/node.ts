@@ -17,6 +17,7 @@ import {
   whileClaimed,
   type DataDirectory,
 } from '../storage/data-directory/data-directory.ts';
+import { watchOwnAddress } from '../cluster/layout/own-address.ts';
 import { ClusterLayout, SettingsOutdated } from '../cluster/layout/cluster-layout.ts';
 import { requireFreeAddresses } from '../cluster/free-addresses.ts';
 import { DRAIN_LIMIT_MS, RunningParts } from './running-parts.ts';
@@ -100,6 +101,7 @@ async function startOnce(settings: NodeSettings, runtime: Runtime): Promise<Runn
   };
   try {
     await builder.start();
+    await builder.followAddress(settings);
     return { ...node, isFenced: builder.isFenced };
   } catch (error) {
     await node.stop();
@@ -140,6 +142,11 @@ class NodeBuilder {
     } finally {
       zeroizeKeys(keys);
     }
+  }
+
+  /** `config` has the address of the file, which the layout may have replaced. */
+  async followAddress({ config }: NodeSettings): Promise<void> {
+    await this.#parts.run('address watch', () => watchOwnAddress(config, this.#layout, this.#runtime));
   }
 
   /** Takes the key that lies in the key file now for the store of this node. */

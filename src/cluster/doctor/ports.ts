@@ -3,7 +3,7 @@
 // Invariant: the only addresses that are probed are those of the cluster's own nodes. External NATS servers,
 // Vault and other sites are not probed, and no caller can add an address.
 
-import { isWildcard } from '../../contracts/config/address.ts';
+import { CHANGED_ADDRESS_REMEDY, isWildcard } from '../../contracts/config/address.ts';
 import { natsNodes, type NodeConfig } from '../../contracts/config/config.ts';
 import { natsPortsOf, shardPortOf, type PortsConfig } from '../../contracts/config/node-ports.ts';
 import { PORT_SERVICE_NAMES } from '../../contracts/peer-ports.ts';
@@ -93,14 +93,15 @@ function problemsOf(
 
 function explain(kind: ProbeResult['kind'], id: NodeId, isPartial: boolean): readonly [string, string] {
   const allow = 'allow these ports in the firewalls of both machines and between them';
+  const moved = isPartial ? '' : ` ${CHANGED_ADDRESS_REMEDY}.`;
   if (kind === 'unresolved')
     return ['has a name that does not resolve:', 'Add the name to DNS or /etc/hosts, or correct it.'];
   if (kind === 'refused')
-    return ['refuses connections at', `Start node ${id} and read its log. If it is ready, ${allow}.`];
+    return ['refuses connections at', `Start node ${id} and read its log. If it is ready, ${allow}.${moved}`];
   const cause = isPartial
     ? 'Other ports of the machine respond, so'
     : 'Check that the machine is running, and';
-  return ['does not answer at', `${cause} ${allow}.`];
+  return ['does not answer at', `${cause} ${allow}.${moved}`];
 }
 
 function describe(target: Target): string {

@@ -36,6 +36,14 @@ import {
   withFixedErasure,
   withMachine,
 } from './machines.ts';
+import {
+  dropAnnouncedPeers,
+  readMovedPeers,
+  unannounced,
+  withMovedPeers,
+  type MovedPeer,
+} from './moved-peers.ts';
+import { withOwnAddress } from './own-address.ts';
 
 const CHANGE_TRIES_MAX = 20;
 const SAVE_RETRY_MS = 5_000;
@@ -63,7 +71,7 @@ export function followingRecord(
 }
 
 export class ClusterLayout {
-  /** The configuration as the file has it. */
+  /** The configuration as the file has it, at the address that the machine has now (own-address.ts). */
   readonly file: Config;
   /**
    * The configuration in force. Its `nodes`, `erasure`, `storageClasses` and the tables with live settings
@@ -77,6 +85,7 @@ export class ClusterLayout {
   readonly #listeners = new Set<() => void>();
   #record: ClusterRecord | undefined;
   #inForce: Config;
+  #movedPeers: readonly MovedPeer[];
   #members: MemberTable | undefined;
   #saved: ClusterRecord | undefined;
   #saving: Promise<void> = Promise.resolve();
@@ -92,13 +101,14 @@ export class ClusterLayout {
     runtime: Pick<Runtime, 'clock' | 'random' | 'logger'>,
   ) {
     const { config, node, basePath } = given;
-    this.file = config;
     this.self = node.id;
     this.#directory = dataDirectoryOf(basePath, node.id);
     this.#runtime = runtime;
     this.#record = this.#saved = readLayoutCopy(this.#directory, config);
     if (this.isRemoved) throw new RemovedNodeError(node.id);
-    this.#inForce = this.#record === undefined ? config : overlay(config, this.#record, node.id);
+    this.file = withOwnAddress(config, this.#record, { mayTakeNew: true });
+    this.#movedPeers = readMovedPeers(this.#directory);
+    this.#inForce = this.#record === undefined ? config : this.#overlay(this.#record);
     const inForce = (): Config => this.#inForce;
     const settings = (this.settings = new AppliedSettings(given, this.#record?.settings));
     this.config = Object.freeze({
@@ -257,6 +267,7 @@ export class ClusterLayout {
       const record = this.#record;
       if (record === undefined || record === this.#saved) return;
       await writeLayoutCopy(this.#directory, record);
+      await dropAnnouncedPeers(this.#directory, record);
       this.#saved = record;
     };
     this.#saving = this.#saving.then(save, save);
@@ -268,6 +279,11 @@ export class ClusterLayout {
     this.#unfollow = undefined;
     this.#saveRetry?.cancel();
     await this.saved();
+  }
+
+  #overlay(record: ClusterRecord): Config {
+    this.#movedPeers = unannounced(this.#movedPeers, record);
+    return overlay(this.file, withMovedPeers(record, this.#movedPeers), this.self);
   }
 
   #seed(members: MemberTable): ClusterRecord {
@@ -299,7 +315,7 @@ export class ClusterLayout {
     if (record === undefined || record === this.#record || !replaces(record, this.#record)) return;
     const { logger } = this.#runtime;
     this.#record = record;
-    this.#inForce = overlay(this.file, record, this.self);
+    this.#inForce = this.#overlay(record);
     this.settings.take(record.settings);
     logger.info('the cluster layout changed', { epoch: record.epoch, machines: record.machines.length });
     if (this.isRemoved) logger.error('this node was removed from the cluster: run `predastore reset` here');

@@ -251,9 +251,10 @@ export class LocalRole {
   /** JetStream itself only says that it is temporarily unavailable. */
   async #reportBlockedRoutes(): Promise<void> {
     const { layout, directory, runtime } = this.#parts;
-    if (this.participant.phase !== 'starting' || layout.node.natsServer === undefined) return;
+    if (this.participant.phase !== 'starting') return;
     const blocked = await describeBlockedRoutes(
       natsNodes(layout.config).filter(({ id }) => id !== layout.self),
+      layout.node.natsServer === undefined ? 'client' : 'route',
     );
     if (blocked !== undefined) runtime.logger.warn(blocked);
     if (layout.record !== undefined && canCancelForming(layout.record, layout.self, directory))

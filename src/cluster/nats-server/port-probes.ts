@@ -2,6 +2,7 @@
 // route ports are blocked.
 
 import { connect } from 'node:net';
+import { CHANGED_ADDRESS_REMEDY } from '../../contracts/config/address.ts';
 import type { NatsNode } from '../../contracts/config/config.ts';
 
 const PROBE_TIMEOUT_MS = 1_000;
@@ -52,17 +53,21 @@ export function acceptsConnections(host: string, port: number): Promise<boolean>
   });
 }
 
-/** Names the peers whose route port does not answer, with the remedy; undefined if all answer. */
-export async function describeBlockedRoutes(peers: readonly NatsNode[]): Promise<string | undefined> {
+/** Names the peers whose port does not answer, with the remedy; undefined if all answer. */
+export async function describeBlockedRoutes(
+  peers: readonly NatsNode[],
+  kind: 'route' | 'client' = 'route',
+): Promise<string | undefined> {
   const probed = await Promise.all(
-    peers.map(async ({ id, natsServer: { host, clusterPort } }) =>
-      (await acceptsConnections(host, clusterPort)) ? [] : [`node ${id} at ${host}:${clusterPort}`],
-    ),
+    peers.map(async ({ id, natsServer }) => {
+      const [host, port] = [natsServer.host, kind === 'route' ? natsServer.clusterPort : natsServer.port];
+      return (await acceptsConnections(host, port)) ? [] : [`node ${id} at ${host}:${port}`];
+    }),
   );
   const blocked = probed.flat();
   if (blocked.length === 0) return undefined;
   return (
-    `the NATS route port does not answer on ${blocked.join(', ')}. ` +
-    'Start those nodes, or allow TCP to that port between the metadata members in the firewall'
+    `the NATS ${kind} port does not answer on ${blocked.join(', ')}. ` +
+    `Start those nodes, or allow TCP to that port in the firewall. ${CHANGED_ADDRESS_REMEDY}`
   );
 }

@@ -2,7 +2,7 @@
 
 import { connectBus, probeLogin, type Bus, type BusConnection } from '../../net/bus/connection.ts';
 import { replaces } from '../layout/cluster-layout.ts';
-import { overlay } from '../layout/machines.ts';
+import { localConfig } from '../layout/local-config.ts';
 import { natsNodes, storageNodes, type Config } from '../../contracts/config/config.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import { messageOf } from '../../base/core/errors.ts';
@@ -57,8 +57,11 @@ async function hasQuorum(config: Config, reports: readonly NodeReport[]): Promis
   return running.length === 0 || running.filter(Boolean).length > running.length / 2;
 }
 
-export function configOf({ settings: { config, node } }: Review, layout: ClusterRecord | undefined): Config {
-  return layout === undefined ? config : overlay(config, layout, node.id);
+export function configOf(
+  { settings: { config, node }, directory }: Review,
+  layout: ClusterRecord | undefined,
+): Config {
+  return layout === undefined ? config : localConfig(config, layout, node.id, directory);
 }
 
 /** `owner` is the node whose embedded server answered. */

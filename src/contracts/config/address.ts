@@ -9,6 +9,9 @@ const HOST_NAME =
 const LOOKS_LIKE_IPV4 = /^[0-9.]+$/;
 const ENDPOINT_EXAMPLE = 'Write it like "https://s3.example.org" or "http://10.0.0.7:9000".';
 export const PORT = { min: 1, max: 65_535 };
+/** For every message about an address that is missing or does not answer. It ends without a full stop. */
+export const CHANGED_ADDRESS_REMEDY =
+  'If addresses have changed, run "predastore node set-addresses ID=ADDRESS,..." on each machine';
 
 export function isWildcard(host: string): boolean {
   return host === '0.0.0.0' || (isIP(host) === 6 && /^[0:]+$/.test(host));

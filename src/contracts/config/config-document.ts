@@ -1,6 +1,7 @@
 // Changes values in a configuration file that `init` or `join` has generated. Saving keeps the comment at the
 // top of the file and drops all other comments.
 
+import { stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { parse, stringify } from 'smol-toml';
@@ -64,12 +65,13 @@ export class ConfigDocument {
     parseConfig(stringify(this.root), { file: this.#file, directory, overrides: {}, readSecret });
   }
 
-  /** Replaces the file atomically, unless no value has changed. */
+  /** Replaces the file atomically, unless no value has changed. Root leaves it its owner and mode. */
   async save(): Promise<void> {
     const text = stringify(this.root);
     if (text === stringify(parse(this.#original))) return;
     const comment = TOP_COMMENT.exec(this.#original)?.[0] ?? '';
-    await replaceFile(this.#file, `${comment}${text.trimEnd()}\n`, PRIVATE_MODE);
+    const kept = process.getuid?.() === 0 ? await stat(this.#file) : undefined;
+    await replaceFile(this.#file, `${comment}${text.trimEnd()}\n`, kept?.mode ?? PRIVATE_MODE, kept);
   }
 }
 

@@ -25,6 +25,7 @@ export interface OwnNode {
   readonly clusterId: string;
   readonly id: number;
   readonly host: string;
+  readonly followAddress?: 'any' | 'never' | undefined;
   /** Undefined: a gateway without storage. */
   readonly shardPort: number | undefined;
   /** Undefined: a storage node that serves no S3. */
@@ -41,15 +42,16 @@ export interface SharedSettings {
 
 /** The text of the file. `settings` are the TOML values that all nodes have in common. */
 export function nodeConfigText(settings: TomlTable, node: OwnNode): string {
-  const { clusterId, id, host, shardPort, s3Port, domain, weight } = node;
+  const { clusterId, id, host, followAddress, shardPort, s3Port, domain, weight } = node;
   const shared = tableOf(settings['s3']);
   const servesS3 = s3Port !== undefined;
   const s3 = servesS3 ? { ...shared, port: s3Port } : without(shared, LISTENER_KEYS);
   const exception = servesS3 === (shared['enabled'] ?? true) ? undefined : servesS3;
+  const address = { host, follow_address: followAddress, port: shardPort };
   const entry =
     shardPort === undefined
       ? { gateway: [{ id, host }] }
-      : { storage: [withoutUndefined({ id, host, port: shardPort, domain, weight, s3: exception })] };
+      : { storage: [withoutUndefined({ id, ...address, domain, weight, s3: exception })] };
   return `${HEADER}${stringify({ ...settings, cluster_id: clusterId, s3, ...entry }).trimEnd()}\n`;
 }
 

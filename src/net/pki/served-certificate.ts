@@ -9,12 +9,14 @@
 
 import { X509Certificate } from 'node:crypto';
 import { open } from 'node:fs/promises';
+import { hostname } from 'node:os';
 import { createSecureContext } from 'node:tls';
 import { invalidConfig, messageOf } from '../../base/core/errors.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
 import type { CertificateFiles } from './certificate-files.ts';
 import { endpointNames, ensureCertificates } from './certificates.ts';
+import { dialHost } from '../../contracts/config/address.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { openS3Authority, s3AuthorityPem } from './s3-authority.ts';
@@ -156,12 +158,18 @@ export async function startServedCertificate(
     return given;
   }
   const authority = await openS3Authority(clusterKey);
-  const hosts = endpointNames(config, [node]);
+  const hosts = [...endpointNames(config, [node]), ...machineNames()];
   const locate = (): Promise<CertificateFiles> =>
     ensureCertificates({ directory, hosts, authority, ...runtime });
   const own = await ServedCertificate.start({ locate, intervalMs: OWN_INTERVAL_MS }, runtime);
   own.clusterCa = clusterCa;
   return own;
+}
+
+/** The host name with and without its domain. The kernel also allows names that no certificate can hold. */
+function machineNames(): readonly string[] {
+  const name = hostname().toLowerCase();
+  return [name, name.replace(/\..*/, '')].filter((one) => dialHost(one) === undefined);
 }
 
 /** Serves the operator's files, and reloads them when they change. */

@@ -8,6 +8,7 @@ import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sd
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { decodeJoinToken } from '../../../src/cluster/enrollment/tokens/join-token.ts';
 import { TestCluster } from '../../support/cluster.ts';
+import { isInstalled } from '../../support/outside-client.ts';
 import { until } from '../../support/until.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 
@@ -52,6 +53,7 @@ describe('a cluster that begins with init', () => {
     expect(printed).toMatchObject({
       node: 1,
       endpoint: `https://${first.address}:8443`,
+      console: `https://${first.address}:8443/-/console`,
       ca_file: join(first.configDir, 'ca.pem'),
       access_key_id: accessKeyId,
       secret_access_key: secretAccessKey,
@@ -183,5 +185,36 @@ test('a cluster from a configuration file issues tokens too, and the new file do
     expect(status.config_conflicts ?? []).toEqual([]);
   } finally {
     await Promise.all([machines.close(), cluster.close()]);
+  }
+});
+
+// The node ends with its namespace.
+const UNSHARE = ['--map-root-user', '--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
+const withOwnNetwork = isInstalled('unshare', ...UNSHARE, 'ip', 'link', 'add', 'type', 'veth')
+  ? test
+  : test.skip;
+
+withOwnNetwork('a single machine answers at localhost, and follows its DHCP address', async () => {
+  const machines = await Machines.create();
+  const machine = machines.add({ prefix: ['unshare', ...UNSHARE] });
+  const script = `ip link add type veth
+    for link in lo veth0 veth1; do ip link set $link up; done
+    lease() { ip -4 address flush dev veth0; ip address add $1/24 dev veth0; }
+    verify() { curl -fsS --noproxy '*' --cacert ${machine.configDir}/ca.pem https://$1:8443/-/readyz; }
+    lease 192.0.2.1
+    predastore init --data-dir ${machine.dataDir} --no-start
+    lease 192.0.2.2
+    s3d >&2 &
+    predastore status --wait --timeout 2m
+    verify localhost
+    lease 198.51.100.1
+    predastore status --wait --timeout 2m
+    verify 198.51.100.1`;
+  try {
+    const { code, stderr } = await machine.run(['sh', '-ec', script]);
+    expect(code === 0 ? '' : `exit code ${code}: ${stderr}`).toBe('');
+    expect(stderr.match(/the address of this machine has changed/g)).toHaveLength(1);
+  } finally {
+    await machines.close();
   }
 });

@@ -4,16 +4,18 @@
 // The tests are the steps of one installation, so each needs those before it.
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { GetObjectCommand, ListObjectsV2Command } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { predastoreVersion } from '../../../src/base/platform/version.ts';
+import { fetchText } from '../../../src/net/outbound/http.ts';
 import { hasAwsClients } from '../../support/aws-clients/pinned-clients.ts';
 import { pageText } from '../../support/documented-commands.ts';
 import { GuideBlocks } from '../../support/guide-blocks.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { hasMc, mcEnvironment } from '../../support/minio-clients.ts';
-import { follow, isInstalled } from '../../support/outside-client.ts';
+import { isInstalled } from '../../support/outside-client.ts';
 import { Deployment, WAIT_MS } from '../../support/recovery/deployment.ts';
 import { Terminal } from '../../support/terminal.ts';
 
@@ -50,6 +52,12 @@ async function firstObjectAt(machine: Machine): Promise<string> {
   return Body!.transformToString();
 }
 
+/** Asks the first node, and verifies that its certificate is for this name. */
+async function statusAs(servername: string, ca: Buffer): Promise<number> {
+  return (await fetchText(new URL('/-/healthz', first.endpoint), { servername, ca, agent: false }, 1024))
+    .status;
+}
+
 test('the pages name the files of this release', () => {
   const text = ['deploy.md', 'containers.md', 'kubernetes.md'].map(pageText).join('');
   const versions = [...text.matchAll(/predastore[-_](\d+\.\d+\.\d+)/g)].map(([, version]) => version);
@@ -61,6 +69,7 @@ test('the pages name the files of this release', () => {
 step('one machine serves a first object, and a user gets a key', async () => {
   await setUp(first, blocks.take('deploy.md', 'One machine'));
   expect(await terminal.run(blocks.take('deploy.md', 'One machine'))).toMatch(/hello\n$/);
+  expect(await statusAs(hostname(), first.access.ca)).toBe(200);
   expect(await terminal.run(`${blocks.take('clients.md', '')}echo $AWS_ENDPOINT_URL`)).toContain(
     first.endpoint,
   );
@@ -123,14 +132,36 @@ step('a machine without a node administers the cluster', async () => {
   expect(await site.run(machines.add(), `${variables}\npredastore status`)).toMatch(/node 3 +ready/);
 });
 
-step('a node serves a certificate of its own', async () => {
+step('the cluster returns at new addresses, two of them swapped, and a waiting command follows', async () => {
+  for (const [addresses, refusal] of [
+    ['1', 'is not ID=ADDRESS'],
+    ['1=0.0.0.0', 'wildcard'],
+    [`9=${first.address}`, 'there is no node 9'],
+    [`2=${first.address}`, 'would both be at'],
+  ])
+    expect((await first.predastore('node', 'set-addresses', addresses)).stderr).toContain(refusal);
+  await Promise.all(site.members.map((machine) => machine.stop()));
+  const waiting = first.predastore('status', '--wait', '--timeout', '2m');
+  const hosts = [2, 1, 13].map((last) => `${machines.network}.${last}`);
+  const commands = blocks
+    .take('deploy.md', 'Change IP addresses')
+    .replaceAll(/10\.0\.1\.(\d)/g, (_, id) => hosts[id - 1]);
+  await Promise.all(site.members.map((machine) => site.run(machine, commands)));
+  expect(await waiting).toMatchObject({ code: 0, stdout: expect.stringContaining('tolerates 1 node') });
+  expect(site.members.map(({ endpoint }) => new URL(endpoint).hostname)).toEqual(hosts);
+  for (const machine of site.members) expect(await firstObjectAt(machine)).toBe('hello\n');
+});
+
+step('a node serves a certificate of its own, and users get settings that fit it', async () => {
   await terminal.run(
     `openssl req -x509 -days 2 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=store \
-      -addext subjectAltName=IP:${first.address} -keyout server.key -out server.pem`,
+      -addext subjectAltName=DNS:s3.example.org -keyout server.key -out server.pem`,
   );
   await site.run(first, `cd ${first.directory}\n${blocks.take('deploy.md', 'Certificates')}`);
-  const reply = await follow(`${first.endpoint}/-/healthz`, join(first.directory, 'server.pem'));
-  expect(reply).toMatch(/^200/);
+  const { endpoint, ca_file: caFile } = await first.json('user', 'add', 'later', '--bucket', 'photos');
+  expect(endpoint).toBe('https://s3.example.org:8443');
+  expect(await statusAs('s3.example.org', readFileSync(caFile))).toBe(200);
+  expect(await terminal.run('predastore env')).toContain(endpoint);
 });
 
 test('no block is left out', () => {

@@ -2,7 +2,7 @@
 
 import { findAddressProblem, type ListenerAddress } from '../../free-addresses.ts';
 import { newClusterRecord } from '../../layout/machines.ts';
-import { nodeConfigText } from '../../../contracts/config/node-config-file.ts';
+import { nodeConfigText, type OwnNode } from '../../../contracts/config/node-config-file.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { withoutUndefined } from '../../../contracts/config/schema.ts';
 import { invalidConfig } from '../../../base/core/errors.ts';
@@ -29,8 +29,9 @@ export const DEFAULT_NODE = {
 } as const;
 const SINGLE_COPY = { dataShards: 1, parityShards: 0, writeFloor: 1, degradedWrites: true } as const;
 
-export interface FirstNode {
-  readonly host: string;
+export interface FirstNode extends Pick<OwnNode, 'host' | 'followAddress'> {
+  /** The listen address for S3. Absent: `host`. */
+  readonly s3Host?: string;
   readonly region: string;
   /** Undefined: the node serves no S3. */
   readonly s3Port: number | undefined;
@@ -43,11 +44,13 @@ export interface FirstNode {
 
 export async function setUpFirstNode(
   setup: NodeSetup,
-  { host, region, s3Port, shardPort, natsPort, clusterPort, key: given }: FirstNode,
+  { host, followAddress, s3Host, region, s3Port, shardPort, natsPort, clusterPort, key: given }: FirstNode,
   runtime: Pick<Runtime, 'clock' | 'random'>,
 ): Promise<void> {
   await requireFreeListeners([
-    ...(s3Port === undefined ? [] : [{ host, port: s3Port, protocol: 'tcp', what: 'S3' } as const]),
+    ...(s3Port === undefined
+      ? []
+      : [{ host: s3Host ?? host, port: s3Port, protocol: 'tcp', what: 'S3' } as const]),
     { host, port: shardPort, protocol: 'udp', what: 'shards' },
     { host, port: natsPort, protocol: 'tcp', what: 'NATS' },
     // Unused until the cluster grows, when it is too late to choose another one.
@@ -61,7 +64,7 @@ export async function setUpFirstNode(
     region,
     nats: { tls: true },
     // Stricter than the default, which programs of earlier releases depend on.
-    s3: { validate_notifications: 'with-webhooks' },
+    s3: withoutUndefined({ validate_notifications: 'with-webhooks', host: s3Host }),
     auth: [FIRST_KEY],
   };
   const key = given ?? runtime.random.bytes(MASTER_KEY_BYTES);
@@ -69,7 +72,10 @@ export async function setUpFirstNode(
     [NODE_FILES.encryptionKey, key],
     [FIRST_KEY.secret_access_key_file, `${runtime.random.bytes(SECRET_BYTES).toString('hex')}\n`],
     [NODE_FILES.ca, await s3AuthorityPem(key)],
-    [NODE_FILES.config, nodeConfigText(settings, { clusterId: cluster.id, id, host, shardPort, s3Port })],
+    [
+      NODE_FILES.config,
+      nodeConfigText(settings, { clusterId: cluster.id, id, host, followAddress, shardPort, s3Port }),
+    ],
   ]);
   await setup.begin();
   await setup.write({ id, files, cluster });

@@ -129,6 +129,11 @@ function clusterPortFor(port: number, section: Section): number {
 export const STORAGE = table('Storage nodes, one entry each.', {
   id: integer('Node ID, 1 to 65535.', ID),
   host: text('Address that other nodes connect to.', DIAL_HOST),
+  follow_address: choice(
+    'Which address a single machine takes when it loses `host`: one in the same "subnet", "any", or "never".',
+    ['subnet', 'any', 'never'],
+    { defaultText: '`"subnet"`' },
+  ),
   port: integer('Shard port: UDP with "quic", TCP with "tls".', { ...PORT, required: true }),
   weight: number('Share of the data relative to the others, 0.01 to 64.', {
     min: 0.01,
@@ -235,6 +240,7 @@ interface Endpoint {
 export function resolveNodes(entries: Entries, s3: Endpoint, root: Section): readonly Node[] {
   const { s3Host, s3Port, bindHost } = root.source.overrides;
   if (entries.host.length > 0) requireOnlyHosts(entries, root);
+  refuseUnusedFollowing(entries, root);
   const nodes = nodesOfHosts(entries.host, bindHost);
   const endpointAt = (host: string, port = s3.port): Node['gateway'] => ({
     host: s3.host ?? bindHost ?? host,
@@ -259,6 +265,13 @@ export function resolveNodes(entries: Entries, s3: Endpoint, root: Section): rea
       ...node,
       ...(gateway && { gateway: { host: s3Host ?? gateway.host, port: s3Port ?? gateway.port } }),
     }));
+}
+
+function refuseUnusedFollowing({ storage }: Entries, root: Section): void {
+  const follows = storage.some(({ followAddress = 'never' }) => followAddress !== 'never');
+  if (!follows || (root.has('cluster_id') && storage.length === 1)) return;
+  const problem = 'has an effect only in a file with cluster_id and one node';
+  root.refuse('[[storage]] follow_address', problem, 'Remove it.');
 }
 
 function requireOnlyHosts({ db, storage, gateway }: Entries, root: Section): void {

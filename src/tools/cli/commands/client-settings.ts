@@ -1,6 +1,7 @@
 // Prints an access key with the endpoint, the region and the CA, in the forms that S3 clients read.
 
 import { misuse } from '../command.ts';
+import { findCertifiedEndpoint } from './certified-endpoint.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import type { NodeCalls } from './node-calls.ts';
 import { caNote, findPublicEndpoint, findServiceEndpoint, type PublicEndpoint } from './public-endpoint.ts';
@@ -30,7 +31,8 @@ export async function clientEndpointOf(access: ClusterAccess, calls: NodeCalls):
   const { AWS_ENDPOINT_URL: endpoint, AWS_CA_BUNDLE: bundle = caFile } = local
     ? awsVariables(local, caFile, node?.id)
     : {};
-  return { endpoint, ca_file: bundle, notes: notesOfNode(endpoint, bundle) };
+  const certified = await findCertifiedEndpoint(access, endpoint);
+  return certified ?? { endpoint, ca_file: bundle, notes: notesOfNode(endpoint, bundle) };
 }
 
 export function clientSettingsOf({ endpoint, ca_file }: ClientEndpoint, key: Key): ClientSettings {

@@ -51,6 +51,13 @@ export class ClusterAccess {
     this.#given = given;
   }
 
+  /** Reads the files of the installed node again. While they are unusable, the earlier ones apply. */
+  refreshed(): ClusterAccess {
+    const { node } = this;
+    const local = node && undefinedOn('invalid-config', () => clusterOfNode(node));
+    return local === undefined ? this : new ClusterAccess(local, this.#given, node);
+  }
+
   get config(): Config | undefined {
     return this.local?.config;
   }

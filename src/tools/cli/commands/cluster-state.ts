@@ -62,7 +62,7 @@ export interface ClusterState {
 
 /** Polls a cluster: it calls `s3.admin.<id>.status` over NATS as an operator, and probes the S3 endpoints. */
 export class ClusterWatcher {
-  readonly #access: ClusterAccess;
+  #access: ClusterAccess;
   #authorities: Promise<readonly string[]> | undefined;
   #systemCas: Promise<SecureContext> | undefined;
   #calls: NodeCalls | undefined;
@@ -79,6 +79,7 @@ export class ClusterWatcher {
 
   /** The state of every node of the file and of the metadata, and the health verdict computed from them. */
   async assess({ withTraffic = false } = {}): Promise<ClusterState> {
+    await this.#followAddresses();
     const { config } = this.#access;
     const calls = await this.#connected();
     const membership = (await calls?.members())?.membership;
@@ -138,6 +139,15 @@ export class ClusterWatcher {
 
   async close(): Promise<void> {
     await this.#calls?.close();
+  }
+
+  /** Addresses can change while a command waits. */
+  async #followAddresses(): Promise<void> {
+    const [calls, before] = [this.#calls, this.#access.natsUrls];
+    this.#access = this.#access.refreshed();
+    if (before.every((url) => this.#access.natsUrls.includes(url))) return;
+    this.#calls = undefined;
+    await calls?.close();
   }
 
   async #connected(): Promise<NodeCalls | undefined> {

@@ -7,7 +7,7 @@
 import { accessSync, constants, existsSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { readLayoutCopy } from '../../../cluster/layout/layout-copy.ts';
-import { overlay } from '../../../cluster/layout/machines.ts';
+import { localConfig } from '../../../cluster/layout/local-config.ts';
 import { nodeOf, processNodes } from '../../../contracts/config/config.ts';
 import { loadConfig } from '../../../contracts/config/load-config.ts';
 import { withStoredSettings } from '../../../contracts/config/stored-settings.ts';
@@ -76,8 +76,9 @@ export function clusterOfNode(
   const hasData = (id: (typeof ids)[number]): boolean => existsSync(dataDirectoryOf(basePath, id).path);
   const self = ids.find((id) => id === own) ?? ids.find(hasData) ?? ids[0];
   if (self === undefined) throw misuse(`${configFile} has no node. Add its [[storage]] entry.`);
-  const record = readLayoutCopy(dataDirectoryOf(basePath, self), file);
+  const directory = dataDirectoryOf(basePath, self);
+  const record = readLayoutCopy(directory, file);
   if (record === undefined) return localCluster(file, basePath);
   const { config } = withStoredSettings(file, nodeOf(file, self), record.settings);
-  return localCluster(overlay(config, record, self), basePath);
+  return localCluster(localConfig(config, record, self, directory), basePath);
 }

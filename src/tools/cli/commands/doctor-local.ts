@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { configConflicts } from '../../../cluster/layout/config-conflicts.ts';
 import { readLayoutCopy } from '../../../cluster/layout/layout-copy.ts';
-import { overlay } from '../../../cluster/layout/machines.ts';
+import { localConfig } from '../../../cluster/layout/local-config.ts';
 import { isActivationPending } from '../../../cluster/layout/activation.ts';
 import { AppliedSettings } from '../../../cluster/layout/applied-settings.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
@@ -94,7 +94,7 @@ function withLayout(settings: NodeSettings): Pick<LocalNode, 'settings' | 'confl
   const record = readLayoutCopy(directory, file);
   if (record === undefined) return { settings, conflicts: [] };
   const applied = new AppliedSettings(settings, record.settings);
-  const config = overlay(applied.config, record, node.id);
+  const config = localConfig(applied.config, record, node.id, directory);
   const layout = {
     file,
     record,

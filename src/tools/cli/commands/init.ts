@@ -1,5 +1,6 @@
 // `predastore init` creates a cluster of one node on this machine, and prints its credentials.
 
+import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { isLoopback } from '../../../base/core/ip-range.ts';
 import { PORT } from '../../../contracts/config/address.ts';
@@ -11,7 +12,7 @@ import {
   setUpFirstNode,
   type FirstNode,
 } from '../../../cluster/enrollment/setup/first-node.ts';
-import { machineAddress } from '../../../cluster/enrollment/setup/machine-address.ts';
+import { chooseAddress } from '../../../cluster/layout/machine-address.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
 import type { INIT } from '../declarations/enrollment.ts';
@@ -35,17 +36,30 @@ export async function init(input: Input<typeof INIT>): Promise<number> {
     throw misuse(`--region must be lower-case letters, digits and hyphens, got "${region}".`);
   refuseBeside('no-s3', ['port'], flags);
   const ports = portsOf(flags);
-  const host = checkedAddress(flags.address) ?? (await machineAddress());
+  const addresses = addressesOf(checkedAddress(flags.address));
+  const { host } = addresses;
   await runSetup(input, {
     command: 'init',
     write: async (setup) => {
-      await setUpFirstNode(setup, { host, region, ...ports }, { clock: systemClock, random: systemRandom });
+      await setUpFirstNode(
+        setup,
+        { ...addresses, region, ...ports },
+        { clock: systemClock, random: systemRandom },
+      );
       if (flags.address === undefined && isLoopback(host))
         warn(`this machine has no network address, so the node uses ${host} and no other machine can join`);
     },
     describe,
   });
   return EXIT.ok;
+}
+
+/** An address that the operator names is the only one on which the node ever listens. */
+function addressesOf(named: string | undefined): Pick<FirstNode, 'host' | 'followAddress' | 's3Host'> {
+  const host = named ?? chooseAddress();
+  const canChange = isIP(host) !== 0 && !isLoopback(host);
+  if (named !== undefined) return { host, followAddress: canChange ? 'never' : undefined };
+  return { host, followAddress: canChange ? 'any' : undefined, s3Host: isIP(host) === 6 ? '::' : '0.0.0.0' };
 }
 
 function portsOf(flags: Input<typeof INIT>['flags']): Omit<FirstNode, 'host' | 'region'> {

@@ -21,6 +21,7 @@ import {
   clusterNamed,
   endpointsOf,
 } from './clusters.ts';
+import { findCertifiedEndpoint } from './certified-endpoint.ts';
 import { findPublicEndpoint, type PublicEndpoint } from './public-endpoint.ts';
 import { awsLines, awsSetupLines, awsVariables, type Variables } from './shell-lines.ts';
 import { clusterAccess } from './cluster-access.ts';
@@ -126,7 +127,9 @@ export async function env(input: Input<typeof ENV>): Promise<number> {
     return 0;
   }
   const environment = awsVariables(local, caFile, node?.id);
-  const found = await findPublicEndpoint(access);
+  const found =
+    (await findPublicEndpoint(access)) ??
+    (await findCertifiedEndpoint(access, environment['AWS_ENDPOINT_URL']));
   if (found !== undefined) return reportPublicEnvironment(input, environment, found);
   report(input.flags, { environment }, awsLines(local, caFile, node?.id));
   if (local.config.s3.tls && environment['AWS_CA_BUNDLE'] === undefined)

@@ -21,6 +21,7 @@ const COUNTED_OBJECTS_MAX = 100_000;
 export async function node(input: Input<typeof NODE>): Promise<number> {
   const { subcommand } = input;
   if (subcommand === 'start-alone') return (await import('./start-alone.ts')).startAlone(input);
+  if (subcommand === 'set-addresses') return (await import('./set-addresses.ts')).setAddresses(input);
   if (subcommand === 'retire' || subcommand === 'replace')
     return (await import('../routine/retire.ts')).retire(input);
   const request = requestOf({ ...input, subcommand });
@@ -82,7 +83,10 @@ function requestOf({
   flags,
   args: [id = ''],
 }: Input<typeof NODE> & {
-  readonly subcommand: Exclude<Input<typeof NODE>['subcommand'], 'start-alone' | 'retire' | 'replace'>;
+  readonly subcommand: Exclude<
+    Input<typeof NODE>['subcommand'],
+    'start-alone' | 'set-addresses' | 'retire' | 'replace'
+  >;
 }): RequestOf<'AdminMembership'> {
   if (subcommand === 'list') return {};
   const changed = nodeIdOf(id, `predastore node ${subcommand} ID [CLUSTER]`);

@@ -91,7 +91,7 @@ async function requireMarkerTaken(id: NodeId, marker: string): Promise<void> {
   );
 }
 
-function localNode(input: Input<typeof NODE>): LocalNode {
+export function localNode(input: Input<typeof NODE>): LocalNode {
   const { flags } = input;
   const { local, node } = clusterAccess(input);
   if (local === undefined) throw misuse('run this on the machine of the node, without --nats.');

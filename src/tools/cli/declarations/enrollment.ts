@@ -17,7 +17,7 @@ If the command is interrupted, repeat it.`;
 export const INIT = {
   summary: 'create a cluster with this machine as its first node',
   options: {
-    '--address ADDR': 'address that clients and other nodes connect to; default: that of the default route',
+    '--address ADDR': 'the only address to listen on; default: that of the default route, and all for S3',
     '--port PORT': 'S3 port; default 8443',
     '--shard-port PORT': 'UDP port for shards; default 9991',
     '--nats-port PORT': 'NATS client port; default 4222',

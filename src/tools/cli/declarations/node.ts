@@ -9,6 +9,11 @@ const PLACEMENT = {
 
 const LOST = { '--force': 'the node is permanently lost; rebuild its shards elsewhere' } as const;
 
+const LOCAL = {
+  '--node ID': 'the node, if this machine has several (PREDASTORE_NODE)',
+  '--base-path DIR': 'its base path, if it was started without init or join (PREDASTORE_BASE_PATH)',
+} as const;
+
 export const NODE = {
   ...OPERATOR,
   summary: 'list, add, change, drain, retire or replace storage nodes',
@@ -33,12 +38,14 @@ export const NODE = {
       options: LOST,
     },
     accept: { args: 'ID', summary: 'accept a new key from a node whose node.key was lost' },
+    'set-addresses': {
+      args: 'ID=ADDRESS,...',
+      summary: 'tell the node on this machine the new addresses of the nodes',
+      options: LOCAL,
+    },
     'start-alone': {
       summary: 'let the node on this machine serve without its peers, for one start',
-      options: {
-        '--node ID': 'the node, if this machine has several (PREDASTORE_NODE)',
-        '--base-path DIR': 'its base path, if it was started without init or join (PREDASTORE_BASE_PATH)',
-      },
+      options: LOCAL,
     },
   },
   options: { ...JSON_OPTION, '--count': 'count the shards of each node even in a large cluster' },

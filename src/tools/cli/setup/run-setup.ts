@@ -107,6 +107,7 @@ async function printNode(
   const started = flags['no-start'] !== true;
   const pid = (await runningNode(plan.directory))?.pid;
   const publicEndpoint = publicEndpointOf(plan);
+  const consoleUrl = consoleUrlOf(plan);
   const asOwner = owner === undefined ? '' : `runuser -u ${owner.name} -- `;
   const startCommand = unit?.startCommand ?? `${asOwner}s3d --config-dir ${shellWord(node.directory)}`;
   const document = {
@@ -114,6 +115,7 @@ async function printNode(
       node: node.id,
       endpoint,
       public_endpoint: publicEndpoint,
+      console: consoleUrl,
       region,
       ca_file: caFile,
       ...more.document,
@@ -121,7 +123,7 @@ async function printNode(
     ...{ config_dir: node.directory, data_dir: node.basePath, started, pid, start_command: startCommand },
   };
   const rows = [
-    ...endpointRows(endpoint, publicEndpoint),
+    ...endpointRows(endpoint, publicEndpoint, consoleUrl),
     ...[['Region', region], ['CA file', caFile], ...more.rows],
     ...[['Config', node.directory], ['Data', node.basePath], ...(started ? [['Log', logOf(plan)]] : [])],
   ];
@@ -148,9 +150,20 @@ function publicEndpointOf({ node, environment }: StartPlan): string | undefined 
   return publicEndpoint;
 }
 
-function endpointRows(ofNode: string | undefined, publicEndpoint: string | undefined): Description['rows'] {
+function consoleUrlOf({ node, endpoint: ofNode }: StartPlan): string | undefined {
+  const { s3 } = clusterOfNode(node, {}).config;
+  const endpoint = s3.publicEndpoint ?? ofNode;
+  return s3.console && endpoint !== undefined ? new URL('/-/console', endpoint).href : undefined;
+}
+
+function endpointRows(
+  ofNode: string | undefined,
+  publicEndpoint: string | undefined,
+  consoleUrl: string | undefined,
+): Description['rows'] {
   const row = ['Endpoint', ofNode ?? 'none: this node serves S3 only over NATS'] as const;
-  return publicEndpoint === undefined ? [row] : [['Public URL', publicEndpoint], row];
+  const rows = consoleUrl === undefined ? [row] : [row, ['Console', consoleUrl] as const];
+  return publicEndpoint === undefined ? rows : [['Public URL', publicEndpoint], ...rows];
 }
 
 /** Standard output is reserved for the result. */

@@ -31,7 +31,7 @@ import {
   readInstalledNode,
 } from '../../../../src/cluster/enrollment/installed-node.ts';
 import { setUpFirstNode } from '../../../../src/cluster/enrollment/setup/first-node.ts';
-import { chooseAddress } from '../../../../src/cluster/enrollment/setup/machine-address.ts';
+import { chooseAddress, machineAddresses } from '../../../../src/cluster/layout/machine-address.ts';
 import { NodeSetup, type SetupPlan } from '../../../../src/cluster/enrollment/setup/node-setup.ts';
 import { findSystemService, type System } from '../../../../src/cluster/enrollment/setup/system-service.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
@@ -379,9 +379,11 @@ test('the first node takes the IPv4 address of the default route', () => {
     wlan0: [v4('10.1.0.1')],
     eth0: [v6('fd00::1'), v4('10.0.0.1')],
   };
-  expect(chooseAddress(interfaces, routes)).toBe('10.0.0.1');
-  expect(chooseAddress({ lo, eth0: [v6('fe80::1'), v4('169.254.0.9'), v6('fd00::1')] }, '')).toBe('fd00::1');
-  expect(chooseAddress({ lo }, '')).toBe('127.0.0.1');
+  expect(chooseAddress(machineAddresses(interfaces, routes))).toBe('10.0.0.1');
+  expect(
+    chooseAddress(machineAddresses({ lo, eth0: [v6('fe80::1'), v4('169.254.0.9'), v6('fd00::1')] }, '')),
+  ).toBe('fd00::1');
+  expect(chooseAddress(machineAddresses({ lo }, ''))).toBe('127.0.0.1');
 });
 
 test('every setting that is a path is copied to a joining machine', () => {
