@@ -94,6 +94,8 @@ export interface PutRequest extends ObjectLocator, Requested {
    * stream sequence: the request is then confirmed only if the stream still ends there.
    */
   readonly confirm?: ((mayDefer: boolean) => Promise<number | undefined>) | undefined;
+  /** The write fails with this error unless the bucket is unversioned at its commit. */
+  readonly errorIfVersioned?: (() => Error) | undefined;
   /** Nothing is committed once this watch has seen its mark. */
   readonly cancellation?: WriteWatch | undefined;
   readonly requestId: string;

@@ -2,7 +2,7 @@
 
 import { PUT_BYTES_MAX } from '../../base/core/limits.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { EMPTY_APPEND, refusedFor, VERSIONED_BUCKET } from '../../contracts/refusal-reasons.ts';
+import { appendInVersionedBucket, EMPTY_APPEND, refusedFor } from '../../contracts/refusal-reasons.ts';
 import { invalidRequest, isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import type { OperationCall, OperationHandler, OperationReply } from '../../net/bus/rpc/operation.ts';
 import type { ObjectContext } from '../../objects/object-context.ts';
@@ -109,9 +109,5 @@ function errorOf(kind: Exclude<AppendOutcome['kind'], 'stored'>, request: Reques
     return invalidRequest(
       'Appending needs a finalized upgrade. Ask the operator to run "predastore upgrade finalize".',
     );
-  if (kind !== 'versioned') return commitErrorOf(kind, request);
-  return refusedFor(
-    VERSIONED_BUCKET,
-    'Appending is not possible in a bucket that is or was versioned, which includes buckets with Object Lock or replication. Write a new object instead.',
-  );
+  return kind === 'versioned' ? appendInVersionedBucket() : commitErrorOf(kind, request);
 }

@@ -152,7 +152,10 @@ async function commit(
   { record, pending, reservation }: Uncommitted,
   first: CommitBasis,
 ): Promise<Exclude<PutOutcome, { readonly kind: 'stored' }> | Committed> {
-  const target = { condition: pending.isIntact, reservation, ...request };
+  const { errorIfVersioned } = request;
+  const isVersioned = (): boolean => versioningOf(context, request.bucket) !== undefined;
+  const condition = (): boolean => pending.isIntact() && (errorIfVersioned === undefined || !isVersioned());
+  const target = { condition, reservation, ...request };
   let isFirstTry = true;
   // A versioned commit is a batch. A single NATS server that loses power can keep a part of it, including the
   // new record, and that is reported as a lost race. The orphan collector then decides about the shards.
@@ -171,12 +174,16 @@ async function commit(
       isFirstTry = false;
       if (decision.kind === 'refused') return { kind: decision.verdict };
       pending.requireIntact();
-      const isVersioned = versioningOf(context, request.bucket) !== undefined;
+      const wasVersioned = isVersioned();
+      if (wasVersioned && errorIfVersioned !== undefined) {
+        dropUnlessStored();
+        throw errorIfVersioned();
+      }
       const ending = await commitOnce(context, target, record, decision).catch((error: unknown) => {
         if (isQuotaRefusal(error)) dropUnlessStored();
         throw error;
       });
-      mayBeStored ||= isVersioned || versioningOf(context, request.bucket) !== undefined;
+      mayBeStored ||= wasVersioned || isVersioned();
       return ending;
     }),
   );

@@ -10,6 +10,7 @@ import type { WriteWatch } from '../../../metadata/records/commits.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { AclRecord, BucketRecord, ObjectProperties, ObjectRecord } from '../../../contracts/records.ts';
+import { appendInVersionedBucket } from '../../../contracts/refusal-reasons.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { IncomingBody } from '../../../base/core/body.ts';
 import { whenResolved, type MaybePromise } from '../../../base/core/maybe-promise.ts';
@@ -129,6 +130,7 @@ async function put(
     ...replica,
     ...(key.customerKey && { customerKey: key.customerKey }),
     confirm: barrier && ((mayDefer: boolean) => confirm(barrier, admitAgain, mayDefer)),
+    errorIfVersioned: request.WriteOffsetBytes === undefined ? undefined : appendInVersionedBucket,
     cancellation,
     requestId,
   };

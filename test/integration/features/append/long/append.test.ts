@@ -338,6 +338,13 @@ test.each([
   expect([await outcomeOf(append(3, sentAfter(meanwhile))), await read()]).toEqual([code, content]);
 });
 
+test('versioning during the upload also stops an append that would create the object', async () => {
+  const body = sentAfter(() =>
+    configure('PutBucketVersioning', { VersioningConfiguration: { Status: 'Enabled' } }),
+  );
+  expect([await outcomeOf(append(0, body)), await read()]).toEqual(['InvalidRequest', 'NoSuchKey']);
+});
+
 test.each([
   ['plain', {}, {}],
   ['SSE-C', customerKey, customerKey],
