@@ -18,7 +18,7 @@ export const PUT = {
   options: RECURSIVE,
   details: `Standard input of more than 16 MiB becomes a multipart upload, which is aborted if the command fails or
 is interrupted. One part is in memory at a time. Parts have 16 MiB for the first 12 GiB, and reach 1 GiB after
-787 GiB.`,
+787 GiB. If multipart uploads are denied, as to anonymous callers, the input goes through a file in TMPDIR.`,
   shared: STORE,
 } as const;
 

@@ -2,7 +2,9 @@
 //
 // Invariant: after a failure or a signal, the upload is aborted, or else a message names it.
 
-import { constants } from 'node:os';
+import { mkdtemp, open, rm } from 'node:fs/promises';
+import { constants, tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { messageOf } from '../../../base/core/errors.ts';
 import { MIB, MULTIPART_PARTS_MAX } from '../../../base/core/limits.ts';
 import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
@@ -24,6 +26,14 @@ type Target = Readonly<Record<'Bucket' | 'Key', string>>;
 type Upload = Target & { readonly UploadId: string };
 /** It returns the last part. A part is valid until the next one is requested. */
 type Parts = AsyncGenerator<Uint8Array, Uint8Array>;
+type Part = IteratorResult<Uint8Array, Uint8Array>;
+
+interface LongInput {
+  readonly first: Uint8Array;
+  readonly rest: Parts;
+  /** `first` is still valid, so the upload can begin again. */
+  isWhole: boolean;
+}
 
 interface Stored {
   readonly Size: number;
@@ -45,12 +55,46 @@ export async function putStream(
     const { ETag } = await store.putObject({ ...target, Body: first.value }, REPEATABLE);
     return { Size: first.value.length, ETag };
   }
+  const input: LongInput = { first: first.value, rest: parts, isWhole: true };
+  try {
+    return await putInParts(store, target, input);
+  } catch (error) {
+    if (!input.isWhole || !isS3Error(error) || error.code !== 'AccessDenied') throw error;
+    return putThroughFile(store, target, input);
+  }
+}
+
+/**
+ * Some callers may send only a single PUT, which needs its length first: anonymous ones, and those without
+ * `kms:Decrypt` for the bucket's key.
+ */
+async function putThroughFile(store: Store, target: Target, { first, rest }: LongInput): Promise<Stored> {
+  const folder = await mkdtemp(join(tmpdir(), 'predastore-put-'));
+  // The file is unlinked at once, so that a signal leaves nothing behind.
+  const file = await open(join(folder, 'input'), 'wx+', 0o600).finally(() =>
+    rm(folder, { recursive: true, force: true }),
+  );
+  try {
+    for (let part: Part = { value: first }; ; part = await rest.next()) {
+      await file.appendFile(part.value);
+      if (part.done === true) break;
+    }
+    const { size: Size } = await file.stat();
+    const Body = file.createReadStream({ start: 0 });
+    const { ETag } = await store.putObject({ ...target, Body, ContentLength: Size }, REPEATABLE);
+    return { Size, ETag };
+  } finally {
+    await file.close();
+  }
+}
+
+function putInParts(store: Store, target: Target, input: LongInput): Promise<Stored> {
   return deferringSignals(async (signal) => {
     // This call is not interrupted, because the abort needs its reply.
     const { UploadId } = await store.createMultipartUpload({ ...target, ...CHECKSUM }, REPEATABLE);
     const upload = { ...target, UploadId };
     try {
-      return await sendParts(store, upload, { first: first.value, rest: parts }, signal);
+      return await sendParts(store, upload, input, signal);
     } catch (error) {
       await abort(store, upload);
       throw error;
@@ -80,19 +124,16 @@ async function* partsOf(source: AsyncIterable<Uint8Array>): Parts {
 async function sendParts(
   store: Store,
   upload: Upload,
-  { first, rest }: { readonly first: Uint8Array; readonly rest: Parts },
+  input: LongInput,
   signal: AbortSignal,
 ): Promise<Stored> {
   const sent = [];
   let Size = 0;
-  for (
-    let part: IteratorResult<Uint8Array, Uint8Array> = { value: first };
-    ;
-    part = await nextPart(rest, signal)
-  ) {
+  for (let part: Part = { value: input.first }; ; part = await nextPart(input.rest, signal)) {
     const PartNumber: number = sent.length + 1;
     const request = { ...upload, PartNumber, Body: part.value };
     const { ETag } = await store.uploadPart(request, { ...REPEATABLE, signal });
+    input.isWhole = false;
     sent.push({ PartNumber, ETag });
     Size += part.value.length;
     if (part.done === true) break;
