@@ -12,9 +12,15 @@ import { newClusterRecord, overlay } from '../../../src/cluster/layout/machines.
 import { readMovedPeers, writeMovedPeers } from '../../../src/cluster/layout/moved-peers.ts';
 import { withOwnAddress } from '../../../src/cluster/layout/own-address.ts';
 import { natsUrls } from '../../../src/contracts/config/config.ts';
+import {
+  nodeConfigText,
+  parseNodeConfig,
+  sharedSettingsOf,
+} from '../../../src/contracts/config/node-config-file.ts';
 import { fileOf, RUNTIME } from '../../support/layout-nodes.ts';
 
 const [OLD, NEAR, FAR, BRIDGE] = ['192.0.2.1', '192.0.2.77', '198.51.100.1', '203.0.113.1'];
+const ALL = '0.0.0.0';
 const FIRST = newClusterRecord({ machines: [], erasure: fileOf([1], { rs: [1, 0] }).erasure }, RUNTIME);
 const OWN_FILE = { rs: [], head: `cluster_id = "${FIRST.id}"` };
 
@@ -45,16 +51,42 @@ test.each([
   ['takes a new address in its subnet', { has: [FAR, NEAR] }, [NEAR]],
   ['keeps the one that it has taken', { has: ['192.0.2.5', NEAR], recorded: [NEAR] }, [NEAR]],
   ['stays out of other subnets', { has: [FAR] }, [OLD]],
-  ['follows the default route if it may', { has: [FAR], follow: 'any', recorded: [BRIDGE] }, [FAR]],
+  ['follows the default route if it may', { has: [FAR], follow: 'any', recorded: [BRIDGE] }, [ALL, FAR]],
   ['keeps a fixed address', { has: [NEAR], follow: 'never' }, [OLD]],
-  ['never leaves the loopback', { has: [NEAR], follow: 'any', host: '127.0.0.2' }, ['127.0.0.2']],
-  ['keeps a name', { has: [NEAR], follow: 'any', host: 'store' }, ['store']],
+  ['never leaves the loopback', { has: [NEAR], follow: 'any', host: '127.0.0.2' }, [ALL, '127.0.0.2']],
+  ['keeps a name', { has: [NEAR], follow: 'any', host: 'store' }, [ALL, 'store']],
   ["keeps the operator's S3 address", { has: [NEAR], tail: `[s3]\nhost = "${OLD}"` }, [OLD, NEAR]],
   ['keeps its new address when it has grown', { has: [NEAR], recorded: [NEAR, FAR] }, [NEAR]],
   ['takes no address that its peers do not know', { has: [NEAR], recorded: [OLD, FAR] }, [OLD]],
   ['is not assumed at an address that it has not announced', { has: [NEAR], mayTakeNew: false }, [OLD]],
 ])('a node %s', (_what, machine, expected) => {
   expect(listensOn(machine)).toEqual(expected);
+});
+
+test.each([
+  [{}, [ALL, NEAR]],
+  [{ host: OLD }, [OLD, NEAR]],
+  [{ host: ALL }, [ALL, ALL]],
+])('with [s3] %j, the node of a plain init and one that joins serve S3 on %j', async (s3, expected) => {
+  const directory = await mkdtemp(join(tmpdir(), 'predastore-addresses-'));
+  const file = join(directory, 'cluster.toml');
+  const node = { clusterId: FIRST.id, shardPort: 9991, s3Port: 8443 };
+  try {
+    const first = nodeConfigText(
+      { version: 1, region: 'r', s3 },
+      { ...node, id: 1, host: OLD, followAddress: 'any' },
+    );
+    await writeFile(file, first);
+    const { settings, files } = sharedSettingsOf(file, []);
+    const joined = nodeConfigText(settings, { ...node, id: 2, host: NEAR });
+    expect([first, joined].map((text) => parseNodeConfig(text, file, files).nodes[0].gateway.host)).toEqual(
+      expected,
+    );
+    // 0.5.0 refuses this key, and a machine may join before the upgrade is finalized.
+    expect(joined).not.toContain('follow_address');
+  } finally {
+    await rm(directory, { recursive: true });
+  }
 });
 
 test('follow_address is refused where it has no effect', () => {

@@ -5,6 +5,7 @@ import { newClusterRecord } from '../../layout/machines.ts';
 import { nodeConfigText, type OwnNode } from '../../../contracts/config/node-config-file.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { withoutUndefined } from '../../../contracts/config/schema.ts';
+import { defaultS3Host } from '../../../contracts/config/settings/topology.ts';
 import { invalidConfig } from '../../../base/core/errors.ts';
 import { nodeId } from '../../../base/core/ids.ts';
 import { s3AuthorityPem } from '../../../net/pki/s3-authority.ts';
@@ -30,8 +31,6 @@ export const DEFAULT_NODE = {
 const SINGLE_COPY = { dataShards: 1, parityShards: 0, writeFloor: 1, degradedWrites: true } as const;
 
 export interface FirstNode extends Pick<OwnNode, 'host' | 'followAddress'> {
-  /** The listen address for S3. Absent: `host`. */
-  readonly s3Host?: string;
   readonly region: string;
   /** Undefined: the node serves no S3. */
   readonly s3Port: number | undefined;
@@ -44,13 +43,20 @@ export interface FirstNode extends Pick<OwnNode, 'host' | 'followAddress'> {
 
 export async function setUpFirstNode(
   setup: NodeSetup,
-  { host, followAddress, s3Host, region, s3Port, shardPort, natsPort, clusterPort, key: given }: FirstNode,
+  { host, followAddress, region, s3Port, shardPort, natsPort, clusterPort, key: given }: FirstNode,
   runtime: Pick<Runtime, 'clock' | 'random'>,
 ): Promise<void> {
   await requireFreeListeners([
     ...(s3Port === undefined
       ? []
-      : [{ host: s3Host ?? host, port: s3Port, protocol: 'tcp', what: 'S3' } as const]),
+      : [
+          {
+            host: defaultS3Host({ host, followAddress }),
+            port: s3Port,
+            protocol: 'tcp',
+            what: 'S3',
+          } as const,
+        ]),
     { host, port: shardPort, protocol: 'udp', what: 'shards' },
     { host, port: natsPort, protocol: 'tcp', what: 'NATS' },
     // Unused until the cluster grows, when it is too late to choose another one.
@@ -64,7 +70,7 @@ export async function setUpFirstNode(
     region,
     nats: { tls: true },
     // Stricter than the default, which programs of earlier releases depend on.
-    s3: withoutUndefined({ validate_notifications: 'with-webhooks', host: s3Host }),
+    s3: { validate_notifications: 'with-webhooks' },
     auth: [FIRST_KEY],
   };
   const key = given ?? runtime.random.bytes(MASTER_KEY_BYTES);

@@ -130,7 +130,7 @@ export const STORAGE = table('Storage nodes, one entry each.', {
   id: integer('Node ID, 1 to 65535.', ID),
   host: text('Address that other nodes connect to.', DIAL_HOST),
   follow_address: choice(
-    'Which address a single machine takes when it loses `host`: one in the same "subnet", "any", or "never".',
+    'Which address a single machine takes when it loses `host`: one in the same "subnet", "any", or "never". With "any", `[s3] host` defaults to all addresses.',
     ['subnet', 'any', 'never'],
     { defaultText: '`"subnet"`' },
   ),
@@ -248,7 +248,7 @@ export function resolveNodes(entries: Entries, s3: Endpoint, root: Section): rea
   });
   for (const { id, s3: servesS3 = s3.enabled, adminPort, ...storage } of entries.storage) {
     const { host } = storage;
-    const gateway = servesS3 ? endpointAt(host) : undefined;
+    const gateway = servesS3 ? endpointAt(defaultS3Host(storage)) : undefined;
     const adminListener = adminPort === undefined ? undefined : { host: bindHost ?? host, port: adminPort };
     nodes.set(id, withoutUndefined({ id: nodeId(id), host, storage, gateway, adminListener, locations: {} }));
   }
@@ -265,6 +265,15 @@ export function resolveNodes(entries: Entries, s3: Endpoint, root: Section): rea
       ...node,
       ...(gateway && { gateway: { host: s3Host ?? gateway.host, port: s3Port ?? gateway.port } }),
     }));
+}
+
+/** `init` relies on this, because joining machines would inherit a wildcard in `[s3] host`. */
+export function defaultS3Host(node: {
+  readonly host: string;
+  readonly followAddress?: string | undefined;
+}): string {
+  if (node.followAddress !== 'any') return node.host;
+  return node.host.includes(':') ? '::' : '0.0.0.0';
 }
 
 function refuseUnusedFollowing({ storage }: Entries, root: Section): void {

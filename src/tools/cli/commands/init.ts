@@ -55,11 +55,10 @@ export async function init(input: Input<typeof INIT>): Promise<number> {
 }
 
 /** An address that the operator names is the only one on which the node ever listens. */
-function addressesOf(named: string | undefined): Pick<FirstNode, 'host' | 'followAddress' | 's3Host'> {
-  const host = named ?? chooseAddress();
-  const canChange = isIP(host) !== 0 && !isLoopback(host);
-  if (named !== undefined) return { host, followAddress: canChange ? 'never' : undefined };
-  return { host, followAddress: canChange ? 'any' : undefined, s3Host: isIP(host) === 6 ? '::' : '0.0.0.0' };
+function addressesOf(named: string | undefined): Pick<FirstNode, 'host' | 'followAddress'> {
+  if (named === undefined) return { host: chooseAddress(), followAddress: 'any' };
+  const canChange = isIP(named) !== 0 && !isLoopback(named);
+  return { host: named, followAddress: canChange ? 'never' : undefined };
 }
 
 function portsOf(flags: Input<typeof INIT>['flags']): Omit<FirstNode, 'host' | 'region'> {
