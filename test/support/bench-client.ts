@@ -14,8 +14,8 @@ export class BenchClient implements S3Client {
   }
 
   async call(operation: string, parameters: object, { context, body }: CallOptions): Promise<CallReply> {
-    const { accountId: account } = context;
-    const asked = { account, ...(body === undefined ? {} : { body }) };
+    const { accountId: account, origin } = context;
+    const asked = { account, origin, ...(body === undefined ? {} : { body }) };
     const plain = { ...parameters } as Record<string, unknown>;
     const reply = await this.#bench.ask(operation as OperationName, plain, asked).catch((error: unknown) => {
       // The bus says so too, for callers other than a gateway; from a gateway it is a bug.
