@@ -33,8 +33,8 @@ export interface OperatorEvents {
   /** Called before the operator gives up the objects that the cluster reports as lost. */
   lost(objects: readonly ListedObject[]): Promise<void>;
   remedy(name: string): void;
-  /** Names the kind of the first disk of every machine. */
-  setKinds(): Promise<void>;
+  /** Names the kind of the first disk of every machine, and of the further ones if hard disks are lacking. */
+  setKinds(lacksHardDisks: boolean): Promise<void>;
   /** A scrub that began at that time has ended. */
   scrubbed(host: Host, startedMs: number): void;
   /** Sets up the further disks of a machine that has joined. */
@@ -230,7 +230,7 @@ export class Operator {
     else if (reason.includes('stop every node and run "predastore recover"'))
       await this.#remedy('recover', () => this.recovery.recover());
     else if (reason.includes('"predastore disk set DISK --kind'))
-      await this.#remedy('disk set', () => this.#events.setKinds());
+      await this.#remedy('disk set', () => this.#events.setKinds(reason.includes('DISK --kind hdd')));
     else if (command !== undefined)
       await this.#remedy(command, () => site.run(site.console!, ...command.split(' ')));
   }

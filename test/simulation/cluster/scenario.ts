@@ -84,9 +84,14 @@ export class Scenario {
       verdict: (health, askedAtMs) => checks.checkVerdict(health, askedAtMs),
       remedy: (name) => this.#note(`remedy: ${name}`),
       scrubbed: ({ machine }, startedMs) => checks.noteScrubbed(machine, startedMs),
-      setKinds: async () => {
-        for (const host of site.hosts)
-          await site.run(site.console!, ...kindCommand(host, this.#shape.furtherDisks));
+      setKinds: async (lacksHardDisks) => {
+        const { furtherDisks } = this.#shape;
+        for (const host of site.hosts) {
+          await site.run(site.console!, ...kindCommand(host, furtherDisks));
+          // A recovery does not know the kind of a disk that was added seconds before the loss.
+          for (let disk = 2; lacksHardDisks && disk <= 1 + furtherDisks; disk += 1)
+            await site.run(site.console!, ...`disk set ${disk} --kind hdd --node ${host.id}`.split(' '));
+        }
       },
       joined: (host) => addDisks(site, host, this.#shape),
       lost: (lostObjects) => {
