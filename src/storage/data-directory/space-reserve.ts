@@ -4,7 +4,7 @@
 //
 // Invariants:
 //   1. Each file system under the node's directories has at most one reserve file. Any length is valid.
-//   2. The reserve is released only well within the metadata's room, and grows only above the lowest full
+//   2. The reserve is released only within the metadata's room, and grows only above the lowest full
 //      watermark. Uploads therefore never cause a release, and growth never causes the next one.
 //   3. A running node keeps the second half until the free space has stopped falling, because the program
 //      that fills the disk would take that too. It never releases the last third, which lets the node start
@@ -83,7 +83,9 @@ export class SpaceReserve {
       const wantedBytes = reserveBytesOf(space.totalBytes);
       const lostBytes = (this.#availableBytes.get(directory) ?? Infinity) - space.availableBytes;
       this.#availableBytes.set(directory, space.availableBytes);
-      if (!isShort(space)) return this.#grow(directory, heldBytes, wantedBytes);
+      // The released half must not count as the end of the shortage.
+      const factor = heldBytes === wantedBytes / 2 ? 2 : 1;
+      if (!isShort(space, factor)) return this.#grow(directory, heldBytes, wantedBytes);
       const keptBytes = lostBytes >= FALLING_BYTES ? wantedBytes / 2 : wholeMib(wantedBytes / 3);
       if (heldBytes <= keptBytes) return;
       await this.#shrink(directory, keptBytes);
@@ -166,9 +168,9 @@ function reserveBytesOf(totalBytes: number): number {
   return wholeMib(Math.min(RESERVE_BYTES.max, Math.max(RESERVE_BYTES.least, bytes)));
 }
 
-function isShort({ availableBytes, totalBytes }: SpaceStat): boolean {
+function isShort({ availableBytes, totalBytes }: SpaceStat, factor = 1): boolean {
   const bytes = Math.min(reserveBytesOf(totalBytes), metadataRoomOf(totalBytes, 0)) / 2;
-  return availableBytes < Math.max(WORKING_ROOM_BYTES, bytes);
+  return availableBytes < Math.max(WORKING_ROOM_BYTES, factor * bytes);
 }
 
 function wholeMib(bytes: number): number {

@@ -120,7 +120,8 @@ export const LIMIT_EDITS: readonly SourceEdit[] = [
   change('SMALL_LIMITS', 'base/core/limits.ts', 'VIEW_ABSENCE_TIMEOUT_MS = ', 20_000),
   ['src/contracts/config/settings/nats.ts', '{ min: 1000', '{ min: 30'],
   change('RELEASED_SEGMENTS', 'storage/segments/store-options.ts', 'SEGMENTS_PER_DISK = ', 1),
-  // What a start writes does not shrink as much as the disk.
+  // What a commit or a start writes does not shrink as much as the disk.
+  change('SMALL_DISKS', 'base/platform/space-account.ts', 'const LAST_BYTES = ', 64 * 1024),
   change('SMALL_DISKS', 'storage/data-directory/startup-space.ts', 'STARTUP_SPACE_BYTES_MIN = ', 64 * 1024),
   // No simulated disk compresses, and zeros cost it no memory.
   ['src/storage/data-directory/space-reserve.ts', 'randomFillSync(Buffer.alloc(MIB))', 'Buffer.alloc(MIB)'],

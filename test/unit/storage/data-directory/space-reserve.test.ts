@@ -81,3 +81,7 @@ test.each([
   await reserve.makeRoom();
   expect(file()).toBeUndefined();
 });
+
+test('the second step also comes if the released half stays free, because compaction may need more', async () => {
+  expect(await sizesAt(500, 0, 12, 16)).toEqual([24, 12, 8, 8]);
+});
