@@ -37,8 +37,8 @@ export async function enforceVersioning(metadata: MetadataStore, { name }: Bucke
 }
 
 /**
- * Checks after a commit that the bucket still existed. This is the writer's half of "Deleting a bucket" in
- * docs/internals/architecture.md.
+ * Checks after a commit that the bucket still existed. This is the writer's half of
+ * docs/internals/decisions/0040-bucket-deletion.md.
  *
  * Buckets and objects share one stream, so sequence numbers order their events. If the commit came after a
  * deletion marked the bucket, the writer removes the mark. The deletion's last step, a compare-and-set on
