@@ -3,8 +3,8 @@
 //
 // Invariants:
 //   1. The address of the file applies whenever the machine has it.
-//   2. The node listens on another subnet only with `follow_address = "any"`. A listen address that the
-//      operator has set, such as `--host`, is never replaced.
+//   2. The node takes another address only if its file has `follow_address`, and one in another subnet only
+//      with "any". A listen address that the operator has set, such as `--host`, is never replaced.
 //   3. Only the single machine of a cluster takes a new address, because peers could not find it there. It
 //      keeps that address when the cluster grows.
 
@@ -58,10 +58,14 @@ export function watchOwnAddress(
   return new Task({ name: 'following the address', clock, everyMs: LOOK_INTERVAL_MS, step }).start(logger);
 }
 
-/** The node of a file from `init` or `join`, unless its address is fixed. */
+/**
+ * The node of a file from `init` or `join`, unless its address is fixed. A file of 0.5.0 does not say whether
+ * the operator chose its address to exclude another interface, whose subnet may contain that address too.
+ */
 function followingNode({ clusterId, nodes: [node, other] }: Config): NodeConfig | undefined {
   if (clusterId === undefined || node?.storage === undefined || other !== undefined) return undefined;
-  const isFixed = node.storage.followAddress === 'never' || isLoopback(node.host) || isIP(node.host) === 0;
+  const { followAddress = 'never' } = node.storage;
+  const isFixed = followAddress === 'never' || isLoopback(node.host) || isIP(node.host) === 0;
   return isFixed ? undefined : node;
 }
 

@@ -47,18 +47,39 @@ function listensOn({ has, follow, tail = '', recorded = [OLD], mayTakeNew = true
 }
 
 test.each([
-  ['prefers the address of its file', { has: [NEAR, OLD], recorded: [NEAR] }, [OLD]],
-  ['takes a new address in its subnet', { has: [FAR, NEAR] }, [NEAR]],
-  ['keeps the one that it has taken', { has: ['192.0.2.5', NEAR], recorded: [NEAR] }, [NEAR]],
-  ['stays out of other subnets', { has: [FAR] }, [OLD]],
+  ['prefers the address of its file', { has: [NEAR, OLD], follow: 'subnet', recorded: [NEAR] }, [OLD]],
+  ['keeps its address by default, as in a file of 0.5.0', { has: [NEAR] }, [OLD]],
+  ['takes a new address in its subnet', { has: [FAR, NEAR], follow: 'subnet' }, [NEAR]],
+  [
+    'keeps the one that it has taken',
+    { has: ['192.0.2.5', NEAR], follow: 'subnet', recorded: [NEAR] },
+    [NEAR],
+  ],
+  ['stays out of other subnets', { has: [FAR], follow: 'subnet' }, [OLD]],
   ['follows the default route if it may', { has: [FAR], follow: 'any', recorded: [BRIDGE] }, [ALL, FAR]],
   ['keeps a fixed address', { has: [NEAR], follow: 'never' }, [OLD]],
   ['never leaves the loopback', { has: [NEAR], follow: 'any', host: '127.0.0.2' }, [ALL, '127.0.0.2']],
   ['keeps a name', { has: [NEAR], follow: 'any', host: 'store' }, [ALL, 'store']],
-  ["keeps the operator's S3 address", { has: [NEAR], tail: `[s3]\nhost = "${OLD}"` }, [OLD, NEAR]],
-  ['keeps its new address when it has grown', { has: [NEAR], recorded: [NEAR, FAR] }, [NEAR]],
-  ['takes no address that its peers do not know', { has: [NEAR], recorded: [OLD, FAR] }, [OLD]],
-  ['is not assumed at an address that it has not announced', { has: [NEAR], mayTakeNew: false }, [OLD]],
+  [
+    "keeps the operator's S3 address",
+    { has: [NEAR], follow: 'subnet', tail: `[s3]\nhost = "${OLD}"` },
+    [OLD, NEAR],
+  ],
+  [
+    'keeps its new address when it has grown',
+    { has: [NEAR], follow: 'subnet', recorded: [NEAR, FAR] },
+    [NEAR],
+  ],
+  [
+    'takes no address that its peers do not know',
+    { has: [NEAR], follow: 'subnet', recorded: [OLD, FAR] },
+    [OLD],
+  ],
+  [
+    'is not assumed at an address that it has not announced',
+    { has: [NEAR], follow: 'subnet', mayTakeNew: false },
+    [OLD],
+  ],
 ])('a node %s', (_what, machine, expected) => {
   expect(listensOn(machine)).toEqual(expected);
 });
