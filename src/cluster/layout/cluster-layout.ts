@@ -37,11 +37,13 @@ import {
   withMachine,
 } from './machines.ts';
 import {
-  dropAnnouncedPeers,
+  dropEndedPeers,
+  notRestarted,
   readMovedPeers,
   unannounced,
   withMovedPeers,
   type MovedPeer,
+  type Starts,
 } from './moved-peers.ts';
 import { withOwnAddress } from './own-address.ts';
 
@@ -189,8 +191,10 @@ export class ClusterLayout {
       await this.saved();
       throw new RemovedNodeError(this.self);
     }
+    this.#forgetRestartedPeers();
     this.#unfollow = members.onChange(() => {
       this.#take(members.cluster?.record);
+      this.#forgetRestartedPeers();
       this.#announceAgain();
     });
   }
@@ -267,7 +271,7 @@ export class ClusterLayout {
       const record = this.#record;
       if (record === undefined || record === this.#saved) return;
       await writeLayoutCopy(this.#directory, record);
-      await dropAnnouncedPeers(this.#directory, record);
+      await dropEndedPeers(this.#directory, record, this.#starts());
       this.#saved = record;
     };
     this.#saving = this.#saving.then(save, save);
@@ -284,6 +288,20 @@ export class ClusterLayout {
   #overlay(record: ClusterRecord): Config {
     this.#movedPeers = unannounced(this.#movedPeers, record);
     return overlay(this.file, withMovedPeers(record, this.#movedPeers), this.self);
+  }
+
+  #starts(): Starts {
+    return { members: this.#members?.list() ?? [], nowMs: this.#runtime.clock.nowMs() };
+  }
+
+  /** A peer that starts at its old address announces nothing new, so the record does not change. */
+  #forgetRestartedPeers(): void {
+    if (this.#record === undefined || this.#movedPeers.length === 0) return;
+    const kept = notRestarted(this.#movedPeers, this.#directory, this.#starts());
+    if (kept.length === this.#movedPeers.length) return;
+    this.#movedPeers = kept;
+    // `saved` and the listeners act only on another object.
+    this.#apply({ ...this.#record });
   }
 
   #seed(members: MemberTable): ClusterRecord {
@@ -313,6 +331,10 @@ export class ClusterLayout {
 
   #take(record: ClusterRecord | undefined): void {
     if (record === undefined || record === this.#record || !replaces(record, this.#record)) return;
+    this.#apply(record);
+  }
+
+  #apply(record: ClusterRecord): void {
     const { logger } = this.#runtime;
     this.#record = record;
     this.#inForce = this.#overlay(record);

@@ -4,14 +4,16 @@
 // Invariants:
 //   1. An entry only says where to connect. It never enters the cluster record, and the peer must still prove
 //      its keys there.
-//   2. An entry ends when the peer announces any new address, so a mistaken one does not last.
+//   2. An entry ends when the peer announces any new address, or starts again at its old one. So a mistaken
+//      one does not last, nor one of a move that was given up under a release that ignores this file.
 
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { invalidConfig, messageOf, systemCodeOf } from '../../base/core/errors.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
+import type { NodeRecord } from '../../contracts/records.ts';
 import { checked, count, fields, is, list, text, type TypeOf } from '../../contracts/stored-fields.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 
@@ -22,6 +24,12 @@ const peerFields = fields({ id: count, from: text, to: text }, {});
 const fileFields = fields({ v: is((value) => value === 1), peers: list(peerFields) }, {});
 
 export type MovedPeer = TypeOf<typeof peerFields>;
+
+/** The last start of each member, as far as this node knows it now. */
+export interface Starts {
+  readonly members: readonly NodeRecord[];
+  readonly nowMs: number;
+}
 
 function fileIn({ path }: Place): string {
   return join(path, 'moved-peers.json');
@@ -51,10 +59,25 @@ export function unannounced(peers: readonly MovedPeer[], { machines }: ClusterRe
   return peers.filter((peer) => machines.some(({ id, host }) => id === peer.id && host === peer.from));
 }
 
+/** The peers that have not started at their old address since the file was written. */
+export function notRestarted(
+  peers: readonly MovedPeer[],
+  directory: Place,
+  starts: Starts,
+): readonly MovedPeer[] {
+  if (peers.length === 0) return peers;
+  const writtenMs = statSync(fileIn(directory), { throwIfNoEntry: false })?.mtimeMs ?? Infinity;
+  // A start in the future was dated by a wrong clock, and proves nothing.
+  const later = starts.members.filter(
+    ({ startedAt }) => Date.parse(startedAt) > writtenMs && Date.parse(startedAt) <= starts.nowMs,
+  );
+  return peers.filter((peer) => !later.some(({ id, host }) => id === peer.id && host === peer.from));
+}
+
 /** Removes the entries that have ended. They would apply again if a peer returned to its old address. */
-export async function dropAnnouncedPeers(directory: Place, record: ClusterRecord): Promise<void> {
+export async function dropEndedPeers(directory: Place, record: ClusterRecord, starts: Starts): Promise<void> {
   const peers = readMovedPeers(directory);
-  const kept = unannounced(peers, record);
+  const kept = notRestarted(unannounced(peers, record), directory, starts);
   if (kept.length < peers.length) await writeMovedPeers(directory, kept);
 }
 

@@ -1,6 +1,6 @@
 // Which address a node uses after its machine or its peers have got new ones.
 
-import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, mkdtemp, readFile, rm, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
@@ -145,6 +145,24 @@ describe('a peer that has moved', () => {
         expect(record.machines[0].host).toBe(announced);
       }
     }
+  });
+
+  test.each([
+    ['is expected at its old address once it has started there again', -1, OLD],
+    ['is not recalled by a start before the command', -3, FAR],
+    ['is not recalled by a start that a wrong clock has dated ahead', 1, FAR],
+  ])('%s', async (_what, startHours, expected) => {
+    const after = (hours) => new Date(Date.now() + hours * 3_600_000);
+    await utimes(file, after(-2), after(-2));
+    const layout = start();
+    const before = layout.record;
+    const member = { id: 1, host: OLD, startedAt: after(startHours).toISOString() };
+    await layout.follow({ list: () => [member], onChange: () => () => undefined });
+    await layout.stop();
+    for (const { config: inForce } of [layout, start()])
+      expect(natsUrls(inForce)).toEqual([`nats://${expected}:4222`]);
+    // The NATS server gets new routes only for another record.
+    expect(layout.record === before).toBe(expected === FAR);
   });
 
   test('is stored in version 1, and other content is refused with a remedy', async () => {
