@@ -1,14 +1,16 @@
 // Uploads a stream of unknown length through one buffer: as a single PUT if it fits, and otherwise in parts.
+// Where only a single PUT has the results of earlier releases, a longer stream goes through a file.
 //
 // Invariant: after a failure or a signal, the upload is aborted, or else a message names it.
 
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { messageOf } from '../../../base/core/errors.ts';
+import { messageOf, systemCodeOf } from '../../../base/core/errors.ts';
 import { MIB, MULTIPART_PARTS_MAX } from '../../../base/core/limits.ts';
 import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
-import { CommandError } from '../command.ts';
+import { deliveriesOf } from '../../../features/events/event-targets.ts';
+import { CommandError, EXIT } from '../command.ts';
 import { printMessage } from '../terminal.ts';
 import type { Session } from './store-command.ts';
 
@@ -57,17 +59,34 @@ export async function putStream(
   }
   const input: LongInput = { first: first.value, rest: parts, isWhole: true };
   try {
-    return await putInParts(store, target, input);
+    if (!(await needsPutEvent(store, target))) return await putInParts(store, target, input);
   } catch (error) {
+    // Anonymous callers may not upload in parts, nor may those without `kms:Decrypt` for the bucket's key. A
+    // caller who may not read the notifications cannot rule out a subscriber.
     if (!input.isWhole || !isS3Error(error) || error.code !== 'AccessDenied') throw error;
-    return putThroughFile(store, target, input);
   }
+  return putThroughFile(store, target, input).catch((error: unknown) => {
+    throw ['ENOSPC', 'EDQUOT'].includes(systemCodeOf(error) ?? '') ? noRoomForFile(error) : error;
+  });
 }
 
-/**
- * Some callers may send only a single PUT, which needs its length first: anonymous ones, and those without
- * `kms:Decrypt` for the bucket's key.
- */
+/** Whether some subscriber hears of a single PUT of this key, but not of a multipart upload. */
+async function needsPutEvent(store: Store, { Bucket, Key }: Target): Promise<boolean> {
+  const notification = await store.getBucketNotificationConfiguration({ Bucket });
+  const ofParts = deliveriesOf({ notification }, 'ObjectCreated:CompleteMultipartUpload', Key);
+  return deliveriesOf({ notification }, 'ObjectCreated:Put', Key).some(
+    ({ id }) => !ofParts.some((other) => other.id === id),
+  );
+}
+
+function noRoomForFile(cause: unknown): CommandError {
+  const problem = `this upload needs a temporary file, and ${tmpdir()} is full`;
+  const remedy =
+    'Set TMPDIR to a larger directory, or see `predastore put --help` for when no file is needed';
+  return new CommandError(EXIT.failed, `${problem}. ${remedy}.`, cause);
+}
+
+/** A single PUT needs its length first. */
 async function putThroughFile(store: Store, target: Target, { first, rest }: LongInput): Promise<Stored> {
   const folder = await mkdtemp(join(tmpdir(), 'predastore-put-'));
   // The file is unlinked at once, so that a signal leaves nothing behind.

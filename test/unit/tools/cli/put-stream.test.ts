@@ -1,4 +1,4 @@
-// `put -` for a caller who may send a single PUT, but no multipart upload.
+// `put -` where a multipart upload is denied, or would hide the object from a subscriber to its events.
 
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
@@ -9,7 +9,7 @@ import { partBytesOf, putStream } from '../../../../src/tools/cli/store/put-stre
 
 const BYTES = randomBytes(2 * partBytesOf(0) + 1);
 
-async function putWith(denied) {
+async function putWith(denied, notification = {}) {
   const calls = [];
   const call = async (name) => {
     calls.push(name);
@@ -17,8 +17,13 @@ async function putWith(denied) {
     return { UploadId: 'u', ETag: name };
   };
   const store = {
+    getBucketNotificationConfiguration: async () => {
+      if (denied.includes('notification')) throw new S3Error('AccessDenied');
+      return notification;
+    },
     createMultipartUpload: () => call('create'),
     uploadPart: ({ PartNumber }) => call(`part ${PartNumber}`),
+    completeMultipartUpload: () => call('complete'),
     abortMultipartUpload: () => call('abort'),
     putObject: async ({ Body, ContentLength }) => {
       const reply = await call('put');
@@ -36,9 +41,29 @@ const STORED = { Size: BYTES.length, ETag: 'put' };
 
 test.each([
   [['create'], ['create', 'put'], STORED],
+  [['notification'], ['put'], STORED],
   [['part 1'], ['create', 'part 1', 'abort', 'put'], STORED],
   [['part 2'], ['create', 'part 1', 'part 2', 'abort'], 'AccessDenied'],
   [['create', 'put'], ['create', 'put'], 'AccessDenied'],
 ])('if %j is denied, the calls are %j', async (denied, calls, outcome) => {
   expect(await putWith(denied)).toEqual({ calls, outcome });
+});
+
+const queue = (events, prefix = '') => ({
+  Id: events.join(),
+  QueueArn: 'arn:predastore:nats:::events',
+  Events: events.map((event) => `s3:ObjectCreated:${event}`),
+  Filter: { Key: { FilterRules: [{ Name: 'prefix', Value: prefix }] } },
+});
+
+test.each([
+  ['nothing', 'complete', []],
+  ['Put', 'put', [queue(['Put'])]],
+  ['Put, and another to multipart uploads', 'put', [queue(['Put']), queue(['CompleteMultipartUpload'])]],
+  ['Put of other keys', 'complete', [queue(['Put'], 'other/')]],
+  ['Put and multipart uploads', 'complete', [queue(['Put', 'CompleteMultipartUpload'])]],
+  ['all new objects', 'complete', [queue(['*'])]],
+])('with a subscriber to %s, the last call is %s', async (_what, last, QueueConfigurations) => {
+  const { outcome } = await putWith([], { QueueConfigurations });
+  expect(outcome).toEqual({ Size: BYTES.length, ETag: last });
 });
