@@ -328,7 +328,10 @@ export class NodeParts {
     const [layout, runtime] = [this.#layout, this.#runtime];
     const plan = { config, layout, self: node.id, bus, system, directory: view, holdsShards, restoreMarker };
     const rollback = await this.#rollbackPlan(clusterKey);
-    const earlierData = earlierDataSearch({ node, layout, directory: this.#directory }, clusterKey);
+    const earlierData = earlierDataSearch(
+      { ...this.#settings, layout, directory: this.#directory },
+      clusterKey,
+    );
     const maintenanceState = await MaintenanceState.open(this.#directory.maintenanceFile, runtime.logger);
     this.#maintenanceState = maintenanceState;
     const history = { rollback, earlierData, maintenanceState, recovery: this.#recovery };

@@ -81,12 +81,18 @@ export interface RunningDisks {
 
 /** For a node that is about to create a new store. */
 export function earlierDataSearch(
-  { node, directory, layout }: Pick<DisksPlan, 'node' | 'directory' | 'layout'>,
+  {
+    node,
+    directory,
+    layout,
+    namedDisks = [],
+  }: Pick<DisksPlan, 'node' | 'directory' | 'layout' | 'namedDisks'>,
   clusterKey: Uint8Array,
 ): () => Promise<string | undefined> {
   const owner = { cluster: clusterFingerprint(clusterKey), node: node.id };
   const configuredPath = configuredPathOf(node);
-  return () => earlierDataOf({ directory, owner, configuredPath, layoutEpoch: layout.record?.epoch });
+  return () =>
+    earlierDataOf({ directory, owner, configuredPath, namedDisks, layoutEpoch: layout.record?.epoch });
 }
 
 export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<RunningDisks> {

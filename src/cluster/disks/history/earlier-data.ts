@@ -22,6 +22,8 @@ import { PassingCondition } from '../../../base/core/passing-condition.ts';
 
 const MOUNTS_FILE = '/proc/self/mounts';
 const FSTAB_FILE = '/etc/fstab';
+/** The operator's own systemd units, among them mounts that /etc/fstab does not list. */
+const UNIT_DIRECTORY = '/etc/systemd/system';
 /** A mount point with more entries is not the parent of a disk. */
 const ENTRIES_MAX = 256;
 const ANSWER_MS_MAX = 5_000;
@@ -31,12 +33,17 @@ export interface EarlierDataPlan {
   readonly owner: DiskOwner;
   /** The disk that the configuration names. It need not exist. */
   readonly configuredPath: string | undefined;
+  /** The disks of PREDASTORE_DISKS. They need not exist. */
+  readonly namedDisks?: readonly string[];
   /** That of the node's copy of the cluster record. */
   readonly layoutEpoch: number | undefined;
   /** Tests substitute the tables of actual and of intended mounts. */
   readonly mountsFile?: string;
   readonly fstabFile?: string;
+  readonly unitDirectory?: string;
 }
+
+type MountTables = Pick<EarlierDataPlan, 'mountsFile' | 'fstabFile' | 'unitDirectory'>;
 
 interface Mount {
   readonly source: string;
@@ -44,14 +51,19 @@ interface Mount {
   readonly type: string;
 }
 
+interface IntendedMount extends Omit<Mount, 'source'> {
+  readonly listedIn: string;
+}
+
 /** The evidence, as a clause; undefined if there is none. */
 export async function earlierDataOf(plan: EarlierDataPlan): Promise<string | undefined> {
-  const { directory, owner, configuredPath, layoutEpoch = 0 } = plan;
+  const { directory, owner, configuredPath, namedDisks = [], layoutEpoch = 0 } = plan;
   const listed = (await storedDisks(directory)).flatMap(({ path, problem }) =>
     problem === undefined ? path : [],
   );
   const configured = configuredPath === undefined ? [] : [configuredPath];
-  for (const path of [...listed, ...configured, ...(await mountedDisksOf(owner, plan.mountsFile))])
+  const mounted = await mountedDisksOf(owner, plan.mountsFile);
+  for (const path of [...listed, ...configured, ...namedDisks, ...mounted])
     if (await wasUsed(path)) return `the disk at ${path} holds earlier data of this node`;
   const unmounted = await unmountedParentOf([directory.path, directory.metadata, ...configured], plan);
   if (unmounted !== undefined) return unmountedText(unmounted);
@@ -93,32 +105,50 @@ export async function disksAddedSince(
   return added;
 }
 
-/** Throws a `PassingCondition` if one of the paths is on a disk of /etc/fstab that is not mounted. */
+/** Throws a `PassingCondition` if one of the paths is on a disk that the system has yet to mount. */
 export async function requireMounted(paths: readonly string[]): Promise<void> {
   const point = paths.length === 0 ? undefined : await unmountedParentOf(paths, {});
   if (point === undefined) return;
-  throw new PassingCondition(`${unmountedText(point)}. Mount it, or remove its line if it is out of date.`);
+  throw new PassingCondition(`${unmountedText(point)}. Mount it, or remove that entry if it is out of date.`);
 }
 
-function unmountedText(point: string): string {
-  return `${point} is listed in ${FSTAB_FILE} and is not mounted`;
+function unmountedText({ path, listedIn }: IntendedMount): string {
+  return `${path} is listed in ${listedIn} and is not mounted`;
 }
 
 /** A mount point above one of the paths whose disk is missing. An empty directory there proves nothing. */
 async function unmountedParentOf(
   paths: readonly string[],
-  { mountsFile = MOUNTS_FILE, fstabFile = FSTAB_FILE }: Pick<EarlierDataPlan, 'mountsFile' | 'fstabFile'>,
-): Promise<string | undefined> {
-  const mounted = new Set((await readMounts(mountsFile)).map(({ path }) => path));
+  tables: MountTables,
+): Promise<IntendedMount | undefined> {
+  const mounted = new Set((await readMounts(tables.mountsFile ?? MOUNTS_FILE)).map(({ path }) => path));
   // Without /proc, nothing is known about mounts.
   if (mounted.size === 0) return undefined;
   const own = await Promise.all(paths.map(resolved));
-  for (const { path, type } of await readMounts(fstabFile)) {
-    if (type === 'tmpfs' || mounted.has(path)) continue;
-    const point = await resolved(path);
-    if (!mounted.has(point) && own.some((one) => `${one}/`.startsWith(`${point}/`))) return path;
+  for (const mount of await intendedMounts(tables)) {
+    if (mount.type === 'tmpfs' || mounted.has(mount.path)) continue;
+    const point = await resolved(mount.path);
+    if (!mounted.has(point) && own.some((one) => `${one}/`.startsWith(`${point}/`))) return mount;
   }
   return undefined;
+}
+
+async function intendedMounts(tables: MountTables): Promise<readonly IntendedMount[]> {
+  const { fstabFile = FSTAB_FILE, unitDirectory = UNIT_DIRECTORY } = tables;
+  const mounts = (await readMounts(fstabFile)).map(({ path, type }) => ({
+    path,
+    type,
+    listedIn: FSTAB_FILE,
+  }));
+  const names = (await ifReadable(systemFiles.readdir(unitDirectory))) ?? [];
+  for (const name of names.filter((one) => one.endsWith('.mount'))) {
+    const listedIn = join(unitDirectory, name);
+    const unit = (await ifReadable(readFile(listedIn, 'utf8'))) ?? '';
+    const [, path] = /^\s*Where\s*=\s*(\/.*?)\s*$/m.exec(unit) ?? [];
+    const [, type = ''] = /^\s*Type\s*=\s*(\S+)/m.exec(unit) ?? [];
+    if (path !== undefined) mounts.push({ path, type, listedIn });
+  }
+  return mounts;
 }
 
 /** Follows the links in the part of the path that exists. */

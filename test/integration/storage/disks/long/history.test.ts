@@ -226,6 +226,7 @@ test('earlier data is found on a configured disk, at a mount point, and in a cha
   expect(await earlierDataOf(plan)).toBeUndefined();
   expect(await earlierDataOf({ ...plan, layoutEpoch: 2 })).toMatch(/cluster.json/);
   expect(await earlierDataOf({ ...plan, configuredPath: one.node.path(2) })).toBe(found);
+  expect(await earlierDataOf({ ...plan, namedDisks: [empty, one.node.path(2)] })).toBe(found);
   for (const point of [base, one.node.path(2)]) {
     await writeFile(mountsFile, `/dev/sdb ${point} ext4 rw 0 0\n`);
     expect(await earlierDataOf(plan)).toBe(found);
@@ -240,7 +241,8 @@ test('a node without metadata notices that the disk of its data directory is not
   await mkdir(directory.path, { recursive: true });
   await symlink(point, join(base, 'link'));
   const [mountsFile, fstabFile] = [join(base, 'mounts'), join(base, 'fstab')];
-  const plan = { directory, owner: { cluster: 'theirs', node: 1 }, mountsFile, fstabFile };
+  const unitDirectory = join(base, 'units');
+  const plan = { directory, owner: { cluster: 'theirs', node: 1 }, mountsFile, fstabFile, unitDirectory };
   const escaped = point.replace(' ', '\\040');
   const evidenceWith = async (fstab, mounts = '') => {
     await writeFile(fstabFile, `UUID=1 / ext4 defaults 0 1\nUUID=2 none swap sw 0 0\n${fstab}\n`);
@@ -253,6 +255,14 @@ test('a node without metadata notices that the disk of its data directory is not
   expect(await evidenceWith(entry, `/dev/sdb ${escaped} xfs rw 0 0`)).toBeUndefined();
   expect(await evidenceWith(`#${entry}`)).toBeUndefined();
   expect(await evidenceWith(`UUID=3 ${base}/data xfs nofail 0 2`)).toBeUndefined();
+
+  const unit = join(unitDirectory, 'data.mount');
+  await mkdir(unitDirectory);
+  await writeFile(unit, `[Mount]\nWhat=/dev/sdb\n#Where=/old\nWhere = ${point}\n`);
+  expect(await evidenceWith('')).toBe(`${point} is listed in ${unit} and is not mounted`);
+  expect(await evidenceWith('', `/dev/sdb ${escaped} xfs rw 0 0`)).toBeUndefined();
+  await writeFile(unit, `[Mount]\nWhere=${point}\nType=tmpfs\n`);
+  expect(await evidenceWith('')).toBeUndefined();
 });
 
 test('the golden description with current mirrors can still be read', async () => {
