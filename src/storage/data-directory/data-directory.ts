@@ -98,7 +98,10 @@ export async function ensurePrivateDirectory(path: string): Promise<void> {
   try {
     await makeDirectory(path, DIRECTORY_MODE);
   } catch (error) {
-    throw invalidConfig(`${path} cannot be created: ${messageOf(error)}`, error);
+    const problem = `${path} cannot be created: ${messageOf(error)}`;
+    if (!['EACCES', 'EPERM'].includes(systemCodeOf(error) ?? '')) throw invalidConfig(problem, error);
+    // Operators lock a mount point so that no store begins on it while its disk is missing.
+    throw new PassingCondition(`${problem}. Mount its disk, or let this user write there.`, error);
   }
   const stat = await lstat(path);
   if (!stat.isDirectory()) throw invalidConfig(`${path} is not a directory. Choose another one.`);

@@ -6,6 +6,7 @@
 import { readFile } from 'node:fs/promises';
 import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
+import { PassingCondition } from '../../../base/core/passing-condition.ts';
 import { PRIVATE_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { NODE_FILES } from '../../../cluster/enrollment/installed-node.ts';
@@ -88,7 +89,7 @@ async function replaceSecret(file: string, secret: string | undefined): Promise<
 export async function requireOwnAddress(host: string): Promise<void> {
   if (await canListenOn(host)) return;
   const remedy = 'Set PREDASTORE_ADDRESS to an address or DNS name that it has, or to 127.0.0.1 for one node';
-  throw misuse(`the node's address, ${host}, is not an address of this container. ${remedy}.`);
+  throw new PassingCondition(`the node's address, ${host}, is not an address of this container. ${remedy}.`);
 }
 
 function firstKeyOf(document: ConfigDocument): Record<string, unknown> {
