@@ -22,7 +22,7 @@ import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { ResolvedSettings } from './s3d-settings.ts';
 import { EXIT } from './command.ts';
 import { isSystemdService } from '../../base/platform/journal.ts';
-import { requireLateResources } from '../../node/late-resources.ts';
+import { emptyDirectoryNotices, requireLateResources } from '../../node/late-resources.ts';
 import { waitForMachine } from './wait-for-machine.ts';
 
 /** An unresponsive trace collector must not delay the exit. */
@@ -40,16 +40,17 @@ export async function runNode(resolve: () => ResolvedSettings, notices: readonly
 }
 
 function whenMachineIsReady(resolve: () => ResolvedSettings): Promise<ResolvedSettings> {
+  const isSupervised = process.pid === 1 || isSystemdService();
   let command: ResolvedSettings | undefined;
   let logger: Logger | undefined;
   const attempt = async (): Promise<ResolvedSettings> => {
     command = resolve();
-    await requireLateResources(command.settings);
-    return command;
+    await requireLateResources(command.settings, { isSupervised });
+    return { ...command, notices: [...command.notices, ...emptyDirectoryNotices(command.settings)] };
   };
   return waitForMachine(attempt, {
     clock: systemClock,
-    isSupervised: process.pid === 1 || isSystemdService(),
+    isSupervised,
     report: (fields) => {
       logger ??= createLogger(command?.logLevel ?? 'info', { node: command?.settings.node.id });
       logger.warn('the start has to wait for this machine', fields);

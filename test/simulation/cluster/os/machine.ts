@@ -36,6 +36,7 @@ export class Machine {
   skewMs = 0;
   isOn = true;
   boots = 1;
+  bootedMs: number;
   /** The kernel does not run either, as in a paused virtual machine. */
   isPaused = false;
   /** Mapped files do not stay in memory, so processes see many page faults. */
@@ -47,6 +48,7 @@ export class Machine {
     this.name = name;
     this.address = address;
     this.time = time;
+    this.bootedMs = time.nowMs;
     this.network = network;
     this.chance = chance;
     this.files = new MachineFiles(time, chance.fork('files'));
@@ -78,6 +80,7 @@ export class Machine {
     if (this.isOn) return;
     this.isOn = true;
     this.boots += 1;
+    this.bootedMs = this.time.nowMs;
     this.network.retransmit();
   }
 

@@ -14,6 +14,7 @@ import { isInstalled } from '../../../support/outside-client.ts';
 const ABSENT = '192.0.2.1';
 const OWN = '127.0.0.1';
 const WAITS = 'has to wait for this machine';
+const NEW_STORE = 'starts with an empty one';
 const WRITTEN = { now: undefined, 'before this boot': new Date(0), 'in the future': new Date('2100-01-01') };
 const UNSHARE = ['--map-root-user', '--net'];
 const withOwnNetwork = isInstalled('unshare', ...UNSHARE, 'ip', 'link', 'set', 'lo', 'up') ? test : test.skip;
@@ -55,6 +56,19 @@ async function run(flags, isService, variables = {}) {
 }
 
 withOwnNetwork.each([
+  [{}, 2],
+  [{ hasFiles: true }, 'waits'],
+  [{ isService: true }, 'waits'],
+  [{ written: 'before this boot' }, 'waits'],
+  [{ written: 'in the future' }, 'waits'],
+])('without its address, a node with %j has the outcome %s', async (node, outcome) => {
+  expect(await start({ host: ABSENT, ...node })).toEqual({
+    outcome,
+    output: expect.stringContaining('is not an address of this machine'),
+  });
+});
+
+withOwnNetwork.each([
   [true, 1],
   [false, 2],
 ])(
@@ -67,6 +81,15 @@ withOwnNetwork.each([
     });
   },
 );
+
+withOwnNetwork.each([
+  [{ written: 'before this boot' }, true],
+  [{ written: 'before this boot', hasFiles: true }, false],
+  [{}, false],
+])('a node with %j warns that its disk may be missing: %s', async (node, warns) => {
+  const { output } = await start({ host: OWN, ...node });
+  expect([output.includes('"starting"'), output.includes(NEW_STORE)]).toEqual([true, warns]);
+});
 
 withOwnNetwork('a service that sets itself up is started again if its address is missing', async () => {
   const key = { PREDASTORE_ACCESS_KEY_ID: 'first', PREDASTORE_SECRET_ACCESS_KEY: 'first-secret-0123456789' };

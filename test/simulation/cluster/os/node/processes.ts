@@ -96,6 +96,7 @@ export function osOf({ machine }: OsProcess): object {
     userInfo: () => ({ uid: UID, gid: UID, username: 'predastore' }),
     homedir: () => '/home/predastore',
     tmpdir: () => '/tmp',
+    uptime: () => (machine.time.nowMs - machine.bootedMs) / 1000,
     totalmem: () => MEMORY_BYTES,
     freemem: () => MEMORY_BYTES / 2,
     availableParallelism: () => 2,
