@@ -157,6 +157,8 @@ async function openLog(
     peerProof: peers,
     groupsCommits: () =>
       parts.admin.lastState(METADATA_STREAM)?.replicas.configured === 1 && !parts.room.isFull,
+    groupsBulkCommits: () =>
+      (parts.admin.lastState(METADATA_STREAM)?.replicas.configured ?? 1) > 1 && !parts.room.isFull,
   });
   return { log, disclosures, peers };
 }

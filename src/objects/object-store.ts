@@ -162,7 +162,7 @@ export interface RemoveRequest extends VersionLocator, Requested {
   readonly expiry?: Expiry;
   /** Set if the removal is one of many. It then waits in the node's queue (commit/bulk-deletions.ts). */
   readonly bulk?: BulkOperation;
-  /** The request has passed a read barrier, and has changed nothing since. */
+  /** The request has passed a read barrier, and has not changed the key since. */
   readonly isViewCurrent?: boolean;
   /** A delete marker that another site made. */
   readonly replica?: Replica;

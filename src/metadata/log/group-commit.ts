@@ -1,8 +1,11 @@
-// Merges the concurrent atomic batches of a node, so that they share the syncs of a stream with one replica.
+// Merges concurrent commits of a node into one atomic batch. That pays in two cases.
 //
-// The server of such a stream stores one request at a time. It stages each batch in a new file store, so a
-// batch of any size takes six syncs. Batches therefore wait here while it is busy, and are then sent as one.
-// Single messages take one sync and do not come here: on a fast disk, merging made them slower.
+// The server of a stream with one replica stores one request at a time. It stages each batch in a new file
+// store, so a batch of any size takes six syncs. Batches therefore wait here while it is busy, and are then
+// sent as one. Single messages take one sync and do not come here: on a fast disk, merging made them slower.
+//
+// A replicated stream shares its syncs anyway, but every request and every guard costs CPU time. Bulk
+// deletions therefore wait for each other in the same way, and their batch has one guard (shared-guard.ts).
 //
 // Invariants:
 //   1. The messages of a commit stay adjacent and in order, and keep its expectations and its id. Readers see
@@ -13,23 +16,32 @@
 
 import { messageOf } from '../../base/core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
-import type { AppendOutcome, OutgoingBatch, StreamClient } from '../../net/bus/jetstream/stream-client.ts';
+import { afterTurn } from '../../base/platform/clock.ts';
+import type { AppendOutcome, OutgoingBatch } from '../../net/bus/jetstream/stream-client.ts';
 
 /** By default, a server refuses a batch of more than 1,000 messages. */
 const GROUP_MESSAGES_MAX = 500;
 const GROUP_BYTES_MAX = 1024 * 1024;
 
-type Client = Pick<StreamClient, 'appendBatch'>;
+export interface Groupable extends OutgoingBatch {
+  /** Whether the view contradicts what was decided. Only a commit without a guard of its own needs it. */
+  readonly isOutdated?: () => boolean;
+}
+
+export interface BatchSender {
+  appendBatch(batch: Groupable, timeoutMs: number): Promise<AppendOutcome>;
+}
 
 interface Waiting {
-  readonly commit: OutgoingBatch;
+  readonly commit: Groupable;
   /** It follows an unanswered commit to one of its subjects, so it is likely to be refused. */
   readonly isContended: boolean;
   readonly resolve: (outcome: Promise<AppendOutcome>) => void;
 }
 
 export class GroupCommit {
-  readonly #client: Client;
+  readonly #client: BatchSender;
+  readonly #sharesGuard: boolean;
   /** Each belongs to a request or a task, so admission control bounds them. */
   readonly #waiting: Waiting[] = [];
   /** The number of requests that have no answer yet. */
@@ -37,17 +49,23 @@ export class GroupCommit {
   /** The last commit to each subject, until it has its answer. */
   readonly #unanswered = new Map<string, OutgoingBatch>();
 
-  constructor(client: Client) {
+  /** With `sharesGuard`, the commits have no guards, and `client` adds one to each batch. */
+  constructor(client: BatchSender, { sharesGuard = false } = {}) {
     this.#client = client;
+    this.#sharesGuard = sharesGuard;
   }
 
   /** `stored` has the sequence of the commit's first message. */
-  async appendBatch(commit: OutgoingBatch): Promise<AppendOutcome> {
+  async appendBatch(commit: Groupable): Promise<AppendOutcome> {
     const { messages } = commit;
     const isContended = messages.some(({ subject }) => this.#unanswered.has(subject));
     for (const { subject } of messages) this.#unanswered.set(subject, commit);
     try {
-      if (this.#sent === 0) return await this.#send(commit);
+      if (this.#sent === 0 && this.#waiting.length === 0) {
+        if (!this.#sharesGuard) return await this.#send(commit);
+        // Bulk deletions begin together, so the first one waits for the others.
+        afterTurn(() => this.#sendWaiting());
+      }
       return await new Promise((resolve) => this.#waiting.push({ commit, isContended, resolve }));
     } finally {
       for (const { subject } of messages)
@@ -55,7 +73,7 @@ export class GroupCommit {
     }
   }
 
-  async #send(request: OutgoingBatch): Promise<AppendOutcome> {
+  async #send(request: Groupable): Promise<AppendOutcome> {
     this.#sent += 1;
     try {
       return await this.#client.appendBatch(request, METADATA_REQUEST_TIMEOUT_MS);
@@ -101,12 +119,15 @@ export class GroupCommit {
         messages.map((message) => ({ label: messageId, ...message })),
       ),
       isExpired: () => commits.some(({ isExpired }) => isExpired?.() === true),
+      isOutdated: () => commits.some(({ isOutdated }) => isOutdated?.() === true),
     });
+    // After an error of a shared guard the group may still be stored, so no commit may be tried again.
+    const onError = this.#sharesGuard ? undefined : undecided;
     let count = 0;
     for (const { commit, resolve } of group) {
       const offset = count;
       count += commit.messages.length;
-      resolve(sending.then((outcome) => outcomeAt(offset, outcome), undecided));
+      resolve(sending.then((outcome) => outcomeAt(offset, outcome), onError));
     }
   }
 }
@@ -119,6 +140,6 @@ function outcomeAt(offset: number, ofGroup: AppendOutcome): AppendOutcome {
 }
 
 /** The commit that has caused the error gets it again when it is sent alone. */
-function undecided(error: unknown): AppendOutcome {
+export function undecided(error: unknown): AppendOutcome {
   return { kind: 'unanswered', reason: messageOf(error) };
 }

@@ -10,15 +10,21 @@
 //     is orphaned, a blob is unused, a bucket is versioned) and acting on it. From then on every commit is
 //     either in the stream already, or refused, or was checked against a view that contains the fact.
 //
-// A guard serves one commit at a time, because the stream refuses concurrent appends that name the same
-// subject in their expectation. Writing a guard costs as much as a commit, so guards are reused, and a write
-// of shards starts a missing one early (`prepare`).
+// A guard serves one commit or one group (shared-guard.ts) at a time, because the stream refuses concurrent
+// appends that name the same subject in their expectation. Writing a guard costs as much as a commit, so
+// guards are reused, and a write of shards starts a missing one early (`prepare`).
 //
 // A revocation makes the commits of all accounts start again, and any tenant can cause one. So concurrent
 // callers share a round of revocations, a node pauses between frequent rounds, and it leaves out the guards
 // that another node has revoked meanwhile.
 
-import type { AppendOutcome, StreamClient } from '../../net/bus/jetstream/stream-client.ts';
+import {
+  PAIR_ANNOUNCEMENT,
+  type AppendOutcome,
+  type OutgoingMessage,
+  type StreamClient,
+} from '../../net/bus/jetstream/stream-client.ts';
+import { assert } from '../../base/core/assert.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { ORPHAN_GRACE_MIN_MS } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
@@ -32,6 +38,8 @@ const ALL_GUARDS = '$KV.s3._g.>';
 /** The label of the messages that revoke guards. */
 const REVOCATION = 'revocation';
 const NO_PAYLOAD = new Uint8Array(0);
+const GUARD = Buffer.from('.');
+const GUARD_OF_PAIR = Buffer.of(PAIR_ANNOUNCEMENT);
 const REVOCATIONS_AT_ONCE = 32;
 /** Each round of revocations adds a pause of this many times its duration. */
 const PAUSE_FACTOR = 15;
@@ -62,6 +70,14 @@ export interface GuardOptions {
   readonly trust: Pick<StreamTrust, 'applied' | 'check' | 'pictures'>;
   readonly feed?: Pick<ViewFeed, 'reach' | 'truncatedTo' | 'watch'>;
   readonly clock: Clock;
+}
+
+type NotStored = Exclude<AppendOutcome, { readonly kind: 'stored' }>;
+
+/** The first message of an atomic batch, which makes the stream refuse it unless the guard still holds. */
+export function guardMessage({ subject, revision }: Guard, announcesPair = false): OutgoingMessage {
+  assert(revision !== undefined, 'a guard that was written has a revision');
+  return { subject, payload: announcesPair ? GUARD_OF_PAIR : GUARD, expectedSequence: revision };
 }
 
 export class Guards {
@@ -96,8 +112,17 @@ export class Guards {
    * contain. Guards that a burst of commits left behind thus stay unused until the next burst.
    */
   take(): Guard {
+    return this.#takeAt(this.#idle.findIndex((idle) => this.#isUsable(idle)));
+  }
+
+  /** Returns the most recently used guard, which another node is least likely to have revoked. */
+  takeNewest(): Guard {
+    return this.#takeAt(this.#idle.findLastIndex((idle) => this.#isUsable(idle)));
+  }
+
+  #takeAt(at: number): Guard {
     const { clock } = this.#options;
-    const guard = this.#remove((idle) => this.#isUsable(idle)) ?? this.#takeUnwritten();
+    const guard = this.#removeAt(at) ?? this.#takeUnwritten();
     guard.usedWallMs = clock.nowMs();
     guard.usedMonotonicMs = clock.monotonicMs();
     return guard;
@@ -111,7 +136,7 @@ export class Guards {
   prepare(): void {
     if (this.#idle.some((idle) => this.#isUsable(idle))) return;
     const guard = this.take();
-    guard.preparing = Promise.allSettled([this.write(guard, this.#begin())]).then(() => {
+    guard.preparing = Promise.allSettled([this.#write(guard, this.#begin())]).then(() => {
       guard.preparing = undefined;
     });
     this.release(guard);
@@ -126,21 +151,28 @@ export class Guards {
 
   /** Skips a guard that is still being prepared, because that write would give it an outdated revision. */
   #takeUnwritten(): Guard {
-    const guard = this.#remove(({ preparing }) => preparing === undefined);
+    const guard = this.#removeAt(this.#idle.findIndex(({ preparing }) => preparing === undefined));
     const subject = guard?.subject ?? guardSubject(this.#options.self, this.#made++);
     return { subject, revision: undefined, preparing: undefined, usedWallMs: 0, usedMonotonicMs: 0 };
   }
 
-  #remove(isWanted: (guard: Guard) => boolean): Guard | undefined {
-    const at = this.#idle.findIndex(isWanted);
+  #removeAt(at: number): Guard | undefined {
     return at < 0 ? undefined : this.#idle.splice(at, 1)[0];
+  }
+
+  /** Resolves with undefined if the guard has a revision now, and otherwise with the outcome of its write. */
+  async ensureWritten(guard: Guard, attempt: Attempt): Promise<NotStored | undefined> {
+    if (guard.preparing !== undefined) await guard.preparing;
+    if (guard.revision !== undefined) return undefined;
+    const outcome = await this.#write(guard, attempt);
+    return outcome.kind === 'stored' ? undefined : outcome;
   }
 
   /**
    * Makes one attempt to write the guard. It has a revision afterwards only if the outcome is `stored`. Like
    * a commit, the write serves as the barrier of the requests that began before it.
    */
-  async write(guard: Guard, attempt: Attempt): Promise<AppendOutcome> {
+  async #write(guard: Guard, attempt: Attempt): Promise<AppendOutcome> {
     const writing = this.#append(guard.subject, attempt);
     this.#answers.offer(writing, newSequenceOf);
     const outcome = await writing;

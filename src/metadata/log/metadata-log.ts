@@ -17,12 +17,11 @@
 
 import { whenResolved } from '../../base/core/maybe-promise.ts';
 import { setMaxListeners } from 'node:events';
-import {
-  PAIR_ANNOUNCEMENT,
-  type AppendOutcome,
-  type LastMessage,
-  type OutgoingMessage,
-  type StreamClient,
+import type {
+  AppendOutcome,
+  LastMessage,
+  OutgoingMessage,
+  StreamClient,
 } from '../../net/bus/jetstream/stream-client.ts';
 import { assert } from '../../base/core/assert.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
@@ -42,8 +41,9 @@ import {
 } from '../records/commits.ts';
 import type { Disclosures } from './disclosures.ts';
 import type { PeerProof } from './peer-proof.ts';
-import { GroupCommit } from './group-commit.ts';
-import { Guards, type Guard } from './guards.ts';
+import { GroupCommit, type BatchSender } from './group-commit.ts';
+import { guardMessage, Guards, type Guard } from './guards.ts';
+import { SharedGuard } from './shared-guard.ts';
 import { newSequenceOf, SharedBarriers } from './shared-barriers.ts';
 import type { MetadataCapacity } from './metadata-capacity.ts';
 import { StreamExtent, type ExtentOptions } from './stream-extent.ts';
@@ -52,8 +52,8 @@ import { barrierSubject, isRetainedSubject, orphanMarkSubject, parseSubject } fr
 import type { CommitWatch, ViewFeed } from './view-feed.ts';
 
 const NO_PAYLOAD = new Uint8Array(0);
-const GUARD = Buffer.from('.');
-const GUARD_OF_PAIR = Buffer.of(PAIR_ANNOUNCEMENT);
+/** The first refusal usually comes from a revoked guard, so the second try may share one again. */
+const SHARED_TRIES_MAX = 2;
 const EVERY_WRITE_MARK = orphanMarkSubject(EVERY_PENDING_WRITE);
 const NOTHING = (): undefined => undefined;
 const CONFLICT = { kind: 'conflict' } as const;
@@ -69,6 +69,8 @@ export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'>, Run
   readonly peerProof?: Pick<PeerProof, 'ask'>;
   /** Whether concurrent batches should be merged now (group-commit.ts). */
   readonly groupsCommits?: () => boolean;
+  /** Whether bulk commits should share a batch and its guard now (shared-guard.ts). */
+  readonly groupsBulkCommits?: () => boolean;
 }
 
 export class MetadataLog {
@@ -76,6 +78,7 @@ export class MetadataLog {
   readonly #extent: StreamExtent;
   readonly #guards: Guards;
   readonly #groups: GroupCommit;
+  readonly #bulkGroups: GroupCommit;
   readonly #answers = new SharedBarriers();
   readonly #retries: CounterMetric;
   readonly #closing = new AbortController();
@@ -100,6 +103,8 @@ export class MetadataLog {
     });
     this.#guards = new Guards(options, () => this.#begin('barrier'), this.#answers);
     this.#groups = new GroupCommit(options.client);
+    const sharedGuard = new SharedGuard(options, this.#guards, () => this.#begin('commit'));
+    this.#bulkGroups = new GroupCommit(sharedGuard, { sharesGuard: true });
     this.#retries = options.metrics.counter(
       'predastore_metadata_retries_total',
       'Metadata requests sent again because they were not answered',
@@ -210,6 +215,7 @@ export class MetadataLog {
       attempt: this.#begin('commit'),
       tries: 0,
       guard: undefined,
+      sharesGuard: false,
     };
     try {
       const outcome = await this.#tryUntilKnown(pending);
@@ -237,7 +243,7 @@ export class MetadataLog {
       const outcome = await this.#try(pending);
       if (outcome.kind === 'committed') return outcome;
       const { guard, places } = pending;
-      const mayBeStored = outcome.kind === 'unanswered' && guard?.revision !== undefined;
+      const mayBeStored = outcome.kind === 'unanswered' && wasGuarded(pending);
       if (outcome.kind !== 'conflict') {
         await attempt.commitAgain(outcome, places);
         if (!mayBeStored) continue;
@@ -255,15 +261,19 @@ export class MetadataLog {
   async #try(pending: Pending): Promise<TryOutcome> {
     const { feed } = this.#options;
     const { places, attempt } = pending;
+    pending.sharesGuard = this.#mayShareGuard(pending);
+    if (pending.sharesGuard) return this.#send(pending, places.map(messageFor));
     if (feed !== undefined && needGuard(places)) pending.guard ??= this.#guards.take();
     const { guard } = pending;
     if (guard === undefined) return this.#send(pending, places.map(messageFor));
-    if (guard.preparing !== undefined) await guard.preparing;
-    if (guard.revision === undefined) {
-      const written = await this.#guards.write(guard, attempt);
-      if (written.kind !== 'stored') return written;
-    }
-    return this.#sendGuarded(pending, guard);
+    return (await this.#guards.ensureWritten(guard, attempt)) ?? this.#sendGuarded(pending, guard);
+  }
+
+  /** A commit that needs no guard gained nothing from a group when that was measured. */
+  #mayShareGuard({ places, tries, guard }: Pending): boolean {
+    if (tries >= SHARED_TRIES_MAX || guard !== undefined) return false;
+    const isBulk = places.some((place) => place.isBulk === true);
+    return isBulk && needGuard(places) && this.#options.groupsBulkCommits?.() === true;
   }
 
   async #sendGuarded(pending: Pending, guard: Guard): Promise<TryOutcome> {
@@ -279,10 +289,7 @@ export class MetadataLog {
     // of an atomic batch.
     if (messages.length === 1 && first !== undefined && first.expectedSequence === undefined)
       return this.#send(pending, [{ expectedSubject: subject, expectedSequence: revision, ...first }]);
-    const outcome = await this.#send(pending, [
-      { subject, payload: first?.beginsPair ? GUARD_OF_PAIR : GUARD, expectedSequence: revision },
-      ...messages,
-    ]);
+    const outcome = await this.#send(pending, [guardMessage(guard, first?.beginsPair), ...messages]);
     if (outcome.kind !== 'committed') return outcome;
     guard.revision = outcome.revision;
     return { kind: 'committed', revision: outcome.revision + 1 };
@@ -303,11 +310,18 @@ export class MetadataLog {
     // Nodes of earlier releases delete shards without revoking guards, so a commit is not sent after a long
     // pause.
     const isExpired = (): boolean => attempt.timeoutMs() <= 0;
+    const isOutdated = (): boolean => !this.#areAsExpected(pending.places);
     const sending =
-      messages.length === 1
+      messages.length === 1 && !pending.sharesGuard
         ? client.append({ messageId, isExpired, ...first }, attempt.timeoutMs())
         : this.#senderOfBatch(pending).appendBatch(
-            { messages, messageId, isExpired, batchId: `${messageId}.${pending.tries.toString(36)}` },
+            {
+              messages,
+              messageId,
+              isExpired,
+              isOutdated,
+              batchId: `${messageId}.${pending.tries.toString(36)}`,
+            },
             attempt.timeoutMs(),
           );
     this.#answers.offer(sending, newSequenceOf);
@@ -320,11 +334,12 @@ export class MetadataLog {
   }
 
   /**
-   * Only the first try joins a group, so other commits can make this one fail only once. A commit without a
-   * guard was not checked against the view, and is more likely to be refused.
+   * With its own guard, only the first try joins a group, so other commits can make it fail only once. A
+   * commit without any guard was not checked against the view, and is more likely to be refused.
    */
-  #senderOfBatch({ tries, guard }: Pending): Pick<StreamClient, 'appendBatch'> {
+  #senderOfBatch({ tries, guard, sharesGuard }: Pending): BatchSender {
     const { client, groupsCommits } = this.#options;
+    if (sharesGuard) return this.#bulkGroups;
     return tries === 1 && guard !== undefined && groupsCommits?.() === true ? this.#groups : client;
   }
 
@@ -525,6 +540,8 @@ interface Pending {
   readonly attempt: Attempt;
   tries: number;
   guard: Guard | undefined;
+  /** Whether the latest try has used the guard of a group. */
+  sharesGuard: boolean;
 }
 
 type TryOutcome = CommitOutcome | Exclude<AppendOutcome, { readonly kind: 'stored' }>;
@@ -539,6 +556,11 @@ function isWhole({ own, gaps, others }: CommitWatch, gapsBefore: number, attempt
   if (gaps > gapsBefore) return false;
   if (own.length === 0 && others < METADATA_HISTORY && attempt.timeoutMs() > 0) return true;
   throw unknownOutcome();
+}
+
+/** Whether the latest try was sent behind a guard. The stream may not recognize a repetition of it. */
+function wasGuarded({ guard, sharesGuard }: Pending): boolean {
+  return sharesGuard || guard?.revision !== undefined;
 }
 
 function unknownOutcome(): PredastoreError {

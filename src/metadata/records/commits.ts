@@ -82,9 +82,14 @@ export interface Commit {
    * `any`.
    */
   readonly asOf?: number | undefined;
+  /**
+   * The commit is one of many, so it may share a batch and a guard with others (log/group-commit.ts). It
+   * must have neither `beginsPair` nor `asOf`.
+   */
+  readonly isBulk?: boolean | undefined;
 }
 
 /** An expectation together with a condition. */
-export type Conditional = Pick<Commit, 'expected' | 'asOf'> & {
+export type Conditional = Pick<Commit, 'expected' | 'asOf' | 'isBulk'> & {
   readonly condition: ViewCondition | undefined;
 };

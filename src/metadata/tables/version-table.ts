@@ -74,11 +74,18 @@ export function versionTable({ log, view, read, catchUp }: TableParts) {
     /** Deletes a version permanently. `note` is given if no client requested the deletion. */
     remove: (
       address: VersionAddress,
-      expected: Revision,
+      { revision, isBulk }: Revision & { readonly isBulk?: boolean },
       note: EventNote = { kind: 'removed', version: address.version },
       condition?: ViewCondition,
     ): Promise<CommitOutcome> =>
-      log.commit({ subject: subjectOf(address), record: undefined, expected, note, condition }),
+      log.commit({
+        subject: subjectOf(address),
+        record: undefined,
+        expected: { revision },
+        note,
+        condition,
+        isBulk,
+      }),
 
     list: async (query: VersionQuery): Promise<VersionPage> => {
       await catchUp();

@@ -1,6 +1,6 @@
 // Limits how many deletions of DeleteObjects requests and lifecycle rules a node runs at once.
 //
-// Each deletion is a commit of its own, but concurrent ones share read barriers, packets and Raft's syncs.
+// Concurrent deletions share read barriers and, on a replicated stream, one atomic batch (group-commit.ts).
 // A stream with one replica syncs each plain deletion, so many would only queue ahead of other commits.
 //
 // Other requests wait behind the running deletions, so the limit stays at its minimum while clients send

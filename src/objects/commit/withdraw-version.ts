@@ -25,17 +25,26 @@ export async function withdrawVersion(
   const cause: EventNote = { kind: expiry === undefined ? 'removed' : 'expired', version };
   const note = (request && withCaller(context, request, cause)) ?? cause;
   const condition = expiry?.isInForce;
-  if (!isCurrent) return versions.remove({ ...address, version }, expected, note, condition);
+  const isBulk = request?.bulk !== undefined;
+  if (!isCurrent) return versions.remove({ ...address, version }, { revision, isBulk }, note, condition);
   const next = await versions.newest(address.bucketId, address.key);
   const wasAbsent = record.deleteMarker === true;
-  if (next === undefined) return objects.change(address, { expected, note, wasAbsent, condition });
+  if (next === undefined) return objects.change(address, { expected, note, wasAbsent, condition, isBulk });
   if (expiry?.isLone === true) return { kind: 'conflict' };
   if (versionName(next.record) === version) {
     await repairPartialBatch(context, address, { record, revision });
     return { kind: 'conflict' };
   }
   const dropped = { version: versionName(next.record), revision: next.revision };
-  return objects.change(address, { head: next.record, expected, dropped, note, wasAbsent, condition });
+  return objects.change(address, {
+    head: next.record,
+    expected,
+    dropped,
+    note,
+    wasAbsent,
+    condition,
+    isBulk,
+  });
 }
 
 /**

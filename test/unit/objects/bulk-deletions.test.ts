@@ -41,6 +41,7 @@ async function startNode({ isReplicated = true, isFull = false } = {}) {
     clock,
     peer,
     waiting,
+    showAllInView: () => Object.assign(stores.metadata.objects, { peek: () => found }),
     smallRequestOn: {
       'this node': () => stores.context.bodyTurns.begin(4096),
       'another node': () => (peer.requestMs = clock.monotonicMs()),
@@ -64,6 +65,14 @@ async function startNode({ isReplicated = true, isFull = false } = {}) {
     },
   };
 }
+
+test('a key in the view needs a read barrier of its own only if the request repeats it', async () => {
+  const node = await startNode();
+  node.showAllInView();
+  const deleting = node.deleteKeys([...keysOf('k', 100), 'k7']);
+  expect((await node.rounds()).flat()).toEqual(['k7', 'k7']);
+  expect((await deleting).result.Deleted).toHaveLength(101);
+});
 
 test('1,000 keys take ten rounds', async () => {
   const node = await startNode();

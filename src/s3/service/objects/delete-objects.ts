@@ -38,10 +38,20 @@ export function deleteObjects(parts: ServiceParts): TypedHandler<'DeleteObjects'
     const { BypassGovernanceRetention = false } = request;
     const caller = await eventCallerOf(parts, call);
     const bulk = { id: requestId };
+    const repeated = repeatedKeys(targets);
     const remove = async (target: Target, id: string): Promise<Removed | S3Error> => {
       const asked = { ...target, BypassGovernanceRetention };
       const bypassGovernance = await bypassesGovernance(parts, call, bucket, asked);
-      return removeOne(parts, target, { bucket, bulk, bypassGovernance, caller, requestId: id });
+      // The barrier of the request does not cover what the request itself has done to a key.
+      const isViewCurrent = !repeated.has(target.Key);
+      return removeOne(parts, target, {
+        bucket,
+        bulk,
+        bypassGovernance,
+        caller,
+        isViewCurrent,
+        requestId: id,
+      });
     };
     const submitted = new Limiter(BULK_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX);
     const outcomes = await Promise.all(
@@ -56,10 +66,20 @@ export function deleteObjects(parts: ServiceParts): TypedHandler<'DeleteObjects'
   };
 }
 
+function repeatedKeys(targets: readonly Target[]): ReadonlySet<string> {
+  const seen = new Set<string>();
+  const repeated = new Set<string>();
+  for (const { Key } of targets) (seen.has(Key) ? repeated : seen).add(Key);
+  return repeated;
+}
+
 async function removeOne(
   parts: ServiceParts,
   target: Target,
-  common: Pick<RemoveRequest, 'bucket' | 'bulk' | 'bypassGovernance' | 'caller' | 'requestId'>,
+  common: Pick<
+    RemoveRequest,
+    'bucket' | 'bulk' | 'bypassGovernance' | 'caller' | 'isViewCurrent' | 'requestId'
+  >,
 ): Promise<Removed | S3Error> {
   try {
     const { Key: key } = target;

@@ -40,8 +40,8 @@ const failedPutAs = (outcome: string): SourceEdit =>
 
 const guardExpects = (sequence: string): SourceEdit => [
   METADATA_LOG,
-  'GUARD, expectedSequence: revision }',
-  `GUARD, expectedSequence: ${sequence} }`,
+  'guardMessage(guard, first?.beginsPair)',
+  `{ ...guardMessage(guard, first?.beginsPair), expectedSequence: ${sequence} }`,
 ];
 
 /** These are edits of the source already. Each is named after its description. */
