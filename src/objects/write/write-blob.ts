@@ -84,6 +84,8 @@ async function writeSmall(
   sender: MeteredUpload | undefined,
 ): Promise<WrittenBlob> {
   const shape = shapeOf(write);
+  // This body never waits for a turn, but other work must learn of it in order to yield.
+  context.bodyTurns.begin(shape.sizeBytes);
   const check = await DigestCheck.start(write.body, write.checksum);
   const run = await readOnlyStripe(shape, sender ?? write.body.bytes, check);
   const digests = await check.finish(write.body.claims());

@@ -11,6 +11,7 @@ import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { createErasureCode } from '../../../src/storage/shards/erasure/reed-solomon.ts';
 import { MemoryShards } from '../../support/memory-shards.ts';
+import { ObjectBench } from '../../support/object-bench.ts';
 import { ringWith } from '../../support/placement.ts';
 
 const KIB = 1024;
@@ -93,6 +94,13 @@ test('a blob is written and read with a yield after each chunk', async () => {
     portions.push(Buffer.from(portion));
   expect(waits).toBe(10);
   expect(Buffer.concat(portions).equals(bytes)).toBe(true);
+});
+
+test('a write of 4 KiB counts as a short body', async () => {
+  const stores = new ObjectBench();
+  expect(stores.context.bodyTurns.shortBodyAgeMs).toBe(Infinity);
+  await stores.put('key', randomBytes(4 * KIB));
+  expect(stores.context.bodyTurns.shortBodyAgeMs).toBeLessThan(Infinity);
 });
 
 test('only the short bodies of requests count, not those of background work', () => {
