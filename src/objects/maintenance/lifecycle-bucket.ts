@@ -31,6 +31,7 @@ import {
 import type { MultipartStore } from '../multipart-store.ts';
 import { versionName, type ObjectStore, type RemoveRequest } from '../object-store.ts';
 import { dueTransition, hasTransitionTo, type AgedVersion } from '../transitions.ts';
+import type { MarkerDates } from './marker-dates.ts';
 import { BULK_DELETIONS_MAX } from '../../base/core/limits.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { Throttle } from '../../base/platform/throttle.ts';
@@ -61,6 +62,8 @@ export interface WalkParts {
   /** Limits deletions and transitions per second, not bytes. Absent if they are only counted. */
   readonly pace?: Throttle;
   readonly scheduler: Scheduler;
+  /** It outlives the scan. Absent in a preview, where no such marker has an age yet. */
+  readonly markerDates?: MarkerDates;
   /** The time by which rules become due. Undefined while the deletion gate is closed, which ends the scan. */
   readonly admit: () => TrustedTime | undefined;
   readonly stopping: AbortSignal;
@@ -192,7 +195,7 @@ export class BucketWalk {
     const { key, record, revision } = current;
     const isMarker = record.deleteMarker === true;
     const marker = isMarker ? current : undefined;
-    const successorMs = ageStartMs(record);
+    const successorMs = this.#ageStartMs(current);
     this.#keyState = { key, marker, older: 0, successorMs, removals: [], isBare: true };
     if (isMarker) return;
     const { sinceMs: modifiedMs, nowMs } = this.#ageOf(successorMs);
@@ -214,11 +217,12 @@ export class BucketWalk {
     const candidate =
       record.deleteMarker === true ? { key } : { key, size: record.size, tags: record.tags ?? {} };
     // A sender that chooses the id can place a new version below an old one.
-    const { sinceMs, nowMs } = this.#ageOf(Math.max(keyState.successorMs, ageStartMs(record)));
+    const startMs = this.#ageStartMs(version);
+    const { sinceMs, nowMs } = this.#ageOf(Math.max(keyState.successorMs, startMs));
     const aged = { ...candidate, sinceMs, newer: keyState.older };
     const due = noncurrentExpiry(this.#rules, aged, this.#parts.calendar);
     keyState.older += 1;
-    keyState.successorMs = ageStartMs(record);
+    keyState.successorMs = startMs;
     if (!isDue(due, nowMs)) {
       keyState.isBare = false;
       this.#judgeTransition(version, aged, nowMs);
@@ -255,7 +259,7 @@ export class BucketWalk {
     this.#keyState = undefined;
     if (keyState?.marker === undefined || !keyState.isBare) return;
     const { key, record, revision } = keyState.marker;
-    const { sinceMs: modifiedMs, nowMs } = this.#ageOf(ageStartMs(record));
+    const { sinceMs: modifiedMs, nowMs } = this.#ageOf(this.#ageStartMs(keyState.marker));
     const due = loneMarkerExpiry(this.#rules, { key, modifiedMs }, this.#parts.calendar);
     if (!isDue(due, nowMs)) return;
     this.#work.push(
@@ -359,6 +363,13 @@ export class BucketWalk {
     if (this.#isStopping()) return false;
     const { name: bucket, id: bucketId } = this.#bucket;
     return after === '' || keep({ bucket, bucketId, table, after });
+  }
+
+  #ageStartMs({ record, revision }: ListedVersion): number {
+    const storedMs = ageStartMs(record);
+    const nowMs = record.deleteMarker === true ? this.#admit()?.latestMs() : undefined;
+    if (nowMs === undefined) return storedMs;
+    return this.#parts.markerDates?.ageStartMs(storedMs, revision, nowMs) ?? storedMs;
   }
 
   /**

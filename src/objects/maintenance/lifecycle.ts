@@ -19,6 +19,7 @@ import { hasTransitionTo, transitionTargets } from '../transitions.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
 import { BucketWalk, type LifecycleActionKind, type WalkParts } from './lifecycle-bucket.ts';
+import { MarkerDates } from './marker-dates.ts';
 import { LifecycleLease, type PlannedPass } from './lifecycle-lease.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
 import type { DeletionGate } from '../deletion-gate.ts';
@@ -226,6 +227,7 @@ export class Lifecycle {
       calendar,
       pace: new Throttle(clock, deletionsPerSecondMax),
       scheduler,
+      markerDates: new MarkerDates(),
       admit: () => (this.#held === '' ? gate.admit('expiry') : undefined),
       stopping,
       requestId: () => `lifecycle-${random.bytes(8).toString('hex')}`,

@@ -244,6 +244,27 @@ describe('expiration', () => {
     expect(await listed(bucket)).toEqual(['a marker', 'a old']);
   });
 
+  test('counts from the correction if a wrong clock has dated a marker in the future', async () => {
+    const rules = [{ NoncurrentVersionExpiration: { NoncurrentDays: 5 }, Expiration: { Days: 1 } }];
+    const bucket = await bucketWith(rules, 'Enabled');
+    const ahead = { ...context, clock: new TestClock({ startMs: 400 * DAY_MS, hasRealTimers: true }) };
+    const markAhead = (key) =>
+      createObjectStore(ahead).remove({ bucket, key, conditions: {}, requestId: 'r' });
+    const { lifecycle } = node();
+    const versionsAfter = async (days) => {
+      clock.skip(days * DAY_MS);
+      await lifecycle.pass();
+      return listed(bucket);
+    };
+    for (const key of ['a', 'b']) await write(bucket, key);
+    await markAhead('a');
+    clock.skip(20 * DAY_MS);
+    await markAhead('b');
+    const all = ['a marker', 'a old', 'b marker', 'b old'];
+    expect([await versionsAfter(0), await versionsAfter(4)]).toEqual([all, all]);
+    expect(await versionsAfter(3)).toEqual([]);
+  });
+
   test('aborts uploads that no client completes', async () => {
     const bucket = await bucketWith([
       { Filter: { Prefix: 'up/' }, AbortIncompleteMultipartUpload: { DaysAfterInitiation: 1 } },
