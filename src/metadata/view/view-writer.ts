@@ -13,6 +13,7 @@
 import type { TailBatch, TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import { messageOf } from '../../base/core/errors.ts';
+import { causeOfCommit } from '../../base/platform/lmdb-commit.ts';
 import { TAIL_BATCH_MESSAGES } from '../../base/core/limits.ts';
 import type { Timer } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -206,6 +207,7 @@ export class ViewWriter {
       logger.error('the metadata view cannot be written', { reason: messageOf(error) });
       this.#failures += 1;
       this.#failure = messageOf(error);
+      causeOfCommit(error).catch((cause: unknown) => (this.#failure = messageOf(cause)));
       this.#inTransaction = [];
       this.#messages = messages.concat(this.#messages);
       await clock.sleep(RETRY_MS, this.#closing.signal);

@@ -126,14 +126,17 @@ test('without a majority of the views no shard is deleted and nothing is truncat
 
 test('a node whose view cannot be written says so, does not stop truncation, and recovers', async () => {
   const { apply } = View.prototype;
+  const full = new Error('No space left');
   View.prototype.apply = function (batch) {
     return this.path.startsWith(nodes[3].directory)
-      ? Promise.reject(new Error('ENOSPC'))
+      ? Promise.reject(Object.assign(new Error('Commit failed'), { commitError: Promise.reject(full) }))
       : apply.call(this, batch);
   };
   try {
     await fill(300);
-    await until(async () => nodes[3].plane.viewProblem?.includes('cannot be written') === true);
+    await until(
+      async () => nodes[3].plane.viewProblem?.includes('cannot be written (No space left)') === true,
+    );
     expect(await truncate()).toBeGreaterThan(150);
   } finally {
     View.prototype.apply = apply;
