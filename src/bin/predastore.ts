@@ -8,7 +8,7 @@ import { printMessage } from '../tools/cli/terminal.ts';
 import { isUniformJson } from '../tools/cli/json-output.ts';
 import { runCommand } from '../tools/cli/run-command.ts';
 import { processOutput } from '../tools/cli/store/output.ts';
-import { isPredastoreError, messageOf } from '../base/core/errors.ts';
+import { isDeviceError, isPredastoreError, messageOf } from '../base/core/errors.ts';
 
 /** 128 + SIGPIPE, as a shell has it for a program whose reader went away (`predastore ls | head`). */
 const NOT_READ = 141;
@@ -41,7 +41,8 @@ main().then(
     // A monitoring system reads only standard output, and would take the code of a usage error for an outage.
     if (process.argv[2] === 'check') {
       const flags = { json: process.argv.includes('--json') };
-      process.exit(printCheckResult(flags, [{ state: 'unknown', text: messageOf(error) }]));
+      const state = isDeviceError(error) ? 'critical' : 'unknown';
+      process.exit(printCheckResult(flags, [{ state, text: messageOf(error) }]));
     }
     printMessage(`predastore: ${messageOf(error)}`);
     const code = exitCodeOf(error);

@@ -12,7 +12,13 @@ import { dirname, join } from 'node:path';
 import type { Config } from '../../contracts/config/config.ts';
 import { clusterFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
 import { anyFields, checked, fields, text } from '../../contracts/stored-fields.ts';
-import { invalidConfig, messageOf, PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
+import {
+  invalidConfig,
+  isDeviceError,
+  messageOf,
+  PredastoreError,
+  systemCodeOf,
+} from '../../base/core/errors.ts';
 import { isBare, type DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { PassingCondition } from '../../base/core/passing-condition.ts';
@@ -20,6 +26,8 @@ import { PassingCondition } from '../../base/core/passing-condition.ts';
 type Place = Pick<DataDirectory, 'path'>;
 
 const COPY_FILE = 'cluster.json';
+const FAILED_DISK_REMEDY =
+  'If its disk has failed, mount a new one in its place, and run `predastore recover` (docs/guide/recovery.md)';
 const copyFields = fields({ sha256: text, record: anyFields }, {});
 
 export function layoutCopyFile({ path }: Place): string {
@@ -56,7 +64,8 @@ function recordIn(path: string): ClusterRecord | undefined {
   } catch (error) {
     const code = systemCodeOf(error);
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
-    const remedy = code === 'EACCES' ? accessRemedy(path) : 'Run `predastore recover`';
+    const repair = isDeviceError(error) ? FAILED_DISK_REMEDY : 'Run `predastore recover`';
+    const remedy = code === 'EACCES' ? accessRemedy(path) : repair;
     throw invalidConfig(`${path} cannot be read: ${messageOf(error)}. ${remedy}.`, error);
   }
 }

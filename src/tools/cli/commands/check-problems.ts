@@ -11,6 +11,7 @@ import type { Problem } from '../check-result.ts';
 import type { NodeState } from './cluster-state.ts';
 import type { Row } from './doctor.ts';
 import type { StatusFacts } from './status.ts';
+import { doctorHint } from './status-text.ts';
 import { webhookStatusLines } from './webhook-text.ts';
 
 const FREE_FRACTION_MIN = 0.15;
@@ -32,11 +33,20 @@ function problems(state: Problem['state'], ...texts: readonly (string | false)[]
   return texts.flatMap((text) => (text === false ? [] : { state, text }));
 }
 
+/** An unavailable cluster cannot explain itself, so the line ends with the findings on this machine. */
+export function outageProblems(facts: StatusFacts, local: readonly Problem[] = []): readonly Problem[] {
+  const { health, natsProblem } = facts;
+  const [cause, ...others] = local;
+  const details = cause
+    ? [cause.text]
+    : [health.reasons[0], natsProblem && `${natsProblem}.`, doctorHint(facts)];
+  return [...problems('critical', [health.summary, ...details].filter(Boolean).join(' ')), ...others];
+}
+
 export function statusProblems(facts: StatusFacts, nowMs: number): readonly Problem[] {
-  const { nodes, health, membership, natsProblem } = facts;
+  const { nodes, health, membership } = facts;
   const { unreachable_nodes: blocked = [], storage_classes: classes = [] } = health;
-  if (health.state === 'unavailable')
-    return problems('critical', [health.summary, health.reasons[0], natsProblem].filter(Boolean).join(' '));
+  if (health.state === 'unavailable') return outageProblems(facts);
   return [
     ...problems(
       'critical',

@@ -9,9 +9,15 @@ import { systemClock, within } from '../../../base/platform/clock.ts';
 import { printCheckResult, type Problem } from '../check-result.ts';
 import type { CHECK } from '../declarations/doctor.ts';
 import type { Input } from '../input.ts';
-import { doctorProblems, replicationProblems, statusProblems, taskProblems } from './check-problems.ts';
+import {
+  doctorProblems,
+  outageProblems,
+  replicationProblems,
+  statusProblems,
+  taskProblems,
+} from './check-problems.ts';
 import { clusterAccess, type ClusterAccess } from './cluster-access.ts';
-import { doctorRows } from './doctor.ts';
+import { doctorRows, stoppedNodeRows } from './doctor.ts';
 import { NodeCalls } from './node-calls.ts';
 import { findStatus } from './replication.ts';
 import { statusFacts, type StatusFacts } from './status.ts';
@@ -35,10 +41,15 @@ export async function check(input: Input<typeof CHECK>): Promise<number> {
   } catch (error) {
     return printCheckResult(flags, unanswered('The cluster', error));
   }
-  const problems = statusProblems(facts, systemClock.nowMs());
   const { state, summary, caught_up: isCaughtUp, reasons } = facts.health;
   // The other sources would only wait for the same outage.
-  if (state === 'unavailable') return printCheckResult(flags, problems);
+  if (state === 'unavailable') {
+    const local = await inTime(stoppedNodeRows({ ...input, flags })).then(doctorProblems, (error: unknown) =>
+      unanswered('This machine', error),
+    );
+    return printCheckResult(flags, outageProblems(facts, local));
+  }
+  const problems = statusProblems(facts, systemClock.nowMs());
   const others = await Promise.all([
     inTime(doctorRows({ ...input, flags })).then(doctorProblems, (error: unknown) =>
       unanswered('The machines', error),

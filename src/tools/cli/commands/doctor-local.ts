@@ -145,6 +145,14 @@ export function checkLocalNode({
   });
 }
 
+/** Why the node does not run, or nothing if it does. Unlike `checkLocalNode`, this probes no port or disk. */
+export function checkRunning({ settings, ofFile }: LocalNode): Promise<readonly Check[]> {
+  return attempt('node', async () => {
+    const running = await runningNode(dataDirectoryOf(settings.basePath, settings.node.id));
+    return running === undefined ? [await stoppedNode(ofFile)] : [];
+  });
+}
+
 async function stoppedNode(settings: NodeSettings): Promise<Check> {
   const { requireLateResources } = await import('../../../node/late-resources.ts');
   try {

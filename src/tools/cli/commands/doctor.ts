@@ -34,7 +34,7 @@ import { EXIT, report } from '../command.ts';
 import { clusterAccess, variable, type ClusterAccess } from './cluster-access.ts';
 import { ClusterWatcher } from './cluster-state.ts';
 import { defaultNode } from './default-node.ts';
-import { checkLocalNode, localNodes, type LocalNode } from './doctor-local.ts';
+import { checkLocalNode, checkRunning, localNodes, type LocalNode } from './doctor-local.ts';
 import { NodeCalls } from './node-calls.ts';
 
 const CONNECT_TIMEOUT_MS = 3_000;
@@ -79,6 +79,15 @@ export async function doctorRows(input: Input<typeof DOCTOR>): Promise<readonly 
   );
   const fixed = await Promise.all([...addresses].map((address) => checkFixedAddress(address)));
   return worstFirst<Row>([...problems, connection, ...general, ...fixed, ...ofNodes]);
+}
+
+/** The results that say why a node of this machine does not run. They need no answer from the cluster. */
+export async function stoppedNodeRows(input: Input<typeof DOCTOR>): Promise<readonly Row[]> {
+  const { access, installed } = locate(input);
+  const { nodes, problems } = localNodes(access, installed, input.flags);
+  const rowsOf = async (one: LocalNode): Promise<readonly Row[]> =>
+    (await checkRunning(one)).map((check) => ({ node: one.settings.node.id, ...check }));
+  return [...problems, ...(await Promise.all(nodes.map(rowsOf))).flat()];
 }
 
 /** Unusable files of an installed node are a result. Any other error here is a usage error. */

@@ -32,6 +32,7 @@ export function statusLines(findings: StatusFindings): readonly string[] {
     summaryOf(findings),
     ...health.reasons.map((reason) => `  ${reason}`),
     ...(health.unprotected_objects === true ? [`  ${UNPROTECTED}`] : []),
+    ...[doctorHint(findings) ?? []].flat().map((hint) => `  ${hint}`),
     ...conflictsOf(nodes),
     ...clocksOf(nodes),
     ...holdsOf(nodes),
@@ -57,6 +58,15 @@ export function summaryOf({ nodes, health }: ClusterState): string {
   const ids = nodes.filter(({ ready }) => !ready).map(({ id }) => id);
   if (health.state !== 'healthy' || ids.length === 0) return health.summary;
   return `Degraded: ${nodeList(ids)} cannot serve requests. No shard or metadata replica is missing.`;
+}
+
+/** Only its own machine knows why a node does not answer. */
+export function doctorHint({ nodes }: ClusterState): string | undefined {
+  const ids = nodes.filter(({ ready, status }) => !ready && status === undefined).map(({ id }) => id);
+  const machines = ids.length === 1 ? 'machine' : 'machines';
+  return ids.length === 0
+    ? undefined
+    : `For the cause, run "predastore doctor" on the ${machines} of ${nodeList(ids)}.`;
 }
 
 function conflictsOf(nodes: readonly NodeState[]): readonly string[] {
