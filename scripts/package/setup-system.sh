@@ -16,6 +16,20 @@ if [ -e /etc/systemd/system/predastore.service ]; then
   echo 'Warning: /etc/systemd/system/predastore.service overrides the unit of this package. Remove it to use the new one.' >&2
 fi
 
+# `init` and `join` up to release 0.5.0 made the node require the mounts of its data directory. systemd never repeats
+# a start whose requirement has failed, so a late disk left the node down. The node now waits for the mount itself.
+drop_in=/etc/systemd/system/predastore.service.d/data-dir.conf
+if [ "$(grep -sc '^RequiresMountsFor=' "$drop_in")" = 1 ]; then
+  path=$(sed -n 's|^RequiresMountsFor="\(/[^"\\%]*\)"$|\1|p' "$drop_in")
+  mounts=''
+  while [ -n "$path" ]; do
+    mounts="$(systemd-escape --path --suffix=mount "$path" | sed 's/\\/&&/g')${mounts:+ $mounts}"
+    path=${path%/*}
+  done
+  [ -z "$mounts" ] ||
+    sed -i "s/^RequiresMountsFor=.*/Wants=$mounts\nAfter=$mounts/; s|^ReadWritePaths=\"/|ReadWritePaths=\"-/|" "$drop_in"
+fi
+
 # In a chroot or an image build there is no systemd, and the kernel is not the one that will run the node.
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload || echo 'Warning: systemd did not read the unit. Run: systemctl daemon-reload' >&2
